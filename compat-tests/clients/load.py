@@ -7,6 +7,8 @@
 
 TOPICS is a list with commas. `produce` and `consume` (N members of one group) run until SIGTERM; a producer then flushes. They also
 say `connections CREATED CLOSED` every two seconds. The last line of all three is `end`. Load.java speaks the same.
+
+CLIENT_SETTINGS in the environment has more settings of the library, as a JSON object: how to log in.
 """
 
 import json
@@ -65,8 +67,11 @@ class Connections:
 connections = Connections()
 
 
+settings = json.loads(os.environ.get("CLIENT_SETTINGS", "{}"))
+
+
 def common(bootstrap, client_id):
-    return {
+    return settings | {
         "bootstrap.servers": bootstrap,
         "client.id": client_id,
         "statistics.interval.ms": 2000,
@@ -170,7 +175,8 @@ def watermarks(consumer, partition):
 
 def read(bootstrap, topics):
     consumer = confluent_kafka.Consumer(
-        {"bootstrap.servers": bootstrap, "group.id": "reader", "enable.auto.commit": False, "auto.offset.reset": "error"}
+        settings
+        | {"bootstrap.servers": bootstrap, "group.id": "reader", "enable.auto.commit": False, "auto.offset.reset": "error"}
     )
     metadata = consumer.list_topics(timeout=60).topics
     left, assigned = {}, []

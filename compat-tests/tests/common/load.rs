@@ -34,6 +34,7 @@ struct Client {
 pub struct Load {
     site: TestSite,
     host: Host,
+    settings: String,
     bootstrap: String,
     topics: String,
     java: Option<JavaProgram>,
@@ -69,6 +70,7 @@ impl Load {
         Load {
             site: site.clone(),
             host: Host::loopback(),
+            settings: "{}".to_owned(),
             bootstrap: bootstrap.to_owned(),
             topics: topics.join(","),
             java: None,
@@ -87,6 +89,12 @@ impl Load {
     /// Clients of librdkafka run on that host from now on.
     pub fn on(mut self, host: &Host) -> Load {
         self.host = host.clone();
+        self
+    }
+
+    /// Clients of librdkafka have these settings from now on.
+    pub fn with_settings(mut self, settings: &serde_json::Value) -> Load {
+        self.settings = settings.to_string();
         self
     }
 
@@ -114,7 +122,8 @@ impl Load {
     fn spawn(&mut self, library: Library, name: &str, args: &[String]) -> Client {
         let process = match library {
             Library::Librdkafka => {
-                let command = Python::command(&client_source("load.py"), args).unwrap();
+                let mut command = Python::command(&client_source("load.py"), args).unwrap();
+                command.env("CLIENT_SETTINGS", &self.settings);
                 ManagedProcess::spawn(&self.site, name, self.host.command(command)).unwrap()
             }
             Library::Java => {

@@ -1,6 +1,6 @@
 //! A cluster that is made to move, and the operator's commands for it.
 
-use std::{cell::Cell, time::Duration};
+use std::{cell::Cell, path::Path, time::Duration};
 
 use kedge_real_parts::{
     KafkaConfig, KedgeProcess, Properties, TestSite, ToolOutput, ZooKeeperEnsemble, ZooKeeperVersion, eventually,
@@ -71,6 +71,8 @@ pub struct Move {
     pub cluster: Cluster,
     pub cluster_id: String,
     controllers: String,
+    /// `--command-config` of every command, if they have to log in.
+    login: Option<String>,
     /// Statuses that could not be had, for the messages of waits.
     refused: Cell<usize>,
 }
@@ -144,13 +146,21 @@ impl Move {
         let addresses = addresses.collect::<Vec<_>>().join(",");
         let cluster =
             Cluster { site: site.clone(), mode: Mode::ZooKeeper, zookeeper: Some(zookeeper), controllers, brokers };
-        Move { cluster, cluster_id, controllers: addresses, refused: Cell::new(0) }
+        Move { cluster, cluster_id, controllers: addresses, login: None, refused: Cell::new(0) }
+    }
+
+    /// Every command logs in as that file of client properties says.
+    pub fn log_in_with(&mut self, file: &Path) {
+        self.login = Some(file.display().to_string());
     }
 
     /// Runs `kedge migrate VERB --bootstrap-controller … ARGS` to its end.
     pub fn command(&self, verb: &str, args: &[&str]) -> ToolOutput {
         let mut all = vec!["migrate", verb, "--bootstrap-controller", &self.controllers];
         all.extend(args);
+        if let Some(file) = &self.login {
+            all.extend(["--command-config", file]);
+        }
         KedgeProcess::run(&self.cluster.site, all, COMMAND_DEADLINE).unwrap()
     }
 

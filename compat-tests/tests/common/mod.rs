@@ -4,6 +4,7 @@
 pub mod cluster;
 pub mod conductor;
 pub mod controller_watch;
+pub mod guard;
 pub mod large_walk;
 pub mod load;
 pub mod many_topics;
@@ -82,6 +83,13 @@ impl Kedge {
     /// Address for clients.
     pub fn bootstrap(&self) -> String {
         self.config.bootstrap()
+    }
+
+    /// `host:port` of one of its listeners.
+    pub fn address_of(&self, listener: &str) -> String {
+        let listeners = self.config.properties().get("listeners").unwrap_or_default().split(',');
+        let address = listeners.filter_map(|it| it.split_once("://")).find(|(name, _)| *name == listener);
+        address.unwrap_or_else(|| panic!("{} has no listener {listener}", self.config.name())).1.to_owned()
     }
 
     /// The value of a series (name and labels) of its `/metrics`.

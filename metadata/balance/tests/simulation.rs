@@ -236,7 +236,7 @@ fn a_controller_that_takes_over_cancels_what_the_one_before_it_began_and_nothing
     let under_way: Vec<_> = world.balancer.under_way().collect();
     let (at, to) = under_way[0];
     world.site.set_alive(to, false);
-    let mut cancelled = |under_way: Vec<_>| {
+    let cancelled = |under_way: Vec<_>| {
         let mut next = Balancer::default();
         next.take_over(under_way, world.now);
         let mut step = |minutes| next.step(&world.site.image, &world.orders, world.now + minutes * MINUTE_MS);

@@ -4,7 +4,10 @@
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use kedge_config::KafkaConfig;
-use kedge_metadata_state::{Image, TimestampMs, image::ConfigResourceType};
+use kedge_metadata_state::{
+    Image, TimestampMs,
+    image::{ConfigMap, ConfigResourceType},
+};
 use kedge_net::blocking::may_block;
 use kedge_replica::{ImageCell, Published};
 use kedge_security::{
@@ -26,6 +29,26 @@ const LOOK_INTERVAL: Duration = Duration::from_secs(60);
 /// The least time between two looks, however often metadata changes.
 const LOOK_PAUSE: Duration = Duration::from_secs(1);
 const DAY_MS: f64 = 86_400_000.0;
+
+/// What a running cluster may change of a listener that is there, as in Kafka. Whom its certificates name, and whether it asks for them, stays
+/// as the file says: else who may alter configs could come in as anybody.
+const CHANGEABLE: [&str; 10] = [
+    "ssl.keystore.type",
+    "ssl.keystore.location",
+    "ssl.keystore.password",
+    "ssl.keystore.key",
+    "ssl.keystore.certificate.chain",
+    "ssl.key.password",
+    "ssl.truststore.type",
+    "ssl.truststore.location",
+    "ssl.truststore.password",
+    "ssl.truststore.certificates",
+];
+
+fn stores_of(listener: &str, configs: &ConfigMap) -> Vec<(String, Secret)> {
+    let keys = CHANGEABLE.iter().map(|key| format!("listener.name.{}.{key}", listener.to_lowercase()));
+    keys.filter_map(|key| configs.get(&key).map(|value| (key.clone(), Secret::new(value.clone())))).collect()
+}
 
 /// Everything of a node that has stores, by listener.
 pub(super) struct Certificates {
@@ -69,11 +92,8 @@ impl Certificates {
         let keys = self.config.listener_keys(listener);
         let own = image
             .and_then(|image| image.configs.get(ConfigResourceType::Broker, &self.config.node_id.to_string()))
-            .into_iter()
-            .flat_map(|configs| configs.iter())
-            .filter(|(key, _)| key.starts_with("listener.name.") && key.contains(".ssl."))
-            .map(|(key, value)| (key.clone(), Secret::new(value.clone())))
-            .collect::<Vec<_>>();
+            .map(|configs| stores_of(listener, configs))
+            .unwrap_or_default();
         if own.is_empty() { keys } else { keys.changed(own) }
     }
 
@@ -109,6 +129,8 @@ impl Certificates {
         let mut hang_up =
             signal(SignalKind::hangup()).inspect_err(|error| warn!(%error, "SIGHUP renews no certificate")).ok();
         let mut images = image.as_ref().map(|image| image.subscribe());
+        // What is there already may name other stores than the file.
+        images.iter_mut().for_each(watch::Receiver::mark_changed);
         for (name, tls) in &self.listeners {
             certificate_doubts(&self.config, name, tls).iter().for_each(|doubt| warn!("{doubt}"));
         }
@@ -154,5 +176,21 @@ fn tell(listener: &str, whom: &str, renewed: Result<(), TlsError>) {
     match renewed {
         Ok(()) => info!(listener, "key and trust store were read anew: new {whom} have them"),
         Err(problem) => error!(listener, "the stores have changed and do not do, {whom} keep the old ones: {problem}"),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_running_cluster_changes_stores_and_nothing_else() {
+        let configs =
+            ["ssl.keystore.location", "ssl.principal.mapping.rules", "ssl.client.auth", "ssl.allow.dn.changes"];
+        let configs: ConfigMap =
+            configs.iter().map(|key| (format!("listener.name.external.{key}"), "x".to_owned())).collect();
+        let changed = stores_of("EXTERNAL", &configs);
+        assert_eq!(changed, [("listener.name.external.ssl.keystore.location".to_owned(), Secret::new("x"))]);
+        assert_eq!(stores_of("INTERNAL", &configs), []);
     }
 }

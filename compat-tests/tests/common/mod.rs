@@ -47,14 +47,24 @@ impl Kedge {
     }
 
     /// As [`Self::spawn`], in the cluster of that id. A node in ZooKeeper mode learns the id from ZooKeeper.
-    pub fn spawn_in(site: &TestSite, mut config: KafkaConfig, cluster_id: &str) -> Kedge {
+    pub fn spawn_in(site: &TestSite, config: KafkaConfig, cluster_id: &str) -> Kedge {
+        if config.properties().get("process.roles").is_some() {
+            Kedge::format(site, &config, cluster_id, &[]);
+        }
+        Kedge::spawn_formatted(site, config)
+    }
+
+    /// Formats a node's directories.
+    pub fn format(site: &TestSite, config: &KafkaConfig, cluster_id: &str, more: &[&str]) {
+        let file = config.write().unwrap().display().to_string();
+        let format = ["storage", "format", "-t", cluster_id, "-c", &file].into_iter().chain(more.iter().copied());
+        KedgeProcess::run(site, format, SOON).unwrap().success().unwrap();
+    }
+
+    /// Starts a node on directories that are ready for it, without waiting.
+    pub fn spawn_formatted(site: &TestSite, mut config: KafkaConfig) -> Kedge {
         if config.properties().get(ADMIN_KEY).is_none() {
             config = config.with(ADMIN_KEY, format!("127.0.0.1:{}", site.next_port()));
-        }
-        let file = config.write().unwrap().display().to_string();
-        if config.properties().get("process.roles").is_some() {
-            let format = ["storage", "format", "-t", cluster_id, "-c", &file];
-            KedgeProcess::run(site, format, SOON).unwrap().success().unwrap();
         }
         let process = Kedge::process(site, &config);
         Kedge { site: site.clone(), config, process }

@@ -123,7 +123,7 @@ fn copy_target(raft: &Image, tree: &Image) -> Image {
         let settle = |partition: &Arc<PartitionImage>| with_known_directories(raft, &with_first_leader(partition));
         let partitions = topic.partitions.iter().map(|(partition_id, partition)| (*partition_id, settle(partition)));
         let settled = TopicImage { partitions: partitions.collect(), ..TopicImage::clone(topic) };
-        target.topics.by_id.insert(topic.topic_id, Arc::new(settled));
+        target.topics.insert(Arc::new(settled));
     }
     target.next_producer_id = raft.next_producer_id.max(tree.next_producer_id) + skipped_producer_ids();
     target.security = security::target(raft, tree);

@@ -1,4 +1,5 @@
-//! Kedge's evaluator of ACLs beside Apache's: a generated set of rules and requests is judged alike by both.
+//! Kedge's evaluator of ACLs beside Apache's: a generated set of rules and requests is judged alike by both. And a node of which Apache's
+//! tools ask what their users may not have.
 
 use std::{fmt::Write, path::Path, time::Duration};
 
@@ -10,8 +11,9 @@ use kedge_metadata_state::{
     records::AccessControlEntryRecord,
     split_mix,
 };
-use kedge_real_parts::{JavaProgram, TestSite};
+use kedge_real_parts::{JavaProgram, JavaTool, KedgeProcess, TEST_CLUSTER_ID, TestSite};
 
+const SOON: Duration = Duration::from_secs(60);
 const SEED: u64 = 0x6b65_6467;
 /// Clusters, each with rules and settings of its own.
 const CLUSTERS: usize = 250;
@@ -114,7 +116,7 @@ fn ten_thousand_requests_are_judged_as_apaches_authorizer_does() {
     std::fs::write(&files[0], &script).unwrap();
     let source = Path::new(env!("CARGO_MANIFEST_DIR")).join("clients/Decisions.java");
     let mut apache = JavaProgram::compile(&site, &source).unwrap().spawn("decisions", &files).unwrap();
-    assert!(apache.wait_for_exit(Duration::from_secs(60)).unwrap().success());
+    assert!(apache.wait_for_exit(SOON).unwrap().success());
     let answers = std::fs::read_to_string(&files[1]).unwrap();
     let answers: Vec<&str> = answers.lines().collect();
     assert_eq!(answers.len(), expected.len());
@@ -124,4 +126,50 @@ fn ten_thousand_requests_are_judged_as_apaches_authorizer_does() {
         let ours = if *is_allowed { "ALLOWED" } else { "DENIED" };
         assert_eq!(ours, *apache, "question {number}: {question}; rules and questions are in {}", files[0].display());
     }
+}
+
+#[test]
+fn a_user_without_rights_neither_sees_nor_makes_a_topic() {
+    let site = TestSite::new("a_node_with_rights").unwrap();
+    let [nodes, clients, controller] = [(); 3].map(|()| site.next_port());
+    let file = site.directory().join("server.properties");
+    let properties = format!(
+        "process.roles=broker,controller\nnode.id=1\ncontroller.quorum.voters=1@127.0.0.1:{controller}\n\
+         listeners=NODES://127.0.0.1:{nodes},CLIENTS://127.0.0.1:{clients},CONTROLLER://127.0.0.1:{controller}\n\
+         listener.security.protocol.map=NODES:PLAINTEXT,CLIENTS:SASL_PLAINTEXT,CONTROLLER:PLAINTEXT\n\
+         inter.broker.listener.name=NODES\ncontroller.listener.names=CONTROLLER\nkedge.admin.listen=\nlog.dirs={}\n\
+         listener.name.clients.sasl.enabled.mechanisms=PLAIN\n\
+         listener.name.clients.plain.sasl.jaas.config=org.apache.kafka.common.security.plain.PlainLoginModule required \
+         user_admin=\"of-admin\" user_alice=\"of-alice\";\n\
+         authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer\n\
+         super.users=User:ANONYMOUS;User:admin\n",
+        site.directory().join("data").display()
+    );
+    std::fs::write(&file, properties).unwrap();
+    let file = file.to_str().unwrap();
+    let format = ["storage", "format", "-t", TEST_CLUSTER_ID, "-c", file];
+    KedgeProcess::run(&site, format, SOON).unwrap().success().unwrap();
+    let mut node = KedgeProcess::start(&site, "kedge", ["server", file], site.directory()).unwrap();
+    node.wait_for_log_line(&["Kafka Server started"], SOON).unwrap();
+
+    let bootstrap = format!("127.0.0.1:{clients}");
+    let topics = |user: &str, args: &[&str]| {
+        let login = site.directory().join(format!("{user}.properties"));
+        let jaas = "org.apache.kafka.common.security.plain.PlainLoginModule required";
+        let text = format!(
+            "security.protocol=SASL_PLAINTEXT\nsasl.mechanism=PLAIN\n\
+             sasl.jaas.config={jaas} username=\"{user}\" password=\"of-{user}\";\n"
+        );
+        std::fs::write(&login, text).unwrap();
+        let login = ["--command-config", login.to_str().unwrap()];
+        JavaTool::topics(&site, &bootstrap).args(login).args(args.iter().copied()).run().unwrap()
+    };
+    let create = ["--create", "--topic", "orders", "--partitions", "1", "--replication-factor", "1"];
+    let refused = topics("alice", &create);
+    assert!(format!("{refused:?}").contains("TopicAuthorizationException"), "{refused:?}");
+    topics("admin", &create).success().unwrap();
+    assert!(topics("admin", &["--list"]).success().unwrap().contains("orders"));
+    assert!(!topics("alice", &["--list"]).success().unwrap().contains("orders"));
+    let denied = ["Principal = User:alice is Denied operation = CREATE", "for request = CreateTopics"];
+    node.wait_for_log_line(&denied, SOON).unwrap();
 }

@@ -193,7 +193,8 @@ fn whoever_is_turned_away_reads_apaches_words() {
             writeln!(told, "{mechanism}: {line}").unwrap();
             let python = Python::run(&site, Path::new(CLIENTS), [&*bootstrap, TOPIC, mechanism, name, password], SOON);
             let python = python.unwrap().success().unwrap();
-            told.push_str(&python.replace(&bootstrap, "BOOTSTRAP"));
+            let port = bootstrap.rsplit(':').next().unwrap();
+            told.push_str(&python.replace(&bootstrap, "BOOTSTRAP").replace(port, "PORT"));
         }
         told
     };

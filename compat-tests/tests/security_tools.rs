@@ -79,12 +79,13 @@ fn start_kedge(site: &TestSite, config: &KafkaConfig) -> ManagedProcess {
 }
 
 /// What differs from run to run: ids, HMACs, dates, places in Java's code, and the order of what is a set.
-fn lines(file: &Path) -> Vec<String> {
-    let text = std::fs::read_to_string(file).unwrap();
+fn lines(file: &Path, bootstrap: &str) -> Vec<String> {
+    let text = std::fs::read_to_string(file).unwrap().replace(bootstrap, "BOOTSTRAP");
     let mut in_run: Vec<String> = Vec::new();
     let mut all = Vec::new();
     for line in text.lines().filter(|line| !line.starts_with("\tat ")) {
         let words = line
+            .trim()
             .split(' ')
             .map(|word| if word.len() > 15 && word.ends_with(['=', 'A', 'Q', 'g', 'w']) { "ID" } else { word });
         let line = words.collect::<Vec<_>>().join(" ");
@@ -124,7 +125,8 @@ fn apaches_tools_print_on_kedge_what_they_print_on_apache() {
     let mut run = program.spawn("tools", args).unwrap();
     run.wait_for_log_line(&["all lines were run"], RUN).unwrap();
 
-    let [on_apache, on_kedge] = ["0", "1"].map(|cluster| lines(&file.with_extension(cluster)));
+    let on_apache = lines(&file.with_extension("0"), &apache.bootstrap());
+    let on_kedge = lines(&file.with_extension("1"), &kedge_config.bootstrap());
     let differences = on_apache.iter().zip(&on_kedge).filter(|(apache, kedge)| apache != kedge);
     let differences: Vec<String> =
         differences.map(|(apache, kedge)| format!("Apache: {apache}\nKedge:  {kedge}")).collect();

@@ -257,6 +257,7 @@ mod tests {
         let sources = [
             include_str!("readiness.rs"),
             include_str!("files.rs"),
+            include_str!("../../broker/server/src/startup/authorizer.rs"),
             include_str!("../../broker/server/src/startup/migration.rs"),
             include_str!("../../broker/server/src/startup/zookeeper/node.rs"),
             include_str!("runtime/board.rs"),

@@ -239,10 +239,15 @@ impl Connection {
                 }
             }
             if heard_again_at > Instant::now() {
+                // Whoever is gone by then must not hold a descriptor.
+                let idle_at = Instant::now() + shared.limits.idle;
                 tokio::select! {
                     biased;
                     _ = self.shutdown.wait_for(|stopping| *stopping) => return Ended::Shutdown,
-                    () = sleep_until(heard_again_at) => {}
+                    () = sleep_until(heard_again_at.min(idle_at)) => {}
+                }
+                if heard_again_at > idle_at {
+                    return Ended::Idle;
                 }
             }
             if self.misled.hears(api_key, is_elsewhere) {

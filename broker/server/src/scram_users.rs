@@ -69,6 +69,10 @@ impl ScramUsers for ImageUsers {
     fn token(&self, hash: ScramHash, token_id: &str) -> Option<TokenCredential> {
         let image = self.image()?;
         let (token, key) = (image.security.delegation_tokens.get(token_id)?, self.token_key.as_ref()?);
+        // A log-in is of a `User`, whoever else Apache Kafka may have given a token.
+        if !token.owner.starts_with("User:") {
+            return None;
+        }
         let place = (token_id.to_owned(), hash);
         let derived = || self.derived.lock().unwrap_or_else(PoisonError::into_inner);
         let known = derived().get(&place).cloned();

@@ -155,17 +155,19 @@ fn get(port: u16, path: &str) -> String {
     answer.split_once("\r\n\r\n").unwrap().1.to_owned()
 }
 
-/// A combined node that has had work serves every metric that `docs/metrics.md` lists, but for those of a move, and no other.
+/// A combined node that has had work serves every metric that `docs/metrics.md` lists, but for those of a move, and of TLS, and no other.
 fn served_as_documented(metrics: &str) {
-    const OF_A_MOVE: [&str; 3] = [
+    const NOT_HERE: [&str; 5] = [
         "kafka_controller_kafkacontroller_zkwritebehindlag",
         "kedge_migration_copy_frozen_seconds",
         "kedge_migration_mirror_lag",
+        "kedge_network_handshakes_failed_total",
+        "kedge_tls_certificate_expiry_days",
     ];
     let page = fs::read_to_string(concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/metrics.md")).unwrap();
     let (_, tables) = page.split_once("<!-- Below").unwrap();
     let listed = tables.lines().filter_map(|line| line.strip_prefix("| `")?.split_once('`'));
-    let listed: BTreeSet<&str> = listed.map(|(name, _)| name).filter(|name| !OF_A_MOVE.contains(name)).collect();
+    let listed: BTreeSet<&str> = listed.map(|(name, _)| name).filter(|name| !NOT_HERE.contains(name)).collect();
     let served: BTreeSet<&str> =
         metrics.lines().filter_map(|line| line.strip_prefix("# TYPE ")?.split(' ').next()).collect();
     assert_eq!(served, listed);
@@ -266,9 +268,10 @@ fn check_config_says_by_its_exit_code_whether_a_node_starts() {
     assert!(text(&checked.stdout).contains("translated to listeners=PLAINTEXT://:9091\n"));
     let full = kedge(&["server", "--check-config=full", file.to_str().unwrap()]);
     assert!(text(&full.stdout).contains("\nauto.create.topics.enable=true\n"));
-    let refused = kedge(&["server", file.to_str().unwrap(), "--check-config", "--override", "zookeeper.set.acl=true"]);
+    let refused =
+        kedge(&["server", file.to_str().unwrap(), "--check-config", "--override", "authorizer.class.name=a.b.C"]);
     assert_eq!(refused.status.code(), Some(1));
-    assert!(text(&refused.stderr).starts_with("zookeeper.set.acl: "), "{}", text(&refused.stderr));
+    assert!(text(&refused.stderr).starts_with("authorizer.class.name: "), "{}", text(&refused.stderr));
     assert!(text(&refused.stdout).contains("refused: "), "{}", text(&refused.stdout));
     assert_eq!(kedge(&["server", "--check-config", "/no/such/file"]).status.code(), Some(1));
 }

@@ -6,6 +6,7 @@ use std::{collections::BTreeMap, sync::LazyLock};
 
 use base64::prelude::{BASE64_STANDARD, Engine as _};
 use bytes::Bytes;
+use kedge_metadata_state::record::{HIDDEN, shown_config_value};
 use kedge_protocol::wire::{DecodeError, Decoder};
 use kedge_schema::{Field, Message, Type};
 use serde_json::{Map, Value};
@@ -51,12 +52,24 @@ pub(crate) fn metadata_record(frame: Bytes) -> Result<Value, DecodeError> {
     if !schema.versions.contains(record_version) {
         return Err(unknown("metadata record version", version));
     }
-    let data = read(schema, &mut input, record_version)?;
+    let mut data = read(schema, &mut input, record_version)?;
+    hide_secrets(schema.name(), &mut data);
     let mut json = Map::new();
     json.insert("type".to_owned(), capitals(schema.name()).into());
     json.insert("version".to_owned(), record_version.into());
     json.insert("data".to_owned(), data);
     Ok(Value::Object(json))
+}
+
+/// People pass printouts on.
+fn hide_secrets(record: &str, data: &mut Value) {
+    if record == "UserScramCredentialRecord" {
+        data["storedKey"] = HIDDEN.into();
+        data["serverKey"] = HIDDEN.into();
+    }
+    if let ("ConfigRecord", Some(name), Some(value)) = (record, data["name"].as_str(), data["value"].as_str()) {
+        data["value"] = shown_config_value(name, value).into();
+    }
 }
 
 /// The fields of a named message in a version; None if the version is unknown.

@@ -261,7 +261,9 @@ impl Plan<'_> {
         let remove = |acl: &AccessControlEntryRecord| {
             MetadataRecord::RemoveAccessControlEntry(RemoveAccessControlEntryRecord { id: acl.id })
         };
-        if self.scope == DiffScope::All {
+        // An id that says something else now can only be followed by ids.
+        let is_changed = || from.diff(to).any(|item| matches!(item, DiffItem::Update { .. }));
+        if self.scope == DiffScope::All || is_changed() {
             return self.map(from, to, MetadataRecord::AccessControlEntry, remove);
         }
         let [gone, new] = changed_acls(from, to);
@@ -335,10 +337,7 @@ fn changed_acls<'a>(from: &'a Acls, to: &'a Acls) -> [Vec<&'a AccessControlEntry
         match item {
             DiffItem::Add(_, after) => new.push(after),
             DiffItem::Remove(_, before) => gone.push(before),
-            DiffItem::Update { old: (_, before), new: (_, after) } => {
-                gone.push(before);
-                new.push(after);
-            }
+            DiffItem::Update { .. } => {}
         }
     }
     [acls_not_in(gone, to), acls_not_in(new, from)]

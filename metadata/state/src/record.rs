@@ -84,11 +84,14 @@ impl Record {
     }
 }
 
+/// Stands for what is not shown.
+pub const HIDDEN: &str = "[hidden]";
+
 /// A config's value as it may be shown in logs, reports and proofs: secrets are not.
 pub fn shown_config_value<'a>(config_name: &str, value: &'a str) -> &'a str {
     const SECRET_WORDS: [&str; 5] = ["password", "jaas", "secret", "keystore.key", "credential"];
     let is_secret = SECRET_WORDS.iter().any(|word| config_name.contains(word));
-    if is_secret { "[hidden]" } else { value }
+    if is_secret { HIDDEN } else { value }
 }
 
 /// One line for logs: what the record is about. No secret is shown.

@@ -55,8 +55,12 @@ mod tests {
 
     fn after(raft: &Image, batches: &[Vec<Record>]) -> Image {
         let mut delta = Delta::new(raft);
-        for batch in batches {
-            delta.replay_all(batch).expect("fits");
+        let is_marker = |record: &&Record| {
+            use MetadataRecord::{BeginTransaction, EndTransaction};
+            matches!(record, Record::Metadata(BeginTransaction(_) | EndTransaction(_)))
+        };
+        for record in batches.iter().flatten().filter(|record| !is_marker(record)) {
+            delta.replay(record).expect("fits");
         }
         delta.apply().0
     }

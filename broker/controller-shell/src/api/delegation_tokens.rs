@@ -54,6 +54,10 @@ pub(super) async fn create_token<D: Decider>(
     if !may_ask(&context) {
         return refused(ErrorCode::DELEGATION_TOKEN_REQUEST_NOT_ALLOWED);
     }
+    // Whoever logs in by the token is a `User` of that name.
+    if !owner.starts_with("User:") {
+        return refused(ErrorCode::INVALID_PRINCIPAL_TYPE);
+    }
     if owner != requester && !context.authorize(Operation::CreateTokens, Resource::User(&owner)) {
         return refused(ErrorCode::DELEGATION_TOKEN_AUTHORIZATION_FAILED);
     }

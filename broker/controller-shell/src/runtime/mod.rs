@@ -446,7 +446,7 @@ impl Runtime {
                         settled = Settled::Conflict;
                     }
                     Some(Outcome::NotHeld(record)) => {
-                        warn!(?record, "the metadata store has no place for this record");
+                        warn!(%record, "the metadata store has no place for this record");
                         settled = Settled::NotHeld;
                     }
                     Some(Outcome::TooLarge) => settled = Settled::TooLarge,

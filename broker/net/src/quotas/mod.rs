@@ -21,7 +21,6 @@ use kedge_metadata_state::image::SecurityImage;
 use tokio::time::Instant;
 use tracing::warn;
 
-use crate::blocking::may_block;
 pub use limits::{Client, Kind, Limits};
 pub(crate) use payer::Bill;
 pub use payer::Payer;
@@ -41,6 +40,8 @@ pub struct Quotas {
     limits: RwLock<Arc<Limits>>,
     /// Addresses of hosts that limits name.
     hosts: Mutex<BTreeMap<String, Vec<IpAddr>>>,
+    /// What was followed last.
+    followed: Mutex<SecurityImage>,
     budgets: Mutex<Budgets>,
 }
 
@@ -73,26 +74,46 @@ impl Quotas {
             is_on: AtomicBool::new(false),
             limits: RwLock::default(),
             hosts: Mutex::default(),
+            followed: Mutex::default(),
             budgets: Mutex::new(budgets),
         }
     }
 
-    /// Takes the limits of an image.
-    pub fn follow(&self, image: &SecurityImage) {
-        let mut known = std::mem::take(&mut *lock(&self.hosts));
-        let mut named = BTreeMap::new();
-        let resolve = |host: &str| {
+    /// Takes the limits of an image. Hosts that go by a name are looked up beside it: their limits hold once their addresses are known.
+    pub fn follow(self: &Arc<Self>, image: &SecurityImage) {
+        *lock(&self.followed) = image.clone();
+        let unknown = self.take(image);
+        if !unknown.is_empty() {
+            let quotas = self.clone();
+            std::thread::spawn(move || {
+                let found = unknown.into_iter().filter_map(|host| resolve(&host).map(|addresses| (host, addresses)));
+                let found: Vec<_> = found.collect();
+                lock(&quotas.hosts).extend(found);
+                let image = lock(&quotas.followed).clone();
+                quotas.take(&image);
+            });
+        }
+    }
+
+    /// Returns the hosts of which no address is known.
+    fn take(&self, image: &SecurityImage) -> Vec<String> {
+        let mut hosts = lock(&self.hosts);
+        let known = std::mem::take(&mut *hosts);
+        let mut unknown = Vec::new();
+        let limits = Limits::new(image, |host| {
             if let Ok(address) = host.parse() {
                 return vec![address];
             }
-            let addresses = known.remove(host).unwrap_or_else(|| resolve(host));
-            named.insert(host.to_owned(), addresses.clone());
-            addresses
-        };
-        let limits = Limits::new(image, resolve);
-        *lock(&self.hosts) = named;
+            let Some(addresses) = known.get(host) else {
+                unknown.push(host.to_owned());
+                return Vec::new();
+            };
+            hosts.insert(host.to_owned(), addresses.clone());
+            addresses.clone()
+        });
         *self.limits.write().unwrap_or_else(PoisonError::into_inner) = Arc::new(limits);
         self.is_on.store(!image.client_quotas.is_empty(), Ordering::Relaxed);
+        unknown
     }
 
     /// Whether anybody has a limit.
@@ -159,14 +180,11 @@ impl Quotas {
     }
 }
 
-fn resolve(host: &str) -> Vec<IpAddr> {
-    match may_block(|| (host, 0).to_socket_addrs()) {
-        Ok(addresses) => addresses.map(|address| address.ip()).collect(),
-        Err(error) => {
-            warn!(host, %error, "a connection quota does not hold: its host has no address");
-            Vec::new()
-        }
-    }
+fn resolve(host: &str) -> Option<Vec<IpAddr>> {
+    let found = (host, 0).to_socket_addrs();
+    let found =
+        found.inspect_err(|error| warn!(host, %error, "a connection quota does not hold: its host has no address"));
+    Some(found.ok()?.map(|address| address.ip()).collect())
 }
 
 fn lock<T>(shared: &Mutex<T>) -> MutexGuard<'_, T> {

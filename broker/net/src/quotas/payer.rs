@@ -39,6 +39,8 @@ impl Payer {
 
     /// The bill of a request that has just come.
     pub(crate) fn bill(&self, user: Arc<str>, client_id: Option<Arc<str>>, api_key: ApiKey, size_bytes: usize) -> Bill {
+        // Of a request before that had no bill.
+        self.state.is_exempt.store(false, Ordering::Relaxed);
         Bill { payer: self.clone(), user, client_id, api_key, size_bytes, busy: Duration::ZERO }
     }
 

@@ -41,8 +41,7 @@ use tracing::{error, info, warn};
 pub(crate) use self::renewal::certificate_doubts;
 use self::{
     authorizer::RoleAuthorizer, broker::RunningBroker, controller::RunningController, node_keys::ZooKeeperKeys,
-    renewal::Certificates,
-    security::Security,
+    renewal::Certificates, security::Security,
 };
 use crate::{
     admin_http::RunningAdmin,

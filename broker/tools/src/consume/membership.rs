@@ -97,6 +97,12 @@ impl Membership {
         // The coordinator answers when all members have come, or their time is up.
         let deadline = self.settings.rebalance_timeout + Duration::from_secs(5);
         let asked = client.once(Target::CoordinatorOf(&self.settings.name), ANY_VERSION, |_| request, deadline).await;
+        let is_denied = |error: &ToolError| error.0 == refusal(ErrorCode::GROUP_AUTHORIZATION_FAILED.0, None).0;
+        let asked = match asked {
+            // Asking again changes nothing.
+            Err(error) if is_denied(&error) => return Err(error),
+            asked => asked,
+        };
         let Some(answer) = self.answered(asked) else { return Ok(Step::Again) };
         match ErrorCode(answer.error_code) {
             ErrorCode::NONE => {

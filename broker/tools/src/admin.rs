@@ -322,7 +322,8 @@ impl AdminClient {
                 sleep(RETRY_PAUSE).await;
                 Ok(None)
             }
-            _ => Err(refusal(found.error_code, found.error_message)),
+            // Brokers word it as they like; the code is what callers look for.
+            _ => Err(refusal(found.error_code, None)),
         }
     }
 

@@ -31,7 +31,7 @@ cp -R "$tree/config" "$root/usr/share/kedge/config"
 install -D -m 644 "$here/LICENSE" "$root/usr/share/doc/kedge/copyright"
 install -m 755 "$here"/scripts/dist/debian/{postinst,prerm,postrm} "$root/DEBIAN/"
 install -m 644 "$here/scripts/dist/debian/conffiles" "$root/DEBIAN/"
-size_kib=$(du -sk "$root" | cut -f 1)
+size_kib=$(du -sk --apparent-size "$root" | cut -f 1)
 sed "s/@VERSION@/$version/; s/@ARCH@/$arch/; s/@SIZE_KIB@/$size_kib/" "$here/scripts/dist/debian/control.in" >"$root/DEBIAN/control"
 
 mkdir -p "$out"

@@ -13,8 +13,8 @@ use common::{
     wire,
 };
 use kedge_protocol::messages::{
-    DescribeConfigsRequest, MetadataRequest, describe_configs_request::DescribeConfigsResource,
-    metadata_request::MetadataRequestTopic,
+    DescribeClientQuotasRequest, DescribeConfigsRequest, MetadataRequest,
+    describe_configs_request::DescribeConfigsResource, metadata_request::MetadataRequestTopic,
 };
 use kedge_real_parts::{
     ClassPath, JavaTool, KafkaConfig, Properties, TestSite, ToolOutput, ZooKeeperEnsemble, ZooKeeperVersion, eventually,
@@ -26,6 +26,7 @@ const BROKER: i8 = 4;
 const SOURCE_TOPIC: i8 = 1;
 const SOURCE_BROKER: i8 = 2;
 const DESCRIBE_CONFIGS_VERSION: i16 = 2;
+const DESCRIBE_QUOTAS_VERSION: i16 = 1;
 const METADATA_WITH_IDS: i16 = 10;
 const SHAPE: Shape = Shape { n_zookeeper_servers: 1, n_controllers: 0, n_brokers: 2 };
 
@@ -84,7 +85,7 @@ fn old_tools_change_a_cluster_that_kedge_rules() {
         let began = Instant::now();
         let topic = format!("orders-of-{}", version.name());
         a_topic_is_created_and_extended(&tools, &cluster, &topic);
-        configs_are_changed(&tools, &mut cluster, &topic);
+        configs_are_changed(&tools, &cluster, &topic);
         preferred_leaders_are_elected(&tools, &mut cluster, &topic);
         a_partition_is_moved(&tools, &cluster, &topic);
         the_topic_is_deleted_and_made_again(&tools, &cluster, &topic);
@@ -146,7 +147,7 @@ fn wait_for_configs(address: &str, resource_type: i8, name: &str, wanted: &[&str
     .unwrap();
 }
 
-fn configs_are_changed(tools: &Tools, cluster: &mut Cluster, topic: &str) {
+fn configs_are_changed(tools: &Tools, cluster: &Cluster, topic: &str) {
     tools.alter_config("topics", topic, &["--add-config", "max.message.bytes=200001"]);
     let addresses: Vec<String> = cluster.brokers.iter().map(common::Kedge::bootstrap).collect();
     for address in &addresses {
@@ -160,9 +161,17 @@ fn configs_are_changed(tools: &Tools, cluster: &mut Cluster, topic: &str) {
     wait_for_configs(&addresses[0], BROKER, "1", &["leader.replication.throttled.rate=1000003"]);
     tools.alter_config("brokers", "1", &["--delete-config", "leader.replication.throttled.rate"]);
     wait_for_configs(&addresses[0], BROKER, "1", &[]);
-    // The tool says that it is done.
     tools.alter_config("clients", "reader", &["--add-config", "consumer_byte_rate=1000"]);
-    cluster.brokers[0].process.wait_for_log_line(&["/config/clients/reader", "without effect"], SOON).unwrap();
+    for address in &addresses {
+        eventually(SOON, format!("the client's quota on {address}"), || {
+            let all = DescribeClientQuotasRequest::default();
+            let answer = wire::call(address, DESCRIBE_QUOTAS_VERSION, &all, ASK_PATIENCE)?;
+            let values = answer.entries.iter().flatten().flat_map(|entry| &entry.values);
+            let found: Vec<_> = values.map(|value| (value.key.as_str(), value.value)).collect();
+            if found == [("consumer_byte_rate", 1000.0)] { Ok(()) } else { Err(format!("{found:?}")) }
+        })
+        .unwrap();
+    }
 }
 
 /// The broker that does not rule is stopped and comes back: its partitions are led elsewhere until the tool asks.

@@ -61,25 +61,9 @@ pub(super) async fn start(
         config.node_id,
         &config.controller_quorum_voters,
     ));
-    let mut raft_config = RaftNodeConfig::new(
-        config.node_id,
-        config.controller_quorum_voters.keys().copied(),
-        &config.metadata_log_dir,
-        cluster_id,
-    );
-    raft_config.snapshot_interval_bytes = config.metadata_log_max_record_bytes_between_snapshots.unsigned_abs();
-    raft_config.snapshot_interval_ms = config.metadata_log_max_snapshot_interval_ms;
-    raft_config.retention = Retention {
-        segment_size_bytes_max: u64::from(config.metadata_log_segment_bytes.unsigned_abs()),
-        // A negative size is no bound.
-        retention_size_bytes_max: u64::try_from(config.metadata_max_retention_bytes).unwrap_or(u64::MAX),
-    };
-    raft_config.timeouts = Timeouts::from_kafka(
-        settings::millis(config.controller_quorum_election_timeout_ms),
-        settings::millis(config.controller_quorum_fetch_timeout_ms),
-    );
     let raft_clock = common.clock.clone();
-    let raft = RaftNode::start(raft_config, transport, Arc::new(move || raft_clock.now_ms())).await?;
+    let raft =
+        RaftNode::start(raft_config(config, cluster_id), transport, Arc::new(move || raft_clock.now_ms())).await?;
     let log = raft.metadata_log().clone();
     // A leader is shown once all that was committed before it is here. Until then passwords that were changed may still be the old ones.
     let has_caught_up = AtomicBool::new(false);
@@ -151,6 +135,27 @@ pub(super) async fn start(
     ));
     info!(node_id = config.node_id, address = %listener.local_address, "[ControllerServer id={}] started", config.node_id);
     Ok(RunningController { raft, handle, listener, answering, acls })
+}
+
+fn raft_config(config: &KafkaConfig, cluster_id: &str) -> RaftNodeConfig {
+    let mut raft_config = RaftNodeConfig::new(
+        config.node_id,
+        config.controller_quorum_voters.keys().copied(),
+        &config.metadata_log_dir,
+        cluster_id,
+    );
+    raft_config.snapshot_interval_bytes = config.metadata_log_max_record_bytes_between_snapshots.unsigned_abs();
+    raft_config.snapshot_interval_ms = config.metadata_log_max_snapshot_interval_ms;
+    raft_config.retention = Retention {
+        segment_size_bytes_max: u64::from(config.metadata_log_segment_bytes.unsigned_abs()),
+        // A negative size is no bound.
+        retention_size_bytes_max: u64::try_from(config.metadata_max_retention_bytes).unwrap_or(u64::MAX),
+    };
+    raft_config.timeouts = Timeouts::from_kafka(
+        settings::millis(config.controller_quorum_election_timeout_ms),
+        settings::millis(config.controller_quorum_fetch_timeout_ms),
+    );
+    raft_config
 }
 
 /// A body is one byte that says which RPC, then the RPC.

@@ -44,6 +44,8 @@ impl Publisher {
     /// If the source cannot be read any further, which ends the process, as Apache's: a leader that hears of nothing would go on
     /// acknowledging records after others have taken its place.
     pub async fn follow(self, mut source: Box<dyn MetadataSource>) {
+        // A broker on ZooKeeper starts with what the tree holds, and no delta brings that again.
+        self.quotas.follow(&self.image.load().image.security);
         let mut pending: Option<(Delta, SourceStamp)> = None;
         loop {
             match source.next().await {

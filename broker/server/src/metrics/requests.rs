@@ -1,14 +1,27 @@
 //! Requests by API, connections by listener.
 
-use kedge_net::request_metrics::RequestMetrics;
+use std::borrow::Cow;
+
+use kedge_net::{node_api::NODE_API, request_metrics::RequestMetrics, rights::RAFT_RPC_API};
+use kedge_protocol::ApiKey;
 
 use super::{Page, families::*};
+
+/// No two APIs have the same, also of those that Kafka does not know.
+fn label(key: ApiKey) -> Cow<'static, str> {
+    match key {
+        RAFT_RPC_API => "KedgeRaft".into(),
+        NODE_API => "KedgeNode".into(),
+        _ if key.info().is_some() => key.name().into(),
+        _ => key.0.to_string().into(),
+    }
+}
 
 /// Prints them.
 pub fn collect_requests(metrics: &RequestMetrics, page: &mut Page) {
     let mut all_sendfile_bytes = 0;
     for (key, counts) in metrics.counts() {
-        let labels = [key.name()];
+        let labels = [&*label(key)];
         page.count(&REQUESTS, &labels, counts.requests);
         page.count(&REQUEST_TIMES_COUNT, &labels, counts.requests);
         page.put(&REQUEST_TIMES_SUM, &labels, counts.total.as_micros() as f64 / 1000.0);
@@ -32,9 +45,21 @@ mod tests {
     use std::time::Duration;
 
     use kedge_net::request_metrics::SentBytes;
-    use kedge_protocol::ApiKey;
 
     use super::*;
+
+    #[test]
+    fn each_private_api_has_a_series_of_its_own() {
+        let metrics = RequestMetrics::default();
+        let apis = [(RAFT_RPC_API, "KedgeRaft"), (NODE_API, "KedgeNode"), (ApiKey(30_001), "30001")];
+        apis.iter().for_each(|(key, _)| metrics.api(*key).answered(Duration::ZERO));
+        let mut page = Page::default();
+        collect_requests(&metrics, &mut page);
+        let text = page.to_text();
+        for (_, name) in apis {
+            assert!(text.contains(&format!("requests_total{{request=\"{name}\"}} 1")), "{text}");
+        }
+    }
 
     #[test]
     fn counts_by_api_and_listener() {

@@ -27,6 +27,15 @@ pub fn over(inner: SharedConnector, login: watch::Receiver<ClientLogin>) -> Shar
     std::sync::Arc::new(SaslConnector { inner, login })
 }
 
+/// Why there is no log-in. A refusal is `PermissionDenied`; a connection that broke may do at the next try.
+struct Failed(io::ErrorKind, String);
+
+impl From<String> for Failed {
+    fn from(refusal: String) -> Failed {
+        Failed(io::ErrorKind::PermissionDenied, refusal)
+    }
+}
+
 #[derive(Debug)]
 struct SaslConnector {
     inner: SharedConnector,
@@ -39,10 +48,10 @@ impl Connector for SaslConnector {
         let Opened { mut stream, until } = self.inner.connect(address).await?;
         let login = self.login.borrow().clone();
         let mechanism = login.mechanism();
-        let failed =
-            |what: String| io::Error::new(io::ErrorKind::PermissionDenied, format!("log-in by {mechanism}: {what}"));
+        let failed = |Failed(kind, what)| io::Error::new(kind, format!("log-in by {mechanism}: {what}"));
         let done = timeout(LOGIN_PATIENCE, log_in(&mut stream, login)).await;
-        let lifetime = done.map_err(|_| failed(format!("no end within {LOGIN_PATIENCE:?}")))?.map_err(failed)?;
+        let late = |_| Err(Failed(io::ErrorKind::TimedOut, format!("no end within {LOGIN_PATIENCE:?}")));
+        let lifetime = done.unwrap_or_else(late).map_err(failed)?;
         // Before the peer thinks so, as the Java client does.
         let ends = lifetime.map(|lifetime| Instant::now() + lifetime * 85 / 100);
         Ok(Opened { stream, until: until.into_iter().chain(ends).min() })
@@ -50,7 +59,7 @@ impl Connector for SaslConnector {
 }
 
 /// How long the session lasts, if it has an end.
-async fn log_in(stream: &mut Stream, login: ClientLogin) -> Result<Option<Duration>, String> {
+async fn log_in(stream: &mut Stream, login: ClientLogin) -> Result<Option<Duration>, Failed> {
     let mechanism = login.mechanism().name();
     // A peer closes the connection for a version that it does not know.
     let served = call(stream, 0, &ApiVersionsRequest::default()).await?.api_keys;
@@ -59,7 +68,7 @@ async fn log_in(stream: &mut Stream, login: ClientLogin) -> Result<Option<Durati
     let api_version = newest.min(SaslAuthenticateRequest::MAX_VERSION);
     let handshake = call(stream, 1, &SaslHandshakeRequest { mechanism: mechanism.to_owned() }).await?;
     if handshake.error_code != 0 {
-        return Err(format!("the peer offers {} alone", handshake.mechanisms.join(", ")));
+        return Err(format!("the peer offers {} alone", handshake.mechanisms.join(", ")).into());
     }
     let (mut exchange, mut token) =
         ClientExchange::begin(login, format!("{:032x}", u128::from_be_bytes(random_bytes())));
@@ -67,7 +76,7 @@ async fn log_in(stream: &mut Stream, login: ClientLogin) -> Result<Option<Durati
         let request = SaslAuthenticateRequest { auth_bytes: Bytes::from(token) };
         let answer = call(stream, api_version, &request).await?;
         if answer.error_code != 0 {
-            return Err(answer.error_message.unwrap_or_else(|| ErrorCode(answer.error_code).to_string()));
+            return Err(answer.error_message.unwrap_or_else(|| ErrorCode(answer.error_code).to_string()).into());
         }
         // A password's hash takes milliseconds.
         let (next, back) = elsewhere(move || (exchange.answer(&answer.auth_bytes), exchange))
@@ -84,11 +93,12 @@ async fn log_in(stream: &mut Stream, login: ClientLogin) -> Result<Option<Durati
     }
 }
 
-async fn call<R: Request>(stream: &mut Stream, api_version: i16, request: &R) -> Result<R::Response, String> {
+async fn call<R: Request>(stream: &mut Stream, api_version: i16, request: &R) -> Result<R::Response, Failed> {
     call_on(stream, api_version, request).await.map_err(|problem: ClientError| match problem {
         ClientError::Io(error) if error.kind() == io::ErrorKind::UnexpectedEof => {
-            "the peer has closed the connection; does this listener speak SASL?".to_owned()
+            Failed(error.kind(), "the peer has closed the connection; does this listener speak SASL?".to_owned())
         }
-        other => other.to_string(),
+        ClientError::Io(error) => Failed(error.kind(), error.to_string()),
+        other => Failed(io::ErrorKind::Other, other.to_string()),
     })
 }

@@ -60,6 +60,13 @@ pub enum ClientError {
     Protocol(String),
 }
 
+impl ClientError {
+    /// The log-in was refused, or TLS by either end: it will be at the next try too.
+    pub fn is_refusal(&self) -> bool {
+        matches!(self, ClientError::Io(error) if matches!(error.kind(), io::ErrorKind::PermissionDenied | io::ErrorKind::InvalidData))
+    }
+}
+
 fn listed(served: &Option<RangeInclusive<i16>>) -> String {
     served
         .as_ref()
@@ -224,7 +231,13 @@ pub(crate) async fn call_on<R: Request>(
 /// arrives.
 async fn read_frame(stream: &mut Stream, correlation_id: i32) -> Result<Bytes, ClientError> {
     let claimed = stream.read_i32().await?;
-    let echoed = stream.read_i32().await?;
+    let echoed = stream.read_i32().await.map_err(|error| match claimed.to_be_bytes() {
+        // An alert of TLS, which has seven bytes.
+        [0x15, 3, ..] => {
+            io::Error::new(io::ErrorKind::InvalidData, "the peer speaks TLS: security.protocol must be SSL or SASL_SSL")
+        }
+        _ => error,
+    })?;
     // Whoever does not speak Kafka's protocol shows it here, before the length that its first bytes spell is waited for.
     let size_bytes = usize::try_from(claimed).ok().filter(|size| *size >= 4 && echoed == correlation_id);
     let size_bytes = size_bytes.ok_or_else(|| {

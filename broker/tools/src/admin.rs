@@ -274,13 +274,14 @@ impl AdminClient {
         }
     }
 
-    /// An address with a connection, or one that takes a connection now.
+    /// An address with a connection, or one that takes a connection now. Who is turned away and let in nowhere does not try again.
     async fn any_address(&mut self, give_up_at: Instant) -> Result<Option<String>, ToolError> {
         loop {
             if let Some(address) = self.peers.keys().next() {
                 return Ok(Some(address.clone()));
             }
             let known = self.brokers.values().chain(&self.bootstrap).cloned();
+            let mut refused = None;
             for address in known.collect::<Vec<String>>() {
                 let time_left = give_up_at.saturating_duration_since(Instant::now()).max(RETRY_PAUSE);
                 let connected = timeout(time_left, Peer::connect(&self.connector, &address, &self.client_id)).await;
@@ -289,8 +290,14 @@ impl AdminClient {
                         self.peers.insert(address.clone(), peer);
                         return Ok(Some(address));
                     }
+                    Err(PeerError::Connection(error)) if error.is_refusal() => {
+                        refused = Some(format!("Connection to node ({address}) failed authentication due to: {error}"));
+                    }
                     Err(error) => self.lost(&address, &error),
                 }
+            }
+            if let Some(refused) = refused {
+                return Err(ToolError(refused));
             }
             let time_left = give_up_at.saturating_duration_since(Instant::now());
             if time_left <= RETRY_PAUSE {

@@ -86,9 +86,17 @@ impl Connection {
 
     /// As [`Self::client`], where an older flag may name the servers.
     fn client_or(&self, broker_list: Option<&str>, client_id: &str) -> Result<Option<AdminClient>, ToolError> {
-        let connector = connector_by(self.command_config.as_deref())?;
+        let file = self.command_config.as_deref();
+        let values = KeyValues::of(file, &[])?;
+        let connector =
+            file.map_or_else(|| Ok(connector::plain()), |file| values.connector().map_err(in_file(file)))?;
         let servers = self.bootstrap_server.as_deref().or(broker_list);
-        servers.map(|servers| Ok(AdminClient::new(servers, client_id)?.by(connector))).transpose()
+        let Some(servers) = servers else { return Ok(None) };
+        let client = AdminClient::new(servers, client_id)?.by(connector);
+        Ok(Some(match values.number("default.api.timeout.ms")? {
+            Some(patience_ms) => client.with_patience(std::time::Duration::from_millis(patience_ms)),
+            None => client,
+        }))
     }
 }
 

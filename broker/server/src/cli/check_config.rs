@@ -3,7 +3,10 @@
 use std::{collections::BTreeSet, fmt::Write as _, io::Write, path::Path, process::ExitCode};
 
 use kedge_config::{ConfigError, JudgedLine, KafkaConfig, Properties, SecurityProtocol, Verdict, judge_lines};
-use kedge_security::tls::{ServerTls, TlsError};
+use kedge_security::{
+    sasl::{Mechanism, keys},
+    tls::{ServerTls, TlsError},
+};
 use kedge_tools::ToolError;
 
 use super::{
@@ -74,7 +77,11 @@ fn report(
     }
     let mut lines = judge_lines(properties, overrides);
     let loaded = KafkaConfig::from_properties(properties, overrides);
-    let loaded = loaded.and_then(|(config, warnings)| Ok((certificate_doubts(&config)?, config, warnings)));
+    let loaded = loaded.and_then(|(config, warnings)| {
+        let doubts = certificate_doubts(&config)?;
+        check_logins(&config)?;
+        Ok((doubts, config, warnings))
+    });
     if let Err(error) = &loaded {
         for line in lines.iter_mut().filter(|line| line.key == error.key && line.verdict == Verdict::Honoured) {
             (line.verdict, line.doubt) = (Verdict::Refused(error.problem.clone()), None);
@@ -145,6 +152,31 @@ fn certificate_doubts(config: &KafkaConfig) -> Result<Vec<String>, ConfigError> 
         doubts.extend(startup::certificate_doubts(config, &listener.name, &tls));
     }
     Ok(doubts)
+}
+
+/// Reads how clients log in at each listener. No identity provider is asked, and a JAAS file is not missed: `KAFKA_OPTS` may be set for the
+/// node alone.
+fn check_logins(config: &KafkaConfig) -> Result<(), ConfigError> {
+    let check = |listener: &str| {
+        let sections = keys::jaas_sections(&std::env::var("KAFKA_OPTS").unwrap_or_default())?;
+        let own = config.listener_keys(listener);
+        for mechanism in keys::enabled_mechanisms(&own)? {
+            keys::refuse_callbacks(&own, mechanism)?;
+            keys::server_modules(&own, listener, mechanism, &sections)?;
+            keys::session_max(&own, mechanism)?;
+            if mechanism == Mechanism::OauthBearer {
+                keys::token_rules(&own)?;
+            }
+        }
+        Ok::<(), String>(())
+    };
+    for listener in &config.listeners {
+        if matches!(listener.security_protocol, SecurityProtocol::SaslPlaintext | SecurityProtocol::SaslSsl) {
+            check(&listener.name)
+                .map_err(|problem| ConfigError::new(format!("listener {}", listener.name), problem))?;
+        }
+    }
+    Ok(())
 }
 
 /// Entries wider than this do not widen the column.

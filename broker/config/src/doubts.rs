@@ -18,7 +18,7 @@ const EMPTY_IS_NOT_UNSET: [&str; 4] =
 pub(super) fn of_entry(entry: &Entry) -> Option<String> {
     let (key, value) = (trim(&entry.key), trim(&entry.value));
     if let Some(next) = entry.joined.iter().find(|next| effect(next).is_some()) {
-        return Some(format!("the line ends with a backslash, so {next} in the next one is part of the value"));
+        return Some(swallowed(next));
     }
     if entry.has_no_break_space && value.is_ascii() {
         return Some(
@@ -37,6 +37,10 @@ pub(super) fn of_entry(entry: &Entry) -> Option<String> {
         )),
         _ => of_value(key, value),
     }
+}
+
+pub(super) fn swallowed(next: &str) -> String {
+    format!("the line ends with a backslash, so {next} in the next one is part of the value")
 }
 
 fn shown(key: &str, value: &str) -> String {

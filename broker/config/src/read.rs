@@ -68,7 +68,13 @@ impl KafkaConfig {
         let given = properties.iter().chain(overrides.iter().map(|(key, value)| (key.as_str(), value.as_str())));
         let mut values: BTreeMap<String, String> =
             given.map(|(key, value)| (trim(key).to_owned(), trim(value).to_owned())).collect();
-        let doubtful = judge_lines(properties, overrides).into_iter();
+        let lines = judge_lines(properties, overrides);
+        for (entry, line) in properties.entries().iter().zip(&lines) {
+            if let (Some(problem), Verdict::Refused(_)) = (verdict::swallowed_secret(entry), &line.verdict) {
+                return Err(ConfigError::new(&line.key, problem));
+            }
+        }
+        let doubtful = lines.into_iter();
         warnings.extend(
             doubtful
                 .filter_map(|JudgedLine { key, line, doubt, .. }| Some(Warning::Doubtful { key, line, why: doubt? })),

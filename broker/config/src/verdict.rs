@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::fmt;
 
 use super::{
-    Effect, Properties, Warning, doubts, is_sensitive,
+    Effect, Entry, Properties, Warning, doubts, is_sensitive,
     key_spec::check_kind,
     keys::{effect, key_spec},
     old_spellings,
@@ -87,10 +87,12 @@ pub fn judge_lines(properties: &Properties, overrides: &[(String, String)]) -> V
     let context = Context::new(values);
     let lines = given.iter().enumerate().map(|(place, (line, key, value))| {
         let repeated = given[place + 1..].iter().rfind(|(_, later, _)| later == key);
+        let swallowed = properties.entries().get(place).and_then(swallowed_secret);
+        let is_hidden = is_sensitive(key) || swallowed.is_some() || is_piece_of_jaas(key, value);
         let verdict = match repeated {
             Some((Some(line), ..)) => Verdict::NotUsed { why: format!("line {line} gives the key again") },
             Some((None, ..)) => Verdict::NotUsed { why: "an --override gives the key".to_owned() },
-            None => context.verdict(key, value),
+            None => swallowed.map_or_else(|| context.verdict(key, value), Verdict::Refused),
         };
         let is_used = !matches!(verdict, Verdict::NotUsed { .. } | Verdict::Refused(_));
         let doubt = || match (context.values.get(*key), properties.entries().get(place)) {
@@ -100,10 +102,21 @@ pub fn judge_lines(properties: &Properties, overrides: &[(String, String)]) -> V
             (_, None) => doubts::of_value(key, value),
         };
         let doubt = is_used.then(doubt).flatten();
-        let value = if is_sensitive(key) { "[hidden]" } else { *value };
+        let value = if is_hidden { "[hidden]" } else { *value };
         JudgedLine { line: *line, key: (*key).to_owned(), value: value.to_owned(), verdict, doubt }
     });
     lines.collect()
+}
+
+/// Why a line is refused that has taken in the next one, a secret's: every message about its value would print the secret.
+pub(super) fn swallowed_secret(entry: &Entry) -> Option<String> {
+    let next = entry.joined.iter().find(|next| effect(next).is_some() && is_sensitive(next))?;
+    (!is_sensitive(trim(&entry.key))).then(|| doubts::swallowed(next))
+}
+
+/// A JAAS text over several lines falls apart into unknown keys where backslashes are missing.
+fn is_piece_of_jaas(key: &str, value: &str) -> bool {
+    effect(key).is_none() && (key.contains("user_") || value.contains("user_") || is_sensitive(value))
 }
 
 /// All keys given, for what one key does to another.

@@ -9,6 +9,7 @@ mod entities;
 use std::{io::Write, path::PathBuf};
 
 use clap::Args;
+use kedge_config::is_sensitive;
 use kedge_protocol::{
     ErrorCode,
     messages::{
@@ -227,10 +228,11 @@ pub fn run(args: &ConfigsArgs, out: &mut impl Write) -> Result<(), ToolError> {
     Ok(out.write_all(text.as_bytes())?)
 }
 
-/// A word of the command line as an error may show it.
+/// A word of the command line as an error may show it: up to the first key whose value is secret.
 fn without_password(word: String) -> String {
-    match word.split_once("password=") {
-        Some((before, _)) => format!("{before}password=[hidden]"),
+    let mut before_values = word.match_indices('=').map(|(end, _)| &word[..end]);
+    match before_values.find(|before| is_sensitive(before.trim()) || before.to_ascii_uppercase().contains("SCRAM-")) {
+        Some(before) => format!("{before}=[hidden]"),
         None => word,
     }
 }

@@ -90,6 +90,7 @@ pub const HIDDEN: &str = "[hidden]";
 /// A config's value as it may be shown in logs, reports and proofs: secrets are not.
 pub fn shown_config_value<'a>(config_name: &str, value: &'a str) -> &'a str {
     const SECRET_WORDS: [&str; 5] = ["password", "jaas", "secret", "keystore.key", "credential"];
+    let config_name = config_name.to_ascii_lowercase();
     let is_secret = SECRET_WORDS.iter().any(|word| config_name.contains(word));
     if is_secret { HIDDEN } else { value }
 }

@@ -85,7 +85,7 @@ fn users_clients_and_addresses() {
 fn an_error_hides_passwords() {
     let words =
         ["SCRAM-SHA-256=[iterations=8192,password=tiger]", "--alter"].map(|word| without_password(word.to_owned()));
-    assert_eq!(words, ["SCRAM-SHA-256=[iterations=8192,password=[hidden]", "--alter"]);
+    assert_eq!(words, ["SCRAM-SHA-256=[hidden]", "--alter"]);
 }
 
 #[test]

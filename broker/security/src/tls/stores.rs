@@ -60,7 +60,8 @@ fn parse(bytes: &[u8], password: Option<&Secret>, key_password: Option<&Secret>)
         _ if bytes.starts_with(&jks::MAGIC) => jks::read(bytes, password, key_password),
         _ if bytes.starts_with(&JCEKS) => Err(StoreProblem::Jceks),
         [SEQUENCE, ..] => pkcs12::read(bytes, password),
-        _ => match String::from_utf8_lossy(bytes) {
+        // PEM is ASCII: in UTF-16 every other byte of it is zero.
+        _ => match String::from_utf8_lossy(bytes).replace('\0', "") {
             text if text.contains(pem::BEGIN) => pem::read(&text, key_password),
             _ => Err(StoreProblem::Unknown),
         },
@@ -223,6 +224,19 @@ mod tests {
         }
         assert_eq!(trust_store_of("ssl.truststore.location=DIR/trust.jks"), Ok(1), "as in Java");
         assert_eq!(trust_store_of(&format!("ssl.truststore.certificates={pem} {pem}")), Ok(2));
+    }
+
+    #[test]
+    fn pem_is_read_as_editors_save_it() {
+        let text = ["a.key", "a.crt"].map(|name| std::fs::read_to_string(format!("{DIR}/{name}")).unwrap()).concat();
+        let read = |bytes: &[u8]| parse(bytes, None, None).map(|contents| (contents.keys, contents.certificates));
+        let clean = Ok(read(text.as_bytes()).unwrap());
+        for saved in [format!("\u{feff}{}", text.replace('\n', "\r\n")), text] {
+            assert_eq!(read(saved.as_bytes()), clean);
+            for order in [u16::to_le_bytes, u16::to_be_bytes] {
+                assert_eq!(read(&saved.encode_utf16().flat_map(order).collect::<Vec<u8>>()), clean);
+            }
+        }
     }
 
     #[test]

@@ -127,7 +127,7 @@ async fn is_closed(stream: &mut Stream) -> bool {
     matches!(timeout(PATIENCE, stream.read_u8()).await, Ok(Err(_)))
 }
 
-/// Nothing else is served before, no memory is taken on a claim, and nobody stays who does nothing.
+/// Nothing else is served before, and nobody stays who does nothing.
 #[tokio::test(start_paused = true)]
 async fn nobody_is_served_who_has_not_logged_in() {
     let (network, _listener) = listen(None);
@@ -140,13 +140,21 @@ async fn nobody_is_served_who_has_not_logged_in() {
     hasty.write_all(&[0, 0, 0, 10, 0x75, 0x31, 0, 0, 0, 0, 0, 1, 0xff, 0xff]).await.unwrap();
     assert!(is_closed(&mut hasty).await);
 
-    let mut large = open(&network).await;
-    large.write_all(&1001_i32.to_be_bytes()).await.unwrap();
-    assert!(is_closed(&mut large).await);
-
     let mut distracted = open(&network).await;
     assert_eq!(handshake(&mut distracted, 1, "PLAIN").await.unwrap(), 0);
     assert!(call_on(&mut distracted, 0, &ApiVersionsRequest::default()).await.is_err());
+}
+
+/// CVE-2022-34917: who had not logged in got as much memory as it claimed.
+#[tokio::test(start_paused = true)]
+async fn a_length_that_a_stranger_claims_is_not_waited_for() {
+    let (network, _listener) = listen(None);
+    let long_mechanism = [0, 0, 0, 12, 0, 17, 0, 1, 0, 0, 0, 1, 0xff, 0xff, 0x7f, 0xff];
+    for claim in [&1001_i32.to_be_bytes()[..], &i32::MAX.to_be_bytes(), &long_mechanism] {
+        let (mut stream, started) = (open(&network).await, Instant::now());
+        stream.write_all(claim).await.unwrap();
+        assert!(is_closed(&mut stream).await && started.elapsed() < DELAY, "{claim:?}");
+    }
 }
 
 /// Clients of before Kafka 1.0.

@@ -66,6 +66,20 @@ fn is_same(a: &str, b: &str) -> bool {
 mod tests {
     use super::{super::jaas, *};
 
+    /// CVE-2021-38153: a comparison ended at the first difference. No clock of a test tells so few nanoseconds apart, so the code is read.
+    #[test]
+    fn passwords_and_proofs_are_compared_in_constant_time() {
+        for (source, comparisons) in [(include_str!("plain.rs"), 1), (include_str!("scram.rs"), 2)] {
+            let code = source.split("mod tests").next().unwrap();
+            assert_eq!(code.matches("constant_time::verify_slices_are_equal(").count(), comparisons);
+        }
+        assert_eq!(
+            ["tiger", "liger", "tigea", "tige", ""].map(|guess| is_same("tiger", guess)),
+            [true, false, false, false, false]
+        );
+    }
+
+    /// CVE-2017-12610: the authorization id became the principal.
     #[test]
     fn only_a_listed_user_with_its_password_comes_in() {
         let jaas = "org.apache.kafka.common.security.plain.PlainLoginModule required username=\"admin\" password=\"x\" \
@@ -76,7 +90,6 @@ mod tests {
             Err(denied) => denied.told.unwrap_or_else(|| "-".to_owned()),
         };
         assert_eq!((answer("\0alice\0tiger"), answer("alice\0alice\0tiger")), ("alice".to_owned(), "alice".to_owned()));
-        // CVE-2017-12610: the authorization id became the principal.
         assert_eq!(answer("admin\0alice\0tiger"), OTHER_AUTHORIZATION_ID);
         let wrong = "Authentication failed: Invalid username or password";
         for token in ["\0alice\0tige", "\0alice\0tigerr", "\0admin\0x", "\0nobody\0tiger"] {

@@ -181,7 +181,43 @@ fn tell(listener: &str, whom: &str, renewed: Result<(), TlsError>) {
 
 #[cfg(test)]
 mod tests {
+    use kedge_metadata_state::{
+        Dialect,
+        records::{ConfigRecord, MetadataRecord},
+    };
+
     use super::*;
+
+    /// What a listener reads of a key that a request has set, on a node whose file has a provider.
+    fn in_force(key: &str, value: &str) -> Option<String> {
+        let provider = "org.apache.kafka.common.config.provider.EnvVarConfigProvider";
+        let overrides = [("config.providers", "env"), ("config.providers.env.class", provider)];
+        let (config, _) =
+            KafkaConfig::default_combined(&overrides.map(|(key, value)| (key.to_owned(), value.to_owned()))).unwrap();
+        let record = ConfigRecord {
+            resource_type: ConfigResourceType::Broker as i8,
+            resource_name: config.node_id.to_string(),
+            name: format!("listener.name.external.{key}"),
+            value: Some(value.to_owned()),
+        };
+        let image = Image::from_records(Dialect::ZOOKEEPER, &[MetadataRecord::Config(record).into()]).unwrap();
+        let certificates = Certificates { config: Arc::new(config), listeners: Vec::new(), ways: Vec::new() };
+        certificates.keys("EXTERNAL", Some(&image)).get(key).map(str::to_owned)
+    }
+
+    /// CVE-2024-31141: who could set a config read files and the environment by a provider.
+    #[test]
+    fn no_provider_fills_in_what_a_request_has_set() {
+        assert_eq!(in_force("ssl.keystore.location", "${env:PATH}").as_deref(), Some("${env:PATH}"));
+    }
+
+    /// CVE-2025-27817: who could set these had files read and hosts asked.
+    #[test]
+    fn no_request_names_an_identity_provider() {
+        for key in ["sasl.oauthbearer.jwks.endpoint.url", "sasl.oauthbearer.token.endpoint.url"] {
+            assert_eq!(in_force(key, "file:///none"), None);
+        }
+    }
 
     #[test]
     fn a_running_cluster_changes_stores_and_nothing_else() {

@@ -115,12 +115,12 @@ fn after_first(message: &str) -> Result<Answer, Denied> {
     server(ScramHash::Sha256, pencil(), SERVER_NONCE).answer(message.as_bytes(), 0)
 }
 
+/// CVE-2017-12610: the authorization id became the principal.
 #[test]
 fn a_first_message_is_taken_at_its_word_only_where_it_may() {
     for good in ["n,,n=user,r=x", "n,a=user,n=user,r=x", "n,,n=user,r=x,foo=bar"] {
         assert!(matches!(after_first(good), Ok(Answer::Challenge(_))), "{good}");
     }
-    // CVE-2017-12610: the authorization id became the principal.
     assert_eq!(after_first("n,a=admin,n=user,r=x").unwrap_err().told.as_deref(), Some(OTHER_AUTHORIZATION_ID));
     let many = format!("n,,n=user,r=x{}", ",a=b".repeat(100));
     for bad in [
@@ -146,7 +146,8 @@ fn a_first_message_is_taken_at_its_word_only_where_it_may() {
     assert!(denied.reason.contains("too few iterations"));
 }
 
-/// Each final message is proven by the right password; what it says is wrong.
+/// Each final message is proven by the right password; what it says is wrong. CVE-2024-56128: a nonce that only ends like the expected one
+/// passed.
 #[test]
 fn a_final_message_must_belong_to_the_first() {
     let finish = |channel_binding: &str, nonce: &str| {
@@ -163,7 +164,6 @@ fn a_final_message_must_belong_to_the_first() {
     };
     let both = format!("{CLIENT_NONCE}{SERVER_NONCE}");
     assert!(matches!(finish("biws", &both), Ok(Answer::Done(..))));
-    // CVE-2024-56128: a nonce that only ends like the expected one passed.
     assert!(finish("biws", &format!("x{both}")).is_err());
     assert!(finish("biws", SERVER_NONCE).is_err());
     assert!(finish("eSws", &both).is_err(), "y,, was not what it began with");

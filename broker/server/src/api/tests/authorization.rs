@@ -151,8 +151,12 @@ fn records() -> Vec<(ApiKey, Sample)> {
 
 /// An empty batch with the attribute of a transaction.
 fn transactional_batch() -> Records {
+    batch(0x10)
+}
+
+fn batch(attributes: u8) -> Records {
     let mut batch = vec![0; 61];
-    (batch[11], batch[16], batch[22]) = (49, 2, 0x10);
+    (batch[11], batch[16], batch[22]) = (49, 2, attributes);
     Records::Bytes(batch.into())
 }
 
@@ -405,6 +409,59 @@ async fn every_right_of_the_table_is_asked_for_and_in_its_order() {
         (*key, row.map(|right| format!("{right:?}")).collect())
     });
     assert_eq!(asked, rows.collect::<BTreeMap<_, _>>());
+}
+
+/// What is answered to somebody who may do everything with topics, and nothing else.
+async fn ask_as_owner_of_topics<R: Request>(node: &TestNode, api_version: i16, request: &R) -> R::Response {
+    let authorizer = Judge::new(|resource| matches!(resource, Resource::Topic(_)));
+    let context = RequestContext { authorizer, ..RequestContext::for_test(R::KEY, api_version) };
+    ask(&node.apis, context, request).await.expect("served")
+}
+
+/// CVE-2018-1288: a client that named a replica was taken for it.
+#[tokio::test]
+async fn who_may_read_may_not_fetch_as_a_replica() {
+    let node = TestNode::start(Dialect::kraft(MetadataVersion::LATEST)).await;
+    let topic = fetch_request::FetchTopic { topic: orders(), topic_id: ORDERS, partitions: vec![Default::default()] };
+    let of_client = FetchRequest { topics: vec![topic], ..Default::default() };
+    for replica_id in [-1, 0, 2] {
+        let replica_state = fetch_request::ReplicaState { replica_id, ..Default::default() };
+        let requests = [
+            (12, FetchRequest { replica_id, ..of_client.clone() }),
+            (15, FetchRequest { replica_state, ..of_client.clone() }),
+        ];
+        for (api_version, request) in requests {
+            let answer = ask_as_owner_of_topics(&node, api_version, &request).await;
+            let expected = if replica_id < 0 { ErrorCode::NONE } else { ErrorCode::TOPIC_AUTHORIZATION_FAILED };
+            assert_eq!(
+                ErrorCode(answer.responses.into_iter().next().unwrap().partitions[0].error_code),
+                expected,
+                "{replica_id} in v{api_version}"
+            );
+        }
+    }
+}
+
+/// CVE-2018-17196: a transactional batch passed behind one that was not.
+#[tokio::test]
+async fn every_transactional_batch_needs_the_right_to_an_id() {
+    let node = TestNode::start(Dialect::kraft(MetadataVersion::LATEST)).await;
+    for transactional_id in [None, Some("t".to_owned())] {
+        let data = |index, records| produce_request::PartitionProduceData { index, records: Some(records) };
+        let partition_data = vec![data(0, transactional_batch()), data(1, batch(0))];
+        for partition_data in [partition_data.iter().rev().cloned().collect(), partition_data] {
+            let topic_data = vec![produce_request::TopicProduceData { name: orders(), partition_data }];
+            let request = ProduceRequest {
+                transactional_id: transactional_id.clone(),
+                acks: 1,
+                topic_data,
+                ..Default::default()
+            };
+            let answer = ask_as_owner_of_topics(&node, 9, &request).await;
+            let codes = answer.responses[0].partition_responses.iter().map(|it| ErrorCode(it.error_code));
+            assert!(codes.eq([ErrorCode::TRANSACTIONAL_ID_AUTHORIZATION_FAILED; 2]), "{answer:?}");
+        }
+    }
 }
 
 #[tokio::test]

@@ -119,6 +119,26 @@ async fn tokens_are_for_those_who_have_logged_in() {
     assert_eq!(ask_as(&node, "ann", &renew).await.error_code, ErrorCode::DELEGATION_TOKEN_NOT_FOUND.0);
 }
 
+/// CVE-2023-25194, CVE-2025-27818 and CVE-2025-27819: who could alter configs named a login module, which then ran.
+#[tokio::test]
+async fn no_request_names_a_login_module() {
+    use incremental_alter_configs_request::{AlterConfigsResource, AlterableConfig};
+    let node = start().await;
+    let before = node.services.image.load().image;
+    for name in ["sasl.jaas.config", "listener.name.plaintext.plain.sasl.jaas.config"] {
+        for (broker, module) in [("1", "JndiLoginModule"), ("1", "LdapLoginModule"), ("", "JndiLoginModule")] {
+            let value = Some(format!("com.sun.security.auth.module.{module} required;"));
+            let configs = vec![AlterableConfig { name: name.to_owned(), config_operation: 0, value }];
+            let resources = vec![AlterConfigsResource { resource_type: 4, resource_name: broker.to_owned(), configs }];
+            let answer =
+                ask_as(&node, "admin", &IncrementalAlterConfigsRequest { resources, validate_only: false }).await;
+            let told = answer.responses[0].error_message.as_deref().unwrap_or_default();
+            assert!(told.contains("cannot be set at run time"), "{answer:?}");
+        }
+    }
+    assert_eq!(node.services.image.load().image, before);
+}
+
 fn quota(entity_type: &str, name: Option<&str>, key: &str, value: f64) -> AlterClientQuotasRequest {
     let entity = alter_client_quotas_request::EntityData {
         entity_type: entity_type.to_owned(),

@@ -4,6 +4,7 @@
 #   m2/            Maven's local repository
 #   cp/NAME.txt    the class path of scripts/parts/NAME.xml, full paths into m2/; with it Java starts without Maven.
 #                  Those of scripts/parts/long/ are fetched only with KEDGE_LONG=1: no test of CI needs them
+#   go/            the Go client of compat-tests/clients/go, built
 #   image-packages/  Debian's packages for the container image
 #   venv/          the Python clients of scripts/parts/requirements.txt
 # Every step is skipped when its result is there and its input has not changed, so a warm run takes under a second and
@@ -82,6 +83,19 @@ setup_python() {
     echo "$sum" >"$venv/requirements-sha256"
 }
 
+setup_go() {
+    local source="$KEDGE_PARTS_DIR/../../compat-tests/clients/go" built="$KEDGE_CACHE/go" sum
+    sum="$(cat "$source"/* | sha256sum | cut -d' ' -f1)"
+    if [ -x "$built/log-in" ] && [ "$(cat "$built/source-sha256" 2>/dev/null)" = "$sum" ]; then return 0; fi
+
+    setup_say "building the Go client"
+    setup_logged "$KEDGE_CACHE/go.log" env -C "$source" CGO_ENABLED=0 GOPATH="$built/work" GOMODCACHE="$built/work/modules" \
+        GOCACHE="$built/work/cache" go build -mod=readonly -modcacherw -buildvcs=false -o "$built/log-in" . \
+        || { setup_fail "the Go client cannot be built; it needs Go 1.19 or newer (log: $KEDGE_CACHE/go.log)"; return; }
+    rm -rf "$built/work"
+    echo "$sum" >"$built/source-sha256"
+}
+
 setup_image_packages() {
     local script="$KEDGE_PARTS_DIR/../image.sh" packages="$KEDGE_CACHE/image-packages" sum
     sum="$(sha256sum "$script" | cut -d' ' -f1)"
@@ -104,6 +118,7 @@ kedge_setup() {
         if [ -n "${KEDGE_LONG:-}" ]; then poms+=("$KEDGE_PARTS_DIR"/long/*.xml); fi
         for pom in "${poms[@]}"; do setup_class_path "$pom" || exit; done
         setup_python || exit
+        setup_go || exit
         setup_image_packages || exit
     ) 9>"$KEDGE_CACHE/lock" || return
     setup_say "ready, cache in $KEDGE_CACHE"

@@ -27,6 +27,7 @@ setup_debian_packages() {
     local packages=() as_root=()
     if ! command -v java >/dev/null || ! command -v javac >/dev/null; then packages+=(default-jdk-headless); fi
     command -v mvn >/dev/null || packages+=(maven)
+    command -v go >/dev/null || packages+=(golang-go ca-certificates)
     command -v python3 >/dev/null || packages+=(python3)
     python3 -c 'import venv, ensurepip' 2>/dev/null || packages+=(python3-venv)
     # Hosts of a test are network namespaces; what brokers ask of the kernel is counted.

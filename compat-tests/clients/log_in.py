@@ -1,10 +1,12 @@
-"""Logs in by SASL with two libraries, and lets each write and read one record.
+"""Logs in with two libraries, and lets each write and read one record.
 
-usage: log_in.py BOOTSTRAP TOPIC MECHANISM NAME PASSWORD    (with OAUTHBEARER the password is a token)
+usage: log_in.py BOOTSTRAP TOPIC DIRECTORY "PROTOCOL MECHANISM NAME PASSWORD"
+The directory has the certificates; with OAUTHBEARER the password is a token.
 Prints a line for each library: what it read, or why it could not.
 """
 
 import asyncio
+import ssl
 import sys
 import time
 
@@ -12,21 +14,24 @@ import aiokafka
 import aiokafka.abc
 import confluent_kafka
 
-BOOTSTRAP, TOPIC, MECHANISM, NAME, PASSWORD = sys.argv[1:6]
+BOOTSTRAP, TOPIC, DIRECTORY, LOGIN = sys.argv[1:]
+PROTOCOL, MECHANISM, NAME, PASSWORD = LOGIN.split(" ")
 
 
 def with_librdkafka():
     told = []
     config = {
         "bootstrap.servers": BOOTSTRAP,
-        "security.protocol": "SASL_PLAINTEXT",
-        "sasl.mechanism": MECHANISM,
+        "security.protocol": PROTOCOL,
+        "ssl.ca.location": f"{DIRECTORY}/ca.pem",
         "error_cb": lambda error: told.append(error.str()),
     }
-    if MECHANISM == "OAUTHBEARER":
-        config["oauth_cb"] = lambda _: (PASSWORD, 4e9)
+    if PROTOCOL == "SSL":
+        config |= {"ssl.certificate.location": f"{DIRECTORY}/{NAME}.crt", "ssl.key.location": f"{DIRECTORY}/{NAME}.key"}
+    elif MECHANISM == "OAUTHBEARER":
+        config |= {"sasl.mechanism": MECHANISM, "oauth_cb": lambda _: (PASSWORD, 4e9)}
     else:
-        config |= {"sasl.username": NAME, "sasl.password": PASSWORD}
+        config |= {"sasl.mechanism": MECHANISM, "sasl.username": NAME, "sasl.password": PASSWORD}
     producer = confluent_kafka.Producer(config)
     producer.produce(TOPIC, b"librdkafka")
     deadline = time.monotonic() + 30
@@ -51,8 +56,11 @@ class Token(aiokafka.abc.AbstractTokenProvider):
 
 
 async def with_aiokafka():
-    config = {"bootstrap_servers": BOOTSTRAP, "security_protocol": "SASL_PLAINTEXT", "sasl_mechanism": MECHANISM}
-    if MECHANISM == "OAUTHBEARER":
+    config = {"bootstrap_servers": BOOTSTRAP, "security_protocol": PROTOCOL, "sasl_mechanism": MECHANISM}
+    config["ssl_context"] = ssl.create_default_context(cafile=f"{DIRECTORY}/ca.pem")
+    if PROTOCOL == "SSL":
+        config["ssl_context"].load_cert_chain(f"{DIRECTORY}/{NAME}.pem")
+    elif MECHANISM == "OAUTHBEARER":
         config["sasl_oauth_token_provider"] = Token()
     else:
         config |= {"sasl_plain_username": NAME, "sasl_plain_password": PASSWORD}

@@ -2,63 +2,18 @@
 
 mod common;
 
-use std::{fmt::Write, path::Path, process::Command};
+use std::fmt::Write;
 
-use common::{Kedge, SOON, cluster::started};
-use kedge_real_parts::{JavaTool, KafkaConfig, Properties, Python, TEST_CLUSTER_ID, TestSite, eventually};
+use common::{
+    Kedge, SOON,
+    cluster::{started, with_all},
+    secured::{Credentials, Login, PLAIN, SCRAM, STANDARD_AUTHORIZER},
+};
+use kedge_real_parts::{ClassPath, JavaTool, KafkaConfig, Properties, TEST_CLUSTER_ID, TestSite, eventually};
 
-const CLIENTS: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/clients/log_in.py");
-const PLAIN: &str = "org.apache.kafka.common.security.plain.PlainLoginModule required";
-const SCRAM: &str = "org.apache.kafka.common.security.scram.ScramLoginModule required";
-const BEARER: &str = "org.apache.kafka.common.security.oauthbearer.OAuthBearerLoginModule required";
 const TOPIC: &str = "secured";
-
-/// A key pair of an identity provider, its public half as a key set, and a token for alice.
-struct Provider {
-    keys: String,
-    token: String,
-}
-
-impl Provider {
-    fn new(directory: &Path) -> Provider {
-        let script = directory.join("provider.py");
-        std::fs::write(&script, PROVIDER).unwrap();
-        let made = Command::new("python3").arg(&script).arg(directory).output().unwrap();
-        assert!(made.status.success(), "{}", String::from_utf8_lossy(&made.stderr));
-        let read = |name: &str| std::fs::read_to_string(directory.join(name)).unwrap();
-        Provider { keys: format!("file://{}", directory.join("keys.json").display()), token: read("token") }
-    }
-}
-
-const PROVIDER: &str = r#"
-import base64, json, pathlib, subprocess, sys, time
-directory = pathlib.Path(sys.argv[1])
-run = lambda *args, **more: subprocess.run(["openssl", *args], check=True, capture_output=True, **more).stdout
-text = lambda data: base64.urlsafe_b64encode(data).rstrip(b"=").decode()
-key = directory / "provider.pem"
-run("genpkey", "-algorithm", "RSA", "-pkeyopt", "rsa_keygen_bits:2048", "-out", str(key))
-modulus = bytes.fromhex(run("rsa", "-in", str(key), "-noout", "-modulus").decode().strip().removeprefix("Modulus="))
-keys = {"keys": [{"kty": "RSA", "kid": "one", "use": "sig", "alg": "RS256", "n": text(modulus), "e": "AQAB"}]}
-(directory / "keys.json").write_text(json.dumps(keys))
-now = int(time.time())
-parts = [{"alg": "RS256", "kid": "one"}, {"sub": "alice", "scope": "kafka", "iat": now, "exp": now + 3600}]
-signed = ".".join(text(json.dumps(part).encode()) for part in parts)
-signature = run("dgst", "-sha256", "-sign", str(key), input=signed.encode())
-(directory / "token").write_text(f"{signed}.{text(signature)}")
-"#;
-
-/// What a listener for clients has, whoever's node it is.
-fn for_clients(config: KafkaConfig, provider: &Provider) -> KafkaConfig {
-    let validator = "org.apache.kafka.common.security.oauthbearer.OAuthBearerValidatorCallbackHandler";
-    config
-        .with("listener.name.clients.sasl.enabled.mechanisms", "PLAIN,SCRAM-SHA-256,SCRAM-SHA-512,OAUTHBEARER")
-        .with("listener.name.clients.plain.sasl.jaas.config", format!("{PLAIN} user_alice=\"tiger\";"))
-        .with("listener.name.clients.scram-sha-256.sasl.jaas.config", format!("{SCRAM};"))
-        .with("listener.name.clients.scram-sha-512.sasl.jaas.config", format!("{SCRAM};"))
-        .with("listener.name.clients.oauthbearer.sasl.jaas.config", format!("{BEARER};"))
-        .with("listener.name.clients.oauthbearer.sasl.server.callback.handler.class", validator)
-        .with("sasl.oauthbearer.jwks.endpoint.url", &provider.keys)
-}
+const ADMIN: Login = Login::Password("SCRAM-SHA-512", "broker", "lion");
+const ALICE: Login = Login::Password("PLAIN", "alice", "tiger");
 
 const USERS: &[&str] = &[
     "--add-scram",
@@ -69,13 +24,16 @@ const USERS: &[&str] = &[
     "SCRAM-SHA-512=[name=broker,password=\"lion\"]",
 ];
 
-/// A controller and two brokers, none of which talks to another one without a log-in.
-fn cluster(site: &TestSite, provider: &Provider) -> Vec<Kedge> {
-    let protocols = "CONTROLLER:SASL_PLAINTEXT,CLIENTS:SASL_PLAINTEXT,BROKERS:SASL_PLAINTEXT";
+/// A controller and two brokers, none of which talks to another one without a log-in. Of all clients only alice has rights.
+fn cluster(site: &TestSite, credentials: &Credentials, extra: &Properties) -> Vec<Kedge> {
+    let protocols = "CONTROLLER:SASL_PLAINTEXT,CLIENTS:SASL_SSL,BROKERS:SASL_PLAINTEXT";
     let nodes = "user_node=\"hare\" username=\"node\" password=\"hare\"";
     let to_controllers = |config: KafkaConfig| {
         config
             .with("listener.security.protocol.map", protocols)
+            .with("authorizer.class.name", STANDARD_AUTHORIZER)
+            .with("super.users", "User:node;User:broker")
+            .with("delegation.token.secret.key", "lynx")
             .with("sasl.mechanism.controller.protocol", "PLAIN")
             .with("listener.name.controller.sasl.enabled.mechanisms", "PLAIN")
             .with("listener.name.controller.plain.sasl.jaas.config", format!("{PLAIN} {nodes};"))
@@ -84,10 +42,14 @@ fn cluster(site: &TestSite, provider: &Provider) -> Vec<Kedge> {
     let voters = controller.voters().to_owned();
     Kedge::format(site, &controller, TEST_CLUSTER_ID, USERS);
     let mut all = vec![Kedge::spawn_formatted(site, controller)];
+    let for_clients = credentials
+        .every_mechanism("clients", "user_alice=\"tiger\"")
+        .merged(&credentials.stores_of("node"))
+        .merged(extra);
     for node_id in [1, 2] {
         let config = KafkaConfig::kraft_broker(site, node_id, &voters).unwrap();
         let (clients, brokers) = (site.next_port(), site.next_port());
-        let config = to_controllers(for_clients(config, provider))
+        let config = to_controllers(with_all(config, &for_clients))
             .with("listeners", format!("CLIENTS://127.0.0.1:{clients},BROKERS://127.0.0.1:{brokers}"))
             .with("inter.broker.listener.name", "BROKERS")
             .with("sasl.mechanism.inter.broker.protocol", "SCRAM-SHA-512")
@@ -98,101 +60,107 @@ fn cluster(site: &TestSite, provider: &Provider) -> Vec<Kedge> {
             );
         all.push(Kedge::spawn(site, config));
     }
-    started(all)
+    let nodes = started(all);
+    let tool = |line: String| credentials.tool(&nodes[1].bootstrap(), ADMIN, &line);
+    tool(format!("acls --add --allow-principal User:alice --producer --consumer --topic {TOPIC} --group *"));
+    tool(format!("topics --create --topic {TOPIC} --replica-assignment 1:2,2:1"));
+    nodes
 }
 
-/// The properties of a Java client.
-fn client_file(site: &TestSite, mechanism: &str, jaas: &str) -> String {
-    let path = site.unique_directory("client").unwrap().join("client.properties");
-    let mut properties = Properties::new()
-        .with("security.protocol", "SASL_PLAINTEXT")
-        .with("sasl.mechanism", mechanism)
-        .with("sasl.jaas.config", jaas);
-    if mechanism == "OAUTHBEARER" {
-        let token = site.directory().join("token");
-        let handler = "org.apache.kafka.common.security.oauthbearer.OAuthBearerLoginCallbackHandler";
-        properties.set("sasl.login.callback.handler.class", handler);
-        properties.set("sasl.oauthbearer.token.endpoint.url", format!("file://{}", token.display()));
-    }
-    properties.write(&path).unwrap();
-    path.display().to_string()
+/// Every way in which alice logs in by SASL.
+fn logins<'a>(credentials: &'a Credentials, (token_id, hmac): &'a (String, String)) -> [Login<'a>; 5] {
+    [
+        ALICE,
+        Login::Password("SCRAM-SHA-256", "alice", "tiger"),
+        Login::Password("SCRAM-SHA-512", "alice", "tiger"),
+        Login::Bearer(&credentials.bearer_token),
+        Login::Token(token_id, hmac),
+    ]
 }
 
 #[test]
 fn clients_log_in_by_each_mechanism_and_brokers_replicate() {
     let site = TestSite::new("secured_sasl").unwrap();
-    let provider = Provider::new(site.directory());
-    let nodes = cluster(&site, &provider);
-    let bootstrap = nodes[1].config.bootstrap();
-    let password = "username=\"alice\" password=\"tiger\"";
-    let admin = client_file(&site, "SCRAM-SHA-256", &format!("{SCRAM} {password};"));
-    let create =
-        ["--create", "--topic", TOPIC, "--replication-factor", "2", "--partitions", "2", "--command-config", &admin];
-    JavaTool::topics(&site, &bootstrap).args(create).run().unwrap().success().unwrap();
-
-    let mechanisms = [("PLAIN", PLAIN), ("SCRAM-SHA-512", SCRAM), ("OAUTHBEARER", BEARER)];
-    for (number, (mechanism, module)) in mechanisms.into_iter().enumerate() {
-        let options = if mechanism == "OAUTHBEARER" { "" } else { password };
-        let client = client_file(&site, mechanism, &format!("{module} {options};"));
-        let producer = JavaTool::console_producer(&site, &bootstrap, TOPIC);
-        producer.args(["--producer.config", &client]).input("java\n").run().unwrap().success().unwrap();
-        let count = (1 + 3 * number).to_string();
-        let consumer = JavaTool::console_consumer(&site, &bootstrap, TOPIC);
-        let read = consumer.args(["--consumer.config", &client, "--max-messages", &count]).run().unwrap();
-        assert!(read.success().unwrap().contains("java"));
-        let secret = if mechanism == "OAUTHBEARER" { provider.token.as_str() } else { "tiger" };
-        let python = Python::run(&site, Path::new(CLIENTS), [&bootstrap, TOPIC, mechanism, "alice", secret], SOON);
-        assert_eq!(python.unwrap().success().unwrap(), "librdkafka\naiokafka\n", "{mechanism}");
-    }
+    let credentials = Credentials::new(&site);
+    let nodes = cluster(&site, &credentials, &Properties::new());
+    let bootstrap = nodes[1].bootstrap();
+    let token = credentials.delegation_token(&bootstrap, ALICE);
+    credentials.every_client_works(&bootstrap, TOPIC, &logins(&credentials, &token));
 
     eventually(SOON, "both replicas in sync", || {
-        let describe = ["--describe", "--under-replicated-partitions", "--command-config", &admin];
-        let told = JavaTool::topics(&site, &bootstrap).args(describe).run().unwrap().success().unwrap();
+        let told = credentials.tool(&bootstrap, ADMIN, "topics --describe --under-replicated-partitions");
         if told.is_empty() { Ok(()) } else { Err(told) }
     })
     .unwrap();
     for node in &nodes {
         let log = std::fs::read_to_string(node.process.log()).unwrap();
-        assert!(["tiger", "lion", "hare", &provider.token].iter().all(|secret| !log.contains(secret)));
+        assert!(["tiger", "lion", "hare", &credentials.bearer_token].iter().all(|secret| !log.contains(secret)));
     }
+}
+
+/// KIP-368.
+#[test]
+fn a_client_logs_in_again_on_its_connection_by_each_mechanism() {
+    let site = TestSite::new("secured_sasl_again").unwrap();
+    let credentials = Credentials::new(&site);
+    let nodes = cluster(&site, &credentials, &Properties::new().with("connections.max.reauth.ms", 2_000));
+    let bootstrap = nodes[1].bootstrap();
+    let token = credentials.delegation_token(&bootstrap, ALICE);
+    let files = logins(&credentials, &token).map(|login| credentials.client_file(login));
+    let args = ["again", &bootstrap, TOPIC].into_iter().chain(files.iter().map(String::as_str));
+    let told = credentials.java_client().run(ClassPath::Kafka3_9_2, args, SOON).unwrap().success().unwrap();
+    assert_eq!(told, "ok\n".repeat(files.len()));
+}
+
+#[test]
+fn a_client_is_held_to_its_quotas_and_another_one_is_not() {
+    let site = TestSite::new("secured_sasl_quotas").unwrap();
+    let credentials = Credentials::new(&site);
+    let nodes = cluster(&site, &credentials, &Properties::new());
+    let bootstrap = nodes[1].bootstrap();
+    let quotas = "configs --alter --user alice --add-config producer_byte_rate=10000,consumer_byte_rate=8000";
+    credentials.tool(&bootstrap, ADMIN, quotas);
+    let args = ["throttled", &bootstrap, TOPIC, &credentials.client_file(ADMIN), &credentials.client_file(ALICE)];
+    let told = credentials.java_client().run(ClassPath::Kafka3_9_2, args, SOON).unwrap().success().unwrap();
+    let throttle_ms: Vec<u32> = told.split_whitespace().map(|number| number.parse().unwrap()).collect();
+    // 120,000 bytes are worth 12 s. The first fetch is cut at 80,000, in the second record: 140,000 are worth 17.5 s. Of each the window
+    // is free, which is 10 to 11 s.
+    assert!(matches!(throttle_ms[..], [0, 0, 1_000..2_200, 6_500..7_700]), "{told}");
 }
 
 /// What a listener's clients are told is what Apache Kafka tells them.
 #[test]
 fn whoever_is_turned_away_reads_apaches_words() {
     let site = TestSite::new("secured_sasl_refusals").unwrap();
-    let provider = Provider::new(site.directory());
+    let credentials = Credentials::new(&site);
     let combined = |node_id| {
         let config = KafkaConfig::kraft_combined(&site, node_id).unwrap();
         let listeners = config.properties().get("listeners").unwrap().replace("PLAINTEXT://", "CLIENTS://");
-        for_clients(config, &provider)
-            .with("listeners", listeners)
-            .with("listener.security.protocol.map", "CLIENTS:SASL_PLAINTEXT,CONTROLLER:PLAINTEXT")
-            .with("inter.broker.listener.name", "CLIENTS")
-            .with("sasl.mechanism.inter.broker.protocol", "PLAIN")
-            .with("listener.name.clients.sasl.enabled.mechanisms", "PLAIN,SCRAM-SHA-256,OAUTHBEARER")
-            .with(
-                "listener.name.clients.plain.sasl.jaas.config",
-                format!("{PLAIN} user_alice=\"tiger\" username=\"alice\" password=\"tiger\";"),
-            )
+        with_all(
+            config,
+            &credentials.every_mechanism("clients", "user_alice=\"tiger\" username=\"alice\" password=\"tiger\""),
+        )
+        .with("listeners", listeners)
+        .with("listener.security.protocol.map", "CLIENTS:SASL_PLAINTEXT,CONTROLLER:PLAINTEXT")
+        .with("inter.broker.listener.name", "CLIENTS")
+        .with("sasl.mechanism.inter.broker.protocol", "PLAIN")
+        .with("listener.name.clients.sasl.enabled.mechanisms", "PLAIN,SCRAM-SHA-256,OAUTHBEARER")
     };
     let kedge = started(vec![Kedge::spawn(&site, combined(1))]);
     let apache = combined(2).format_storage(TEST_CLUSTER_ID).unwrap().start().unwrap();
     let told = |bootstrap: String| {
         let mut told = String::new();
-        for (mechanism, module, name, password) in [
-            ("PLAIN", PLAIN, "alice", "wrong"),
-            ("SCRAM-SHA-256", SCRAM, "nobody", "wrong"),
-            ("SCRAM-SHA-512", SCRAM, "alice", "tiger"),
-        ] {
-            let client =
-                client_file(&site, mechanism, &format!("{module} username=\"{name}\" password=\"{password}\";"));
+        for (mechanism, name, password) in
+            [("PLAIN", "alice", "wrong"), ("SCRAM-SHA-256", "nobody", "wrong"), ("SCRAM-SHA-512", "alice", "tiger")]
+        {
+            let client = credentials.client(Login::Password(mechanism, name, password));
+            let client = credentials.write("client.properties", client.with("security.protocol", "SASL_PLAINTEXT"));
             let list = JavaTool::topics(&site, &bootstrap).args(["--list", "--command-config", &client]).run().unwrap();
             let answer = format!("{}{}", list.stdout, list.stderr);
             let line = answer.lines().find(|line| line.contains("Exception: ")).unwrap_or(&answer);
             writeln!(told, "{mechanism}: {line}").unwrap();
-            let python = Python::run(&site, Path::new(CLIENTS), [&*bootstrap, TOPIC, mechanism, name, password], SOON);
-            let python = python.unwrap().success().unwrap();
+            let python =
+                credentials.told_by_python(&bootstrap, TOPIC, &format!("SASL_PLAINTEXT {mechanism} {name} {password}"));
             let port = bootstrap.rsplit(':').next().unwrap();
             told.push_str(&python.replace(&bootstrap, "BOOTSTRAP").replace(port, "PORT"));
         }

@@ -206,6 +206,28 @@ mod tests {
     }
 
     #[test]
+    fn a_providers_file_is_read_as_editors_save_it() {
+        let directory = tempfile::tempdir().unwrap();
+        let (file, place) = (directory.path().join("secret"), directory.path().display());
+        let providers = [
+            ("File", format!("{place}/secret:a"), "a=tigér\nb=lion\n"),
+            ("Directory", format!("{place}:secret"), "tigér\n"),
+        ];
+        for (class, place, text) in providers {
+            let (class, value) = (format!("{PACKAGE}{class}ConfigProvider"), format!("${{p:{place}}}"));
+            for saved in [text.to_owned(), format!("\u{feff}{}", text.replace('\n', "\r\n"))] {
+                let wide = |order: fn(u16) -> [u8; 2]| saved.encode_utf16().flat_map(order).collect();
+                for bytes in [saved.as_bytes().to_vec(), wide(u16::to_le_bytes), wide(u16::to_be_bytes)] {
+                    std::fs::write(&file, &bytes).unwrap();
+                    let keys =
+                        crate::client_keys([(PROVIDERS, "p"), ("config.providers.p.class", &class), ("key", &value)]);
+                    assert_eq!(keys.unwrap().get("key"), Some("tigér"), "{class}: {bytes:?}");
+                }
+            }
+        }
+    }
+
+    #[test]
     fn what_is_not_there_stops_the_start_and_is_named() {
         let refused = [
             ("", "${file:/run/secrets/kafka.properties:tiger}"),

@@ -6,7 +6,7 @@ use std::process::Command;
 use std::time::Duration;
 
 use crate::java::{command_with, log4j_flag, write_tool_log4j};
-use crate::{ClassPath, ManagedProcess, Parts, PartsError, TestSite, tool};
+use crate::{ClassPath, ManagedProcess, Parts, PartsError, TestSite, ToolOutput, tool};
 
 const COMPILE_DEADLINE: Duration = Duration::from_secs(60);
 const HEAP: &str = "-Xmx128m";
@@ -45,10 +45,31 @@ impl JavaProgram {
         name: &str,
         args: impl IntoIterator<Item = S>,
     ) -> Result<ManagedProcess, PartsError> {
+        ManagedProcess::spawn(&self.site, name, self.command(ClassPath::Kafka3_9_2, args)?)
+    }
+
+    /// Runs it to its end with the classes of that version, which must have what it calls.
+    ///
+    /// # Errors
+    /// [`PartsError`] if it cannot be started or does not end in time.
+    pub fn run<S: AsRef<OsStr>>(
+        &self,
+        version: ClassPath,
+        args: impl IntoIterator<Item = S>,
+        deadline: Duration,
+    ) -> Result<ToolOutput, PartsError> {
+        tool::run_to_end(&self.site, &self.main_class, self.command(version, args)?, "", deadline)
+    }
+
+    fn command<S: AsRef<OsStr>>(
+        &self,
+        version: ClassPath,
+        args: impl IntoIterator<Item = S>,
+    ) -> Result<Command, PartsError> {
         let log4j = write_tool_log4j(&self.site)?;
-        let class_path = format!("{}:{}", self.classes.display(), Parts::locate()?.class_path(ClassPath::Kafka3_9_2)?);
+        let class_path = format!("{}:{}", self.classes.display(), Parts::locate()?.class_path(version)?);
         let mut command = command_with(&class_path, &[HEAP.to_owned(), log4j_flag(&log4j)])?;
         command.arg(&self.main_class).args(args);
-        ManagedProcess::spawn(&self.site, name, command)
+        Ok(command)
     }
 }

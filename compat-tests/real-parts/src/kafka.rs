@@ -282,7 +282,9 @@ impl KafkaConfig {
         std::fs::write(&log4j, format!("{SERVER_LOG4J}{}", self.loggers))
             .map_err(PartsError::io(log4j.display().to_string()))?;
         let heap = self.heap_mebibytes;
-        let flags = [format!("-Xms{heap}m"), format!("-Xmx{heap}m"), log4j_flag(&log4j)];
+        let mut flags = vec![format!("-Xms{heap}m"), format!("-Xmx{heap}m"), log4j_flag(&log4j)];
+        let options = self.site.variables().remove("KAFKA_OPTS").unwrap_or_default();
+        flags.extend(options.split_whitespace().map(str::to_owned));
         let mut command =
             if self.as_shipped { shipped_command(self.version, &flags)? } else { java_command(self.version, &flags)? };
         command.arg("kafka.Kafka").arg(self.write()?).current_dir(&self.directory);

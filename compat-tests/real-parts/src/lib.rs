@@ -31,6 +31,7 @@
 //! - Sessions of 18 s and fencing after 30 s where there is load; shorter ones only in tests that wait for the expiry.
 
 mod error;
+mod go;
 mod hosts;
 mod java;
 mod java_program;
@@ -49,6 +50,7 @@ mod wait;
 mod zookeeper;
 
 pub use error::PartsError;
+pub use go::GoClient;
 pub use hosts::{Host, HostNetwork};
 pub use java::JavaTool;
 pub use java_program::JavaProgram;

@@ -1,6 +1,6 @@
 //! The place where one test runs: its directory, its ports, its logs.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
@@ -22,6 +22,7 @@ struct Site {
     directory: PathBuf,
     ports: PortBlock,
     logs: Mutex<BTreeSet<PathBuf>>,
+    variables: Mutex<BTreeMap<String, String>>,
     failed: AtomicBool,
 }
 
@@ -43,6 +44,7 @@ impl TestSite {
             directory,
             ports,
             logs: Mutex::new(BTreeSet::new()),
+            variables: Mutex::default(),
             failed: AtomicBool::new(false),
         })))
     }
@@ -50,6 +52,16 @@ impl TestSite {
     /// The test's directory.
     pub fn directory(&self) -> &Path {
         &self.0.directory
+    }
+
+    /// Sets a variable of the environment for every process of Kedge that is started from now on. `KAFKA_OPTS` also goes to Apache's nodes,
+    /// as by their scripts.
+    pub fn set_variable(&self, name: &str, value: &str) {
+        self.0.variables.lock().unwrap_or_else(PoisonError::into_inner).insert(name.to_owned(), value.to_owned());
+    }
+
+    pub(crate) fn variables(&self) -> BTreeMap<String, String> {
+        self.0.variables.lock().unwrap_or_else(PoisonError::into_inner).clone()
     }
 
     /// Makes a directory under [`Self::directory`]: `name`, or `name-2`, `name-3`, … if that is taken.

@@ -13,6 +13,7 @@ pub mod node_calls;
 pub mod page;
 pub mod pair;
 pub mod recorder;
+pub mod secured;
 pub mod shares;
 pub mod shown;
 pub mod small_walk;
@@ -102,16 +103,18 @@ impl Kedge {
         address.unwrap_or_else(|| panic!("{} has no listener {listener}", self.config.name())).1.to_owned()
     }
 
+    /// Its `/metrics`.
+    pub fn metrics(&self) -> String {
+        let mut socket = TcpStream::connect(self.config.properties().get(ADMIN_KEY).unwrap_or_default()).unwrap();
+        socket.write_all(b"GET /metrics HTTP/1.1\r\nHost: kedge\r\nConnection: close\r\n\r\n").unwrap();
+        let mut page = String::new();
+        socket.read_to_string(&mut page).unwrap();
+        page
+    }
+
     /// The value of a series (name and labels) of its `/metrics`.
     pub fn metric(&self, series: &str) -> f64 {
-        let page = || -> std::io::Result<String> {
-            let mut socket = TcpStream::connect(self.config.properties().get(ADMIN_KEY).unwrap_or_default())?;
-            socket.write_all(b"GET /metrics HTTP/1.1\r\nHost: kedge\r\nConnection: close\r\n\r\n")?;
-            let mut page = String::new();
-            socket.read_to_string(&mut page)?;
-            Ok(page)
-        };
-        let page = page().unwrap();
+        let page = self.metrics();
         let value = page.lines().find_map(|line| line.strip_prefix(series)?.strip_prefix(' ')?.parse().ok());
         value.unwrap_or_else(|| panic!("no {series} in {page}"))
     }

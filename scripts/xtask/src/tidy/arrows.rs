@@ -84,7 +84,7 @@ const ARROWS: &[(&str, &[&str])] = &[
         "kedge-broker-simulator",
         &[PROTOCOL, LOG, CONFIG, NET, STATE, CONTROLLER, STORE, REPLICA, COORDINATOR, SHELL, SERVER, SIMULATOR],
     ),
-    ("kedge-compat-tests", &[AUTHORIZER, STATE, PROTOCOL]),
+    ("kedge-compat-tests", &[AUTHORIZER, STATE, PROTOCOL, SECURITY, CONFIG, NET]),
     ("kedge-codec-differential", &[PROTOCOL]),
     (REAL_PARTS, &[]),
     ("xtask", &[SCHEMA]),

@@ -1,0 +1,253 @@
+//! What secured clusters of the tests share: certificates, an identity provider, log-ins, and real clients that use them.
+
+use std::{path::Path, process::Command};
+
+use kedge_real_parts::{
+    ClassPath, GoClient, JavaProgram, KedgeProcess, Parts, Properties, Python, TestSite, ToolOutput,
+};
+
+use super::SOON;
+
+pub const PLAIN: &str = "org.apache.kafka.common.security.plain.PlainLoginModule required";
+pub const SCRAM: &str = "org.apache.kafka.common.security.scram.ScramLoginModule required";
+pub const BEARER: &str = "org.apache.kafka.common.security.oauthbearer.OAuthBearerLoginModule required";
+pub const STANDARD_AUTHORIZER: &str = "org.apache.kafka.metadata.authorizer.StandardAuthorizer";
+/// Where the programs of clients are.
+pub const CLIENTS: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/clients");
+/// Every password of these tests has it, so that one search finds any of them.
+pub const PLANTED: &str = "planted";
+pub const STORE_PASSWORD: &str = "planted-store";
+const KEY_PASSWORD: &str = "planted-key";
+
+const AUTHORITY: &str = r#"
+openssl req -x509 $EC -days 30 -subj /CN=ca -addext keyUsage=keyCertSign -keyout ca.key -out ca.pem
+"$KEYTOOL" -importcert -noprompt -alias ca -file ca.pem -keystore trust.jks -storetype JKS -storepass $STORE
+"#;
+
+/// Name, subject, days. Java 2.0 looks an address up, and checks the name that it finds.
+const SIGNED: &str = r#"
+case $1 in node) hosts=IP:127.0.0.1,DNS:localhost;; *) hosts=DNS:$1.example;; esac
+printf 'subjectAltName=%s\nauthorityKeyIdentifier=keyid\n' $hosts > $1.names
+openssl req $EC -subj "$2" -keyout $1.key -out $1.csr
+openssl x509 -req -in $1.csr -CA ca.pem -CAkey ca.key -days $3 -extfile $1.names -out $1.crt
+cat $1.key $1.crt ca.pem > $1.pem
+openssl pkcs12 -export -in $1.crt -inkey $1.key -certfile ca.pem -name $1 -passout pass:$STORE -out new.p12
+mv new.p12 $1.p12
+"#;
+
+/// The steps of Kafka's documentation.
+const BY_KEYTOOL: &str = r#"
+store="-keystore node.jks -storetype JKS -storepass $STORE -keypass $KEY -alias node"
+"$KEYTOOL" $store -genkeypair -keyalg RSA -keysize 2048 -dname CN=node,O=Acme
+"$KEYTOOL" $store -certreq -file jks.csr
+openssl x509 -req -in jks.csr -CA ca.pem -CAkey ca.key -days 30 -extfile node.names | cat - ca.pem > jks.crt
+"$KEYTOOL" $store -importcert -noprompt -file jks.crt
+"#;
+
+/// A key pair of an identity provider, its public half as a key set, and a token for alice.
+const PROVIDER: &str = r#"
+import base64, json, pathlib, subprocess, sys, time
+directory = pathlib.Path(sys.argv[1])
+run = lambda *args, **more: subprocess.run(["openssl", *args], check=True, capture_output=True, **more).stdout
+text = lambda data: base64.urlsafe_b64encode(data).rstrip(b"=").decode()
+key = directory / "provider.pem"
+run("genpkey", "-algorithm", "RSA", "-pkeyopt", "rsa_keygen_bits:2048", "-out", str(key))
+modulus = bytes.fromhex(run("rsa", "-in", str(key), "-noout", "-modulus").decode().strip().removeprefix("Modulus="))
+keys = {"keys": [{"kty": "RSA", "kid": "one", "use": "sig", "alg": "RS256", "n": text(modulus), "e": "AQAB"}]}
+(directory / "keys.json").write_text(json.dumps(keys))
+now = int(time.time())
+parts = [{"alg": "RS256", "kid": "one"}, {"sub": "alice", "scope": "kafka", "iat": now, "exp": now + 3600}]
+signed = ".".join(text(json.dumps(part).encode()) for part in parts)
+signature = run("dgst", "-sha256", "-sign", str(key), input=signed.encode())
+(directory / "token").write_text(f"{signed}.{text(signature)}")
+"#;
+
+/// How a client proves who it is.
+#[derive(Clone, Copy, Debug)]
+pub enum Login<'a> {
+    /// Mechanism, name and password.
+    Password(&'a str, &'a str, &'a str),
+    /// Id and HMAC of a delegation token.
+    Token(&'a str, &'a str),
+    /// A token of an identity provider.
+    Bearer(&'a str),
+    /// What [`Credentials::sign`] has made under that name.
+    Certificate(&'a str),
+}
+
+impl Login<'_> {
+    /// As the clients in Go and Python take it.
+    fn words(self) -> String {
+        match self {
+            Login::Password(mechanism, name, password) => format!("SASL_SSL {mechanism} {name} {password}"),
+            Login::Token(id, hmac) => format!("SASL_SSL TOKEN {id} {hmac}"),
+            Login::Bearer(token) => format!("SASL_SSL OAUTHBEARER - {token}"),
+            Login::Certificate(name) => format!("SSL - {name} -"),
+        }
+    }
+}
+
+/// The files of an authority (`ca.pem`, `trust.jks`), of the nodes' certificate (`node.*`) and of an identity provider, in a test's directory.
+pub struct Credentials {
+    site: TestSite,
+    /// What the identity provider has given alice.
+    pub bearer_token: String,
+}
+
+impl Credentials {
+    pub fn new(site: &TestSite) -> Credentials {
+        let mut made = Credentials { site: site.clone(), bearer_token: String::new() };
+        made.shell(AUTHORITY, &[]);
+        made.sign("node", "/O=Acme/CN=node", 20);
+        made.shell("python3 -c \"$1\" .", &[PROVIDER]);
+        made.bearer_token = std::fs::read_to_string(made.path("token")).unwrap();
+        made
+    }
+
+    fn shell(&self, script: &str, args: &[&str]) {
+        let mut command = Command::new("sh");
+        command.args(["-ec", script, "sh"]).args(args).current_dir(self.site.directory());
+        command.env("KEYTOOL", Parts::locate().unwrap().javac().unwrap().with_file_name("keytool"));
+        command.env("EC", "-newkey ec -pkeyopt ec_paramgen_curve:prime256v1 -nodes");
+        let made = command.env("STORE", STORE_PASSWORD).env("KEY", KEY_PASSWORD).output().unwrap();
+        assert!(made.status.success(), "{}", String::from_utf8_lossy(&[made.stdout, made.stderr].concat()));
+    }
+
+    pub fn path(&self, file: &str) -> String {
+        self.site.directory().join(file).display().to_string()
+    }
+
+    /// Writes a file of its own, and says where.
+    pub fn write(&self, name: &str, text: impl ToString) -> String {
+        let path = self.site.unique_directory("file").unwrap().join(name);
+        std::fs::write(&path, text.to_string()).unwrap();
+        path.display().to_string()
+    }
+
+    /// A certificate, as `NAME.key` and `NAME.crt`, `NAME.pem` and `NAME.p12`. That of `node` is for this machine, others for `NAME.example`.
+    pub fn sign(&self, name: &str, subject: &str, days: i32) {
+        self.shell(SIGNED, &[name, subject, &days.to_string()]);
+    }
+
+    fn trust(&self) -> Properties {
+        Properties::new()
+            .with("ssl.truststore.location", self.path("trust.jks"))
+            .with("ssl.truststore.password", STORE_PASSWORD)
+    }
+
+    /// The stores of whoever has that certificate. Their type stays Kafka's default, JKS, which the key store is not.
+    pub fn stores_of(&self, name: &str) -> Properties {
+        self.trust()
+            .with("ssl.keystore.location", self.path(&format!("{name}.p12")))
+            .with("ssl.keystore.password", STORE_PASSWORD)
+    }
+
+    /// Stores for nodes that keytool makes; the key has a password of its own.
+    pub fn stores_by_keytool(&self) -> Properties {
+        self.shell(BY_KEYTOOL, &[]);
+        self.stores_of("node")
+            .with("ssl.keystore.location", self.path("node.jks"))
+            .with("ssl.key.password", KEY_PASSWORD)
+    }
+
+    /// What a listener has that offers every mechanism. `plain` are the options of that module.
+    pub fn every_mechanism(&self, listener: &str, plain: &str) -> Properties {
+        let validator = "org.apache.kafka.common.security.oauthbearer.OAuthBearerValidatorCallbackHandler";
+        let key = |key: &str| format!("listener.name.{listener}.{key}");
+        Properties::new()
+            .with(&key("sasl.enabled.mechanisms"), "PLAIN,SCRAM-SHA-256,SCRAM-SHA-512,OAUTHBEARER")
+            .with(&key("plain.sasl.jaas.config"), format!("{PLAIN} {plain};"))
+            .with(&key("scram-sha-256.sasl.jaas.config"), format!("{SCRAM};"))
+            .with(&key("scram-sha-512.sasl.jaas.config"), format!("{SCRAM};"))
+            .with(&key("oauthbearer.sasl.jaas.config"), format!("{BEARER};"))
+            .with(&key("oauthbearer.sasl.server.callback.handler.class"), validator)
+            .with("sasl.oauthbearer.jwks.endpoint.url", format!("file://{}", self.path("keys.json")))
+    }
+
+    /// Every node that is started from now on has this JAAS file, by `KAFKA_OPTS`.
+    pub fn use_jaas_file(&self, text: &str) {
+        let file = self.write("jaas.conf", text);
+        self.site.set_variable("KAFKA_OPTS", &format!("-Djava.security.auth.login.config={file}"));
+    }
+
+    /// The properties of a Java client or a tool, over TLS.
+    pub fn client(&self, login: Login<'_>) -> Properties {
+        let by = |mechanism: &str, jaas: String| {
+            let sasl = self.trust().with("security.protocol", "SASL_SSL");
+            sasl.with("sasl.mechanism", mechanism).with("sasl.jaas.config", jaas)
+        };
+        match login {
+            Login::Password(mechanism, name, password) => {
+                let module = if mechanism == "PLAIN" { PLAIN } else { SCRAM };
+                by(mechanism, format!("{module} username=\"{name}\" password=\"{password}\";"))
+            }
+            Login::Token(id, hmac) => {
+                by("SCRAM-SHA-512", format!("{SCRAM} username=\"{id}\" password=\"{hmac}\" tokenauth=\"true\";"))
+            }
+            Login::Bearer(token) => {
+                let handler = "org.apache.kafka.common.security.oauthbearer.OAuthBearerLoginCallbackHandler";
+                by("OAUTHBEARER", format!("{BEARER} token=\"{token}\";"))
+                    .with("sasl.login.callback.handler.class", handler)
+                    .with("sasl.oauthbearer.token.endpoint.url", format!("file://{}", self.write("token", token)))
+            }
+            Login::Certificate(name) => self.stores_of(name).with("security.protocol", "SSL"),
+        }
+    }
+
+    /// [`Self::client`] in a file.
+    pub fn client_file(&self, login: Login<'_>) -> String {
+        self.write("client.properties", self.client(login))
+    }
+
+    /// Runs one of Kedge's tools with those properties; blanks part the words of `line`.
+    pub fn tool_with(&self, bootstrap: &str, client: &Properties, line: &str) -> ToolOutput {
+        let file = self.write("client.properties", client);
+        let args = line.split(' ').chain(["--bootstrap-server", bootstrap, "--command-config", &file]);
+        KedgeProcess::run(&self.site, args, SOON).unwrap()
+    }
+
+    /// What a tool prints that succeeds.
+    pub fn tool(&self, bootstrap: &str, login: Login<'_>, line: &str) -> String {
+        self.tool_with(bootstrap, &self.client(login), line).success().unwrap()
+    }
+
+    /// Id and HMAC of a new delegation token.
+    pub fn delegation_token(&self, bootstrap: &str, owner: Login<'_>) -> (String, String) {
+        let table = self.tool(bootstrap, owner, "delegation-tokens --create --max-life-time-period -1");
+        let row: Vec<&str> = table.trim_end().lines().last().unwrap().split_whitespace().collect();
+        (row[0].to_owned(), row[1].to_owned())
+    }
+
+    /// `LogIn.java`, compiled.
+    pub fn java_client(&self) -> JavaProgram {
+        JavaProgram::compile(&self.site, &Path::new(CLIENTS).join("LogIn.java")).unwrap()
+    }
+
+    /// By each log-in, franz-go writes a record and reads it.
+    pub fn go_client_works(&self, bootstrap: &str, topic: &str, logins: &[Login<'_>]) {
+        let place = [bootstrap.to_owned(), topic.to_owned(), self.path("")];
+        let told = GoClient::run(&self.site, place.into_iter().chain(logins.iter().map(|it| it.words())), SOON);
+        assert_eq!(told.unwrap().success().unwrap(), "ok\n".repeat(logins.len()), "franz-go");
+    }
+
+    /// What librdkafka and aiokafka say of a log-in, given as `PROTOCOL MECHANISM NAME PASSWORD`.
+    pub fn told_by_python(&self, bootstrap: &str, topic: &str, login: &str) -> String {
+        let args = [bootstrap, topic, &self.path(""), login];
+        Python::run(&self.site, &Path::new(CLIENTS).join("log_in.py"), args, SOON).unwrap().success().unwrap()
+    }
+
+    /// By each log-in that it has, each client writes a record and reads it: Java's of 3.9 and 2.0, franz-go, librdkafka and aiokafka.
+    pub fn every_client_works(&self, bootstrap: &str, topic: &str, logins: &[Login<'_>]) {
+        let java = self.java_client();
+        let files: Vec<String> = logins.iter().map(|login| self.client_file(*login)).collect();
+        for version in [ClassPath::Kafka3_9_2, ClassPath::Kafka2_0_0] {
+            let args = ["round-trip", bootstrap, topic].into_iter().chain(files.iter().map(String::as_str));
+            let told = java.run(version, args, SOON).unwrap().success().unwrap();
+            assert_eq!(told, "ok\n".repeat(logins.len()), "{}", version.name());
+        }
+        self.go_client_works(bootstrap, topic, logins);
+        for login in logins.iter().filter(|login| !matches!(login, Login::Token(..))) {
+            assert_eq!(self.told_by_python(bootstrap, topic, &login.words()), "librdkafka\naiokafka\n", "{login:?}");
+        }
+    }
+}

@@ -3,7 +3,7 @@
 #
 #   scripts/deb.sh [DIR]      writes DIR/kedge_VERSION_ARCH.deb (by default target/dist)
 #
-# KEDGE_BIN names a binary that is built already; without it cargo builds a release.
+# KEDGE_BIN names a binary that is built already; without it cargo builds a release with Kerberos, and what that needs is installed.
 set -euo pipefail
 here="$(cd "$(dirname "${BASH_SOURCE[0]}")/.." && pwd)"
 out="${1:-${CARGO_TARGET_DIR:-$here/target}/dist}"
@@ -13,7 +13,11 @@ work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
 
 tree="$work/tree"
-"$here/scripts/dist.sh" "$tree" >&2
+if [ -z "${KEDGE_BIN:-}" ]; then
+    source "$here/scripts/lib/setup.sh"
+    setup_install "${KEDGE_KERBEROS_BUILD[@]}" >&2
+fi
+KEDGE_FEATURES=kerberos "$here/scripts/dist.sh" "$tree" >&2
 root="$work/root"
 install -d -m 755 "$root/DEBIAN" "$root/usr/lib/kedge/bin" "$root/etc/kedge" "$root/var/lib/kedge" "$root/usr/share/kedge"
 install -D -m 755 "$tree/bin/kedge" "$root/usr/bin/kedge"

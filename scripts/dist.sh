@@ -3,7 +3,7 @@
 #
 #   scripts/dist.sh [DIR]     builds it into DIR (by default target/dist/kedge-VERSION)
 #
-# KEDGE_BIN names a binary that is built already; without it cargo builds a release.
+# KEDGE_BIN names a binary that is built already; without it cargo builds a release, with the features that KEDGE_FEATURES names.
 set -euo pipefail
 here="$(cd "$(dirname "${BASH_SOURCE[0]}")/.." && pwd)"
 version=$(sed -n '/^\[workspace.package\]/,/^\[/s/^version = "\(.*\)"$/\1/p' "$here/Cargo.toml")
@@ -11,7 +11,7 @@ target_dir="${CARGO_TARGET_DIR:-$here/target}"
 tree="${1:-$target_dir/dist/kedge-$version}"
 
 if [ -z "${KEDGE_BIN:-}" ]; then
-    cargo build --release --manifest-path "$here/Cargo.toml" --package kedge-server --bin kedge
+    cargo build --release --manifest-path "$here/Cargo.toml" --package kedge-server --bin kedge --features "${KEDGE_FEATURES:-}"
     KEDGE_BIN="$target_dir/release/kedge"
 fi
 mkdir -p "$tree/bin" "$tree/config/kraft" "$tree/logs" "$tree/systemd"

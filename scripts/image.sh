@@ -11,7 +11,7 @@ umask 022
 export LC_ALL=C
 here="$(cd "$(dirname "${BASH_SOURCE[0]}")/.." && pwd)"
 # Busybox has the shell of Kafka's scripts, and what one looks around with.
-packages=(base-files libc6 libgcc-s1 busybox)
+packages=(base-files libc6 libgcc-s1 busybox libgssapi-krb5-2 libkrb5-3 libk5crypto3 libkrb5support0 libcom-err2 libkeyutils1)
 
 # Debian's packages of this machine's release, into $1. Its lists of packages may be missing, and only root may fetch them into their place.
 fetch_packages() (
@@ -99,6 +99,7 @@ for layer in base kedge; do
 done
 joined() { local IFS=,; echo "$*"; }
 
+# Kerberos writes down the tickets that it has seen: /dev/shm takes that where the root file system is read-only.
 cat >"$work/config" <<JSON
 {
   "created": "1970-01-01T00:00:00Z",
@@ -107,7 +108,7 @@ cat >"$work/config" <<JSON
   "config": {
     "User": "1001:0",
     "ExposedPorts": {"9092/tcp": {}},
-    "Env": ["PATH=/usr/local/bin:/usr/bin:/bin:/opt/kafka/bin"],
+    "Env": ["PATH=/usr/local/bin:/usr/bin:/bin:/opt/kafka/bin", "KRB5RCACHEDIR=/dev/shm"],
     "Entrypoint": ["/usr/bin/kedge", "server", "--from-environment"],
     "WorkingDir": "/var/lib/kafka",
     "StopSignal": "SIGTERM",

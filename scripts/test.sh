@@ -21,7 +21,7 @@ case "${1:-}" in
 esac
 
 if [ "$mode" = setup ]; then
-    kedge_setup
+    kedge_setup_tests
     exit
 fi
 if [ "$mode" = long ]; then stages_begin "${KEDGE_TEST_MINUTES:-240}"; else stages_begin "${KEDGE_TEST_MINUTES:-85}"; fi
@@ -52,6 +52,10 @@ esac
 selection+=(--features "$features")
 
 stage format cargo fmt --all --check
+if [ "$mode" != fast ]; then
+    stage set-up bash -c 'set -euo pipefail; source scripts/lib/setup.sh; kedge_setup_tests'
+    clippy_features+=,kedge-server/kerberos
+fi
 stage clippy cargo clippy --workspace --exclude kedge-codec-differential --all-targets --features "$clippy_features" -- -D warnings
 stage build-tests cargo test "${selection[@]}" --no-run
 stage tidy "$target_dir/debug/xtask" tidy
@@ -60,9 +64,8 @@ stage fast-tests cargo test "${selection[@]}" --lib --bins "${fast_tests[@]}"
 stage doc-tests cargo test "${selection[@]}" --doc
 
 if [ "$mode" != fast ]; then
-    stage set-up bash -c 'set -euo pipefail; source scripts/lib/setup.sh; kedge_setup'
     # Real parts meet the binary that users get.
-    stage build-release cargo build --release --package kedge-server --bin kedge
+    stage build-release cargo build --release --package kedge-server --bin kedge --features kerberos
     stage codec-differential cargo test --package kedge-codec-differential
     for file in compat-tests/tests/*.rs; do real_tests+=("$(basename "$file" .rs)"); done
     # A test named long_* waits for --long.

@@ -13,6 +13,8 @@
 KEDGE_CACHE="${KEDGE_CACHE:-$HOME/.cache/kedge}"
 export KEDGE_CACHE
 KEDGE_PARTS_DIR="$(cd "$(dirname "${BASH_SOURCE[0]}")/../parts" && pwd)"
+# What the feature `kerberos` is built with.
+KEDGE_KERBEROS_BUILD=(libkrb5-dev libclang-dev pkg-config)
 
 setup_say() { printf 'set-up: %s\n' "$*"; }
 setup_fail() { printf 'set-up failed: %s\n' "$*" >&2; return 1; }
@@ -24,7 +26,7 @@ setup_logged() {
 }
 
 setup_debian_packages() {
-    local packages=() as_root=()
+    local packages=()
     if ! command -v java >/dev/null || ! command -v javac >/dev/null; then packages+=(default-jdk-headless); fi
     command -v mvn >/dev/null || packages+=(maven)
     command -v go >/dev/null || packages+=(golang-go ca-certificates)
@@ -33,8 +35,18 @@ setup_debian_packages() {
     # Hosts of a test are network namespaces; what brokers ask of the kernel is counted.
     command -v ip >/dev/null || packages+=(iproute2)
     command -v strace >/dev/null || packages+=(strace)
+    setup_install "${packages[@]}"
+}
+
+# Installs those of these Debian packages that are missing.
+setup_install() {
+    local package packages=() as_root=()
+    for package in "$@"; do
+        [ "$(dpkg-query --show --showformat '${db:Status-Status}' "$package" 2>/dev/null)" = installed ] || packages+=("$package")
+    done
     [ ${#packages[@]} -gt 0 ] || return 0
 
+    mkdir -p "$KEDGE_CACHE"
     command -v apt-get >/dev/null || { setup_fail "needs ${packages[*]}, and there is no apt-get here: install them by hand"; return; }
     if [ "$(id -u)" -ne 0 ]; then
         command -v sudo >/dev/null || { setup_fail "needs ${packages[*]}: run it as root, or install sudo"; return; }
@@ -123,4 +135,9 @@ kedge_setup() {
         setup_image_packages || exit
     ) 9>"$KEDGE_CACHE/lock" || return
     setup_say "ready, cache in $KEDGE_CACHE"
+}
+
+# The same, and what no demo needs: a realm of Kerberos, and a librdkafka that can log in to it.
+kedge_setup_tests() {
+    setup_install "${KEDGE_KERBEROS_BUILD[@]}" krb5-kdc krb5-admin-server krb5-user kcat libsasl2-modules-gssapi-mit && kedge_setup
 }

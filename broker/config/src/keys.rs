@@ -94,7 +94,7 @@ const THROTTLE: Effect =
     NoEffect("Kafka takes it from a running cluster only: kafka-configs.sh --alter --entity-type brokers");
 const TIERED: Effect = Later("tiered storage is not there yet");
 const NEW_GROUPS: Effect = Later("only the classic group protocol is served");
-const KERBEROS: Effect = Later("this build has no Kerberos");
+const KERBEROS: Effect = NoEffect("a new ticket is got with the keytab when half of the old one's time has passed");
 const TOKEN: Effect = NoEffect("a node's own token is renewed when four fifths of its time have passed");
 const STORE_TYPE: Effect = NoEffect("a store is read as what it is");
 const JAVA_TLS: Effect = NoEffect("it chooses among parts of Java's TLS");
@@ -324,8 +324,8 @@ const OTHER_KEYS: &[KeySpec] = &[
     key("remote.log.manager.fetch.max.bytes.per.second", Long, LONG_MAX, ClusterWide, TIERED),
     key("sasl.kerberos.kinit.cmd", String, Some("/usr/bin/kinit"), PerBroker, KERBEROS),
     key("sasl.kerberos.min.time.before.relogin", Long, Some("60000"), PerBroker, KERBEROS),
-    key("sasl.kerberos.principal.to.local.rules", List, Some("DEFAULT"), PerBroker, KERBEROS),
-    key("sasl.kerberos.service.name", String, None, PerBroker, KERBEROS),
+    key("sasl.kerberos.principal.to.local.rules", List, Some("DEFAULT"), PerBroker, Honoured),
+    key("sasl.kerberos.service.name", String, None, PerBroker, Honoured),
     key("sasl.kerberos.ticket.renew.jitter", Double, Some("0.05"), PerBroker, KERBEROS),
     key("sasl.kerberos.ticket.renew.window.factor", Double, Some("0.8"), PerBroker, KERBEROS),
     key("sasl.login.refresh.buffer.seconds", Short, Some("300"), PerBroker, TOKEN),

@@ -109,11 +109,14 @@ pub fn tls(below: SharedConnector, tls: ClientTls) -> SharedConnector {
 #[async_trait]
 impl Connector for TlsConnector {
     async fn connect(&self, address: &str) -> io::Result<Opened> {
-        let host = address.rsplit_once(':').map_or(address, |(host, _)| host).trim_matches(['[', ']']);
         let opened = self.below.connect(address).await?;
-        let stream = Box::new(self.tls.connect(host, opened.stream).await?);
+        let stream = Box::new(self.tls.connect(host_of(address), opened.stream).await?);
         Ok(Opened { stream: Stream::Tls(stream), ..opened })
     }
+}
+
+fn host_of(address: &str) -> &str {
+    address.rsplit_once(':').map_or(address, |(host, _)| host).trim_matches(['[', ']'])
 }
 
 fn prepared(socket: TcpStream) -> io::Result<Opened> {

@@ -7,6 +7,7 @@
 mod access;
 mod connection;
 mod keeper;
+mod login;
 
 use std::{
     collections::BTreeMap,
@@ -26,7 +27,7 @@ use zookeeper_client::{
     SessionInfo,
 };
 
-pub use self::access::Access;
+pub use self::{access::Access, login::prepare_kerberos};
 use self::{
     connection::Connection,
     keeper::{Keeper, Link, NewWatch, Seen, Subject, seen},

@@ -34,7 +34,7 @@ pub mod tree_model;
 pub mod zk;
 pub mod znodes;
 
-pub use client::{Access, Ensemble, ExistingTree};
+pub use client::{Access, Ensemble, ExistingTree, prepare_kerberos};
 pub use member::ZooKeeperMember;
 pub use mirror::ZooKeeperMirror;
 pub use reader::read_as_it_is;

@@ -60,6 +60,8 @@ const COMBINED_READERS: &[(&str, &str)] = &[
     ("reserved.broker.max.id", "\"reserved.broker.max.id\""),
     ("sasl.enabled.mechanisms", "\"sasl.enabled.mechanisms\""),
     ("sasl.jaas.config", "\"sasl.jaas.config\""),
+    ("sasl.kerberos.principal.to.local.rules", "\"sasl.kerberos.principal.to.local.rules\""),
+    ("sasl.kerberos.service.name", "\"sasl.kerberos.service.name\""),
     ("sasl.mechanism.controller.protocol", "\"sasl.mechanism.controller.protocol\""),
     ("sasl.mechanism.inter.broker.protocol", "\"sasl.mechanism.inter.broker.protocol\""),
     ("security.inter.broker.protocol", ".inter_broker_listener_name"),

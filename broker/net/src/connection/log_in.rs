@@ -127,6 +127,10 @@ impl Connection {
                         name: login.name.into(),
                         token_authenticated: login.by_token,
                     };
+                    if header.is_none() && mechanism == Mechanism::Gssapi {
+                        // Its client has the last word: an empty frame would be taken for a response.
+                        return Ok(());
+                    }
                     let lifetime_ms = lifetime.map_or(0, |lifetime| lifetime.as_millis() as i64);
                     return self.send_token(header.as_ref(), last, lifetime_ms).await;
                 }

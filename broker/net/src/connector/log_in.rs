@@ -14,7 +14,7 @@ use tokio::{
     time::{Instant, timeout},
 };
 
-use super::{Connector, Opened, SharedConnector, Stream};
+use super::{Connector, Opened, SharedConnector, Stream, host_of};
 use crate::{
     blocking::elsewhere,
     client::{ClientError, call_on},
@@ -49,7 +49,7 @@ impl Connector for SaslConnector {
         let login = self.login.borrow().clone();
         let mechanism = login.mechanism();
         let failed = |Failed(kind, what)| io::Error::new(kind, format!("log-in by {mechanism}: {what}"));
-        let done = timeout(LOGIN_PATIENCE, log_in(&mut stream, login)).await;
+        let done = timeout(LOGIN_PATIENCE, log_in(&mut stream, login, host_of(address).to_owned())).await;
         let late = |_| Err(Failed(io::ErrorKind::TimedOut, format!("no end within {LOGIN_PATIENCE:?}")));
         let lifetime = done.unwrap_or_else(late).map_err(failed)?;
         // Before the peer thinks so, as the Java client does.
@@ -59,7 +59,7 @@ impl Connector for SaslConnector {
 }
 
 /// How long the session lasts, if it has an end.
-async fn log_in(stream: &mut Stream, login: ClientLogin) -> Result<Option<Duration>, Failed> {
+async fn log_in(stream: &mut Stream, login: ClientLogin, host: String) -> Result<Option<Duration>, Failed> {
     let mechanism = login.mechanism().name();
     // A peer closes the connection for a version that it does not know.
     let served = call(stream, 0, &ApiVersionsRequest::default()).await?.api_keys;
@@ -70,8 +70,10 @@ async fn log_in(stream: &mut Stream, login: ClientLogin) -> Result<Option<Durati
     if handshake.error_code != 0 {
         return Err(format!("the peer offers {} alone", handshake.mechanisms.join(", ")).into());
     }
+    let nonce = format!("{:032x}", u128::from_be_bytes(random_bytes()));
+    let failed = |_| "it has failed within this node".to_owned();
     let (mut exchange, mut token) =
-        ClientExchange::begin(login, format!("{:032x}", u128::from_be_bytes(random_bytes())));
+        elsewhere(move || ClientExchange::begin(login, &host, nonce)).await.map_err(failed)??;
     loop {
         let request = SaslAuthenticateRequest { auth_bytes: Bytes::from(token) };
         let answer = call(stream, api_version, &request).await?;
@@ -79,9 +81,7 @@ async fn log_in(stream: &mut Stream, login: ClientLogin) -> Result<Option<Durati
             return Err(answer.error_message.unwrap_or_else(|| ErrorCode(answer.error_code).to_string()).into());
         }
         // A password's hash takes milliseconds.
-        let (next, back) = elsewhere(move || (exchange.answer(&answer.auth_bytes), exchange))
-            .await
-            .map_err(|_| "it has failed within this node".to_owned())?;
+        let (next, back) = elsewhere(move || (exchange.answer(&answer.auth_bytes), exchange)).await.map_err(failed)?;
         exchange = back;
         match next? {
             Some(next) => token = next,

@@ -4,6 +4,7 @@ use kedge_security::{
     ListenerKeys,
     sasl::{
         Mechanism,
+        client::ClientLogin,
         jaas::LoginModule,
         keys::{LoginSource, login_source},
     },
@@ -12,12 +13,12 @@ use kedge_security::{
 use tokio::sync::watch;
 
 use super::{SharedConnector, log_in, plain, tls};
-use crate::{clock::SharedClock, identity_provider};
+use crate::{blocking::may_block, clock::SharedClock, identity_provider};
 
 /// Logs in by a mechanism, as its login modules say, on what `below` opens.
 ///
 /// # Errors
-/// A sentence that names the key or the module at fault, or an identity provider that gives no token.
+/// A sentence that names the key or the module at fault, an identity provider that gives no token, or a KDC that gives no ticket.
 pub async fn logging_in(
     below: SharedConnector,
     mechanism: Mechanism,
@@ -26,7 +27,12 @@ pub async fn logging_in(
     clock: &SharedClock,
 ) -> Result<SharedConnector, String> {
     let login = match login_source(mechanism, modules, keys)? {
-        LoginSource::Known(login) => watch::channel(login).1,
+        LoginSource::Known(login) => {
+            if let ClientLogin::Gssapi(kerberos) = &login {
+                may_block(|| kerberos.identity.log_in())?;
+            }
+            watch::channel(login).1
+        }
         LoginSource::Provider(request) => {
             identity_provider::own_token(to_provider(modules)?, request, clock.clone()).await?
         }

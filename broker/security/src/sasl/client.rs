@@ -2,6 +2,7 @@
 
 use super::{
     Mechanism,
+    kerberos::{Initiating, KerberosLogin},
     scram::{self, ScramLogin},
 };
 use crate::Secret;
@@ -20,6 +21,8 @@ pub enum ClientLogin {
     Scram(ScramLogin),
     /// OAUTHBEARER, with a token that is valid now.
     OauthBearer(Secret),
+    /// GSSAPI.
+    Gssapi(KerberosLogin),
 }
 
 impl ClientLogin {
@@ -29,6 +32,7 @@ impl ClientLogin {
             ClientLogin::Plain { .. } => Mechanism::Plain,
             ClientLogin::Scram(login) => Mechanism::Scram(login.hash),
             ClientLogin::OauthBearer(_) => Mechanism::OauthBearer,
+            ClientLogin::Gssapi(_) => Mechanism::Gssapi,
         }
     }
 }
@@ -47,13 +51,14 @@ enum State {
     ScramFinal {
         owed: Vec<u8>,
     },
+    Kerberos(Initiating),
     /// The server's consent is all that is missing.
     Sent,
 }
 
 impl ClientExchange {
-    /// Begins a log-in; the nonce has no comma, and nobody can guess it. Returns the first token too.
-    pub fn begin(login: ClientLogin, nonce: String) -> (ClientExchange, Vec<u8>) {
+    /// Begins a log-in at `host`; the nonce has no comma, and nobody can guess it. Returns the first token too. It may wait for a KDC.
+    pub fn begin(login: ClientLogin, host: &str, nonce: String) -> Result<(ClientExchange, Vec<u8>), String> {
         let (state, token) = match &login {
             ClientLogin::Plain { name, password } => (State::Sent, format!("\0{name}\0{}", password.reveal())),
             ClientLogin::Scram(scram) => {
@@ -62,13 +67,17 @@ impl ClientExchange {
                 (State::ScramFirst(first), token)
             }
             ClientLogin::OauthBearer(token) => (State::Sent, format!("n,,\x01auth=Bearer {}\x01\x01", token.reveal())),
+            ClientLogin::Gssapi(kerberos) => {
+                let (initiating, token) = Initiating::begin(kerberos, host)?;
+                return Ok((ClientExchange { login, nonce, state: State::Kerberos(initiating) }, token));
+            }
         };
-        (ClientExchange { login, nonce, state }, token.into_bytes())
+        Ok((ClientExchange { login, nonce, state }, token.into_bytes()))
     }
 
     /// Answers what the server has sent; None once both sides are satisfied. It may take milliseconds.
     pub fn answer(&mut self, challenge: &[u8]) -> Result<Option<Vec<u8>>, String> {
-        match (&self.state, &self.login) {
+        match (&mut self.state, &self.login) {
             (State::ScramFirst(first), ClientLogin::Scram(login)) => {
                 let (token, owed) = scram::client_final(login, first, &self.nonce, challenge)?;
                 self.state = State::ScramFinal { owed };
@@ -81,6 +90,13 @@ impl ClientExchange {
                 }
                 false => Err("it does not prove that it knows the password".to_owned()),
             },
+            (State::Kerberos(initiating), _) => {
+                let (token, is_last) = initiating.answer(challenge)?;
+                if is_last {
+                    self.state = State::Sent;
+                }
+                Ok(Some(token))
+            }
             // Acknowledges the error that the server explains; its refusal follows.
             (State::Sent, ClientLogin::OauthBearer(_)) if !challenge.is_empty() => Ok(Some(vec![1])),
             _ if challenge.is_empty() => Ok(None),

@@ -6,6 +6,7 @@ use super::{
     Mechanism,
     client::ClientLogin,
     jaas::{self, LoginModule, jvm_property},
+    kerberos::{self, KerberosLogin},
     oauth::TokenRules,
     scram::ScramLogin,
 };
@@ -28,10 +29,14 @@ pub type JaasSections = BTreeMap<String, Vec<LoginModule>>;
 /// A sentence that names the file and what is wrong, without a value.
 pub fn jaas_sections(jvm_options: &str) -> Result<JaasSections, String> {
     let Some(path) = jvm_property(jvm_options, "java.security.auth.login.config") else { return Ok(BTreeMap::new()) };
-    let text =
-        std::fs::read_to_string(&path).map_err(|problem| format!("JAAS file {path} cannot be read: {problem}"))?;
-    jaas::parse_file(&text, |name| jvm_property(jvm_options, name))
-        .map_err(|problem| format!("JAAS file {path}, {problem}"))
+    let bytes = std::fs::read(&path).map_err(|problem| format!("JAAS file {path} cannot be read: {problem}"))?;
+    if bytes.contains(&0) {
+        return Err(format!("JAAS file {path} is UTF-16, or no text: save it as UTF-8"));
+    }
+    jaas::parse_file(String::from_utf8_lossy(&bytes).trim_start_matches('\u{feff}'), |name| {
+        jvm_property(jvm_options, name)
+    })
+    .map_err(|problem| format!("JAAS file {path}, {problem}"))
 }
 
 /// The mechanisms that a listener offers.
@@ -56,13 +61,14 @@ pub fn chosen_mechanism(keys: &ListenerKeys, key: &str) -> Result<Mechanism, Str
 }
 
 fn mechanism(key: &str, name: &str) -> Result<Mechanism, String> {
-    Mechanism::from_name(name).ok_or_else(|| match name {
-        KERBEROS => format!(
-            "{key} is GSSAPI, its default if it is not set: this build has no Kerberos. PLAIN, SCRAM-SHA-256, SCRAM-SHA-512 and \
-             OAUTHBEARER are there"
-        ),
-        other => format!("{key}: there is no SASL mechanism {other}; PLAIN, SCRAM-SHA-256, SCRAM-SHA-512 and OAUTHBEARER are there"),
-    })
+    match Mechanism::from_name(name) {
+        Some(Mechanism::Gssapi) if cfg!(not(feature = "kerberos")) => {
+            Err(format!("{key} is GSSAPI, its default if it is not set: {}", kerberos::ABSENT))
+        }
+        known => known.ok_or_else(|| {
+            format!("{key}: there is no SASL mechanism {name}, only {}", Mechanism::ALL.map(Mechanism::name).join(", "))
+        }),
+    }
 }
 
 /// The login modules of a listener for one mechanism: its own text, or else the file's sections.
@@ -131,6 +137,9 @@ pub struct TokenRequest {
 /// # Errors
 /// There is none; the sentence says what is missing.
 pub fn login_source(mechanism: Mechanism, modules: &[LoginModule], keys: &ListenerKeys) -> Result<LoginSource, String> {
+    if mechanism == Mechanism::Gssapi {
+        return Ok(LoginSource::Known(ClientLogin::Gssapi(KerberosLogin::read(modules, keys)?)));
+    }
     let known = modules.iter().filter(|module| [PLAIN_MODULE, SCRAM_MODULE, BEARER_MODULE].contains(&&*module.class));
     let option = |name: &str| known.clone().find_map(|module| module.option(name));
     let wanted = |name: &str| {
@@ -241,10 +250,8 @@ mod tests {
         let broken = keys(&[("listener.name.clients.plain.sasl.jaas.config", "Module required password=\"tiger\"")]);
         let provider = keys(&[("sasl.oauthbearer.token.endpoint.url", "https://idp/token")]);
         let refusals = [
-            enabled_mechanisms(&none).unwrap_err(),
             enabled_mechanisms(&odd).unwrap_err(),
             enabled_mechanisms(&keys(&[("sasl.enabled.mechanisms", " ")])).unwrap_err(),
-            chosen_mechanism(&none, "sasl.mechanism.inter.broker.protocol").unwrap_err(),
             refuse_callbacks(&keys(&callback), Mechanism::Plain).unwrap_err(),
             token_rules(&none).unwrap_err(),
             session_max(&odd, Mechanism::Plain).unwrap_err(),
@@ -256,6 +263,33 @@ mod tests {
         let told = refusals.join("\n");
         assert!(!told.contains("tiger"), "{told}");
         insta::assert_snapshot!(told);
+    }
+
+    #[test]
+    fn kerberos_is_the_default_and_a_build_without_it_says_so() {
+        let expected = match cfg!(feature = "kerberos") {
+            true => Ok(vec![Mechanism::Gssapi]),
+            false => {
+                Err(format!("sasl.enabled.mechanisms is GSSAPI, its default if it is not set: {}", kerberos::ABSENT))
+            }
+        };
+        assert_eq!(enabled_mechanisms(&keys(&[])), expected);
+        assert_eq!(chosen_mechanism(&keys(&[]), "sasl.mechanism").is_ok(), expected.is_ok());
+    }
+
+    #[test]
+    fn a_jaas_file_is_read_as_editors_save_it() {
+        let file = tempfile::NamedTempFile::new().unwrap();
+        let read = |bytes: &[u8]| {
+            std::fs::write(&file, bytes).unwrap();
+            jaas_sections(&format!("-Djava.security.auth.login.config={}", file.path().display()))
+        };
+        let text = "Client {\n  Module required name=a;\n};\n";
+        let clean = Ok(read(text.as_bytes()).unwrap());
+        assert_eq!(read(format!("\u{feff}{}", text.replace('\n', "\r\n")).as_bytes()), clean);
+        assert_eq!(read(&[b"// f\xfcr ZooKeeper\n", text.as_bytes()].concat()), clean);
+        let wide: Vec<u8> = text.encode_utf16().flat_map(u16::to_le_bytes).collect();
+        assert!(read(&wide).unwrap_err().contains("is UTF-16"));
     }
 
     #[test]

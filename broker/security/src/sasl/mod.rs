@@ -1,8 +1,9 @@
 //! SASL as Kafka speaks it, at both ends: bytes in, bytes out. Time and nonces are arguments; who is known comes through
-//! [`ScramUsers`], the text of [`jaas`] and the keys of [`oauth`].
+//! [`ScramUsers`], the text of [`jaas`] and the keys of [`oauth`]. Only [`kerberos`] asks the machine.
 
 pub mod client;
 pub mod jaas;
+pub mod kerberos;
 pub mod keys;
 pub mod oauth;
 pub mod plain;
@@ -22,14 +23,17 @@ pub enum Mechanism {
     Scram(ScramHash),
     /// A signed token of an identity provider.
     OauthBearer,
+    /// A ticket of Kerberos.
+    Gssapi,
 }
 
 impl Mechanism {
-    const ALL: [Mechanism; 4] = [
+    const ALL: [Mechanism; 5] = [
         Mechanism::Plain,
         Mechanism::Scram(ScramHash::Sha256),
         Mechanism::Scram(ScramHash::Sha512),
         Mechanism::OauthBearer,
+        Mechanism::Gssapi,
     ];
 
     /// Its name on the wire and in properties.
@@ -38,6 +42,7 @@ impl Mechanism {
             Mechanism::Plain => "PLAIN",
             Mechanism::Scram(hash) => hash.mechanism(),
             Mechanism::OauthBearer => "OAUTHBEARER",
+            Mechanism::Gssapi => "GSSAPI",
         }
     }
 

@@ -323,12 +323,12 @@ mod tests {
         let tokens = Arc::new(BearerTokens::new(rules(), provider.listed.clone()));
         let server = || ServerExchange::new(Verifier::OauthBearer(tokens.clone()), "nonce".to_owned());
         let login = ClientLogin::OauthBearer(Secret::new(provider.token(Some("one"), &claims(&json!({})))));
-        let (mut client, first) = ClientExchange::begin(login, "nonce".to_owned());
+        let (mut client, first) = ClientExchange::begin(login, "host", "nonce".to_owned()).unwrap();
         let Ok(Answer::Done(login, last)) = server().answer(&first, NOW_MS) else { panic!("not let in") };
         assert_eq!((login.name.as_str(), client.answer(&last)), ("alice", Ok(None)));
 
         let (mut client, first) =
-            ClientExchange::begin(ClientLogin::OauthBearer(Secret::new("a.b.c")), "nonce".to_owned());
+            ClientExchange::begin(ClientLogin::OauthBearer(Secret::new("a.b.c")), "host", "nonce".to_owned()).unwrap();
         let mut refusing = server();
         let Ok(Answer::Challenge(told)) = refusing.answer(&first, NOW_MS) else { panic!("let in") };
         assert_eq!(told, INVALID_TOKEN.as_bytes());

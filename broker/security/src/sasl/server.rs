@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use super::{
     Denied, Login, Mechanism, ScramHash, ScramUsers,
+    kerberos::{Accepting, Acceptor},
     oauth::{self, BearerTokens},
     plain::PlainUsers,
     scram::{self, ServerFirst},
@@ -18,6 +19,8 @@ pub enum Verifier {
     Scram(ScramHash, Arc<dyn ScramUsers>),
     /// OAUTHBEARER.
     OauthBearer(Arc<BearerTokens>),
+    /// GSSAPI.
+    Gssapi(Arc<Acceptor>),
 }
 
 impl Verifier {
@@ -27,6 +30,7 @@ impl Verifier {
             Verifier::Plain(_) => Mechanism::Plain,
             Verifier::Scram(hash, _) => Mechanism::Scram(*hash),
             Verifier::OauthBearer(_) => Mechanism::OauthBearer,
+            Verifier::Gssapi(_) => Mechanism::Gssapi,
         }
     }
 
@@ -59,6 +63,7 @@ enum State {
     ScramFirst(Box<ServerFirst>),
     /// The client has been told what is wrong with its token, and acknowledges it.
     BearerRefused(Denied),
+    Kerberos(Accepting),
     Over,
 }
 
@@ -91,6 +96,17 @@ impl ServerExchange {
                 }
             },
             (State::BearerRefused(denied), _) => Err(denied),
+            (State::Begun, Verifier::Gssapi(acceptor)) => {
+                self.state = State::Kerberos(Accepting::begin(acceptor.clone())?);
+                self.answer(token, now_ms)
+            }
+            (State::Kerberos(mut accepting), _) => match accepting.answer(token).map_err(Denied::hushed)? {
+                (last, Some(login)) => Ok(Answer::Done(login, last)),
+                (challenge, None) => {
+                    self.state = State::Kerberos(accepting);
+                    Ok(Answer::Challenge(challenge))
+                }
+            },
             (State::Over, _) => Err(Denied::hushed("it goes on after the end of its log-in")),
         }
     }

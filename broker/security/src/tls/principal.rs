@@ -2,12 +2,14 @@
 
 use std::fmt::Write as _;
 
-use fancy_regex::{Captures, Regex};
+use fancy_regex::Regex;
 use x509_parser::{
     der_parser::asn1_rs::{Any, Tag, ToDer},
     oid_registry::Oid,
     x509::X509Name,
 };
+
+use crate::java_regex::{self, Case};
 
 /// The attributes that RFC 2253 has names for.
 const NAMES: [(&str, &str); 9] = [
@@ -76,7 +78,7 @@ struct Rule {
     whole: Regex,
     pattern: Regex,
     replacement: String,
-    case: Option<fn(&str) -> String>,
+    case: Case,
 }
 
 impl PrincipalRules {
@@ -94,18 +96,11 @@ impl PrincipalRules {
                 let parts = until_slash(behind).and_then(|(pattern, rest)| Some((pattern, until_slash(rest)?)));
                 let (pattern, (replacement, behind)) =
                     parts.ok_or_else(|| format!("{all:?} is not of the form RULE:pattern/replacement/"))?;
-                let compiled = |pattern: &str| {
-                    Regex::new(pattern).map_err(|error| format!("the pattern {pattern:?} cannot be read: {error}"))
-                };
-                let case: Option<fn(&str) -> String> = match behind.chars().next() {
-                    Some('L') => Some(str::to_lowercase),
-                    Some('U') => Some(str::to_uppercase),
-                    _ => None,
-                };
-                rest = &behind[usize::from(case.is_some())..];
+                let (case, behind) = java_regex::case(behind);
+                rest = behind;
                 rules.push(Some(Rule {
-                    pattern: compiled(pattern)?,
-                    whole: compiled(&format!("^(?:{pattern})$"))?,
+                    pattern: java_regex::compile(pattern)?,
+                    whole: java_regex::compile_whole(pattern)?,
                     replacement: replacement.to_owned(),
                     case,
                 }));
@@ -127,8 +122,7 @@ impl PrincipalRules {
             Some(Rule { whole, pattern, replacement, case }) => {
                 // A pattern that gives up on a name has not matched it.
                 whole.is_match(name).ok()?.then_some(())?;
-                let replaced = replace_all(pattern, replacement, name)?;
-                Some(case.map_or_else(|| replaced.clone(), |case| case(&replaced)))
+                Some(case(&java_regex::replace(pattern, replacement, name, usize::MAX)?))
             }
         })
     }
@@ -143,49 +137,6 @@ fn until_slash(text: &str) -> Option<(&str, &str)> {
         ends
     })?;
     Some((&text[..end], &text[end + 1..]))
-}
-
-/// Java's `String.replaceAll`, which finds an empty match at the end of a longer one too.
-fn replace_all(pattern: &Regex, replacement: &str, text: &str) -> Option<String> {
-    let mut replaced = String::new();
-    let (mut copied, mut from) = (0, 0);
-    while from <= text.len() {
-        let Some(found) = pattern.captures_from_pos(text, from).ok()? else { break };
-        let whole = found.get(0)?;
-        replaced.push_str(&text[copied..whole.start()]);
-        expand(&found, replacement, &mut replaced);
-        copied = whole.end();
-        from = match whole.range().is_empty() {
-            true => whole.end() + text[whole.end()..].chars().next().map_or(1, char::len_utf8),
-            false => whole.end(),
-        };
-    }
-    replaced.push_str(&text[copied..]);
-    Some(replaced)
-}
-
-/// `$n` takes as many digits as there is a group for; without such a group it is text.
-fn expand(found: &Captures<'_, str>, replacement: &str, into: &mut String) {
-    let mut rest = replacement.chars();
-    while let Some(c) = rest.next() {
-        match c {
-            '\\' => into.extend(rest.next()),
-            '$' => {
-                let digits = rest.as_str().bytes().take_while(u8::is_ascii_digit).count();
-                let number =
-                    |length: &usize| rest.as_str()[..*length].parse().is_ok_and(|group: usize| group < found.len());
-                match (1..=digits).rev().find(number) {
-                    Some(length) => {
-                        let group: usize = rest.as_str()[..length].parse().expect("it was read above");
-                        into.push_str(found.get(group).map_or("", |group| group.as_str()));
-                        rest = rest.as_str()[length..].chars();
-                    }
-                    None => into.push('$'),
-                }
-            }
-            c => into.push(c),
-        }
-    }
 }
 
 #[cfg(test)]

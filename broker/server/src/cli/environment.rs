@@ -24,11 +24,10 @@ const SECRET_FILES: [(&str, &str, bool); 5] = [
     ("KAFKA_SSL_TRUSTSTORE_CREDENTIALS", "ssl.truststore.password", true),
 ];
 /// What start scripts set for a JVM.
-const JAVA_ENVIRONMENT: [&str; 11] = [
+const JAVA_ENVIRONMENT: [&str; 10] = [
     "JAVA_HOME",
     "CLASSPATH",
     "KAFKA_HEAP_OPTS",
-    "KAFKA_OPTS",
     "KAFKA_JMX_OPTS",
     "KAFKA_JMX_HOSTNAME",
     "KAFKA_JMX_PORT",
@@ -38,7 +37,8 @@ const JAVA_ENVIRONMENT: [&str; 11] = [
     "JMX_PORT",
 ];
 /// No properties either, beside [`JAVA_ENVIRONMENT`].
-const NO_PROPERTIES: [&str; 5] = [
+const NO_PROPERTIES: [&str; 6] = [
+    "KAFKA_OPTS",
     "KAFKA_VERSION",
     "KAFKA_LOG4J_ROOT_LOGLEVEL",
     "KAFKA_LOG4J_LOGGERS",
@@ -241,8 +241,8 @@ mod tests {
 
     #[test]
     fn variables_for_a_jvm_are_named_in_one_line() {
-        let line = for_a_jvm(|name| ["KAFKA_OPTS", "JAVA_HOME", "PATH"].contains(&name));
-        let expected = "JAVA_HOME, KAFKA_OPTS: set in the environment, without effect: there is no JVM";
+        let line = for_a_jvm(|name| ["KAFKA_HEAP_OPTS", "KAFKA_OPTS", "JAVA_HOME", "PATH"].contains(&name));
+        let expected = "JAVA_HOME, KAFKA_HEAP_OPTS: set in the environment, without effect: there is no JVM";
         assert_eq!(line.as_deref(), Some(expected));
         assert_eq!(for_a_jvm(|_| false), None);
     }

@@ -123,6 +123,7 @@ pub fn main() -> ExitCode {
             return if is_error { ExitCode::from(usage) } else { ExitCode::SUCCESS };
         }
     };
+    kedge_zookeeper::prepare_kerberos(&std::env::var("KAFKA_OPTS").unwrap_or_default());
     match cli.command {
         Command::Server(args) => server_args::run(args),
         Command::Storage(command) => tool(|out| storage::run(&command, out)),

@@ -103,7 +103,7 @@ fn principal_at_controllers(config: &KafkaConfig, sections: &JaasSections) -> Op
     match login_source(chosen_mechanism(&keys, TO_CONTROLLERS).ok()?, &modules, &keys).ok()? {
         LoginSource::Known(ClientLogin::Plain { name, .. }) => Some(format!("User:{name}")),
         LoginSource::Known(ClientLogin::Scram(login)) => Some(format!("User:{}", login.name)),
-        LoginSource::Known(ClientLogin::OauthBearer(_)) | LoginSource::Provider(_) => None,
+        LoginSource::Known(ClientLogin::OauthBearer(_) | ClientLogin::Gssapi(_)) | LoginSource::Provider(_) => None,
     }
 }
 

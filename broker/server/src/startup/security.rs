@@ -14,6 +14,7 @@ use kedge_security::{
     sasl::{
         Mechanism, ScramUsers,
         jaas::LoginModule,
+        kerberos::Acceptor,
         keys::{self, JaasSections},
         plain::PlainUsers,
         server::Verifier,
@@ -137,6 +138,7 @@ impl Reader<'_> {
                     Verifier::Plain(PlainUsers::listed(module))
                 }
                 Mechanism::Scram(hash) => Verifier::Scram(hash, users.clone()),
+                Mechanism::Gssapi => Verifier::Gssapi(Arc::new(Acceptor::new(&modules, &keys)?)),
                 Mechanism::OauthBearer => {
                     let (url, rules, refresh) = keys::token_rules(&keys)?;
                     let tokens =

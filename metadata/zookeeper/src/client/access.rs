@@ -1,12 +1,9 @@
 //! Who a node is to ZooKeeper, and whose the znodes are that it makes.
 
-use kedge_security::{
-    ListenerKeys, Secret,
-    sasl::{jaas::jvm_property, keys::jaas_sections},
-    tls::as_pem,
-};
-use zookeeper_client::{Acl, Acls, Connector, Permission, SaslOptions, TlsOptions};
+use kedge_security::{ListenerKeys, tls::as_pem};
+use zookeeper_client::{Acl, Acls, Connector, Permission, TlsOptions};
 
+use super::login::Login;
 use crate::znodes;
 
 /// `zookeeper.ssl.*`, section `Client` of JAAS, and `zookeeper.set.acl`.
@@ -14,8 +11,8 @@ use crate::znodes;
 pub struct Access {
     /// Whom to trust, and the own certificate; none for a plain connection.
     pub tls: Option<TlsOptions>,
-    /// User and password of DIGEST-MD5.
-    pub login: Option<(String, Secret)>,
+    /// How it logs in by SASL, if it does.
+    pub login: Option<Login>,
     /// What this node creates belongs to whoever it is.
     pub owns_znodes: bool,
 }
@@ -24,36 +21,13 @@ pub struct Access {
 static OWN_AND_READABLE: [Acl; 2] =
     [Acl::new_const(Permission::ALL, "auth", ""), Acl::new_const(Permission::READ, "world", "anyone")];
 
-/// The system property that names a section of JAAS for ZooKeeper, `Client` by default.
-const SECTION: &str = "zookeeper.sasl.clientconfig";
-const DIGEST_MODULE: &str = "org.apache.zookeeper.server.auth.DigestLoginModule";
-
 impl Access {
     /// What a node's keys say, and the JAAS file that its JVM would have been given.
     ///
     /// # Errors
     /// What is missing, or contradicts itself.
     pub fn read(keys: &ListenerKeys, jvm_options: &str) -> Result<Access, String> {
-        let sections = jaas_sections(jvm_options)?;
-        let section = jvm_property(jvm_options, SECTION).unwrap_or_else(|| "Client".to_owned());
-        let is_off = jvm_property(jvm_options, "zookeeper.sasl.client").is_some_and(|value| value == "false");
-        let login = match sections.get(&section) {
-            Some(_) if is_off => {
-                return Err(format!("the JAAS file has a section {section}, and zookeeper.sasl.client is false"));
-            }
-            Some(modules) => {
-                let digest = modules.iter().find(|module| module.class == DIGEST_MODULE);
-                let option = |name: &str| digest.and_then(|module| module.option(name));
-                let login = option("username").zip(option("password"));
-                let (user, password) = login.ok_or_else(|| {
-                    format!(
-                        "section {section} of the JAAS file: only {DIGEST_MODULE} with username and password is there"
-                    )
-                })?;
-                Some((user.to_owned(), Secret::new(password)))
-            }
-            None => None,
-        };
+        let login = Login::read(jvm_options)?;
         let owns_znodes = keys.get("zookeeper.set.acl").is_some_and(|value| value.eq_ignore_ascii_case("true"));
         let (tls, has_certificate) = tls(keys)?.map_or((None, false), |(tls, has)| (Some(tls), has));
         if owns_znodes && login.is_none() && !has_certificate {
@@ -73,8 +47,8 @@ impl Access {
         if let Some(tls) = &self.tls {
             connector = connector.with_tls(tls.clone());
         }
-        if let Some((user, password)) = &self.login {
-            connector = connector.with_sasl(SaslOptions::digest_md5(user.clone(), password.reveal().to_owned()));
+        if let Some(login) = &self.login {
+            connector = connector.with_sasl(login.options.clone());
         }
         connector
     }

@@ -14,7 +14,7 @@ use spawns_core::{Spawn, Task, enter};
 use tokio::sync::OnceCell;
 use zookeeper_client::{Client, Connector, Error, SessionState, StateWatcher};
 
-use super::{Access, server_version};
+use super::{Access, login, server_version};
 
 /// Takes the task that a client would leave to the runtime.
 #[derive(Default)]
@@ -55,7 +55,7 @@ impl Connection {
         let mut connecting = pin!(connector.with_fail_eagerly().connect(&address));
         let client = poll_fn(|context| {
             let _scope = enter(&caught);
-            connecting.as_mut().poll(context)
+            login::step(access.login.as_ref(), || connecting.as_mut().poll(context))
         })
         .await?;
         let task = caught.0.into_inner().expect("no holder panics").expect("a client that connected has a task");

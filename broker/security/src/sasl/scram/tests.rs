@@ -52,7 +52,7 @@ const SERVER_NONCE: &str = "%hvYDpWUa2RaTCAfuxFIlj)hNlF$k0";
 fn the_published_exchange() {
     let mut server = server(ScramHash::Sha256, pencil(), SERVER_NONCE);
     let login = client(ScramHash::Sha256, "user", "pencil", false);
-    let (mut client, first) = ClientExchange::begin(login, CLIENT_NONCE.to_owned());
+    let (mut client, first) = ClientExchange::begin(login, "host", CLIENT_NONCE.to_owned()).unwrap();
     assert_eq!(str::from_utf8(&first).unwrap(), "n,,n=user,r=rOprNGfwEbeRWgbNEkqO");
     let Ok(Answer::Challenge(challenge)) = server.answer(&first, 0) else { panic!("no challenge") };
     assert_eq!(
@@ -74,7 +74,7 @@ fn the_published_exchange() {
 fn log_in(hash: ScramHash, users: One, login: ClientLogin, now_ms: i64) -> Result<Login, Denied> {
     assert_eq!(login.mechanism(), Mechanism::Scram(hash));
     let mut server = server(hash, users, "server");
-    let (mut client, mut token) = ClientExchange::begin(login, "client".to_owned());
+    let (mut client, mut token) = ClientExchange::begin(login, "host", "client".to_owned()).unwrap();
     loop {
         match server.answer(&token, now_ms)? {
             Answer::Challenge(challenge) => token = client.answer(&challenge).unwrap().unwrap(),
@@ -171,7 +171,8 @@ fn a_final_message_must_belong_to_the_first() {
 
 #[test]
 fn a_client_believes_no_server_that_does_not_know_the_password() {
-    let begin = || ClientExchange::begin(client(ScramHash::Sha256, "user", "pencil", false), "c".to_owned()).0;
+    let begin =
+        || ClientExchange::begin(client(ScramHash::Sha256, "user", "pencil", false), "host", "c".to_owned()).unwrap().0;
     for bad in [
         "r=c,s=AA==,i=4096",
         "r=xs,s=AA==,i=4096",

@@ -1,0 +1,68 @@
+//! Patterns as Java applies them, for the rules that make users of certificates' and of Kerberos' names.
+
+use fancy_regex::{Captures, Regex};
+
+/// What a rule does to the letters of its result.
+pub(crate) type Case = fn(&str) -> String;
+
+/// What an `L` or a `U` at the beginning asks for, and the text behind it.
+pub(crate) fn case(text: &str) -> (Case, &str) {
+    match text.split_at_checked(1) {
+        Some(("L", rest)) => (str::to_lowercase, rest),
+        Some(("U", rest)) => (str::to_uppercase, rest),
+        _ => (str::to_owned, text),
+    }
+}
+
+pub(crate) fn compile(pattern: &str) -> Result<Regex, String> {
+    Regex::new(pattern).map_err(|error| format!("the pattern {pattern:?} cannot be read: {error}"))
+}
+
+/// One that matches whole texts alone.
+pub(crate) fn compile_whole(pattern: &str) -> Result<Regex, String> {
+    compile(&format!("^(?:{pattern})$"))
+}
+
+/// Java's `replaceAll` for the first `times` matches. It finds an empty match at the end of a longer one too.
+pub(crate) fn replace(pattern: &Regex, replacement: &str, text: &str, mut times: usize) -> Option<String> {
+    let mut replaced = String::new();
+    let (mut copied, mut from) = (0, 0);
+    while from <= text.len() && times > 0 {
+        times -= 1;
+        let Some(found) = pattern.captures_from_pos(text, from).ok()? else { break };
+        let whole = found.get(0)?;
+        replaced.push_str(&text[copied..whole.start()]);
+        expand(&found, replacement, &mut replaced);
+        copied = whole.end();
+        from = match whole.range().is_empty() {
+            true => whole.end() + text[whole.end()..].chars().next().map_or(1, char::len_utf8),
+            false => whole.end(),
+        };
+    }
+    replaced.push_str(&text[copied..]);
+    Some(replaced)
+}
+
+/// `$n` takes as many digits as there is a group for; without such a group it is text.
+fn expand(found: &Captures<'_, str>, replacement: &str, into: &mut String) {
+    let mut rest = replacement.chars();
+    while let Some(c) = rest.next() {
+        match c {
+            '\\' => into.extend(rest.next()),
+            '$' => {
+                let digits = rest.as_str().bytes().take_while(u8::is_ascii_digit).count();
+                let number =
+                    |length: &usize| rest.as_str()[..*length].parse().is_ok_and(|group: usize| group < found.len());
+                match (1..=digits).rev().find(number) {
+                    Some(length) => {
+                        let group: usize = rest.as_str()[..length].parse().expect("it was read above");
+                        into.push_str(found.get(group).map_or("", |group| group.as_str()));
+                        rest = rest.as_str()[length..].chars();
+                    }
+                    None => into.push('$'),
+                }
+            }
+            c => into.push(c),
+        }
+    }
+}

@@ -23,6 +23,7 @@ use kedge_metadata_state::{BrokerId, Image, TopicIdPartition};
 use kedge_net::client::{ClientError, NodeConnection};
 use kedge_protocol::{
     ErrorCode,
+    batch::BatchHeader,
     messages::{
         ProduceRequest, ProduceResponse,
         produce_request::{PartitionProduceData, TopicProduceData},
@@ -136,8 +137,10 @@ impl ReplicaManager {
             let image = self.context.image();
             let mut by_leader: BTreeMap<BrokerId, Vec<Placed<Entry>>> = BTreeMap::new();
             for (place, entry) in left.drain(..) {
-                let partition = image.topics.partition(&entry.0.topic_id, entry.0.partition_id);
-                by_leader.entry(partition.map_or(-1, |it| it.leader)).or_default().push((place, entry));
+                match image.topics.partition(&entry.0.topic_id, entry.0.partition_id) {
+                    Some(partition) => by_leader.entry(partition.leader).or_default().push((place, entry)),
+                    None => outcomes.push((place, Err(NEWS.into()))),
+                }
             }
             let asked = by_leader.into_iter().map(|(leader, placed)| {
                 let image = &image;
@@ -154,14 +157,16 @@ impl ReplicaManager {
             });
             for ((place, entry), outcome) in join_all(asked).await.into_iter().flatten() {
                 match &outcome {
-                    Err(failure) if is_news(failure) && Instant::now() < give_up => {
+                    Err(failure)
+                        if may_be_repeated(failure.code, &entry.1, required_acks) && Instant::now() < give_up =>
+                    {
                         left.push((place, entry));
                         continue;
                     }
                     Err(_) => self.relay.close(&self.context.image(), entry.0),
                     Ok(_) => {}
                 }
-                outcomes.push((place, outcome));
+                outcomes.push((place, outcome.map_err(for_client)));
             }
             if !left.is_empty() {
                 sleep(pause).await;
@@ -246,9 +251,15 @@ impl ReplicaManager {
 /// What a client is told that should ask the leader itself.
 const NEWS: ErrorCode = ErrorCode::NOT_LEADER_OR_FOLLOWER;
 
-/// Nobody has the records, and that may change in a moment.
-fn is_news(failure: &ProduceFailure) -> bool {
-    failure.code == NEWS && failure.appended.is_none()
+/// The leader may not have heard of its election yet. With acks=all it may also have lost the lead with the records in its log: only those
+/// of an idempotent producer can be given twice.
+pub(crate) fn may_be_repeated(code: ErrorCode, records: &[u8], required_acks: i16) -> bool {
+    code == NEWS && (required_acks != -1 || BatchHeader::parse(records).is_ok_and(|header| header.producer_id >= 0))
+}
+
+/// What a client hears of a failure: that the leader may have the records, or that it should ask the leader.
+fn for_client(failure: ProduceFailure) -> ProduceFailure {
+    if failure.appended.is_some() || failure.code == ErrorCode::REQUEST_TIMED_OUT { failure } else { NEWS.into() }
 }
 
 fn told(partition: &PartitionProduceResponse) -> Outcome {
@@ -263,6 +274,6 @@ fn told(partition: &PartitionProduceResponse) -> Outcome {
         code @ (ErrorCode::REQUEST_TIMED_OUT | ErrorCode::NOT_ENOUGH_REPLICAS_AFTER_APPEND) => {
             Err(ProduceFailure { appended: Some(appended), ..ProduceFailure::from(code) })
         }
-        _ => Err(NEWS.into()),
+        code => Err(code.into()),
     }
 }

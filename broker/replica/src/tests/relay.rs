@@ -10,7 +10,10 @@ use super::{
     replication::{PATIENCE, Pair, led_by, pair},
     *,
 };
-use crate::{AppendOrigin, relay::Relay};
+use crate::{
+    AppendOrigin,
+    relay::{Relay, may_be_repeated},
+};
 
 /// What the Produce API answers another broker, for the one partition that tests have.
 pub(super) async fn take(manager: &ReplicaManager, request: ProduceRequest) -> ProduceResponse {
@@ -45,7 +48,9 @@ async fn a_client_that_knows_the_old_leader_is_served() {
         tokio::time::sleep(Duration::from_millis(20)).await;
         pair.learn(1, &led_by(2, 2, &[1, 2], 2));
     };
-    assert_eq!(tokio::join!(produce(&pair, batch(&["there"])), heard).0, Ok(1));
+    let mut idempotent = BatchBuilder::new(0).producer(4, 0, 0);
+    idempotent.append(0, None, Some(b"there"), &[]);
+    assert_eq!(tokio::join!(produce(&pair, idempotent.build()), heard).0, Ok(1));
     assert_eq!(produce(&pair, batch(&["there", "too"])).await, Ok(2));
 
     // A gap is the client's own business with the new leader, and nothing may overtake it.
@@ -64,6 +69,23 @@ async fn a_client_that_knows_the_old_leader_is_served() {
     assert_eq!(produce(&pair, after_a_gap(1)).await, Ok(5));
     pair.learn_both(&led_by(2, 4, &[1, 2], 4));
     assert_eq!(produce(&pair, after_a_gap(2)).await, Ok(6));
+}
+
+#[test]
+fn nothing_is_passed_on_twice_that_could_be_written_twice_or_was_refused() {
+    let plain = batch(&["once"]);
+    // A leader that is deposed while it waits for its followers says the same as one that has not heard of its election.
+    assert!(!may_be_repeated(ErrorCode::NOT_LEADER_OR_FOLLOWER, &plain, -1));
+    assert!(may_be_repeated(ErrorCode::NOT_LEADER_OR_FOLLOWER, &plain, 1));
+    assert!(!may_be_repeated(ErrorCode::TOPIC_AUTHORIZATION_FAILED, &plain, 1));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_topic_may_be_deleted_while_its_records_are_on_their_way() {
+    let before = TestBroker::start(1).with_cluster([1, 2, 3]).learn([led_by(2, 1, &[1, 2], 1)]);
+    let broker = TestBroker::start(1);
+    let outcomes = broker.manager.produce(&before, vec![(id(0), batch(&["late"]))], -1, PATIENCE).await;
+    assert_eq!(outcomes[0].as_ref().unwrap_err().code, ErrorCode::NOT_LEADER_OR_FOLLOWER);
 }
 
 #[tokio::test(start_paused = true)]

@@ -168,6 +168,7 @@ pub(super) struct ServerFirst {
     login: Login,
     credential: ScramCredential,
     nonce: String,
+    client_nonce_bytes: usize,
     channel_binding: String,
     signed_so_far: String,
 }
@@ -214,7 +215,15 @@ pub(super) fn server_first(
     let answer = format!("r={nonce},s={},i={}", BASE64.encode(&credential.salt), credential.iterations);
     let signed_so_far = format!("{bare},{answer}");
     let channel_binding = BASE64.encode(header);
-    let first = ServerFirst { hash, login, credential, nonce, channel_binding, signed_so_far };
+    let first = ServerFirst {
+        hash,
+        login,
+        credential,
+        nonce,
+        client_nonce_bytes: client_nonce.len(),
+        channel_binding,
+        signed_so_far,
+    };
     Ok((first, answer.into_bytes()))
 }
 
@@ -237,8 +246,9 @@ impl ServerFirst {
         if *channel_binding != self.channel_binding {
             return Err(Denied::hushed("its final SCRAM message is bound to another first one"));
         }
-        // CVE-2024-56128: it was enough for it to end with the server's part.
-        if *nonce != self.nonce {
+        // CVE-2024-56128: it was enough for it to end with the server's part. librdkafka before 2.6.1 says its own part twice.
+        let before = nonce.strip_suffix(&self.nonce);
+        if before != Some("") && before != Some(&self.nonce[..self.client_nonce_bytes]) {
             return Err(Denied::hushed("its final SCRAM message has another nonce"));
         }
         let signed = format!("{},{without_proof}", self.signed_so_far);

@@ -166,6 +166,7 @@ fn a_final_message_must_belong_to_the_first() {
     assert!(matches!(finish("biws", &both), Ok(Answer::Done(..))));
     assert!(finish("biws", &format!("x{both}")).is_err());
     assert!(finish("biws", SERVER_NONCE).is_err());
+    assert!(matches!(finish("biws", &format!("{CLIENT_NONCE}{both}")), Ok(Answer::Done(..))), "librdkafka 2.0");
     assert!(finish("eSws", &both).is_err(), "y,, was not what it began with");
 }
 

@@ -8,7 +8,7 @@ use std::{
 
 use base64::{Engine, engine::general_purpose::STANDARD as BASE64};
 use kedge_metadata_state::Image;
-use kedge_net::random::random_bytes;
+use kedge_net::{blocking::may_block, random::random_bytes};
 use kedge_security::{
     TokenKey,
     sasl::{ScramCredential, ScramHash, ScramUsers, TokenCredential, scram::ITERATIONS_MIN},
@@ -79,7 +79,8 @@ impl ScramUsers for ImageUsers {
         let credential = known.unwrap_or_else(|| {
             let iterations = NonZeroU32::new(ITERATIONS_MIN).expect("it is above 0");
             let password = BASE64.encode(key.hmac(token_id));
-            let made = ScramCredential::of_password(hash, &password, random_bytes::<16>().to_vec(), iterations);
+            let made =
+                may_block(|| ScramCredential::of_password(hash, &password, random_bytes::<16>().to_vec(), iterations));
             let mut derived = derived();
             let tokens = &image.security.delegation_tokens;
             if derived.len() > 2 * tokens.len() + DERIVED_SLACK {

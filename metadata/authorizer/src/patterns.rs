@@ -1,5 +1,7 @@
 //! Names of resources, literal and prefixed, and what is said of them.
 
+use std::{collections::BTreeMap, sync::Arc};
+
 use imbl::OrdMap;
 use kedge_metadata_state::acl::{PatternType, WILDCARD};
 
@@ -7,23 +9,23 @@ use kedge_metadata_state::acl::{PatternType, WILDCARD};
 #[derive(Clone, Debug)]
 pub(crate) struct Patterns<V> {
     literal: OrdMap<String, V>,
+    /// The literal `*`, apart: every decision looks for it.
+    wildcard: OrdMap<String, V>,
     prefixed: OrdMap<String, V>,
-    /// How many prefixes have a length in bytes.
-    lengths: OrdMap<usize, usize>,
+    /// How many prefixes have a length in bytes. Every decision walks them, and a walk over a persistent map allocates.
+    lengths: Arc<BTreeMap<usize, usize>>,
 }
 
 impl<V> Default for Patterns<V> {
     fn default() -> Patterns<V> {
-        Patterns { literal: OrdMap::new(), prefixed: OrdMap::new(), lengths: OrdMap::new() }
+        Patterns { literal: OrdMap::new(), wildcard: OrdMap::new(), prefixed: OrdMap::new(), lengths: Arc::default() }
     }
 }
 
 impl<V: Clone + Default> Patterns<V> {
     /// What is said of a name, from every pattern that it fits.
     pub(crate) fn matching<'a>(&'a self, name: &'a str) -> impl Iterator<Item = &'a V> {
-        let by_name = [name, WILDCARD].into_iter().take(if name == WILDCARD { 1 } else { 2 });
-        let literal = by_name.filter(|_| !self.literal.is_empty()).filter_map(|name| self.literal.get(name));
-        literal.chain(self.prefixes_of(name))
+        self.literal.get(name).into_iter().chain(self.wildcard.get(WILDCARD)).chain(self.prefixes_of(name))
     }
 
     /// What is said of the prefixes of a name, the name itself among them.
@@ -34,22 +36,24 @@ impl<V: Clone + Default> Patterns<V> {
 
     /// What is said of exactly this name.
     pub(crate) fn literal(&self, name: &str) -> Option<&V> {
-        self.literal.get(name)
+        self.literal.get(name).or_else(|| self.wildcard.get(name))
     }
 
     /// Every pattern.
     pub(crate) fn iter(&self) -> impl Iterator<Item = (PatternType, &str, &V)> {
-        let literal = self.literal.iter().map(|(name, value)| (PatternType::Literal, name.as_str(), value));
+        let literal =
+            self.literal.iter().chain(&self.wildcard).map(|(name, value)| (PatternType::Literal, name.as_str(), value));
         literal.chain(self.prefixed.iter().map(|(name, value)| (PatternType::Prefixed, name.as_str(), value)))
     }
 
     pub(crate) fn is_empty(&self) -> bool {
-        self.literal.is_empty() && self.prefixed.is_empty()
+        self.literal.is_empty() && self.wildcard.is_empty() && self.prefixed.is_empty()
     }
 
     /// Changes what is said of a pattern. `change` tells whether anything is left to say.
     pub(crate) fn change(&mut self, pattern_type: PatternType, name: &str, change: impl FnOnce(&mut V) -> bool) {
         let patterns = match pattern_type {
+            PatternType::Literal if name == WILDCARD => &mut self.wildcard,
             PatternType::Literal => &mut self.literal,
             PatternType::Prefixed => &mut self.prefixed,
         };
@@ -62,8 +66,8 @@ impl<V: Clone + Default> Patterns<V> {
         if pattern_type == PatternType::Prefixed && was_there != is_left {
             let count = self.lengths.get(&name.len()).copied().unwrap_or(0);
             match if is_left { count + 1 } else { count - 1 } {
-                0 => self.lengths.remove(&name.len()),
-                count => self.lengths.insert(name.len(), count),
+                0 => Arc::make_mut(&mut self.lengths).remove(&name.len()),
+                count => Arc::make_mut(&mut self.lengths).insert(name.len(), count),
             };
         }
     }

@@ -106,16 +106,21 @@ impl Connection {
                 Some(former) => Err(Denied::told(format!(
                     "SASL mechanism '{mechanism}' requested by client is not supported for re-authentication of mechanism '{former}'"
                 ))),
+                // A few hashes of a few bytes: less than the way to another thread.
+                None if matches!(mechanism, Mechanism::Plain | Mechanism::Scram(_))
+                    && token.len() <= FREE_FRAME_BYTES =>
+                {
+                    exchange.answer(&token, now_ms)
+                }
                 None => {
-                    // A password's hash takes milliseconds.
                     let (answered, back) = elsewhere(move || (exchange.answer(&token, now_ms), exchange))
                         .await
                         .map_err(|_| Ended::Refused("its log-in has failed within this node".to_owned()))?;
                     exchange = back;
-                    answered.and_then(|answer| self.unless_another(answer, is_again))
+                    answered
                 }
             };
-            match answered {
+            match answered.and_then(|answer| self.unless_another(answer, is_again)) {
                 Ok(Answer::Challenge(challenge)) => self.send_token(header.as_ref(), challenge, 0).await?,
                 Ok(Answer::Done(login, last)) => {
                     let lifetime = session_lifetime(&login, session_max, now_ms);

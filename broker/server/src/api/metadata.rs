@@ -68,7 +68,7 @@ pub(crate) async fn handle(
                 Err(error) => Answer::Close(format!("Metadata of all topics: {error}")),
             };
         }
-        None => response.topics = view.all_topics(),
+        None => response.topics = may_take_long(image.topics.by_id.len(), || view.all_topics()),
         Some(topics) => {
             let mut missing = Vec::new();
             for asked in &topics {

@@ -113,10 +113,12 @@ impl Certificates {
     fn renew(&self, before: &Looks, now: &Looks) {
         let is_new = |name: &str| before.get(name) != now.get(name);
         let listeners = self.listeners.iter().filter(|(name, _)| is_new(name));
+        let mut refused = Vec::new();
         for (name, tls) in listeners {
-            tell(name, "clients", tls.renew(&now[name].0));
+            tell(name, "clients", tls.renew(&now[name].0).inspect_err(|_| refused.push(name)));
         }
-        for (name, tls) in self.ways.iter().filter(|(name, _)| is_new(name)) {
+        // With what its own listener refuses the node would be a stranger to the others.
+        for (name, tls) in self.ways.iter().filter(|(name, _)| is_new(name) && !refused.contains(&name)) {
             tell(name, "connections to other nodes", tls.renew(&now[name].0));
         }
     }
@@ -228,5 +230,26 @@ mod tests {
         let changed = stores_of("EXTERNAL", &configs);
         assert_eq!(changed, [("listener.name.external.ssl.keystore.location".to_owned(), Secret::new("x"))]);
         assert_eq!(stores_of("INTERNAL", &configs), []);
+    }
+
+    #[tokio::test]
+    async fn a_certificate_that_is_refused_is_not_shown_to_other_nodes() {
+        use kedge_security::tls::for_test::{Authority, stores};
+        let directory = tempfile::tempdir().unwrap();
+        let authority = Authority::new(directory.path(), "ca");
+        let [old, new] = ["node", "another"].map(|name| {
+            let store = authority.sign(name, &format!("/CN={name}"), "DNS:localhost");
+            stores(Some(&store), &authority.pem(), "ssl.client.auth=required")
+        });
+        let (listener, way) = (ServerTls::new(&old, false, true).unwrap(), ClientTls::new(&old).unwrap());
+        let certificates = Certificates {
+            config: Arc::new(KafkaConfig::default_combined(&[]).unwrap().0),
+            listeners: vec![("SSL".to_owned(), listener.clone())],
+            ways: vec![("SSL".to_owned(), way.clone())],
+        };
+        certificates.renew(&Looks::new(), &Looks::from([("SSL".to_owned(), (new, Vec::new()))]));
+        let (near, far) = tokio::io::duplex(1 << 16);
+        let (accepted, _connected) = tokio::join!(listener.accept(far), way.connect("localhost", near));
+        assert_eq!(accepted.unwrap().1.as_deref(), Some("CN=node"));
     }
 }

@@ -222,9 +222,9 @@ pub async fn start(mut config: KafkaConfig) -> Result<Node, StartupError> {
     if !config.is_kraft() {
         let broker = zookeeper::start(&config, &common).await?;
         tokio::spawn(common.certificates.clone().keep(Some(broker.services.image.clone())));
-        info!("[KafkaServer id={}] Kafka Server started", config.node_id);
         let cluster_id = broker.services.cluster_id.clone();
         let admin = admin::start(&config, &cluster_id, &common, Some(&broker), None).await?;
+        info!("[KafkaServer id={}] Kafka Server started", config.node_id);
         return Ok(Node { config, broker: Some(broker), controller: None, _admin: admin });
     }
     match &config.first_start {
@@ -242,9 +242,9 @@ pub async fn start(mut config: KafkaConfig) -> Result<Node, StartupError> {
         false => None,
     };
     tokio::spawn(common.certificates.clone().keep(broker.as_ref().map(|broker| broker.services.image.clone())));
+    let admin = admin::start(&config, &cluster_id, &common, broker.as_ref(), controller.as_ref()).await?;
     // Wrapper scripts and ducktape wait for `Kafka\s*Server.*started`.
     info!("[KafkaServer id={}] Kafka Server started", config.node_id);
-    let admin = admin::start(&config, &cluster_id, &common, broker.as_ref(), controller.as_ref()).await?;
     Ok(Node { config, broker, controller, _admin: admin })
 }
 

@@ -71,7 +71,7 @@ impl Page {
         for (name, (family, series)) in &self.families {
             let mut series: Vec<&Series> = series.iter().collect();
             series.sort_unstable_by(|one, other| one.0.cmp(&other.0));
-            assert!(series.windows(2).all(|pair| pair[0].0 != pair[1].0), "{name} is printed twice");
+            debug_assert!(series.windows(2).all(|pair| pair[0].0 != pair[1].0), "{name} is printed twice");
             let kind = match family.kind {
                 Kind::Counter => "counter",
                 Kind::Gauge => "gauge",

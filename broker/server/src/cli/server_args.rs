@@ -35,11 +35,12 @@ use crate::{
 };
 
 /// Log filter without flag or KEDGE_LOG. The Raft library tells its inner life at INFO, and whoever asks it while it stops makes an error
-/// of that, which the asker is given too; of a dead voter it tells four times at each of five tries a second, and `kedge_raft` once. The
-/// second reader's client tells its session's password at INFO.
+/// of that, which the asker is given too; of a dead voter it tells four times at each of five tries a second, and `kedge_raft` once.
 const DEFAULT_LOG_LEVEL: &str = "info";
 const QUIET_LOGGERS: &str = ",openraft=warn,openraft::raft::raft_inner=off,openraft::replication=off,\
-    openraft::engine::handler::replication_handler=off,zookeeper_async=warn";
+    openraft::engine::handler::replication_handler=off";
+/// Behind every level: the second reader's client tells its session's password at INFO.
+const NO_SECRETS: &str = ",zookeeper_async=warn";
 /// The properties of a container, where Apache's image has them.
 const MOUNTED_FILE: &str = "/mnt/shared/config/server.properties";
 /// Where a container's logs are if nothing says so: in a folder of its volume, whose root may hold `lost+found`; or in the root, where
@@ -180,7 +181,8 @@ pub(super) fn run(mut args: ServerArgs) -> ExitCode {
     let log_level = args
         .log_level
         .or_else(|| std::env::var("KEDGE_LOG").ok())
-        .unwrap_or_else(|| of_container.unwrap_or(DEFAULT_LOG_LEVEL).to_owned() + QUIET_LOGGERS);
+        .unwrap_or_else(|| of_container.unwrap_or(DEFAULT_LOG_LEVEL).to_owned() + QUIET_LOGGERS)
+        + NO_SECRETS;
     let log_file = match args.log_file.as_deref().map(LogFile::open).transpose() {
         Ok(log_file) => log_file,
         Err(problem) => {

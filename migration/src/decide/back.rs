@@ -69,6 +69,8 @@ impl Driver {
         self.is_evened = false;
         self.proofs_failed = 0;
         self.commit_and_go(DriverState::GoingBack, None, |facts| {
+            // Facts that an earlier version wrote do not say it.
+            facts.has_copied |= facts.phase == MigrationPhase::Dual;
             facts.phase = MigrationPhase::RollingBack;
             facts.successor = successor;
             facts.blocked = None;

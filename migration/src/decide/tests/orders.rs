@@ -172,3 +172,16 @@ fn the_way_back_and_the_end_are_taken_while_the_mirror_works() {
         assert_eq!(world.driver.state(), arrived, "{:?}", world.answers);
     }
 }
+
+/// Else the next copy counts as the first, and keeps the rights that were taken away under ZooKeeper meanwhile.
+#[test]
+fn a_copy_that_an_earlier_version_made_is_remembered_on_the_way_back() {
+    let mut world = dual();
+    world.driver.commit_facts(None, |facts| facts.has_copied = false);
+    std::mem::take(&mut world.driver.actions).into_iter().for_each(|action| world.act(action));
+    world.run();
+    assert!(!world.driver.facts().has_copied);
+    world.rollback();
+    let facts = world.driver.facts();
+    assert_eq!((facts.phase, facts.has_copied), (MigrationPhase::Prepared, true));
+}

@@ -5,10 +5,15 @@ mod common;
 use std::time::Duration;
 
 use common::{
+    SOON,
     cluster::{CHROOT, Shape},
+    guard::{Guard, Login, wait_for_right},
     migration::Move,
+    secured::PLAIN,
 };
-use kedge_real_parts::{ClassPath, JavaTool, Properties, TestSite, eventually};
+use kedge_real_parts::{
+    ClassPath, JavaTool, KedgeProcess, Properties, TestSite, ZooKeeperEnsemble, ZooKeeperVersion, eventually,
+};
 
 const SHAPE: Shape = Shape { n_zookeeper_servers: 1, n_controllers: 1, n_brokers: 1 };
 /// As Apache Kafka 3.9.2 writes a token; only a broker's API makes one.
@@ -104,4 +109,87 @@ fn rights_users_quotas_and_tokens_survive_every_step() {
     subject.forward();
     assert_eq!(equal(), [Some(4), Some(3), Some(2), Some(1)]);
     assert_eq!(seen(), without);
+}
+
+const ACL_PLACE: &str = "authorizer.zookeeper.url";
+const ANN: Login = Login { user: "ann", password: "a" };
+const MALLORY: Login = Login { user: "mallory", password: "m" };
+
+/// A cluster that is open wherever it misses an ACL.
+fn with_acls_at(site: &TestSite, url: &str) -> Move {
+    let keys = Properties::new()
+        .with("listener.security.protocol.map", "PLAINTEXT:PLAINTEXT,CLIENTS:SASL_PLAINTEXT,CONTROLLER:PLAINTEXT")
+        .with("sasl.enabled.mechanisms", "PLAIN")
+        .with("listener.name.clients.plain.sasl.jaas.config", format!("{PLAIN} user_ann=a user_mallory=m;"))
+        .with("authorizer.class.name", "kafka.security.authorizer.AclAuthorizer")
+        .with("allow.everyone.if.no.acl.found", true)
+        .with("super.users", "User:ANONYMOUS")
+        .with(ACL_PLACE, url);
+    Move::prepare_with(site, SHAPE, &keys, |config| {
+        let plain = config.properties().get("listeners").unwrap().to_owned();
+        config.with("listeners", format!("{plain},CLIENTS://127.0.0.1:{}", site.next_port()))
+    })
+}
+
+/// S1 of Kafka's own move: it copies the ACLs of `zookeeper.connect`, where there are none.
+#[test]
+fn acls_in_another_ensemble_are_in_force_and_go_along() {
+    let site = TestSite::new("acls_apart").unwrap();
+    let mut apart = ZooKeeperEnsemble::start(&site, 1, ZooKeeperVersion::V3_9_5).unwrap();
+    let url = apart.connect_string("/acls");
+    let apache = |line: &str| {
+        let line = format!("--authorizer-properties zookeeper.connect={url} {line}");
+        run(&site, "kafka.admin.AclCommand", ClassPath::Kafka3_9_2, &line.split(' ').collect::<Vec<_>>())
+    };
+    apache("--add --deny-principal User:mallory --topic orders");
+    let mut subject = with_acls_at(&site, &url);
+    let bootstrap = subject.cluster.bootstrap();
+    let kedge = |line: &str| {
+        let args = line.split(' ').chain(["--bootstrap-server", &bootstrap]);
+        KedgeProcess::run(&site, args, SOON).unwrap().success().unwrap()
+    };
+    kedge("topics --create --topic orders");
+    let broker = [subject.cluster.brokers[0].address_of("CLIENTS")];
+    let guard = Guard::begin(&broker, "orders", &[(MALLORY, false)]);
+    let of_ann = "--allow-principal User:ann --topic ord --resource-pattern-type prefixed";
+
+    apart.server_process(0).unwrap().pause();
+    kedge("topics --create --topic while-it-hangs");
+    apart.restart_server(0).unwrap();
+    apache(&format!("--add {of_ann}"));
+    wait_for_right(&broker, ANN, "orders", true);
+    kedge("acls --add --allow-principal User:bob --group readers");
+    assert_eq!(subject.preflight_finds(&[])["scanned"]["acls"], 3);
+
+    let agreeing = subject.restart_controller(0, |config| config.without(ACL_PLACE));
+    subject.preflight_finds(&["KM415"]);
+    assert!(subject.try_order("start").unwrap_err().to_string().contains("KM415"));
+    subject.restart_controller(0, |_| agreeing.clone());
+    subject.forward();
+    let (exit_code, proof) = subject.verify();
+    assert_eq!((exit_code, proof["classes"]["acls"]["zookeeper_count"].as_u64()), (0, Some(3)), "{proof}");
+
+    // The quorum rules without that ensemble, and the mirror catches up.
+    apart.kill_server(0);
+    kedge(&format!("acls --remove --force {of_ann}"));
+    wait_for_right(&broker, ANN, "orders", false);
+    apart.restart_server(0).unwrap();
+    eventually(SOON, "both sides equal", || (subject.verify().0 == 0).then_some(())).unwrap();
+    let own_tree = subject.cluster.zookeeper.as_ref().unwrap();
+    assert_eq!(own_tree.children(&format!("{CHROOT}/kafka-acl")).unwrap(), None);
+
+    // A controller that has lost the key since the start proves nothing.
+    subject.restart_controller(0, |config| config.without(ACL_PLACE));
+    eventually(SOON, "verify says KM415", || subject.command("verify", &[]).stdout.contains("KM415").then_some(()))
+        .unwrap();
+    subject.restart_controller(0, |_| agreeing);
+    eventually(SOON, "the way back", || subject.try_order("rollback")).unwrap();
+    subject.wait_for_state(&["prepared"], SOON, |_| ());
+    subject.wait_until_brokers_are(false, SOON);
+    let listed = apache("--list");
+    assert!(listed.contains("User:mallory") && listed.contains("User:bob") && !listed.contains("User:ann"), "{listed}");
+    wait_for_right(&broker, ANN, "orders", false);
+    apache(&format!("--add {of_ann}"));
+    wait_for_right(&broker, ANN, "orders", true);
+    assert!(guard.end() > 0);
 }

@@ -142,12 +142,21 @@ codes! {
     SUPER_USERS_MISSING 412 Block, "super users of the brokers that a controller does not know",
         "super.users stands in each node's file. These users would lose their rights over the cluster with the move.",
         "Add them to super.users of the controllers, or take them from that of the brokers, and restart these nodes.";
-    BROKERS_REFUSED 413 Warn, "brokers that are no super users of a controller",
-        "It judges them by its own ACLs, and those of ZooKeeper are not there before the copy: without ClusterAction they cannot register, and the move waits.",
+    BROKERS_REFUSED 413 Block, "brokers that a controller denies ClusterAction",
+        "It judges them by its own ACLs, and those of ZooKeeper are not there before the copy: without ClusterAction they cannot register.",
         "Add them to super.users of the controllers, or allow them ClusterAction there with kafka-acls --bootstrap-controller.";
     SECRETS_DIFFER 414 Block, "secrets that are not the same on all nodes",
         "They stand in each node's file. Tokens, passwords of brokers' configs or users of PLAIN would be refused by some nodes after the move.",
         "Give every node the same value and restart those that differ.";
+    ACL_PLACE_DIFFERS 415 Block, "nodes that look for ACLs in different places",
+        "authorizer.zookeeper.url stands in each node's file. The quorum would copy, and write back, other ACLs than those in force.",
+        "Give every node, controllers too, the same hosts and path, and restart those that differ.";
+    WAY_CLOSED 416 Block, "nodes that are not let in where the move needs them",
+        "Each has tried with its own key store, trust store and log-in: brokers at controllers, controllers at brokers, each other and ZooKeeper.",
+        "See the reason beside it. Brokers need controller.listener.names, controllers inter.broker.listener.name, each with that listener's protocol and keys; controllers belong in super.users of all nodes.";
+    ZNODES_OPEN 417 Block, "controllers that would leave znodes open which brokers protect",
+        "zookeeper.set.acl stands in each node's file. Anybody could read the users and change the ACLs that the mirror creates.",
+        "Set zookeeper.set.acl=true on the controllers and restart them.";
     CONTROL_LOST 501 Block, "another KRaft controller holds /controller",
         "A later leader of this quorum, which ends this one in a moment, or another quorum on the same tree.",
         "If it lasts: find the other quorum and stop it.";

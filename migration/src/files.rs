@@ -17,12 +17,25 @@ pub struct FileSecurity {
     pub allows_without_acl: bool,
     /// `super.users`.
     pub super_users: BTreeSet<String>,
-    /// Who it is to a controller, such as `User:admin`; none where its certificate says it.
-    pub principal: Option<String>,
+    /// `authorizer.zookeeper.url`, its hosts in order; none where ACLs are in the cluster's own tree.
+    pub acl_place: Option<String>,
+    /// `zookeeper.set.acl`.
+    pub owns_znodes: bool,
     /// Digests of the secrets that every node needs, by key.
     pub secrets: BTreeMap<String, String>,
     /// Digests of the passwords of users that its file names, by user.
     pub users: BTreeMap<String, String>,
+}
+
+/// Somebody who does not let a node in.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ClosedWay {
+    /// Such as `controller 3000`.
+    pub to: String,
+    /// What the node was told, or has against the other's certificate.
+    pub why: String,
+    /// It logged in, and lacks ClusterAction.
+    pub is_denied: bool,
 }
 
 /// The files of all nodes that answered.
@@ -32,6 +45,10 @@ pub struct Files {
     pub brokers: BTreeMap<BrokerId, FileSecurity>,
     /// Of controllers.
     pub controllers: BTreeMap<BrokerId, FileSecurity>,
+    /// Where each broker does not get in with the stores and passwords of its file.
+    pub closed_to_brokers: BTreeMap<BrokerId, Vec<ClosedWay>>,
+    /// The same for each controller.
+    pub closed_to_controllers: BTreeMap<BrokerId, Vec<ClosedWay>>,
 }
 
 impl Files {
@@ -51,20 +68,28 @@ pub(crate) fn check(files: &Files, problems: &mut Vec<Problem>) {
     let policies = files.all().map(|(node, files)| (node, policy(files).to_owned()));
     problems.push(Problem::new(codes::POLICY_DIFFERS, differing(policies)));
 
-    let judging = || files.controllers.iter().filter(|(_, files)| files.has_authorizer);
+    let judging = files.controllers.iter().filter(|(_, files)| files.has_authorizer);
     let super_users: BTreeSet<&String> = files.brokers.values().flat_map(|files| &files.super_users).collect();
-    let unknown = judging().flat_map(|(id, controller)| {
+    let unknown = judging.flat_map(|(id, controller)| {
         let missing = super_users.iter().filter(|user| !controller.super_users.contains(**user));
         missing.map(move |user| format!("{user} at controller {id}"))
     });
     problems.push(Problem::new(codes::SUPER_USERS_MISSING, unknown));
-    let refused = judging().flat_map(|(id, controller)| {
-        let brokers =
-            files.brokers.iter().filter_map(|(broker_id, broker)| Some((broker_id, broker.principal.as_ref()?)));
-        let refused = brokers.filter(|(_, principal)| !controller.super_users.contains(*principal));
-        refused.map(move |(broker_id, principal)| format!("broker {broker_id} ({principal}) at controller {id}"))
-    });
-    problems.push(Problem::new(codes::BROKERS_REFUSED, refused));
+    let judges = files.all().filter(|(_, files)| files.has_authorizer);
+    problems.push(acl_places(judges.map(|(node, files)| (node, files.acl_place.clone()))));
+
+    let is_owned = files.brokers.values().any(|files| files.owns_znodes);
+    let open = files.controllers.iter().filter(|(_, files)| is_owned && !files.owns_znodes);
+    problems.push(Problem::new(codes::ZNODES_OPEN, open.map(|(id, _)| format!("controller {id}"))));
+
+    let (mut refused, mut closed) = (Vec::new(), Vec::new());
+    for (role, ways) in [("broker", &files.closed_to_brokers), ("controller", &files.closed_to_controllers)] {
+        for (id, way) in ways.iter().flat_map(|(id, ways)| ways.iter().map(move |way| (id, way))) {
+            let places = if role == "broker" && way.is_denied { &mut refused } else { &mut closed };
+            places.push(format!("{role} {id} at {} ({})", way.to, way.why));
+        }
+    }
+    problems.extend([Problem::new(codes::BROKERS_REFUSED, refused), Problem::new(codes::WAY_CLOSED, closed)]);
 
     let keys: BTreeSet<&String> = files.all().flat_map(|(_, files)| files.secrets.keys()).collect();
     let secrets = keys.into_iter().flat_map(|key| {
@@ -78,6 +103,12 @@ pub(crate) fn check(files: &Files, problems: &mut Vec<Problem>) {
     });
     let places: Vec<String> = secrets.chain(passwords).collect();
     problems.push(Problem::new(codes::SECRETS_DIFFER, places));
+}
+
+/// Which nodes look for ACLs where, if not all in one place.
+pub fn acl_places(said: impl Iterator<Item = (String, Option<String>)>) -> Problem {
+    let named = said.map(|(node, place)| (node, place.unwrap_or_else(|| "zookeeper.connect".to_owned())));
+    Problem::new(codes::ACL_PLACE_DIFFERS, differing(named))
 }
 
 fn told(digest: Option<&String>) -> String {
@@ -102,7 +133,6 @@ mod tests {
         FileSecurity {
             has_authorizer: true,
             super_users: super_users.iter().map(|user| (*user).to_owned()).collect(),
-            principal: Some("User:broker".to_owned()),
             secrets: BTreeMap::from([("delegation.token.secret.key".to_owned(), "01020304".to_owned())]),
             ..Default::default()
         }
@@ -130,11 +160,18 @@ mod tests {
         let mut files = Files::default();
         let mut open = node(&["User:admin", "User:ops"]);
         open.allows_without_acl = true;
+        open.owns_znodes = true;
         open.users.insert("ann".to_owned(), "0a".to_owned());
         files.brokers.extend([(1, open), (2, node(&["User:admin"]))]);
         let mut controller = node(&["User:admin"]);
         controller.secrets.clear();
+        controller.acl_place = Some("zk:2181/acls".to_owned());
         files.controllers.insert(3000, controller);
+        let way =
+            |to: &str, why: &str, is_denied| vec![ClosedWay { to: to.to_owned(), why: why.to_owned(), is_denied }];
+        files.closed_to_brokers.insert(1, way("controller 3000", "User:broker needs [ClusterAction]", true));
+        files.closed_to_brokers.insert(2, way("controller 3000", "its certificate is not trusted", false));
+        files.closed_to_controllers.insert(3000, way("broker 1", "User:ctl needs [ClusterAction]", true));
         insta::assert_snapshot!(found(&files).join("\n"));
     }
 }

@@ -12,7 +12,7 @@ use serde::{Deserialize, Serialize};
 use crate::{
     codes,
     decide::{BrokerStatus, Order},
-    files::FileSecurity,
+    files::{ClosedWay, FileSecurity},
     readiness::Problem,
     state::Word,
     verify::Proof,
@@ -24,6 +24,8 @@ use crate::{
 pub enum NodeRequest {
     /// Any node: who it is.
     Describe,
+    /// Any node of a move: log in to others as it would then, and say who does not let it.
+    Try(Ways),
     /// A ZooKeeper-mode broker: learn the voters, register with the quorum, follow a move.
     Arm(ArmOrder),
     /// An armed broker (Back5): take the tree's `/controller` over in its own session.
@@ -58,7 +60,7 @@ impl NodeRequest {
             NodeRequest::Describe | NodeRequest::Balance(Ask::Traffic) => {
                 &[Operation::ClusterAction, Operation::Describe]
             }
-            NodeRequest::TakeOver { .. } => &[Operation::ClusterAction],
+            NodeRequest::TakeOver { .. } | NodeRequest::Try(_) => &[Operation::ClusterAction],
             NodeRequest::Status | NodeRequest::Verify | NodeRequest::Balance(Ask::Status | Ask::Plan { .. }) => {
                 &[Operation::Describe]
             }
@@ -82,12 +84,38 @@ pub struct ArmOrder {
     pub voters: BTreeMap<BrokerId, String>,
 }
 
+/// Whom a node is to try.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Ways {
+    /// Controllers, with their addresses. A node that knows the voters takes its own.
+    pub controllers: BTreeMap<BrokerId, String>,
+    /// Brokers, with their addresses; for a controller.
+    pub brokers: BTreeMap<BrokerId, String>,
+    /// ZooKeeper too; for a controller.
+    pub zookeeper: bool,
+}
+
+impl Ways {
+    /// The controllers, for a node that knows these voters: it shows its password to no others.
+    pub fn controllers_among(&self, voters: &BTreeMap<BrokerId, String>) -> BTreeMap<BrokerId, String> {
+        let mut known = if voters.is_empty() { &self.controllers } else { voters }.clone();
+        known.retain(|node_id, _| self.controllers.contains_key(node_id));
+        known
+    }
+}
+
 /// An answer.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum NodeReply {
     /// To [`NodeRequest::Describe`].
     Described(Box<NodeDescription>),
+    /// To [`NodeRequest::Try`].
+    Tried {
+        /// Those who do not let it in.
+        closed: Vec<ClosedWay>,
+    },
     /// To [`NodeRequest::Status`].
     Status(Box<MigrationStatus>),
     /// Done, or begun.

@@ -272,15 +272,7 @@ const OTHER_KEYS: &[KeySpec] = &[
         ReadOnly,
         Refused("a JVM class cannot be loaded, and without it the quotas would be others"),
     ),
-    key(
-        "authorizer.zookeeper.url",
-        String,
-        None,
-        ReadOnly,
-        Refused(
-            "ACLs in another place than zookeeper.connect are not read yet, and without them the cluster would be open",
-        ),
-    ),
+    key("authorizer.zookeeper.url", String, None, ReadOnly, Honoured),
     key(
         "create.topic.policy.class.name",
         Class,
@@ -386,6 +378,11 @@ const FAMILIES: &[(&str, Effect)] = &[
     ("log.local.retention.", TIERED),
     ("group.consumer.", NEW_GROUPS),
     ("group.share.", NEW_GROUPS),
+    ("authorizer.zookeeper.ssl.", Honoured),
+    ("authorizer.zookeeper.session.timeout.ms", Honoured),
+    ("authorizer.zookeeper.connection.timeout.ms", NoEffect("a node waits for its ACLs as long as it takes")),
+    ("authorizer.zookeeper.max.in.flight.requests", NoEffect("one bound of Kedge's own holds")),
+    ("authorizer.zookeeper.clientCnxnSocket", NoEffect("authorizer.zookeeper.ssl.client.enable alone decides")),
     ("zookeeper.ssl.", Honoured),
     (
         "zookeeper.clientCnxnSocket",

@@ -5,6 +5,7 @@
 
 mod clients;
 mod entities;
+mod zookeeper;
 
 use std::{io::Write, path::PathBuf};
 
@@ -23,6 +24,7 @@ use kedge_protocol::{
 use self::{
     clients::{ClientEntity, Kind},
     entities::EntityNames,
+    zookeeper::InTree,
 };
 use super::{
     Connection, ToolError,
@@ -97,11 +99,11 @@ pub struct ConfigsArgs {
     /// Accepted; nothing is ever asked.
     #[arg(long, hide = true)]
     force: bool,
-    /// Old tools' way: configs are changed by brokers, not in ZooKeeper.
-    #[arg(long, value_name = "URLS", hide = true)]
+    /// In place of brokers, for SCRAM credentials that have to be there before the first broker starts: zookeeper.connect.
+    #[arg(long, value_name = "URLS")]
     zookeeper: Option<String>,
-    /// Goes with --zookeeper.
-    #[arg(long, value_name = "FILE", hide = true)]
+    /// A properties file with the keys zookeeper.ssl.*, for --zookeeper.
+    #[arg(long, value_name = "FILE")]
     zk_tls_config_file: Option<PathBuf>,
     /// Brokers pass changes on to the controllers.
     #[arg(long, value_name = "SERVERS", hide = true)]
@@ -210,6 +212,10 @@ struct Changes {
 /// Describes or alters the configs that the flags name.
 pub fn run(args: &ConfigsArgs, out: &mut impl Write) -> Result<(), ToolError> {
     let action = args.action()?;
+    if let Some(connect) = &args.zookeeper {
+        let text = block_on(InTree::of(&action)?.run(connect, args.zk_tls_config_file.as_deref()))?;
+        return Ok(out.write_all(text.as_bytes())?);
+    }
     let Some(mut client) = args.connection.client("kedge-configs")? else {
         return Err(ToolError::new("One of the required --bootstrap-server arguments must be specified"));
     };
@@ -250,17 +256,22 @@ impl ConfigsArgs {
         if let Some(text) = first_conflict(&[("describe", self.describe, &changes)]) {
             return Err(usage(TOOL, text));
         }
-        for (flag, is_given) in [
-            ("--zookeeper", self.zookeeper.is_some() || self.zk_tls_config_file.is_some()),
-            ("--bootstrap-controller", self.bootstrap_controller.is_some()),
-        ] {
-            if is_given {
-                return Err(ToolError(format!("{flag} is not served: name brokers by --bootstrap-server instead")));
-            }
+        if self.bootstrap_controller.is_some() {
+            return Err(ToolError::new(
+                "--bootstrap-controller is not served: name brokers by --bootstrap-server instead",
+            ));
+        }
+        if self.zookeeper.is_some() && self.connection.bootstrap_server.is_some() {
+            return Err(ToolError::new("Only one of --bootstrap-server and --zookeeper can be specified"));
+        }
+        if self.zookeeper.is_none() && self.zk_tls_config_file.is_some() {
+            return Err(ToolError::new(
+                "Only the --zookeeper option can be used with the --zk-tls-config-file option.",
+            ));
         }
         let clients = self.clients()?;
         let entity = if clients.is_none() { Some(self.entity()?) } else { None };
-        if self.connection.bootstrap_server.is_none() {
+        if self.connection.bootstrap_server.is_none() && self.zookeeper.is_none() {
             return Err(ToolError::new("One of the required --bootstrap-server arguments must be specified"));
         }
         let nameless =

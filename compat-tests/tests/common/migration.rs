@@ -71,6 +71,7 @@ pub struct Move {
     pub cluster: Cluster,
     pub cluster_id: String,
     controllers: String,
+    connect: String,
     /// `--command-config` of every command, if they have to log in.
     login: Option<String>,
     /// Statuses that could not be had, for the messages of waits.
@@ -105,7 +106,7 @@ impl Move {
         Move::prepare_in(site, zookeeper, shape, extra, change)
     }
 
-    /// As [`Self::prepare_with`], in an ensemble that runs.
+    /// As [`Self::prepare_with`], in an ensemble that runs. `extra` may name another port of it, by `zookeeper.connect`.
     pub fn prepare_in(
         site: &TestSite,
         zookeeper: ZooKeeperEnsemble,
@@ -113,7 +114,7 @@ impl Move {
         extra: &Properties,
         change: impl Fn(KafkaConfig) -> KafkaConfig,
     ) -> Move {
-        let connect = zookeeper.connect_string(CHROOT);
+        let connect = extra.get("zookeeper.connect").map_or_else(|| zookeeper.connect_string(CHROOT), str::to_owned);
         let node_ids: Vec<i32> = (FIRST_CONTROLLER_ID..).take(shape.n_controllers).collect();
         let controllers = KafkaConfig::kraft_controllers(site, &node_ids).unwrap();
         let voters = controllers[0].voters().to_owned();
@@ -146,7 +147,7 @@ impl Move {
         let addresses = addresses.collect::<Vec<_>>().join(",");
         let cluster =
             Cluster { site: site.clone(), mode: Mode::ZooKeeper, zookeeper: Some(zookeeper), controllers, brokers };
-        Move { cluster, cluster_id, controllers: addresses, login: None, refused: Cell::new(0) }
+        Move { cluster, cluster_id, controllers: addresses, connect, login: None, refused: Cell::new(0) }
     }
 
     /// Every command logs in as that file of client properties says.
@@ -175,13 +176,33 @@ impl Move {
 
     /// As [`Self::order`]; an order that is refused is an error.
     pub fn try_order(&self, verb: &str) -> Result<String, kedge_real_parts::PartsError> {
-        let zookeeper = self.cluster.zookeeper.as_ref().map(|zookeeper| zookeeper.connect_string(CHROOT));
         let mut args = vec!["--execute", "--cluster", self.cluster_id.as_str()];
         // Only the start looks for brokers in ZooKeeper.
-        if let Some(zookeeper) = zookeeper.as_deref().filter(|_| verb == "start") {
-            args.extend(["--zookeeper", zookeeper]);
+        if verb == "start" && self.cluster.zookeeper.is_some() {
+            args.extend(["--zookeeper", &self.connect]);
         }
         self.command(verb, &args).success()
+    }
+
+    /// Waits until `kedge migrate preflight --json` finds these codes and no others; its report.
+    pub fn preflight_finds(&self, codes: &[&str]) -> Value {
+        eventually(SOON, format!("preflight finds {codes:?}"), || {
+            let output = self.command("preflight", &["--json", "--zookeeper", &self.connect]);
+            let report: Value = serde_json::from_str(&output.stdout).map_err(|_| output.stderr.clone())?;
+            let found = report["problems"].as_array().unwrap().iter().map(|problem| &problem["code"]);
+            if found.eq(codes.iter().copied()) { Ok(report) } else { Err(format!("{report}\n{}", output.stderr)) }
+        })
+        .unwrap()
+    }
+
+    /// Restarts a controller with other properties, and answers with those that it had.
+    pub fn restart_controller(&mut self, index: usize, change: impl FnOnce(KafkaConfig) -> KafkaConfig) -> KafkaConfig {
+        let controller = &mut self.cluster.controllers[index];
+        let before = controller.config.clone();
+        controller.stop();
+        controller.config = change(before.clone());
+        controller.restart();
+        before
     }
 
     /// `kedge migrate status --json`, or why it could not be had.

@@ -4,7 +4,11 @@
 use std::{collections::BTreeMap, sync::Arc};
 
 use async_trait::async_trait;
-use kedge_metadata_state::{BrokerId, Image, Record, image::SecurityImage, sidecar::ForeignWrite};
+use kedge_metadata_state::{
+    BrokerId, Image, Record,
+    image::{Endpoint, SecurityImage},
+    sidecar::ForeignWrite,
+};
 use tokio::sync::mpsc;
 
 use crate::contract::{CommitError, LoadError, Outcome, Registration, Reign, Unit};
@@ -204,8 +208,8 @@ pub struct TreeControl {
     pub controller_epoch_zk_version: Option<i32>,
     /// `/migration`.
     pub migration: MigrationZnode,
-    /// Who is under `/brokers/ids`, with `host:port` of a listener, a plain one if there is one; none where its znode names none.
-    pub brokers: BTreeMap<BrokerId, Option<String>>,
+    /// Who is under `/brokers/ids`, with the listeners that its znode names.
+    pub brokers: BTreeMap<BrokerId, Vec<Endpoint>>,
 }
 
 /// The tree as read in one pass.

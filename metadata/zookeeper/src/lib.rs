@@ -7,9 +7,11 @@
 //!   [`model_client`] the port on it.
 //! - [`store`]: [`ZooKeeperStore`], the authority; also the [`Takeover`](kedge_metadata_store::Takeover) of a rollback.
 //! - [`member`]: [`ZooKeeperMember`], a broker that does not rule.
-//! - [`sealed`]: passwords of brokers' configs, encoded in the tree.
+//! - [`sealed`]: passwords of brokers' configs, encoded in the tree. [`apart`]: ACLs that are kept elsewhere.
+//! - [`users`]: SCRAM users, written by a tool.
 //! - [`mirror`]: [`ZooKeeperMirror`], the tree under a quorum. [`follow`]: what changed since it was read.
 
+pub mod apart;
 pub mod client;
 mod consumer_offsets;
 mod executor;
@@ -31,6 +33,7 @@ mod takeover;
 mod tasks;
 pub mod tree;
 pub mod tree_model;
+pub mod users;
 pub mod zk;
 pub mod znodes;
 

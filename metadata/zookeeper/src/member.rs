@@ -3,6 +3,7 @@
 //! A task owns the session. When it ends, another is opened and the broker hears [`Notice::SessionRenewed`]: it registers
 //! again, and the controller and all configs are told anew.
 
+mod rights;
 mod writes;
 
 use std::{collections::BTreeSet, sync::Arc, time::Duration};
@@ -82,6 +83,7 @@ impl ZooKeeperMember {
             unreadable: Vec::new(),
             is_registered: false,
             pass_due: None,
+            security_due: None,
             streams: Vec::new(),
             position: 0,
         };
@@ -102,8 +104,15 @@ impl ZooKeeperMember {
 
 /// Makes sure that the znodes exist which every broker relies on (`KafkaZkClient.createTopLevelPaths`).
 pub async fn create_top_level(zk: &dyn Zk) -> Result<(), ZkError> {
-    let found = zk.read_many(&znodes::TOP_LEVEL.map(|path| Read::Data(path.to_owned()))).await?;
-    for (path, found) in znodes::TOP_LEVEL.into_iter().zip(found) {
+    let is_here = |path: &&str| !(zk.has_acls_apart() && znodes::is_of_acls(path));
+    let paths: Vec<&str> = znodes::TOP_LEVEL.into_iter().filter(is_here).collect();
+    create_missing(zk, &paths).await
+}
+
+/// Makes sure that znodes exist; parents stand first.
+pub(crate) async fn create_missing(zk: &dyn Zk, paths: &[&str]) -> Result<(), ZkError> {
+    let reads: Vec<Read> = paths.iter().map(|path| Read::Data((*path).to_owned())).collect();
+    for (path, found) in paths.iter().zip(zk.read_many(&reads).await?) {
         while found.is_none() {
             match zk.create(path, &[], CreateKind::Persistent).await {
                 Ok(_) | Err(ZkError::NodeExists) => break,
@@ -194,6 +203,8 @@ struct Actor {
     is_registered: bool,
     /// When everything has to be read: for a new stream, or because a watch or a read was lost.
     pass_due: Option<Instant>,
+    /// When ACLs and users are read again, after a read that failed.
+    security_due: Option<Instant>,
     streams: Vec<mpsc::UnboundedSender<Notice>>,
     position: i64,
 }
@@ -223,7 +234,7 @@ impl Actor {
                 continue;
             }
             let (_, events) = self.session.as_mut().expect("checked above");
-            let pass_due = self.pass_due;
+            let (pass_due, security_due) = (self.pass_due, self.security_due);
             tokio::select! {
                 command = commands.recv() => match command {
                     Some(command) => self.handle(command).await,
@@ -231,6 +242,9 @@ impl Actor {
                 },
                 event = events.recv() => self.handle_event(event.unwrap_or(ZkEvent::SessionOver)).await,
                 () = sleep_until(pass_due.unwrap_or_else(Instant::now)), if pass_due.is_some() => self.catch_up().await,
+                () = sleep_until(security_due.unwrap_or_else(Instant::now)), if security_due.is_some() => {
+                    self.follow_security().await;
+                }
             }
         }
         if let Some((zk, _)) = self.session {
@@ -266,6 +280,7 @@ impl Actor {
                 }
                 let read = match path.as_str() {
                     znodes::CONTROLLER => self.read_controller().await,
+                    root if znodes::ACLS.contains(&root) => return self.follow_security().await,
                     list if znodes::NOTICES.contains(&list) => self.read_changes(list).await,
                     _ => Ok(()),
                 };
@@ -279,10 +294,8 @@ impl Actor {
                 // Watches go on in the next connection. Who rules is said again: it was in doubt meanwhile.
                 self.shadow.remove("/");
                 if connected && !self.streams.is_empty() {
-                    let read = match self.read_controller().await {
-                        Ok(()) => self.read_security().await,
-                        Err(error) => Err(error),
-                    };
+                    let read = self.read_controller().await;
+                    self.follow_security().await;
                     self.pass_due = self.pass_due.or(read.is_err().then(Instant::now));
                 }
             }
@@ -480,7 +493,7 @@ impl Actor {
     /// Every entity is read. What may be denied is known before topics are looked at one by one.
     async fn read_all_configs(&mut self) -> Result<(), ZkError> {
         self.list_notices(znodes::CONFIG_CHANGES).await?;
-        self.read_security().await?;
+        self.follow_security().await;
         let zk = self.zk()?;
         let mut reader = Reader { zk: &zk, armed: Some(&mut self.armed) };
         let mut found = Tree::new();
@@ -501,35 +514,6 @@ impl Actor {
         let names = Reader { zk: &zk, armed: Some(&mut self.armed) }.list(list).await?;
         self.notices.all(list, &names);
         Ok(())
-    }
-
-    /// All ACLs, quotas, users and tokens. What was taken away must not come back from a server that is behind.
-    async fn read_security(&mut self) -> Result<(), ZkError> {
-        self.zk()?.sync().await?;
-        for list in znodes::NOTICES.into_iter().filter(|list| *list != znodes::CONFIG_CHANGES) {
-            self.list_notices(list).await?;
-        }
-        let zk = self.zk()?;
-        let mut found = Tree::new();
-        Reader { zk: &zk, armed: None }.read_security(&mut found).await?;
-        let (security, bad) = security::read(&found);
-        if bad != self.unreadable {
-            bad.iter().for_each(|BadContent { place, problem }| tracing::error!(place, problem, "cannot be read"));
-            self.unreadable = bad;
-        }
-        if self.unreadable.iter().any(security::hides_acls) {
-            return Err(ZkError::Refused("not all ACLs can be read".to_owned()));
-        }
-        self.tell_security(security);
-        Ok(())
-    }
-
-    fn tell_security(&mut self, security: SecurityImage) {
-        if self.security.as_deref() != Some(&security) {
-            let security = Arc::new(security);
-            self.security = Some(security.clone());
-            self.tell(Notice::Security(security));
-        }
     }
 
     async fn read_changes(&mut self, list: &str) -> Result<(), ZkError> {

@@ -10,7 +10,7 @@ use async_trait::async_trait;
 use kedge_metadata_state::{
     BrokerId, Delta, Image, Record, TopicId,
     diff::{DiffScope, diff_holdable},
-    image::TopicImage,
+    image::{Endpoint, TopicImage},
 };
 use kedge_metadata_store::{
     Claim, ClaimError, CommitError, Held, KRaftEpoch, LoadError, MigrationZnode, Mirror, MirrorPlan, Outcome,
@@ -502,8 +502,8 @@ async fn inspect(zk: &Arc<dyn Zk>) -> Result<TreeControl, String> {
     reader.read_paths(&mut tree, &paths).await.map_err(|error| error.to_string())?;
     let at = |path: &'static str| move |problem: znodes::Problem| format!("{path}: {problem}");
     let controller_epoch = tree.get(znodes::CONTROLLER_EPOCH).map(|node| znodes::decode_controller_epoch(&node.data));
-    let broker = |name: &String| name.parse().map(|broker_id| (broker_id, broker_address(&tree, broker_id)));
-    let brokers: Result<BTreeMap<BrokerId, Option<String>>, std::num::ParseIntError> =
+    let broker = |name: &String| name.parse().map(|broker_id| (broker_id, listeners(&tree, broker_id)));
+    let brokers: Result<BTreeMap<BrokerId, Vec<Endpoint>>, std::num::ParseIntError> =
         names.iter().map(broker).collect();
     Ok(TreeControl {
         controller: tree::read_controller(&tree).map_err(at(znodes::CONTROLLER))?,
@@ -514,13 +514,8 @@ async fn inspect(zk: &Arc<dyn Zk>) -> Result<TreeControl, String> {
     })
 }
 
-/// `host:port` that a broker's znode names; a plain listener needs no keys.
-fn broker_address(tree: &Tree, broker_id: BrokerId) -> Option<String> {
-    const PLAINTEXT: i16 = 0;
-    let registration = tree::read_broker(tree, broker_id).ok()?;
-    let listeners = &registration.broker.listeners;
-    let plain = listeners.iter().find(|listener| listener.security_protocol == PLAINTEXT);
-    Some(plain.or_else(|| listeners.first())?.address())
+fn listeners(tree: &Tree, broker_id: BrokerId) -> Vec<Endpoint> {
+    tree::read_broker(tree, broker_id).map(|registration| registration.broker.listeners).unwrap_or_default()
 }
 
 /// The claim, without `/migration`. The fence moves only by a write of ours, so that nobody is deposed whom the caller did

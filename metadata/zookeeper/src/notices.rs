@@ -4,6 +4,9 @@ use std::collections::BTreeMap;
 
 use crate::{tree::Tree, znodes};
 
+/// Change notices older than this are removed by whoever sees them (`ZkNodeChangeNotificationListener`).
+pub(crate) const NOTICE_AGE_MAX_MS: i64 = 15 * 60 * 1000;
+
 /// The last notice of each list that was handled.
 #[derive(Debug, Default)]
 pub(crate) struct Handled(BTreeMap<String, i32>);

@@ -22,6 +22,7 @@ const READS_TOGETHER: usize = 64;
 /// ZooKeeper does not answer, or does not let whoever asks read.
 pub async fn read_as_it_is(connector: &dyn ZkConnector, paths: &[String], is_deep: bool) -> Result<Tree, ZkError> {
     let (zk, _events) = connector.connect().await?;
+    zk.sync().await?;
     let mut tree = Tree::new();
     let mut reader = Reader { zk: &zk, armed: None };
     let wanted: Vec<(String, bool)> = paths.iter().map(|path| (path.clone(), false)).collect();
@@ -102,7 +103,7 @@ impl Reader<'_> {
     }
 
     /// ACLs, quotas, SCRAM users and tokens, unwatched: notices tell of their changes.
-    pub(crate) async fn read_security(&mut self, tree: &mut Tree) -> Result<(), ZkError> {
+    async fn read_security(&mut self, tree: &mut Tree) -> Result<(), ZkError> {
         for root in znodes::SECURITY_ROOTS {
             self.walk(tree, root).await?;
         }

@@ -34,6 +34,11 @@ pub trait Zk: Send + Sync {
     /// The server takes creates inside a multi: false on ZooKeeper 3.4 with this client (rule 3).
     fn creates_in_multi(&self) -> bool;
 
+    /// ACLs are in another place, which has its own parents for them and may be away while this session is not.
+    fn has_acls_apart(&self) -> bool {
+        false
+    }
+
     /// Waits while the connection is lost; fails when the session is over.
     async fn connected(&self) -> Result<(), ZkError>;
 

@@ -14,7 +14,15 @@ use kedge_metadata_state::{
 use kedge_metadata_store::{
     Candidate, CommitError, KRaftEpoch, Member, MetadataStore, Mirror, MirrorPlan, Notice, Notices, Outcome, Unit,
 };
-use kedge_zookeeper::{ZooKeeperMember, ZooKeeperMirror, ZooKeeperStore, model_client::ModelCluster, zk::Op, znodes};
+use kedge_zookeeper::{
+    ZooKeeperMember, ZooKeeperMirror, ZooKeeperStore,
+    apart::AclsApart,
+    follow::{Changes, Follow},
+    model_client::{ModelCluster, ModelConnector, WriteFault},
+    users::{self, UsersError},
+    zk::{Op, Zk, ZkConnector, ZkError, ZkEvents},
+    znodes,
+};
 
 const ORDERS: &str = "/kafka-acl/Topic/orders";
 
@@ -232,4 +240,153 @@ async fn the_mirror_keeps_an_old_tree_as_the_quorum_has_it() {
     let before = cluster.tree().known();
     mirror(Vec::new()).await;
     assert!(cluster.tree().known() == before);
+}
+
+fn apart(tree: &ModelCluster, acls: &ModelCluster, process: i32) -> Arc<AclsApart<ModelConnector>> {
+    Arc::new(AclsApart { tree: Arc::new(tree.connector(process)), acls: Some(Arc::new(acls.connector(process))) })
+}
+
+/// A broker of a new cluster, which has denied mallory and made a user.
+async fn founder(tree: &ModelCluster, acls: &ModelCluster) -> ZooKeeperMember {
+    let member = ZooKeeperMember::open(apart(tree, acls, 2));
+    member.cluster_id(Some("c")).await.expect("created");
+    write(&member, vec![added(acl("orders", "User:mallory", 2)), scram("ann")]).await.expect("written");
+    member
+}
+
+#[tokio::test(start_paused = true)]
+async fn acls_that_are_kept_apart_stay_in_force_while_their_ensemble_is_away() {
+    for is_new_zookeeper in [true, false] {
+        let ((tree, _broker), acls) = (ruled().await, ModelCluster::new(is_new_zookeeper));
+        let writer = founder(&tree, &acls).await;
+        assert_eq!(said(&acls, "/kafka-acl-changes"), ["TOPIC:orders"]);
+        assert_eq!((data_at(&tree, "/kafka-acl"), data_at(&acls, "/config")), (None, None));
+        let member = ZooKeeperMember::open(apart(&tree, &acls, 3));
+        let mut notices = member.notices().await.expect("notices");
+        told(&mut notices, |security| security.acls.len() == 1).await;
+
+        // All else goes on, in a new session of the cluster's tree too.
+        acls.set_available(false);
+        let allow = vec![added(acl("orders", "User:ann", 3))];
+        assert!(matches!(write(&writer, allow.clone()).await, Err(CommitError::Unavailable(_))));
+        tree.expire(3);
+        write(&writer, vec![scram("bob")]).await.expect("written");
+        let now = told(&mut notices, |_| true).await;
+        assert_eq!((now.acls.len(), now.scram.len()), (1, 2));
+        member.cluster_id(None).await.expect("answered");
+        assert!(ZooKeeperMember::open(apart(&tree, &acls, 4)).security().await.is_err(), "no broker starts");
+
+        acls.set_available(true);
+        write(&writer, allow).await.expect("written");
+        told(&mut notices, |security| security.acls.len() == 2).await;
+        acls.expire(3);
+        tokio::time::sleep(Duration::from_secs(5)).await;
+        write(&writer, vec![added(acl("orders", "User:bob", 3))]).await.expect("written");
+        told(&mut notices, |security| security.acls.len() == 3).await;
+
+        // It comes back without its data: that is not "no ACLs".
+        let mut wipe: Vec<Op> = acls.tree().nodes().map(|(path, _)| Op::delete(path, None)).collect();
+        wipe.reverse();
+        [2, 3, 4].into_iter().for_each(|process| acls.expire(process));
+        acls.outside_write(&wipe).expect("wiped");
+        tokio::time::sleep(Duration::from_secs(5)).await;
+        write(&writer, vec![scram("cy")]).await.expect("written");
+        assert_eq!(told(&mut notices, |_| true).await.acls.len(), 3);
+        let refused = ZooKeeperMember::open(apart(&tree, &acls, 5)).security().await.expect_err("no broker starts");
+        assert!(refused.to_string().contains("there is no /kafka-acl"), "{refused}");
+    }
+}
+
+struct Hung;
+
+#[async_trait::async_trait]
+impl ZkConnector for Hung {
+    async fn connect(&self) -> Result<(Arc<dyn Zk>, ZkEvents), ZkError> {
+        std::future::pending().await
+    }
+}
+
+#[async_trait::async_trait]
+impl Follow for Hung {
+    async fn follow(&self) -> Option<Box<dyn Changes>> {
+        std::future::pending().await
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_ensemble_of_acls_that_hangs_is_not_one_without_any() {
+    let (tree, _broker) = ruled().await;
+    let both = Arc::new(AclsApart { tree: Arc::new(tree.connector(2)), acls: Some(Arc::new(Hung)) });
+    let member = ZooKeeperMember::open(both.clone());
+    let refused = member.security().await.expect_err("nothing is known");
+    assert!(refused.to_string().contains("authorizer.zookeeper.url: no answer"), "{refused}");
+    assert_eq!(member.controller().await.expect("answered").controller_id, Some(1));
+    assert!(ZooKeeperMirror::new(both).stage().await.is_err());
+}
+
+/// S1 of Kafka's own move: it reads and writes the ACLs of the cluster's tree, which nobody judges by.
+#[tokio::test(start_paused = true)]
+async fn the_mirror_has_acls_where_the_authorizer_has_them() {
+    let ((tree, _broker), acls) = (ruled().await, ModelCluster::new(true));
+    let member = founder(&tree, &acls).await;
+    let forgotten = ["/kafka-acl", "/kafka-acl/Topic", "/kafka-acl/Topic/old"].map(|path| Op::create(path, "{"));
+    tree.outside_write(&forgotten).expect("written");
+    let quorum = ZooKeeperMirror::new(apart(&tree, &acls, 3000));
+    quorum.stage().await.expect("read");
+    write(&member, vec![added(acl("late", "User:mallory", 2))]).await.expect("written");
+    let claim = seize(&quorum).await;
+    let copied = quorum.barrier_and_relist(&claim).await.expect("listed").image;
+    assert_eq!(copied.security.acls.len(), 2);
+    let with = |user: &str| {
+        let records = vec![added(acl("orders", user, 3)), quota(user, Some(1.0))];
+        let mut delta = Delta::new(&copied);
+        delta.replay_all(&records).expect("they fit");
+        MirrorPlan { image: Arc::new(delta.apply().0), records }
+    };
+
+    // Half of a multi is not taken for all of it.
+    acls.fail_write(3000, WriteFault::LoseRequest { path_prefix: ORDERS.to_owned() });
+    assert!(matches!(quorum.apply(&claim, with("User:ann")).await, Err(CommitError::Unknown { .. })));
+    let outcomes = quorum.apply(&claim, with("User:ann")).await.expect("mirrored");
+    assert!(matches!(outcomes[..], [Outcome::Committed(_)]), "{outcomes:?}");
+    let mirrored = data_at(&acls, ORDERS).expect("there");
+    assert!(mirrored.contains("User:ann") && mirrored.contains("User:mallory"), "{mirrored}");
+
+    tree.outside_write(&[Op::set(znodes::CONTROLLER_EPOCH, "9", None)]).expect("deposed");
+    assert_eq!(quorum.apply(&claim, with("User:bob")).await, Err(CommitError::Fenced));
+    assert_eq!(data_at(&acls, ORDERS), Some(mirrored));
+}
+
+/// The copy may have missed it. Both places are one model here, so that the claim can come with the very write.
+#[tokio::test(start_paused = true)]
+async fn an_acl_that_a_claim_overtakes_is_not_acknowledged() {
+    let (tree, _broker) = ruled().await;
+    let member = founder(&tree, &tree).await;
+    let path = znodes::CONTROLLER_EPOCH.to_owned();
+    tree.fail_write(2, WriteFault::SetBefore { path_prefix: ORDERS.to_owned(), path });
+    let written = write(&member, vec![added(acl("orders", "User:eve", 2))]).await;
+    assert!(matches!(written, Err(CommitError::Unknown { .. })), "{written:?}");
+}
+
+#[tokio::test]
+async fn a_tool_changes_credentials_and_nothing_else() {
+    let Record::Metadata(MetadataRecord::UserScramCredential(ann)) = scram("ann") else { unreachable!() };
+    let ann = vec![ann];
+    for is_new_zookeeper in [true, false] {
+        let cluster = ModelCluster::new(is_new_zookeeper);
+        let (zk, _events) = cluster.connector(9).connect().await.expect("a session");
+        users::alter(&zk, "ann", &ann, &[]).await.expect("written into an empty tree");
+        assert_eq!(users::credentials(&zk).await.as_ref(), Ok(&ann));
+        assert_eq!(users::alter(&zk, "ann", &[], &[2]).await, Err(UsersError::NoCredential(2)));
+        let limited = r#"{"version":1,"config":{"producer_byte_rate":"500"}}"#;
+        cluster.outside_write(&[Op::set("/config/users/ann", limited, None)]).expect("written");
+        users::alter(&zk, "ann", &ann, &[]).await.expect("written");
+        users::alter(&zk, "ann", &[], &[1]).await.expect("deleted");
+        assert_eq!(data_at(&cluster, "/config/users/ann").as_deref(), Some(limited));
+        assert_eq!(said(&cluster, znodes::CONFIG_CHANGES).len(), 3);
+        cluster
+            .outside_write(&[Op::create(znodes::CONTROLLER, znodes::encode_controller(3000, 0, 4))])
+            .expect("claimed");
+        assert_eq!(users::alter(&zk, "ann", &ann, &[]).await, Err(UsersError::QuorumRules));
+    }
 }

@@ -2,9 +2,12 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use kedge_metadata_state::{BrokerId, Image, image::ZkMigrationState};
+use kedge_metadata_state::{
+    BrokerId, Image,
+    image::{Endpoint, ZkMigrationState},
+};
 
-use super::ports::{Described, Ports, voter_ids};
+use super::ports::{Ports, voter_ids};
 use crate::{
     decide::{BrokerStatus, Fleet},
     node_api::MetadataAuthority,
@@ -12,20 +15,24 @@ use crate::{
     reconcile::assigned_brokers,
 };
 
-/// `host:port` of a broker's first listener: every listener serves the node API.
-pub(super) fn address(image: &Image, broker_id: BrokerId) -> Option<String> {
-    Some(image.cluster.brokers.get(&broker_id)?.listeners.first()?.address())
+/// `host:port` of a broker that is registered with the quorum.
+pub(super) fn address(ports: &Ports, image: &Image, broker_id: BrokerId) -> Option<String> {
+    address_among(ports, &image.cluster.brokers.get(&broker_id)?.listeners)
 }
 
-/// Every broker that is registered with the quorum or in the tree, asked who it is.
-pub(super) async fn described(
+fn address_among(ports: &Ports, listeners: &[Endpoint]) -> Option<String> {
+    Endpoint::for_nodes(listeners, ports.fleet.listener_name()).map(Endpoint::address)
+}
+
+/// Every broker that is registered with the quorum or in the tree.
+pub(super) fn addresses(
     ports: &Ports,
     image: &Image,
-    ephemerals: &BTreeMap<BrokerId, Option<String>>,
-) -> BTreeMap<BrokerId, Described> {
-    let in_tree = ephemerals.iter().filter_map(|(broker_id, address)| Some((*broker_id, address.clone()?)));
-    let registered = image.cluster.brokers.keys().filter_map(|id| Some((*id, address(image, *id)?)));
-    ports.fleet.describe(in_tree.chain(registered).collect()).await
+    ephemerals: &BTreeMap<BrokerId, Vec<Endpoint>>,
+) -> BTreeMap<BrokerId, String> {
+    let in_tree = ephemerals.iter().filter_map(|(id, listeners)| Some((*id, address_among(ports, listeners)?)));
+    let registered = image.cluster.brokers.keys().filter_map(|id| Some((*id, address(ports, image, *id)?)));
+    in_tree.chain(registered).collect()
 }
 
 /// Every voter, and whether it registered as ready (KIP-919).
@@ -53,8 +60,8 @@ pub(super) fn quorum_findings(ports: &Ports, image: &Image, cluster_id: &str) ->
 
 /// The fleet as it is now. `ephemerals` is what was last seen under `/brokers/ids`; it stays so while ZooKeeper does not
 /// answer, or is done with.
-pub(super) async fn gather(ports: &Ports, image: &Image, ephemerals: &BTreeMap<BrokerId, Option<String>>) -> Fleet {
-    let described = described(ports, image, ephemerals).await;
+pub(super) async fn gather(ports: &Ports, image: &Image, ephemerals: &BTreeMap<BrokerId, Vec<Endpoint>>) -> Fleet {
+    let described = ports.fleet.describe(addresses(ports, image, ephemerals)).await;
     let rules =
         matches!(image.features.zk_migration_state, ZkMigrationState::Migration | ZkMigrationState::PostMigration);
     let mut broker_ids: BTreeSet<BrokerId> = image.cluster.brokers.keys().chain(ephemerals.keys()).copied().collect();

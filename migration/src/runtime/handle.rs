@@ -87,9 +87,11 @@ impl MigrationHandle {
                 Some(Ok(proof)) => NodeReply::Verified { proof: Box::new(proof) },
                 Some(Err(reason)) => refused(&[Problem::new(codes::NOT_COMPARABLE, [reason])]),
             }),
-            NodeRequest::Describe | NodeRequest::Arm(_) | NodeRequest::TakeOver { .. } | NodeRequest::Balance(_) => {
-                None
-            }
+            NodeRequest::Describe
+            | NodeRequest::Try(_)
+            | NodeRequest::Arm(_)
+            | NodeRequest::TakeOver { .. }
+            | NodeRequest::Balance(_) => None,
         }
     }
 

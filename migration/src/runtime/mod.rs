@@ -23,7 +23,7 @@ use std::{
     time::Duration,
 };
 
-use kedge_metadata_state::{BrokerId, TimestampMs};
+use kedge_metadata_state::{BrokerId, TimestampMs, image::Endpoint};
 use kedge_metadata_store::{KRaftEpoch, TreeControl};
 use tokio::{
     sync::{mpsc, oneshot, watch},
@@ -150,7 +150,7 @@ struct MigrationRuntime {
     /// Looks at `/brokers/ids`; a ZooKeeper that does not answer must not keep the rest of the fleet from being seen.
     inspecting: JoinSet<Result<TreeControl, String>>,
     /// What was last seen under `/brokers/ids`, each with its address.
-    ephemerals: BTreeMap<BrokerId, Option<String>>,
+    ephemerals: BTreeMap<BrokerId, Vec<Endpoint>>,
     /// Why the last such look failed.
     zookeeper_silence: Option<String>,
     followers: usize,

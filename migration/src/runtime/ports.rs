@@ -12,6 +12,7 @@ use kedge_metadata_store::{ClaimError, CommitReply, KRaftEpoch, Position};
 use tokio::sync::watch;
 
 use crate::{
+    files::Files,
     node_api::NodeDescription,
     readiness::{Findings, QuorumFindings},
     reconcile::LogPosition,
@@ -129,6 +130,10 @@ pub type Described = Result<NodeDescription, Silence>;
 /// Brokers, asked over their listeners.
 #[async_trait]
 pub trait FleetPort: Send + Sync {
+    /// The listener of brokers that this node has the keys for; empty if it was told none.
+    fn listener_name(&self) -> &str;
+    /// Adds to the brokers' files those of the controllers, and the ways that any node finds closed.
+    async fn meet(&self, brokers: BTreeMap<BrokerId, String>, voters: BTreeMap<BrokerId, String>, files: &mut Files);
     /// Who is there: [`crate::node_api::NodeRequest::Describe`] to every address at once; where nobody of ours answers, why,
     /// with the address.
     async fn describe(&self, addresses: BTreeMap<BrokerId, String>) -> BTreeMap<BrokerId, Described>;

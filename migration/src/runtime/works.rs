@@ -105,14 +105,14 @@ impl Worker {
         let over = || LoadError::Unavailable("this controller is not active any more".to_owned());
         let image = self.reign().ok_or_else(over)?.image;
         let in_tree = self.ports.mirror.inspect().await.map(|control| control.brokers).unwrap_or_default();
-        let described = fleet::described(&self.ports, &image, &in_tree).await;
+        let mut brokers = fleet::addresses(&self.ports, &image, &in_tree);
+        let described = self.ports.fleet.describe(brokers.clone()).await;
         let described = described.into_iter().map(|(broker_id, answer)| (broker_id, answer.ok())).collect();
-        let controllers = self.ports.fleet.describe(self.ports.quorum.voters()).await;
         let quorum = fleet::quorum_findings(&self.ports, &image, &self.cluster_id);
         let found = self.ports.second_reader.findings(described, quorum).await;
         let mut findings = found.map_err(LoadError::Unavailable)?;
-        let files = controllers.into_iter().filter_map(|(id, answer)| Some((id, answer.ok()?.files)));
-        findings.files.controllers = files.collect();
+        brokers.retain(|broker_id, _| in_tree.contains_key(broker_id));
+        self.ports.fleet.meet(brokers, self.ports.quorum.voters(), &mut findings.files).await;
         Ok(findings)
     }
 
@@ -157,7 +157,7 @@ impl Worker {
     async fn hand_over(&self, successor: BrokerId, highest_stamp: Option<i32>) -> Result<(), ClaimError> {
         let unknown = || ClaimError::Unavailable(format!("no address of broker {successor} is known"));
         let image = self.reign().ok_or_else(unknown)?.image;
-        let address = fleet::address(&image, successor).ok_or_else(unknown)?;
+        let address = fleet::address(&self.ports, &image, successor).ok_or_else(unknown)?;
         self.ports.fleet.hand_over(&address, &self.cluster_id, highest_stamp).await
     }
 }

@@ -22,8 +22,8 @@ const ARM_TIMEOUT: Duration = Duration::from_secs(30);
 /// A registered broker, as it answered.
 #[derive(Clone, Debug)]
 pub struct AskedBroker {
-    /// Where it was asked; none if its znode names no listener.
-    pub address: Option<String>,
+    /// How and where it answered.
+    pub way: Option<(SharedConnector, String)>,
     /// What it said, or why it could not be asked.
     pub answer: Result<Box<NodeDescription>, String>,
 }
@@ -35,23 +35,35 @@ impl AskedBroker {
     }
 }
 
+/// How a tool can log in, by security protocol, the one that it prefers first.
+pub type Connectors = Vec<(String, SharedConnector)>;
+
 /// Asks every registered broker who it is, all at once.
-pub async fn ask_brokers(connector: &SharedConnector, summary: &Summary) -> BTreeMap<BrokerId, AskedBroker> {
+pub async fn ask_brokers(connectors: &Connectors, summary: &Summary) -> BTreeMap<BrokerId, AskedBroker> {
     let mut asked = JoinSet::new();
-    for (broker_id, broker) in &summary.brokers {
-        let (connector, broker_id, address) = (connector.clone(), *broker_id, address_of(broker));
-        asked.spawn(async move {
-            let answer = match &address {
-                Some(address) => {
-                    let described = describe(&connector, broker_id, address, ASK_TIMEOUT).await;
-                    described.map_err(|silence| silence.why)
-                }
-                None => Err("its znode names no listener".to_owned()),
-            };
-            (broker_id, AskedBroker { address, answer })
-        });
+    for (broker_id, broker) in summary.brokers.clone() {
+        let connectors = connectors.clone();
+        asked.spawn(async move { (broker_id, ask_broker(&connectors, broker_id, &broker).await) });
     }
     asked.join_all().await.into_iter().collect()
+}
+
+/// By the first protocol that it has listeners for, at one after the other: they may know different users.
+async fn ask_broker(connectors: &Connectors, broker_id: BrokerId, broker: &BrokerSummary) -> AskedBroker {
+    let mut silences = Vec::new();
+    for (protocol, connector) in connectors {
+        for endpoint in broker.endpoints.iter().filter(|endpoint| endpoint.security_protocol == *protocol) {
+            let address = endpoint.address();
+            match describe(connector, broker_id, &address, ASK_TIMEOUT).await {
+                Ok(node) => return AskedBroker { way: Some((connector.clone(), address)), answer: Ok(node) },
+                Err(silence) => silences.push(silence.why),
+            }
+        }
+        if !silences.is_empty() {
+            return AskedBroker { way: None, answer: Err(silences.join("; ")) };
+        }
+    }
+    AskedBroker { way: None, answer: Err("its znode names no listener that --command-config has keys for".to_owned()) }
 }
 
 /// What [`crate::tree::findings`] wants to know of them.
@@ -80,6 +92,9 @@ pub async fn describe(
             silence(format!("{address} is node {}, not {broker_id}", node.node_id), false)
         }
         Ok(NodeReply::Described(node)) => Ok(node),
+        Ok(NodeReply::Refused { problems }) => {
+            silence(format!("{address}: {}", problems.iter().map(refusal).collect::<Vec<_>>().join("; ")), false)
+        }
         Ok(_) => silence(format!("{address} does not say who it is"), true),
         Err(error) => silence(error.to_string(), error.is_foreign()),
     }
@@ -90,13 +105,12 @@ pub async fn describe(
 /// # Errors
 /// What every broker that refused, or could not be asked, said; the others are armed.
 pub async fn arm_brokers(
-    connector: &SharedConnector,
     brokers: &BTreeMap<BrokerId, AskedBroker>,
     order: &ArmOrder,
 ) -> Result<Vec<BrokerId>, Vec<String>> {
     let (mut armed, mut problems) = (Vec::new(), Vec::new());
     for (broker_id, asked) in brokers {
-        let (Some(address), Ok(_)) = (&asked.address, &asked.answer) else { continue };
+        let Some((connector, address)) = &asked.way else { continue };
         match call(connector, address, &NodeRequest::Arm(order.clone()), ARM_TIMEOUT).await {
             Ok(NodeReply::Done { text }) if text == ARMED_ALREADY => {}
             Ok(NodeReply::Done { .. }) => armed.push(*broker_id),

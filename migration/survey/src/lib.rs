@@ -9,3 +9,4 @@ pub mod brokers;
 pub mod sample;
 mod security;
 pub mod tree;
+pub mod ways;

@@ -1,7 +1,10 @@
 //! The tree as the second reader sees it, in the words of preflight and verify.
 
+mod place;
+
 use std::{
     collections::{BTreeMap, BTreeSet},
+    sync::Arc,
     time::Duration,
 };
 
@@ -19,8 +22,10 @@ use kedge_tree_reader::{MigrationSummary, RawNode, RawTree, ReadOptions, Summary
 pub use kedge_zookeeper::Ensemble;
 use kedge_zookeeper::{
     Access, ExistingTree,
+    apart::NO_ACLS_THERE,
     follow::{Changes, Follow as _},
     read_as_it_is,
+    znodes::{ACLS, is_of_acls},
 };
 use tokio::{
     io::{AsyncReadExt as _, AsyncWriteExt as _},
@@ -28,6 +33,7 @@ use tokio::{
     time::{Instant, timeout},
 };
 
+pub use self::place::{Place, acl_ensemble};
 use crate::{brokers::address_of, security};
 
 /// Limit of a single call to ZooKeeper.
@@ -74,23 +80,24 @@ const TRANSACTION_STATE: &str = "__transaction_state";
 /// What the keys lack.
 pub fn ensemble(connect: &str, keys: &ListenerKeys, jvm_options: &str) -> Result<Ensemble, String> {
     let access = Access::read(keys, jvm_options)?;
-    Ok(Ensemble { connect: connect.to_owned(), session_timeout: CALL_TIMEOUT, access })
+    let connect = zookeeper_connect(connect).map_err(|problem| problem.to_string())?;
+    Ok(Ensemble { connect, session_timeout: CALL_TIMEOUT, access })
 }
 
 /// Reads the tree, again after a failed pass as long as `patience` lasts.
 ///
 /// # Errors
 /// Why the last pass failed.
-pub async fn read_tree(ensemble: &Ensemble, patience: Duration) -> Result<Summary, String> {
-    read_roots(ensemble, &ROOTS, patience).await
+pub async fn read_tree(place: &Place, patience: Duration) -> Result<Summary, String> {
+    read_roots(place, &ROOTS, patience).await
 }
 
 /// As [`read_tree`], with the offsets that old consumers keep there.
 ///
 /// # Errors
 /// Why the last pass failed.
-pub async fn read_tree_and_offsets(ensemble: &Ensemble, patience: Duration) -> Result<Summary, String> {
-    read_roots(ensemble, &[ROOTS.as_slice(), &[CONSUMERS]].concat(), patience).await
+pub async fn read_tree_and_offsets(place: &Place, patience: Duration) -> Result<Summary, String> {
+    read_roots(place, &[ROOTS.as_slice(), &[CONSUMERS]].concat(), patience).await
 }
 
 /// Where the registered brokers listen, `host:port` each.
@@ -99,14 +106,37 @@ pub async fn read_tree_and_offsets(ensemble: &Ensemble, patience: Duration) -> R
 /// No server of `connect` answers, or why the last pass failed.
 pub async fn broker_addresses(ensemble: &Ensemble, patience: Duration) -> Result<Vec<String>, String> {
     probe(ensemble).await?;
-    let summary = read_roots(ensemble, &[BROKER_IDS], patience).await?;
+    let summary = read_roots(&ensemble.clone().into(), &[BROKER_IDS], patience).await?;
     Ok(summary.brokers.values().filter_map(address_of).collect())
 }
 
-async fn read_roots(ensemble: &Ensemble, roots: &[&str], patience: Duration) -> Result<Summary, String> {
+async fn read_roots(place: &Place, roots: &[&str], patience: Duration) -> Result<Summary, String> {
     let mut tree = RawTree::default();
-    read_raw(ensemble, roots, &mut tree, None, patience).await?;
+    read_place(place, roots, &mut tree, None, patience).await?;
     Ok(summarize(&tree))
+}
+
+/// As [`read_raw`], with ACLs from where they are in force.
+async fn read_place(
+    place: &Place,
+    roots: &[&str],
+    tree: &mut RawTree,
+    changed: Option<&BTreeSet<String>>,
+    patience: Duration,
+) -> Result<(), String> {
+    let Some(apart) = &place.acls else { return read_raw(&place.tree, roots, tree, changed, patience).await };
+    let (there, here) = std::mem::take(&mut tree.nodes).into_iter().partition(|(path, _)| is_of_acls(path));
+    for (ensemble, nodes, has_acls) in [(apart, there, true), (&place.tree, here, false)] {
+        let roots: Vec<&str> = roots.iter().copied().filter(|root| is_of_acls(root) == has_acls).collect();
+        let changed = changed.map(|all| all.iter().filter(|path| is_of_acls(path) == has_acls).cloned().collect());
+        let mut part = RawTree { nodes };
+        read_raw(ensemble, &roots, &mut part, changed.as_ref(), patience).await?;
+        tree.nodes.append(&mut part.nodes);
+    }
+    match tree.nodes.contains_key(ACLS[0]) {
+        true => Ok(()),
+        false => Err(format!("authorizer.zookeeper.url {}: {NO_ACLS_THERE}", apart.connect)),
+    }
 }
 
 /// Reads the roots with everything below them, or of a tree that was read before only what has `changed`. A pass lasts as long as
@@ -154,7 +184,10 @@ async fn read_as_the_store_does(
     let ensemble = Ensemble { session_timeout: patience, ..ensemble.clone() };
     let found = read_as_it_is(&ExistingTree(ensemble.clone()), &roots, changed.is_none()).await;
     let found = found.map_err(|problem| format!("ZooKeeper at {}: {problem}", ensemble.connect))?;
-    roots.iter().for_each(|path| _ = tree.nodes.remove(path));
+    match changed {
+        Some(changed) => changed.iter().for_each(|path| _ = tree.nodes.remove(path)),
+        None => tree.nodes.clear(),
+    }
     tree.nodes.extend(found.iter().map(|(path, node)| {
         let stat = node.stat;
         let data = (!node.data.is_empty()).then(|| node.data.clone());
@@ -176,7 +209,7 @@ impl FollowedTree {
     ///
     /// # Errors
     /// Why the last pass failed.
-    pub async fn read(known: Option<FollowedTree>, ensemble: &Ensemble, patience: Duration) -> Result<Self, String> {
+    pub async fn read(known: Option<FollowedTree>, place: &Place, patience: Duration) -> Result<Self, String> {
         let (mut tree, changed) = match known {
             Some(FollowedTree { raw, summary, changes: Some(mut changes) }) => {
                 let changed = changes.take().await;
@@ -188,9 +221,9 @@ impl FollowedTree {
             }
         };
         if changed.is_none() {
-            tree.changes = ensemble.follow().await;
+            tree.changes = place.sessions(Arc::new(place.tree.clone())).follow().await;
         }
-        read_raw(ensemble, &ROOTS, &mut tree.raw, changed.as_ref(), patience).await?;
+        read_place(place, &ROOTS, &mut tree.raw, changed.as_ref(), patience).await?;
         may_block(|| match &changed {
             Some(changed) if tree.summary.unreadable.is_empty() => tree.summarize_anew(changed),
             _ => tree.summary = tree_summary(&summarize(&tree.raw)),
@@ -490,7 +523,7 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn a_tree_that_cannot_be_read_is_an_error_in_time() {
         let nobody = |connect| ensemble(connect, &ListenerKeys::default(), "").expect("no keys are needed");
-        let read = read_tree(&nobody("127.0.0.1:1/kafka"), Duration::from_secs(3)).await;
+        let read = read_tree(&nobody("127.0.0.1:1/kafka").into(), Duration::from_secs(3)).await;
         let problem = read.expect_err("nobody listens");
         assert!(problem.starts_with("ZooKeeper at 127.0.0.1:1/kafka: "), "{problem}");
         let problem = probe(&nobody("127.0.0.1:1,127.0.0.1:2/kafka")).await.expect_err("nobody listens");

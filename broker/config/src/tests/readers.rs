@@ -11,6 +11,7 @@ use crate::{kafka_config::FIELD_KEYS, *};
 /// Keys without a field of their own type: what stands where the effect is.
 const COMBINED_READERS: &[(&str, &str)] = &[
     ("advertised.listeners", ".advertised_listeners"),
+    ("authorizer.zookeeper.url", "Place::read"),
     ("broker.id", ".node_id"),
     ("broker.id.generation.enable", "\"broker.id.generation.enable\""),
     ("config.providers", "PROVIDERS"),

@@ -6,7 +6,10 @@ use kedge_balance::{
     BrokerLoad, DirectoryLoad, Room, Traffic,
     report::{Ask, Counted, Told},
 };
-use kedge_metadata_state::{BrokerId, Image, TopicId, TopicIdPartition, image::TopicsImage};
+use kedge_metadata_state::{
+    BrokerId, Image, TopicId, TopicIdPartition,
+    image::{Endpoint, TopicsImage},
+};
 use kedge_net::{
     client::{ClientError, NodeConnection},
     connector::SharedConnector,
@@ -41,6 +44,7 @@ struct Said {
 /// Questions to brokers under way.
 pub(super) struct Gathering {
     connector: SharedConnector,
+    listener_name: String,
     asked: JoinSet<Option<Said>>,
     /// What each broker counted last.
     counted: BTreeMap<BrokerId, (Instant, Counted)>,
@@ -53,9 +57,10 @@ pub(super) struct Gathering {
 }
 
 impl Gathering {
-    pub(super) fn new(connector: SharedConnector) -> Gathering {
+    pub(super) fn new(connector: SharedConnector, listener_name: String) -> Gathering {
         Gathering {
             connector,
+            listener_name,
             asked: JoinSet::new(),
             counted: BTreeMap::new(),
             traffic: BTreeMap::new(),
@@ -78,7 +83,8 @@ impl Gathering {
     /// Asks all live brokers if it is time to, and at once when there is a new one.
     pub(super) fn begin_if_due(&mut self, image: &Image, interval: Duration) {
         let live = image.cluster.brokers.values().filter(|broker| broker.is_active());
-        let live: Vec<_> = live.filter_map(|it| Some((it.broker_id, it.listeners.first()?.address()))).collect();
+        let address = |listeners| Endpoint::for_nodes(listeners, &self.listener_name).map(Endpoint::address);
+        let live: Vec<_> = live.filter_map(|it| Some((it.broker_id, address(&it.listeners)?))).collect();
         let is_new = live.iter().any(|(id, _)| !self.known.contains(id));
         if !self.asked.is_empty() || Instant::now() < self.due && !is_new {
             return;

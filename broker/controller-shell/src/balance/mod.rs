@@ -54,6 +54,8 @@ pub struct BalanceConfig {
     pub node_id: BrokerId,
     /// The way to brokers.
     pub connector: SharedConnector,
+    /// Their listener that it is for.
+    pub listener_name: String,
     /// The node's clock.
     pub clock: SharedClock,
     /// What the properties file says.
@@ -122,7 +124,7 @@ struct Reign {
 
 impl Reign {
     fn new(config: Arc<BalanceConfig>, epoch: i32) -> Reign {
-        let gathering = Gathering::new(config.connector.clone());
+        let gathering = Gathering::new(config.connector.clone(), config.listener_name.clone());
         Reign {
             config,
             epoch,

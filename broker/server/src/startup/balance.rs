@@ -19,6 +19,7 @@ pub(super) fn start(config: &KafkaConfig, controller: &ControllerHandle, common:
         controller: controller.clone(),
         node_id: config.node_id,
         connector: common.security.to_brokers.clone(),
+        listener_name: config.inter_broker_listener_name.clone(),
         clock: common.clock.clone(),
         in_file: Orders {
             spread: config.kedge_balance_enable,

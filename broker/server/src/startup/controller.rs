@@ -88,8 +88,9 @@ pub(super) async fn start(
         seed: random_seed(),
         listener: Arc::new(migration::FeedListener(feed_sender)),
     });
-    let migration =
-        migration::is_enabled(config).then(|| migration::start(config, cluster_id, common, &raft, &handle, feed));
+    let nodes = Arc::new(migration::Nodes::new(config, common));
+    let migration = migration::is_enabled(config)
+        .then(|| migration::start(config, cluster_id, common, &nodes, &raft, &handle, feed));
     let quorum: Arc<dyn Quorum> = Arc::new(RaftQuorum {
         log: raft.metadata_log().clone(),
         cluster_id: cluster_id.to_owned(),
@@ -107,7 +108,8 @@ pub(super) async fn start(
         node_id: config.node_id,
         is_broker: config.process_roles.broker,
         cluster_id: cluster_id.to_owned(),
-        files: files(config),
+        files: files(config, &common.zookeeper),
+        nodes,
         started_ms: common.clock.now_ms(),
         voters: config.controller_quorum_voters.clone(),
         raft: raft.clone(),

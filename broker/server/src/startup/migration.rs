@@ -19,8 +19,8 @@ use kedge_metadata_store::{ClaimError, CommitReply, Held, KRaftEpoch, Position, 
 use kedge_migration::{
     codes,
     decide::Settings,
-    files::FileSecurity,
-    node_api::{MigrationStatus, NodeDescription, NodeReply, NodeRequest},
+    files::{ClosedWay, FileSecurity, Files, acl_places},
+    node_api::{MigrationStatus, NodeDescription, NodeReply, NodeRequest, Ways},
     readiness::{Findings, Problem, QuorumFindings},
     runtime::{
         self, IdleNode, MigrationConfig, MigrationHandle,
@@ -34,12 +34,14 @@ use kedge_raft::RaftNode;
 use kedge_security::password_encoder::{PasswordEncoder, is_encoded};
 use kedge_survey::{
     brokers,
-    tree::{self, FollowedTree},
+    tree::{self, FollowedTree, Place},
+    ways,
 };
-use kedge_zookeeper::{Ensemble, ZooKeeperMirror, mirror::LogSince, store::can_hold};
+use kedge_zookeeper::{ExistingTree, ZooKeeperMirror, mirror::LogSince, read_as_it_is, store::can_hold, znodes};
 use tokio::{
     sync::{Mutex, watch},
     task::JoinSet,
+    time::timeout,
 };
 use tracing::error;
 
@@ -48,6 +50,8 @@ use crate::{metadata_source::observer::records_in, metrics::MigrationView};
 
 /// How long a broker is waited for when it is asked who it is.
 const DESCRIBE_PATIENCE: Duration = Duration::from_secs(2);
+/// How long ZooKeeper may take to let this node in, when that is tried.
+const SESSION_PATIENCE: Duration = Duration::from_secs(10);
 /// How long a take-over may last: a connection, a read of every `state` znode, a multi. Nobody decides meanwhile.
 const TAKE_OVER_PATIENCE: Duration = Duration::from_secs(10);
 /// Most of the log that is looked through for what a former leader may have written: some seconds of a busy cluster.
@@ -85,12 +89,12 @@ pub(super) fn start(
     config: &Arc<KafkaConfig>,
     cluster_id: &str,
     common: &Common,
+    nodes: &Arc<Nodes>,
     raft: &RaftNode,
     handle: &ControllerHandle,
     feed: watch::Receiver<Feed>,
 ) -> MigrationHandle {
-    let connect = config.zookeeper_connect.clone().unwrap_or_default();
-    let ensemble = common.zookeeper.ensemble(config, &connect);
+    let tree = nodes.place.sessions(Arc::new(common.zookeeper.tree()));
     let clock = common.clock.clone();
     let ports = Ports {
         quorum: Arc::new(RaftQuorumPort {
@@ -98,10 +102,10 @@ pub(super) fn start(
             raft: raft.clone(),
             voters: config.controller_quorum_voters.clone(),
         }),
-        mirror: Arc::new(ZooKeeperMirror::knowing(Arc::new(common.zookeeper.tree(ensemble.clone())), log_since(raft))),
-        fleet: Arc::new(Brokers(common.security.to_brokers.clone())),
+        mirror: Arc::new(ZooKeeperMirror::knowing(Arc::new(tree), log_since(raft))),
+        fleet: nodes.clone(),
         second_reader: Arc::new(TreeReader {
-            ensemble,
+            nodes: nodes.clone(),
             encoder: common.zookeeper.encoder.clone(),
             followed: Mutex::default(),
         }),
@@ -197,35 +201,117 @@ fn silent(voters: &[ReplicaProgress]) -> BTreeSet<BrokerId> {
     voters.iter().filter(is_silent).map(|voter| voter.replica_id).collect()
 }
 
-/// Brokers, asked on connections of their own.
-struct Brokers(SharedConnector);
+/// The other nodes and ZooKeeper, as this controller reaches them; nodes are asked on connections of their own.
+pub(super) struct Nodes {
+    listener_name: String,
+    to_brokers: SharedConnector,
+    to_controllers: SharedConnector,
+    place: Place,
+    /// Where the brokers that answered last look for ACLs.
+    acl_places: watch::Sender<BTreeMap<BrokerId, Option<String>>>,
+}
+
+impl Nodes {
+    pub(super) fn new(config: &KafkaConfig, common: &Common) -> Nodes {
+        Nodes {
+            listener_name: config.inter_broker_listener_name.clone(),
+            to_brokers: common.security.to_brokers.clone(),
+            to_controllers: common.security.to_controllers.clone(),
+            place: common.zookeeper.place.clone(),
+            acl_places: watch::Sender::default(),
+        }
+    }
+
+    /// What is compared with the quorum. A node's file may have changed since the start: to prove other ACLs equal than those that
+    /// brokers would go back to is no proof.
+    fn agreed_place(&self) -> Result<&Place, String> {
+        let brokers = self.acl_places.borrow().clone().into_iter().map(|(id, place)| (format!("broker {id}"), place));
+        let problem = acl_places(brokers.chain([("the active controller".to_owned(), self.place.acl_place())]));
+        if problem.count == 0 { Ok(&self.place) } else { Err(problem.to_string()) }
+    }
+
+    async fn try_ways(&self, asked: &Ways, voters: &BTreeMap<BrokerId, String>) -> Vec<ClosedWay> {
+        let voters = asked.controllers_among(voters);
+        let (brokers, controllers, zookeeper) = tokio::join!(
+            ways::closed(&self.to_brokers, "broker", &asked.brokers),
+            ways::closed(&self.to_controllers, "controller", &voters),
+            async { if asked.zookeeper { self.try_zookeeper().await } else { None } }
+        );
+        brokers.into_iter().chain(controllers).chain(zookeeper).collect()
+    }
+
+    /// Users are read by the tree's owner alone.
+    async fn try_zookeeper(&self) -> Option<ClosedWay> {
+        // One that knows no ZooKeeper is not ready, which is said as that.
+        if self.place.tree.connect.is_empty() {
+            return None;
+        }
+        let sessions = self.place.sessions(Arc::new(ExistingTree(self.place.tree.clone())));
+        let paths = [znodes::USER_CONFIGS, znodes::ACLS[0]].map(str::to_owned);
+        let why = match timeout(SESSION_PATIENCE, read_as_it_is(&sessions, &paths, false)).await {
+            Ok(read) => read.err()?.to_string(),
+            Err(_) => format!("no session within {SESSION_PATIENCE:?}: it is down, or a certificate is not trusted"),
+        };
+        Some(ClosedWay { to: "ZooKeeper".to_owned(), why, is_denied: false })
+    }
+}
+
+async fn describe_all(connector: &SharedConnector, nodes: BTreeMap<BrokerId, String>) -> BTreeMap<BrokerId, Described> {
+    let mut described = BTreeMap::new();
+    let mut asked = JoinSet::new();
+    for (node_id, address) in nodes {
+        let connector = connector.clone();
+        asked.spawn(async move {
+            let answer = brokers::describe(&connector, node_id, &address, DESCRIBE_PATIENCE).await;
+            (node_id, answer.map(|node| *node))
+        });
+    }
+    while let Some(answered) = asked.join_next().await {
+        described.extend(answered.ok());
+    }
+    described
+}
 
 #[async_trait]
-impl FleetPort for Brokers {
+impl FleetPort for Nodes {
+    fn listener_name(&self) -> &str {
+        &self.listener_name
+    }
+
+    async fn meet(
+        &self,
+        mut brokers: BTreeMap<BrokerId, String>,
+        mut voters: BTreeMap<BrokerId, String>,
+        files: &mut Files,
+    ) {
+        let described = describe_all(&self.to_controllers, voters.clone()).await;
+        files.controllers = described.into_iter().filter_map(|(id, answer)| Some((id, answer.ok()?.files))).collect();
+        let zookeeper = self.place.tree.access.is_secured() || self.place.acls.is_some();
+        let of_brokers = Ways { controllers: voters.clone(), ..Ways::default() };
+        let of_controllers = Ways { controllers: voters.clone(), brokers: brokers.clone(), zookeeper };
+        // Who has not answered just now is tried, and not waited for.
+        brokers.retain(|id, _| files.brokers.contains_key(id));
+        voters.retain(|id, _| files.controllers.contains_key(id));
+        (files.closed_to_brokers, files.closed_to_controllers) = tokio::join!(
+            ways::ask(&self.to_brokers, &brokers, &of_brokers),
+            ways::ask(&self.to_controllers, &voters, &of_controllers)
+        );
+    }
+
     async fn describe(&self, addresses: BTreeMap<BrokerId, String>) -> BTreeMap<BrokerId, Described> {
-        let mut described = BTreeMap::new();
-        let mut asked = JoinSet::new();
-        for (broker_id, address) in addresses {
-            let connector = self.0.clone();
-            asked.spawn(async move {
-                let answer = brokers::describe(&connector, broker_id, &address, DESCRIBE_PATIENCE).await;
-                (broker_id, answer.map(|node| *node))
-            });
-        }
-        while let Some(answered) = asked.join_next().await {
-            if let Ok((broker_id, answer)) = answered {
-                described.insert(broker_id, answer);
-            }
-        }
+        let described = describe_all(&self.to_brokers, addresses).await;
+        let judges = described.values().flatten().filter(|node| node.files.has_authorizer);
+        self.acl_places.send_replace(judges.map(|node| (node.node_id, node.files.acl_place.clone())).collect());
         described
     }
 
     async fn hand_over(&self, address: &str, cluster_id: &str, highest_stamp: Option<i32>) -> Result<(), ClaimError> {
         // A broker that is just starting takes connections and serves none; another one may take over at once.
-        let described = node_api::call::<_, NodeReply>(&self.0, address, &NodeRequest::Describe, DESCRIBE_PATIENCE);
+        let described =
+            node_api::call::<_, NodeReply>(&self.to_brokers, address, &NodeRequest::Describe, DESCRIBE_PATIENCE);
         described.await.map_err(|error| ClaimError::Unavailable(error.to_string()))?;
         let request = NodeRequest::TakeOver { cluster_id: cluster_id.to_owned(), highest_stamp };
-        match node_api::call(&self.0, address, &request, TAKE_OVER_PATIENCE).await {
+        match node_api::call(&self.to_brokers, address, &request, TAKE_OVER_PATIENCE).await {
             Ok(NodeReply::Done { .. }) => Ok(()),
             Ok(NodeReply::Refused { problems }) => {
                 let reasons = problems.into_iter().flat_map(|problem| problem.places).collect::<Vec<_>>().join("; ");
@@ -239,7 +325,7 @@ impl FleetPort for Brokers {
 
 /// The second reader on the same ensemble, with a client and code of its own.
 struct TreeReader {
-    ensemble: Ensemble,
+    nodes: Arc<Nodes>,
     /// The second reader finds passwords as they stand in the tree.
     encoder: Arc<PasswordEncoder>,
     followed: Mutex<Option<FollowedTree>>,
@@ -265,17 +351,21 @@ impl SecondReader for TreeReader {
         brokers: BTreeMap<BrokerId, Option<NodeDescription>>,
         quorum: QuorumFindings,
     ) -> Result<Findings, String> {
-        let summary = tree::read_tree(&self.ensemble, TREE_PATIENCE).await?;
-        Ok(tree::findings(&summary, &brokers, Some(quorum)))
+        let summary = tree::read_tree(&self.nodes.place, TREE_PATIENCE).await?;
+        let mut findings = tree::findings(&summary, &brokers, Some(quorum));
+        let of_brokers = summary.configs.iter().filter(|(entity, _)| entity.starts_with("brokers/"));
+        let encoded = of_brokers.flat_map(|(_, config)| config.values()).filter(|value| is_encoded(value));
+        findings.uncarried.encoded_configs = encoded.filter(|value| self.encoder.decode(value).is_err()).count();
+        Ok(findings)
     }
 
     async fn tree_summary(&self) -> Result<TreeSummary, String> {
-        Ok(self.decoded(tree::tree_summary(&tree::read_tree(&self.ensemble, TREE_PATIENCE).await?)))
+        Ok(self.decoded(tree::tree_summary(&tree::read_tree(self.nodes.agreed_place()?, TREE_PATIENCE).await?)))
     }
 
     async fn followed_summary(&self) -> Result<TreeSummary, String> {
         let mut followed = self.followed.lock().await;
-        let tree = FollowedTree::read(followed.take(), &self.ensemble, TREE_PATIENCE).await?;
+        let tree = FollowedTree::read(followed.take(), self.nodes.agreed_place()?, TREE_PATIENCE).await?;
         let summary = tree.summary();
         *followed = Some(tree);
         Ok(self.decoded(summary))
@@ -295,6 +385,7 @@ pub(super) struct ControllerNodeApi {
     pub(super) is_broker: bool,
     pub(super) cluster_id: String,
     pub(super) files: FileSecurity,
+    pub(super) nodes: Arc<Nodes>,
     pub(super) started_ms: TimestampMs,
     pub(super) voters: BTreeMap<BrokerId, String>,
     pub(super) raft: RaftNode,
@@ -306,6 +397,9 @@ impl ControllerNodeApi {
     pub(super) async fn answer(&self, request: NodeRequest) -> NodeReply {
         match (&self.migration, request) {
             (_, NodeRequest::Describe) => NodeReply::Described(Box::new(self.describe())),
+            (_, NodeRequest::Try(asked)) => {
+                NodeReply::Tried { closed: self.nodes.try_ways(&asked, &self.voters).await }
+            }
             (_, NodeRequest::Balance(ask)) => match self.balance.ask(ask).await {
                 Some(told) => NodeReply::Balance(told),
                 None => NodeReply::NotActive { leader: self.status().leader },
@@ -386,6 +480,16 @@ mod tests {
 
     use super::*;
 
+    fn nodes() -> Nodes {
+        Nodes {
+            listener_name: String::new(),
+            to_brokers: connector::plain(),
+            to_controllers: connector::plain(),
+            place: tree::ensemble("zk", &Default::default(), "").expect("no keys are needed").into(),
+            acl_places: watch::Sender::default(),
+        }
+    }
+
     /// One that died three minutes ago was among `3 voters, all ready`.
     #[test]
     fn a_voter_that_does_not_answer_is_silent_whatever_it_registered() {
@@ -412,7 +516,7 @@ mod tests {
             }
         });
         let began = Instant::now();
-        let handed_over = Brokers(connector::plain()).hand_over(&address, "cluster", None).await;
+        let handed_over = nodes().hand_over(&address, "cluster", None).await;
         assert!(matches!(handed_over, Err(ClaimError::Unavailable(_))), "{handed_over:?}");
         assert!(began.elapsed() <= 2 * DESCRIBE_PATIENCE, "{:?}", began.elapsed());
         accepting.abort();

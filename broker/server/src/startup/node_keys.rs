@@ -13,22 +13,18 @@ use kedge_security::{
     password_encoder::{PasswordEncoder, PasswordEncoderConfig},
     sasl::{
         Mechanism,
-        client::ClientLogin,
-        keys::{
-            JaasSections, LoginSource, chosen_mechanism, client_modules, jaas_sections, login_source, plain_module,
-            server_modules,
-        },
+        keys::{JaasSections, jaas_sections, plain_module, server_modules},
     },
 };
+use kedge_survey::tree::Place;
 use kedge_zookeeper::{Access, Ensemble, ExistingTree, sealed::Sealed};
 
 use super::StartupError;
 use crate::settings;
 
-/// Secrets that every node needs alike.
-const SHARED_SECRETS: [&str; 3] =
-    ["password.encoder.secret", "delegation.token.secret.key", "delegation.token.master.key"];
-const TO_CONTROLLERS: &str = "sasl.mechanism.controller.protocol";
+/// Secrets that every node needs alike, each by its present name and its former ones.
+const SHARED_SECRETS: [&[&str]; 2] =
+    [&["password.encoder.secret"], &["delegation.token.secret.key", "delegation.token.master.key"]];
 
 /// The options that a JVM would have been started with.
 fn jvm_options() -> String {
@@ -43,7 +39,8 @@ fn node_keys(config: &KafkaConfig) -> ListenerKeys {
 /// This node before ZooKeeper.
 #[derive(Clone, Debug)]
 pub(super) struct ZooKeeperKeys {
-    access: Access,
+    /// Its tree and its ACLs. Passwords are not decoded by it alone.
+    pub(super) place: Place,
     pub(super) encoder: Arc<PasswordEncoder>,
 }
 
@@ -51,37 +48,41 @@ impl ZooKeeperKeys {
     /// Read before the node does anything: what is missing must stop it.
     pub(super) fn read(config: &KafkaConfig) -> Result<ZooKeeperKeys, StartupError> {
         let keys = node_keys(config);
-        // A node that never talks to ZooKeeper may still have what once logged it in there.
-        let access = match config.zookeeper_connect {
-            Some(_) => Access::read(&keys, &jvm_options()).map_err(StartupError::Unsupported)?,
-            None => Access::default(),
+        let ensemble = |access| Ensemble {
+            connect: config.zookeeper_connect.clone().unwrap_or_default(),
+            session_timeout: settings::millis(config.zookeeper_session_timeout_ms),
+            access,
         };
+        let options = jvm_options();
+        // A node that never talks to ZooKeeper may still have what once logged it in there.
+        let place = match config.zookeeper_connect {
+            Some(_) => Access::read(&keys, &options).and_then(|access| Place::read(ensemble(access), &keys, &options)),
+            None => Ok(ensemble(Access::default()).into()),
+        };
+        let place = place.map_err(StartupError::Unsupported)?;
         let encoder = PasswordEncoderConfig::read(&keys).map_err(StartupError::Unsupported)?;
-        Ok(ZooKeeperKeys { access, encoder: Arc::new(PasswordEncoder::new(encoder)) })
-    }
-
-    /// The ensemble at `connect`, as this node reaches it. Passwords are not decoded by it alone.
-    pub(super) fn ensemble(&self, config: &KafkaConfig, connect: &str) -> Ensemble {
-        let session_timeout = settings::millis(config.zookeeper_session_timeout_ms);
-        Ensemble { connect: connect.to_owned(), session_timeout, access: self.access.clone() }
+        Ok(ZooKeeperKeys { place, encoder: Arc::new(PasswordEncoder::new(encoder)) })
     }
 
     /// Its tree, passwords decoded.
-    pub(super) fn tree(&self, ensemble: Ensemble) -> Sealed<Ensemble> {
-        Sealed { connector: ensemble, encoder: self.encoder.clone() }
+    pub(super) fn tree(&self) -> Sealed<Ensemble> {
+        Sealed { connector: self.place.tree.clone(), encoder: self.encoder.clone() }
     }
 
     /// The same, where a chroot that is missing stays missing.
-    pub(super) fn existing_tree(&self, ensemble: Ensemble) -> Sealed<ExistingTree> {
-        Sealed { connector: ExistingTree(ensemble), encoder: self.encoder.clone() }
+    pub(super) fn existing_tree(&self) -> Sealed<ExistingTree> {
+        Sealed { connector: ExistingTree(self.place.tree.clone()), encoder: self.encoder.clone() }
     }
 }
 
 /// What the files of all nodes are compared by before a move. What cannot be read has stopped the node at its start.
-pub(super) fn files(config: &KafkaConfig) -> FileSecurity {
+pub(super) fn files(config: &KafkaConfig, zookeeper: &ZooKeeperKeys) -> FileSecurity {
     let keys = node_keys(config);
     let sections = jaas_sections(&jvm_options()).unwrap_or_default();
-    let secret = |key: &str| Some((key.to_owned(), keys.secret(key)?.fingerprint(key)));
+    let secret = |names: &[&str]| {
+        let secret = names.iter().find_map(|name| keys.secret(name)).filter(|secret| !secret.reveal().is_empty())?;
+        Some((names[0].to_owned(), secret.fingerprint(names[0])))
+    };
     let super_users = keys.get("super.users").unwrap_or_default().split(';').map(str::trim);
     FileSecurity {
         has_authorizer: keys.get("authorizer.class.name").is_some_and(|class| !class.is_empty()),
@@ -89,21 +90,10 @@ pub(super) fn files(config: &KafkaConfig) -> FileSecurity {
             .get("allow.everyone.if.no.acl.found")
             .is_some_and(|value| value.eq_ignore_ascii_case("true")),
         super_users: super_users.filter(|user| !user.is_empty()).map(str::to_owned).collect::<BTreeSet<_>>(),
-        principal: principal_at_controllers(config, &sections),
-        secrets: SHARED_SECRETS.iter().filter_map(|key| secret(key)).collect(),
+        acl_place: zookeeper.place.acl_place(),
+        owns_znodes: zookeeper.place.tree.access.owns_znodes,
+        secrets: SHARED_SECRETS.into_iter().filter_map(secret).collect(),
         users: plain_users(config, &sections),
-    }
-}
-
-/// As whom this node logs in to a controller; none where it does so by a certificate.
-fn principal_at_controllers(config: &KafkaConfig, sections: &JaasSections) -> Option<String> {
-    let listener = config.controller_listener_names.first()?;
-    let keys = config.listener_keys(listener);
-    let modules = client_modules(&keys, sections).ok().filter(|modules| !modules.is_empty())?;
-    match login_source(chosen_mechanism(&keys, TO_CONTROLLERS).ok()?, &modules, &keys).ok()? {
-        LoginSource::Known(ClientLogin::Plain { name, .. }) => Some(format!("User:{name}")),
-        LoginSource::Known(ClientLogin::Scram(login)) => Some(format!("User:{}", login.name)),
-        LoginSource::Known(ClientLogin::OauthBearer(_) | ClientLogin::Gssapi(_)) | LoginSource::Provider(_) => None,
     }
 }
 

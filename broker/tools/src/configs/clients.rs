@@ -188,7 +188,7 @@ pub(super) async fn alter(
 }
 
 /// The mechanism of a key like `SCRAM-SHA-256`.
-fn scram(key: &str) -> Option<ScramHash> {
+pub(super) fn scram(key: &str) -> Option<ScramHash> {
     [ScramHash::Sha256, ScramHash::Sha512].into_iter().find(|hash| hash.mechanism() == key)
 }
 
@@ -258,7 +258,7 @@ async fn alter_quotas(client: &mut AdminClient, entity: &ClientEntity, changes: 
 }
 
 /// `[iterations=8192,]password=…`
-fn password(mechanism: ScramHash, text: &str) -> Result<(NonZeroU32, Secret), ToolError> {
+pub(super) fn password(mechanism: ScramHash, text: &str) -> Result<(NonZeroU32, Secret), ToolError> {
     // The password is not repeated.
     let invalid = || ToolError(format!("Invalid credential property {}=...", mechanism.mechanism()));
     let (iterations, rest) = match text.strip_prefix("iterations=").map(|rest| rest.split_once(',')) {

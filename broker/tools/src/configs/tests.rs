@@ -128,3 +128,20 @@ fn a_description_has_kafkas_lines() {
     ];
     insta::assert_snapshot!(text.concat());
 }
+
+#[test]
+fn zookeeper_is_for_the_credentials_of_users_alone() {
+    let is_served = |line: &str| {
+        InTree::of(&parsed::<ConfigsArgs>("configs", &format!("--zookeeper h:1 {line}")).action().unwrap()).is_ok()
+    };
+    assert!(is_served("--describe --entity-type users"));
+    assert!(is_served("--alter --user a --add-config SCRAM-SHA-256=[password=x] --delete-config SCRAM-SHA-512"));
+    for line in [
+        "--describe --topic t",
+        "--alter --user a --add-config producer_byte_rate=1",
+        "--alter --user-defaults --add-config SCRAM-SHA-256=[password=x]",
+        "--alter --user a --client c --add-config SCRAM-SHA-256=[password=x]",
+    ] {
+        assert!(!is_served(line), "{line}");
+    }
+}

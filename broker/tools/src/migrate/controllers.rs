@@ -15,6 +15,7 @@ use kedge_net::{
 use kedge_protocol::ErrorCode;
 use tokio::time::Instant;
 
+use super::view;
 use crate::{Peer, ToolError};
 
 /// One question about who is active, or how things stand.
@@ -53,7 +54,11 @@ impl Controllers {
         let look = async |address: String| {
             let leader = match call(&self.connector, &address, &NodeRequest::Status, ASK_TIMEOUT).await {
                 Ok(NodeReply::Status(status)) if status.is_active => {
-                    return Heard::Answer(Active { address, status: *status });
+                    return Heard::Answer(Ok(Active { address, status: *status }));
+                }
+                Ok(NodeReply::Refused { problems }) => {
+                    let why = view::problems(&problems);
+                    return Heard::Answer(Err(ToolError(format!("{address} refuses:\n{}", why.trim_end()))));
                 }
                 Ok(NodeReply::Status(status)) => status.leader,
                 Ok(NodeReply::NotActive { leader }) => leader,
@@ -65,7 +70,7 @@ impl Controllers {
                 None => Heard::Problem(format!("{address}: knows no active controller")),
             }
         };
-        search(&self.addresses, self.patience, look).await
+        search(&self.addresses, self.patience, look).await?
     }
 
     /// Asks the active controller something that takes a while and changes nothing; asks anew if it has just been deposed.
@@ -164,6 +169,7 @@ fn outcome_unknown(why: &str) -> String {
 fn name_of(reply: &NodeReply) -> &'static str {
     match reply {
         NodeReply::Described(_) => "a description",
+        NodeReply::Tried { .. } => "whom it has tried",
         NodeReply::Status(_) => "a status",
         NodeReply::Done { .. } => "that it is done",
         NodeReply::Preview { .. } => "a preview",

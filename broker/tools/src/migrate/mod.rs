@@ -22,8 +22,8 @@ use clap::{Args, Subcommand};
 use kedge_config::{client_keys, quorum_voters};
 use kedge_metadata_state::BrokerId;
 use kedge_net::connector::{self, SharedConnector};
-use kedge_security::ListenerKeys;
-use kedge_survey::tree;
+use kedge_security::{ListenerKeys, Secret};
+use kedge_survey::{brokers::Connectors, tree};
 
 use self::controllers::Controllers;
 use super::{ToolError, servers};
@@ -85,7 +85,9 @@ pub struct Places {
     /// `zookeeper.connect` of the file.
     pub zookeeper: Option<String>,
     connector: Option<SharedConnector>,
-    /// What the file says of security.
+    /// What `--command-config` says.
+    client: ListenerKeys,
+    /// What ZooKeeper is reached with: the node's file, or without one the client's.
     keys: ListenerKeys,
 }
 
@@ -97,6 +99,10 @@ impl PlaceArgs {
     pub fn resolve(&self) -> Result<Places, ToolError> {
         let connector = crate::connector_by(self.command_config.as_deref())?;
         let mut places = Places { connector: Some(connector), ..Default::default() };
+        if let Some(file) = &self.command_config {
+            places.client = client_keys(read_properties(file)?.iter()).map_err(crate::in_file(file))?;
+            places.keys = places.client.clone();
+        }
         if !self.bootstrap_controller.is_empty() {
             places.controllers = servers::resolve(&self.bootstrap_controller.join(","))?;
         }
@@ -129,10 +135,25 @@ impl Places {
     /// # Errors
     /// What its keys lack.
     pub fn ensemble(&self, connect: &str) -> Result<tree::Ensemble, ToolError> {
-        tree::ensemble(connect, &self.keys, &std::env::var("KAFKA_OPTS").unwrap_or_default()).map_err(ToolError)
+        tree::ensemble(connect, &self.keys, &jvm_options()).map_err(ToolError)
     }
 
-    /// The way to the nodes.
+    /// The ways to brokers, which need not have a listener of the controllers' protocol. None of the further ones shows a password
+    /// without TLS.
+    pub fn to_brokers(&self) -> Connectors {
+        const PROTOCOL: &str = "security.protocol";
+        let has = |key| self.client.get(key).is_some();
+        let has_certificate = has("ssl.keystore.location") || has("ssl.keystore.key");
+        let further = [("SASL_SSL", has("sasl.mechanism")), ("SSL", has_certificate), ("PLAINTEXT", true)];
+        let further = further.into_iter().filter(|(_, has_keys)| *has_keys).filter_map(|(protocol, _)| {
+            let keys = self.client.changed([(PROTOCOL.to_owned(), Secret::new(protocol))]);
+            Some((protocol.to_owned(), connector::of_client(&keys, &jvm_options()).ok()?))
+        });
+        let named = self.client.get(PROTOCOL).unwrap_or("PLAINTEXT").to_uppercase();
+        [(named, self.connector())].into_iter().chain(further).collect()
+    }
+
+    /// The way to the controllers.
     pub fn connector(&self) -> SharedConnector {
         self.connector.clone().unwrap_or_else(connector::plain)
     }
@@ -149,6 +170,10 @@ impl Places {
             )),
         }
     }
+}
+
+fn jvm_options() -> String {
+    std::env::var("KAFKA_OPTS").unwrap_or_default()
 }
 
 /// Runs a command; its exit code is that of the process.

@@ -120,12 +120,12 @@ pub(super) async fn start(args: &StartArgs, out: &mut impl Write) -> Result<u8, 
         Some(connect) => {
             let ensemble = places.ensemble(&connect)?;
             tree::probe(&ensemble).await.map_err(ToolError)?;
-            let summary = tree::read_tree(&ensemble, TREE_PATIENCE).await.map_err(ToolError)?;
+            let summary = tree::read_tree(&ensemble.into(), TREE_PATIENCE).await.map_err(ToolError)?;
             if let Some(other) = summary.cluster_id.as_ref().filter(|id| **id != active.status.cluster_id) {
                 writeln!(out, "refused: the tree at {connect} is that of cluster {other}, nothing was done")?;
                 return Ok(BLOCKED);
             }
-            brokers::ask_brokers(&connector, &summary).await
+            brokers::ask_brokers(&places.to_brokers(), &summary).await
         }
         None => BTreeMap::new(),
     };
@@ -144,7 +144,7 @@ pub(super) async fn start(args: &StartArgs, out: &mut impl Write) -> Result<u8, 
     if brokers.values().any(AskedBroker::is_ours) {
         let voters = controllers::voters(&connector, &active.address).await?;
         let arm_order = ArmOrder { cluster_id: active.status.cluster_id.clone(), voters };
-        match brokers::arm_brokers(&connector, &brokers, &arm_order).await {
+        match brokers::arm_brokers(&brokers, &arm_order).await {
             Ok(armed) if armed.is_empty() => {}
             Ok(armed) => writeln!(out, "armed     {}", broker_list(&armed))?,
             Err(problems) => {
@@ -227,7 +227,7 @@ fn refuse_other_cluster(act: &ActArgs, active: &Active, out: &mut impl Write) ->
 }
 
 /// Asks the quorum what an order would do, and what stands in its way.
-async fn ask_preview(
+pub(super) async fn ask_preview(
     controllers: &Controllers,
     active: &Active,
     order: Order,

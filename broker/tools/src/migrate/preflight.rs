@@ -10,6 +10,7 @@ use clap::Args;
 use kedge_metadata_state::{BrokerId, image::ZkMigrationState};
 use kedge_migration::{
     codes,
+    decide::Order,
     node_api::{MigrationStatus, ProblemView},
     readiness::{self, Findings, QuorumFindings},
     state::Word,
@@ -17,7 +18,7 @@ use kedge_migration::{
 use kedge_net::connector::SharedConnector;
 use kedge_survey::{
     brokers::{self, AskedBroker},
-    tree,
+    tree::{self, Place},
 };
 use kedge_tree_reader::Summary;
 use serde::Serialize;
@@ -26,7 +27,7 @@ use tokio::time::Instant;
 use super::{
     PlaceArgs, Places,
     controllers::{self, Active, Controllers},
-    view,
+    jvm_options, order, view,
 };
 use crate::ToolError;
 
@@ -98,10 +99,7 @@ pub(super) async fn run(args: &PreflightArgs, out: &mut impl Write) -> Result<u8
         args.zookeeper.clone().or_else(|| places.zookeeper.clone()).ok_or_else(|| {
             ToolError::new("which tree? give --zookeeper CONNECT, or --from FILE with zookeeper.connect")
         })?;
-    let ensemble = places.ensemble(&connect)?;
-    tree::probe(&ensemble).await.map_err(ToolError)?;
-    let summary = tree::read_tree_and_offsets(&ensemble, TREE_PATIENCE).await.map_err(ToolError)?;
-    let brokers = brokers::ask_brokers(&places.connector(), &summary).await;
+    let (summary, brokers) = survey(&places, &connect).await?;
     let active = match places.controllers.is_empty() {
         true => None,
         false => Some(settled(&places.find_controllers()?).await),
@@ -109,7 +107,10 @@ pub(super) async fn run(args: &PreflightArgs, out: &mut impl Write) -> Result<u8
     let quorum = match &active {
         None => None,
         Some(Ok(active)) => Some(ask_quorum(&places.connector(), active).await),
-        Some(Err(_)) => Some(silent_quorum(&places)),
+        Some(Err(error)) => {
+            eprintln!("WARN {error}");
+            Some(silent_quorum(&places))
+        }
     };
     let mut findings = tree::findings(&summary, &brokers::descriptions(&brokers), quorum);
     let voters = match &active {
@@ -122,7 +123,11 @@ pub(super) async fn run(args: &PreflightArgs, out: &mut impl Write) -> Result<u8
     }
     findings.without_brokers = args.without_broker.iter().copied().collect();
     findings.arming_follows = true;
-    let active = active.and_then(Result::ok);
+    let mut active = active.and_then(Result::ok);
+    if let Some(active) = &mut active {
+        let tried = tried_by_nodes(&places, active, &findings).await?;
+        active.status.blocked.extend(tried);
+    }
     findings.migration_is_ours = active.as_ref().is_some_and(|active| active.status.zk_controller_epoch.is_some());
     let elapsed_ms = u64::try_from(started.elapsed().as_millis()).unwrap_or(u64::MAX);
     let report = report(connect, &summary, &brokers, &findings, active.as_ref(), elapsed_ms);
@@ -131,6 +136,44 @@ pub(super) async fn run(args: &PreflightArgs, out: &mut impl Write) -> Result<u8
         false => write!(out, "{}", screen(&report))?,
     }
     Ok(u8::try_from(report.exit_code).unwrap_or(super::BLOCKED))
+}
+
+/// The tree and its brokers. ACLs are read where the brokers have them; until one tells, where the node's file says.
+async fn survey(places: &Places, connect: &str) -> Result<(Summary, BTreeMap<BrokerId, AskedBroker>), ToolError> {
+    let read = async |place: &Place| {
+        for ensemble in [&place.tree].into_iter().chain(&place.acls) {
+            tree::probe(ensemble).await?;
+        }
+        tree::read_tree_and_offsets(place, TREE_PATIENCE).await
+    };
+    let mut place = Place::read(places.ensemble(connect)?, &places.keys, &jvm_options()).map_err(ToolError)?;
+    let mut summary = read(&place).await.map_err(ToolError)?;
+    let brokers = brokers::ask_brokers(&places.to_brokers(), &summary).await;
+    for (broker_id, broker) in &summary.brokers {
+        let is_secured = broker.endpoints.iter().any(|endpoint| endpoint.security_protocol != "PLAINTEXT");
+        if let (Err(why), true) = (&brokers[broker_id].answer, is_secured) {
+            eprintln!("WARN broker {broker_id}: {why}");
+        }
+    }
+    let told = brokers.values().find_map(|asked| asked.answer.as_ref().ok()).map(|node| &node.files.acl_place);
+    if let Some(told) = told.filter(|told| **told != place.acl_place()) {
+        let acls = told.as_ref().map(|url| tree::acl_ensemble(&place.tree, url, &places.keys, &jvm_options()));
+        place.acls = acls.transpose().map_err(ToolError)?;
+        summary = read(&place).await.map_err(ToolError)?;
+    }
+    Ok((summary, brokers))
+}
+
+/// What only nodes can find, with their own keys: the quorum looks as it does before a start.
+async fn tried_by_nodes(places: &Places, active: &Active, findings: &Findings) -> Result<Vec<ProblemView>, ToolError> {
+    let order = Order::Start { without_brokers: findings.without_brokers.clone() };
+    let (_, mut problems) = order::ask_preview(&places.find_controllers()?, active, order, true).await?;
+    let is_theirs = |code: codes::Code| {
+        (codes::PASSWORDS_UNREADABLE..=codes::ZNODES_OPEN).contains(&code)
+            || [codes::NOT_COMPARABLE, codes::NOT_AUTHORIZED].contains(&code)
+    };
+    problems.retain(|problem| codes::find(&problem.code).is_some_and(|row| is_theirs(row.code)));
+    Ok(problems)
 }
 
 /// The active controller, once it has looked at its voters and they have registered; one that drives no move never does.
@@ -214,7 +257,7 @@ fn report(
     let looked_at = codes::TABLE
         .iter()
         .filter(|row| row.severity != codes::Severity::Retired && is_looked_at(row.code, is_quorum_checked));
-    let passed = looked_at.filter(|row| found.iter().all(|problem| problem.code != row.code));
+    let passed = looked_at.filter(|row| problems.iter().all(|problem| problem.code != row.code.to_string()));
     Report {
         schema_version: 1,
         exit_code,
@@ -242,7 +285,14 @@ fn report(
 
 /// Codes below 500 are preflight's; arming is what `start` does, and the quorum may not be there yet.
 fn is_looked_at(code: codes::Code, is_quorum_checked: bool) -> bool {
-    let of_controllers = [codes::CONTROLLER_ID_CLASH, codes::SUPER_USERS_MISSING, codes::BROKERS_REFUSED];
+    let of_controllers = [
+        codes::CONTROLLER_ID_CLASH,
+        codes::PASSWORDS_UNREADABLE,
+        codes::SUPER_USERS_MISSING,
+        codes::BROKERS_REFUSED,
+        codes::WAY_CLOSED,
+        codes::ZNODES_OPEN,
+    ];
     let is_about_the_quorum = of_controllers.contains(&code) || (300..400).contains(&code.0);
     code.0 < 500 && code != codes::BROKER_NOT_ARMED && (is_quorum_checked || !is_about_the_quorum)
 }
@@ -315,7 +365,7 @@ pub(crate) mod tests {
     fn reported(nodes: &[(&str, &str)], brokers: &[BrokerId], active: Option<&Active>) -> Report {
         let summary = summary(nodes);
         let asked = |broker_id: &BrokerId| AskedBroker {
-            address: Some("a:1".to_owned()),
+            way: None,
             answer: match brokers.contains(broker_id) {
                 true => Ok(Box::new(kedge(*broker_id))),
                 false => Err("a:2: the peer closed the connection".to_owned()),

@@ -72,6 +72,7 @@ fn documents() -> Vec<(&'static str, Value)> {
     let order = |order| NodeRequest::Order { cluster_id: String::new(), execute: true, order };
     let requests = [
         NodeRequest::Describe,
+        NodeRequest::Try(Default::default()),
         NodeRequest::Arm(ArmOrder { cluster_id: String::new(), voters: BTreeMap::new() }),
         NodeRequest::TakeOver { cluster_id, highest_stamp: Some(1) },
         NodeRequest::Status,
@@ -89,6 +90,7 @@ fn documents() -> Vec<(&'static str, Value)> {
         NodeReply::Done { text: text.clone() },
         NodeReply::Preview { steps: Vec::new(), problems: problems.clone() },
         NodeReply::Verified { proof: Box::new(proof.clone()) },
+        NodeReply::Tried { closed: vec![Default::default()] },
         NodeReply::NotActive { leader: None },
         NodeReply::Unknown { text },
         NodeReply::Refused { problems },

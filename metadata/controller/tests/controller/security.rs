@@ -132,7 +132,7 @@ fn a_bad_acl_is_refused_alone() {
     assert_eq!(cluster.image.security.acls.len(), 1);
 }
 
-/// Its znode would have no parent, and the mirror would hang on it.
+/// S3 of Kafka's own move: its znode would have no parent, and the mirror would hang on it.
 #[test]
 fn a_name_with_a_slash_waits_for_the_end_of_zookeeper() {
     let slash = [acl(ResourceType::Group, PatternType::Literal, "a/b", Operation::Read)];

@@ -44,6 +44,12 @@ pub struct Endpoint {
 }
 
 impl Endpoint {
+    /// Where a node calls a broker: the listener that its keys are for. Without one, a plain listener needs no keys.
+    pub fn for_nodes<'a>(listeners: &'a [Endpoint], listener_name: &str) -> Option<&'a Endpoint> {
+        const PLAINTEXT: i16 = 0;
+        listeners.iter().min_by_key(|it| (it.listener_name != listener_name, it.security_protocol != PLAINTEXT))
+    }
+
     /// `host:port`, an IPv6 address in brackets.
     pub fn address(&self) -> String {
         let Endpoint { host, port, .. } = self;

@@ -13,6 +13,7 @@ use kedge_metadata_store::{AdminNodeRequest, Observed, Registration};
 
 use super::{Actor, broker_ids, now_ms};
 use crate::{
+    notices::NOTICE_AGE_MAX_MS,
     reader::Reader,
     security,
     tree::{self, Tree},
@@ -24,8 +25,6 @@ use crate::{
 const WATCHED_AT_ONCE: usize = 64;
 /// Notices removed at once.
 const PURGES_IN_FLIGHT: usize = 64;
-/// Change notices older than this are removed by whoever sees them (`ZkNodeChangeNotificationListener`).
-const NOTICE_AGE_MAX_MS: i64 = 15 * 60 * 1000;
 
 impl Actor {
     /// Handles a burst of changed paths. A read that fails leaves its paths unarmed; the session's next state tells.

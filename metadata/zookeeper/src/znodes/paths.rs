@@ -105,6 +105,11 @@ pub const TOP_LEVEL: [&str; 37] = [
 /// Name of the default entity in a path; never percent-encoded.
 pub const DEFAULT_ENTITY: &str = "<default>";
 
+/// It is the authorizer's: ACLs, their parents, or notices of them.
+pub fn is_of_acls(path: &str) -> bool {
+    path.starts_with(ACLS[0])
+}
+
 /// `/brokers/ids/<id>`.
 pub fn broker_path(broker_id: BrokerId) -> String {
     format!("{BROKER_IDS}/{broker_id}")

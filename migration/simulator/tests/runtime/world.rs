@@ -19,6 +19,7 @@ use kedge_metadata_state::{
 use kedge_metadata_store::{ClaimError, CommitReply, KRaftEpoch, Position};
 use kedge_migration::{
     decide::{Order, Settings},
+    files::Files,
     node_api::{MetadataAuthority, NodeDescription, NodeReply, NodeRequest},
     readiness::{BrokerFindings, Findings, MigrationZnode, QuorumFindings},
     rollback::RollbackOrder,
@@ -126,6 +127,12 @@ struct Brokers(Arc<Shared>);
 
 #[async_trait]
 impl FleetPort for Brokers {
+    fn listener_name(&self) -> &'static str {
+        "PLAINTEXT"
+    }
+
+    async fn meet(&self, _: BTreeMap<BrokerId, String>, _: BTreeMap<BrokerId, String>, _: &mut Files) {}
+
     async fn describe(&self, addresses: BTreeMap<BrokerId, String>) -> BTreeMap<BrokerId, Described> {
         let follows = self.0.quorum().rules() && self.0.brokers_follow.load(Ordering::SeqCst);
         let describe = |node_id: BrokerId| NodeDescription {

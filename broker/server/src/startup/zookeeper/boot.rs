@@ -56,7 +56,7 @@ pub(super) async fn broker_id(config: &KafkaConfig) -> Result<BrokerId, StartupE
         return Err(ConfigError::new("broker.id", problem).into());
     }
     let connect = config.zookeeper_connect.clone().unwrap_or_default();
-    let ensemble = ZooKeeperKeys::read(config)?.ensemble(config, &connect);
+    let ensemble = ZooKeeperKeys::read(config)?.place.tree;
     let draw = || async {
         let unavailable = |error: ZkError| MemberError::Unavailable(error.to_string());
         let (session, _events) = ensemble.connect().await.map_err(unavailable)?;

@@ -33,7 +33,7 @@ use kedge_replica::{
     ImageCell, LinkCell, Linked, Published, SourceStamp,
     link::{ControllerLink, NoLink},
 };
-use kedge_zookeeper::{ZooKeeperMember, ZooKeeperStore, zk::ZkConnector};
+use kedge_zookeeper::{Ensemble, ZooKeeperMember, ZooKeeperStore, zk::ZkConnector};
 use tokio::{sync::watch, task::JoinHandle, time::timeout};
 use tracing::{info, warn};
 
@@ -49,7 +49,7 @@ use super::{
     authorizer::RoleAuthorizer,
     balance, bind,
     broker::{RunningBroker, follow, lifecycle, open_logs, registration, services, stay_alive},
-    serve,
+    node_keys, serve,
 };
 use crate::{
     api::{
@@ -257,19 +257,20 @@ impl Found {
         };
 
         let keys = &common.zookeeper;
-        let ensemble = keys.ensemble(config, &connect);
-        let founding = || Arc::new(keys.tree(ensemble.clone())) as Arc<dyn ZkConnector>;
+        let founding = || Arc::new(keys.tree()) as Arc<dyn ZkConnector>;
         let founding = disk.may_begin_a_cluster().then(founding);
-        let sessions = Arc::new(Sessions::new(Arc::new(keys.existing_tree(ensemble.clone())), founding));
+        let sessions = Arc::new(Sessions::new(Arc::new(keys.existing_tree()), founding));
         if is_final {
             sessions.close().await;
         }
         let noted = Arc::new(NotedSessions::read(&config.log_dirs, sessions.clone()));
-        let member: Arc<dyn Member> = Arc::new(ZooKeeperMember::open_after(noted.clone(), noted.former()));
+        // The member alone reads and writes ACLs: no election waits for the ensemble that has them.
+        let with_acls = Arc::new(keys.place.sessions(noted.clone()));
+        let member: Arc<dyn Member> = Arc::new(ZooKeeperMember::open_after(with_acls, noted.former()));
         let cluster_id = match disk.cluster_id() {
             Some(stored) if is_final || followed_log => stored.to_owned(),
             _ => {
-                let root = keys.ensemble(config, cluster::hosts_of(&connect));
+                let root = Ensemble { connect: cluster::hosts_of(&connect).to_owned(), ..keys.place.tree.clone() };
                 cluster::cluster_id(config, &*member, &disk, &root).await?
             }
         };
@@ -448,6 +449,7 @@ pub(super) async fn start(config: &Arc<KafkaConfig>, common: &Common) -> Result<
         progress: progress.clone(),
         logs: found.logs.clone(),
         files: found.files.clone(),
+        security: node_keys::files(config, &common.zookeeper),
         arming: found.arming.clone(),
         quorum: found.quorum.clone(),
         store: ruling.store.clone(),
@@ -461,7 +463,7 @@ pub(super) async fn start(config: &Arc<KafkaConfig>, common: &Common) -> Result<
         let mut table = api::broker_apis(&services);
         let hosted: Arc<dyn HostedReplicas> = services.replicas.clone();
         serve_zookeeper_apis(&mut table, &inlet, &hosted, &ruling.controller);
-        node.serve(&mut table);
+        node.serve(&mut table, &listener.name);
         table.hold_until(loaded.clone(), SERVED_FIRST);
         tables.push((listener, socket, table));
     }

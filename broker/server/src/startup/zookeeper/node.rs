@@ -6,21 +6,23 @@ use kedge_balance::report::Ask;
 use kedge_config::KafkaConfig;
 use kedge_controller_shell::balance::BalanceHandle;
 use kedge_log::{LogManager, MetaProperties, OsFileSystem};
-use kedge_metadata_state::{Authority, BrokerId, TimestampMs};
+use kedge_metadata_state::{Authority, BrokerId, TimestampMs, image::Endpoint};
 use kedge_migration::{
     codes::{self, Code},
+    files::FileSecurity,
     node_api::{ARMED_ALREADY, ArmOrder, MetadataAuthority, NodeDescription, NodeReply, NodeRequest, ProblemView},
     readiness::Problem,
 };
 use kedge_net::dispatch::ApiTable;
 use kedge_replica::{ImageCell, LinkCell, ReplicaManager};
+use kedge_survey::ways;
 use tokio::sync::watch;
 use tracing::{info, warn};
 
 use super::{Arming, boot, session::RulingStore, source_file::SourceFiles, write_meta_properties};
 use crate::{
     metadata_source::switch::{QuorumSide, SwitchProgress, TreeView},
-    startup::{authorizer::serve_node_api, balance, description, node_keys::files},
+    startup::{authorizer::serve_node_api, balance, description},
 };
 
 pub(super) struct NodeServices {
@@ -31,6 +33,7 @@ pub(super) struct NodeServices {
     pub(super) progress: Arc<SwitchProgress>,
     pub(super) logs: Arc<LogManager>,
     pub(super) files: Arc<SourceFiles>,
+    pub(super) security: FileSecurity,
     pub(super) arming: Arc<Arming>,
     pub(super) quorum: watch::Sender<Option<QuorumSide>>,
     pub(super) store: Arc<RulingStore>,
@@ -47,23 +50,27 @@ fn refused(code: Code, place: String) -> NodeReply {
 
 impl NodeServices {
     /// Adds the private API to a listener's table.
-    pub(super) fn serve(self: &Arc<Self>, table: &mut ApiTable) {
-        let node = self.clone();
+    pub(super) fn serve(self: &Arc<Self>, table: &mut ApiTable, listener_name: &str) {
+        let (node, listener_name) = (self.clone(), listener_name.to_owned());
         serve_node_api(table, move |request| {
-            let node = node.clone();
-            async move { node.answer(request).await }
+            let (node, listener_name) = (node.clone(), listener_name.clone());
+            async move { node.answer(request, &listener_name).await }
         });
     }
 
-    async fn answer(&self, request: NodeRequest) -> NodeReply {
+    async fn answer(&self, request: NodeRequest, listener_name: &str) -> NodeReply {
         match request {
             NodeRequest::Describe => NodeReply::Described(Box::new(self.describe())),
+            NodeRequest::Try(asked) => {
+                let voters = asked.controllers_among(&self.config.controller_quorum_voters);
+                NodeReply::Tried { closed: ways::closed(&self.arming.connector, "controller", &voters).await }
+            }
             NodeRequest::Arm(order) => self.arm(order),
             NodeRequest::TakeOver { cluster_id, highest_stamp } => self.take_over(&cluster_id, highest_stamp).await,
             NodeRequest::Balance(Ask::Traffic) => NodeReply::Balance(balance::traffic(&self.replicas)),
             NodeRequest::Balance(ask) => match self.balance.ask(ask).await {
                 Some(told) => NodeReply::Balance(told),
-                None => NodeReply::NotActive { leader: self.ruling_broker() },
+                None => NodeReply::NotActive { leader: self.ruling_broker(listener_name) },
             },
             NodeRequest::Status | NodeRequest::Order { .. } | NodeRequest::Verify => {
                 NodeReply::NotActive { leader: None }
@@ -72,11 +79,11 @@ impl NodeServices {
     }
 
     /// The broker that rules the tree, and where it listens; nobody while a quorum does.
-    fn ruling_broker(&self) -> Option<(BrokerId, String)> {
+    fn ruling_broker(&self, listener_name: &str) -> Option<(BrokerId, String)> {
         let tree = self.tree.borrow().clone();
         let id = tree.controller.controller_id.filter(|_| tree.is_ruled_by_broker())?;
         let listeners = self.image.load().image.cluster.brokers.get(&id)?.listeners.clone();
-        Some((id, listeners.first()?.address()))
+        Some((id, Endpoint::for_nodes(&listeners, listener_name)?.address()))
     }
 
     fn describe(&self) -> NodeDescription {
@@ -107,7 +114,7 @@ impl NodeServices {
             meta_properties_v1: self.logs.dirs().iter().filter(|dir| dir.online).filter(is_version_1).count(),
             reserved_broker_max_id: self.config.reserved_broker_max_id(),
             old_listener_lines: self.config.old_listener_lines.clone(),
-            files: files(&self.config),
+            files: self.security.clone(),
             source_switches: self.progress.switches(),
             metadata_offset: self.progress.observed_offset(),
             blocked: blocked.collect(),

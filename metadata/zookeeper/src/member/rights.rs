@@ -1,0 +1,69 @@
+//! All ACLs, quotas, SCRAM users and tokens, as a broker reads them at its start and after a break.
+
+use std::{sync::Arc, time::Duration};
+
+use kedge_metadata_state::image::SecurityImage;
+use kedge_metadata_store::{BadContent, Notice};
+use tokio::time::Instant;
+
+use super::Actor;
+use crate::{reader::Reader, security, tree::Tree, zk::ZkError, znodes};
+
+/// Pause before what could not be read is read again.
+const RETRY_PAUSE: Duration = Duration::from_secs(1);
+
+impl Actor {
+    /// Reads and tells; what fails is tried again, and holds nothing else up.
+    pub(super) async fn follow_security(&mut self) {
+        let read = self.read_security().await;
+        match (&read, self.security_due) {
+            (Err(error), None) => tracing::warn!(%error, "ACLs or users cannot be read; those last read stay in force"),
+            (Ok(()), Some(_)) => tracing::info!("ACLs and users are read again"),
+            _ => {}
+        }
+        self.security_due = read.is_err().then(|| Instant::now() + RETRY_PAUSE);
+    }
+
+    /// What was taken away must not come back from a server that is behind, nor stay because ACLs cannot be read.
+    pub(super) async fn read_security(&mut self) -> Result<(), ZkError> {
+        let zk = self.zk()?;
+        zk.sync().await?;
+        let mut found = Tree::new();
+        let mut acls = self.read_acls(&mut found).await;
+        self.list_notices(znodes::TOKEN_CHANGES).await?;
+        for root in znodes::SECURITY_ROOTS.into_iter().filter(|root| !znodes::is_of_acls(root)) {
+            Reader { zk: &zk, armed: None }.walk(&mut found, root).await?;
+        }
+        let (mut security, bad) = security::read(&found);
+        if bad != self.unreadable {
+            bad.iter().for_each(|BadContent { place, problem }| tracing::error!(place, problem, "cannot be read"));
+            self.unreadable = bad;
+        }
+        if self.unreadable.iter().any(security::hides_acls) {
+            acls = Err(ZkError::Refused("not all ACLs can be read".to_owned()));
+        }
+        if acls.is_err() {
+            let Some(known) = &self.security else { return acls };
+            security.acls = known.acls.clone();
+        }
+        self.tell_security(security);
+        acls
+    }
+
+    async fn read_acls(&mut self, found: &mut Tree) -> Result<(), ZkError> {
+        let zk = self.zk()?;
+        for (list, root) in znodes::ACL_CHANGES.into_iter().zip(znodes::ACLS) {
+            self.list_notices(list).await?;
+            Reader { zk: &zk, armed: None }.walk(found, root).await?;
+        }
+        Ok(())
+    }
+
+    pub(super) fn tell_security(&mut self, security: SecurityImage) {
+        if self.security.as_deref() != Some(&security) {
+            let security = Arc::new(security);
+            self.security = Some(security.clone());
+            self.tell(Notice::Security(security));
+        }
+    }
+}

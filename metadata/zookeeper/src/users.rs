@@ -1,0 +1,103 @@
+//! SCRAM users, read and written by a tool: brokers that log in to each other by SCRAM need theirs before the first of them starts.
+
+use std::{collections::BTreeSet, sync::Arc};
+
+use kedge_metadata_state::{image::SecurityImage, records::UserScramCredentialRecord};
+
+use crate::{
+    executor::{ExecuteError, execute},
+    member::create_missing,
+    plan::Plan,
+    reader::Reader,
+    security,
+    tree::{self, Tree},
+    zk::{Zk, ZkError},
+    znodes::{self, Subject},
+};
+
+/// How often a change is made again because somebody else wrote meanwhile.
+const WRITES_MAX: usize = 10;
+
+/// Why users are not read or changed.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum UsersError {
+    /// ZooKeeper said so.
+    #[error(transparent)]
+    ZooKeeper(#[from] ZkError),
+    /// The tree is a quorum's mirror, or what is left of one.
+    #[error("a KRaft quorum rules this cluster: name brokers by --bootstrap-server instead")]
+    QuorumRules,
+    /// The user has no credential of this mechanism to delete.
+    #[error("the user has no such credential")]
+    NoCredential(i8),
+    /// Anything else.
+    #[error("{0}")]
+    Other(String),
+}
+
+/// Who rules, unless it is a quorum. The epoch first: a claim after this read changes it, one before shows in `/controller`.
+async fn read_control(zk: &Arc<dyn Zk>) -> Result<Tree, UsersError> {
+    zk.sync().await?;
+    let mut found = Tree::new();
+    for path in [znodes::CONTROLLER_EPOCH, znodes::CONTROLLER] {
+        Reader { zk, armed: None }.read_paths(&mut found, &[(path.to_owned(), false)]).await?;
+    }
+    match tree::read_controller(&found).map_err(UsersError::Other)?.kraft_controller_epoch {
+        ..0 => Ok(found),
+        _ => Err(UsersError::QuorumRules),
+    }
+}
+
+fn decoded(found: &Tree) -> Result<SecurityImage, UsersError> {
+    let (security, bad) = security::read(found);
+    bad.first().map_or(Ok(security), |bad| Err(UsersError::Other(bad.to_string())))
+}
+
+/// Every credential, by user and mechanism.
+///
+/// # Errors
+/// See [`UsersError`].
+pub async fn credentials(zk: &Arc<dyn Zk>) -> Result<Vec<UserScramCredentialRecord>, UsersError> {
+    let mut found = read_control(zk).await?;
+    Reader { zk, armed: None }.read_children(&mut found, znodes::USER_CONFIGS).await?;
+    Ok(decoded(&found)?.scram.values().cloned().collect())
+}
+
+/// Sets credentials of a user and deletes those of other mechanisms. Its quotas stay; brokers that run are told.
+///
+/// # Errors
+/// See [`UsersError`].
+pub async fn alter(
+    zk: &Arc<dyn Zk>,
+    user: &str,
+    set: &[UserScramCredentialRecord],
+    delete: &[i8],
+) -> Result<(), UsersError> {
+    let paths = security::paths(&BTreeSet::from([Subject::of_user(user)]));
+    let paths: Vec<(String, bool)> = paths.into_iter().map(|path| (path, false)).collect();
+    let Some((path, _)) = paths.first() else {
+        return Err(UsersError::Other(format!("no znode can be named {user:?}")));
+    };
+    for _ in 0..WRITES_MAX {
+        let mut found = read_control(zk).await?;
+        let mut reader = Reader { zk, armed: None };
+        reader.read_paths(&mut found, &paths).await?;
+        reader.read_children(&mut found, path).await?;
+        let before = decoded(&found)?;
+        let mut after = before.clone();
+        after.scram.extend(set.iter().map(|scram| ((user.to_owned(), scram.mechanism), scram.clone())));
+        for mechanism in delete {
+            after.scram.remove(&(user.to_owned(), *mechanism)).ok_or(UsersError::NoCredential(*mechanism))?;
+        }
+        create_missing(&**zk, &["/config", znodes::USER_CONFIGS, znodes::CONFIG_CHANGES]).await?;
+        let fence = found.zk_version(znodes::CONTROLLER_EPOCH).map(|at| (znodes::CONTROLLER_EPOCH.to_owned(), at));
+        let plan = Plan { stages: vec![vec![security::plan(&before, &after, &found)]] };
+        match execute(zk, fence.as_slice(), plan, &mut found).await {
+            Ok(()) => return Ok(()),
+            Err((ExecuteError::Stale(_) | ExecuteError::Fenced, _)) => {}
+            Err((ExecuteError::Unavailable(why), _)) => return Err(ZkError::Refused(why).into()),
+            Err((ExecuteError::Unknown(why), _)) => return Err(ZkError::Unknown(why).into()),
+        }
+    }
+    Err(UsersError::Other("the user keeps changing".to_owned()))
+}

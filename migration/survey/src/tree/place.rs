@@ -1,0 +1,116 @@
+//! Where a cluster keeps its tree, and where its ACLs.
+
+use std::{sync::Arc, time::Duration};
+
+use kedge_config::zookeeper_connect;
+use kedge_security::ListenerKeys;
+use kedge_zookeeper::{Access, Ensemble, apart::AclsApart, follow::FollowedConnector};
+
+const URL: &str = "authorizer.zookeeper.url";
+const SESSION_TIMEOUT: &str = "authorizer.zookeeper.session.timeout.ms";
+/// Each `zookeeper.ssl.<name>` holds for ACLs too, unless there is an `authorizer.zookeeper.ssl.<name>`.
+const OF_TLS: [&str; 10] = [
+    "client.enable",
+    "keystore.location",
+    "keystore.password",
+    "keystore.type",
+    "truststore.location",
+    "truststore.password",
+    "truststore.type",
+    "endpoint.identification.algorithm",
+    "crl.enable",
+    "ocsp.enable",
+];
+
+/// Everything of a cluster that is in ZooKeeper.
+#[derive(Clone, Debug)]
+pub struct Place {
+    /// `zookeeper.connect`.
+    pub tree: Ensemble,
+    /// `authorizer.zookeeper.url`, if that is another place.
+    pub acls: Option<Ensemble>,
+}
+
+impl From<Ensemble> for Place {
+    fn from(tree: Ensemble) -> Place {
+        Place { tree, acls: None }
+    }
+}
+
+impl Place {
+    /// As a node's keys say. Without an authorizer nobody looks at `authorizer.zookeeper.url`.
+    ///
+    /// # Errors
+    /// The key that cannot be used, and why.
+    pub fn read(tree: Ensemble, keys: &ListenerKeys, jvm_options: &str) -> Result<Place, String> {
+        let given = |key| keys.get(key).filter(|value| !value.is_empty());
+        let url = given("authorizer.class.name").and(given(URL));
+        let acls = url.map(|url| acl_ensemble(&tree, url, keys, jvm_options)).transpose()?;
+        Ok(Place { acls: acls.filter(|acls| acls.connect != in_order(&tree.connect)), tree })
+    }
+
+    /// The place of ACLs, as nodes compare it.
+    pub fn acl_place(&self) -> Option<String> {
+        self.acls.as_ref().map(|acls| acls.connect.clone())
+    }
+
+    /// Sessions of a connector to the tree, with the ACLs where they are.
+    pub fn sessions<C: ?Sized>(&self, tree: Arc<C>) -> AclsApart<C> {
+        AclsApart { tree, acls: self.acls.clone().map(|acls| Arc::new(acls) as Arc<dyn FollowedConnector>) }
+    }
+}
+
+/// The ensemble at `url`, as Kafka's authorizer reaches it.
+///
+/// # Errors
+/// The key that cannot be used, and why.
+pub fn acl_ensemble(tree: &Ensemble, url: &str, keys: &ListenerKeys, jvm_options: &str) -> Result<Ensemble, String> {
+    let connect =
+        zookeeper_connect(url).map_err(|problem| problem.to_string().replacen("zookeeper.connect", URL, 1))?;
+    let own = OF_TLS.iter().filter_map(|name| {
+        Some((format!("zookeeper.ssl.{name}"), keys.secret(&format!("authorizer.zookeeper.ssl.{name}"))?.clone()))
+    });
+    let access = Access::read(&keys.changed(own), jvm_options).map_err(|problem| format!("{URL}: {problem}"))?;
+    let session_timeout = match keys.get(SESSION_TIMEOUT).map(str::parse::<u32>) {
+        None => tree.session_timeout,
+        Some(Ok(millis @ 1..)) => Duration::from_millis(millis.into()),
+        Some(_) => return Err(format!("{SESSION_TIMEOUT} is not a positive number")),
+    };
+    Ok(Ensemble { connect: in_order(&connect), session_timeout, access })
+}
+
+/// The same place, however its hosts were listed.
+fn in_order(connect: &str) -> String {
+    let (hosts, chroot) = connect.split_at(connect.find('/').unwrap_or(connect.len()));
+    let mut hosts: Vec<String> = hosts.split(',').map(str::to_ascii_lowercase).collect();
+    hosts.sort();
+    hosts.join(",") + chroot.trim_end_matches('/')
+}
+
+#[cfg(test)]
+mod tests {
+    use kedge_config::client_keys;
+
+    use super::*;
+
+    fn acls(pairs: &[(&str, &str)]) -> Result<Option<(String, u128)>, String> {
+        let keys = client_keys([("authorizer.class.name", "A")].iter().chain(pairs).copied()).expect("no providers");
+        let tree = crate::tree::ensemble("b,a/kafka", &ListenerKeys::default(), "")?;
+        Ok(Place::read(tree, &keys, "")?.acls.map(|acls| (acls.connect, acls.session_timeout.as_millis())))
+    }
+
+    #[test]
+    fn the_authorizer_s_keys_stand_over_the_node_s() {
+        assert_eq!(acls(&[]), Ok(None));
+        assert_eq!(acls(&[(URL, "A:2181,b/kafka")]), Ok(None), "the cluster's own tree");
+        assert_eq!(acls(&[(URL, "c"), ("authorizer.class.name", "")]), Ok(None));
+        assert_eq!(acls(&[(URL, "b,a/")]), Ok(Some(("a:2181,b:2181".to_owned(), 10_000))));
+        assert_eq!(acls(&[(URL, "c/x"), (SESSION_TIMEOUT, "7")]), Ok(Some(("c:2181/x".to_owned(), 7))));
+        let tls = ("zookeeper.ssl.client.enable", "true");
+        assert!(acls(&[(URL, "c"), tls, ("authorizer.zookeeper.ssl.client.enable", "false")]).is_ok());
+        for wrong in [(URL, "zk://c"), (SESSION_TIMEOUT, "0"), tls] {
+            let problem = acls(&[(URL, "c"), wrong]).expect_err("it cannot be used");
+            assert!(problem.contains("authorizer.zookeeper."), "{problem}");
+        }
+    }
+}

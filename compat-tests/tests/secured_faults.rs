@@ -241,8 +241,9 @@ fn no_secret_is_printed() {
         tool(ALICE, "configs --alter --user alice --add-config SCRAM-SHA-256=[password=planted-scram]", 0);
         tool(ALICE, "configs --alter --user alice --add-config SCRAM-SHA-256=[pasword=planted-scram]", 1);
         tool(ALICE, &format!("configs --alter --broker 1 --add-config plugin.clientSecret=planted-{phase}"), 0);
-        tool(ALICE, "configs --alter --broker 1 --add-config listener.name.clients.ssl.key.password=planted-new", 1);
-        tool(ALICE, "configs --alter --broker 1 --add-config listener.name.clients.ssl.keystore.key=planted-new", 1);
+        tool(ALICE, "configs --alter --broker 1 --add-config listener.name.clients.ssl.key.password=planted-new", 0);
+        tool(ALICE, "configs --alter --broker 1 --add-config listener.name.clients.ssl.keystore.key=planted-new", 0);
+        tool(ALICE, "configs --alter --broker 1 --add-config ssl.keystore.key=planted-new", 1);
         tool(Login::Password("PLAIN", "alice", "planted-wrong"), "topics --list", 1);
         let (id, hmac) = credentials.delegation_token(&bootstrap, ALICE);
         tool(Login::Token(&id, &hmac), "configs --describe --user alice", 0);

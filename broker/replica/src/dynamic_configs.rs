@@ -3,7 +3,7 @@
 
 use kedge_config::{Effect, effect, key_spec};
 use kedge_controller::{
-    config_schema::{ConfigKey, TOPIC_CONFIGS},
+    config_schema::{ConfigKey, TOPIC_CONFIGS, is_of_store},
     configs,
 };
 use kedge_log::{LogConfig, LogError};
@@ -91,6 +91,7 @@ fn is_applied(name: &str) -> bool {
         key_spec(name).and_then(|spec| spec.default).is_some_and(|default| CleanerConfig::default().set(name, default))
     };
     LOOKED_UP.contains(&name)
+        || is_of_store(name)
         || does_the_cleaner_know()
         || TOPIC_CONFIGS.iter().find(gives).is_some_and(does_a_log_know)
 }
@@ -114,6 +115,7 @@ mod tests {
             "log.cleaner.threads",
             "replica.alter.log.dirs.io.max.bytes.per.second",
             "cordoned.log.dirs",
+            "listener.name.external.ssl.keystore.location",
             "kedge.balance.enable",
             "log.cleaner.min.cleanable.ratio",
         ] {

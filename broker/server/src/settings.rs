@@ -41,6 +41,10 @@ pub fn controller_settings(config: &KafkaConfig, cluster_id: &str) -> Settings {
         zookeeper_metadata_migration_enable: config.zookeeper_metadata_migration_enable,
         bootstrap_metadata_version: MetadataVersion::LATEST,
         bootstrap_scram_users: Vec::new(),
+        has_password_encoder_secret: config
+            .all_values
+            .get("password.encoder.secret")
+            .is_some_and(|it| !it.reveal().is_empty()),
         token_lifetimes: TokenLifetimes {
             max_ms: config.delegation_token_max_lifetime_ms,
             expiry_ms: config.delegation_token_expiry_time_ms,

@@ -2,7 +2,7 @@
 //! back to (`LogConfig`, `ServerTopicConfigSynonyms`, `DynamicBrokerConfig`).
 //!
 //! Topic keys are complete: an unknown one is refused, as by Kafka. Broker keys are those that Kafka lets change at run time, but for
-//! passwords and listeners. A broker config that Kafka does not define is a plugin's: its name and value are stored as they are.
+//! JAAS text and listeners. A broker config that Kafka does not define is a plugin's: its name and value are stored as they are.
 
 use crate::kafka_definitions;
 
@@ -250,6 +250,30 @@ const PASSWORDS: &[&str] = &[
     "ssl.truststore.password",
 ];
 
+/// What a running cluster may change of a listener that is there, as in Kafka. Whom its certificates name, and whether it asks for them, stays
+/// as the file says: else who may alter configs could come in as anybody.
+pub const STORE_CONFIGS: [&str; 10] = [
+    "ssl.keystore.type",
+    "ssl.keystore.location",
+    "ssl.keystore.password",
+    "ssl.keystore.key",
+    "ssl.keystore.certificate.chain",
+    "ssl.key.password",
+    "ssl.truststore.type",
+    "ssl.truststore.location",
+    "ssl.truststore.password",
+    "ssl.truststore.certificates",
+];
+
+/// Whether it is one of [`STORE_CONFIGS`], behind a listener's name.
+pub fn is_of_store(name: &str) -> bool {
+    of_listener(name).is_some_and(|key| STORE_CONFIGS.contains(&key))
+}
+
+pub(crate) fn is_password(name: &str) -> bool {
+    PASSWORDS.iter().any(|password| name.ends_with(password))
+}
+
 /// What Apache changes on a running broker, and would be believed to hold here.
 const READ_AT_START: &[&str] =
     &["advertised.listeners", "listener.security.protocol.map", "listeners", "principal.builder.class"];
@@ -307,9 +331,9 @@ pub(crate) fn validate_topic_config(name: &str, value: &str) -> Result<(), Strin
 
 /// Checks one dynamic broker config, of one broker or of all.
 pub(crate) fn validate_broker_config(name: &str, value: &str, is_of_all: bool) -> Result<(), String> {
-    if PASSWORDS.iter().any(|password| name.ends_with(password)) {
+    if is_password(name) && !is_of_store(name) {
         return Err(format!(
-            "{name} cannot be set at run time yet: it would be stored in clear; write it into the properties file"
+            "{name} cannot be set at run time: of all secrets only those of a listener's stores can, as listener.name.NAME.ssl.…"
         ));
     }
     // A key of our own is no plugin's.
@@ -489,7 +513,7 @@ mod tests {
             ("node.id", "1", false),
             ("log.dirs", "/tmp", false),
             ("listener.name.external.ssl.keystore.location", "/a", true),
-            ("listener.name.external.ssl.keystore.password", "a", false),
+            ("listener.name.external.ssl.keystore.password", "a", true),
             ("listener.name.external.scram-sha-256.sasl.jaas.config", "a", false),
             // Kafka stores what it does not know, and a listener has no log.dirs.
             ("listener.name.external.log.dirs", "/a", true),
@@ -517,7 +541,7 @@ mod tests {
             assert_eq!(is_taken(name, false), !is_refused_here && mode != "per-listener", "{row}");
             assert_eq!(is_taken(name, true), !is_refused_here && mode == "cluster-wide", "{row}");
             let of_listener = format!("listener.name.external.{name}");
-            assert_eq!(is_taken(&of_listener, false), !is_refused_here, "{row}");
+            assert_eq!(is_taken(&of_listener, false), !is_refused_here || STORE_CONFIGS.contains(&name), "{row}");
             let Some(key) = broker_config(&of_listener) else { continue };
             assert_eq!(format!("{:?}", key.config_type).to_uppercase(), type_name, "{row}");
             assert!(default == "null" || default == key.default, "{row}: {}", key.default);

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use kedge_metadata_state::{
     Authority, BrokerId, ErrorCode, Image,
-    image::{ConfigMap, ConfigResource, ConfigResourceType},
+    image::{ConfigMap, ConfigResource, ConfigResourceType, ZkMigrationState},
     records::ConfigRecord,
 };
 
@@ -149,6 +149,10 @@ fn alter_resource(
     let mut values: BTreeMap<&str, Option<String>> = BTreeMap::new();
     for change in changes {
         let value = new_value(resource, present(&change.name), change)?;
+        if value.is_some() && config_schema::is_password(&change.name) && !can_keep_passwords(context) {
+            let why = format!("{} is kept encoded in ZooKeeper, and password.encoder.secret is not set", change.name);
+            return Err(ApiError::new(ErrorCode::INVALID_CONFIG, why));
+        }
         if values.insert(&change.name, value.clone()).is_some() {
             let why = format!("config {} is named twice", change.name);
             return Err(ApiError::new(ErrorCode::INVALID_REQUEST, why));
@@ -182,6 +186,12 @@ fn alter_resource(
         return Err(ApiError::new(ErrorCode::INVALID_REQUEST, format!("{} changes are too many", records.len())));
     }
     Ok(records)
+}
+
+/// The quorum's log takes them as they are, as Kafka's does. The tree does not, whether it rules or is mirrored.
+fn can_keep_passwords(Context { image, settings, .. }: &Context<'_>) -> bool {
+    let is_mirrored = image.features.zk_migration_state == ZkMigrationState::Migration;
+    settings.has_password_encoder_secret || (image.dialect.authority == Authority::KRaft && !is_mirrored)
 }
 
 /// What a broker config is without the resource's own value, as far as it is known here: under a quorum the file and Kafka's default are

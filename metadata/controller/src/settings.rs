@@ -38,6 +38,8 @@ pub struct Settings {
     pub controller_quota_window_num: i32,
     /// `controller.quota.window.size.seconds`.
     pub controller_quota_window_size_seconds: i32,
+    /// `password.encoder.secret` is set.
+    pub has_password_encoder_secret: bool,
     /// `delegation.token.max.lifetime.ms` and its like.
     pub token_lifetimes: TokenLifetimes,
     /// `delegation.token.secret.key`. Without it there are no delegation tokens.
@@ -65,6 +67,7 @@ impl Settings {
             bootstrap_scram_users: Vec::new(),
             controller_quota_window_num: 11,
             controller_quota_window_size_seconds: 1,
+            has_password_encoder_secret: false,
             token_lifetimes: TokenLifetimes::default(),
             token_key: None,
             static_configs: BTreeMap::new(),

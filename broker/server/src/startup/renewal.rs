@@ -4,6 +4,7 @@
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use kedge_config::KafkaConfig;
+use kedge_controller::config_schema::STORE_CONFIGS;
 use kedge_metadata_state::{
     Image, TimestampMs,
     image::{ConfigMap, ConfigResourceType},
@@ -30,23 +31,8 @@ const LOOK_INTERVAL: Duration = Duration::from_secs(60);
 const LOOK_PAUSE: Duration = Duration::from_secs(1);
 const DAY_MS: f64 = 86_400_000.0;
 
-/// What a running cluster may change of a listener that is there, as in Kafka. Whom its certificates name, and whether it asks for them, stays
-/// as the file says: else who may alter configs could come in as anybody.
-const CHANGEABLE: [&str; 10] = [
-    "ssl.keystore.type",
-    "ssl.keystore.location",
-    "ssl.keystore.password",
-    "ssl.keystore.key",
-    "ssl.keystore.certificate.chain",
-    "ssl.key.password",
-    "ssl.truststore.type",
-    "ssl.truststore.location",
-    "ssl.truststore.password",
-    "ssl.truststore.certificates",
-];
-
 fn stores_of(listener: &str, configs: &ConfigMap) -> Vec<(String, Secret)> {
-    let keys = CHANGEABLE.iter().map(|key| format!("listener.name.{}.{key}", listener.to_lowercase()));
+    let keys = STORE_CONFIGS.iter().map(|key| format!("listener.name.{}.{key}", listener.to_lowercase()));
     keys.filter_map(|key| configs.get(&key).map(|value| (key.clone(), Secret::new(value.clone())))).collect()
 }
 

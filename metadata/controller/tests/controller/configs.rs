@@ -7,7 +7,7 @@ use kedge_controller::configs::{
 use kedge_controller::{Decision, limits};
 use kedge_metadata_state::{
     ErrorCode,
-    image::{ConfigResource, ConfigResourceType},
+    image::{ConfigResource, ConfigResourceType, ZkMigrationState},
 };
 
 use crate::cluster::Cluster;
@@ -216,4 +216,20 @@ fn the_value_that_holds() {
     ];
     assert_eq!(seen, expected);
     assert!(effective_topic_config(&cluster.image, &cluster.settings, "t", "no.such.config").is_none());
+}
+
+#[test]
+fn a_password_that_goes_to_zookeeper_needs_the_secret_to_encode_it() {
+    let mut dual = Cluster::kraft_with([1]);
+    dual.image.features.zk_migration_state = ZkMigrationState::Migration;
+    for (mut cluster, needs_secret) in
+        [(Cluster::kraft_with([1]), false), (dual, true), (Cluster::zookeeper_with([1]), true)]
+    {
+        for has_secret in [false, true] {
+            cluster.settings.has_password_encoder_secret = has_secret;
+            let changes = vec![set("listener.name.a.ssl.keystore.password", "tiger")];
+            let decision = alter(&mut cluster, "a password", broker("1"), changes);
+            assert_eq!(decision.response[0].result.is_ok(), has_secret || !needs_secret);
+        }
+    }
 }

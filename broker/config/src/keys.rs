@@ -57,6 +57,7 @@ const COMBINED_KEYS: &[KeySpec] = &[
     key("max.connections.per.ip.overrides", String, Some(""), ClusterWide, Honoured),
     key("unclean.leader.election.enable", Boolean, Some("false"), ClusterWide, Honoured),
     key("message.max.bytes", Int, Some("1048588"), ClusterWide, Honoured),
+    key("kedge.ssl.kernel.enable", Boolean, Some("true"), ReadOnly, Honoured),
     key("kedge.admin.listen", String, Some("127.0.0.1:9404"), ReadOnly, Honoured),
     key("log.segment.bytes", Int, Some("1073741824"), ClusterWide, Honoured),
     key("log.roll.ms", Long, None, ClusterWide, Honoured),

@@ -38,8 +38,8 @@ use crate::{
     dispatch::{Handled, client_software, read_header},
     handshake,
     limits::{
-        FAREWELL_MAX, FRAME_BUDGET_WAIT, FREE_FRAME_BYTES, JOINED_PART_BYTES, REQUEST_HEADER_MIN_BYTES,
-        SENDFILE_STEP_BYTES, TRUSTED_FRAME_BYTES,
+        COPY_STEP_BYTES, FAREWELL_MAX, FRAME_BUDGET_WAIT, FREE_FRAME_BYTES, JOINED_PART_BYTES, KERNEL_TLS_FROM_BYTES,
+        REQUEST_HEADER_MIN_BYTES, SENDFILE_STEP_BYTES, TRUSTED_FRAME_BYTES,
     },
     misled::Misled,
     quotas::Payer,
@@ -67,6 +67,9 @@ pub(super) enum Ended {
     /// What its log-in was good for has passed.
     #[error("its session has ended")]
     SessionOver,
+    /// The kernel has encrypted as much as one key is good for.
+    #[error("its TLS key is used up")]
+    KeySpent,
     /// The peer asked for what this node does not serve, which clients and other brokers do all the time (KAFKA-14698).
     #[error("{0}")]
     NotServed(String),
@@ -176,7 +179,7 @@ impl Connection {
     /// Serves requests until one side ends it.
     pub(super) async fn serve(mut self) -> Ended {
         let ended = self.serve_requests().await;
-        if matches!(self.stream, Stream::Tls(_)) {
+        if matches!(self.stream, Stream::Tls(_) | Stream::KernelTls(_)) {
             // Else the client takes the end for an attack. One that is gone does not hear it.
             let _ = timeout(FAREWELL_MAX, self.stream.shutdown()).await;
         }
@@ -205,6 +208,10 @@ impl Connection {
                 Err(ended) => return ended,
             };
             let api_key = ApiKey(i16::from_be_bytes([frame[0], frame[1]]));
+            // At a Fetch: whoever sent it connects anew and asks again, and nothing is in doubt.
+            if api_key == ApiKey::FETCH && matches!(&self.stream, Stream::KernelTls(tls) if tls.is_spent()) {
+                return Ended::KeySpent;
+            }
             if let (Some(sasl), Some(session)) = (&shared.sasl, &self.session) {
                 if api_key == ApiKey::SASL_HANDSHAKE && session.may_be_renewed() {
                     match self.log_in(sasl, Some(frame)).await {
@@ -226,6 +233,15 @@ impl Connection {
                 Handled::Nothing => {}
                 Handled::Close(reason) => return Ended::Refused(reason),
                 Handled::Reply(reply) => {
+                    let is_large =
+                        |part: &Part| matches!(part, Part::File(range) if range.size_bytes >= KERNEL_TLS_FROM_BYTES);
+                    if let Some(tls) = &shared.tls
+                        && reply.parts.iter().any(is_large)
+                        && tls.may_hand_over()
+                        && let Err(error) = self.stream.hand_to_kernel()
+                    {
+                        return Ended::Io(error);
+                    }
                     match self.payer.sending(pin!(write_reply(&mut self.stream, reply, self.shared.limits.idle))).await
                     {
                         Ok(sent) => {
@@ -370,7 +386,7 @@ impl Connection {
     }
 }
 
-/// Writes a response; file ranges go from the page cache to a plain socket without passing through us.
+/// Writes a response; file ranges go from the page cache to the socket without passing through us, unless this process encrypts them.
 ///
 /// A peer that takes nothing for as long as `idle` must not hold a response for ever: `TimedOut`. One that reads slowly gets it all.
 pub(super) async fn write_reply(stream: &mut Stream, mut reply: Reply, idle: Duration) -> io::Result<SentBytes> {
@@ -391,6 +407,10 @@ pub(super) async fn write_reply(stream: &mut Stream, mut reply: Reply, idle: Dur
                 send_bytes(stream, &mut pending, idle).await?;
                 match stream {
                     Stream::Plain(socket) => sent.by_sendfile += send_file(socket, range, idle).await?,
+                    Stream::KernelTls(tls) => {
+                        tls.sent_bytes += u64::from(range.size_bytes);
+                        sent.by_sendfile += send_file(&mut tls.socket, range, idle).await?;
+                    }
                     Stream::Tls(_) | Stream::Memory(_) => sent.copied += copy_file(stream, range, idle).await?,
                 }
             }
@@ -449,14 +469,18 @@ fn is_in_memory(file: BorrowedFd<'_>, position: u64) -> bool {
 
 /// The same where there is no plain socket.
 async fn copy_file(stream: &mut Stream, range: FileRange, idle: Duration) -> io::Result<u64> {
-    let mut buffer = vec![0; SENDFILE_STEP_BYTES.min(range.size_bytes as usize)];
+    let mut buffer = vec![0; COPY_STEP_BYTES.min(range.size_bytes as usize)];
     let mut copied = 0;
     while copied < u64::from(range.size_bytes) {
         let step = buffer.len().min(range.size_bytes as usize - copied as usize);
         let (file, position) = (range.file.fd(), range.position + copied);
-        let mut read = || rustix::io::pread(file, &mut buffer[..step], position);
-        let is_in_memory = is_in_memory(file, position) && is_in_memory(file, position + step as u64 - 1);
-        let count = if is_in_memory { read() } else { may_block(read) }?;
+        let into = &mut buffer[..step];
+        let count = match rustix::io::preadv2(file, &mut [IoSliceMut::new(into)], position, ReadWriteFlags::NOWAIT) {
+            Ok(count @ 1..) => count,
+            Err(Errno::AGAIN) => may_block(|| rustix::io::pread(file, into, position))?,
+            // The file system does not say what it has in memory.
+            _ => rustix::io::pread(file, into, position)?,
+        };
         if count == 0 {
             return Err(cut_short());
         }

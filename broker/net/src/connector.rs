@@ -17,7 +17,7 @@ use std::{
 };
 
 use async_trait::async_trait;
-use kedge_security::tls::{ClientTls, TlsStream};
+use kedge_security::tls::{ClientTls, TlsStream, kernel};
 use rustix::net::sockopt;
 use tokio::{
     io::{AsyncRead, AsyncWrite, DuplexStream, ReadBuf},
@@ -30,6 +30,7 @@ pub use self::{
     of_client::of_client,
     secured::{logging_in, to_provider},
 };
+use crate::kernel_tls::{KernelTls, Records};
 
 /// How long one address is tried: that of a pod that has ended answers nothing, and its name leads elsewhere by then.
 const ADDRESS_PATIENCE: Duration = Duration::from_secs(2);
@@ -110,7 +111,7 @@ pub fn tls(below: SharedConnector, tls: ClientTls) -> SharedConnector {
 impl Connector for TlsConnector {
     async fn connect(&self, address: &str) -> io::Result<Opened> {
         let opened = self.below.connect(address).await?;
-        let stream = Box::new(self.tls.connect(host_of(address), opened.stream).await?);
+        let stream = Box::new(self.tls.connect(host_of(address), Records::over(opened.stream)).await?);
         Ok(Opened { stream: Stream::Tls(stream), ..opened })
     }
 }
@@ -134,7 +135,9 @@ pub enum Stream {
     /// A plain socket.
     Plain(TcpStream),
     /// TLS over one of the others.
-    Tls(Box<TlsStream<Stream>>),
+    Tls(Box<TlsStream<Records<Stream>>>),
+    /// TLS that the kernel has taken over.
+    KernelTls(KernelTls),
     /// A pipe within this process.
     Memory(DuplexStream),
 }
@@ -154,10 +157,26 @@ impl Stream {
         unconstrained(look).await
     }
 
+    /// Lets the kernel go on with TLS, if it can and this is a moment for it. After an error the connection is gone.
+    pub(crate) fn hand_to_kernel(&mut self) -> io::Result<()> {
+        let Stream::Tls(tls) = self else { return Ok(()) };
+        let records = tls.get_ref().0;
+        let Stream::Plain(socket) = &records.below else { return Ok(()) };
+        if records.is_between_two() && kernel::can_hand_over(tls) && KernelTls::prepare(socket)
+            // A closed pipe holds the place meanwhile.
+            && let Stream::Tls(tls) = std::mem::replace(self, Stream::Memory(tokio::io::duplex(1).0))
+            && let (Records { below: Stream::Plain(socket), .. }, keys) = kernel::hand_over(*tls)?
+        {
+            *self = Stream::KernelTls(KernelTls::begin(socket, &keys)?);
+        }
+        Ok(())
+    }
+
     fn io(self: Pin<&mut Self>) -> Pin<&mut dyn Io> {
         match self.get_mut() {
             Stream::Plain(socket) => Pin::new(socket),
             Stream::Tls(stream) => Pin::new(stream),
+            Stream::KernelTls(stream) => Pin::new(stream),
             Stream::Memory(pipe) => Pin::new(pipe),
         }
     }

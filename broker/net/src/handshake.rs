@@ -5,7 +5,7 @@ use std::{future::poll_fn, io, pin::pin, sync::LazyLock, task::Poll, thread::ava
 use kedge_security::tls::ServerTls;
 use tokio::{sync::Semaphore, time::timeout};
 
-use crate::{blocking::may_block, connector::Stream, context::Principal, limits::LOGIN_PATIENCE};
+use crate::{blocking::may_block, connector::Stream, context::Principal, kernel_tls::Records, limits::LOGIN_PATIENCE};
 
 /// Handshakes that may compute at the same time: half of the cores are left to requests, whoever connects.
 static TURNS: LazyLock<Semaphore> =
@@ -14,7 +14,7 @@ static TURNS: LazyLock<Semaphore> =
 /// Whoever has connected, and as whom, after [`LOGIN_PATIENCE`] at the latest.
 pub(crate) async fn enter(stream: Stream, tls: Option<&ServerTls>) -> io::Result<(Stream, Principal)> {
     let Some(tls) = tls else { return Ok((stream, Principal::anonymous())) };
-    let entered = timeout(LOGIN_PATIENCE, in_turns(tls.accept(stream))).await;
+    let entered = timeout(LOGIN_PATIENCE, in_turns(tls.accept(Records::over(stream)))).await;
     let (stream, name) = entered.map_err(|_| {
         io::Error::new(io::ErrorKind::TimedOut, format!("no TLS handshake within {LOGIN_PATIENCE:?}"))
     })??;

@@ -13,6 +13,7 @@ pub mod context;
 pub mod dispatch;
 mod handshake;
 pub mod identity_provider;
+mod kernel_tls;
 pub mod limits;
 pub mod lines_for_test;
 pub mod listener;

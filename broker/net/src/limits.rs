@@ -16,8 +16,12 @@ pub const FRAME_BUDGET_KIB: usize = 1024 * 1024;
 pub const FRAME_BUDGET_WAIT: Duration = Duration::from_secs(10);
 /// How long a client may take to hear that its TLS connection ends.
 pub const FAREWELL_MAX: Duration = Duration::from_secs(1);
-/// Bytes of a file that are handed to one `sendfile` call, or read at once where there is no plain socket.
+/// Bytes of a file that are handed to one `sendfile` call.
 pub const SENDFILE_STEP_BYTES: usize = 512 * 1024;
+/// Bytes of a file that are read at once where this process encrypts: what TLS takes in one go, and the processor's cache holds.
+pub const COPY_STEP_BYTES: usize = 64 * 1024;
+/// A TLS connection goes to the kernel when as many bytes of a file are to be sent at once: for fewer `sendfile` saves nothing.
+pub const KERNEL_TLS_FROM_BYTES: u32 = 64 * 1024;
 /// Bytes of frames that all who have not logged in may hold together, in KiB: clients must not wait for them.
 pub const LOGIN_BUDGET_KIB: usize = 64 * 1024;
 /// How long a client may take for its TLS handshake, and then to log in; until then it is nobody.

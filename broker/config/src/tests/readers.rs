@@ -22,6 +22,7 @@ const COMBINED_READERS: &[(&str, &str)] = &[
     ("delegation.token.secret.key", "\"delegation.token.secret.key\""),
     ("inter.broker.listener.name", ".inter_broker_listener_name"),
     ("kedge.admin.listen", ".admin_listen"),
+    ("kedge.ssl.kernel.enable", "\"kedge.ssl.kernel.enable\""),
     ("listener.security.protocol.map", ".security_protocol"),
     ("listeners", "broker_listeners"),
     ("log.cleaner.delete.retention.ms", ".delete_retention_ms"),

@@ -7,6 +7,7 @@
 mod explain;
 pub mod for_test;
 mod jks;
+pub mod kernel;
 mod own;
 mod pem;
 mod pkcs12;
@@ -226,11 +227,13 @@ impl Server {
     fn read(keys: &ListenerKeys, is_sasl: bool) -> Result<Server, TlsError> {
         const RULES: &str = "ssl.principal.mapping.rules";
         let material = Material::read(keys, End::Server)?;
-        let config = Arc::new(material.server(ClientAuth::read(keys, is_sasl)?)?);
+        let mut config = material.server(ClientAuth::read(keys, is_sasl)?)?;
+        config.enable_secret_extraction =
+            keys.get("kedge.ssl.kernel.enable").is_none_or(|value| value.eq_ignore_ascii_case("true"));
         let rules = PrincipalRules::parse(keys.get(RULES).filter(|rules| !rules.is_empty()).unwrap_or("DEFAULT"));
         let leaf = material.identity.as_ref().and_then(|identity| OwnCertificate::read(identity.cert.first()?));
         Ok(Server {
-            config,
+            config: Arc::new(config),
             client: Arc::new(material.client(false)?),
             rules: rules.map_err(|problem| TlsError::new(RULES, problem))?,
             certificate: leaf.ok_or_else(|| TlsError::new(KEY_STORE, "its certificate cannot be read"))?,
@@ -319,6 +322,11 @@ impl ServerTls {
         }
         *self.live.write().unwrap_or_else(PoisonError::into_inner) = Arc::new(new);
         Ok(())
+    }
+
+    /// Whether the [`kernel`] may get the keys of its connections.
+    pub fn may_hand_over(&self) -> bool {
+        self.live().config.enable_secret_extraction
     }
 
     /// When the certificate ends, in seconds since 1970.

@@ -6,6 +6,7 @@
 #                  Those of scripts/parts/long/ are fetched only with KEDGE_LONG=1: no test of CI needs them
 #   go/            the Go client of compat-tests/clients/go, built
 #   image-packages/  Debian's packages for the container image
+#   guest/         Debian's kernel, for the test of the kernel's TLS
 #   venv/          the Python clients of scripts/parts/requirements.txt
 # Every step is skipped when its result is there and its input has not changed, so a warm run takes under a second and
 # needs no network.
@@ -137,7 +138,23 @@ kedge_setup() {
     setup_say "ready, cache in $KEDGE_CACHE"
 }
 
-# The same, and what no demo needs: a realm of Kerberos, and a librdkafka that can log in to it.
+# Debian's kernel for scripts/lib/guest.sh, where the machine's own has no TLS.
+setup_guest() {
+    local guest="$KEDGE_CACHE/guest" package
+    if [ -e /proc/net/tls_stat ]; then return 0; fi
+    package=$(apt-cache depends linux-image-cloud-amd64 2>/dev/null | awk '/Depends: linux-image/ { print $2 }') || true
+    [ -n "$package" ] || return 0
+    setup_install qemu-system-x86 || return
+    if [ -d "$guest" ]; then return 0; fi
+
+    setup_say "fetching a kernel that has TLS: $package"
+    rm -rf "$guest.new" && mkdir "$guest.new"
+    setup_logged "$KEDGE_CACHE/guest.log" env -C "$guest.new" apt-get download "$package" \
+        || { setup_fail "$package cannot be fetched (log: $KEDGE_CACHE/guest.log)"; return; }
+    dpkg-deb --extract "$guest.new"/*.deb "$guest.new" && rm "$guest.new"/*.deb && mv "$guest.new" "$guest"
+}
+
+# kedge_setup, and what no demo needs: a realm of Kerberos, a librdkafka that can log in to it, and that kernel.
 kedge_setup_tests() {
-    setup_install "${KEDGE_KERBEROS_BUILD[@]}" krb5-kdc krb5-admin-server krb5-user kcat libsasl2-modules-gssapi-mit && kedge_setup
+    setup_install "${KEDGE_KERBEROS_BUILD[@]}" krb5-kdc krb5-admin-server krb5-user kcat libsasl2-modules-gssapi-mit && kedge_setup && setup_guest
 }

@@ -39,7 +39,7 @@ impl KedgeProcess {
         cwd: &Path,
     ) -> Result<ManagedProcess, PartsError> {
         let mut command = Command::new(KedgeProcess::binary()?);
-        command.args(args).current_dir(cwd).envs(site.variables());
+        command.args(args).current_dir(cwd);
         // A build with the feature `crash-points` looks there for the place where it is to die; any other does not.
         command.env("KEDGE_CRASH_DIR", site.directory().join("crash"));
         ManagedProcess::spawn(site, name, command)
@@ -55,7 +55,7 @@ impl KedgeProcess {
         deadline: Duration,
     ) -> Result<ToolOutput, PartsError> {
         let mut command = Command::new(KedgeProcess::binary()?);
-        command.args(args).current_dir(site.directory()).envs(site.variables());
+        command.args(args).current_dir(site.directory());
         tool::run_to_end(site, "kedge", command, "", deadline)
     }
 }

@@ -39,7 +39,7 @@ impl ManagedProcess {
         let output = open().map_err(PartsError::io(log.display().to_string()))?;
         let log_start = LogMark(output.metadata().map_err(PartsError::io(log.display().to_string()))?.len());
         let errors = output.try_clone().map_err(PartsError::io(log.display().to_string()))?;
-        command.stdin(Stdio::null()).stdout(output).stderr(errors);
+        command.envs(site.variables()).stdin(Stdio::null()).stdout(output).stderr(errors);
         let program = command.get_program().display().to_string();
         let child = spawner::spawn(command).map_err(PartsError::io(format!("start {program}")))?;
         Ok(ManagedProcess { name: name.to_owned(), child, exit_status: None, log, log_start, _site: site.clone() })
@@ -234,14 +234,14 @@ impl LogLines {
     /// The next complete line that contains all of `words`.
     fn find(&mut self, words: &[&str]) -> Option<String> {
         self.read_more();
-        while let Some(end) = self.partial.iter().position(|byte| *byte == b'\n') {
-            let line: Vec<u8> = self.partial.drain(..=end).collect();
-            let line = String::from_utf8_lossy(&line[..end]).into_owned();
-            if words.iter().all(|word| line.contains(word)) {
-                return Some(line);
-            }
-        }
-        None
+        let mut passed = 0;
+        let found = self.partial.split_inclusive(|byte| *byte == b'\n').find_map(|line| {
+            let text = String::from_utf8_lossy(line.strip_suffix(b"\n")?);
+            passed += line.len();
+            words.iter().all(|word| text.contains(word)).then(|| text.into_owned())
+        });
+        self.partial.drain(..passed);
+        found
     }
 
     fn read_more(&mut self) {

@@ -54,7 +54,7 @@ impl TestSite {
         &self.0.directory
     }
 
-    /// Sets a variable of the environment for every process of Kedge that is started from now on. `KAFKA_OPTS` also goes to Apache's nodes,
+    /// Sets a variable of the environment for every process that is started from now on. `KAFKA_OPTS` also goes to Apache's nodes,
     /// as by their scripts.
     pub fn set_variable(&self, name: &str, value: &str) {
         self.0.variables.lock().unwrap_or_else(PoisonError::into_inner).insert(name.to_owned(), value.to_owned());

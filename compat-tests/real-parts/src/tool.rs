@@ -20,6 +20,19 @@ pub struct ToolOutput {
     pub stderr: String,
 }
 
+impl TestSite {
+    /// Runs a script of `sh` in the site's directory.
+    ///
+    /// # Errors
+    /// [`PartsError`] if it cannot be started. After a minute it is killed, and so fails.
+    pub fn shell(&self, script: &str, input: &str) -> Result<ToolOutput, PartsError> {
+        let mut command = Command::new("timeout");
+        // It ends the script's own children too.
+        command.args(["--signal=KILL", "60", "sh", "-c", script]).current_dir(self.directory());
+        run_to_end(self, "sh", command, input, Duration::from_secs(70))
+    }
+}
+
 impl ToolOutput {
     /// Standard output, if the tool ended with code 0.
     ///
@@ -56,6 +69,7 @@ pub(crate) fn run_to_end(
     let io = |path: &Path| PartsError::io(path.display().to_string());
     let (stdin, stdout, stderr) = (file("stdin"), file("stdout"), file("stderr"));
     std::fs::write(&stdin, input).map_err(io(&stdin))?;
+    command.envs(site.variables());
     command.stdin(Stdio::from(File::open(&stdin).map_err(io(&stdin))?));
     command.stdout(Stdio::from(File::create(&stdout).map_err(io(&stdout))?));
     command.stderr(Stdio::from(File::create(&stderr).map_err(io(&stderr))?));

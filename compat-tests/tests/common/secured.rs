@@ -248,6 +248,14 @@ impl Credentials {
         self.go_client_works(bootstrap, topic, logins);
         for login in logins.iter().filter(|login| !matches!(login, Login::Token(..))) {
             assert_eq!(self.told_by_python(bootstrap, topic, &login.words()), "librdkafka\naiokafka\n", "{login:?}");
+            if let Login::Password(mechanism, name, password) = login {
+                // Debian's librdkafka: before 2.6.1 it has a SCRAM of its own.
+                let kcat = format!(
+                    "kcat -L -m 30 -b {bootstrap} -X security.protocol=SASL_SSL -X ssl.ca.location=ca.pem \
+                     -X sasl.mechanism={mechanism} -X sasl.username={name} -X sasl.password={password}"
+                );
+                assert!(self.site.shell(&kcat, "").unwrap().success().unwrap().contains(topic));
+            }
         }
     }
 }

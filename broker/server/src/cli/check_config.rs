@@ -4,7 +4,7 @@ use std::{collections::BTreeSet, fmt::Write as _, io::Write, path::Path, process
 
 use kedge_config::{ConfigError, JudgedLine, KafkaConfig, Properties, SecurityProtocol, Verdict, judge_lines};
 use kedge_security::{
-    sasl::{Mechanism, keys},
+    sasl::{Mechanism, kerberos::Acceptor, keys},
     tls::{ServerTls, TlsError},
 };
 use kedge_tools::ToolError;
@@ -162,7 +162,10 @@ fn check_logins(config: &KafkaConfig) -> Result<(), ConfigError> {
         let own = config.listener_keys(listener);
         for mechanism in keys::enabled_mechanisms(&own)? {
             keys::refuse_callbacks(&own, mechanism)?;
-            keys::server_modules(&own, listener, mechanism, &sections)?;
+            let modules = keys::server_modules(&own, listener, mechanism, &sections)?;
+            if mechanism == Mechanism::Gssapi && !modules.is_empty() {
+                Acceptor::new(&modules, &own)?;
+            }
             keys::session_max(&own, mechanism)?;
             if mechanism == Mechanism::OauthBearer {
                 keys::token_rules(&own)?;

@@ -6,6 +6,7 @@ mod common;
 mod limits;
 mod machine;
 mod nodes;
+mod secured;
 mod tools;
 
 use std::{collections::BTreeMap, path::PathBuf, process::ExitCode, time::Instant};

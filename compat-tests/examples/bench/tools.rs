@@ -11,7 +11,7 @@ const DEADLINE: Duration = Duration::from_secs(180);
 pub(crate) const RECORD_SIZE: usize = 1024;
 
 /// `kafka-producer-perf-test`: records of [`RECORD_SIZE`] bytes in batches of at most `batch_size` bytes, as fast as they go.
-pub(crate) fn produce(site: &TestSite, bootstrap: &str, topic: &str, records: usize, batch_size: usize) {
+pub(crate) fn produce(site: &TestSite, bootstrap: &str, topic: &str, records: usize, batch_size: usize, more: &[&str]) {
     let (records, size) = (records.to_string(), RECORD_SIZE.to_string());
     let (server, batch_size) = (format!("bootstrap.servers={bootstrap}"), format!("batch.size={batch_size}"));
     run(
@@ -28,17 +28,17 @@ pub(crate) fn produce(site: &TestSite, bootstrap: &str, topic: &str, records: us
             "-1",
             "--producer-props",
         ],
-        &[&server, &batch_size, "acks=1", "linger.ms=5"],
+        &[&[&server, &batch_size, "acks=1", "linger.ms=5"], more].concat(),
     );
 }
 
 /// `kafka-consumer-perf-test`: that many records from the beginning.
-pub(crate) fn consume(site: &TestSite, bootstrap: &str, topic: &str, records: usize) {
+pub(crate) fn consume(site: &TestSite, bootstrap: &str, topic: &str, records: usize, more: &[&str]) {
     run(
         site,
         "org.apache.kafka.tools.ConsumerPerformance",
-        &["--bootstrap-server", bootstrap, "--topic", topic],
-        &["--messages", &records.to_string()],
+        &["--bootstrap-server", bootstrap, "--topic", topic, "--messages", &records.to_string()],
+        more,
     );
 }
 

@@ -19,10 +19,10 @@ fn begin(subject: Subject) -> Turn {
     let topics = Topics::new(1, 4);
     topics.seconds_to_create(&node.bootstrap());
     let records = subject.part_of(RECORDS);
-    produce(&subject.site, &node.bootstrap(), &topics.names[0], records, 16 << 10);
+    produce(&subject.site, &node.bootstrap(), &topics.names[0], records, 16 << 10, &[]);
     let mut turn = move || {
         let seconds = node.cpu_seconds(|bootstrap| {
-            (0..PASSES).for_each(|_| consume(&subject.site, bootstrap, &topics.names[0], records));
+            (0..PASSES).for_each(|_| consume(&subject.site, bootstrap, &topics.names[0], records, &[]));
         });
         let megabytes = (PASSES * records * RECORD_SIZE) as f64 / 1e6;
         vec![

@@ -1,11 +1,14 @@
 //! The cases, a file each. A new one gives a name and a function that measures one system; it stands in [`ALL`].
 
+mod acls;
 mod consume;
 mod latency;
+mod log_ins;
 mod migration;
 mod produce;
 mod reassign;
 mod restart;
+mod tls;
 mod topics;
 
 use kedge_compat_tests::benchmark::Figure;
@@ -13,8 +16,18 @@ use kedge_real_parts::TestSite;
 
 use crate::nodes::System;
 
-pub(crate) const ALL: &[Case] =
-    &[produce::CASE, consume::CASE, latency::CASE, topics::CASE, restart::CASE, reassign::CASE, migration::CASE];
+pub(crate) const ALL: &[Case] = &[
+    produce::CASE,
+    consume::CASE,
+    latency::CASE,
+    topics::CASE,
+    restart::CASE,
+    reassign::CASE,
+    migration::CASE,
+    tls::CASE,
+    log_ins::CASE,
+    acls::CASE,
+];
 
 /// Something that both systems are measured at.
 pub(crate) struct Case {

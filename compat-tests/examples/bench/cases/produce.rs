@@ -24,11 +24,11 @@ fn begin(subject: Subject) -> Turn {
     let topics = Topics::new(1, 4);
     topics.seconds_to_create(&node.bootstrap());
     let records = subject.part_of(RECORDS);
-    produce(&subject.site, &node.bootstrap(), &topics.names[0], subject.part_of(WARM_UP), BATCH_SIZES[0].0);
+    produce(&subject.site, &node.bootstrap(), &topics.names[0], subject.part_of(WARM_UP), BATCH_SIZES[0].0, &[]);
     Box::new(move || {
         let figures = BATCH_SIZES.map(|(batch_size, name)| {
             let seconds = node.cpu_seconds(|bootstrap| {
-                produce(&subject.site, bootstrap, &topics.names[0], records, batch_size);
+                produce(&subject.site, bootstrap, &topics.names[0], records, batch_size, &[]);
             });
             Figure::more(name, (records * RECORD_SIZE) as f64 / 1e6 / seconds).bounded_by(WORK)
         });

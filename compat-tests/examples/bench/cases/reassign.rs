@@ -43,7 +43,7 @@ fn begin(subject: Subject) -> Turn {
         let (bootstrap, topic) = (nodes[0].bootstrap(), format!("moved-{turns}"));
         create_on(&bootstrap, &topic, 1);
         let records = subject.part_of(RECORDS);
-        produce(&site, &bootstrap, &topic, records, 16 << 10);
+        produce(&site, &bootstrap, &topic, records, 16 << 10, &[]);
         let measured = |records: usize| {
             let args = [&bootstrap, &kept.names[0], &RATE.to_string(), &RATE.to_string(), &records.to_string()];
             program.spawn("latency", args).unwrap()

@@ -22,7 +22,7 @@ fn measure(subject: &Subject) -> Vec<Figure> {
     let mut node = subject.system.start_one(&subject.site);
     let topics = Topics::new(1, subject.part_of(PARTITIONS) as i32);
     let created = topics.seconds_to_create(&node.bootstrap());
-    produce(&subject.site, &node.bootstrap(), &topics.names[0], subject.part_of(RECORDS), 16 << 10);
+    produce(&subject.site, &node.bootstrap(), &topics.names[0], subject.part_of(RECORDS), 16 << 10, &[]);
     node.process().terminate_and_wait(SOON).unwrap();
     let stopped = seconds_until_usable(&mut node, &topics);
     node.process().kill_hard();

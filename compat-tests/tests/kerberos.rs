@@ -48,6 +48,18 @@ fn start_kdc(site: &TestSite) -> ManagedProcess {
     kdc
 }
 
+/// What every node has. No mechanism is named: it is the default.
+fn secured() -> Properties {
+    Properties::new()
+        .with("listener.security.protocol.map", "SASL_PLAINTEXT:SASL_PLAINTEXT,CONTROLLER:SASL_PLAINTEXT")
+        .with("inter.broker.listener.name", "SASL_PLAINTEXT")
+        .with("sasl.kerberos.service.name", "kafka")
+        .with("sasl.kerberos.principal.to.local.rules", "RULE:[1:$1@$0](.*-app@ACME)s/-app@.*///L,DEFAULT")
+        .with("zookeeper.set.acl", true)
+        .with("authorizer.class.name", "kafka.security.authorizer.AclAuthorizer")
+        .with("super.users", "User:kafka")
+}
+
 #[test]
 fn a_cluster_that_knows_kerberos_alone_is_served_and_moves() {
     let site = TestSite::new("kerberos").unwrap();
@@ -70,19 +82,10 @@ fn a_cluster_that_knows_kerberos_alone_is_served_and_moves() {
     let zookeeper =
         ZooKeeperEnsemble::start_with_logins(&site, ZooKeeperVersion::V3_9_5, &server, &Properties::new()).unwrap();
     let connect = zookeeper.connect_string(CHROOT);
-    // No mechanism is named: it is the default.
-    let secured = Properties::new()
-        .with("listener.security.protocol.map", "SASL_PLAINTEXT:SASL_PLAINTEXT,CONTROLLER:SASL_PLAINTEXT")
-        .with("inter.broker.listener.name", "SASL_PLAINTEXT")
-        .with("sasl.kerberos.service.name", "kafka")
-        .with("sasl.kerberos.principal.to.local.rules", "RULE:[1:$1@$0](.*-app@ACME)s/-app@.*///L,DEFAULT")
-        .with("zookeeper.set.acl", true)
-        .with("authorizer.class.name", "kafka.security.authorizer.AclAuthorizer")
-        .with("super.users", "User:kafka");
     let listening =
         |config: KafkaConfig| config.with("listeners", format!("SASL_PLAINTEXT://localhost:{}", site.next_port()));
     let shape = Shape { n_zookeeper_servers: 1, n_controllers: 3, n_brokers: 1 };
-    let mut subject = Move::prepare_in(&site, zookeeper, shape, &secured, listening);
+    let mut subject = Move::prepare_in(&site, zookeeper, shape, &secured(), listening);
     mit(&site, "kinit -k -t kafka.keytab -c first kafka/localhost");
     let bootstrap = subject.cluster.bootstrap();
     let client = |jaas: &str| {
@@ -117,7 +120,7 @@ fn a_cluster_that_knows_kerberos_alone_is_served_and_moves() {
     rights_hold();
 
     // Each follows the other: a record is acknowledged when both have it.
-    let apache = with_all(KafkaConfig::zookeeper_broker(&site, 2, &connect).unwrap(), &secured);
+    let apache = with_all(KafkaConfig::zookeeper_broker(&site, 2, &connect).unwrap(), &secured());
     // ZooKeeper's Java client spins on a ticket of less than a minute.
     mit(&site, "kadmin.local modprinc -maxlife 1h kafka/localhost");
     let mut apache = listening(apache).start().unwrap();

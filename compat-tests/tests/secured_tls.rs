@@ -60,8 +60,11 @@ fn clients_and_nodes_are_known_by_their_certificates() {
     assert!(Command::new("kill").args(["-HUP", &pid]).status().unwrap().success());
     eventually(SOON, "the new certificate", || if days() > 24.0 { Ok(()) } else { Err(days().to_string()) }).unwrap();
     // Or it names another store, with a password of its own.
-    credentials.sign("next", "/O=Acme/CN=node", 28);
-    let export = format!("openssl pkcs12 -export -in next.pem -passout pass:{STORE_PASSWORD}-2 -out next.p12");
+    std::fs::copy(credentials.path("node.p12"), credentials.path("kept.p12")).unwrap();
+    credentials.sign("node", "/O=Acme/CN=node", 28);
+    let export = format!(
+        "mv kept.p12 node.p12; openssl pkcs12 -export -in node.pem -passout pass:{STORE_PASSWORD}-2 -out next.p12"
+    );
     site.shell(&export, "").unwrap().success().unwrap();
     let (key, store) = ("listener.name.ssl.ssl.keystore", credentials.path("next.p12"));
     tool(&format!("configs --alter --broker 1 --add-config {key}.location={store},{key}.password={STORE_PASSWORD}-2"));

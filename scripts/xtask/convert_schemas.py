@@ -21,13 +21,19 @@ KAFKA = "3.9.2"
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 SCHEMAS = ROOT / "broker" / "protocol" / "schemas"
 M2 = pathlib.Path(os.environ.get("KEDGE_CACHE", pathlib.Path.home() / ".cache" / "kedge")) / "m2"
-JARS = ["kafka-clients", "kafka-metadata", "kafka-group-coordinator"]
+JARS = ["kafka-clients", "kafka-metadata", "kafka-group-coordinator", "kafka-transaction-coordinator"]
 
 # Share groups, unstable in 3.9.
 UNSTABLE_KEYS = {76, 77, 78, 79, 83, 84, 85, 86, 87}
 
 CONTROL_RECORDS = ["LeaderChangeMessage", "SnapshotHeaderRecord", "SnapshotFooterRecord", "KRaftVersionRecord", "VotersRecord"]
 GROUP_RECORDS = ["OffsetCommitKey", "OffsetCommitValue", "GroupMetadataKey", "GroupMetadataValue"]
+GROUP_RECORDS += [
+    f"ConsumerGroup{kind}{part}"
+    for kind in ["Metadata", "PartitionMetadata", "MemberMetadata", "TargetAssignmentMetadata", "TargetAssignmentMember",
+                 "CurrentMemberAssignment"]
+    for part in ["Key", "Value"]]
+TRANSACTION_RECORDS = ["TransactionLogKey", "TransactionLogValue"]
 CONSUMER_PROTOCOL = ["ConsumerProtocolSubscription", "ConsumerProtocolAssignment"]
 HEADERS = ["RequestHeader", "ResponseHeader"]
 PRINCIPAL = ["DefaultPrincipalData"]
@@ -156,6 +162,7 @@ def main():
     write("metadata_records.schema", sorted((d for d in metadata if "apiKey" in d), key=lambda d: d["apiKey"]))
     write("control_records.schema", [definitions[n] for n in CONTROL_RECORDS] + EXTRA_CONTROL)
     write("group_records.schema", [definitions[n] for n in GROUP_RECORDS])
+    write("transaction_records.schema", [definitions[n] for n in TRANSACTION_RECORDS])
     write("consumer_protocol.schema", [definitions[n] for n in CONSUMER_PROTOCOL])
     write("headers.schema", [definitions[n] for n in HEADERS])
     write("principal.schema", [definitions[n] for n in PRINCIPAL])

@@ -19,7 +19,7 @@ pub mod wire;
 
 pub use api::{ApiInfo, ApiKey};
 pub use error::ErrorCode;
-pub use generated::{messages, principal};
+pub use generated::{messages, principal, transaction_records};
 pub use metadata_records::MetadataRecord;
 pub use uuid::Uuid;
 pub use wire::{Message, Request};

@@ -48,7 +48,7 @@ fn reason(array: &ArrayEntry) -> &'static str {
         _ if starts(&["JoinGroup", "SyncGroup", "LeaveGroup", "Consumer", "GroupMetadata"]) => {
             "one for each member or topic of one group"
         }
-        _ if array.message.contains("Txn") => "the topics of one transaction",
+        _ if array.message.contains("Txn") || starts(&["TransactionLog"]) => "the topics of one transaction",
         _ if starts(&["BeginQuorumEpoch", "EndQuorumEpoch", "DescribeQuorum"]) => "the quorum's one topic",
         _ if array.message.ends_with("Response") => "an answer, as long as its reader asked for",
         _ if array.message.ends_with("Record") => "a record of one user, token or node",

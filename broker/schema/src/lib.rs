@@ -302,9 +302,6 @@ fn check(message: &Message) -> Result<(), String> {
             if field.versions.last != owner.versions.last {
                 return Err(format!("{what}: a tagged field that a later version drops is not supported"));
             }
-            if field.nullable.is_some() && matches!(field.ty, Type::Struct(_)) {
-                return Err(format!("{what}: a tagged nullable struct is not supported"));
-            }
             if holds_records(message, &field.ty) {
                 return Err(format!("{what}: records inside a tagged field"));
             }

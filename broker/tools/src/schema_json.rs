@@ -11,22 +11,6 @@ use kedge_protocol::wire::{DecodeError, Decoder};
 use kedge_schema::{Field, Message, Type};
 use serde_json::{Map, Value};
 
-/// Nothing in Kedge reads or writes these records, so the codec has no code for them.
-const TRANSACTION_RECORDS: &str = "
-data TransactionLogKey versions=0 flexible=none
-  transactionalId string 0
-data TransactionLogValue versions=0-1 flexible=1+
-  producerId int64 0+
-  producerEpoch int16 0+
-  transactionTimeoutMs int32 0+
-  transactionStatus int8 0+
-  transactionPartitions []PartitionsSchema 0+ null=0+
-    topic string 0+
-    partitionIds []int32 0+
-  transactionLastUpdateTimestampMs int64 0+
-  transactionStartTimestampMs int64 0+
-";
-
 /// Every message by its name.
 static SCHEMAS: LazyLock<BTreeMap<String, Message>> = LazyLock::new(|| {
     let texts = [
@@ -34,7 +18,7 @@ static SCHEMAS: LazyLock<BTreeMap<String, Message>> = LazyLock::new(|| {
         include_str!("../../protocol/schemas/control_records.schema"),
         include_str!("../../protocol/schemas/group_records.schema"),
         include_str!("../../protocol/schemas/consumer_protocol.schema"),
-        TRANSACTION_RECORDS,
+        include_str!("../../protocol/schemas/transaction_records.schema"),
     ];
     let messages = texts.into_iter().flat_map(|text| kedge_schema::parse(text).expect("the schemas are well formed"));
     messages.map(|message| (message.name().to_owned(), message)).collect()
@@ -153,6 +137,7 @@ impl Reader<'_> {
             Type::Bytes => input
                 .opt_bytes(self.flexible, nullable, FIELD)
                 .map_or(Value::Null, |bytes| BASE64_STANDARD.encode(bytes).into()),
+            Type::Struct(_) if nullable && input.i8() <= 0 => Value::Null,
             Type::Struct(name) => self.fields(name, input)?,
             Type::Fixed(_) | Type::Records | Type::Array(_) => {
                 unreachable!("no record of Kafka's has a field of {ty:?}")

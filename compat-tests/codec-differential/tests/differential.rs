@@ -211,6 +211,7 @@ known_to_both! {
 const UNKNOWN_TO_THEM: &[(&str, &str)] = &[
     ("metadata_records", "the crate has no metadata records"),
     ("group_records", "the crate has no coordinator records"),
+    ("transaction_records", "the crate has no coordinator records"),
     ("EndTxnMarker", "the crate has no transaction markers"),
 ];
 

@@ -14,3 +14,4 @@ pub mod messages;
 pub mod metadata_record;
 pub mod metadata_records;
 pub mod principal;
+pub mod transaction_records;

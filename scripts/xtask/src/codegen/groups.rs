@@ -49,6 +49,7 @@ fn title(group: &str) -> &'static str {
         "metadata_records" => "The records of `__cluster_metadata`.",
         "control_records" => "Records that control batches carry.",
         "group_records" => "Keys and values of `__consumer_offsets`.",
+        "transaction_records" => "Keys and values of `__transaction_state`.",
         "consumer_protocol" => "What consumers put into the opaque fields of the classic group protocol.",
         "headers" => "Request and response headers.",
         "principal" => "The default encoding of a principal inside Envelope.",

@@ -151,7 +151,7 @@ fn is_set(field: &Field) -> String {
         ("None", _) => format!("{this}.is_some()"),
         ("false", _) => this,
         ("true", _) => format!("!{this}"),
-        (_, Type::Struct(name)) => format!("{this} != {name}::default()"),
+        (value, Type::Struct(_)) => format!("{this} != {value}"),
         (_, Type::Fixed("uuid")) => format!("{this} != Uuid::ZERO"),
         (value, Type::Fixed(_)) => format!("{this} != {value}"),
         _ if field.nullable.is_some() => format!("{this}.as_ref().is_none_or(|value| !value.is_empty())"),
@@ -271,6 +271,10 @@ impl Context<'_> {
             (Type::Bytes, true) => format!("out.opt_bytes({flexible}, {nullable}, {label}, {this}.as_ref());\n"),
             (Type::Records, _) => format!("out.opt_records({flexible}, {nullable}, {label}, {this}.as_ref());\n"),
             (Type::Struct(_), false) => format!("{this}.write(version, out);\n"),
+            // Under a tag, null is marked by 0 and not by −1.
+            (Type::Struct(_), true) if field.tag.is_some() => {
+                format!("out.bool({this}.is_some()); if let Some(value) = &{this} {{ value.write(version, out); }}\n")
+            }
             (Type::Struct(_), true) => format!("out.opt_struct({nullable}, version, {label}, {this}.as_ref());\n"),
             (Type::Array(_), false) if field.lazy => {
                 format!("out.lazy_structs({flexible}, version, {label}, &{this});\n")
@@ -366,6 +370,7 @@ impl Context<'_> {
             Type::Bytes => format!("input.{opt}bytes({flexible}, {nullable}{label})"),
             Type::Records => format!("input.opt_records({flexible}, {nullable}{label})"),
             Type::Struct(name) if opt.is_empty() => format!("{name}::read(version, input)"),
+            Type::Struct(name) if field.tag.is_some() => format!("input.bool().then(|| {name}::read(version, input))"),
             Type::Struct(_) => format!("input.opt_struct({nullable}version, {label})"),
             Type::Array(_) if field.lazy => format!("input.{opt}lazy_structs({flexible}, {nullable}version, {label})"),
             Type::Array(element) => match element.as_ref() {

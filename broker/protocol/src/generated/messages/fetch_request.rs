@@ -83,7 +83,7 @@ impl Body for FetchRequest {
             out.string(flexible, "FetchRequest.RackId", &self.rack_id);
         }
         let has_cluster_id = self.cluster_id.is_some();
-        let has_replica_state = self.replica_state != ReplicaState::default();
+        let has_replica_state = self.replica_state != Default::default();
         if has_replica_state && version < 15 {
             out.not_in_version("FetchRequest.ReplicaState", version);
         }

@@ -224,15 +224,15 @@ impl Body for PartitionData {
             out.not_in_version("PartitionData.PreferredReadReplica", version);
         }
         out.opt_records(flexible, true, "PartitionData.Records", self.records.as_ref());
-        let has_diverging_epoch = self.diverging_epoch != EpochEndOffset::default();
+        let has_diverging_epoch = self.diverging_epoch != Default::default();
         if has_diverging_epoch && version < 12 {
             out.not_in_version("PartitionData.DivergingEpoch", version);
         }
-        let has_current_leader = self.current_leader != LeaderIdAndEpoch::default();
+        let has_current_leader = self.current_leader != Default::default();
         if has_current_leader && version < 12 {
             out.not_in_version("PartitionData.CurrentLeader", version);
         }
-        let has_snapshot_id = self.snapshot_id != SnapshotId::default();
+        let has_snapshot_id = self.snapshot_id != Default::default();
         if has_snapshot_id && version < 12 {
             out.not_in_version("PartitionData.SnapshotId", version);
         }

@@ -133,7 +133,7 @@ impl Body for PartitionSnapshot {
         out.i64(self.size);
         out.i64(self.position);
         out.opt_records(true, false, "PartitionSnapshot.UnalignedRecords", self.unaligned_records.as_ref());
-        let has_current_leader = self.current_leader != LeaderIdAndEpoch::default();
+        let has_current_leader = self.current_leader != Default::default();
         out.uvarint(u32::from(has_current_leader));
         if has_current_leader {
             let start = out.tag(0);

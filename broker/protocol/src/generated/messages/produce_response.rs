@@ -172,7 +172,7 @@ impl Body for PartitionProduceResponse {
         if version >= 8 {
             out.opt_string(flexible, true, "PartitionProduceResponse.ErrorMessage", self.error_message.as_deref());
         }
-        let has_current_leader = self.current_leader != LeaderIdAndEpoch::default();
+        let has_current_leader = self.current_leader != Default::default();
         if has_current_leader && version < 10 {
             out.not_in_version("PartitionProduceResponse.CurrentLeader", version);
         }

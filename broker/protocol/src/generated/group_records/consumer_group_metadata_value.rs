@@ -1,0 +1,38 @@
+//! `ConsumerGroupMetadataValue`. Generated from `broker/protocol/schemas/` by `cargo xtask codegen`.
+
+#[cfg(feature = "test-util")]
+use crate::sample::{self, Sample};
+use crate::wire::{Body, Decoder, Encoder, Message};
+/// `ConsumerGroupMetadataValue` of `ConsumerGroupMetadataValue`, versions 0–0.
+#[derive(Clone, Debug, PartialEq, Default)]
+pub struct ConsumerGroupMetadataValue {
+    /// Epoch: `int32 0+`.
+    pub epoch: i32,
+}
+impl Body for ConsumerGroupMetadataValue {
+    fn write(&self, version: i16, out: &mut Encoder) {
+        out.i32(self.epoch);
+        out.uvarint(0);
+    }
+    fn read(version: i16, input: &mut Decoder) -> Self {
+        let outer = input.enter("ConsumerGroupMetadataValue");
+        let this = ConsumerGroupMetadataValue { epoch: input.i32() };
+        input.skip_tags();
+        input.enter(outer);
+        this
+    }
+}
+#[cfg(feature = "test-util")]
+impl Sample for ConsumerGroupMetadataValue {
+    fn sample(version: i16, random: sample::Random<'_>) -> Self {
+        let mut this = Self::default();
+        this.epoch = sample::bits(random) as i32;
+        this
+    }
+}
+impl Message for ConsumerGroupMetadataValue {
+    const NAME: &'static str = "ConsumerGroupMetadataValue";
+    const MIN_VERSION: i16 = 0;
+    const MAX_VERSION: i16 = 0;
+    const FIRST_FLEXIBLE: i16 = 0;
+}

@@ -139,6 +139,15 @@ fn moves_are_taken_back_and_a_broker_that_died_is_replaced_without_an_order() {
     assert!(before > 0);
     balance(&cluster, &["start", "--drain", "4"]).success().unwrap();
     wait_until_moving(&cluster);
+    // The next controller knows which moves are the balancer's.
+    let bootstrap = cluster.bootstrap();
+    let describe = ["configs", "--bootstrap-server", &bootstrap, "--describe", "--entity-type", "brokers"];
+    let described = || KedgeProcess::run(&cluster.site, describe, SOON).unwrap().stdout;
+    eventually(SOON, "the moves are written down", || described().contains("kedge.balance.takes=stock-").then_some(()))
+        .unwrap();
+    cluster.controllers[0].kill();
+    cluster.controllers[0].restart();
+    wait_until_moving(&cluster);
     balance(&cluster, &["stop", "--cancel"]).success().unwrap();
     let stopped = eventually(SOON, "nothing moves", || {
         status(&cluster).filter(|status| status["moving"].as_array().is_some_and(Vec::is_empty))

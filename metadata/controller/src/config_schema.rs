@@ -304,6 +304,8 @@ const BALANCE_CONFIGS: &[ConfigKey] = &[
     key("kedge.balance.margin.percent", Int, "10", AtLeast(1), &[]),
     key("kedge.balance.moves.per.broker", Int, "5", AtLeast(1), &[]),
     key("kedge.balance.stuck.after.ms", Long, "600000", AtLeast(60_000), &[]),
+    // The balancer's own note of what it has under way.
+    key("kedge.balance.takes", List, "", Any, &[]),
 ];
 
 /// What a broker config is checked against: its own definition, or that of the topic config it is the default of.

@@ -17,7 +17,7 @@ use common::{
     many_topics::create_topics,
     node_calls::active_status,
     recorder::Recorder,
-    shares::{SharesWatch, shares},
+    shares::{SharesWatch, all_topics, shares},
     shown::{self, RECORDS_PER_PHASE, RECORDS_PER_SECOND, show},
     topics::wait_for_full_isr,
 };
@@ -80,6 +80,16 @@ fn stock(site: &TestSite, bootstrap: &str, topic: &str) {
     let args = ["--topic", topic, "--num-records", &records, "--record-size", "1024", "--throughput", "-1"];
     let tool = JavaTool::new(site, "org.apache.kafka.tools.ProducerPerformance").args(args);
     tool.args(["--producer-props", &server, "acks=all"]).deadline(ORDER_DEADLINE).run().unwrap().success().unwrap();
+}
+
+/// Partitions with fewer replicas in sync than they are to have. One that moves has its new replica on top.
+fn under_replicated(bootstrap: &str) -> Result<Vec<String>, String> {
+    let topics = all_topics(bootstrap)?.topics.into_iter();
+    let names = topics.flat_map(|topic| {
+        let short = topic.partitions.into_iter().filter(|partition| partition.isr_nodes.len() < REPLICATION_FACTOR);
+        short.map(move |partition| format!("{:?}-{}", topic.name, partition.partition_index))
+    });
+    Ok(names.collect())
 }
 
 /// A cluster whose brokers come and go.
@@ -170,6 +180,9 @@ impl Spread {
                 killed.filter(|index| self.cluster.controllers[*index].process.start_ticks().is_err())
             {
                 self.cluster.controllers[index].restart();
+            }
+            if self.cluster.brokers.iter_mut().all(|broker| broker.process.is_running()) {
+                assert_eq!(under_replicated(&self.bootstrap()), Ok(Vec::new()), "{phase}");
             }
             let ahead = &status["ahead"]["count"];
             recorder.progress(&format!("{}: {moving} partitions move, {ahead} are to come", status["activity"]));

@@ -11,7 +11,7 @@ use std::{
 };
 
 use kedge_compat_tests::report::{Share, Shares};
-use kedge_protocol::messages::{DescribeLogDirsRequest, MetadataRequest};
+use kedge_protocol::messages::{DescribeLogDirsRequest, MetadataRequest, MetadataResponse};
 
 use super::{node_calls::ASK_PATIENCE, recorder::now_ms, wire};
 
@@ -19,11 +19,16 @@ const METADATA_VERSION: i16 = 9;
 const LOG_DIRS_VERSION: i16 = 4;
 const PAUSE: Duration = Duration::from_secs(1);
 
-/// What every live broker holds, as the first of these addresses that answers and then each broker itself say.
-pub fn shares(bootstrap: &str) -> Result<Shares, String> {
+/// Metadata, as the first of these addresses that answers has it.
+pub fn all_topics(bootstrap: &str) -> Result<MetadataResponse, String> {
     let request = MetadataRequest { topics: None, ..MetadataRequest::default() };
     let answers = bootstrap.split(',').map(|address| wire::call(address, METADATA_VERSION, &request, ASK_PATIENCE));
-    let answer = answers.reduce(Result::or).ok_or("no address")??;
+    answers.reduce(Result::or).ok_or("no address")?
+}
+
+/// What every live broker holds, as metadata and then each broker itself say.
+pub fn shares(bootstrap: &str) -> Result<Shares, String> {
+    let answer = all_topics(bootstrap)?;
     let mut brokers: BTreeMap<i32, Share> = BTreeMap::new();
     for broker in &answer.brokers {
         let address = format!("{}:{}", broker.host, broker.port);

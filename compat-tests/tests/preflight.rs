@@ -65,7 +65,7 @@ const TREE: &[(&str, &str)] = &[
 /// The codes of all that, and of a quorum that was started without the flag with an id of its own.
 const FOUND: &[&str] = &[
     "KM101", "KM102", "KM105", "KM108", "KM202", "KM203", "KM205", "KM206", "KM207", "KM301", "KM302", "KM304",
-    "KM406", "KM407", "KM409",
+    "KM406", "KM409",
 ];
 
 fn preflight(site: &TestSite, args: &[&str]) -> ToolOutput {

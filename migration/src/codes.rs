@@ -126,8 +126,8 @@ codes! {
     CARRY_DELETIONS 406 Block, "queued topic deletions",
         "A deletion that waits for a dead replica cannot be carried.",
         "Bring the brokers that hold the topics back. If one is gone for good: delete the children of /admin/delete_topics, then /controller. The next controller has the topics again; accept the broker with --without-broker N.";
-    CARRY_TRANSACTIONS 407 Block, "__transaction_state",
-        "This version does not coordinate transactions.", "Wait for the version that can.";
+    CARRY_TRANSACTIONS 407 Retired, "__transaction_state",
+        "Earlier versions did not coordinate transactions. Now those that are open go on, in both directions.", "Nothing.";
     CARRY_ENCODED_CONFIGS 408 Retired, "broker configs encoded with password.encoder",
         "Earlier versions could not decode them. Now they go along, in both directions.", "Nothing.";
     ZOOKEEPER_OFFSETS 409 Warn, "groups that keep their offsets in ZooKeeper",

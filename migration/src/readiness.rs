@@ -242,11 +242,8 @@ pub fn check_listed(uncarried: &UncarriedCounts, topics_without_id: &[String]) -
 }
 
 fn carry(uncarried: &UncarriedCounts, problems: &mut Vec<Problem>) {
-    let counts = [
-        (codes::CARRY_DELETIONS, uncarried.deletions),
-        (codes::CARRY_TRANSACTIONS, uncarried.transaction_partitions),
-        (codes::PASSWORDS_UNREADABLE, uncarried.encoded_configs),
-    ];
+    let counts =
+        [(codes::CARRY_DELETIONS, uncarried.deletions), (codes::PASSWORDS_UNREADABLE, uncarried.encoded_configs)];
     for (code, count) in counts {
         let places = if count == 0 { Vec::new() } else { vec![format!("{count} found")] };
         problems.push(Problem { code, count, places });
@@ -480,7 +477,7 @@ mod tests {
     fn what_cannot_be_carried_blocks_with_its_count() {
         check_with(
             |findings| {
-                findings.uncarried = UncarriedCounts { deletions: 1, transaction_partitions: 50, encoded_configs: 4 };
+                findings.uncarried = UncarriedCounts { deletions: 1, encoded_configs: 4 };
                 findings.consumer_offsets = BTreeMap::from([("old-readers".to_owned(), 6)]);
                 findings.topics_without_id.push("old".to_owned());
                 findings.zk_controller_epoch = None;
@@ -489,7 +486,6 @@ mod tests {
                 "KM104 /controller_epoch is missing (1): /controller_epoch",
                 "KM108 topics without a topic id (1): old",
                 "KM406 queued topic deletions (1): 1 found",
-                "KM407 __transaction_state (50): 50 found",
                 "KM409 groups that keep their offsets in ZooKeeper (1): old-readers (6 offsets)",
                 "KM410 passwords in broker configs that the active controller cannot decode (4): 4 found",
             ],

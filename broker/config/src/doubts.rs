@@ -10,6 +10,9 @@ use super::{
     properties::trim,
 };
 
+/// The one `replica.selector.class` that is built in.
+pub const RACK_AWARE_SELECTOR: &str = "org.apache.kafka.common.replica.RackAwareReplicaSelector";
+
 /// Texts of which Kafka has a default for the missing line only.
 const EMPTY_IS_NOT_UNSET: [&str; 4] =
     ["advertised.listeners", "inter.broker.listener.name", "listener.security.protocol.map", "listeners"];
@@ -74,6 +77,9 @@ pub(super) fn of_value(key: &str, value: &str) -> Option<String> {
     }
     match key {
         "log.dirs" | "log.dir" | "metadata.log.dir" => list(value).iter().find_map(|directory| of_directory(directory)),
+        "replica.selector.class" if !value.is_empty() && value != RACK_AWARE_SELECTOR => Some(format!(
+            "a JVM class cannot be loaded, so consumers read from leaders; {RACK_AWARE_SELECTOR} is built in"
+        )),
         "zookeeper.connect" => {
             let (_, path) = value.split_once('/')?;
             let why = "everything behind the first / is the chroot, also further servers: write it once, behind the last server";

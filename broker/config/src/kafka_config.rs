@@ -306,6 +306,32 @@ kafka_config! {
         offsets_commit_timeout_ms: i32 = "offsets.commit.timeout.ms", "5000", at_least(1), ReadOnly;
         /// Bytes read at once while a coordinator loads.
         offsets_load_buffer_size: i32 = "offsets.load.buffer.size", "5242880", at_least(1), ReadOnly;
+        /// Kafka's `RackAwareReplicaSelector` sends consumers to a replica in their rack; with any other class they read from leaders.
+        replica_selector_class: Option<String> = "replica.selector.class", "", ANY, ReadOnly;
+        /// Most partitions in one answer to DescribeTopicPartitions.
+        max_request_partition_size_limit: i32 = "max.request.partition.size.limit", "2000", at_least(1), ReadOnly;
+        /// Longest timeout that a transaction may have.
+        transaction_max_timeout_ms: i32 = "transaction.max.timeout.ms", "900000", at_least(1), ReadOnly;
+        /// After how long a transactional id that is not used is forgotten.
+        transactional_id_expiration_ms: i32 = "transactional.id.expiration.ms", "604800000", at_least(1), ReadOnly;
+        /// Partitions of `__transaction_state`.
+        transaction_state_log_num_partitions: i32 = "transaction.state.log.num.partitions", "50", at_least(1), ReadOnly;
+        /// Its replicas.
+        transaction_state_log_replication_factor: i16 = "transaction.state.log.replication.factor", "3", at_least(1), ReadOnly;
+        /// Its `min.insync.replicas`.
+        transaction_state_log_min_isr: i32 = "transaction.state.log.min.isr", "2", at_least(1), ReadOnly;
+        /// Its `segment.bytes`.
+        transaction_state_log_segment_bytes: i32 = "transaction.state.log.segment.bytes", "104857600", at_least(1), ReadOnly;
+        /// Bytes of it that are read at once while a coordinator loads.
+        transaction_state_log_load_buffer_size: i32 = "transaction.state.log.load.buffer.size", "5242880", at_least(1), ReadOnly;
+        /// How long a coordinator that has taken over waits before it aborts transactions past their timeout.
+        transaction_abort_timed_out_transaction_cleanup_interval_ms: i32 =
+            "transaction.abort.timed.out.transaction.cleanup.interval.ms", "10000", at_least(1), ReadOnly;
+        /// Between two searches for transactional ids to forget.
+        transaction_remove_expired_transaction_cleanup_interval_ms: i32 =
+            "transaction.remove.expired.transaction.cleanup.interval.ms", "3600000", at_least(1), ReadOnly;
+        /// Whether a leader asks the coordinator before it takes the first records of a transaction.
+        transaction_partition_verification_enable: bool = "transaction.partition.verification.enable", "true", ANY, ClusterWide;
         /// Largest metadata string of a committed offset.
         offset_metadata_max_bytes: i32 = "offset.metadata.max.bytes", "4096", ANY, ReadOnly;
         /// Shortest session a group member may ask for.

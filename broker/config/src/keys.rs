@@ -59,6 +59,7 @@ const COMBINED_KEYS: &[KeySpec] = &[
     key("message.max.bytes", Int, Some("1048588"), ClusterWide, Honoured),
     key("kedge.ssl.kernel.enable", Boolean, Some("true"), ReadOnly, Honoured),
     key("kedge.admin.listen", String, Some("127.0.0.1:9404"), ReadOnly, Honoured),
+    key("compression.type", String, Some("producer"), ClusterWide, Honoured),
     key("log.segment.bytes", Int, Some("1073741824"), ClusterWide, Honoured),
     key("log.roll.ms", Long, None, ClusterWide, Honoured),
     key("log.roll.hours", Int, Some("168"), ReadOnly, Honoured),
@@ -88,11 +89,11 @@ const JVM_METRICS: Effect = NoEffect("it configures a JVM; use /metrics");
 /// Why reporters of metrics have no effect. Who gets numbers from one loses them, so it is worth a warning.
 pub(super) const NO_JVM_CLASS: &str = "a JVM class cannot be loaded; use /metrics";
 const JVM_REPORTER: Effect = NoEffect(NO_JVM_CLASS);
-const TRANSACTIONS: Effect = Later("transactions are not there yet");
 const DEFAULT_QUOTA: Effect =
     NoEffect("Kafka 3.0 dropped it; kafka-configs.sh --alter --client-defaults sets the quota of all clients");
 const THROTTLE: Effect =
     NoEffect("Kafka takes it from a running cluster only: kafka-configs.sh --alter --entity-type brokers");
+const CODEC_LEVEL: Effect = NoEffect("a broker compresses at the codec's default level");
 const TIERED: Effect = Later("tiered storage is not there yet");
 const NEW_GROUPS: Effect = Later("only the classic group protocol is served");
 const KERBEROS: Effect = NoEffect("a new ticket is got with the keytab when half of the old one's time has passed");
@@ -150,13 +151,6 @@ const OTHER_KEYS: &[KeySpec] = &[
         ReadOnly,
         NoEffect("the first check comes after one interval of its own"),
     ),
-    key(
-        "max.request.partition.size.limit",
-        Int,
-        Some("2000"),
-        ReadOnly,
-        Later("DescribeTopicPartitions is not served yet"),
-    ),
     key("metadata.log.segment.min.bytes", Int, Some("8388608"), ReadOnly, NoEffect("Kafka's own tests use it")),
     key(
         "producer.id.expiration.check.interval.ms",
@@ -212,10 +206,9 @@ const OTHER_KEYS: &[KeySpec] = &[
     key("log.preallocate", Boolean, Some("false"), ClusterWide, NoEffect("segments grow as they are written")),
     key("log.roll.jitter.ms", Long, None, ClusterWide, Later("segments roll without jitter")),
     key("log.roll.jitter.hours", Int, Some("0"), ReadOnly, Later("segments roll without jitter")),
-    key("compression.type", String, Some("producer"), ClusterWide, Later("batches are stored as they were sent")),
-    key("compression.gzip.level", Int, Some("-1"), ClusterWide, Later("batches are stored as they were sent")),
-    key("compression.lz4.level", Int, Some("9"), ClusterWide, Later("batches are stored as they were sent")),
-    key("compression.zstd.level", Int, Some("3"), ClusterWide, Later("batches are stored as they were sent")),
+    key("compression.gzip.level", Int, Some("-1"), ClusterWide, CODEC_LEVEL),
+    key("compression.lz4.level", Int, Some("9"), ClusterWide, CODEC_LEVEL),
+    key("compression.zstd.level", Int, Some("3"), ClusterWide, CODEC_LEVEL),
     key("offsets.topic.compression.codec", Int, Some("0"), ReadOnly, NoEffect("offsets are stored uncompressed")),
     key("offsets.commit.required.acks", Short, Some("-1"), ReadOnly, NoEffect("every offset commit waits for the ISR")),
     key(
@@ -239,29 +232,12 @@ const OTHER_KEYS: &[KeySpec] = &[
         ReadOnly,
         Refused("dynamic quorums are not supported yet; list the voters in controller.quorum.voters"),
     ),
-    key(
-        "replica.selector.class",
-        String,
-        None,
-        ReadOnly,
-        Later("consumers fetch from leaders only, whatever their client.rack"),
-    ),
     key("group.coordinator.rebalance.protocols", List, Some("classic"), ReadOnly, NEW_GROUPS),
     key("group.coordinator.new.enable", Boolean, Some("false"), ReadOnly, NEW_GROUPS),
     key("group.coordinator.threads", Int, Some("1"), ReadOnly, NEW_GROUPS),
     key("group.consumer.session.timeout.ms", Int, Some("45000"), ReadOnly, NEW_GROUPS),
     key("group.consumer.heartbeat.interval.ms", Int, Some("5000"), ReadOnly, NEW_GROUPS),
     key("group.consumer.migration.policy", String, Some("disabled"), ReadOnly, NEW_GROUPS),
-    key("transaction.max.timeout.ms", Int, Some("900000"), ReadOnly, TRANSACTIONS),
-    key("transactional.id.expiration.ms", Int, Some("604800000"), ReadOnly, TRANSACTIONS),
-    key("transaction.state.log.num.partitions", Int, Some("50"), ReadOnly, TRANSACTIONS),
-    key("transaction.state.log.replication.factor", Short, Some("3"), ReadOnly, TRANSACTIONS),
-    key("transaction.state.log.min.isr", Int, Some("2"), ReadOnly, TRANSACTIONS),
-    key("transaction.state.log.segment.bytes", Int, Some("104857600"), ReadOnly, TRANSACTIONS),
-    key("transaction.state.log.load.buffer.size", Int, Some("5242880"), ReadOnly, TRANSACTIONS),
-    key("transaction.abort.timed.out.transaction.cleanup.interval.ms", Int, Some("10000"), ReadOnly, TRANSACTIONS),
-    key("transaction.remove.expired.transaction.cleanup.interval.ms", Int, Some("3600000"), ReadOnly, TRANSACTIONS),
-    key("transaction.partition.verification.enable", Boolean, Some("true"), ClusterWide, TRANSACTIONS),
     key("quota.producer.default", Long, LONG_MAX, ReadOnly, DEFAULT_QUOTA),
     key("quota.consumer.default", Long, LONG_MAX, ReadOnly, DEFAULT_QUOTA),
     key("leader.replication.throttled.rate", Long, LONG_MAX, ClusterWide, THROTTLE),

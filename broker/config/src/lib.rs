@@ -27,6 +27,7 @@ mod tests;
 
 pub use addresses::{host_and_port, zookeeper_connect};
 pub use directories::Found;
+pub use doubts::RACK_AWARE_SELECTOR;
 pub use effective::EffectiveConfig;
 pub use kafka_config::{AdminListen, FirstStart, KafkaConfig, Roles};
 pub use key_spec::{ConfigError, Dynamic, Effect, KeySpec, Kind};

@@ -1,12 +1,12 @@
 //! Kafka's internal topics: which they are and how they are created on demand. Pure.
 
-use kedge_config::{KafkaConfig, key_spec};
+use kedge_config::KafkaConfig;
 use kedge_metadata_state::Image;
 use kedge_protocol::messages::create_topics_request::{CreatableTopic, CreatableTopicConfig};
 
 /// Committed offsets and group metadata.
 pub const GROUP_METADATA_TOPIC: &str = "__consumer_offsets";
-/// Transaction state, which Apache's brokers keep.
+/// The state of transactional ids.
 pub const TRANSACTION_STATE_TOPIC: &str = "__transaction_state";
 
 /// Whether clients see the topic as internal.
@@ -28,23 +28,17 @@ pub fn creatable(config: &KafkaConfig, topic_name: &str) -> CreatableTopic {
                 set("compression.type", "producer"),
             ],
         ),
-        TRANSACTION_STATE_TOPIC => {
-            let number = |name: &str| -> i32 {
-                let told = [config.value_of(name), key_spec(name).and_then(|spec| spec.default)];
-                told.into_iter().flatten().find_map(|text| text.parse().ok()).expect("Kafka's default is a number")
-            };
-            (
-                number("transaction.state.log.num.partitions"),
-                number("transaction.state.log.replication.factor") as i16,
-                vec![
-                    set("unclean.leader.election.enable", "false"),
-                    set("compression.type", "uncompressed"),
-                    set("cleanup.policy", "compact"),
-                    set("min.insync.replicas", &number("transaction.state.log.min.isr").to_string()),
-                    set("segment.bytes", &number("transaction.state.log.segment.bytes").to_string()),
-                ],
-            )
-        }
+        TRANSACTION_STATE_TOPIC => (
+            config.transaction_state_log_num_partitions,
+            config.transaction_state_log_replication_factor,
+            vec![
+                set("unclean.leader.election.enable", "false"),
+                set("compression.type", "uncompressed"),
+                set("cleanup.policy", "compact"),
+                set("min.insync.replicas", &config.transaction_state_log_min_isr.to_string()),
+                set("segment.bytes", &config.transaction_state_log_segment_bytes.to_string()),
+            ],
+        ),
         _ => (config.num_partitions, config.default_replication_factor, Vec::new()),
     };
     CreatableTopic { name: topic_name.to_owned(), num_partitions, replication_factor, configs, ..Default::default() }
@@ -59,10 +53,14 @@ pub fn shortage(config: &KafkaConfig, image: &Image, topic_name: &str) -> Option
     let replication_factor = creatable(config, topic_name).replication_factor;
     let alive = image.cluster.brokers.values().filter(|broker| !broker.fenced).count();
     let is_short = i64::try_from(alive).unwrap_or(i64::MAX) < i64::from(replication_factor);
+    let (topic, key) = match topic_name {
+        GROUP_METADATA_TOPIC => ("offsets", "offsets.topic.replication.factor"),
+        _ => ("transactions state", "transaction.state.log.replication.factor"),
+    };
     is_short.then(|| {
         format!(
-            "Number of alive brokers '{alive}' does not meet the required replication factor '{replication_factor}' for the offsets \
-             topic (configured via 'offsets.topic.replication.factor'). This error can be ignored if the cluster is starting up and \
+            "Number of alive brokers '{alive}' does not meet the required replication factor '{replication_factor}' for the {topic} \
+             topic (configured via '{key}'). This error can be ignored if the cluster is starting up and \
              not all brokers are up yet."
         )
     })

@@ -6,13 +6,24 @@ use async_trait::async_trait;
 use bytes::Bytes;
 use kedge_metadata_state::TopicIdPartition;
 use kedge_protocol::ErrorCode;
-use kedge_replica::{AppendOrigin, ReplicaManager};
+use kedge_replica::{AppendOrigin, Guard, ReplicaManager};
+
+/// A batch, and its guard if it is of a transaction.
+pub type Guarded = (Bytes, Option<Guard>);
 
 /// A partition's log, as leader.
 #[async_trait]
 pub trait InternalLog: Send + Sync + std::fmt::Debug {
-    /// Appends one batch and waits until every in-sync replica has it; the offset of its first record.
-    async fn append(&self, id: TopicIdPartition, batch: Bytes, timeout: Duration) -> Result<i64, ErrorCode>;
+    /// Appends batches in their order and waits until every in-sync replica has them; for each the offset of its first record.
+    async fn append(
+        &self,
+        id: TopicIdPartition,
+        batches: Vec<Guarded>,
+        timeout: Duration,
+    ) -> Vec<Result<i64, ErrorCode>>;
+
+    /// Waits until every in-sync replica has the log up to `end_offset`.
+    async fn replicated(&self, id: TopicIdPartition, end_offset: i64) -> Result<(), ErrorCode>;
 
     /// Whole batches from `from_offset` (or the log start) on; empty at the end. Blocks on the disk.
     fn read(&self, id: TopicIdPartition, from_offset: i64, max_bytes: usize) -> Result<Bytes, ErrorCode>;
@@ -23,9 +34,19 @@ pub trait InternalLog: Send + Sync + std::fmt::Debug {
 
 #[async_trait]
 impl InternalLog for ReplicaManager {
-    async fn append(&self, id: TopicIdPartition, batch: Bytes, timeout: Duration) -> Result<i64, ErrorCode> {
-        let appended = ReplicaManager::append(self, id, batch, -1, AppendOrigin::Coordinator, timeout).await?;
-        Ok(appended.base_offset)
+    async fn append(
+        &self,
+        id: TopicIdPartition,
+        batches: Vec<Guarded>,
+        timeout: Duration,
+    ) -> Vec<Result<i64, ErrorCode>> {
+        let entries = batches.into_iter().map(|(batch, guard)| (id, batch, guard));
+        let results = self.append_guarded(entries, -1, AppendOrigin::Coordinator, true, timeout).await;
+        results.into_iter().map(|result| result.map(|it| it.base_offset).map_err(|failure| failure.code)).collect()
+    }
+
+    async fn replicated(&self, id: TopicIdPartition, end_offset: i64) -> Result<(), ErrorCode> {
+        self.replicated(id, end_offset).await
     }
 
     fn read(&self, id: TopicIdPartition, from_offset: i64, max_bytes: usize) -> Result<Bytes, ErrorCode> {

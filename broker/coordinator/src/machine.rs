@@ -4,9 +4,14 @@
 use bytes::Bytes;
 use kedge_protocol::{
     ErrorCode,
-    batch::{BatchError, BatchHeader, BatchIter, BatchView, Compression, RecordIter, RecordView, decompress},
-    wire::DecodeError,
+    batch::{
+        BatchBuilder, BatchError, BatchHeader, BatchIter, BatchView, Compression, ControlType, NO_SEQUENCE, RecordIter,
+        RecordView, decompress,
+    },
+    group_records::encode_versioned,
+    wire::{DecodeError, Decoder, Message},
 };
+use kedge_replica::Guard;
 
 /// Largest decompressed batch that a load takes.
 const DECOMPRESSED_LIMIT_BYTES: usize = 64 << 20;
@@ -24,22 +29,81 @@ pub struct KeyedRecord {
     pub value: Option<Bytes>,
 }
 
+/// A key or a value of an internal topic: its version, then its fields.
+pub(crate) fn versioned<M: Message>(version: i16, message: &M) -> Bytes {
+    encode_versioned(message, version).expect("the version carries every field, and no string is too long")
+}
+
+/// Reads what [`versioned`] writes.
+pub(crate) fn parse_versioned<M: Message>(value: Bytes) -> Result<M, DecodeError> {
+    let mut input = Decoder::new(value);
+    let version = input.i16();
+    input.check()?;
+    M::decode(version, &mut input)
+}
+
+/// A producer id and its epoch.
+pub type Producer = (i64, i16);
+
+/// What ends a transaction in a partition.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Marker {
+    /// Whose transaction.
+    pub producer: Producer,
+    /// Else it is aborted.
+    pub is_commit: bool,
+    /// The leader epoch of the partition of `__transaction_state`: a partition refuses markers of an earlier coordinator.
+    pub coordinator_epoch: i32,
+}
+
+impl Marker {
+    /// As it stands in a log.
+    pub fn batch(&self, wall_ms: i64) -> Bytes {
+        let mut batch = in_transaction(self.producer).control();
+        // EndTxnMarker, version 0.
+        let [a, b, c, d] = self.coordinator_epoch.to_be_bytes();
+        let control_type = if self.is_commit { ControlType::Commit } else { ControlType::Abort };
+        batch.append_control(wall_ms, control_type, &[0, 0, a, b, c, d]);
+        batch.build()
+    }
+}
+
+/// A batch that a coordinator writes in a producer's transaction.
+pub(crate) fn in_transaction((producer_id, producer_epoch): Producer) -> BatchBuilder {
+    BatchBuilder::new(0).producer(producer_id, producer_epoch, NO_SEQUENCE).transactional()
+}
+
+/// In what kind of batch a write goes into the log.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Framing {
+    /// One that it may share with others.
+    Plain,
+    /// One of this producer's transaction.
+    Transactional(Producer, Option<Guard>),
+    /// This marker; the write has no records.
+    Marker(Marker),
+}
+
 /// Records that go into the log together, in the order in which effects were made.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Write<Then> {
-    /// At least one.
+    /// At least one, but for a marker.
     pub records: Vec<KeyedRecord>,
+    /// Their batch.
+    pub framing: Framing,
     /// What to report back with the result ([`Machine::written`]).
     pub then: Then,
 }
 
 /// What the machine wants done.
 #[derive(Clone, Debug, PartialEq)]
-pub enum Effect<Reply, Then> {
+pub enum Effect<Reply, Then, Errand> {
     /// Answer a parked request.
     Reply(WaiterId, Reply),
     /// Append records.
     Write(Write<Then>),
+    /// Have something done elsewhere.
+    Errand(Errand),
     /// Tell operators, in the words of Apache's coordinator: they look for them.
     Log(String),
 }
@@ -50,6 +114,9 @@ pub trait Machine: Sized + Send + 'static {
     const NAME: &'static str;
     /// The internal topic.
     const TOPIC: &'static str;
+    /// Other brokers act on what it says, in the name of its leader epoch. So it begins anew with each one, and not before every in-sync
+    /// replica has what it loaded: its successor will then not know less.
+    const GIVES_ORDERS: bool;
     /// What `server.properties` says to it.
     type Settings: Send + Sync;
     /// What is read from the log.
@@ -58,9 +125,11 @@ pub trait Machine: Sized + Send + 'static {
     type Reply: Send;
     /// What becomes true once records are in the log.
     type Then: Send + Sync;
+    /// What it wants done outside its partition.
+    type Errand: Send;
 
     /// Goes on from what the log holds.
-    fn start(settings: &Self::Settings, loaded: Loader<Self::Loaded>, now_ms: i64) -> Self;
+    fn start(settings: &Self::Settings, loaded: Loader<Self::Loaded>, now_ms: i64, wall_ms: i64) -> Self;
 
     /// How many groups, say, it has.
     fn count(&self) -> usize;
@@ -82,7 +151,7 @@ pub trait Machine: Sized + Send + 'static {
     fn written(&mut self, now_ms: i64, then: Self::Then, result: Result<i64, ErrorCode>);
 
     /// What is to be done, in order; empties the list.
-    fn take_effects(&mut self) -> Vec<Effect<Self::Reply, Self::Then>>;
+    fn take_effects(&mut self) -> Vec<Effect<Self::Reply, Self::Then, Self::Errand>>;
 }
 
 /// What a machine keeps of its partition, built from the log, oldest record first.

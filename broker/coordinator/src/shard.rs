@@ -1,7 +1,7 @@
 //! One partition of an internal topic that this broker leads: loads its machine, parks requests, keeps time and writes.
 //!
 //! One task per shard. Records reach the log in the order in which the machine decided them, because only that task
-//! appends and it has one append in flight; what gathers meanwhile goes into the next batch.
+//! appends and it has one append in flight; what gathers meanwhile goes into the next.
 
 use std::{
     collections::{BTreeMap, VecDeque},
@@ -10,6 +10,7 @@ use std::{
 };
 
 use bytes::Bytes;
+use futures_util::{StreamExt, future::BoxFuture, stream::FuturesUnordered};
 use kedge_metadata_state::TopicIdPartition;
 use kedge_metadata_store::planted::{PlantedBug, has_bug};
 use kedge_net::{blocking::elsewhere, clock::SharedClock};
@@ -21,11 +22,11 @@ use tokio::{
 use tracing::{info, warn};
 
 use crate::{
-    log::InternalLog,
-    machine::{Effect, KeyedRecord, Loader, Machine, WaiterId, Write},
+    log::{Guarded, InternalLog},
+    machine::{Effect, Framing, KeyedRecord, Loader, Machine, WaiterId, Write, in_transaction},
 };
 
-/// Writes are gathered into one batch up to about this size.
+/// Writes are gathered into one append up to about this size.
 const BATCH_TARGET_BYTES: usize = 64 * 1024;
 /// Requests that may be parked in one partition. No real cluster has as many consumers on one; it keeps a flood from growing memory.
 const PARKED_MAX: usize = 100_000;
@@ -43,8 +44,19 @@ pub(crate) struct ShardContext<M: Machine> {
     pub(crate) expiry_interval: Duration,
     /// How much of the log is read at once.
     pub(crate) load_bytes: usize,
+    /// Does an errand of the machine; what comes of it is told to that. It is given up with the shard.
+    pub(crate) run_errand: Box<RunErrand<M>>,
     /// Milliseconds that sessions are measured in: the time of day at startup, then monotonic.
     pub(crate) anchor: (i64, Instant),
+}
+
+type RunErrand<M> = dyn Fn(<M as Machine>::Errand, Tenure) -> BoxFuture<'static, Event<M>> + Send + Sync;
+
+/// Under which leader epoch a shard serves, and since when.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Tenure {
+    pub(crate) leader_epoch: i32,
+    pub(crate) since: Instant,
 }
 
 impl<M: Machine> ShardContext<M> {
@@ -67,9 +79,11 @@ pub(crate) struct Shard<M: Machine> {
     changed: Notify,
     /// There is something to append, or the shard was closed.
     has_writes: Notify,
+    /// There are errands, or the shard was closed.
+    has_errands: Notify,
 }
 
-type Event<M> = Box<dyn FnOnce(&mut M, i64) + Send>;
+pub(crate) type Event<M> = Box<dyn FnOnce(&mut M, i64) + Send>;
 
 enum State<M: Machine> {
     /// What happened meanwhile is remembered.
@@ -86,12 +100,21 @@ struct Active<M: Machine> {
     next_waiter: u64,
     /// In the order in which they were decided. Bounded by the requests that wait for them and by the groups there are.
     writes: VecDeque<Write<M::Then>>,
+    errands: Vec<M::Errand>,
 }
 
 impl<M: Machine> Shard<M> {
     pub(crate) fn new(id: TopicIdPartition, leader_epoch: i32, context: Arc<ShardContext<M>>) -> Arc<Shard<M>> {
         let state = Mutex::new(State::Loading(Vec::new()));
-        Arc::new(Shard { id, leader_epoch, context, state, changed: Notify::new(), has_writes: Notify::new() })
+        Arc::new(Shard {
+            id,
+            leader_epoch,
+            context,
+            state,
+            changed: Notify::new(),
+            has_writes: Notify::new(),
+            has_errands: Notify::new(),
+        })
     }
 
     fn lock(&self) -> MutexGuard<'_, State<M>> {
@@ -107,6 +130,7 @@ impl<M: Machine> Shard<M> {
         *self.lock() = State::Closed;
         self.changed.notify_one();
         self.has_writes.notify_one();
+        self.has_errands.notify_one();
     }
 
     /// Lets the machine handle an event; 14 while it loads, 16 after it was given up.
@@ -161,6 +185,10 @@ impl<M: Machine> Shard<M> {
                     active.writes.push_back(write);
                     self.has_writes.notify_one();
                 }
+                Effect::Errand(errand) => {
+                    active.errands.push(errand);
+                    self.has_errands.notify_one();
+                }
                 Effect::Log(line) => info!(partition = self.id.partition_id, "[{}] {line}", M::NAME),
             }
         }
@@ -173,8 +201,25 @@ impl<M: Machine> Shard<M> {
     /// Loads and then serves until the shard is closed.
     pub(crate) async fn run(self: Arc<Self>) {
         let Some(loader) = self.load().await else { return };
+        if M::GIVES_ORDERS {
+            self.wait_for_replicas(loader.next_offset()).await;
+        }
         if self.activate(loader) {
-            tokio::join!(self.write(), self.keep_time());
+            tokio::join!(biased; self.write(), self.keep_time(), self.run_errands());
+        }
+    }
+
+    /// Until they have the log up to there, or the shard is closed.
+    async fn wait_for_replicas(&self, end_offset: i64) {
+        while self.is_loading() {
+            tokio::select! {
+                biased;
+                () = self.changed.notified() => {}
+                replicated = self.context.log.replicated(self.id, end_offset) => match replicated {
+                    Ok(()) => return,
+                    Err(_) => sleep(LOAD_RETRY).await,
+                }
+            }
         }
     }
 
@@ -212,7 +257,7 @@ impl<M: Machine> Shard<M> {
         let mut state = self.lock();
         let State::Loading(events) = &mut *state else { return false };
         let events = std::mem::take(events);
-        let machine = M::start(&self.context.settings, loader, self.context.now_ms());
+        let machine = M::start(&self.context.settings, loader, self.context.now_ms(), self.context.clock.now_ms());
         info!(
             partition = self.id.partition_id,
             leader_epoch = self.leader_epoch,
@@ -221,7 +266,13 @@ impl<M: Machine> Shard<M> {
             M::NAME,
             M::TOPIC
         );
-        *state = State::Active(Active { machine, waiters: BTreeMap::new(), next_waiter: 0, writes: VecDeque::new() });
+        *state = State::Active(Active {
+            machine,
+            waiters: BTreeMap::new(),
+            next_waiter: 0,
+            writes: VecDeque::new(),
+            errands: Vec::new(),
+        });
         let active = state.active().expect("it has just been set");
         self.act(active, |machine, now_ms| events.into_iter().for_each(|event| event(machine, now_ms)));
         true
@@ -234,27 +285,31 @@ impl<M: Machine> Shard<M> {
                 self.has_writes.notified().await;
                 continue;
             }
-            let result = self.append(&gathered).await;
-            let is_too_large = matches!(result, Err(ErrorCode::MESSAGE_TOO_LARGE | ErrorCode::RECORD_LIST_TOO_LARGE));
-            if is_too_large && gathered.len() > 1 {
-                // One of them may be at fault, or only their company.
-                for write in gathered {
-                    let result = self.append(std::slice::from_ref(&write)).await;
-                    self.written(vec![write], result);
+            let results = self.append(&gathered).await;
+            let shares_a_batch = gathered.len() > 1;
+            let is_too_large =
+                |result: &_| matches!(result, Err(ErrorCode::MESSAGE_TOO_LARGE | ErrorCode::RECORD_LIST_TOO_LARGE));
+            for (write, mut result) in gathered.into_iter().zip(results) {
+                if shares_a_batch && write.framing == Framing::Plain && is_too_large(&result) {
+                    // One of them may be at fault, or only their company.
+                    result = self.append(std::slice::from_ref(&write)).await.remove(0);
                 }
-            } else {
-                self.written(gathered, result);
+                // Closed meanwhile: whoever waits has been told.
+                let _ = self.with_machine(|machine, now_ms| machine.written(now_ms, write.then, result));
             }
         }
     }
 
-    /// The next writes that go into one batch; an error once the shard is closed.
+    /// The next writes that go into one append; an error once the shard is closed. Plain ones come last: should they have to be appended
+    /// again, nothing has overtaken them.
     fn gather(&self) -> Result<Vec<Write<M::Then>>, ErrorCode> {
         let mut state = self.lock();
         let active = state.active()?;
         let mut gathered = Vec::new();
         let mut gathered_bytes = 0;
+        let is_plain = |write: &Write<M::Then>| write.framing == Framing::Plain;
         while gathered_bytes < BATCH_TARGET_BYTES
+            && (!gathered.last().is_some_and(is_plain) || active.writes.front().is_some_and(is_plain))
             && let Some(write) = active.writes.pop_front()
         {
             gathered_bytes += size_bytes(&write);
@@ -263,30 +318,40 @@ impl<M: Machine> Shard<M> {
         Ok(gathered)
     }
 
-    async fn append(&self, writes: &[Write<M::Then>]) -> Result<i64, ErrorCode> {
+    /// For each write the offset of its first record, or why it failed.
+    async fn append(&self, writes: &[Write<M::Then>]) -> Vec<Result<i64, ErrorCode>> {
         if matches!(*self.lock(), State::Closed) {
-            return Err(ErrorCode::NOT_COORDINATOR);
+            return vec![Err(ErrorCode::NOT_COORDINATOR); writes.len()];
         }
         let wall_ms = self.context.clock.now_ms();
-        let mut batch = BatchBuilder::new(0);
-        for record in writes.iter().flat_map(|write| &write.records) {
-            batch.append(wall_ms, Some(&record.key), record.value.as_deref(), &[]);
+        let runs = || writes.chunk_by(|left, right| left.framing == Framing::Plain && right.framing == Framing::Plain);
+        let batches = runs().map(|run| batch_of(run, wall_ms)).collect();
+        let appended = self.context.log.append(self.id, batches, self.context.append_timeout).await;
+        let mut results = Vec::with_capacity(writes.len());
+        for (run, mut record_offset) in runs().zip(appended) {
+            if let Err(error) = record_offset {
+                warn!(partition = self.id.partition_id, %error, "[{}] append to {} failed", M::NAME, M::TOPIC);
+            }
+            for write in run {
+                results.push(record_offset);
+                record_offset = record_offset.map(|offset| offset + write.records.len() as i64);
+            }
         }
-        let batch: Bytes = batch.build();
-        let result = self.context.log.append(self.id, batch, self.context.append_timeout).await;
-        if let Err(error) = result {
-            warn!(partition = self.id.partition_id, %error, "[{}] append to {} failed", M::NAME, M::TOPIC);
-        }
-        result
+        results
     }
 
-    fn written(&self, writes: Vec<Write<M::Then>>, result: Result<i64, ErrorCode>) {
-        let mut record_offset = result;
-        for write in writes {
-            let records_count = write.records.len() as i64;
-            // Closed meanwhile: whoever waits has been told.
-            let _ = self.with_machine(|machine, now_ms| machine.written(now_ms, write.then, record_offset));
-            record_offset = record_offset.map(|offset| offset + records_count);
+    /// Runs the machine's errands side by side, until the shard is closed.
+    async fn run_errands(&self) {
+        let tenure = Tenure { leader_epoch: self.leader_epoch, since: Instant::now() };
+        let mut running = FuturesUnordered::new();
+        loop {
+            let Ok(errands) = self.lock().active().map(|active| std::mem::take(&mut active.errands)) else { return };
+            running.extend(errands.into_iter().map(|errand| (self.context.run_errand)(errand, tenure)));
+            tokio::select! {
+                biased;
+                () = self.has_errands.notified() => {}
+                Some(event) = running.next() => self.tell(event),
+            }
         }
     }
 
@@ -327,6 +392,24 @@ impl<M: Machine> State<M> {
             State::Closed => Err(ErrorCode::NOT_COORDINATOR),
         }
     }
+}
+
+/// Writes of one framing as a batch.
+fn batch_of<Then>(writes: &[Write<Then>], wall_ms: i64) -> Guarded {
+    let (mut batch, guard) = match writes[0].framing {
+        Framing::Plain => (BatchBuilder::new(0), None),
+        Framing::Transactional(producer, guard) => (in_transaction(producer), guard),
+        Framing::Marker(marker) => return (marker.batch(wall_ms), None),
+    };
+    for record in writes.iter().flat_map(|write| &write.records) {
+        batch.append(wall_ms, Some(&record.key), record.value.as_deref(), &[]);
+    }
+    (batch.build(), guard)
+}
+
+/// The answer to a parked request. Its sender is dropped when the leadership goes elsewhere.
+pub(crate) async fn answer<R>(parked: Result<oneshot::Receiver<R>, ErrorCode>) -> Result<R, ErrorCode> {
+    parked?.await.map_err(|_| ErrorCode::NOT_COORDINATOR)
 }
 
 fn size_bytes<Then>(write: &Write<Then>) -> usize {

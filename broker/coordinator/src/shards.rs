@@ -56,7 +56,8 @@ impl<M: Machine> Shards<M> {
 
     pub(crate) fn elected(&self, partition: i32, leader_epoch: i32) {
         let mut directory = self.directory();
-        if directory.elected.insert(partition, leader_epoch).is_none() {
+        let before = directory.elected.insert(partition, leader_epoch);
+        if before.is_none_or(|before| M::GIVES_ORDERS && before != leader_epoch) {
             self.start(&mut directory, partition, leader_epoch);
         }
     }
@@ -117,6 +118,18 @@ impl<M: Machine> Shards<M> {
 
     pub(crate) fn all(&self) -> Vec<Arc<Shard<M>>> {
         self.directory().shards.values().cloned().collect()
+    }
+
+    /// What `read` finds in every machine, and whether some are still being loaded.
+    pub(crate) fn collect<T>(&self, read: impl Fn(&mut M) -> Vec<T>) -> (Vec<T>, bool) {
+        let (mut found, mut is_loading) = (Vec::new(), false);
+        for shard in self.all() {
+            match shard.with_machine(|machine, _| read(machine)) {
+                Ok(more) => found.extend(more),
+                Err(error) => is_loading |= error == ErrorCode::COORDINATOR_LOAD_IN_PROGRESS,
+            }
+        }
+        (found, is_loading)
     }
 
     /// The shard of a partition, or what a client is told that asks for it here.

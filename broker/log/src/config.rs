@@ -2,7 +2,7 @@
 
 use std::str::FromStr;
 
-use kedge_protocol::batch::TimestampType;
+use kedge_protocol::batch::{Compression, TimestampType};
 
 use crate::error::{LogError, Result};
 
@@ -41,6 +41,8 @@ pub struct LogConfig {
     pub file_delete_delay_ms: i64,
     /// `max.message.bytes`.
     pub max_message_bytes: u32,
+    /// `compression.type`; none is `producer`.
+    pub compression: Option<Compression>,
     /// `message.timestamp.type`.
     pub message_timestamp_type: TimestampType,
     /// `message.timestamp.before.max.ms`.
@@ -68,6 +70,7 @@ impl Default for LogConfig {
             flush_ms: i64::MAX,
             file_delete_delay_ms: 60_000,
             max_message_bytes: 1_048_588,
+            compression: None,
             message_timestamp_type: TimestampType::CreateTime,
             message_timestamp_before_max_ms: i64::MAX,
             message_timestamp_after_max_ms: i64::MAX,
@@ -103,6 +106,7 @@ impl LogConfig {
             "flush.ms" => self.flush_ms = known.at_least(0)?,
             "file.delete.delay.ms" => self.file_delete_delay_ms = known.at_least(0)?,
             "max.message.bytes" => self.max_message_bytes = known.at_least(0)?,
+            "compression.type" => self.compression = known.compression()?,
             "message.timestamp.type" => self.message_timestamp_type = known.timestamp_type()?,
             "message.timestamp.before.max.ms" => self.message_timestamp_before_max_ms = known.at_least(0)?,
             "message.timestamp.after.max.ms" => self.message_timestamp_after_max_ms = known.at_least(0)?,
@@ -157,6 +161,18 @@ impl ConfigValue<'_> {
             }
         }
         Ok((delete, compact))
+    }
+
+    fn compression(&self) -> Result<Option<Compression>> {
+        Ok(Some(match self.value {
+            "producer" => return Ok(None),
+            "uncompressed" => Compression::None,
+            "gzip" => Compression::Gzip,
+            "snappy" => Compression::Snappy,
+            "lz4" => Compression::Lz4,
+            "zstd" => Compression::Zstd,
+            _ => return Err(self.invalid("expected producer, uncompressed, gzip, snappy, lz4 or zstd")),
+        }))
     }
 
     fn timestamp_type(&self) -> Result<TimestampType> {

@@ -41,6 +41,7 @@ mod producer_state;
 mod scan;
 mod segment;
 mod transaction_index;
+mod verifications;
 
 pub use cleaner::{CleanableRange, Cleaned, CleanerMemory, Pace};
 pub use clock::{Clock, ManualClock, SystemClock};
@@ -59,3 +60,4 @@ pub use producer_state::{
     Admission, AppendOrigin, EndTransaction, EndedTransaction, ProducerBatch, ProducerEntry, ProducerState,
     ProducerStateError,
 };
+pub use verifications::Guard;

@@ -61,6 +61,12 @@ pub enum ProducerStateError {
         /// The producer.
         producer_id: i64,
     },
+    /// A marker has come since the coordinator was asked.
+    #[error("the transaction of producer {producer_id} may have ended, its coordinator has to be asked again")]
+    Unverified {
+        /// The producer.
+        producer_id: i64,
+    },
     /// A transaction marker of an older coordinator.
     #[error("marker of coordinator epoch {coordinator_epoch} for producer {producer_id}, current is {current_epoch}")]
     TransactionCoordinatorFenced {
@@ -80,6 +86,8 @@ impl ProducerStateError {
             ProducerStateError::InvalidProducerEpoch { .. } => ErrorCode::INVALID_PRODUCER_EPOCH,
             ProducerStateError::OutOfOrderSequence { .. } => ErrorCode::OUT_OF_ORDER_SEQUENCE_NUMBER,
             ProducerStateError::InvalidTxnState { .. } => ErrorCode::INVALID_TXN_STATE,
+            // "Try again" to every client; the next try gets the coordinator's own verdict.
+            ProducerStateError::Unverified { .. } => ErrorCode::NOT_ENOUGH_REPLICAS,
             ProducerStateError::TransactionCoordinatorFenced { .. } => ErrorCode::TRANSACTION_COORDINATOR_FENCED,
         }
     }
@@ -194,6 +202,11 @@ impl ProducerState {
     /// All producers by id.
     pub fn producers(&self) -> &BTreeMap<i64, ProducerEntry> {
         &self.producers
+    }
+
+    /// Whether a producer has a transaction open here.
+    pub fn is_open(&self, producer_id: i64) -> bool {
+        self.producers.get(&producer_id).is_some_and(|entry| entry.current_txn_start_offset.is_some())
     }
 
     /// First offset that a read_committed reader may not see: of an open transaction, or of one whose end is not replicated yet.

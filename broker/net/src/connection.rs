@@ -12,6 +12,7 @@ use std::{
         Arc,
         atomic::{AtomicI64, Ordering},
     },
+    task::Poll,
     time::Duration,
 };
 
@@ -152,6 +153,8 @@ pub(super) struct Connection {
     pub(super) client_software: Option<Arc<str>>,
     pub(super) misled: Misled,
     pub(super) payer: Payer,
+    /// The first byte of the next frame, if it was read early.
+    pub(super) read_ahead: Option<u8>,
 }
 
 impl Connection {
@@ -281,6 +284,12 @@ impl Connection {
             self.client_software = client_software(&header, &frame);
         }
         drop(frame);
+        // Who has given these up may have sent them again and gone on: they would act on the producer's next transaction.
+        if matches!(header.api_key, ApiKey::TXN_OFFSET_COMMIT | ApiKey::END_TXN | ApiKey::WRITE_TXN_MARKERS)
+            && let Poll::Ready(next) = self.stream.next_byte().await
+        {
+            self.read_ahead = Some(next.ok_or(Ended::ByPeer)?);
+        }
         if let (Some(addressee), Some(own)) = (header.addressee, self.shared.node_id)
             && addressee != own
         {
@@ -325,6 +334,7 @@ impl Connection {
     /// arrived. The frame's share of the budget is held by its bytes, or comes along.
     async fn read_frame(&mut self, bounds: &FrameBounds) -> Result<(Bytes, Option<OwnedSemaphorePermit>), Ended> {
         let mut prefix = BytesMut::with_capacity(4);
+        prefix.extend(self.read_ahead.take());
         while prefix.len() < 4 {
             self.read_some(&mut prefix, 4).await?;
         }

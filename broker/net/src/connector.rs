@@ -148,10 +148,16 @@ impl<T: AsyncRead + AsyncWrite + Unpin> Io for T {}
 impl Stream {
     /// Whether the peer has neither closed it nor sent anything that was not read yet.
     pub async fn is_quiet(&mut self) -> bool {
+        self.next_byte().await.is_pending()
+    }
+
+    /// Reads a byte that is there already; none if the connection has ended.
+    pub(crate) async fn next_byte(&mut self) -> Poll<Option<u8>> {
         let mut byte = [0];
         let look = poll_fn(|context| {
-            let read = Pin::new(&mut *self).poll_read(context, &mut ReadBuf::new(&mut byte));
-            Poll::Ready(read.is_pending())
+            let mut buffer = ReadBuf::new(&mut byte);
+            let read = Pin::new(&mut *self).poll_read(context, &mut buffer);
+            Poll::Ready(read.map(|_| buffer.filled().first().copied()))
         });
         // A task that has used up its turn would be told that there is nothing.
         unconstrained(look).await

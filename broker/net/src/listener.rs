@@ -357,6 +357,7 @@ async fn accept_loop(mut incoming: Incoming, shared: Arc<ListenerShared>, mut st
                     last_request_ms,
                     client_software: None,
                     misled: Default::default(),
+                    read_ahead: None,
                     payer,
                 })
             }
@@ -381,3 +382,5 @@ async fn accept_loop(mut incoming: Incoming, shared: Arc<ListenerShared>, mut st
 
 #[cfg(test)]
 mod tests;
+#[cfg(test)]
+mod tests_of_quotas;

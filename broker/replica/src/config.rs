@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use kedge_config::KafkaConfig;
+use kedge_config::{KafkaConfig, RACK_AWARE_SELECTOR};
 use kedge_log::LogConfig;
 use kedge_metadata_state::BrokerId;
 
@@ -22,6 +22,10 @@ pub struct ReplicaConfig {
     pub log_defaults: LogConfig,
     /// `min.insync.replicas`.
     pub min_insync_replicas: usize,
+    /// `transaction.partition.verification.enable`.
+    pub verifies_transactions: bool,
+    /// `replica.selector.class` sends consumers to a replica in their rack.
+    pub selects_by_rack: bool,
     /// `replica.lag.time.max.ms`.
     pub replica_lag_time_max: Duration,
     /// `replica.fetch.wait.max.ms`.
@@ -74,6 +78,8 @@ impl ReplicaConfig {
             inter_broker_listener_name: config.inter_broker_listener_name.clone(),
             log_defaults: config.log.clone(),
             min_insync_replicas: config.min_insync_replicas.max(1) as usize,
+            verifies_transactions: config.transaction_partition_verification_enable,
+            selects_by_rack: config.replica_selector_class.as_deref() == Some(RACK_AWARE_SELECTOR),
             replica_lag_time_max: ms(config.replica_lag_time_max_ms),
             replica_fetch_wait_max: ms(config.replica_fetch_wait_max_ms.into()),
             replica_fetch_min_bytes: config.replica_fetch_min_bytes,

@@ -15,8 +15,10 @@ use tracing::error;
 
 use super::CleanerConfig;
 
+pub(super) const VERIFICATION: &str = "transaction.partition.verification.enable";
+
 /// Broker configs that others than logs look up in the image.
-const LOOKED_UP: [&str; 2] = ["min.insync.replicas", "unclean.leader.election.enable"];
+const LOOKED_UP: [&str; 3] = ["min.insync.replicas", "unclean.leader.election.enable", VERIFICATION];
 
 /// Rates of the replication throttles: of leaders, of followers, and between log directories. They are no keys of a properties file.
 pub(super) const RATES: [&str; 3] = [
@@ -55,19 +57,6 @@ pub(super) fn without_effect(old: &Image, new: &Image, broker_id: BrokerId) -> V
         lines.extend(news.filter_map(|(name, _)| Some(format!("{name} is stored: {}", reason(name)?))));
     }
     lines
-}
-
-/// A line about the topics that were given a codec of their own between the two images. A leader of Apache compresses their batches anew.
-pub(super) fn not_compressed<'a>(old: &Image, new: &Image, topics: impl Iterator<Item = &'a str>) -> Option<String> {
-    let codec = |image: &Image, topic: &str| {
-        let configs = image.configs.topic(topic)?;
-        configs.get("compression.type").filter(|codec| *codec != "producer").cloned()
-    };
-    let news: Vec<&str> =
-        topics.filter(|topic| codec(new, topic).is_some_and(|now| codec(old, topic) != Some(now))).collect();
-    let named = news.first()?;
-    let others = news.len() - 1;
-    Some(format!("compression.type of topic {named} and {others} others is stored: batches stay as they were sent"))
 }
 
 /// Why a config changes nothing on a running broker; none if it does.
@@ -115,6 +104,8 @@ mod tests {
             "log.cleaner.threads",
             "replica.alter.log.dirs.io.max.bytes.per.second",
             "cordoned.log.dirs",
+            "compression.type",
+            "transaction.partition.verification.enable",
             "listener.name.external.ssl.keystore.location",
             "kedge.balance.enable",
             "log.cleaner.min.cleanable.ratio",
@@ -125,7 +116,7 @@ mod tests {
             "num.network.threads",
             "num.replica.fetchers",
             "log.cleaner.enable",
-            "compression.type",
+            "compression.gzip.level",
             "sasl.kerberos.service.name",
             "listener.name.external.ssl.protocol",
             "com.example.plugin.rate",
@@ -142,17 +133,6 @@ mod tests {
             value: Some(value.to_owned()),
         })
         .into()
-    }
-
-    #[test]
-    fn topics_whose_codec_is_not_used_are_told_of_in_one_line() {
-        let kraft = Dialect::kraft(MetadataVersion::LATEST);
-        let codecs = [("a", "producer"), ("b", "gzip"), ("c", "zstd")];
-        let codecs = codecs.map(|(topic, codec)| record(2, topic, "compression.type", codec));
-        let (old, new) = (Image::empty(kraft), Image::from_records(kraft, &codecs).expect("the records fit"));
-        let line = not_compressed(&old, &new, ["a", "b", "c"].into_iter()).expect("two are not used");
-        assert!(line.contains("of topic b and 1 others"), "{line}");
-        assert_eq!(not_compressed(&new, &new, ["a", "b", "c"].into_iter()), None);
     }
 
     #[test]

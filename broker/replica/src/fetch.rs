@@ -6,12 +6,15 @@ use kedge_metadata_state::TopicIdPartition;
 use kedge_protocol::ErrorCode;
 use tokio::time::{Instant, timeout_at};
 
-use super::{Partition, PartitionFetch, PartitionRead, Reader, ReplicaManager, ReplicaMetrics, waiters::Waiter};
+use super::{
+    Partition, PartitionFetch, PartitionRead, Reader, ReplicaManager, ReplicaMetrics, Source, waiters::Waiter,
+};
 
 /// What holds for a request as a whole.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Debug)]
 pub(crate) struct FetchParams {
     pub(crate) reader: Reader,
+    pub(crate) source: Source,
     /// How long to wait for `min_bytes`.
     pub(crate) max_wait: Duration,
     pub(crate) min_bytes: usize,
@@ -222,10 +225,10 @@ impl Gathered<'_> {
     }
 }
 
-/// An error, a divergence, or records that a wait would not add to (Kafka's DelayedFetch, cases A to F and H).
+/// An error, a divergence, another replica, or records that a wait would not add to (Kafka's DelayedFetch, cases A to F and H).
 fn is_urgent(read: &Result<PartitionRead, ErrorCode>) -> bool {
     let is_at_segment_end = |read: &PartitionRead| read.slice.as_ref().is_some_and(|slice| slice.is_at_segment_end);
-    read.as_ref().map_or(true, |read| read.diverging.is_some() || is_at_segment_end(read))
+    read.as_ref().map_or(true, |read| read.is_redirected() || is_at_segment_end(read))
 }
 
 /// What a response may still hold.
@@ -244,8 +247,13 @@ impl Budget {
         records_progress: bool,
     ) -> Result<PartitionRead, ErrorCode> {
         let partition = partition.as_ref().map_err(|code| *code)?;
-        let read =
-            partition.read(params.reader, &target.fetch, self.remaining_bytes, self.min_one_batch, records_progress)?;
+        let read = partition.read(
+            (params.reader, &params.source),
+            &target.fetch,
+            self.remaining_bytes,
+            self.min_one_batch,
+            records_progress,
+        )?;
         if read.size_bytes() > 0 {
             self.min_one_batch = false;
             self.remaining_bytes = self.remaining_bytes.saturating_sub(read.size_bytes());

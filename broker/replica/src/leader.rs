@@ -28,6 +28,8 @@ pub(crate) type Eligible<'a> = &'a dyn Fn(BrokerId, i64) -> bool;
 pub(crate) struct FollowerFetch {
     /// It has everything below this offset.
     pub(crate) fetch_offset: i64,
+    /// Where its log starts.
+    pub(crate) log_start_offset: i64,
     /// The leader's log end when the fetch was served.
     pub(crate) leader_log_end_offset: i64,
     /// Broker epoch in the request, −1 if unknown.
@@ -39,6 +41,7 @@ pub(crate) struct FollowerFetch {
 /// What a leader remembers of a follower.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct FollowerProgress {
+    log_start_offset: i64,
     pub(crate) log_end_offset: i64,
     /// Broker epoch of its last fetch; −1 unknown.
     pub(crate) broker_epoch: i64,
@@ -90,7 +93,7 @@ impl FollowerProgress {
         } else if reached_last_end {
             self.last_caught_up_ms = self.last_caught_up_ms.max(self.last_fetch_ms);
         }
-        self.log_end_offset = fetch.fetch_offset;
+        (self.log_start_offset, self.log_end_offset) = (fetch.log_start_offset, fetch.fetch_offset);
         self.leader_end_at_last_fetch = self.leader_end_at_last_fetch.max(fetch.leader_log_end_offset);
         self.last_fetch_ms = fetch.now_ms;
         self.broker_epoch = fetch.broker_epoch;
@@ -270,6 +273,7 @@ impl LeaderState {
         for broker_id in replicas.iter().copied().filter(|broker_id| *broker_id != self.own_id) {
             let is_in_sync = self.committed_isr.contains(&broker_id);
             self.followers.entry(broker_id).or_insert(FollowerProgress {
+                log_start_offset: UNKNOWN_OFFSET,
                 log_end_offset: UNKNOWN_OFFSET,
                 broker_epoch: -1,
                 last_caught_up_ms: if is_in_sync { now_ms } else { 0 },
@@ -286,6 +290,36 @@ impl LeaderState {
         let Some(follower) = self.followers.get_mut(&broker_id) else { return false };
         follower.record(fetch);
         true
+    }
+
+    /// Where a follower's log starts, by its last fetch.
+    pub(crate) fn log_start_offset_of(&self, broker_id: BrokerId) -> Option<i64> {
+        self.followers.get(&broker_id).map(|follower| follower.log_start_offset)
+    }
+
+    /// The lowest log start of the replicas that are alive, in sync or not.
+    pub(crate) fn low_watermark(&self, log_start_offset: i64, is_alive: impl Fn(BrokerId) -> bool) -> i64 {
+        let alive = self.followers.iter().filter(|(broker_id, _)| is_alive(**broker_id));
+        alive.map(|(_, follower)| follower.log_start_offset).fold(log_start_offset, i64::min)
+    }
+
+    /// The follower that a consumer at `fetch_offset` had better read from (KIP-392): of those that are near it, in sync and have that
+    /// offset, the one that has most. None if the leader is as near.
+    pub(crate) fn preferred_read_replica(
+        &self,
+        fetch_offset: i64,
+        is_near: impl Fn(BrokerId) -> bool,
+    ) -> Option<BrokerId> {
+        if is_near(self.own_id) {
+            return None;
+        }
+        let serves = |(broker_id, follower): &(&BrokerId, &FollowerProgress)| {
+            self.committed_isr.contains(broker_id)
+                && (follower.log_start_offset..=follower.log_end_offset).contains(&fetch_offset)
+                && is_near(**broker_id)
+        };
+        let best = self.followers.iter().filter(serves).max_by_key(|(_, follower)| follower.log_end_offset);
+        best.map(|(broker_id, _)| *broker_id)
     }
 
     /// Size of the maximal ISR.

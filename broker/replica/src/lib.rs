@@ -6,6 +6,7 @@
 //! - `throttle`, `pace`: what holds replication back, by order and by itself.
 //! - `cleaner`: the threads that compact logs.
 //! - `produce`, `fetch`: a request over many partitions, and how it waits. `relay`: records for another leader.
+//! - `transactions`: what they need of partitions. `delete_records`: a later start for a log, on all its replicas.
 //! - [`api`]: what others ask of a leader. [`link`]: what this broker asks of the controller.
 //!
 //! Nothing here knows ZooKeeper or Raft: metadata comes as images, the controller is a [`link::ControllerLink`].
@@ -18,6 +19,7 @@ mod cells;
 mod cleaner;
 mod config;
 mod context;
+mod delete_records;
 mod directories;
 mod dynamic_configs;
 mod fetch;
@@ -37,6 +39,7 @@ mod produce;
 mod relay;
 mod roles;
 mod throttle;
+mod transactions;
 mod waiters;
 
 use std::{
@@ -50,13 +53,14 @@ use bytes::Bytes;
 use kedge_config::KafkaConfig;
 use kedge_log::LogManager;
 use kedge_metadata_state::{Image, TopicIdPartition};
-use kedge_net::{clock::SharedClock, connector::SharedConnector, random::random_seed};
+use kedge_net::{clock::SharedClock, connector::SharedConnector, pool::ConnectionPool, random::random_seed};
 use kedge_protocol::{ErrorCode, Uuid, batch::BatchIter};
 use tokio::sync::watch;
 
 pub use cells::{ImageCell, LinkCell, Linked, Published, SourceStamp};
 pub use cleaner::CleanerConfig;
 pub use config::ReplicaConfig;
+pub use kedge_log::{Guard, ProducerEntry};
 pub use metrics::{
     IsrGauges, PartitionGauges, PartitionTraffic, ReplicaGauges, ReplicaMetrics, ThrottledRates, TopicMetrics,
 };
@@ -66,7 +70,7 @@ pub use throttle::QuotaWindows;
 
 pub(crate) use fetch::{FetchParams, FetchTarget, FetchWait, FullWait, Looked};
 pub use partition::{AppendFailure, Partition};
-pub(crate) use partition::{PartitionFetch, PartitionRead, Reader};
+pub(crate) use partition::{PartitionFetch, PartitionRead, Reader, Source};
 pub(crate) use waiters::Waiter;
 #[cfg(test)]
 pub(crate) use waiters::Waiters;
@@ -162,6 +166,8 @@ impl ReplicaManager {
     ) -> ReplicaManager {
         let context = Arc::new(ReplicaContext::new(&config, clock, link, connector, image));
         let fetchers = Arc::new(Fetchers::new(context.clone(), config.clone()));
+        let leaders =
+            ConnectionPool::new(context.connector.clone(), &config.inter_broker_listener_name, RELAY_CLIENT_ID);
         ReplicaManager {
             fetch_sessions: Mutex::new(FetchSessions::new(
                 config.fetch_session_slots,
@@ -173,7 +179,7 @@ impl ReplicaManager {
             logs,
             hosted: HostedPartitions::default(),
             fetchers,
-            relay: relay::Relay::default(),
+            relay: relay::Relay::new(leaders),
             directory_moves: Arc::default(),
             has_image: AtomicBool::new(false),
             has_hosted: AtomicBool::new(false),
@@ -267,6 +273,14 @@ impl ReplicaManager {
             }
             None => Err(ErrorCode::UNKNOWN_TOPIC_OR_PARTITION),
         }
+    }
+
+    /// A partition by the names that clients use.
+    pub fn identify(&self, topic_name: &str, partition_id: i32) -> Result<TopicIdPartition, ErrorCode> {
+        let image = self.context.image();
+        let topic = image.topics.get(topic_name).filter(|topic| topic.partitions.contains_key(&partition_id));
+        let topic_id = topic.ok_or(ErrorCode::UNKNOWN_TOPIC_OR_PARTITION)?.topic_id;
+        Ok(TopicIdPartition { topic_id, partition_id })
     }
 
     /// Whether metadata names this broker as a partition's leader; its replica may still be on the way.

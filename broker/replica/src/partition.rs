@@ -6,22 +6,22 @@
 
 mod following;
 mod measured;
+mod reading;
 
 use std::sync::{Arc, PoisonError, RwLock, RwLockReadGuard, RwLockWriteGuard, atomic::AtomicU64};
 
 use bytes::Bytes;
-use kedge_log::{
-    AppendOptions, AppendOrigin, EndedTransaction, EpochEndOffset, FetchSlice, LogAppendInfo, LogError, PartitionLog,
-};
+use kedge_log::{AppendOptions, AppendOrigin, EpochEndOffset, Guard, LogAppendInfo, LogError, PartitionLog};
 use kedge_metadata_state::{BrokerId, TopicIdPartition, image::PartitionImage};
 use kedge_protocol::ErrorCode;
 use tracing::{info, warn};
 
 pub(crate) use following::FollowPosition;
+pub(crate) use reading::{PartitionFetch, PartitionRead, Reader, Source};
 
 use super::{
     context::{ReplicaContext, is_isr_eligible},
-    leader::{FollowerFetch, LeaderState, Proposal, ProposalOutcome},
+    leader::{LeaderState, Proposal, ProposalOutcome},
     metrics::{ReplicaMetrics, TopicMetrics},
     throttle::IsThrottled,
     waiters::Waiters,
@@ -113,52 +113,6 @@ impl AppendFailure {
     }
 }
 
-/// Who reads.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Reader {
-    /// A client, up to the high watermark or (read_committed) the last stable offset.
-    Consumer { read_committed: bool },
-    /// A follower, up to the log end; what it asks for is what it has.
-    Follower { broker_id: BrokerId, broker_epoch: i64 },
-    /// Kafka's debugging consumer (replica id −2), up to the log end.
-    Debugger,
-}
-
-/// One partition of a fetch.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct PartitionFetch {
-    pub(crate) fetch_offset: i64,
-    /// −1: the reader does not know.
-    pub(crate) current_leader_epoch: i32,
-    /// −1: nothing fetched yet, or a reader that does not track it.
-    pub(crate) last_fetched_epoch: i32,
-    /// The partition's own limit in bytes.
-    pub(crate) max_bytes: usize,
-}
-
-/// What a partition has for a reader.
-pub(crate) struct PartitionRead {
-    /// The records; None if the reader has to truncate first.
-    pub(crate) slice: Option<FetchSlice>,
-    /// What there was within the partition's limit, also if it began with half a batch and was left out.
-    pub(crate) available_bytes: usize,
-    pub(crate) high_watermark: i64,
-    pub(crate) last_stable_offset: i64,
-    pub(crate) log_start_offset: i64,
-    /// The aborted transactions that touch the records; None unless the reader leaves them out (read_committed).
-    pub(crate) aborted: Option<Vec<EndedTransaction>>,
-    /// Where the reader's log parts from this one (KIP-595).
-    pub(crate) diverging: Option<EpochEndOffset>,
-    /// The reader is a replica that a reassignment adds.
-    pub(crate) is_for_added: bool,
-}
-
-impl PartitionRead {
-    pub(crate) fn size_bytes(&self) -> usize {
-        self.slice.as_ref().map_or(0, |slice| slice.size_bytes)
-    }
-}
-
 /// A replica of a partition on this broker.
 pub struct Partition {
     id: TopicIdPartition,
@@ -176,7 +130,7 @@ pub struct Partition {
     state: RwLock<State>,
     /// Woken when the log end or the role moves.
     pub(crate) log_end_moved: Waiters,
-    /// Woken when high watermark, ISR or role move.
+    /// Woken when high watermark, ISR, role or the log start of a replica move.
     pub(crate) high_watermark_moved: Waiters,
 }
 
@@ -343,13 +297,13 @@ impl Partition {
         self.wake_all();
     }
 
-    /// Brokers were fenced, unfenced or registered anew: the high watermark may wait for others now.
+    /// Brokers were fenced, unfenced or registered anew: the high watermark, and a deletion of records, may wait for others now.
     pub(crate) fn brokers_changed(&self) {
         let state = self.read_state();
         let Role::Leader(leader) = &state.role else { return };
         let moved = self.advance_high_watermark(leader, state.min_insync_replicas);
         drop(state);
-        if moved {
+        if moved || self.low_watermark().is_ok_and(|offset| offset > 0) {
             self.high_watermark_moved.wake();
         }
     }
@@ -380,6 +334,7 @@ impl Partition {
     pub(crate) fn append_as_leader(
         &self,
         records: &Bytes,
+        guard: Option<Guard>,
         required_acks: i16,
         origin: AppendOrigin,
         zstd_allowed: bool,
@@ -392,7 +347,7 @@ impl Partition {
             return Err(AppendFailure::Refused(ErrorCode::NOT_ENOUGH_REPLICAS));
         }
         let options = AppendOptions { leader_epoch: leader.leader_epoch(), origin, zstd_allowed };
-        let info = self.log().append_as_leader(records, options).map_err(AppendFailure::Log)?;
+        let info = self.log().append_guarded(records, options, guard).map_err(AppendFailure::Log)?;
         let moved = self.advance_high_watermark(leader, state.min_insync_replicas);
         let tenure = state.tenure;
         drop(state);
@@ -404,6 +359,29 @@ impl Partition {
             self.high_watermark_moved.wake();
         }
         Ok(LeaderAppend { info, tenure })
+    }
+
+    /// Lets the log start at `offset`, or at the high watermark for −1, which is returned. Followers hear of it with their next fetch.
+    pub(crate) fn delete_records(&self, offset: i64) -> Result<i64, ErrorCode> {
+        let start_offset = self.with_leader(-1, |log, _, _| {
+            let start_offset = if offset == -1 { log.high_watermark() } else { offset };
+            if !log.config().cleanup_delete {
+                return Err(ErrorCode::POLICY_VIOLATION);
+            }
+            if start_offset < 0 {
+                return Err(ErrorCode::OFFSET_OUT_OF_RANGE);
+            }
+            log.advance_log_start_offset(start_offset).map(|()| start_offset).map_err(|error| self.failed(&error))
+        })?;
+        self.wake_all();
+        Ok(start_offset)
+    }
+
+    /// The lowest log start of the replicas that are alive.
+    pub(crate) fn low_watermark(&self) -> Result<i64, ErrorCode> {
+        let (state, image) = (self.read_state(), self.context.image());
+        let is_alive = |broker_id| image.cluster.brokers.get(&broker_id).is_some_and(|broker| !broker.fenced);
+        Ok(Self::leader_in(&state.role, -1)?.low_watermark(self.log().log_start_offset(), is_alive))
     }
 
     /// Whether an append is on every in-sync replica: None while it is not, else what acks=all is answered.
@@ -443,112 +421,6 @@ impl Partition {
         match role {
             Role::Leader(leader) => Ok(leader),
             _ => Err(ErrorCode::NOT_LEADER_OR_FOLLOWER),
-        }
-    }
-
-    /// Reads for a consumer or a follower. `max_bytes` is what is left of the request's limit.
-    ///
-    /// With `records_progress` a follower's fetch counts as proof of what it has; a second look at the same request does not.
-    pub(crate) fn read(
-        &self,
-        reader: Reader,
-        fetch: &PartitionFetch,
-        max_bytes: usize,
-        min_one_batch: bool,
-        records_progress: bool,
-    ) -> Result<PartitionRead, ErrorCode> {
-        let state = self.read_state();
-        let leader = Self::leader_in(&state.role, fetch.current_leader_epoch)?;
-        // What a follower may read: nothing while it is held back.
-        let (mut follower_end, mut is_for_added) = (i64::MAX, false);
-        if let Reader::Follower { broker_id, .. } = reader {
-            if !leader.is_follower(broker_id) {
-                return Err(ErrorCode::NOT_LEADER_OR_FOLLOWER);
-            }
-            is_for_added = leader.is_adding(broker_id);
-            let may_wait = self.is_throttled.as_leader() && !leader.isr().contains(&broker_id);
-            if may_wait && self.context.throttles.leader.pause().is_some() {
-                follower_end = fetch.fetch_offset;
-            }
-        }
-        let (high_watermark, last_stable_offset) = (self.log().high_watermark(), self.log().last_stable_offset());
-        let mut read = PartitionRead {
-            slice: None,
-            available_bytes: 0,
-            high_watermark,
-            last_stable_offset,
-            log_start_offset: self.log().log_start_offset(),
-            aborted: None,
-            diverging: None,
-            is_for_added,
-        };
-        if fetch.last_fetched_epoch >= 0 {
-            let end = self.log().end_offset_for(fetch.last_fetched_epoch);
-            if end == EpochEndOffset::UNDEFINED {
-                return Err(ErrorCode::OFFSET_OUT_OF_RANGE);
-            }
-            if end.leader_epoch < fetch.last_fetched_epoch || end.end_offset < fetch.fetch_offset {
-                read.diverging = Some(end);
-                return Ok(read);
-            }
-        }
-        let limit = max_bytes.min(fetch.max_bytes);
-        let read_to = |bound_offset| {
-            let slice = self.log().read(fetch.fetch_offset, limit, bound_offset, min_one_batch);
-            slice.map(|slice| (slice, None))
-        };
-        let found = match reader {
-            Reader::Consumer { read_committed: true } => {
-                let read = self.log().read_committed(fetch.fetch_offset, limit, last_stable_offset, min_one_batch);
-                read.map(|(slice, aborted)| (slice, Some(aborted)))
-            }
-            Reader::Consumer { read_committed: false } => read_to(high_watermark),
-            Reader::Follower { .. } | Reader::Debugger => read_to(follower_end),
-        };
-        let (mut slice, aborted) = found.map_err(|error| self.failed(&error))?;
-        read.available_bytes = slice.size_bytes;
-        if slice.first_batch_incomplete {
-            // Half a batch is of no use to anyone since Fetch v3; the next request will have room for it.
-            slice.size_bytes = 0;
-        } else {
-            read.aborted = aborted;
-        }
-        read.log_start_offset = slice.log_start_offset;
-        let leader_epoch = leader.leader_epoch();
-        drop(state);
-        if let Reader::Follower { broker_id, broker_epoch } = reader
-            && records_progress
-        {
-            let progress = FollowerFetch {
-                fetch_offset: fetch.fetch_offset,
-                leader_log_end_offset: slice.log_end_offset,
-                broker_epoch,
-                now_ms: self.context.now_ms(),
-            };
-            self.record_follower_fetch(broker_id, leader_epoch, &progress);
-        }
-        read.slice = Some(slice);
-        Ok(read)
-    }
-
-    fn record_follower_fetch(&self, broker_id: BrokerId, leader_epoch: i32, progress: &FollowerFetch) {
-        let mut state = self.write_state();
-        let min_insync_replicas = state.min_insync_replicas;
-        let Role::Leader(leader) = &mut state.role else { return };
-        if leader.leader_epoch() != leader_epoch || !leader.record_fetch(broker_id, progress) {
-            return;
-        }
-        let image = self.context.image();
-        let eligible = |broker_id, broker_epoch| is_isr_eligible(&image, broker_id, broker_epoch);
-        let proposes = leader.propose_expansion(broker_id, self.log().high_watermark(), &eligible);
-        let moved = self.advance_high_watermark(leader, min_insync_replicas);
-        drop(state);
-        if proposes {
-            info!(partition = self.name(), broker_id, "proposes to expand the ISR");
-            self.context.isr_queue.push(self.id);
-        }
-        if moved {
-            self.high_watermark_moved.wake();
         }
     }
 

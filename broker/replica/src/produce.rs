@@ -3,7 +3,7 @@
 use std::{sync::Arc, time::Duration};
 
 use bytes::Bytes;
-use kedge_log::LogError;
+use kedge_log::{Guard, LogError};
 use kedge_metadata_state::TopicIdPartition;
 use kedge_protocol::{ErrorCode, batch::RecordFault};
 use tokio::time::{Instant, timeout_at};
@@ -73,12 +73,26 @@ impl ReplicaManager {
         zstd_allowed: bool,
         timeout: Duration,
     ) -> Vec<Result<Appended, ProduceFailure>> {
+        let entries = entries.into_iter().map(|(id, records)| (id, records, None));
+        self.append_guarded(entries, required_acks, origin, zstd_allowed, timeout).await
+    }
+
+    /// The same for batches that may belong to a transaction, each with its [guard](ReplicaManager::guard). Those for one partition are
+    /// appended in their order.
+    pub async fn append_guarded(
+        &self,
+        entries: impl ExactSizeIterator<Item = (TopicIdPartition, Bytes, Option<Guard>)>,
+        required_acks: i16,
+        origin: AppendOrigin,
+        zstd_allowed: bool,
+        timeout: Duration,
+    ) -> Vec<Result<Appended, ProduceFailure>> {
         let deadline = Instant::now() + timeout;
         let mut results = Vec::with_capacity(entries.len());
         let mut waiting: Vec<(usize, Arc<Partition>, LeaderAppend)> = Vec::new();
         // The records go before the wait, and with them the frame's share of the memory for requests.
-        for (place, (id, records)) in entries.into_iter().enumerate() {
-            let appended = self.append_one(id, &records, required_acks, origin, zstd_allowed);
+        for (place, (id, records, guard)) in entries.enumerate() {
+            let appended = self.append_one(id, &records, guard, required_acks, origin, zstd_allowed);
             results.push(appended.map(|(partition, append)| {
                 let appended = appended_of(&append);
                 if required_acks == -1 {
@@ -121,13 +135,14 @@ impl ReplicaManager {
         &self,
         id: TopicIdPartition,
         records: &Bytes,
+        guard: Option<Guard>,
         required_acks: i16,
         origin: AppendOrigin,
         zstd_allowed: bool,
     ) -> Result<(Arc<Partition>, LeaderAppend), ProduceFailure> {
         let metrics = &self.context.metrics;
         let partition = self.find(id).inspect_err(|code| metrics.all_topics.appended(Err(*code)))?;
-        let appended = partition.append_as_leader(records, required_acks, origin.into(), zstd_allowed);
+        let appended = partition.append_as_leader(records, guard, required_acks, origin.into(), zstd_allowed);
         let counted = match &appended {
             Ok(append) => Ok((append.new_records_count(), append.info.size_bytes)),
             Err(failure) => Err(failure.error_code()),

@@ -20,21 +20,18 @@ use std::{
 use bytes::Bytes;
 use futures_util::future::join_all;
 use kedge_metadata_state::{BrokerId, Image, TopicIdPartition};
-use kedge_net::client::{ClientError, NodeConnection};
+use kedge_net::{client::ClientError, pool::ConnectionPool};
 use kedge_protocol::{
     ErrorCode,
     batch::BatchHeader,
     messages::{
-        ProduceRequest, ProduceResponse,
+        ProduceRequest,
         produce_request::{PartitionProduceData, TopicProduceData},
         produce_response::PartitionProduceResponse,
     },
     wire::Records,
 };
-use tokio::{
-    sync::Semaphore,
-    time::{Instant, sleep},
-};
+use tokio::time::{Instant, sleep};
 
 use crate::{AppendOrigin, Appended, ProduceFailure, ReplicaManager};
 
@@ -49,8 +46,6 @@ const PAUSE: Duration = Duration::from_millis(5);
 /// How long the new leader may wait for its followers. Whoever is waited for here holds up what else its client has for this broker.
 const REPLICATED_WITHIN: Duration = Duration::from_millis(1_500);
 const ANSWERED_WITHIN: Duration = Duration::from_secs(2);
-/// Requests under way, and connections that are kept.
-const AT_ONCE: usize = 64;
 /// From the first version with zstd to the last one without hints.
 const VERSIONS: std::ops::RangeInclusive<i16> = 7..=9;
 
@@ -64,15 +59,7 @@ type Outcome = Result<Appended, ProduceFailure>;
 pub(crate) struct Relay {
     /// Partitions whose records came here although another broker leads: under which leader epoch, and until when they are passed on.
     until: Mutex<BTreeMap<TopicIdPartition, (i32, Instant)>>,
-    /// By the leader and its address.
-    idle: Mutex<Vec<((BrokerId, String), NodeConnection)>>,
-    at_once: Semaphore,
-}
-
-impl Default for Relay {
-    fn default() -> Relay {
-        Relay { until: Mutex::default(), idle: Mutex::default(), at_once: Semaphore::new(AT_ONCE) }
-    }
+    leaders: ConnectionPool,
 }
 
 fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
@@ -80,6 +67,10 @@ fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
 }
 
 impl Relay {
+    pub(crate) fn new(leaders: ConnectionPool) -> Relay {
+        Relay { until: Mutex::default(), leaders }
+    }
+
     /// Whether records for a partition that `own_id` does not lead are to be passed on.
     pub(crate) fn is_open(&self, image: &Image, own_id: BrokerId, id: TopicIdPartition) -> bool {
         let Some(partition) = image.topics.partition(&id.topic_id, id.partition_id) else { return false };
@@ -199,7 +190,12 @@ impl ReplicaManager {
             topic_data: topics.collect(),
             ..Default::default()
         };
-        let answer = self.send(image, leader, &request).await;
+        let answer = self.relay.leaders.call(image, leader, VERSIONS, &request, ANSWERED_WITHIN).await;
+        let answer = answer.map_err(|error| match error {
+            ClientError::Unreachable(_) | ClientError::NotServed { .. } | ClientError::Encode(_) => NEWS,
+            // It may have the records.
+            _ => ErrorCode::REQUEST_TIMED_OUT,
+        });
         let outcome = |(id, _): &Entry| match &answer {
             Ok(answer) => {
                 let topic = answer.responses.iter().find(|topic| topic.name == name(id));
@@ -209,42 +205,6 @@ impl ReplicaManager {
             Err(code) => Err((*code).into()),
         };
         entries.iter().map(outcome).collect()
-    }
-
-    async fn send(
-        &self,
-        image: &Image,
-        leader: BrokerId,
-        request: &ProduceRequest,
-    ) -> Result<ProduceResponse, ErrorCode> {
-        let registration = image.cluster.brokers.get(&leader);
-        let listener = registration.and_then(|leader| leader.listener(&self.config.inter_broker_listener_name));
-        let to = (leader, listener.ok_or(NEWS)?.address());
-        let _permit = self.relay.at_once.acquire().await.expect("it is never closed");
-        let idle = {
-            let mut idle = lock(&self.relay.idle);
-            let place = idle.iter().rposition(|(known, _)| *known == to);
-            place.map(|place| idle.swap_remove(place).1)
-        };
-        let mut connection = match idle {
-            Some(connection) => connection,
-            None => {
-                let connector = &self.context.connector;
-                let opened = NodeConnection::connect(connector, &to.1, RELAY_CLIENT_ID, ANSWERED_WITHIN).await;
-                opened.map_err(|_| NEWS)?.meant_for(leader)
-            }
-        };
-        let answer = connection.call_newest(VERSIONS, request, ANSWERED_WITHIN).await.map_err(|error| match error {
-            ClientError::Unreachable(_) | ClientError::NotServed { .. } | ClientError::Encode(_) => NEWS,
-            // It may have the records.
-            _ => ErrorCode::REQUEST_TIMED_OUT,
-        })?;
-        let mut idle = lock(&self.relay.idle);
-        idle.push((to, connection));
-        if idle.len() > AT_ONCE {
-            idle.remove(0);
-        }
-        Ok(answer)
     }
 }
 

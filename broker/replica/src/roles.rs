@@ -335,9 +335,6 @@ impl ReplicaManager {
                     .map(|resource| resource.resource_name.as_str()),
             );
         }
-        if let Some(line) = dynamic_configs::not_compressed(old, image, topics.iter().copied()) {
-            warn!("[Config] {line}");
-        }
         for topic in &topics {
             self.logs.set_topic_config(topic, self.topic_log_config(image, topic));
         }

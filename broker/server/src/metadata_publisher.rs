@@ -5,7 +5,11 @@
 
 use std::{collections::BTreeMap, sync::Arc};
 
-use kedge_coordinator::{groups::GroupCoordinator, internal_topics::GROUP_METADATA_TOPIC};
+use kedge_coordinator::{
+    groups::GroupCoordinator,
+    internal_topics::{GROUP_METADATA_TOPIC, TRANSACTION_STATE_TOPIC},
+    transactions::TransactionCoordinator,
+};
 use kedge_metadata_state::{BrokerId, Delta, Image, Touched};
 use kedge_net::{
     blocking::{may_block, may_take_long},
@@ -29,6 +33,8 @@ pub struct Publisher {
     pub replicas: Arc<ReplicaManager>,
     /// Groups of this broker.
     pub groups: Arc<GroupCoordinator>,
+    /// Transactional ids of this broker.
+    pub transactions: Arc<TransactionCoordinator>,
     /// Who decides what clients may do, if anybody does.
     pub authorizer: Option<Arc<AclAuthorizer>>,
     /// What its clients may take.
@@ -107,17 +113,35 @@ impl Publisher {
         self.image.store(Published { image: after.clone(), stamp });
         if !touched.is_empty() {
             self.replicas.apply(&before, &after, &touched);
-            self.tell_groups(&before, &after, &touched);
+            self.tell_coordinators(&before, &after, &touched);
         }
         if touched.security || touched.image_replaced {
             self.quotas.follow(&after.security);
         }
     }
 
-    /// Group coordinators come and go with the leadership of `__consumer_offsets`.
-    fn tell_groups(&self, before: &Image, after: &Image, touched: &Touched) {
+    /// Coordinators come and go with the leadership of their topic's partitions.
+    fn tell_coordinators(&self, before: &Image, after: &Image, touched: &Touched) {
+        for (partition, leader_epoch) in self.leadership_changes(GROUP_METADATA_TOPIC, before, after) {
+            match leader_epoch {
+                Some(leader_epoch) => self.groups.elected(partition, leader_epoch),
+                None => self.groups.resigned(partition),
+            }
+        }
+        self.groups.on_metadata(after, touched);
+        for (partition, leader_epoch) in self.leadership_changes(TRANSACTION_STATE_TOPIC, before, after) {
+            match leader_epoch {
+                Some(leader_epoch) => self.transactions.elected(partition, leader_epoch),
+                None => self.transactions.resigned(partition),
+            }
+        }
+        self.transactions.on_metadata(after);
+    }
+
+    /// The partitions of a topic that this broker leads no more, and those that it leads in another epoch now.
+    fn leadership_changes(&self, topic_name: &str, before: &Image, after: &Image) -> Vec<(i32, Option<i32>)> {
         let led = |image: &Image| -> BTreeMap<i32, i32> {
-            let topic = image.topics.get(GROUP_METADATA_TOPIC);
+            let topic = image.topics.get(topic_name);
             let partitions = topic.into_iter().flat_map(|topic| topic.partitions.iter());
             partitions
                 .filter(|(_, partition)| partition.leader == self.broker_id)
@@ -125,14 +149,8 @@ impl Publisher {
                 .collect()
         };
         let (led_before, led_after) = (led(before), led(after));
-        for index in led_before.keys().filter(|index| !led_after.contains_key(index)) {
-            self.groups.resigned(*index);
-        }
-        for (index, leader_epoch) in &led_after {
-            if led_before.get(index) != Some(leader_epoch) {
-                self.groups.elected(*index, *leader_epoch);
-            }
-        }
-        self.groups.on_metadata(after, touched);
+        let resigned = led_before.keys().filter(|index| !led_after.contains_key(index)).map(|index| (*index, None));
+        let elected = led_after.iter().filter(|(index, leader_epoch)| led_before.get(index) != Some(leader_epoch));
+        resigned.chain(elected.map(|(index, leader_epoch)| (*index, Some(*leader_epoch)))).collect()
     }
 }

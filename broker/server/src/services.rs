@@ -8,7 +8,7 @@ use std::{
 };
 
 use kedge_config::KafkaConfig;
-use kedge_coordinator::{groups::GroupCoordinator, producer_ids::ProducerIds};
+use kedge_coordinator::{groups::GroupCoordinator, producer_ids::ProducerIds, transactions::TransactionCoordinator};
 use kedge_metadata_state::BrokerId;
 use kedge_net::{clock::SharedClock, quotas::Quotas};
 use kedge_protocol::Uuid;
@@ -47,7 +47,9 @@ pub struct Broker {
     pub quotas: Arc<Quotas>,
     /// Its consumer groups.
     pub groups: Arc<GroupCoordinator>,
-    /// Producer ids for idempotent producers.
+    /// Its transactional ids.
+    pub transactions: Arc<TransactionCoordinator>,
+    /// Ids for producers.
     pub producer_ids: ProducerIds,
     /// Its answers to clients that ask for all topics.
     pub all_topics: AllTopics,

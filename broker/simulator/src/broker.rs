@@ -3,7 +3,7 @@
 use std::{collections::BTreeMap, fs, sync::Arc, time::Duration};
 
 use kedge_config::KafkaConfig;
-use kedge_coordinator::{groups::GroupCoordinator, producer_ids::ProducerIds};
+use kedge_coordinator::{groups::GroupCoordinator, producer_ids::ProducerIds, transactions::TransactionCoordinator};
 use kedge_log::{LogManager, MetaProperties, OsFileSystem};
 use kedge_metadata_state::{
     Authority, BrokerEpoch, BrokerId, Dialect, Image, MetadataVersion,
@@ -67,15 +67,25 @@ fn services(config: &Arc<KafkaConfig>, site: &Arc<Site>, agreed: &Agreed) -> Arc
         image: Arc::new(Image::empty(Dialect::kraft(MetadataVersion::LATEST))),
         stamp: SourceStamp { authority: Authority::KRaft, controller_epoch: 0, metadata_offset: -1 },
     }));
-    let replicas =
-        ReplicaManager::new(config.clone(), Arc::new(logs), image.clone(), link.clone(), connector, clock.clone());
+    let replicas = ReplicaManager::new(
+        config.clone(),
+        Arc::new(logs),
+        image.clone(),
+        link.clone(),
+        connector.clone(),
+        clock.clone(),
+    );
+    let groups = GroupCoordinator::new(config.clone(), replicas.clone(), clock.clone());
+    let transactions =
+        TransactionCoordinator::new(config, image.clone(), replicas.clone(), groups.clone(), connector, clock.clone());
     Arc::new(Broker {
         broker_id,
         cluster_id: CLUSTER_ID.to_owned(),
         config: config.clone(),
         image,
         link,
-        groups: GroupCoordinator::new(config.clone(), replicas.clone(), clock.clone()),
+        groups,
+        transactions,
         replicas,
         quotas: settings::quotas(config),
         producer_ids: ProducerIds::default(),
@@ -127,6 +137,7 @@ async fn live(services: Arc<Broker>, site: Arc<Site>, agreed: Agreed, own: Regis
         image: services.image.clone(),
         replicas: services.replicas.clone(),
         groups: services.groups.clone(),
+        transactions: services.transactions.clone(),
         authorizer: None,
         quotas: services.quotas.clone(),
         is_loaded,

@@ -17,7 +17,7 @@ use crate::{
 };
 
 /// What groups commit offsets of.
-const PLACE: Place = Place { topic: "orders", partition: 0 };
+pub(crate) const PLACE: Place = Place { topic: "orders", partition: 0 };
 
 /// Generation and member id; −1 and none of a consumer that only commits.
 type Membership = (i32, String);
@@ -103,8 +103,12 @@ pub(crate) async fn look_up(mut client: Client, witness: Arc<Witness>, group: St
 }
 
 async fn coordinator(client: &mut Client, group: &str) -> Option<i32> {
+    coordinator_of(client, 0, group).await
+}
+
+pub(crate) async fn coordinator_of(client: &mut Client, key_type: i8, key: &str) -> Option<i32> {
     let broker_id = client.any_broker();
-    let request = FindCoordinatorRequest { key: group.to_owned(), ..Default::default() };
+    let request = FindCoordinatorRequest { key: key.to_owned(), key_type, ..Default::default() };
     let answer = client.ask(broker_id, 2, &request).await.ok()?;
     (answer.error_code == 0).then_some(answer.node_id)
 }

@@ -1,7 +1,7 @@
 //! The data path, simulated: three brokers, two controllers and their clients on one thread, from one seed, on a clock of their own, with
 //! everything going wrong that can.
 //!
-//! Production code under test: the handlers of `kedge-server`, its dispatch, connections, replicas, group coordinators and controllers, and
+//! Production code under test: the handlers of `kedge-server`, its dispatch, connections, replicas, coordinators and controllers, and
 //! `kedge-log` on real files. Models: the network ([`MemoryNetwork`](kedge_net::connector::memory::MemoryNetwork)), the store that the
 //! controllers agree by (`MemoryCluster`), clients. A process is a runtime ([`process`]): dropped where it stands, it was killed. What clients
 //! are told goes to the [`oracle`].
@@ -16,6 +16,7 @@
 mod broker;
 mod client;
 mod groups;
+mod ledger;
 mod load;
 mod oracle;
 mod plan;
@@ -23,5 +24,6 @@ mod process;
 mod quorum;
 mod site;
 mod tests;
+mod transactions;
 mod witness;
 mod world;

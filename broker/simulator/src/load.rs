@@ -31,15 +31,16 @@ use crate::{
 pub(crate) struct Topic {
     pub(crate) name: &'static str,
     pub(crate) partitions: i32,
+    pub(crate) replicas: i16,
     pub(crate) min_insync_replicas: usize,
     /// A replica that lags may lead if no other is left: nothing is promised.
     pub(crate) is_unclean: bool,
 }
 
 pub(crate) const TOPICS: [Topic; 3] = [
-    Topic { name: "orders", partitions: 2, min_insync_replicas: 2, is_unclean: false },
-    Topic { name: "events", partitions: 1, min_insync_replicas: 1, is_unclean: false },
-    Topic { name: "clicks", partitions: 1, min_insync_replicas: 1, is_unclean: true },
+    Topic { name: "orders", partitions: 2, replicas: 3, min_insync_replicas: 2, is_unclean: false },
+    Topic { name: "events", partitions: 1, replicas: 3, min_insync_replicas: 1, is_unclean: false },
+    Topic { name: "clicks", partitions: 1, replicas: 3, min_insync_replicas: 1, is_unclean: true },
 ];
 
 /// Partitions of topics that promise something, or of all.
@@ -55,7 +56,7 @@ pub(crate) async fn create(mut client: Client, witness: Arc<Witness>, topic: &'s
         topics: vec![CreatableTopic {
             name: topic.name.to_owned(),
             num_partitions: topic.partitions,
-            replication_factor: 3,
+            replication_factor: topic.replicas,
             configs: vec![
                 config("min.insync.replicas", topic.min_insync_replicas.to_string()),
                 config("unclean.leader.election.enable", topic.is_unclean.to_string()),
@@ -143,7 +144,7 @@ pub(crate) async fn produce(
         values.iter().for_each(|value| batch.append(BEGINNING_MS, None, Some(value.as_bytes()), &[]));
         let batch = batch.build();
         loop {
-            let sent = send(&mut client, place, acks, &batch).await;
+            let sent = send(&mut client, place, None, acks, &batch).await;
             if sent == Err(Some(ErrorCode::NOT_LEADER_OR_FOLLOWER)) {
                 witness.tell(format_args!("{place} has another leader"));
             }
@@ -189,11 +190,17 @@ async fn producer_id(client: &mut Client) -> (i64, i16) {
 }
 
 /// The base offset, or what the broker answered, if it did.
-async fn send(client: &mut Client, place: Place, acks: i16, batch: &Bytes) -> Result<i64, Option<ErrorCode>> {
+pub(crate) async fn send(
+    client: &mut Client,
+    place: Place,
+    transactional_id: Option<&str>,
+    acks: i16,
+    batch: &Bytes,
+) -> Result<i64, Option<ErrorCode>> {
     let (leader_id, _) = client.leader(place).await.ok_or(None)?;
     let data = PartitionProduceData { index: place.partition, records: Some(Records::Bytes(batch.clone())) };
     let request = ProduceRequest {
-        transactional_id: None,
+        transactional_id: transactional_id.map(str::to_owned),
         acks,
         timeout_ms: PATIENCE.as_millis() as i32 / 2,
         topic_data: vec![TopicProduceData { name: place.topic.to_owned(), partition_data: vec![data] }],

@@ -94,6 +94,8 @@ impl Agreed {
     pub(crate) fn depose(&self) {
         if let Some(leader_id) = self.leader.borrow().leader_id {
             self.cluster.inject(leader_id, MemoryFault::ExpireSession);
+            // A change of leader takes an offset, which brokers see and have to reach.
+            self.cluster.foreign_edit(Vec::new());
         }
     }
 

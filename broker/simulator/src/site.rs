@@ -124,6 +124,9 @@ impl Site {
              offsets.topic.num.partitions=2\n\
              offsets.load.buffer.size=200\n\
              offsets.commit.timeout.ms=1000\n\
+             transaction.state.log.num.partitions=3\n\
+             transaction.state.log.load.buffer.size=500\n\
+             transaction.abort.timed.out.transaction.cleanup.interval.ms=500\n\
              broker.heartbeat.interval.ms=200\n\
              broker.session.timeout.ms=1000\n\
              replica.lag.time.max.ms=1000\n\

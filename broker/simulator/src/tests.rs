@@ -29,12 +29,23 @@ const WAYPOINTS: &[&str] = &[
 /// `KEDGE_SIMULATOR_SEEDS` asks for more than the usual two hundred.
 #[test]
 fn every_seed_ends_well() {
+    all_end_well(How::default(), WAYPOINTS);
+}
+
+#[test]
+fn every_transaction_ends_as_its_producer_was_told() {
+    let waypoints =
+        ["is committed", "is aborted", "is fenced", "dies in a transaction", "meets Some(INVALID_TXN_STATE"];
+    all_end_well(How { has_transactions: true, ..How::default() }, &waypoints);
+}
+
+fn all_end_well(how: How, waypoints: &[&str]) {
     let seeds = std::env::var("KEDGE_SIMULATOR_SEEDS").ok().and_then(|seeds| seeds.parse().ok()).unwrap_or(SEEDS);
     let next = AtomicU64::new(0);
-    let missed = Mutex::new(WAYPOINTS.to_vec());
+    let missed = Mutex::new(waypoints.to_vec());
     let worker = || {
         while let Some(seed) = Some(next.fetch_add(1, Ordering::Relaxed)).filter(|seed| *seed < seeds) {
-            let trace = run(seed, How::default())?;
+            let trace = run(seed, how)?;
             missed.lock().unwrap().retain(|waypoint| !trace.iter().any(|line| line.contains(waypoint)));
         }
         Ok(())
@@ -56,12 +67,14 @@ fn nothing_is_lost_while_replicas_come_and_go() {
     }
 }
 
-/// Replays the seed named in the environment, with its trace; seed 0 if none is. With `KEDGE_SIMULATOR_MOVES` replicas come and go.
+/// Replays the seed named in the environment, with its trace; seed 0 if none is. With `KEDGE_SIMULATOR_MOVES` replicas come and go,
+/// with `KEDGE_SIMULATOR_TRANSACTIONS` producers are transactional.
 #[test]
 fn one_seed() {
     let seed = std::env::var("KEDGE_SIMULATOR_SEED").ok().and_then(|seed| seed.parse().ok()).unwrap_or(0);
     let has_moves = std::env::var_os("KEDGE_SIMULATOR_MOVES").is_some();
-    match run(seed, How { has_moves, is_told: true, ..How::default() }) {
+    let has_transactions = std::env::var_os("KEDGE_SIMULATOR_TRANSACTIONS").is_some();
+    match run(seed, How { has_moves, has_transactions, is_told: true, ..How::default() }) {
         Ok(trace) => println!("{}", trace.join("\n")),
         Err(failure) => panic!("{}\n{failure}", failure.trace.join("\n")),
     }
@@ -80,9 +93,16 @@ fn the_same_seed_is_the_same_run() {
 
 #[track_caller]
 fn is_found(bug: PlantedBug, symptom: &str) {
-    let found = (0..SEEDS).find_map(|seed| run(seed, How { bug: Some(bug), ..How::default() }).err());
-    let failure = found.unwrap_or_else(|| panic!("{bug:?} was not found by {SEEDS} seeds"));
-    assert!(failure.problem.contains(symptom), "{bug:?} showed as {failure}");
+    is_found_in(How::default(), bug, symptom);
+}
+
+#[track_caller]
+fn is_found_in(how: How, bug: PlantedBug, symptom: &str) {
+    let mut failures = (0..SEEDS).filter_map(|seed| run(seed, How { bug: Some(bug), ..how }).err());
+    assert!(
+        failures.any(|failure| failure.problem.contains(symptom)),
+        "{bug:?} did not show as {symptom:?} in {SEEDS} seeds"
+    );
 }
 
 #[test]
@@ -108,4 +128,17 @@ fn a_follower_that_keeps_its_tail_is_found() {
 #[test]
 fn groups_that_are_read_in_part_are_found() {
     is_found(PlantedBug::GroupsAreReadInPart, "and is told");
+}
+
+#[test]
+fn mistakes_in_transactions_are_found() {
+    for (bug, symptom) in [
+        (PlantedBug::NobodyVerifies, "teller-"),
+        (PlantedBug::PendingOffsetsAreNotLoaded, "and is told"),
+        (PlantedBug::FailedWriteStaysPending, "does not come to rest"),
+        (PlantedBug::UnseenIsDeleted, "teller-"),
+        (PlantedBug::MarkerIsNotWaitedFor, "teller-"),
+    ] {
+        is_found_in(How { has_transactions: true, ..How::default() }, bug, symptom);
+    }
 }

@@ -27,6 +27,7 @@ use crate::{
     process::Process,
     quorum::{self, Agreed},
     site::{self, Site, ip},
+    transactions,
     witness::Witness,
 };
 
@@ -65,6 +66,8 @@ pub(crate) struct How {
     pub(crate) bug: Option<PlantedBug>,
     /// Replicas are taken away and given back.
     pub(crate) has_moves: bool,
+    /// The clients are transactional producers.
+    pub(crate) has_transactions: bool,
     /// The trace has the brokers' own log.
     pub(crate) is_told: bool,
 }
@@ -165,7 +168,7 @@ impl World {
 
     fn live(mut self) -> Checked {
         BROKERS.into_iter().for_each(|broker_id| self.start(broker_id));
-        for topic in &TOPICS {
+        for topic in TOPICS.iter().chain(self.transactional_topics()) {
             self.client("admin", |client, witness| load::create(client, witness, topic));
         }
         self.run_until("no topics", |world| world.witness.is_idle())?;
@@ -187,6 +190,7 @@ impl World {
         self.run_until("does not come to rest", World::is_at_rest)?;
         BROKERS.into_iter().for_each(|broker_id| self.tell_deeds(broker_id));
         self.check_logs()?;
+        self.check_transactions()?;
         self.check_groups()?;
         // Who takes the groups over has to read them all.
         let image = self.agreed.cluster.image();
@@ -235,7 +239,27 @@ impl World {
         self.clients.within(|| drop(tokio::spawn(work)));
     }
 
+    fn transactional_topics(&self) -> &'static [load::Topic] {
+        if self.how.has_transactions { &transactions::TOPICS } else { &[] }
+    }
+
+    /// Every replica of these topics.
+    fn transactional_logs(&self) -> impl Iterator<Item = (Place, Arc<PartitionLog>)> {
+        let topics = self.transactional_topics().iter();
+        let places =
+            topics.flat_map(|topic| (0..topic.partitions).map(|partition| Place { topic: topic.name, partition }));
+        places.flat_map(move |place| {
+            BROKERS.into_iter().filter_map(move |broker_id| Some((place, self.log(broker_id, place)?)))
+        })
+    }
+
     fn begin_load(&mut self) {
+        if self.how.has_transactions {
+            for index in 0..transactions::PRODUCERS {
+                self.client("teller", |client, witness| transactions::produce(client, witness, index));
+            }
+            return self.read("early");
+        }
         let kept: Vec<Place> = places(false).collect();
         for (number, place) in places(true).enumerate() {
             let mut kinds = vec![("plain", Producing::Plain(-1)), ("hasty", Producing::Plain(1))];
@@ -347,11 +371,15 @@ impl World {
         Ok(())
     }
 
-    /// All clients have finished, every replica is in the ISR and has everything, and consumers have read it.
+    /// All clients have finished, every replica is in the ISR and has everything, consumers have read it, and no transaction is open.
     fn is_at_rest(&self) -> bool {
         let image = self.agreed.cluster.image();
-        let mut partitions = image.topics.by_id.values().flat_map(|topic| topic.partitions.values());
-        let is_whole = partitions.all(|partition| partition.leader >= 0 && partition.isr.len() == BROKERS.len());
+        let is_whole = image.topics.by_id.values().all(|topic| {
+            let own = self.transactional_topics().iter().find(|own| own.name == topic.name);
+            let replicas = own.map_or(BROKERS.len(), |own| own.replicas as usize);
+            topic.partitions.values().all(|partition| partition.leader >= 0 && partition.isr.len() == replicas)
+        });
+        let is_stable = self.transactional_logs().all(|(_, log)| log.last_stable_offset() == log.log_end_offset());
         let is_replicated = |place: Place| {
             let logs: Vec<_> = BROKERS.into_iter().filter_map(|broker_id| self.log(broker_id, place)).collect();
             let end = self.end(BROKERS[0], place);
@@ -362,7 +390,7 @@ impl World {
             let end = self.end(BROKERS[0], place);
             ["early", "late"].iter().all(|reader| self.witness.report(|oracle| oracle.position(reader, place)) == end)
         };
-        self.witness.is_idle() && is_whole && places(true).all(is_replicated) && places(false).all(is_read)
+        self.witness.is_idle() && is_whole && is_stable && places(true).all(is_replicated) && places(false).all(is_read)
     }
 
     /// Replicas are equal byte for byte, and have all that was promised.
@@ -381,6 +409,18 @@ impl World {
             }
         }
         Ok(())
+    }
+
+    /// Every transaction ended as its producer was told, and its group is where the last committed one left it.
+    fn check_transactions(&self) -> Checked {
+        let bytes = |log: Arc<PartitionLog>| log.read(0, usize::MAX, i64::MAX, true).and_then(|all| all.read_bytes());
+        let logs =
+            self.transactional_logs().map(|(place, log)| (place, bytes(log).expect("the log can be read").to_vec()));
+        let logs = logs.collect();
+        self.witness.report(|oracle| {
+            oracle.ledger.ends_with(&logs)?.iter().for_each(|(group, offset)| oracle.committed(group, *offset, true));
+            Ok(())
+        })
     }
 
     /// Whoever coordinates the groups now knows where they are.

@@ -29,6 +29,9 @@ use crate::{metadata_quorum::CONTROLLERS, servers};
 const CALL_DEADLINE: Duration = Duration::from_secs(60);
 /// Pause before another try.
 const RETRY_PAUSE: Duration = Duration::from_millis(100);
+/// Key types of FindCoordinator.
+const GROUP: i8 = 0;
+const TRANSACTION: i8 = 1;
 /// No limit on the version of a request.
 pub(crate) const ANY_VERSION: i16 = i16::MAX;
 
@@ -43,6 +46,10 @@ pub(crate) enum Target<'a> {
     Broker(i32),
     /// The coordinator of a group.
     CoordinatorOf(&'a str),
+    /// The coordinator of a transactional id.
+    CoordinatorOfTransaction(&'a str),
+    /// The leader of a topic's partition.
+    LeaderOf(&'a str, i32),
 }
 
 /// The way to a cluster.
@@ -59,7 +66,8 @@ pub(crate) struct AdminClient {
     /// Addresses by broker id, as the cluster last told.
     brokers: BTreeMap<i32, String>,
     controller: Option<i32>,
-    coordinators: HashMap<String, i32>,
+    /// By key type and key.
+    coordinators: HashMap<(i8, String), i32>,
     peers: HashMap<String, Peer>,
     /// Addresses whose failure was told.
     told: Vec<String>,
@@ -194,8 +202,13 @@ impl AdminClient {
 
     /// `host:port  (id)` of a group's coordinator, as far as it is known.
     pub(super) fn coordinator_text(&self, group: &str) -> String {
-        let id = self.coordinators.get(group).copied().unwrap_or(-1);
+        let id = self.coordinators.get(&(GROUP, group.to_owned())).copied().unwrap_or(-1);
         format!("{}  ({id})", self.brokers.get(&id).map_or("", String::as_str))
+    }
+
+    /// The coordinator of a transactional id, as far as it is known.
+    pub(super) fn coordinator_of_transaction(&self, transactional_id: &str) -> i32 {
+        self.coordinators.get(&(TRANSACTION, transactional_id.to_owned())).copied().unwrap_or(-1)
     }
 
     /// Drops every connection: one may stand in the middle of an answer.
@@ -205,7 +218,7 @@ impl AdminClient {
 
     /// Forgets who coordinates a group, after an answer that says so.
     pub(super) fn forget_coordinator_of(&mut self, group: &str) {
-        self.coordinators.remove(group);
+        self.forget(Target::CoordinatorOf(group));
     }
 
     /// Whether the broker that such a request would go to serves it.
@@ -257,7 +270,9 @@ impl AdminClient {
             let wanted = match target {
                 Target::Any => None,
                 Target::Broker(id) => Some(id),
-                Target::CoordinatorOf(group) => self.coordinator_of(group, give_up_at).await?,
+                Target::CoordinatorOf(group) => self.coordinator_of(GROUP, group, give_up_at).await?,
+                Target::CoordinatorOfTransaction(id) => self.coordinator_of(TRANSACTION, id, give_up_at).await?,
+                Target::LeaderOf(topic, partition) => Some(Box::pin(self.leader_of(topic, partition)).await?),
                 // A broker that names no controller forwards what is for it.
                 Target::Controller => self.controller.or_else(|| self.brokers.keys().next().copied()),
             };
@@ -310,16 +325,24 @@ impl AdminClient {
         }
     }
 
-    async fn coordinator_of(&mut self, group: &str, give_up_at: Instant) -> Result<Option<i32>, ToolError> {
-        if let Some(id) = self.coordinators.get(group) {
+    /// −1 while there is none.
+    async fn leader_of(&mut self, topic: &str, partition: i32) -> Result<i32, ToolError> {
+        let topic = self.metadata(Some(&[topic.to_owned()])).await?.topics.into_iter().next().unwrap_or_default();
+        let found = topic.partitions.iter().find(|it| it.partition_index == partition);
+        let code = if topic.error_code == 0 { ErrorCode::UNKNOWN_TOPIC_OR_PARTITION.0 } else { topic.error_code };
+        found.map(|partition| partition.leader_id).ok_or_else(|| exception(code, None))
+    }
+
+    async fn coordinator_of(&mut self, key_type: i8, key: &str, give_up_at: Instant) -> Result<Option<i32>, ToolError> {
+        if let Some(id) = self.coordinators.get(&(key_type, key.to_owned())) {
             return Ok(Some(*id));
         }
         // Version 4 and later ask for several groups at once; one is enough here.
-        let make = |_| FindCoordinatorRequest { key: group.to_owned(), ..Default::default() };
+        let make = |_| FindCoordinatorRequest { key: key.to_owned(), key_type, ..Default::default() };
         let found = Box::pin(self.call(Target::Any, 3, make, |_| false)).await?;
         match ErrorCode(found.error_code) {
             ErrorCode::NONE => {
-                self.coordinators.insert(group.to_owned(), found.node_id);
+                self.coordinators.insert((key_type, key.to_owned()), found.node_id);
                 Ok(Some(found.node_id))
             }
             ErrorCode::COORDINATOR_NOT_AVAILABLE | ErrorCode::COORDINATOR_LOAD_IN_PROGRESS => {
@@ -347,10 +370,9 @@ impl AdminClient {
 
     fn forget(&mut self, target: Target<'_>) {
         match target {
-            Target::Any => {}
-            Target::CoordinatorOf(group) => {
-                self.coordinators.remove(group);
-            }
+            Target::Any | Target::LeaderOf(..) => {}
+            Target::CoordinatorOf(group) => drop(self.coordinators.remove(&(GROUP, group.to_owned()))),
+            Target::CoordinatorOfTransaction(id) => drop(self.coordinators.remove(&(TRANSACTION, id.to_owned()))),
             Target::Controller | Target::Broker(_) => {
                 self.brokers.clear();
                 self.controller = None;

@@ -12,6 +12,7 @@ pub mod cluster;
 pub mod configs;
 pub mod consume;
 pub mod delegation_tokens;
+pub mod delete_records;
 pub mod dump_log;
 pub mod get_offsets;
 pub mod groups;
@@ -27,6 +28,7 @@ mod schema_json;
 mod servers;
 mod topic_filter;
 pub mod topics;
+pub mod transactions;
 
 use std::{future::Future, path::Path};
 

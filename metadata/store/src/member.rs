@@ -191,8 +191,6 @@ pub enum MigrationZnode {
 pub struct UncarriedCounts {
     /// Queued topic deletions.
     pub deletions: usize,
-    /// Partitions of `__transaction_state`.
-    pub transaction_partitions: usize,
     /// Passwords of brokers' configs that cannot be decoded here.
     pub encoded_configs: usize,
 }

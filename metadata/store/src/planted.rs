@@ -24,6 +24,16 @@ pub enum PlantedBug {
     FollowerKeepsItsTail,
     /// A coordinator takes groups over without reading them to the end.
     GroupsAreReadInPart,
+    /// A transaction coordinator takes a partition whose leader it does not see for deleted.
+    UnseenIsDeleted,
+    /// A leader answers for a marker that its followers do not have yet.
+    MarkerIsNotWaitedFor,
+    /// A group coordinator loses the offsets of open transactions when it loads.
+    PendingOffsetsAreNotLoaded,
+    /// A leader takes a transaction's records without asking its coordinator (before KIP-890).
+    NobodyVerifies,
+    /// A transaction coordinator goes on waiting for a write that has failed (KAFKA-7519).
+    FailedWriteStaysPending,
 }
 
 thread_local! {

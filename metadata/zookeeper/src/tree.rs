@@ -221,11 +221,8 @@ pub fn merged(known: &ReadTree, part: ReadTree, topic_names: &BTreeSet<String>) 
         configs.by_resource.keys().filter(|resource| is_broker(resource)).cloned().collect();
     brokers.iter().for_each(|resource| drop(configs.by_resource.remove(resource)));
     configs.by_resource.extend(part.image.configs.by_resource.clone());
-    let mut uncarried = part.uncarried;
-    uncarried.transaction_partitions = topics.get(TRANSACTION_STATE_TOPIC).map_or(0, |topic| topic.partitions.len());
     Some(ReadTree {
         image: Image { topics, configs, ..part.image },
-        uncarried,
         highest_stamp: known.highest_stamp.max(part.highest_stamp),
         ..part
     })
@@ -348,12 +345,7 @@ fn partition_image(
     partition
 }
 
-/// Name of the topic whose partitions hold transaction coordinators' state.
-const TRANSACTION_STATE_TOPIC: &str = "__transaction_state";
-
 fn count_uncarried(image: &Image, uncarried: &mut UncarriedCounts) {
-    let transactions = image.topics.get(TRANSACTION_STATE_TOPIC);
-    uncarried.transaction_partitions = transactions.map_or(0, |topic| topic.partitions.len());
     let configs = image.configs.by_resource.iter();
     uncarried.encoded_configs = configs
         .filter(|(resource, _)| resource.resource_type == ConfigResourceType::Broker)

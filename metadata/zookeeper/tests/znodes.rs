@@ -162,7 +162,7 @@ fn what_cannot_be_carried_is_counted() {
     }
     let read = read_image(&tree);
     assert!(read.bad.is_empty(), "{:?}", read.bad);
-    let expected = UncarriedCounts { deletions: 1, transaction_partitions: 3, encoded_configs: 1 };
+    let expected = UncarriedCounts { deletions: 1, encoded_configs: 1 };
     assert_eq!(read.uncarried, expected);
     let request =
         |partition| ReassignmentRequest { topic: "__transaction_state".to_owned(), partition, replicas: vec![2] };

@@ -221,7 +221,7 @@ fn something_uncarriable_under_the_claim_gives_the_cluster_back() {
     while world.driver.state() != DriverState::Seizing {
         world.work();
     }
-    world.findings.uncarried.transaction_partitions = 1;
+    world.findings.uncarried.deletions = 1;
     world.run();
     assert_eq!(world.driver.state(), DriverState::Prepared);
     assert_eq!(world.driver.status().word.to_string(), "blocked(KM507)");

@@ -172,7 +172,6 @@ fn why(proof: &Proof) -> Vec<String> {
 fn larger(a: &UncarriedCounts, b: &UncarriedCounts) -> UncarriedCounts {
     UncarriedCounts {
         deletions: a.deletions.max(b.deletions),
-        transaction_partitions: a.transaction_partitions.max(b.transaction_partitions),
         encoded_configs: a.encoded_configs.max(b.encoded_configs),
     }
 }

@@ -71,8 +71,6 @@ const DELETE_TOPICS: &str = "/admin/delete_topics";
 const BROKER_IDS: &str = "/brokers/ids";
 /// `/config/brokers` name of the default for all brokers.
 const DEFAULT_ENTITY: &str = "<default>";
-/// The topic of the transaction coordinators.
-const TRANSACTION_STATE: &str = "__transaction_state";
 
 /// The ensemble at `connect` (`host:port,…/chroot`), for somebody who has the keys of a node or of a client.
 ///
@@ -427,7 +425,6 @@ fn migration_znode(migration: &MigrationSummary) -> MigrationZnode {
 fn uncarried(summary: &Summary) -> UncarriedCounts {
     UncarriedCounts {
         deletions: summary.deletions.len(),
-        transaction_partitions: summary.topics.get(TRANSACTION_STATE).map_or(0, |topic| topic.partitions.len()),
         // Whether they can be decoded the controllers know.
         encoded_configs: 0,
     }

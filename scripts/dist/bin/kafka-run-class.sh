@@ -11,6 +11,8 @@ case "${class##*.}" in
     ConsoleProducer) tool=produce ;;
     BrokerApiVersionsCommand) tool=broker-api-versions ;;
     ClusterTool) tool=cluster ;;
+    TransactionsCommand) tool=transactions ;;
+    DeleteRecordsCommand) tool=delete-records ;;
     LogDirsCommand) tool=log-dirs ;;
     LeaderElectionCommand) tool=leader-election ;;
     ReassignPartitionsCommand) tool=reassign ;;

@@ -14,6 +14,7 @@ const COMBINED_READERS: &[(&str, &str)] = &[
     ("authorizer.zookeeper.url", "Place::read"),
     ("broker.id", ".node_id"),
     ("broker.id.generation.enable", "\"broker.id.generation.enable\""),
+    ("compression.type", "config.compression"),
     ("config.providers", "PROVIDERS"),
     ("connections.max.reauth.ms", "\"connections.max.reauth.ms\""),
     ("controller.listener.names", ".controller_listener_names"),
@@ -149,8 +150,8 @@ const TUTORIAL_KEYS: &[(&str, Seen)] = &[
         "offsets.topic.replication.factor",
         Seen::Honoured(&["the_offsets_topic_is_created_by_its_keys", "a_shortage_of_brokers_is_told_in_apaches_words"]),
     ),
-    ("transaction.state.log.replication.factor", Seen::Accepted),
-    ("transaction.state.log.min.isr", Seen::Accepted),
+    ("transaction.state.log.replication.factor", Seen::Honoured(&["other_topics_are_created_by_this_brokers_keys"])),
+    ("transaction.state.log.min.isr", Seen::Honoured(&["other_topics_are_created_by_this_brokers_keys"])),
     ("log.retention.check.interval.ms", Seen::Honoured(&["settings_reach_their_parts"])),
     ("group.initial.rebalance.delay.ms", Seen::Honoured(&["a_group_forms_and_a_silent_member_is_dropped"])),
 ];

@@ -1,18 +1,25 @@
 //! The groups of one partition of `__consumer_offsets`, as a machine without IO: requests, passing time and finished
 //! writes go in, answers and records to write come out. Pure; time and fresh member ids are arguments.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    convert::Infallible,
+};
 
 use bytes::Bytes;
 use kedge_protocol::ErrorCode;
 
+pub use super::calls::{
+    CommitRequest, GroupDescription, JoinReply, JoinRequest, JoinedMember, MemberDescription, Reply, SyncReply,
+    SyncRequest,
+};
 use super::{
     group::{CommittedOffset, Group, GroupState, TopicPartition},
     records::{LoadedGroups, Loader},
 };
 use crate::{
     internal_topics::GROUP_METADATA_TOPIC,
-    machine::{self, KeyedRecord, Machine, WaiterId, Write},
+    machine::{self, Framing, KeyedRecord, Machine, Marker, WaiterId, Write},
 };
 
 /// What fits a string of a record. Everything that comes off the wire does, but for client ids, which grow when bad UTF-8 in them is
@@ -36,145 +43,6 @@ pub struct Settings {
     pub offsets_retention_ms: i64,
 }
 
-/// JoinGroup, the versions' differences resolved.
-#[derive(Clone, Debug, Default, PartialEq)]
-pub struct JoinRequest {
-    /// The group.
-    pub group_id: String,
-    /// Empty for a member that has none yet.
-    pub member_id: String,
-    /// The member id to give out if the request brings none.
-    pub fresh_member_id: String,
-    /// From the request header.
-    pub client_id: String,
-    /// With a leading `/`.
-    pub client_host: String,
-    /// How long the member may stay silent.
-    pub session_timeout_ms: i32,
-    /// How long it may take to rejoin.
-    pub rebalance_timeout_ms: i32,
-    /// `consumer` or another.
-    pub protocol_type: String,
-    /// With metadata, the preferred one first.
-    pub protocols: Vec<(String, Bytes)>,
-    /// KIP-394 (v4+): a member without an id gets one and must come back with it.
-    pub requires_known_member_id: bool,
-}
-
-/// A member as the leader of a group sees it.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct JoinedMember {
-    /// Its id.
-    pub member_id: String,
-    /// Its instance id, if static.
-    pub group_instance_id: Option<String>,
-    /// Its metadata for the elected protocol.
-    pub metadata: Bytes,
-}
-
-/// The answer to JoinGroup.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct JoinReply {
-    /// The error, or NONE.
-    pub error: ErrorCode,
-    /// −1 with an error.
-    pub generation_id: i32,
-    /// None with an error.
-    pub protocol_type: Option<String>,
-    /// None with an error.
-    pub protocol_name: Option<String>,
-    /// Member id of the leader.
-    pub leader: String,
-    /// The member's id.
-    pub member_id: String,
-    /// For the leader alone.
-    pub members: Vec<JoinedMember>,
-}
-
-impl JoinReply {
-    /// A refusal.
-    pub fn refused(error: ErrorCode, member_id: &str) -> JoinReply {
-        JoinReply {
-            error,
-            generation_id: -1,
-            protocol_type: None,
-            protocol_name: None,
-            leader: String::new(),
-            member_id: member_id.to_owned(),
-            members: Vec::new(),
-        }
-    }
-}
-
-/// SyncGroup.
-#[derive(Clone, Debug, Default, PartialEq)]
-pub struct SyncRequest {
-    /// The group.
-    pub group_id: String,
-    /// The generation the member joined.
-    pub generation_id: i32,
-    /// The member.
-    pub member_id: String,
-    /// Its instance id, if static.
-    pub group_instance_id: Option<String>,
-    /// v5+: must be the group's.
-    pub protocol_type: Option<String>,
-    /// v5+: must be the generation's.
-    pub protocol_name: Option<String>,
-    /// From the leader: assignment by member id.
-    pub assignments: BTreeMap<String, Bytes>,
-}
-
-/// The answer to SyncGroup.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct SyncReply {
-    /// The error, or NONE.
-    pub error: ErrorCode,
-    /// None with an error.
-    pub protocol_type: Option<String>,
-    /// None with an error.
-    pub protocol_name: Option<String>,
-    /// Empty with an error.
-    pub assignment: Bytes,
-}
-
-impl SyncReply {
-    /// A refusal.
-    pub fn refused(error: ErrorCode) -> SyncReply {
-        SyncReply { error, protocol_type: None, protocol_name: None, assignment: Bytes::new() }
-    }
-}
-
-/// OffsetCommit; partitions that do not exist have been sorted out.
-#[derive(Clone, Debug, Default, PartialEq)]
-pub struct CommitRequest {
-    /// The group; may be empty.
-    pub group_id: String,
-    /// Negative for a consumer that assigns itself.
-    pub generation_id: i32,
-    /// Empty for a consumer that assigns itself.
-    pub member_id: String,
-    /// Its instance id, if static.
-    pub group_instance_id: Option<String>,
-    /// What to commit.
-    pub offsets: Vec<(TopicPartition, CommittedOffset)>,
-}
-
-/// An answer to a parked request.
-#[derive(Clone, Debug, PartialEq)]
-pub enum Reply {
-    /// To JoinGroup.
-    Join(JoinReply),
-    /// To SyncGroup.
-    Sync(SyncReply),
-    /// To OffsetCommit: a code for each offset, in the request's order.
-    Commit(Vec<ErrorCode>),
-    /// To DeleteGroups.
-    Delete(ErrorCode),
-    /// To OffsetDelete: a code for each partition, in the request's order, or one for the group.
-    DeleteOffsets(Result<Vec<ErrorCode>, ErrorCode>),
-}
-
 /// What becomes true once records are in the log.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Then {
@@ -187,10 +55,23 @@ pub enum Then {
         /// By member id, every member named.
         assignments: BTreeMap<String, Bytes>,
     },
-    /// Offsets become visible.
+    /// A static member that has started again goes on under its new id.
+    Replace {
+        /// The group.
+        group_id: String,
+        /// Who waits.
+        waiter: WaiterId,
+        /// What it is told, unless a rebalance has begun.
+        reply: Box<JoinReply>,
+    },
+    /// A transaction is over.
+    Mark(Marker, WaiterId),
+    /// Offsets become visible, or wait for the end of their transaction.
     Commit {
         /// The group.
         group_id: String,
+        /// Whose transaction.
+        producer_id: Option<i64>,
         /// Who waits.
         waiter: WaiterId,
         /// One for each record, in order.
@@ -221,37 +102,7 @@ pub enum Then {
 }
 
 /// What the machine wants done.
-pub type Effect = machine::Effect<Reply, Then>;
-
-/// One group as DescribeGroups shows it.
-#[derive(Clone, Debug, PartialEq)]
-pub struct GroupDescription {
-    /// State name.
-    pub state: GroupState,
-    /// Empty if none.
-    pub protocol_type: String,
-    /// Only when stable.
-    pub protocol_name: String,
-    /// Members; metadata only when stable.
-    pub members: Vec<MemberDescription>,
-}
-
-/// One member as DescribeGroups shows it.
-#[derive(Clone, Debug, PartialEq)]
-pub struct MemberDescription {
-    /// Its id.
-    pub member_id: String,
-    /// Its instance id, if static.
-    pub group_instance_id: Option<String>,
-    /// Its client id.
-    pub client_id: String,
-    /// Its address, with a leading `/`.
-    pub client_host: String,
-    /// Metadata for the group's protocol.
-    pub metadata: Bytes,
-    /// Its assignment.
-    pub assignment: Bytes,
-}
+pub type Effect = machine::Effect<Reply, Then, Infallible>;
 
 /// The groups of one partition.
 #[derive(Debug)]
@@ -263,6 +114,8 @@ pub struct Core {
     /// (deadline in ms, group): one entry for each group that waits for something.
     deadlines: BTreeSet<(i64, String)>,
     indexed: BTreeMap<String, i64>,
+    /// The groups in which a producer's open transaction has offsets.
+    transactions: BTreeMap<i64, BTreeSet<String>>,
     effects: Vec<Effect>,
 }
 
@@ -285,8 +138,12 @@ impl Turn<'_> {
     }
 
     pub(super) fn write(&mut self, records: Vec<KeyedRecord>, then: Then) {
+        self.write_in(Framing::Plain, records, then);
+    }
+
+    pub(super) fn write_in(&mut self, framing: Framing, records: Vec<KeyedRecord>, then: Then) {
         assert!(!records.is_empty(), "a write has at least one record");
-        self.effects.push(Effect::Write(Write { records, then }));
+        self.effects.push(Effect::Write(Write { records, framing, then }));
     }
 }
 
@@ -305,10 +162,14 @@ impl Core {
             groups,
             deadlines: BTreeSet::new(),
             indexed: BTreeMap::new(),
+            transactions: BTreeMap::new(),
             effects: Vec::new(),
         };
         let group_ids: Vec<String> = core.groups.keys().cloned().collect();
         for group_id in &group_ids {
+            for producer_id in core.groups[group_id].transactional_offsets.keys() {
+                core.transactions.entry(*producer_id).or_default().insert(group_id.clone());
+            }
             core.turn(group_id, now_ms, |group, turn| group.loaded(turn));
         }
         core
@@ -344,9 +205,12 @@ impl Core {
         self.turn(group_id, now_ms, event).expect("the group has just been made sure of")
     }
 
-    /// Forgets a group.
+    /// Forgets a group, but for what open transactions may still commit: the log has that too.
     pub(super) fn remove(&mut self, group_id: &str) {
-        self.groups.remove(group_id);
+        let pending = self.groups.remove(group_id).map(|group| group.transactional_offsets);
+        if let Some(transactional_offsets) = pending.filter(|offsets| !offsets.is_empty()) {
+            self.groups.insert(group_id.to_owned(), Group { transactional_offsets, ..Group::new(group_id) });
+        }
         self.index(group_id, None);
     }
 
@@ -416,14 +280,20 @@ impl Core {
         left.unwrap_or_else(|| vec![ErrorCode::UNKNOWN_MEMBER_ID; members.len()])
     }
 
-    /// OffsetCommit. The answer comes as an effect once the offsets are in the log.
+    /// OffsetCommit and TxnOffsetCommit. The answer comes as an effect once the offsets are in the log.
     pub fn commit(&mut self, now_ms: i64, request: CommitRequest, waiter: WaiterId) {
         let group_id = request.group_id.clone();
-        if !self.groups.contains_key(&group_id) && request.generation_id >= 0 {
+        if !self.groups.contains_key(&group_id) && request.generation_id >= 0 && request.transaction.is_none() {
             let codes = vec![ErrorCode::ILLEGAL_GENERATION; request.offsets.len()];
             return self.answer(waiter, Reply::Commit(codes));
         }
         self.turn_or_new(&group_id, now_ms, |group, turn| group.commit(request, waiter, turn));
+    }
+
+    /// Ends a transaction. The answer comes as an effect once the marker is in the log and the offsets count, or are gone.
+    pub fn mark(&mut self, marker: Marker, waiter: WaiterId) {
+        let write = Write { records: Vec::new(), framing: Framing::Marker(marker), then: Then::Mark(marker, waiter) };
+        self.effects.push(Effect::Write(write));
     }
 
     /// A group; none if it does not exist.
@@ -496,12 +366,14 @@ impl Core {
 impl Machine for Core {
     const NAME: &'static str = "GroupCoordinator";
     const TOPIC: &'static str = GROUP_METADATA_TOPIC;
+    const GIVES_ORDERS: bool = false;
     type Settings = Settings;
     type Loaded = LoadedGroups;
     type Reply = Reply;
     type Then = Then;
+    type Errand = Infallible;
 
-    fn start(settings: &Settings, loaded: Loader, now_ms: i64) -> Core {
+    fn start(settings: &Settings, loaded: Loader, now_ms: i64, _: i64) -> Core {
         Core::with_groups(settings.clone(), loaded.finish(), now_ms)
     }
 
@@ -546,7 +418,18 @@ impl Machine for Core {
             Then::Assign { group_id, generation_id, assignments } => {
                 self.turn(&group_id, now_ms, |group, turn| group.assigned(generation_id, assignments, result, turn));
             }
-            Then::Commit { group_id, waiter, offsets, codes } => {
+            Then::Replace { group_id, waiter, reply } => {
+                self.turn(&group_id, now_ms, |group, turn| group.replaced(waiter, *reply, result, turn));
+            }
+            Then::Mark(Marker { producer: (producer_id, _), is_commit, .. }, waiter) => {
+                if result.is_ok() {
+                    for group_id in self.transactions.remove(&producer_id).unwrap_or_default() {
+                        self.turn(&group_id, now_ms, |group, _| group.end_transaction(producer_id, is_commit));
+                    }
+                }
+                self.answer(waiter, Reply::Mark(result.map(drop)));
+            }
+            Then::Commit { group_id, producer_id, waiter, offsets, codes } => {
                 let codes = match result {
                     Ok(_) => codes,
                     Err(error) => {
@@ -554,7 +437,10 @@ impl Machine for Core {
                         codes.into_iter().map(|code| if code.is_none() { failed } else { code }).collect()
                     }
                 };
-                self.turn(&group_id, now_ms, |group, _| group.committed(offsets, result.ok()));
+                self.turn(&group_id, now_ms, |group, _| group.committed(offsets, producer_id, result.ok()));
+                if let Some(producer_id) = producer_id.filter(|_| result.is_ok()) {
+                    self.transactions.entry(producer_id).or_default().insert(group_id);
+                }
                 self.answer(waiter, Reply::Commit(codes));
             }
             Then::Delete { group_id, waiter } => {

@@ -68,9 +68,9 @@ pub struct CommittedOffset {
 /// A member of a group.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Member {
-    /// `<client id>-<uuid>`.
+    /// `<client id>-<uuid>`, or `<instance id>-<uuid>`.
     pub member_id: String,
-    /// KIP-345; only found on members loaded from a log that another broker wrote.
+    /// Of a static member (KIP-345), which keeps its place and its assignment when it starts again.
     pub group_instance_id: Option<String>,
     /// The client id it joined with.
     pub client_id: String,
@@ -167,7 +167,7 @@ pub struct Group {
     /// The leader's assignment is on its way into the log.
     pub(super) is_storing_assignment: bool,
     pub(super) pending_commits: BTreeMap<TopicPartition, PendingCommits>,
-    /// Offsets of transactions that were open when the log was loaded, by producer id.
+    /// Offsets of open transactions, by producer id.
     pub(super) transactional_offsets: BTreeMap<i64, BTreeMap<TopicPartition, CommittedOffset>>,
 }
 
@@ -231,14 +231,13 @@ impl Group {
 
     /// Whether a request may speak for a member: 25 unknown, 82 the instance belongs to another member id.
     pub(super) fn check_member(&self, member_id: &str, group_instance_id: Option<&str>) -> Result<(), ErrorCode> {
-        match group_instance_id {
-            None if self.members.contains_key(member_id) => Ok(()),
+        let instance_of = |member: &Member| member.group_instance_id.as_deref() == group_instance_id;
+        if self.members.get(member_id).is_some_and(|member| group_instance_id.is_none() || instance_of(member)) {
+            return Ok(());
+        }
+        match group_instance_id.and_then(|instance| self.static_member(instance)) {
+            Some(_) => Err(ErrorCode::FENCED_INSTANCE_ID),
             None => Err(ErrorCode::UNKNOWN_MEMBER_ID),
-            Some(instance) => match self.static_member(instance) {
-                None => Err(ErrorCode::UNKNOWN_MEMBER_ID),
-                Some(member) if member.member_id != member_id => Err(ErrorCode::FENCED_INSTANCE_ID),
-                Some(_) => Ok(()),
-            },
         }
     }
 

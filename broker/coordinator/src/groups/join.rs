@@ -13,9 +13,13 @@ pub(super) const NEW_MEMBER_JOIN_TIMEOUT_MS: i64 = 5 * 60 * 1000;
 
 impl Group {
     pub(super) fn join(&mut self, request: JoinRequest, waiter: WaiterId, turn: &mut Turn<'_>) {
+        let instance = request.group_instance_id.as_deref();
+        let predecessor =
+            instance.filter(|_| request.member_id.is_empty()).and_then(|instance| self.static_member(instance));
+        let predecessor = predecessor.map(|member| member.member_id.clone());
         let refusal = if self.state == GroupState::Dead {
             Some(ErrorCode::COORDINATOR_NOT_AVAILABLE)
-        } else if !self.has_room_for(&request.member_id, turn) {
+        } else if !self.has_room_for(predecessor.as_ref().unwrap_or(&request.member_id), turn) {
             Some(ErrorCode::GROUP_MAX_SIZE_REACHED)
         } else if !self.supports(&request.protocol_type, &request.protocols) {
             Some(ErrorCode::INCONSISTENT_GROUP_PROTOCOL)
@@ -25,16 +29,17 @@ impl Group {
         if let Some(error) = refusal {
             return turn.reply(waiter, Reply::Join(JoinReply::refused(error, &request.member_id)));
         }
-        if request.member_id.is_empty() {
+        if let Some(predecessor) = predecessor {
+            self.replace(&predecessor, request, waiter, turn);
+        } else if request.member_id.is_empty() {
             self.join_without_id(request, waiter, turn);
-        } else if self.pending_members.remove(&request.member_id).is_some() {
+        } else if instance.is_none() && self.pending_members.remove(&request.member_id).is_some() {
             let member_id = request.member_id.clone();
             self.add_member(member_id, request, waiter, turn);
-        } else if self.members.contains_key(&request.member_id) {
-            self.rejoin(request, waiter, turn);
+        } else if let Err(error) = self.check_member(&request.member_id, instance) {
+            turn.reply(waiter, Reply::Join(JoinReply::refused(error, &request.member_id)));
         } else {
-            let refused = JoinReply::refused(ErrorCode::UNKNOWN_MEMBER_ID, &request.member_id);
-            turn.reply(waiter, Reply::Join(refused));
+            self.rejoin(request, waiter, turn);
         }
     }
 
@@ -55,7 +60,7 @@ impl Group {
 
     fn join_without_id(&mut self, request: JoinRequest, waiter: WaiterId, turn: &mut Turn<'_>) {
         let member_id = request.fresh_member_id.clone();
-        if request.requires_known_member_id {
+        if request.requires_known_member_id && request.group_instance_id.is_none() {
             let lapses_ms = turn.now_ms + i64::from(request.session_timeout_ms);
             self.pending_members.insert(member_id.clone(), lapses_ms);
             turn.reply(waiter, Reply::Join(JoinReply::refused(ErrorCode::MEMBER_ID_REQUIRED, &member_id)));
@@ -74,7 +79,7 @@ impl Group {
         self.joins_count += 1;
         let member = Member {
             member_id: member_id.clone(),
-            group_instance_id: None,
+            group_instance_id: request.group_instance_id,
             client_id: request.client_id,
             client_host: request.client_host,
             session_timeout_ms: request.session_timeout_ms,
@@ -128,7 +133,7 @@ impl Group {
         self.rebalance(&reason, turn);
     }
 
-    fn current_generation(&self, member_id: &str, with_members: bool) -> JoinReply {
+    pub(super) fn current_generation(&self, member_id: &str, with_members: bool) -> JoinReply {
         let protocol_name = self.protocol_name.clone().unwrap_or_default();
         let joined = |member: &Member| JoinedMember {
             member_id: member.member_id.clone(),
@@ -143,6 +148,7 @@ impl Group {
             member_id: member_id.to_owned(),
             members: if with_members { self.members.values().map(joined).collect() } else { Vec::new() },
             protocol_name: Some(protocol_name),
+            skip_assignment: false,
         }
     }
 

@@ -5,31 +5,26 @@
 //!
 //! A commit is visible, and an assignment handed out, only once its record is on every in-sync replica.
 
+mod calls;
 pub mod core;
 mod expiry;
 pub mod group;
 mod join;
 mod offsets;
 pub mod records;
+mod static_members;
 mod sync;
 #[cfg(test)]
 mod tests;
 
-use std::{
-    collections::BTreeSet,
-    sync::{
-        Arc,
-        atomic::{AtomicBool, AtomicI64, Ordering},
-    },
-    time::Duration,
-};
+use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
 use kedge_config::KafkaConfig;
-use kedge_metadata_state::{Image, TimestampMs, Touched};
+use kedge_metadata_state::{Image, Touched};
 use kedge_net::clock::SharedClock;
 use kedge_protocol::ErrorCode;
 use kedge_replica::ReplicaManager;
-use tokio::{sync::oneshot, time::Instant};
+use tokio::time::Instant;
 
 use self::{
     core::{CommitRequest, Core, GroupDescription, JoinReply, JoinRequest, Reply, Settings, SyncReply, SyncRequest},
@@ -38,7 +33,8 @@ use self::{
 use crate::{
     internal_topics::GROUP_METADATA_TOPIC,
     log::InternalLog,
-    shard::{Shard, ShardContext},
+    machine::Marker,
+    shard::{Shard, ShardContext, answer},
     shards::Shards,
 };
 
@@ -48,10 +44,6 @@ pub struct GroupCoordinator {
     shards: Shards<Core>,
     /// `offsets.topic.num.partitions`, until the topic exists.
     default_partitions_count: i32,
-    /// A CreateTopics for `__consumer_offsets` is under way.
-    is_creating_topic: AtomicBool,
-    /// When it was last said that brokers are too few for it.
-    shortage_told_ms: AtomicI64,
 }
 
 /// What ListGroups shows.
@@ -61,16 +53,6 @@ pub struct GroupList {
     pub is_loading: bool,
     /// Group id, protocol type, state.
     pub groups: Vec<(String, String, GroupState)>,
-}
-
-/// Held while a CreateTopics for `__consumer_offsets` is under way.
-#[derive(Debug)]
-pub struct CreatingTopic<'a>(&'a AtomicBool);
-
-impl Drop for CreatingTopic<'_> {
-    fn drop(&mut self) {
-        self.0.store(false, Ordering::Release);
-    }
 }
 
 impl GroupCoordinator {
@@ -95,14 +77,13 @@ impl GroupCoordinator {
             append_timeout: positive(i64::from(config.offsets_commit_timeout_ms)),
             expiry_interval: positive(config.offsets_retention_check_interval_ms),
             load_bytes: usize::try_from(config.offsets_load_buffer_size).unwrap_or(1),
+            run_errand: Box::new(|never, _| match never {}),
             anchor: (clock.now_ms(), Instant::now()),
             clock,
         };
         Arc::new(GroupCoordinator {
             shards: Shards::new(context),
             default_partitions_count: config.offsets_topic_num_partitions,
-            is_creating_topic: AtomicBool::new(false),
-            shortage_told_ms: AtomicI64::new(0),
         })
     }
 
@@ -140,22 +121,6 @@ impl GroupCoordinator {
     /// The partition of `__consumer_offsets` that holds a group.
     pub fn partition_for(&self, group_id: &str) -> i32 {
         partition_of(group_id, self.shards.partitions_count().unwrap_or(self.default_partitions_count))
-    }
-
-    /// Whether to say (again) that brokers are too few for `__consumer_offsets`: clients ask ten times a second.
-    pub fn may_tell_shortage(&self, now_ms: TimestampMs) -> bool {
-        const EVERY_MS: TimestampMs = 1_000;
-        let told_ms = self.shortage_told_ms.load(Ordering::Relaxed);
-        let is_due = now_ms.saturating_sub(told_ms) >= EVERY_MS || now_ms < told_ms;
-        if is_due {
-            self.shortage_told_ms.store(now_ms, Ordering::Relaxed);
-        }
-        is_due
-    }
-
-    /// Leave to create `__consumer_offsets`; none while somebody does already.
-    pub fn begin_creating_topic(&self) -> Option<CreatingTopic<'_>> {
-        (!self.is_creating_topic.swap(true, Ordering::AcqRel)).then_some(CreatingTopic(&self.is_creating_topic))
     }
 
     /// Whether this broker leads a partition of `__consumer_offsets` and has loaded its groups.
@@ -227,7 +192,7 @@ impl GroupCoordinator {
         self.member_shard(group_id)?.with_machine(|core, now_ms| core.leave(now_ms, group_id, members))
     }
 
-    /// OffsetCommit: answered when the offsets are in the log; a code for each.
+    /// OffsetCommit and TxnOffsetCommit: answered when the offsets are in the log; a code for each.
     pub async fn commit(&self, request: CommitRequest) -> Vec<ErrorCode> {
         let offsets_count = request.offsets.len();
         if offsets_count == 0 {
@@ -243,6 +208,18 @@ impl GroupCoordinator {
         }
     }
 
+    /// Ends a transaction in a partition of `__consumer_offsets`: done when the marker is on every in-sync replica, and its offsets count.
+    pub async fn mark(&self, offsets_partition: i32, marker: Marker) -> Result<(), ErrorCode> {
+        let parked = self
+            .shards
+            .get(offsets_partition)
+            .and_then(|shard| shard.park(|core, _, waiter| core.mark(marker, waiter)));
+        match answer(parked).await? {
+            Reply::Mark(result) => result,
+            other => unreachable!("a marker was answered with {other:?}"),
+        }
+    }
+
     /// What `read` takes from a group; it gets none if there is no such group.
     pub fn read_group<R>(&self, group_id: &str, read: impl FnOnce(Option<&Group>) -> R) -> Result<R, ErrorCode> {
         self.shard(group_id)?.with_machine(|core, _| read(core.group(group_id)))
@@ -250,15 +227,8 @@ impl GroupCoordinator {
 
     /// Every group of this broker.
     pub fn list(&self) -> GroupList {
-        let mut list = GroupList::default();
-        for shard in self.shards.all() {
-            match shard.with_machine(|core, _| core.list()) {
-                Ok(groups) => list.groups.extend(groups),
-                Err(ErrorCode::COORDINATOR_LOAD_IN_PROGRESS) => list.is_loading = true,
-                Err(_) => {}
-            }
-        }
-        list
+        let (groups, is_loading) = self.shards.collect(|core| core.list());
+        GroupList { is_loading, groups }
     }
 
     /// One group; none if it does not exist.
@@ -298,11 +268,6 @@ impl Drop for GroupCoordinator {
     fn drop(&mut self) {
         self.shutdown();
     }
-}
-
-async fn answer(parked: Result<oneshot::Receiver<Reply>, ErrorCode>) -> Result<Reply, ErrorCode> {
-    // The sender is dropped when the leadership goes elsewhere.
-    parked?.await.map_err(|_| ErrorCode::NOT_COORDINATOR)
 }
 
 /// Kafka's `Utils.abs(groupId.hashCode) % partitions`; the hash runs over UTF-16 code units and abs(−2³¹) is 0.

@@ -1,4 +1,4 @@
-//! OffsetCommit, OffsetDelete, and how errors of the log are told to clients. Pure.
+//! OffsetCommit, in transactions too, OffsetDelete, and how errors of the log are told to clients. Pure.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -9,7 +9,7 @@ use super::{
     group::{CONSUMER_PROTOCOL_TYPE, CommittedOffset, Group, GroupState, TopicPartition},
     records,
 };
-use crate::machine::WaiterId;
+use crate::machine::{Framing, WaiterId};
 
 /// What a client is told when its commit could not be appended.
 pub(super) fn commit_error(log_error: ErrorCode) -> ErrorCode {
@@ -41,7 +41,7 @@ impl Group {
         if let Err(error) = self.check_commit(&request) {
             return turn.reply(waiter, Reply::Commit(vec![error; request.offsets.len()]));
         }
-        if let Some(member) = self.members.get_mut(&request.member_id) {
+        if let Some(member) = self.members.get_mut(&request.member_id).filter(|_| request.transaction.is_none()) {
             member.heard_of(turn.now_ms);
         }
         // Called bytes, but Kafka counts as Java does.
@@ -62,7 +62,10 @@ impl Group {
         let stored =
             offsets.iter().map(|(partition, offset)| records::offset_record(&self.group_id, partition, offset));
         let (group_id, records) = (self.group_id.clone(), stored.collect());
-        turn.write(records, Then::Commit { group_id, waiter, offsets, codes });
+        let framing =
+            request.transaction.map_or(Framing::Plain, |(producer, guard)| Framing::Transactional(producer, guard));
+        let producer_id = request.transaction.map(|((producer_id, _), _)| producer_id);
+        turn.write_in(framing, records, Then::Commit { group_id, producer_id, waiter, offsets, codes });
     }
 
     fn check_commit(&self, request: &CommitRequest) -> Result<(), ErrorCode> {
@@ -73,12 +76,21 @@ impl Group {
         if request.generation_id < 0 && self.state == GroupState::Empty {
             return Ok(());
         }
+        // A producer need not say for which member it commits, and before TxnOffsetCommit v3 it cannot.
+        let is_transactional = request.transaction.is_some();
+        if is_transactional
+            && request.generation_id < 0
+            && request.member_id.is_empty()
+            && request.group_instance_id.is_none()
+        {
+            return Ok(());
+        }
         self.check_member(&request.member_id, request.group_instance_id.as_deref())?;
         if request.generation_id != self.generation_id {
             return Err(ErrorCode::ILLEGAL_GENERATION);
         }
         match self.state {
-            GroupState::CompletingRebalance => Err(ErrorCode::REBALANCE_IN_PROGRESS),
+            GroupState::CompletingRebalance if !is_transactional => Err(ErrorCode::REBALANCE_IN_PROGRESS),
             _ => Ok(()),
         }
     }
@@ -87,6 +99,7 @@ impl Group {
     pub(super) fn committed(
         &mut self,
         offsets: Vec<(TopicPartition, CommittedOffset)>,
+        producer_id: Option<i64>,
         base_record_offset: Option<i64>,
     ) {
         for (record_index, (partition, mut offset)) in offsets.into_iter().enumerate() {
@@ -103,9 +116,18 @@ impl Group {
                 && !is_void
             {
                 offset.record_offset = base + record_index as i64;
-                self.apply_offset(partition, offset);
+                match producer_id {
+                    Some(id) => drop(self.transactional_offsets.entry(id).or_default().insert(partition, offset)),
+                    None => self.apply_offset(partition, offset),
+                }
             }
         }
+    }
+
+    /// A marker is in the log.
+    pub(super) fn end_transaction(&mut self, producer_id: i64, is_commit: bool) {
+        let offsets = self.transactional_offsets.remove(&producer_id).filter(|_| is_commit);
+        offsets.into_iter().flatten().for_each(|(partition, offset)| self.apply_offset(partition, offset));
     }
 
     /// The commit that is later in the log counts.

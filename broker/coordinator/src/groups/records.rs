@@ -7,27 +7,21 @@
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
+use kedge_metadata_store::planted::{PlantedBug, has_bug};
 use kedge_protocol::{
     batch::{BatchHeader, ControlKey, ControlType, RecordView},
     group_records::{GroupMetadataKey, GroupMetadataValue, MemberMetadata, OffsetCommitKey, OffsetCommitValue},
-    wire::{DecodeError, Decoder, Encoder, Message},
+    wire::{DecodeError, Decoder, Message},
 };
 
 use super::group::{CommittedOffset, Group, GroupState, Member, TopicPartition};
-use crate::machine::{self, KeyedRecord, Loaded};
+use crate::machine::{self, KeyedRecord, Loaded, parse_versioned, versioned};
 
 const OFFSET_KEY_VERSION: i16 = 1;
 const GROUP_KEY_VERSION: i16 = 2;
 const OFFSET_VALUE_VERSION: i16 = 3;
 const OFFSET_VALUE_VERSION_WITH_EXPIRY: i16 = 1;
 const GROUP_VALUE_VERSION: i16 = 3;
-
-fn versioned<M: Message>(version: i16, message: &M) -> Bytes {
-    let mut out = Encoder::new();
-    out.i16(version);
-    message.encode(version, &mut out).expect("the version carries every field, and no string is too long");
-    out.into_bytes()
-}
 
 fn offset_key(group_id: &str, (topic, partition): &TopicPartition) -> Bytes {
     let key = OffsetCommitKey { group: group_id.to_owned(), topic: topic.clone(), partition: *partition };
@@ -102,7 +96,7 @@ pub type Loader = machine::Loader<LoadedGroups>;
 #[derive(Debug, Default)]
 pub struct LoadedGroups {
     groups: BTreeMap<String, Group>,
-    /// Offsets of transactions without an end so far, by producer id and group (TxnOffsetCommit of an Apache broker).
+    /// Offsets of transactions without an end so far, by producer id and group.
     undecided: BTreeMap<i64, BTreeMap<String, BTreeMap<TopicPartition, CommittedOffset>>>,
 }
 
@@ -168,6 +162,9 @@ impl Loader {
     /// The groups. Offsets of transactions that are still open are pending in them.
     pub fn finish(self) -> BTreeMap<String, Group> {
         let mut loaded = self.loaded;
+        if has_bug(PlantedBug::PendingOffsetsAreNotLoaded) {
+            loaded.undecided.clear();
+        }
         for (producer_id, groups) in std::mem::take(&mut loaded.undecided) {
             for (group_id, offsets) in groups.into_iter().filter(|(_, offsets)| !offsets.is_empty()) {
                 loaded.group(group_id).transactional_offsets.insert(producer_id, offsets);
@@ -197,13 +194,6 @@ fn parse(key: &[u8], value: Option<&[u8]>, record_offset: i64) -> Result<Option<
         }
         _ => Ok(None),
     }
-}
-
-fn parse_versioned<M: Message>(value: Bytes) -> Result<M, DecodeError> {
-    let mut input = Decoder::new(value);
-    let version = input.i16();
-    input.check()?;
-    M::decode(version, &mut input)
 }
 
 fn parse_offset(value: Bytes, record_offset: i64) -> Result<CommittedOffset, DecodeError> {

@@ -7,7 +7,7 @@ use std::sync::atomic::Ordering;
 use bytes::Bytes;
 use kedge_protocol::batch::{
     BatchError, BatchHeader, BatchIter, HEADER_SIZE_BYTES, ProduceError, ProduceLimits, ProducedBatch, TimestampType,
-    patch, patch_timestamps_of_header, validate_crc, validate_produced,
+    patch, patch_timestamps_of_header, recompress, validate_crc, validate_produced,
 };
 
 use super::{Appender, PartitionLog, transaction_marker};
@@ -17,6 +17,10 @@ use crate::files::FileSystem;
 use crate::names::FileKind;
 use crate::producer_state::{Admission, AppendOrigin, EndedTransaction, ProducerState};
 use crate::segment::{AppendSet, Segment};
+use crate::verifications::Guard;
+
+/// Most that a batch may unpack to on its way into another codec.
+const RECOMPRESSED_BYTES_MAX: usize = 64 << 20;
 
 /// What a leader's append depends on besides the batch.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -51,12 +55,24 @@ pub struct LogAppendInfo {
 impl PartitionLog {
     /// Appends one produced batch as leader: checks it, gives it its offsets and the leader epoch, and stores it otherwise as it is.
     ///
-    /// Record bytes are not copied: the patched header and the client's buffer go to the file in one vectored write.
+    /// Unless the topic has another codec, record bytes are not copied: the patched header and the client's buffer go to the file in one vectored write.
     /// The caller has checked that this broker leads with `options.leader_epoch` and holds that true for the call.
     pub fn append_as_leader(&self, records: &Bytes, options: AppendOptions) -> Result<LogAppendInfo> {
+        self.append_guarded(records, options, None)
+    }
+
+    /// The same; with a guard, a batch opens a transaction only if that is still good.
+    pub fn append_guarded(
+        &self,
+        records: &Bytes,
+        options: AppendOptions,
+        guard: Option<Guard>,
+    ) -> Result<LogAppendInfo> {
         let config = self.config();
         let now_ms = self.cache.clock().now_ms();
         let produced = check_produced(records, &config, options, now_ms)?;
+        let recompressed = in_codec_of_topic(records, &produced.header, &config)?;
+        let records = recompressed.as_deref().unwrap_or(records);
         let marker = transaction_marker(&produced.header, records);
 
         let mut appender = self.appender();
@@ -74,6 +90,9 @@ impl PartitionLog {
                 is_duplicate: true,
             });
         }
+        if let Some(guard) = guard.filter(|_| !appender.producers.is_open(produced.header.producer_id)) {
+            appender.verifications.admit(&produced.header, guard)?;
+        }
 
         let base_offset = self.log_end_offset();
         let (head, body) = records.split_at(HEADER_SIZE_BYTES);
@@ -85,6 +104,7 @@ impl PartitionLog {
         let header = BatchHeader::parse(&head).expect("a checked header with an offset of this log");
         self.write_set(&mut appender, &config, &[&head, body], &[header], now_ms)?;
         self.note_leader_epoch(options.leader_epoch, base_offset);
+        appender.verifications.appended(&header);
         let aborted = appender.producers.apply(&header, marker);
         self.add_aborted(aborted)?;
         self.publish(&appender, header.next_offset());
@@ -134,6 +154,7 @@ impl PartitionLog {
                 let batch = &records[batch_start..batch_start + header.size_bytes()];
                 batch_start += header.size_bytes();
                 self.note_leader_epoch(header.partition_leader_epoch, header.base_offset);
+                appender.verifications.appended(header);
                 let aborted = appender.producers.apply(header, transaction_marker(header, batch));
                 self.add_aborted(aborted)?;
             }
@@ -295,6 +316,24 @@ fn check_produced(records: &Bytes, config: &LogConfig, options: AppendOptions, n
         now_ms,
     };
     Ok(validate_produced(records, &limits)?)
+}
+
+/// A checked batch as `compression.type` wants it; none if it is stored as it came. Markers are never compressed.
+fn in_codec_of_topic(records: &[u8], header: &BatchHeader, config: &LogConfig) -> Result<Option<Vec<u8>>> {
+    let Some(codec) = config.compression.filter(|codec| *codec != header.compression() && !header.is_control()) else {
+        return Ok(None);
+    };
+    let batch = recompress(records, codec, RECOMPRESSED_BYTES_MAX).map_err(|error| match error {
+        BatchError::DecompressedTooLarge { limit_bytes } => {
+            ProduceError::MessageTooLarge { size_bytes: limit_bytes + 1, limit_bytes }
+        }
+        error => ProduceError::Batch(error),
+    })?;
+    let (size_bytes, limit_bytes) = (batch.len(), config.max_message_bytes.min(config.segment_bytes) as usize);
+    if size_bytes > limit_bytes {
+        return Err(ProduceError::MessageTooLarge { size_bytes, limit_bytes }.into());
+    }
+    Ok(Some(batch))
 }
 
 /// Headers of the whole batches, their CRCs checked.

@@ -483,6 +483,7 @@ impl Loader {
             directory_dirty: AtomicBool::new(true),
             epochs: RwLock::new(LeaderEpochs { cache: self.epochs, dirty: self.epochs_dirty }),
             appender: Mutex::new(Appender {
+                verifications: Default::default(),
                 producers,
                 snapshots: self.snapshots,
                 outdated_snapshots: self.outdated_snapshots,

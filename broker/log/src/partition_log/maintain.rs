@@ -288,7 +288,9 @@ impl PartitionLog {
     /// Forgets producers that wrote nothing for `producer.id.expiration.ms`.
     pub fn expire_producers(&self) {
         let now_ms = self.cache.clock().now_ms();
-        self.appender().producers.expire(now_ms, self.producer_expiration_ms);
+        let mut appender = self.appender();
+        appender.producers.expire(now_ms, self.producer_expiration_ms);
+        appender.verifications.expire(now_ms, self.producer_expiration_ms);
     }
 
     /// Writes the topic id into `partition.metadata`, or checks it. [`LogError::InconsistentTopicId`] if another one is there.

@@ -32,6 +32,7 @@ use crate::leader_epochs::{EpochEndOffset, LeaderEpochCache};
 use crate::names::TopicPartition;
 use crate::producer_state::{EndTransaction, ProducerEntry, ProducerState};
 use crate::segment::Segment;
+use crate::verifications::{Guard, Verifications};
 
 /// A partition's log. All methods take `&self` and may be called from any thread; they block on the disk.
 pub struct PartitionLog {
@@ -74,6 +75,7 @@ struct LeaderEpochs {
 /// What only the holder of the append lock may touch.
 struct Appender {
     producers: ProducerState,
+    verifications: Verifications,
     /// Offsets of the `.snapshot` files.
     snapshots: BTreeSet<i64>,
     /// Those of files that the start did not need, or did not believe; all are in the last segment. They go with the next roll or the
@@ -203,6 +205,15 @@ impl PartitionLog {
     pub fn producers(&self) -> Vec<(i64, ProducerEntry)> {
         let appender = self.appender();
         appender.producers.producers().iter().map(|(producer_id, entry)| (*producer_id, entry.clone())).collect()
+    }
+
+    /// Leave for a batch of a transaction that begins with `sequence`, for [`PartitionLog::append_guarded`].
+    pub fn guard(&self, producer_id: i64, producer_epoch: i16, sequence: i32) -> Guard {
+        let mut appender = self.appender();
+        if appender.producers.is_open(producer_id) {
+            return Guard::Open;
+        }
+        appender.verifications.begin(producer_id, producer_epoch, sequence, self.cache.clock().now_ms())
     }
 
     fn appender(&self) -> MutexGuard<'_, Appender> {

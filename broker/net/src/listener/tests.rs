@@ -261,3 +261,23 @@ async fn connections_are_counted_over_listeners_and_by_address() {
     let refusing = start_one(false, by_address).await;
     assert!(is_admitted(&refusing).await.is_none(), "max.connections.per.ip.overrides");
 }
+
+/// Its sender may have sent it again on another connection, and be in its next transaction.
+#[tokio::test]
+async fn the_end_of_a_transaction_is_not_carried_out_for_who_has_left() {
+    use kedge_protocol::messages::{EndTxnRequest, EndTxnResponse};
+    let mut apis = ApiTable::new();
+    apis.serve(0..=0, |_, _: EndTxnRequest| async { EndTxnResponse::default().into() });
+    let listener = serve(apis, Arc::default()).await;
+    let mut body = Encoder::new();
+    EndTxnRequest::default().encode(0, &mut body).unwrap();
+    let end = request_with(ApiKey::END_TXN.0, 0, &body.into_bytes());
+    // The listener is on this thread: both requests and the close are there when it looks.
+    let mut socket = std::net::TcpStream::connect(listener.local_address).unwrap();
+    std::io::Write::write_all(&mut socket, &end.repeat(2)).unwrap();
+    socket.shutdown(std::net::Shutdown::Write).unwrap();
+    socket.set_nonblocking(true).unwrap();
+    let mut answers = Vec::new();
+    TcpStream::from_std(socket).unwrap().read_to_end(&mut answers).await.unwrap();
+    assert_eq!(answers.len(), 14, "the first is answered, with nothing of the second lost to the look");
+}

@@ -29,7 +29,7 @@ pub use iter::{BatchIter, BatchView};
 pub use produce::{ProduceError, ProduceLimits, ProducedBatch, RecordFault, validate_produced};
 pub use record::{HeaderIter, RecordIter, RecordView};
 #[cfg(feature = "compression")]
-pub use rewrite::rewrite;
+pub use rewrite::{recompress, rewrite};
 
 /// Size of a v2 batch header, and of a batch without records, in bytes.
 pub const HEADER_SIZE_BYTES: usize = 61;

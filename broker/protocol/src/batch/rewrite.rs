@@ -1,8 +1,8 @@
-//! A batch written again with fewer records, as compaction leaves it (Kafka's `MemoryRecords.filterTo`). Pure.
+//! A batch written again: with fewer records, as compaction leaves it (Kafka's `MemoryRecords.filterTo`), or in another codec. Pure.
 
 use super::{
-    BatchHeader, Compression, HEADER_SIZE_BYTES, LOG_OVERHEAD_BYTES, NO_TIMESTAMP, RecordView, TimestampType, compress,
-    header::seal,
+    BatchError, BatchHeader, Compression, HEADER_SIZE_BYTES, LOG_OVERHEAD_BYTES, NO_TIMESTAMP, RecordView,
+    TimestampType, compress, decompress, header::seal,
 };
 
 /// The batch of `header` with only `records`, which are some of its own, compressed as it was.
@@ -21,9 +21,7 @@ pub fn rewrite(header: &BatchHeader, records: &[RecordView<'_>], delete_horizon_
     }
     let body = if compression == Compression::None { plain } else { compress(compression, &plain) };
     let newest = records.iter().map(|record| record.timestamp_ms).max();
-    let batch_length = i32::try_from(HEADER_SIZE_BYTES - LOG_OVERHEAD_BYTES + body.len());
     let rewritten = BatchHeader {
-        batch_length: batch_length.expect("a batch is smaller than 2 GiB"),
         attributes: header.attributes_with(compression, delete_horizon_ms.is_some()),
         base_timestamp,
         max_timestamp: match header.timestamp_type() {
@@ -33,9 +31,25 @@ pub fn rewrite(header: &BatchHeader, records: &[RecordView<'_>], delete_horizon_
         records_count: i32::try_from(records.len()).expect("some of the records of one batch"),
         ..*header
     };
-    let mut batch = Vec::with_capacity(rewritten.size_bytes());
-    rewritten.write(&mut batch);
-    batch.extend_from_slice(&body);
+    assemble(rewritten, &body)
+}
+
+/// The same batch with its records, at most `limit_bytes` of them, in another codec.
+pub fn recompress(batch: &[u8], compression: Compression, limit_bytes: usize) -> Result<Vec<u8>, BatchError> {
+    let (header, block) = (BatchHeader::parse(batch)?, &batch[HEADER_SIZE_BYTES..]);
+    let body = match header.compression() {
+        Compression::None => compress(compression, block),
+        sent => compress(compression, &decompress(sent, block, limit_bytes)?),
+    };
+    Ok(assemble(BatchHeader { attributes: header.attributes_with(compression, false), ..header }, &body))
+}
+
+fn assemble(mut header: BatchHeader, body: &[u8]) -> Vec<u8> {
+    let batch_length = i32::try_from(HEADER_SIZE_BYTES - LOG_OVERHEAD_BYTES + body.len());
+    header.batch_length = batch_length.expect("a batch is smaller than 2 GiB");
+    let mut batch = Vec::with_capacity(header.size_bytes());
+    header.write(&mut batch);
+    batch.extend_from_slice(body);
     seal(&mut batch);
     batch
 }

@@ -4,7 +4,7 @@
 //!   epochs (KIP-595), current leader. v13: topic ids. v15: replica id and broker epoch in a tagged field (KIP-903). v16: who leads
 //!   instead (KIP-951). v17: the replica's directory id, which brokers have no use for.
 //! - v0–3 want records converted to message formats v0 and v1: not served, and absent from ApiVersions as in Apache 4.x.
-//! - Consumers read from leaders only; no preferred read replica is named (`replica.selector.class` is not set).
+//! - From v11 a consumer is served by any replica, and `replica.selector.class` has the leader name one in its rack (KIP-392).
 //! - A read_committed reader is told what was aborted; the list is null, not empty, for everybody else and where nothing was read.
 //! - Records leave as ranges of log files: a response slot per partition, nothing read into memory here.
 
@@ -33,12 +33,14 @@ use super::leader_hint::{self, HintedNodes};
 use crate::fetch_session::{Begun, Mode, NO_SESSION, Outcome, Wanted};
 use crate::{
     FetchParams, FetchTarget, FetchWait, FullWait, ImageCell, Looked, PartitionFetch, PartitionRead, Reader,
-    ReplicaManager, Waiter,
+    ReplicaManager, Source, Waiter,
 };
 
 /// Served versions.
 pub const VERSIONS: RangeInclusive<i16> = 4..=17;
 const FIRST_STORAGE_ERROR_VERSION: i16 = 6;
+const FIRST_ZSTD_VERSION: i16 = 10;
+const FIRST_RACK_VERSION: i16 = 11;
 const FIRST_TOPIC_ID_VERSION: i16 = 13;
 const FIRST_LEADER_HINT_VERSION: i16 = 16;
 /// Kafka's debugging consumer.
@@ -71,6 +73,14 @@ pub async fn fetch(
     let max_bytes = (request.max_bytes.max(0) as usize).min(replicas.config().fetch_max_bytes).min(most);
     let params = FetchParams {
         reader,
+        source: match reader {
+            Reader::Follower { .. } => Source::Leader,
+            _ if context.api_version < FIRST_RACK_VERSION => Source::Leader,
+            _ if replicas.config().selects_by_rack && !request.rack_id.is_empty() => {
+                Source::Near(request.rack_id.clone())
+            }
+            _ => Source::Any,
+        },
         max_wait: Duration::from_millis(request.max_wait_ms.max(0) as u64),
         min_bytes: (request.min_bytes.max(0) as usize).min(max_bytes),
         max_bytes,
@@ -157,6 +167,10 @@ impl Targeting<'_> {
         if !topic.partitions.contains_key(&key.partition_id) {
             return Err(ErrorCode::UNKNOWN_TOPIC_OR_PARTITION);
         }
+        let codec = || self.image.configs.topic(&topic.name)?.get("compression.type");
+        if self.context.api_version < FIRST_ZSTD_VERSION && codec().is_some_and(|codec| codec == "zstd") {
+            return Err(ErrorCode::UNSUPPORTED_COMPRESSION_TYPE);
+        }
         Ok(TopicIdPartition { topic_id: topic.topic_id, partition_id: key.partition_id })
     }
 
@@ -166,6 +180,7 @@ impl Targeting<'_> {
             id: self.identify(wanted),
             fetch: PartitionFetch {
                 fetch_offset: wanted.fetch.fetch_offset,
+                log_start_offset: wanted.fetch.log_start_offset,
                 current_leader_epoch: wanted.fetch.current_leader_epoch,
                 last_fetched_epoch: wanted.fetch.last_fetched_epoch,
                 max_bytes: wanted.fetch.partition_max_bytes.max(0) as usize,
@@ -235,7 +250,7 @@ fn outcome_of(reader: Reader, looked: &Looked) -> Outcome {
     };
     Outcome {
         has_records: read.size_bytes() > 0,
-        is_exceptional: read.diverging.is_some(),
+        is_exceptional: read.is_redirected(),
         is_behind: end > looked.target.fetch.fetch_offset,
         high_watermark: read.high_watermark,
         log_start_offset: read.log_start_offset,
@@ -320,6 +335,7 @@ impl<'a> ResponseBuilder<'a> {
             high_watermark: read.high_watermark,
             last_stable_offset: read.last_stable_offset,
             log_start_offset: read.log_start_offset,
+            preferred_read_replica: read.preferred_replica.unwrap_or(-1),
             aborted_transactions: read
                 .aborted
                 .as_ref()

@@ -56,7 +56,9 @@ impl Partition {
             appended => appended,
         };
         let size_bytes = appended?.map_or(0, |info| info.size_bytes);
-        self.log().set_high_watermark(leader_high_watermark);
+        if self.log().set_high_watermark(leader_high_watermark).is_some() {
+            self.high_watermark_moved.wake();
+        }
         let log_start_offset = leader_log_start_offset.min(self.log().high_watermark());
         if log_start_offset > self.log().log_start_offset() {
             self.log().advance_log_start_offset(log_start_offset)?;

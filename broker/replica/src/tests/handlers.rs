@@ -88,16 +88,18 @@ fn codes(response: &FetchResponse) -> Vec<i16> {
 #[tokio::test]
 async fn fetch_says_what_is_wrong_per_partition() {
     let fixture = fixture().await;
-    assert_eq!(codes(&fixture.fetch(12, named(TOPIC_NAME, &[0, 1, 2]), |_| ()).await), [0, 6, 3]);
+    assert_eq!(codes(&fixture.fetch(10, named(TOPIC_NAME, &[0, 1, 2]), |_| ()).await), [0, 6, 3]);
+    assert_eq!(codes(&fixture.fetch(11, named(TOPIC_NAME, &[1]), |_| ()).await), [0], "a follower serves");
     assert_eq!(codes(&fixture.fetch(4, named("nothing", &[0]), |_| ()).await), [3]);
     assert_eq!(codes(&fixture.fetch(13, by_id(Uuid::from_bytes([1; 16]), &[0]), |_| ()).await), [100]);
     // Who leads instead, from v16 on.
-    let hinted = fixture.fetch(17, by_id(TOPIC, &[1]), |_| ()).await;
+    let late = |request: &mut FetchRequest| request.topics[0].partitions[0].current_leader_epoch = 6;
+    let hinted = fixture.fetch(17, by_id(TOPIC, &[1]), late).await;
     let leader = &topics(&hinted)[0].partitions[0].current_leader;
     assert_eq!((leader.leader_id, leader.leader_epoch), (2, 7));
     let node = &hinted.node_endpoints[0];
     assert_eq!((node.node_id, node.host.as_str(), node.port), (2, "127.0.0.1", 9_092));
-    assert!(fixture.fetch(15, by_id(TOPIC, &[1]), |_| ()).await.node_endpoints.is_empty());
+    assert!(fixture.fetch(15, by_id(TOPIC, &[1]), late).await.node_endpoints.is_empty());
 }
 
 #[tokio::test]
@@ -432,4 +434,37 @@ async fn where_a_leader_epoch_ended() {
     assert_eq!(ask(1, 0, 6, 5), (0, 5, 3), "nobody says his own epoch before v2");
     assert_eq!(ask(4, 1, -1, 5), (6, -1, -1), "broker 2 leads it");
     assert_eq!(ask(4, 9, -1, 5), (3, -1, -1));
+}
+
+#[tokio::test]
+async fn a_consumer_is_sent_to_the_replica_in_its_rack_that_has_what_it_wants() {
+    let broker = TestBroker::start_with(ReplicaConfig { selects_by_rack: true, ..ReplicaConfig::for_test(1) });
+    let in_rack = |broker_id: BrokerId| {
+        let record = RegisterBrokerRecord {
+            broker_id,
+            rack: Some(format!("r{broker_id}")),
+            fenced: false,
+            ..Default::default()
+        };
+        Record::from(MetadataRecord::RegisterBroker(record))
+    };
+    let led = MetadataRecord::Partition(state(id(0), 1, 5, &[1, 2], 10)).into();
+    let image = broker.learn([in_rack(1), in_rack(2), in_rack(3), topic(TOPIC), led]);
+    broker.manager.append(id(0), batch(&["a"]), 1, AppendOrigin::Client, Duration::ZERO).await.unwrap();
+    let stamp = SourceStamp { authority: Authority::KRaft, controller_epoch: 0, metadata_offset: 0 };
+    let fixture = Fixture { broker, images: ImageCell::new(Published { image: Arc::new(image), stamp }) };
+    let sent_to = async |rack: &str| {
+        let answer = fixture.fetch(12, named(TOPIC_NAME, &[0]), |request| request.rack_id = rack.to_owned()).await;
+        topics(&answer)[0].partitions[0].preferred_read_replica
+    };
+    assert_eq!(sent_to("r2").await, -1, "nothing is known of its log");
+    for replica_id in [2, 3] {
+        let as_follower = |request: &mut FetchRequest| {
+            (request.replica_id, request.topics[0].partitions[0].fetch_offset) = (replica_id, 1);
+            request.topics[0].partitions[0].log_start_offset = 0;
+        };
+        fixture.fetch(12, named(TOPIC_NAME, &[0]), as_follower).await;
+    }
+    // The third is not in sync.
+    assert_eq!([sent_to("r1").await, sent_to("r2").await, sent_to("r3").await, sent_to("").await], [-1, 2, -1, -1]);
 }

@@ -39,8 +39,20 @@ async fn fetch_once(
 /// A follower has everything below `fetch_offset`.
 async fn follower_fetches(broker: &TestBroker, broker_id: BrokerId, broker_epoch: i64, fetch_offset: i64) {
     let reader = Reader::Follower { broker_id, broker_epoch };
-    let params = FetchParams { reader, max_wait: Duration::ZERO, min_bytes: 1, max_bytes: 1 << 20 };
-    let fetch = PartitionFetch { fetch_offset, current_leader_epoch: 5, last_fetched_epoch: -1, max_bytes: 1 << 20 };
+    let params = FetchParams {
+        reader,
+        source: crate::Source::Leader,
+        max_wait: Duration::ZERO,
+        min_bytes: 1,
+        max_bytes: 1 << 20,
+    };
+    let fetch = PartitionFetch {
+        fetch_offset,
+        log_start_offset: 0,
+        current_leader_epoch: 5,
+        last_fetched_epoch: -1,
+        max_bytes: 1 << 20,
+    };
     let reads = fetch_once(broker, &params, FetchTarget { number: 0, id: Ok(id(0)), fetch }).await;
     assert!(reads.is_ok(), "{:?}", reads.err());
 }
@@ -120,7 +132,7 @@ async fn min_insync_replicas_before_and_after_the_append() {
     broker.learn([leads(&[1, 2], 11)]);
     let partition = broker.manager.find(id(0)).unwrap();
     let origin = kedge_log::AppendOrigin::Client;
-    let appended = partition.append_as_leader(&batch(&["b"]), -1, origin, true).unwrap();
+    let appended = partition.append_as_leader(&batch(&["b"]), None, -1, origin, true).unwrap();
     assert_eq!(partition.check_replicated(&appended), None);
     follower_fetches(&broker, 2, 12, 2).await;
     assert_eq!(partition.check_replicated(&appended), Some(ErrorCode::NONE));
@@ -223,9 +235,15 @@ async fn epochs_of_readers_are_checked() {
     append(&broker, &["a"], 1).await.unwrap();
     let read = |current_leader_epoch, last_fetched_epoch, fetch_offset| {
         let partition = broker.manager.find(id(0)).unwrap();
-        let fetch = PartitionFetch { fetch_offset, current_leader_epoch, last_fetched_epoch, max_bytes: 1 << 20 };
+        let fetch = PartitionFetch {
+            fetch_offset,
+            log_start_offset: 0,
+            current_leader_epoch,
+            last_fetched_epoch,
+            max_bytes: 1 << 20,
+        };
         partition
-            .read(Reader::Consumer { read_committed: false }, &fetch, 1 << 20, true, false)
+            .read((Reader::Consumer { read_committed: false }, &crate::Source::Leader), &fetch, 1 << 20, true, false)
             .map(|read| (read.size_bytes() > 0, read.diverging.map(|end| (end.leader_epoch, end.end_offset))))
     };
     assert_eq!(read(-1, -1, 0), Ok((true, None)));
@@ -245,9 +263,21 @@ async fn a_fetch_waits_for_the_data_its_reader_may_see() {
     let target = |fetch_offset| FetchTarget {
         number: 0,
         id: Ok(id(0)),
-        fetch: PartitionFetch { fetch_offset, current_leader_epoch: -1, last_fetched_epoch: -1, max_bytes: 1 << 20 },
+        fetch: PartitionFetch {
+            fetch_offset,
+            log_start_offset: 0,
+            current_leader_epoch: -1,
+            last_fetched_epoch: -1,
+            max_bytes: 1 << 20,
+        },
     };
-    let params = |reader| FetchParams { reader, max_wait: Duration::from_secs(60), min_bytes: 1, max_bytes: 1 << 20 };
+    let params = |reader| FetchParams {
+        reader,
+        source: crate::Source::Leader,
+        max_wait: Duration::from_secs(60),
+        min_bytes: 1,
+        max_bytes: 1 << 20,
+    };
     let consumer = async {
         let params = params(Reader::Consumer { read_committed: true });
         let read = fetch_once(&broker, &params, target(0)).await;

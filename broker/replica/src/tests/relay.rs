@@ -10,10 +10,7 @@ use super::{
     replication::{PATIENCE, Pair, led_by, pair},
     *,
 };
-use crate::{
-    AppendOrigin,
-    relay::{Relay, may_be_repeated},
-};
+use crate::{AppendOrigin, relay::may_be_repeated};
 
 /// What the Produce API answers another broker, for the one partition that tests have.
 pub(super) async fn take(manager: &ReplicaManager, request: ProduceRequest) -> ProduceResponse {
@@ -92,7 +89,7 @@ async fn a_topic_may_be_deleted_while_its_records_are_on_their_way() {
 async fn it_ends_when_clients_have_asked_for_metadata() {
     let broker = TestBroker::start(1).with_cluster([1, 2, 3]);
     let image = broker.learn([led_by(2, 1, &[1, 2], 1)]);
-    let relay = Relay::default();
+    let relay = &broker.manager.relay;
     assert!(relay.is_open(&image, 1, id(0)));
     assert!(!relay.is_open(&image, 2, id(0)), "nobody passes on to himself");
     advance(Duration::from_secs(300)).await;

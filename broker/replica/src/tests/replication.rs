@@ -207,3 +207,28 @@ async fn begins_at_the_leaders_log_start(values: &[&str]) {
         broker.manager.shutdown().await;
     }
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn records_are_deleted_when_every_living_replica_has_done_so() {
+    let pair = pair().await;
+    for index in [0, 1] {
+        pair.learn(index, &led_by(1, 1, &[1, 2], 1));
+    }
+    for value in ["a", "b", "c"] {
+        pair.append(0, value, -1).await.unwrap();
+    }
+    let delete = async |index: usize, offset, timeout| {
+        pair.brokers[index].manager.delete_records(vec![(id(0), offset)], timeout).await[0]
+    };
+    assert_eq!(delete(0, 2, PATIENCE).await, Ok(2));
+    assert_eq!(pair.brokers[1].manager.find(id(0)).unwrap().log().log_start_offset(), 2);
+    assert_eq!(delete(0, 1, PATIENCE).await, Ok(2), "a log never starts earlier again");
+    assert_eq!(delete(0, 4, PATIENCE).await, Err(ErrorCode::OFFSET_OUT_OF_RANGE));
+    assert_eq!(delete(1, 2, PATIENCE).await, Err(ErrorCode::NOT_LEADER_OR_FOLLOWER));
+    pair.brokers[1].manager.shutdown().await;
+    assert_eq!(delete(0, -1, Duration::from_millis(50)).await, Err(ErrorCode::REQUEST_TIMED_OUT));
+    let (deleted, _) =
+        tokio::join!(biased; delete(0, -1, PATIENCE), async { pair.brokers[0].learn([registered(2, 12, 0, true)]) });
+    assert_eq!(deleted, Ok(3), "a broker that is dead is not waited for");
+    pair.brokers[0].manager.shutdown().await;
+}

@@ -1,8 +1,7 @@
 //! JoinGroup (key 11), versions 0–9.
 //!
 //! - v0: the session timeout is also the rebalance timeout. v4: a member without an id gets one and comes back with it (79).
-//! - v7: protocol type and name may be null in refusals. v9: SkipAssignment, which dynamic members never need.
-//! - Differs from Kafka: static members (`group.instance.id`, v5+) are refused with 35, as a broker before KIP-345 does.
+//! - v5: static members. v7: protocol type and name may be null in refusals. v9: SkipAssignment, for a static leader that starts again.
 
 use std::sync::Arc;
 
@@ -25,9 +24,6 @@ pub(crate) async fn handle(
 ) -> Answer<JoinGroupResponse> {
     let reply = if !context.authorize(Operation::Read, Resource::Group(&request.group_id)) {
         JoinReply::refused(ErrorCode::GROUP_AUTHORIZATION_FAILED, &request.member_id)
-    } else if request.group_instance_id.is_some() {
-        context.tell_refusal("static membership is not served: unset group.instance.id");
-        JoinReply::refused(ErrorCode::UNSUPPORTED_VERSION, &request.member_id)
     } else {
         broker.groups.join(to_join(&context, request, (broker.new_id)())).await
     };
@@ -37,7 +33,11 @@ pub(crate) async fn handle(
 fn to_join(context: &RequestContext, request: JoinGroupRequest, new_id: Uuid) -> JoinRequest {
     let client_id = context.client_id.as_deref().unwrap_or_default().to_owned();
     JoinRequest {
-        fresh_member_id: format!("{client_id}-{}", uuid_text(*new_id.as_bytes())),
+        fresh_member_id: format!(
+            "{}-{}",
+            request.group_instance_id.as_ref().unwrap_or(&client_id),
+            uuid_text(*new_id.as_bytes())
+        ),
         client_id,
         client_host: format!("/{}", context.client_address),
         rebalance_timeout_ms: match context.api_version {
@@ -47,6 +47,8 @@ fn to_join(context: &RequestContext, request: JoinGroupRequest, new_id: Uuid) ->
         session_timeout_ms: request.session_timeout_ms,
         protocols: request.protocols.into_iter().map(|protocol| (protocol.name, protocol.metadata)).collect(),
         requires_known_member_id: context.api_version >= 4,
+        can_skip_assignment: context.api_version >= 9,
+        group_instance_id: request.group_instance_id,
         group_id: request.group_id,
         member_id: request.member_id,
         protocol_type: request.protocol_type,
@@ -70,6 +72,7 @@ fn to_response(api_version: i16, reply: JoinReply) -> JoinGroupResponse {
         protocol_type: reply.protocol_type,
         protocol_name,
         leader: reply.leader,
+        skip_assignment: reply.skip_assignment,
         member_id: reply.member_id,
         members: members.collect(),
         ..Default::default()

@@ -123,7 +123,7 @@ fn is_going_away(image: &Image, topic: &TopicImage) -> bool {
 }
 
 /// The image as one listener's clients see it.
-struct View<'a> {
+pub(super) struct View<'a> {
     image: &'a Image,
     context: &'a RequestContext,
     /// Brokers that are alive and have the listener.
@@ -131,7 +131,7 @@ struct View<'a> {
 }
 
 impl<'a> View<'a> {
-    fn new(image: &'a Image, context: &'a RequestContext) -> View<'a> {
+    pub(super) fn new(image: &'a Image, context: &'a RequestContext) -> View<'a> {
         let reachable = image
             .cluster
             .brokers
@@ -182,9 +182,14 @@ impl<'a> View<'a> {
             _ if !is_allowed => self.failed(asked, ErrorCode::TOPIC_AUTHORIZATION_FAILED),
             (Some(topic), _) => self.existing(topic),
             (None, None) => self.failed(asked, ErrorCode::UNKNOWN_TOPIC_ID),
-            (None, Some(name)) if !is_topic_name_legal(name) => self.failed(asked, ErrorCode::INVALID_TOPIC_EXCEPTION),
-            (None, Some(_)) => self.failed(asked, ErrorCode::UNKNOWN_TOPIC_OR_PARTITION),
+            (None, Some(name)) => self.failed(asked, missing(name)),
         }
+    }
+
+    /// A topic that clients see, or why there is none.
+    pub(super) fn named(&self, name: &str) -> Result<&'a TopicImage, ErrorCode> {
+        let found = self.image.topics.get(name).filter(|topic| !is_going_away(self.image, topic));
+        found.map(|topic| -> &TopicImage { topic }).ok_or_else(|| missing(name))
     }
 
     fn failed(&self, asked: &MetadataRequestTopic, error: ErrorCode) -> MetadataResponseTopic {
@@ -207,7 +212,7 @@ impl<'a> View<'a> {
         }
     }
 
-    fn partition(&self, partition_index: i32, partition: &PartitionImage) -> MetadataResponsePartition {
+    pub(super) fn partition(&self, partition_index: i32, partition: &PartitionImage) -> MetadataResponsePartition {
         let offline: Vec<BrokerId> =
             partition.replicas.iter().copied().filter(|replica| !self.reachable.contains(replica)).collect();
         let leader_lives = self.image.cluster.brokers.get(&partition.leader).is_some_and(|leader| !leader.fenced);
@@ -231,6 +236,10 @@ impl<'a> View<'a> {
             offline_replicas: offline,
         }
     }
+}
+
+fn missing(name: &str) -> ErrorCode {
+    if is_topic_name_legal(name) { ErrorCode::UNKNOWN_TOPIC_OR_PARTITION } else { ErrorCode::INVALID_TOPIC_EXCEPTION }
 }
 
 /// Kafka's `Topic.validate`.

@@ -1,13 +1,20 @@
 //! One file per Kafka API, as brokers serve it. The folder is the support matrix; `docs/limits.md` has the gaps.
 
+mod add_offsets_to_txn;
+mod add_partitions_to_txn;
 mod alter_replica_log_dirs;
 mod auto_creation;
 mod controlled_shutdown;
 mod delete_groups;
+mod delete_records;
 mod describe_cluster;
 mod describe_configs;
 mod describe_groups;
 mod describe_log_dirs;
+mod describe_producers;
+mod describe_topic_partitions;
+mod describe_transactions;
+mod end_txn;
 pub(crate) mod features;
 mod find_coordinator;
 pub(crate) mod forward;
@@ -17,6 +24,7 @@ mod join_group;
 mod leader_and_isr;
 mod leave_group;
 mod list_groups;
+mod list_transactions;
 pub(crate) mod metadata;
 mod of_leaders;
 mod offset_commit;
@@ -30,7 +38,10 @@ mod sync_group;
 #[cfg(test)]
 mod tests;
 mod too_old;
+mod transactional;
+mod txn_offset_commit;
 mod update_metadata;
+mod write_txn_markers;
 pub mod zookeeper_mode;
 
 use std::sync::Arc;
@@ -39,16 +50,19 @@ use kedge_metadata_state::Authority;
 use kedge_protocol::{
     ApiKey,
     messages::{
-        AlterClientQuotasRequest, AlterConfigsRequest, AlterPartitionReassignmentsRequest, AlterReplicaLogDirsRequest,
-        AlterUserScramCredentialsRequest, CreateAclsRequest, CreateDelegationTokenRequest, CreatePartitionsRequest,
-        CreateTopicsRequest, DeleteAclsRequest, DeleteGroupsRequest, DeleteTopicsRequest, DescribeAclsRequest,
+        AddOffsetsToTxnRequest, AddPartitionsToTxnRequest, AlterClientQuotasRequest, AlterConfigsRequest,
+        AlterPartitionReassignmentsRequest, AlterReplicaLogDirsRequest, AlterUserScramCredentialsRequest,
+        CreateAclsRequest, CreateDelegationTokenRequest, CreatePartitionsRequest, CreateTopicsRequest,
+        DeleteAclsRequest, DeleteGroupsRequest, DeleteRecordsRequest, DeleteTopicsRequest, DescribeAclsRequest,
         DescribeClientQuotasRequest, DescribeClusterRequest, DescribeConfigsRequest, DescribeDelegationTokenRequest,
-        DescribeGroupsRequest, DescribeLogDirsRequest, DescribeQuorumRequest, DescribeUserScramCredentialsRequest,
-        ElectLeadersRequest, ExpireDelegationTokenRequest, FetchRequest, FindCoordinatorRequest, HeartbeatRequest,
-        IncrementalAlterConfigsRequest, InitProducerIdRequest, JoinGroupRequest, LeaveGroupRequest, ListGroupsRequest,
-        ListOffsetsRequest, ListPartitionReassignmentsRequest, MetadataRequest, OffsetCommitRequest,
-        OffsetDeleteRequest, OffsetFetchRequest, OffsetForLeaderEpochRequest, ProduceRequest,
-        RenewDelegationTokenRequest, SyncGroupRequest, UnregisterBrokerRequest, UpdateFeaturesRequest,
+        DescribeGroupsRequest, DescribeLogDirsRequest, DescribeProducersRequest, DescribeQuorumRequest,
+        DescribeTopicPartitionsRequest, DescribeTransactionsRequest, DescribeUserScramCredentialsRequest,
+        ElectLeadersRequest, EndTxnRequest, ExpireDelegationTokenRequest, FetchRequest, FindCoordinatorRequest,
+        HeartbeatRequest, IncrementalAlterConfigsRequest, InitProducerIdRequest, JoinGroupRequest, LeaveGroupRequest,
+        ListGroupsRequest, ListOffsetsRequest, ListPartitionReassignmentsRequest, ListTransactionsRequest,
+        MetadataRequest, OffsetCommitRequest, OffsetDeleteRequest, OffsetFetchRequest, OffsetForLeaderEpochRequest,
+        ProduceRequest, RenewDelegationTokenRequest, SyncGroupRequest, TxnOffsetCommitRequest, UnregisterBrokerRequest,
+        UpdateFeaturesRequest, WriteTxnMarkersRequest,
     },
 };
 
@@ -82,6 +96,16 @@ pub fn broker_apis(broker: &Arc<Broker>) -> ApiTable {
     serve!(DeleteGroupsRequest, 0..=2, delete_groups::handle);
     serve!(OffsetDeleteRequest, 0..=0, offset_delete::handle);
     serve!(InitProducerIdRequest, 0..=5, init_producer_id::handle);
+    serve!(AddPartitionsToTxnRequest, 0..=5, add_partitions_to_txn::handle);
+    serve!(AddOffsetsToTxnRequest, 0..=4, add_offsets_to_txn::handle);
+    serve!(TxnOffsetCommitRequest, 0..=4, txn_offset_commit::handle);
+    serve!(EndTxnRequest, 0..=4, end_txn::handle);
+    serve!(WriteTxnMarkersRequest, 0..=1, write_txn_markers::handle);
+    serve!(DescribeTransactionsRequest, 0..=0, describe_transactions::handle);
+    serve!(ListTransactionsRequest, 0..=1, list_transactions::handle);
+    serve!(DescribeProducersRequest, 0..=0, describe_producers::handle);
+    serve!(DeleteRecordsRequest, 0..=2, delete_records::handle);
+    serve!(DescribeTopicPartitionsRequest, 0..=0, describe_topic_partitions::handle);
     serve!(OffsetForLeaderEpochRequest, offset_for_leader_epoch::VERSIONS, of_leaders::offset_for_leader_epoch);
     serve!(DescribeConfigsRequest, 0..=4, describe_configs::handle);
     serve!(DescribeLogDirsRequest, 0..=4, describe_log_dirs::handle);
@@ -112,11 +136,16 @@ pub fn broker_apis(broker: &Arc<Broker>) -> ApiTable {
     table.refuse(0..=*fetch::VERSIONS.start() - 1, too_old::fetch);
     table.refuse(0..=*list_offsets::VERSIONS.start() - 1, too_old::list_offsets);
     table.report_features(features::of_broker(broker.image.clone()));
-    // Kafka's ZooKeeper-mode brokers do not have the first two. There, the ephemeral is the registration: to take it away from a
-    // live broker would leave it leading in an old epoch. The third: nothing may ever be finalized in `/feature`.
+    // Kafka's ZooKeeper-mode brokers do not have the first three. There, the ephemeral is the registration: to take it away from a
+    // live broker would leave it leading in an old epoch. The last: nothing may ever be finalized in `/feature`.
     let image = broker.image.clone();
     let is_kraft = move || image.load().image.dialect.authority == Authority::KRaft;
-    let on_quorum = [ApiKey::UNREGISTER_BROKER, ApiKey::DESCRIBE_QUORUM, ApiKey::UPDATE_FEATURES];
+    let on_quorum = [
+        ApiKey::UNREGISTER_BROKER,
+        ApiKey::DESCRIBE_QUORUM,
+        ApiKey::DESCRIBE_TOPIC_PARTITIONS,
+        ApiKey::UPDATE_FEATURES,
+    ];
     table.serve_only_while(is_kraft, on_quorum);
     table
 }

@@ -44,6 +44,7 @@ pub(crate) async fn handle(
         generation_id: request.generation_id_or_member_epoch,
         member_id: request.member_id,
         group_instance_id: request.group_instance_id,
+        transaction: None,
         offsets: Vec::new(),
     };
     let mut response = OffsetCommitResponse::default();

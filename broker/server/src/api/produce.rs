@@ -5,14 +5,13 @@
 //! - v0–2 carry message formats v0 and v1, which Kedge does not write: every partition is answered UNSUPPORTED_VERSION. They
 //!   are advertised all the same, as Apache 4.x does (KAFKA-18659): older librdkafka concludes from a range that lacks 1 and 2 that
 //!   the broker cannot take record batches at all.
-//! - There are no transactions: a transactional batch is answered INVALID_TXN_STATE, as an Apache broker answers one of a
-//!   transaction that its coordinator does not know.
+//! - The first batch of a transaction in a partition waits for its coordinator's word. Transactions are not passed on to a new leader.
 //! - acks=0 is never answered; if anything fails the connection is closed, the only sign such a client understands.
 
 use std::{ops::RangeInclusive, sync::Arc, time::Duration};
 
 use bytes::Bytes;
-use kedge_coordinator::internal_topics;
+use kedge_coordinator::{internal_topics, machine::Producer, transactions::Offered};
 use kedge_metadata_state::{Image, TopicIdPartition};
 use kedge_net::{
     context::{Operation, RequestContext, Resource},
@@ -42,6 +41,7 @@ pub(crate) const VERSIONS: RangeInclusive<i16> = 0..=11;
 const FIRST_RECORD_BATCH_VERSION: i16 = 3;
 const FIRST_ZSTD_VERSION: i16 = 7;
 const FIRST_LEADER_HINT_VERSION: i16 = 10;
+const FIRST_ABORTABLE_VERSION: i16 = 11;
 /// Kafka's own tools may write internal topics under this client id.
 const ADMIN_CLIENT_ID: &str = "__admin_client";
 
@@ -56,7 +56,6 @@ pub(crate) async fn handle(
     let image = broker.image.load().image;
     let acks = request.acks;
     let timeout = Duration::from_millis(request.timeout_ms.max(0) as u64);
-    let is_in_transaction = request.transactional_id.is_some();
     let refused = refusal(&context, &request);
     let mut topic_names: Vec<String> = Vec::with_capacity(request.topic_data.len());
     let mut partitions: Vec<Asked> = Vec::new();
@@ -73,7 +72,7 @@ pub(crate) async fn handle(
             };
             let admitted = match refused {
                 Some(code) => Err(code),
-                None => admit(&image, &context, acks, is_in_transaction, &topic.name, data.index, &records),
+                None => admit(&image, &context, acks, &topic.name, data.index),
             };
             if let Ok(id) = admitted {
                 entries.push((id, records));
@@ -84,9 +83,16 @@ pub(crate) async fn handle(
     }
     let zstd_allowed = context.api_version >= FIRST_ZSTD_VERSION;
     let is_passed_on = context.client_id.as_deref() == Some(RELAY_CLIENT_ID);
-    let results = match zstd_allowed && !is_passed_on {
-        true => broker.replicas.produce(&image, entries, acks, timeout).await,
-        false => broker.replicas.append_all(entries, acks, AppendOrigin::Client, zstd_allowed, timeout).await,
+    if is_passed_on {
+        // A broker is not held to quotas by this right: the client has paid where it sent its records.
+        context.authorize(Operation::ClusterAction, Resource::Cluster);
+    }
+    let results = match &request.transactional_id {
+        Some(transactional_id) => {
+            append_in_transaction(&broker, &context, &image, transactional_id, entries, (acks, timeout)).await
+        }
+        None if zstd_allowed && !is_passed_on => broker.replicas.produce(&image, entries, acks, timeout).await,
+        None => broker.replicas.append_all(entries, acks, AppendOrigin::Client, zstd_allowed, timeout).await,
     };
     let mut results = results.into_iter();
     let results = partitions.into_iter().map(|asked| {
@@ -100,6 +106,63 @@ pub(crate) async fn handle(
         return acks_zero(&topic_names, results);
     }
     respond(&broker, &context, topic_names, results).into()
+}
+
+/// Appends what the transaction's coordinator knows of; an outcome for each entry.
+async fn append_in_transaction(
+    broker: &Broker,
+    context: &RequestContext,
+    image: &Image,
+    transactional_id: &str,
+    entries: Vec<(TopicIdPartition, Bytes)>,
+    (acks, timeout): (i16, Duration),
+) -> Vec<Result<Appended, ProduceFailure>> {
+    let headers: Vec<Option<BatchHeader>> = entries.iter().map(|(_, records)| transactional_header(records)).collect();
+    let mut producers = headers.iter().flatten().map(|header| (header.producer_id, header.producer_epoch));
+    let producer: Producer = producers.next().unwrap_or_default();
+    if producers.any(|other| other != producer) {
+        return vec![Err(ErrorCode::INVALID_PRODUCER_ID_MAPPING.into()); entries.len()];
+    }
+    let offered = entries.iter().zip(&headers).filter_map(|((id, _), header)| {
+        Some(Offered {
+            topic: &image.topics.by_id[&id.topic_id].name,
+            id: *id,
+            sequence: header.as_ref()?.base_sequence,
+        })
+    });
+    let offered: Vec<Offered<'_>> = offered.collect();
+    let mut guards = broker.transactions.admit(transactional_id, producer, &offered).await.into_iter();
+    let guard = |header: &Option<BatchHeader>| {
+        header.map_or(Ok(None), |_| guards.next().expect("one for each that was offered"))
+    };
+    let guards: Vec<_> = headers.iter().map(guard).collect();
+    let guarded =
+        entries.into_iter().zip(&guards).filter_map(|((id, records), guard)| Some((id, records, guard.ok()?)));
+    let guarded: Vec<_> = guarded.collect();
+    let zstd_allowed = context.api_version >= FIRST_ZSTD_VERSION;
+    let appended =
+        broker.replicas.append_guarded(guarded.into_iter(), acks, AppendOrigin::Client, zstd_allowed, timeout);
+    let mut appended = appended.await.into_iter();
+    let outcome = |guard: Result<_, ErrorCode>| match guard {
+        Ok(_) => appended.next().expect("one result per guarded batch"),
+        Err(error) => Err(unverified(error, context.api_version)),
+    };
+    guards.into_iter().map(outcome).collect()
+}
+
+fn unverified(error: ErrorCode, api_version: i16) -> ProduceFailure {
+    let (code, message) = match error {
+        // Every client tries again after this one, and asks for no metadata.
+        ErrorCode::COORDINATOR_NOT_AVAILABLE => {
+            (ErrorCode::NOT_ENOUGH_REPLICAS, "Unable to verify the partition has been added to the transaction")
+        }
+        ErrorCode::TRANSACTION_ABORTABLE | ErrorCode::INVALID_TXN_STATE => {
+            let code = if api_version >= FIRST_ABORTABLE_VERSION { error } else { ErrorCode::INVALID_TXN_STATE };
+            (code, "Partition was not added to the transaction")
+        }
+        other => return other.into(),
+    };
+    ProduceFailure { message: Some(message.to_owned()), ..code.into() }
 }
 
 /// A partition of the request.
@@ -117,16 +180,16 @@ fn refusal(context: &RequestContext, request: &ProduceRequest) -> Option<ErrorCo
         return Some(ErrorCode::UNSUPPORTED_VERSION);
     }
     let mut partitions = request.topic_data.iter().flat_map(|topic| &topic.partition_data);
-    let is_transactional =
-        partitions.any(|data| matches!(&data.records, Some(Records::Bytes(bytes)) if is_transactional(bytes)));
+    let is_transactional = partitions
+        .any(|data| matches!(&data.records, Some(Records::Bytes(bytes)) if transactional_header(bytes).is_some()));
     let may_write = |id: &String| context.authorize(Operation::Write, Resource::TransactionalId(id));
     let is_denied = is_transactional && !request.transactional_id.as_ref().is_some_and(may_write);
     is_denied.then_some(ErrorCode::TRANSACTIONAL_ID_AUTHORIZATION_FAILED)
 }
 
 /// A partition's records are exactly one batch, or are refused where they are appended.
-fn is_transactional(records: &[u8]) -> bool {
-    BatchHeader::parse(records).is_ok_and(|header| header.is_transactional())
+fn transactional_header(records: &[u8]) -> Option<BatchHeader> {
+    BatchHeader::parse(records).ok().filter(BatchHeader::is_transactional)
 }
 
 /// What can be said of a partition before anything is appended.
@@ -134,10 +197,8 @@ fn admit(
     image: &Image,
     context: &RequestContext,
     acks: i16,
-    is_in_transaction: bool,
     topic_name: &str,
     partition_id: i32,
-    records: &Bytes,
 ) -> Result<TopicIdPartition, ErrorCode> {
     let topic = image.topics.get(topic_name).ok_or(ErrorCode::UNKNOWN_TOPIC_OR_PARTITION)?;
     if !topic.partitions.contains_key(&partition_id) {
@@ -148,9 +209,6 @@ fn admit(
     }
     if internal_topics::is_internal(topic_name) && context.client_id.as_deref() != Some(ADMIN_CLIENT_ID) {
         return Err(ErrorCode::INVALID_TOPIC_EXCEPTION);
-    }
-    if is_in_transaction || is_transactional(records) {
-        return Err(ErrorCode::INVALID_TXN_STATE);
     }
     Ok(TopicIdPartition { topic_id: topic.topic_id, partition_id })
 }

@@ -22,6 +22,7 @@ use kedge_tools::{
     configs::{self, ConfigsArgs},
     consume::{self, ConsumeArgs},
     delegation_tokens::{self, DelegationTokensArgs},
+    delete_records::{self, DeleteRecordsArgs},
     dump_log::{self, DumpLogArgs},
     get_offsets::{self, GetOffsetsArgs},
     groups::{self, GroupsArgs},
@@ -32,6 +33,7 @@ use kedge_tools::{
     produce::{self, ProduceArgs},
     reassign::{self, ReassignArgs},
     topics::{self, TopicsArgs},
+    transactions::{self, TransactionsArgs},
 };
 
 pub use host_name::canonical_host_name;
@@ -76,6 +78,10 @@ enum Command {
     Consume(ConsumeArgs),
     /// Lists, describes and deletes consumer groups, and resets their offsets.
     Groups(GroupsArgs),
+    /// Lists and describes transactions, finds those that hang, and aborts them.
+    Transactions(TransactionsArgs),
+    /// Deletes the records of partitions up to an offset.
+    DeleteRecords(DeleteRecordsArgs),
     /// Shows which versions of the protocol each broker speaks; fails when none answers.
     BrokerApiVersions(BrokerApiVersionsArgs),
     /// Shows the cluster's id, and forgets brokers.
@@ -136,6 +142,8 @@ pub fn main() -> ExitCode {
         Command::Produce(args) => produce::main(&args),
         Command::Consume(args) => consume::main(&args),
         Command::Groups(args) => tool(|out| groups::run(&args, out)),
+        Command::Transactions(args) => tool(|out| transactions::run(&args, out)),
+        Command::DeleteRecords(args) => tool(|out| delete_records::run(&args, out)),
         Command::BrokerApiVersions(args) => tool(|out| broker_api_versions::run(&args, out)),
         Command::Cluster(command) => tool(|out| cluster::run(&command, out)),
         Command::GetOffsets(args) => tool(|out| get_offsets::run(&args, out)),
@@ -195,7 +203,9 @@ mod tests {
     }
 
     /// What `--help` of Apache 3.9.2's tools lists.
-    const APACHES: [(&str, &str); 13] = [
+    const APACHES: [(&str, &str); 15] = [
+        ("transactions", "bootstrap-server command-config help version"),
+        ("delete-records", "bootstrap-server command-config help offset-json-file version"),
         (
             "topics",
             "alter at-min-isr-partitions bootstrap-server command-config config create delete delete-config \

@@ -4,7 +4,7 @@ use std::{collections::BTreeMap, future::ready, sync::Arc, time::Duration};
 
 use kedge_balance::report::Ask;
 use kedge_config::{KafkaConfig, ListenerConfig};
-use kedge_coordinator::{groups::GroupCoordinator, producer_ids::ProducerIds};
+use kedge_coordinator::{groups::GroupCoordinator, producer_ids::ProducerIds, transactions::TransactionCoordinator};
 use kedge_log::{LogManager, OsFileSystem};
 use kedge_metadata_state::{
     Authority, BrokerEpoch, Dialect, Image, MetadataVersion, TimestampMs,
@@ -123,21 +123,26 @@ pub(super) fn services(
     let (connector, clock) = (common.security.to_brokers.clone(), common.clock.clone());
     let known = image.clone();
     common.security.broker_users.follow(move || Some(known.load().image));
-    let replicas = ReplicaManager::new(config.clone(), logs, image.clone(), link.clone(), connector, clock);
+    let replicas =
+        ReplicaManager::new(config.clone(), logs, image.clone(), link.clone(), connector.clone(), clock.clone());
+    let groups = GroupCoordinator::new(config.clone(), replicas.clone(), clock.clone());
+    let transactions =
+        TransactionCoordinator::new(config, image.clone(), replicas.clone(), groups.clone(), connector, clock.clone());
     Arc::new(Broker {
         broker_id: config.node_id,
         cluster_id: cluster_id.to_owned(),
         config: config.clone(),
         image,
         link,
-        groups: GroupCoordinator::new(config.clone(), replicas.clone(), common.clock.clone()),
+        groups,
+        transactions,
         replicas,
         quotas: common.quotas.clone(),
         producer_ids: ProducerIds::default(),
         all_topics: Default::default(),
         new_id: random_uuid,
         auto_creation: Default::default(),
-        clock: common.clock.clone(),
+        clock,
     })
 }
 
@@ -153,6 +158,7 @@ pub(super) fn follow(
         image: services.image.clone(),
         replicas: services.replicas.clone(),
         groups: services.groups.clone(),
+        transactions: services.transactions.clone(),
         authorizer: authorizer.0.clone(),
         quotas: services.quotas.clone(),
         is_loaded,

@@ -278,6 +278,7 @@ impl Node {
                 listener.stop(LISTENER_GRACE).await;
             }
             broker.publisher.abort();
+            broker.services.transactions.shutdown();
             broker.services.groups.shutdown();
             broker.services.replicas.shutdown().await;
             if let Some(zookeeper) = broker.zookeeper {

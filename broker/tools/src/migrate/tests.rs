@@ -237,10 +237,10 @@ async fn an_order_is_followed_until_it_is_through() {
 /// Brokers are armed only for a move that can begin.
 #[tokio::test]
 async fn a_start_that_is_not_possible_is_not_ordered() {
-    let reply = steps(&[], vec![problem(codes::CARRY_TRANSACTIONS, "50 found")]);
+    let reply = steps(&[], vec![problem(codes::CARRY_DELETIONS, "50 found")]);
     let node = FakeNode::active(&["prepared"], reply).await;
     let (code, text) = kedge_migrate(&node, &format!("start --execute --cluster {CLUSTER}")).await;
-    assert!(code == 3 && text.starts_with("refused, nothing was done:") && text.contains("KM407"), "{text}");
+    assert!(code == 3 && text.starts_with("refused, nothing was done:") && text.contains("KM406"), "{text}");
     assert_eq!(node.orders().iter().map(|(execute, _)| *execute).collect::<Vec<_>>(), [false]);
 
     // One that is a fact already is no fault: the order itself answers that.

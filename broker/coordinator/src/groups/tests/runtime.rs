@@ -32,7 +32,10 @@ use super::{
     },
     offset,
 };
-use crate::{internal_topics::GROUP_METADATA_TOPIC, log::InternalLog};
+use crate::{
+    internal_topics::GROUP_METADATA_TOPIC,
+    log::{Guarded, InternalLog},
+};
 
 const TOPIC: Uuid = Uuid::from_u128(77);
 
@@ -61,9 +64,8 @@ impl MemoryLog {
     }
 }
 
-#[async_trait]
-impl InternalLog for MemoryLog {
-    async fn append(&self, _id: TopicIdPartition, batch: Bytes, _timeout: Duration) -> Result<i64, ErrorCode> {
+impl MemoryLog {
+    async fn append_one(&self, batch: Bytes) -> Result<i64, ErrorCode> {
         self.gate.acquire().await.expect("never closed").forget();
         let mut batch = batch.to_vec();
         let header = BatchIter::new(&batch).next().unwrap().unwrap().header;
@@ -77,6 +79,26 @@ impl InternalLog for MemoryLog {
         patch(&mut batch, base_offset, 0);
         batches.extend_from_slice(&batch);
         Ok(base_offset)
+    }
+}
+
+#[async_trait]
+impl InternalLog for MemoryLog {
+    async fn append(
+        &self,
+        _id: TopicIdPartition,
+        batches: Vec<Guarded>,
+        _timeout: Duration,
+    ) -> Vec<Result<i64, ErrorCode>> {
+        let mut results = Vec::new();
+        for (batch, _) in batches {
+            results.push(self.append_one(batch).await);
+        }
+        results
+    }
+
+    async fn replicated(&self, _id: TopicIdPartition, _end_offset: i64) -> Result<(), ErrorCode> {
+        Ok(())
     }
 
     fn read(&self, _id: TopicIdPartition, from_offset: i64, _max_bytes: usize) -> Result<Bytes, ErrorCode> {

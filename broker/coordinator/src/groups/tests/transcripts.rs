@@ -9,7 +9,7 @@ use super::{
     super::core::{CommitRequest, Core, Effect, JoinRequest, Reply, Settings, SyncRequest, Then},
     offset, settings, shown,
 };
-use crate::machine::{Machine, WaiterId, Write};
+use crate::machine::{Machine, Marker, WaiterId, Write};
 
 /// A core with one group `g`, driven by hand.
 struct Scene {
@@ -197,7 +197,7 @@ fn join_request(who: &str, member_id: &str) -> JoinRequest {
         rebalance_timeout_ms: 60_000,
         protocol_type: "consumer".to_owned(),
         protocols: vec![("range".to_owned(), Bytes::from_static(b"subscription"))],
-        requires_known_member_id: false,
+        ..Default::default()
     }
 }
 
@@ -212,12 +212,15 @@ fn answer(reply: &Reply) -> String {
             let members: Vec<&str> = join.members.iter().map(|member| member.member_id.as_str()).collect();
             let protocol = join.protocol_name.as_deref().unwrap_or("none");
             format!(
-                "join generation {} leader {} protocol {protocol} members {members:?}",
-                join.generation_id, join.leader
+                "join generation {} leader {} protocol {protocol} members {members:?}{}",
+                join.generation_id,
+                join.leader,
+                if join.skip_assignment { " and not to assign" } else { "" }
             )
         }
         Reply::Sync(sync) => format!("sync {} {:?}", sync.error.name(), sync.assignment),
         Reply::Commit(codes) => format!("commit {}", names(codes)),
+        Reply::Mark(result) => format!("marker {result:?}"),
         Reply::Delete(code) => format!("delete {}", code.name()),
         Reply::DeleteOffsets(Ok(codes)) => format!("delete offsets {}", names(codes)),
         Reply::DeleteOffsets(Err(code)) => format!("delete offsets: the group {}", code.name()),
@@ -471,4 +474,82 @@ fn offsets_are_deleted_for_topics_that_nobody_subscribes() {
     scene.join_as("c", JoinRequest { protocol_type: "connect".to_owned(), ..join_request("c", "") });
     scene.delete_offsets(&["t"]);
     insta::assert_snapshot!(scene.text);
+}
+
+#[test]
+fn static_members_start_again_without_a_rebalance() {
+    let instance = |name: &str, who: &str| JoinRequest {
+        group_instance_id: Some(name.to_owned()),
+        requires_known_member_id: true,
+        ..join_request(who, "")
+    };
+    let mut scene = Scene::new(settings());
+    scene.join_as("a1", instance("a", "a1"));
+    scene.join_as("b1", instance("b", "b1"));
+    scene.wait(3_000);
+    scene.wait(3_000);
+    scene.line("# The leader has the old id when the second starts again.");
+    scene.sync("b1", 1, &[]);
+    scene.join_as("b2", instance("b", "b2"));
+    scene.join_as("a1", JoinRequest { member_id: "a1".to_owned(), ..instance("a", "") });
+    scene.sync("a1", 2, &[("a1", "p0"), ("b2", "p1")]);
+    scene.stored();
+    scene.line("# Stable.");
+    scene.join_as("b3", instance("b", "b3"));
+    scene.end_write(Err(ErrorCode::NOT_ENOUGH_REPLICAS));
+    scene.join_as("b4", instance("b", "b4"));
+    scene.stored();
+    scene.sync("b4", 2, &[]);
+    scene.join_as("b2", JoinRequest { member_id: "b2".to_owned(), ..instance("b", "") });
+    scene.join_as("a2", instance("a", "a2"));
+    scene.stored();
+    scene.join_as("a3", JoinRequest { can_skip_assignment: true, ..instance("a", "a3") });
+    scene.stored();
+    scene.line("# A rebalance begins while the new id is being written.");
+    scene.join_as("b5", instance("b", "b5"));
+    scene.leave("a3");
+    scene.stored();
+    insta::assert_snapshot!(scene.text);
+}
+
+#[test]
+fn offsets_of_a_transaction_count_with_its_marker_unless_later_ones_are_there() {
+    let mut scene = Scene::new(settings());
+    let place = ("t".to_owned(), 0);
+    let commit = |scene: &mut Scene, transaction, committed_offset| {
+        let offsets = vec![(place.clone(), offset(committed_offset, 0))];
+        let request =
+            CommitRequest { group_id: "g".to_owned(), generation_id: -1, transaction, offsets, ..Default::default() };
+        let waiter = scene.waiter("commit");
+        scene.core.commit(0, request, waiter);
+        scene.settle();
+        scene.stored();
+    };
+    let mark = |scene: &mut Scene, is_commit, result| {
+        let waiter = scene.waiter("marker");
+        scene.core.mark(Marker { producer: (7, 0), is_commit, coordinator_epoch: 0 }, waiter);
+        scene.settle();
+        scene.end_write(result);
+    };
+    let seen = |scene: &Scene| {
+        let group = scene.core.group("g").expect("it is there");
+        (group.offsets.get(&place).map(|offset| offset.committed_offset), group.has_pending_commit(&place))
+    };
+    let of_7 = Some(((7, 0), None));
+    commit(&mut scene, of_7, 10);
+    // Neither time nor an operator takes it away from under the transaction (KAFKA-19163).
+    scene.core.expire(i64::from(i32::MAX));
+    let waiter = scene.waiter("admin");
+    scene.core.delete_group(0, "g", waiter);
+    mark(&mut scene, true, Err(ErrorCode::REQUEST_TIMED_OUT));
+    assert_eq!(seen(&scene), (None, true));
+    mark(&mut scene, true, Ok(()));
+    assert_eq!(seen(&scene), (Some(10), false));
+    commit(&mut scene, of_7, 20);
+    mark(&mut scene, false, Ok(()));
+    assert_eq!(seen(&scene), (Some(10), false));
+    commit(&mut scene, of_7, 30);
+    commit(&mut scene, None, 25);
+    mark(&mut scene, true, Ok(()));
+    assert_eq!(seen(&scene), (Some(25), false));
 }

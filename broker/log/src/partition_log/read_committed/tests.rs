@@ -234,3 +234,55 @@ fn a_fetch_is_told_of_what_is_near_and_no_more() {
     }
     assert_eq!(std::fs::metadata(bench.index(0)).unwrap().len(), 1_000 * EndedTransaction::SIZE_BYTES as u64);
 }
+
+const OF_CLIENT: AppendOptions = AppendOptions { leader_epoch: 0, origin: AppendOrigin::Client, zstd_allowed: true };
+
+fn of_producer_7(sequence: i32) -> Bytes {
+    let mut builder = BatchBuilder::new(0).producer(7, 0, sequence).transactional();
+    builder.append(0, None, Some(&[b'x'; 500]), &[]);
+    builder.build()
+}
+
+/// KAFKA-14884: the coordinator said yes, and aborted before the records were appended.
+#[test]
+fn a_marker_makes_a_guard_void_and_no_batch_overtakes_the_first() {
+    let bench = Bench::new();
+    let append = |sequence, guard| {
+        let appended = bench.log.append_guarded(&of_producer_7(sequence), OF_CLIENT, Some(guard));
+        appended.map(|info| info.first_offset).map_err(|error| error.error_code().name())
+    };
+    let late = bench.log.guard(7, 0, 0);
+    bench.tell("7a");
+    let (first, second) = (bench.log.guard(7, 0, 0), bench.log.guard(7, 0, 1));
+    assert_eq!(append(0, late), Err("NOT_ENOUGH_REPLICAS"));
+    assert_eq!(append(1, second), Err("OUT_OF_ORDER_SEQUENCE_NUMBER"));
+    assert_eq!([append(0, first), append(1, second)], [Ok(1), Ok(2)]);
+    let while_open = bench.log.guard(7, 0, 2);
+    bench.tell("7c");
+    assert_eq!([append(1, while_open), append(2, while_open)], [Ok(2), Err("NOT_ENOUGH_REPLICAS")]);
+}
+
+#[test]
+fn a_topic_with_a_codec_stores_records_in_it_and_markers_plain() {
+    use kedge_protocol::batch::{Compression, decompress};
+    let (bench, sent) = (Bench::new(), of_producer_7(0));
+    bench.log.set_config(LogConfig { compression: Some(Compression::Zstd), ..LogConfig::default() });
+    bench.log.append_as_leader(&sent, OF_CLIENT).unwrap();
+    bench.tell("7c");
+    let stored = bench.log.read(0, 1 << 20, i64::MAX, true).unwrap().read_bytes().unwrap();
+    let batches: Vec<_> = BatchIter::new(&stored).map(|batch| batch.unwrap()).collect();
+    assert_eq!([0, 1].map(|index| batches[index].header.compression()), [Compression::Zstd, Compression::None]);
+    batches[0].validate_crc().unwrap();
+    assert_eq!(decompress(Compression::Zstd, batches[0].body(), 1 << 20).unwrap(), sent[61..]);
+    assert!(bench.log.append_as_leader(&sent, OF_CLIENT).unwrap().is_duplicate);
+
+    // What fits packed need not fit unpacked.
+    let packed = kedge_protocol::batch::recompress(&of_producer_7(1), Compression::Gzip, 0).unwrap();
+    bench.log.set_config(LogConfig {
+        compression: Some(Compression::None),
+        max_message_bytes: 200,
+        ..LogConfig::default()
+    });
+    let refused = bench.log.append_as_leader(&packed.into(), OF_CLIENT).unwrap_err();
+    assert_eq!(refused.error_code().name(), "MESSAGE_TOO_LARGE");
+}

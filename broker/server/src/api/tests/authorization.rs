@@ -49,6 +49,8 @@ const BROKER: i8 = 4;
 
 /// A request that can be written in any version, and the error codes of its answer.
 struct Sample {
+    /// Else the newest.
+    api_version: Option<i16>,
     encode: Box<dyn Fn(i16) -> Bytes>,
     errors: fn(i16, Bytes) -> BTreeSet<i16>,
 }
@@ -62,7 +64,7 @@ where
         request.encode(api_version, &mut body).unwrap();
         body.into_bytes()
     };
-    (R::KEY, Sample { encode: Box::new(encode), errors: errors::<R> })
+    (R::KEY, Sample { api_version: None, encode: Box::new(encode), errors: errors::<R> })
 }
 
 /// Wherever in the answer they stand.
@@ -87,7 +89,8 @@ fn group() -> String {
 /// Requests of each API, about `orders`, the group `g`, the transactional id `t`, or everything.
 fn samples() -> BTreeMap<ApiKey, Vec<Sample>> {
     let mut samples: BTreeMap<ApiKey, Vec<Sample>> = BTreeMap::new();
-    for (key, sample) in [records(), groups(), administration(), between_nodes()].into_iter().flatten() {
+    for (key, sample) in [records(), groups(), transactions(), administration(), between_nodes()].into_iter().flatten()
+    {
         samples.entry(key).or_default().push(sample);
     }
     samples
@@ -197,6 +200,53 @@ fn groups() -> Vec<(ApiKey, Sample)> {
         }),
         one(InitProducerIdRequest { transactional_id: None, ..Default::default() }),
         one(InitProducerIdRequest { transactional_id: Some("t".to_owned()), ..Default::default() }),
+    ]
+}
+
+/// Transactions, and what else is asked of a partition.
+fn transactions() -> Vec<(ApiKey, Sample)> {
+    let id = || "t".to_owned();
+    let added = vec![add_partitions_to_txn_request::AddPartitionsToTxnTopic { name: orders(), partitions: vec![0] }];
+    let add = AddPartitionsToTxnRequest {
+        v3_and_below_transactional_id: id(),
+        v3_and_below_topics: added,
+        ..Default::default()
+    };
+    let (key, of_producer) = one(add);
+    let marked = write_txn_markers_request::WritableTxnMarkerTopic { name: orders(), partition_indexes: vec![1] };
+    vec![
+        one(AddPartitionsToTxnRequest::default()),
+        (key, Sample { api_version: Some(3), ..of_producer }),
+        one(AddOffsetsToTxnRequest { transactional_id: id(), group_id: group(), ..Default::default() }),
+        one(TxnOffsetCommitRequest {
+            transactional_id: id(),
+            group_id: group(),
+            topics: vec![txn_offset_commit_request::TxnOffsetCommitRequestTopic {
+                name: orders(),
+                partitions: vec![Default::default()],
+            }],
+            ..Default::default()
+        }),
+        one(EndTxnRequest { transactional_id: id(), ..Default::default() }),
+        one(WriteTxnMarkersRequest {
+            markers: vec![write_txn_markers_request::WritableTxnMarker { topics: vec![marked], ..Default::default() }],
+        }),
+        one(DescribeTransactionsRequest { transactional_ids: vec![id()] }),
+        one(ListTransactionsRequest::default()),
+        one(DescribeProducersRequest {
+            topics: vec![describe_producers_request::TopicRequest { name: orders(), partition_indexes: vec![0] }],
+        }),
+        one(DeleteRecordsRequest {
+            topics: vec![delete_records_request::DeleteRecordsTopic {
+                name: orders(),
+                partitions: vec![Default::default()],
+            }],
+            timeout_ms: 0,
+        }),
+        one(DescribeTopicPartitionsRequest {
+            topics: vec![describe_topic_partitions_request::TopicRequest { name: orders() }],
+            ..Default::default()
+        }),
     ]
 }
 
@@ -321,10 +371,16 @@ async fn ask_all(apis: &ApiTable, judge: &Arc<Judge>) -> Vec<Asked> {
             continue;
         }
         for sample in samples.get(&key).unwrap_or_else(|| panic!("{key} needs a sample here")) {
+            let api_version = sample.api_version.unwrap_or(api_version);
             // Who has not logged in has no tokens.
             let principal = Principal { name: "ann".into(), ..Principal::anonymous() };
-            let context =
-                RequestContext { principal, authorizer: judge.clone(), ..RequestContext::for_test(key, api_version) };
+            let client_id = Some(kedge_replica::RELAY_CLIENT_ID.into());
+            let context = RequestContext {
+                principal,
+                client_id,
+                authorizer: judge.clone(),
+                ..RequestContext::for_test(key, api_version)
+            };
             let handled = apis.handle(context.clone(), Decoder::new((sample.encode)(api_version))).await;
             let Handled::Reply(reply) = handled else { panic!("{key}: {handled:?}") };
             let errors = (sample.errors)(api_version, response_body(&context, reply).unwrap());
@@ -402,8 +458,14 @@ async fn every_right_of_the_table_is_asked_for_and_in_its_order() {
             asked.entry(key).or_default().extend(rights.iter().map(|right| format!("{right:?}")));
         }
     }
-    // It is asked for of groups that exist, and here is none.
-    asked.entry(ApiKey::LIST_GROUPS).or_default().insert("(Describe, Group)".to_owned());
+    // These are asked for of groups and transactions that exist, and here are none.
+    for (key, right) in [
+        (ApiKey::LIST_GROUPS, "(Describe, Group)"),
+        (ApiKey::LIST_TRANSACTIONS, "(Describe, TransactionalId)"),
+        (ApiKey::DESCRIBE_TRANSACTIONS, "(Describe, Topic)"),
+    ] {
+        asked.entry(key).or_default().insert(right.to_owned());
+    }
     let rows = asked.keys().map(|key| {
         let row = rights_of(*key).into_iter().flatten();
         (*key, row.map(|right| format!("{right:?}")).collect())

@@ -20,7 +20,7 @@ use kedge_controller_shell::{
     api::{self as controller_api, quorum::Quorum},
     runtime::{self as controller_runtime, CommitListener, ControllerConfig, ControllerHandle},
 };
-use kedge_coordinator::{groups::GroupCoordinator, producer_ids::ProducerIds};
+use kedge_coordinator::{groups::GroupCoordinator, producer_ids::ProducerIds, transactions::TransactionCoordinator};
 use kedge_log::{LogManager, LogManagerConfig, OsFileSystem};
 use kedge_metadata_state::{
     Authority, BrokerEpoch, BrokerId, Delta, Dialect, Image, MetadataVersion, Record, Touched,
@@ -172,10 +172,20 @@ impl TestNode {
         let (after, touched) = delta.apply();
         replicas.apply(&before, &after, &touched);
 
+        let groups = GroupCoordinator::new(config.clone(), replicas.clone(), clock.clone());
+        let transactions = TransactionCoordinator::new(
+            &config,
+            image.clone(),
+            replicas.clone(),
+            groups.clone(),
+            connector::plain(),
+            clock.clone(),
+        );
         let services = Arc::new(Broker {
             broker_id: 1,
             cluster_id: "cluster".to_owned(),
-            groups: GroupCoordinator::new(config.clone(), replicas.clone(), clock.clone()),
+            groups,
+            transactions,
             quotas: settings::quotas(&config),
             config,
             image,

@@ -1,7 +1,6 @@
-//! Transactional producers: refused for good, unless a broker of Apache coordinates them.
+//! Where transactional producers are sent. What they are told there is compared with Apache Kafka in `compat-tests/tests/applications.rs`.
 
 use kedge_coordinator::internal_topics::TRANSACTION_STATE_TOPIC;
-use kedge_net::lines_for_test::LinesForTest;
 use kedge_protocol::messages::{FindCoordinatorRequest, InitProducerIdRequest, find_coordinator_response::Coordinator};
 
 use super::*;
@@ -28,29 +27,14 @@ fn lead_transaction_state(node: &TestNode, leader: BrokerId) {
     node.services.image.store(Published { image: Arc::new(delta.apply().0), ..published });
 }
 
-/// librdkafka asked on until its time-out, and no log said why.
 #[tokio::test]
-async fn a_transactional_producer_is_refused_at_once_and_told_why() {
+async fn the_leader_of_its_partition_is_named_and_nobody_else_serves_an_id() {
     let node = TestNode::start(Dialect::kraft(MetadataVersion::LATEST)).await;
-    let lines = LinesForTest::default();
-    let _captured = lines.capture();
-    let found = find(&node).await;
-    assert_eq!(ErrorCode(found.error_code), ErrorCode::TRANSACTIONAL_ID_AUTHORIZATION_FAILED);
-    assert!(found.error_message.unwrap().contains("does not coordinate transactions"));
-    assert_eq!(lines.text().matches("payments").count(), 1, "{}", lines.text());
-
-    let init = InitProducerIdRequest { transactional_id: Some("payments".to_owned()), ..Default::default() };
-    let refused = node.ask(4, &init).await.expect("served");
-    assert_eq!(ErrorCode(refused.error_code), ErrorCode::TRANSACTIONAL_ID_AUTHORIZATION_FAILED);
-}
-
-#[tokio::test]
-async fn the_coordinator_that_another_broker_may_be_is_named() {
-    let node = TestNode::start(Dialect::kraft(MetadataVersion::LATEST)).await;
+    assert_eq!(ErrorCode(find(&node).await.error_code), ErrorCode::COORDINATOR_NOT_AVAILABLE);
     lead_transaction_state(&node, 2);
+    node.services.transactions.on_metadata(&node.services.image.load().image);
     let found = find(&node).await;
     assert_eq!((found.error_code, found.node_id, found.port), (0, 2, 9092));
-    let node = TestNode::start(Dialect::kraft(MetadataVersion::LATEST)).await;
-    lead_transaction_state(&node, 1);
-    assert_eq!(ErrorCode(find(&node).await.error_code), ErrorCode::TRANSACTIONAL_ID_AUTHORIZATION_FAILED);
+    let init = InitProducerIdRequest { transactional_id: Some("payments".to_owned()), ..Default::default() };
+    assert_eq!(ErrorCode(node.ask(4, &init).await.expect("served").error_code), ErrorCode::NOT_COORDINATOR);
 }

@@ -1,0 +1,171 @@
+//! What a producer's call does to its transaction (Kafka's `TransactionCoordinator`, without `transaction.version` 2). Pure.
+
+use kedge_protocol::ErrorCode;
+
+use super::transaction::{Partitions, Transaction, TransactionState};
+use crate::machine::Producer;
+
+/// From here on a producer gets a new id. One more epoch is left for fencing.
+const LAST_EPOCH: i16 = i16::MAX - 1;
+
+/// What may change a transaction.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Call {
+    /// InitProducerId.
+    Init {
+        /// Of the producer's transactions.
+        timeout_ms: i32,
+        /// What the producer has been so far, if it wants to go on with another epoch (KIP-360).
+        expected: Option<Producer>,
+        /// A producer id that nobody has had, once [`Reply::NeedsProducerId`] has asked for it.
+        fresh_id: Option<i64>,
+    },
+    /// AddPartitionsToTxn and AddOffsetsToTxn.
+    Add(Producer, Partitions),
+    /// EndTxn; true commits.
+    End(Producer, bool),
+    /// Changes nothing, by a write: only who is the coordinator still can do that.
+    Confirm,
+}
+
+/// The answer to a call.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Reply {
+    /// It is done, and this is the id's producer.
+    Done(Producer),
+    /// Nothing was done.
+    Refused(ErrorCode),
+    /// Nothing was done: call again with one.
+    NeedsProducerId,
+}
+
+/// What is to become of a call.
+#[derive(Debug, PartialEq, Eq)]
+pub(super) enum Decision {
+    Answer(Reply),
+    /// It is done once this is in the log.
+    Write(Transaction),
+    /// The transaction of the former producer is aborted by this first.
+    Fence(Transaction),
+    /// The last transaction is being ended.
+    Wait,
+}
+
+impl Transaction {
+    /// Of an id that nobody has used, as yet in memory alone.
+    pub(super) fn unused(producer_id: i64, wall_ms: i64) -> Transaction {
+        Transaction {
+            producer: (producer_id, -1),
+            asked_by: None,
+            timeout_ms: 0,
+            state: TransactionState::Empty,
+            partitions: Partitions::new(),
+            start_ms: -1,
+            update_ms: wall_ms,
+        }
+    }
+
+    /// `is_changing`: a write of it is under way, which has to end first.
+    pub(super) fn decide(&self, call: &Call, is_changing: bool, wall_ms: i64) -> Decision {
+        let decided = match call {
+            Call::Init { .. } | Call::Confirm if is_changing => Ok(Decision::Wait),
+            Call::Confirm if self.state.is_prepared() => Ok(Decision::Wait),
+            Call::Confirm => Ok(Decision::Write(self.clone())),
+            Call::Init { timeout_ms, expected, fresh_id } => self.init(*timeout_ms, *expected, *fresh_id, wall_ms),
+            Call::Add(producer, _) | Call::End(producer, _) if is_changing => {
+                self.check(*producer).map(|()| Decision::Wait)
+            }
+            Call::Add(producer, partitions) => self.check(*producer).map(|()| self.add(partitions, wall_ms)),
+            Call::End(producer, is_commit) => self.check(*producer).and_then(|()| self.end(*is_commit, wall_ms)),
+        };
+        decided.unwrap_or_else(|error| Decision::Answer(Reply::Refused(error)))
+    }
+
+    /// Whether it is the id's producer who calls.
+    pub(super) fn check(&self, (producer_id, producer_epoch): Producer) -> Result<(), ErrorCode> {
+        if producer_id != self.producer.0 {
+            return Err(ErrorCode::INVALID_PRODUCER_ID_MAPPING);
+        }
+        if producer_epoch == self.producer.1 { Ok(()) } else { Err(ErrorCode::PRODUCER_FENCED) }
+    }
+
+    fn init(
+        &self,
+        timeout_ms: i32,
+        expected: Option<Producer>,
+        fresh_id: Option<i64>,
+        wall_ms: i64,
+    ) -> Result<Decision, ErrorCode> {
+        let (producer_id, epoch) = self.producer;
+        let is_retry = expected.is_some() && expected == self.asked_by;
+        let is_current = expected.is_none_or(|expected| expected == self.producer) || epoch < 0;
+        // Kafka lets a former epoch abort the open transaction before it is told that it is fenced; nothing is gained by that.
+        if !is_current && !is_retry {
+            return Err(ErrorCode::PRODUCER_FENCED);
+        }
+        let producer = match self.state {
+            state if state.is_prepared() => return Ok(Decision::Wait),
+            // Who fences itself goes on under that epoch.
+            TransactionState::Ongoing => {
+                return Ok(Decision::Fence(Transaction { asked_by: expected, ..self.fenced(wall_ms) }));
+            }
+            _ if is_retry && epoch <= LAST_EPOCH => self.producer,
+            _ if epoch < LAST_EPOCH => (producer_id, epoch + 1),
+            _ => match fresh_id {
+                Some(fresh_id) => (fresh_id, 0),
+                None => return Ok(Decision::Answer(Reply::NeedsProducerId)),
+            },
+        };
+        Ok(Decision::Write(Transaction {
+            producer,
+            asked_by: expected,
+            timeout_ms,
+            ..Transaction::unused(producer_id, wall_ms)
+        }))
+    }
+
+    /// Aborted under the next epoch, which the markers carry: partitions refuse the producer from then on.
+    pub(super) fn fenced(&self, wall_ms: i64) -> Transaction {
+        let producer = (self.producer.0, self.producer.1.saturating_add(1));
+        Transaction { producer, asked_by: None, ..self.in_state(TransactionState::PrepareAbort, wall_ms) }
+    }
+
+    fn add(&self, partitions: &Partitions, wall_ms: i64) -> Decision {
+        if self.state.is_prepared() {
+            return Decision::Wait;
+        }
+        let mut next = Transaction { asked_by: None, ..self.in_state(TransactionState::Ongoing, wall_ms) };
+        if self.state != TransactionState::Ongoing {
+            (next.start_ms, next.partitions) = (wall_ms, Partitions::new());
+        }
+        for (topic, more) in partitions {
+            next.partitions.entry(topic.clone()).or_default().extend(more);
+        }
+        match self.state == next.state && self.partitions == next.partitions {
+            true => Decision::Answer(Reply::Done(self.producer)),
+            false => Decision::Write(next),
+        }
+    }
+
+    fn end(&self, is_commit: bool, wall_ms: i64) -> Result<Decision, ErrorCode> {
+        use TransactionState::*;
+        match (self.state, is_commit) {
+            (Ongoing, true) => Ok(Decision::Write(self.in_state(PrepareCommit, wall_ms))),
+            (Ongoing, false) => Ok(Decision::Write(self.in_state(PrepareAbort, wall_ms))),
+            (PrepareCommit, true) | (PrepareAbort, false) => Ok(Decision::Wait),
+            (CompleteCommit, true) | (CompleteAbort, false) => Ok(Decision::Answer(Reply::Done(self.producer))),
+            _ => Err(ErrorCode::INVALID_TXN_STATE),
+        }
+    }
+
+    /// Every marker is written.
+    pub(super) fn completed(&self, wall_ms: i64) -> Transaction {
+        let is_commit = self.state == TransactionState::PrepareCommit;
+        let state = if is_commit { TransactionState::CompleteCommit } else { TransactionState::CompleteAbort };
+        Transaction { state, partitions: Partitions::new(), update_ms: wall_ms, ..*self }
+    }
+
+    fn in_state(&self, state: TransactionState, wall_ms: i64) -> Transaction {
+        Transaction { state, update_ms: wall_ms, ..self.clone() }
+    }
+}

@@ -1,0 +1,345 @@
+//! The transactional ids of one partition of `__transaction_state`, as a machine without IO. Pure.
+//!
+//! An id has one write under way at most, and changes in memory only when that is on every in-sync replica. A call that comes meanwhile,
+//! or while markers are being written, waits for a moment: Kafka answers CONCURRENT_TRANSACTIONS, and the client sleeps for longer than
+//! it would have taken.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use kedge_metadata_store::planted::{PlantedBug, has_bug};
+use kedge_protocol::ErrorCode;
+
+use super::{
+    calls::{Call, Decision, Reply},
+    transaction::{LoadedTransactions, Partitions, Transaction, TransactionState, record},
+};
+use crate::{
+    internal_topics::TRANSACTION_STATE_TOPIC,
+    machine::{self, Framing, Loader, Machine, Producer, WaiterId, Write},
+};
+
+/// How long a call waits for its turn before it is told to come again. Far below any client's patience: a call that its client has given
+/// up must not be carried out.
+const TURN_MS: i64 = 250;
+/// Before a write that nobody waits for is tried again.
+const RETRY_MS: i64 = 200;
+
+/// What the coordinator is allowed and asked to do, from `server.properties`.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Settings {
+    /// `transaction.max.timeout.ms`.
+    pub max_timeout_ms: i32,
+    /// `transactional.id.expiration.ms`.
+    pub id_expiration_ms: i64,
+    /// `transaction.abort.timed.out.transaction.cleanup.interval.ms`: how long producers have after a load to find their coordinator.
+    pub grace_ms: i64,
+}
+
+/// What an id is once its record is in the log.
+#[derive(Clone, Debug, PartialEq)]
+pub struct Then {
+    transactional_id: String,
+    /// None: it is forgotten.
+    next: Option<Transaction>,
+    waiter: Option<WaiterId>,
+}
+
+/// Markers that are due; [`Core::marked`] is to hear when all are written.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Marking {
+    /// Whose transaction.
+    pub transactional_id: String,
+    /// What the markers carry.
+    pub producer: Producer,
+    /// Else they abort.
+    pub is_commit: bool,
+    /// Where they go.
+    pub partitions: Partitions,
+}
+
+/// What the machine wants done.
+pub type Effect = machine::Effect<Reply, Then, Marking>;
+
+#[derive(Debug)]
+struct Entry {
+    transaction: Transaction,
+    is_writing: bool,
+    /// When an open transaction is aborted, or one whose markers are written is completed.
+    due_ms: Option<i64>,
+    waiting: Option<Box<Waiting>>,
+}
+
+#[derive(Debug)]
+struct Waiting {
+    call: Call,
+    waiter: WaiterId,
+    until_ms: i64,
+}
+
+impl Entry {
+    fn new(transaction: Transaction) -> Entry {
+        Entry { transaction, is_writing: false, due_ms: None, waiting: None }
+    }
+
+    fn deadline_ms(&self) -> Option<i64> {
+        let due_ms = self.due_ms.filter(|_| !self.is_writing);
+        due_ms.into_iter().chain(self.waiting.as_ref().map(|waiting| waiting.until_ms)).min()
+    }
+}
+
+/// The transactional ids of one partition.
+#[derive(Debug)]
+pub struct Core {
+    settings: Settings,
+    /// How far the time of day is ahead of `now_ms`.
+    wall_ahead_ms: i64,
+    /// No transaction is aborted for its age before this.
+    grace_ends_ms: i64,
+    entries: BTreeMap<String, Entry>,
+    /// One for each id that waits for something.
+    deadlines: BTreeSet<(i64, String)>,
+    effects: Vec<Effect>,
+}
+
+/// One id while it handles one event.
+struct Turn<'a> {
+    transactional_id: &'a str,
+    entry: &'a mut Entry,
+    now_ms: i64,
+    wall_ms: i64,
+    grace_ends_ms: i64,
+    effects: &'a mut Vec<Effect>,
+}
+
+impl Turn<'_> {
+    fn call(&mut self, waiting: Waiting) {
+        match self.entry.transaction.decide(&waiting.call, self.entry.is_writing, self.wall_ms) {
+            Decision::Answer(reply) => return self.effects.push(Effect::Reply(waiting.waiter, reply)),
+            Decision::Write(next) => return self.write(Some(next), Some(waiting.waiter)),
+            Decision::Fence(next) => self.write(Some(next), None),
+            Decision::Wait => {}
+        }
+        self.turn_away();
+        self.entry.waiting = Some(Box::new(waiting));
+    }
+
+    /// Who waits is to come again.
+    fn turn_away(&mut self) {
+        if let Some(waiting) = self.entry.waiting.take() {
+            self.effects.push(Effect::Reply(waiting.waiter, Reply::Refused(ErrorCode::CONCURRENT_TRANSACTIONS)));
+        }
+    }
+
+    fn write(&mut self, next: Option<Transaction>, waiter: Option<WaiterId>) {
+        self.entry.is_writing = true;
+        let records = vec![record(self.transactional_id, next.as_ref())];
+        let then = Then { transactional_id: self.transactional_id.to_owned(), next, waiter };
+        self.effects.push(Effect::Write(Write { records, framing: Framing::Plain, then }));
+    }
+
+    /// Begins what the state that was just written, or loaded, asks for.
+    fn enter(&mut self) {
+        let transaction = &self.entry.transaction;
+        let timeout_ms = i64::from(transaction.timeout_ms);
+        // Another coordinator's clock may have been ahead.
+        let left_ms = transaction.start_ms.saturating_sub(self.wall_ms).min(0).saturating_add(timeout_ms);
+        let is_open = transaction.state == TransactionState::Ongoing;
+        self.entry.due_ms = is_open.then(|| self.now_ms.saturating_add(left_ms).max(self.grace_ends_ms));
+        if transaction.state.is_prepared() {
+            self.effects.push(Effect::Errand(Marking {
+                transactional_id: self.transactional_id.to_owned(),
+                producer: transaction.producer,
+                is_commit: transaction.state == TransactionState::PrepareCommit,
+                partitions: transaction.partitions.clone(),
+            }));
+        }
+    }
+
+    fn tick(&mut self) {
+        if self.entry.waiting.as_ref().is_some_and(|waiting| waiting.until_ms <= self.now_ms) {
+            self.turn_away();
+        }
+        if self.entry.is_writing || self.entry.due_ms.is_none_or(|due_ms| self.now_ms < due_ms) {
+            return;
+        }
+        let transaction = &self.entry.transaction;
+        if transaction.state.is_prepared() {
+            return self.write(Some(transaction.completed(self.wall_ms)), None);
+        }
+        let line =
+            format!("Rolling back ongoing transaction for transactionalId {} due to timeout", self.transactional_id);
+        self.effects.push(Effect::Log(line));
+        self.write(Some(transaction.fenced(self.wall_ms)), None);
+    }
+
+    fn written(&mut self, next: Transaction, waiter: Option<WaiterId>) {
+        if next.state == TransactionState::Empty && next != self.entry.transaction {
+            let (transactional_id, (producer_id, epoch)) = (self.transactional_id, next.producer);
+            self.effects.push(Effect::Log(format!(
+                "Initialized transactionalId {transactional_id} with producerId {producer_id} and producer epoch {epoch}"
+            )));
+        }
+        self.effects.extend(waiter.map(|waiter| Effect::Reply(waiter, Reply::Done(next.producer))));
+        (self.entry.transaction, self.entry.is_writing) = (next, false);
+        self.enter();
+        if let Some(waiting) = self.entry.waiting.take() {
+            self.call(*waiting);
+        }
+    }
+
+    /// The record may be in the log all the same: the next one that is acknowledged stands behind it, and nobody has acted on it.
+    fn not_written(&mut self, error: ErrorCode, waiter: Option<WaiterId>) {
+        let code = match error {
+            ErrorCode::NOT_LEADER_OR_FOLLOWER | ErrorCode::KAFKA_STORAGE_ERROR | ErrorCode::NOT_COORDINATOR => {
+                ErrorCode::NOT_COORDINATOR
+            }
+            ErrorCode::MESSAGE_TOO_LARGE | ErrorCode::RECORD_LIST_TOO_LARGE => ErrorCode::UNKNOWN_SERVER_ERROR,
+            _ => ErrorCode::COORDINATOR_NOT_AVAILABLE,
+        };
+        self.effects.extend(waiter.map(|waiter| Effect::Reply(waiter, Reply::Refused(code))));
+        self.entry.is_writing = has_bug(PlantedBug::FailedWriteStaysPending);
+        self.entry.due_ms = self.entry.due_ms.map(|due_ms| due_ms.max(self.now_ms + RETRY_MS));
+        self.turn_away();
+    }
+}
+
+impl Core {
+    fn turn(&mut self, transactional_id: &str, now_ms: i64, event: impl FnOnce(&mut Turn<'_>)) {
+        let Some(entry) = self.entries.get_mut(transactional_id) else { return };
+        let before = entry.deadline_ms();
+        let (wall_ms, grace_ends_ms) = (now_ms + self.wall_ahead_ms, self.grace_ends_ms);
+        event(&mut Turn { transactional_id, entry, now_ms, wall_ms, grace_ends_ms, effects: &mut self.effects });
+        let after = entry.deadline_ms();
+        if before != after {
+            if let Some(deadline_ms) = before {
+                self.deadlines.remove(&(deadline_ms, transactional_id.to_owned()));
+            }
+            self.deadlines.extend(after.map(|deadline_ms| (deadline_ms, transactional_id.to_owned())));
+        }
+    }
+
+    /// A producer's call. The answer comes as an effect, perhaps later.
+    pub fn call(&mut self, now_ms: i64, transactional_id: &str, call: Call, waiter: WaiterId) {
+        let is_known = self.entries.contains_key(transactional_id);
+        let at_once = match call {
+            Call::Init { timeout_ms, .. } if !(1..=self.settings.max_timeout_ms).contains(&timeout_ms) => {
+                Some(Reply::Refused(ErrorCode::INVALID_TRANSACTION_TIMEOUT))
+            }
+            _ if is_known => None,
+            Call::Init { fresh_id: Some(producer_id), .. } => {
+                let unused = Transaction::unused(producer_id, now_ms + self.wall_ahead_ms);
+                self.entries.insert(transactional_id.to_owned(), Entry::new(unused));
+                None
+            }
+            Call::Init { .. } => Some(Reply::NeedsProducerId),
+            _ => Some(Reply::Refused(ErrorCode::INVALID_PRODUCER_ID_MAPPING)),
+        };
+        match at_once {
+            Some(reply) => self.effects.push(Effect::Reply(waiter, reply)),
+            None => self
+                .turn(transactional_id, now_ms, |turn| turn.call(Waiting { call, waiter, until_ms: now_ms + TURN_MS })),
+        }
+    }
+
+    /// The transaction that a producer's records may go into. A write under way does not count: whoever asks again for records that were
+    /// held up would be refused for ever (KAFKA-14904).
+    pub fn to_verify(&self, transactional_id: &str, producer: Producer) -> Result<&Transaction, ErrorCode> {
+        let transaction = self.get(transactional_id).ok_or(ErrorCode::INVALID_PRODUCER_ID_MAPPING)?;
+        transaction.check(producer)?;
+        if transaction.state.is_prepared() { Err(ErrorCode::CONCURRENT_TRANSACTIONS) } else { Ok(transaction) }
+    }
+
+    /// Every marker of a [`Marking`] is written.
+    pub fn marked(&mut self, now_ms: i64, transactional_id: &str) {
+        self.turn(transactional_id, now_ms, |turn| {
+            assert!(turn.entry.transaction.state.is_prepared(), "nothing but its markers ends a prepared transaction");
+            turn.entry.due_ms = Some(now_ms);
+            turn.tick();
+        });
+    }
+
+    /// What is known of an id.
+    pub fn get(&self, transactional_id: &str) -> Option<&Transaction> {
+        self.entries.get(transactional_id).map(|entry| &entry.transaction)
+    }
+
+    /// Every id.
+    pub fn all(&self) -> impl Iterator<Item = (&String, &Transaction)> {
+        self.entries.iter().map(|(transactional_id, entry)| (transactional_id, &entry.transaction))
+    }
+}
+
+impl Machine for Core {
+    const NAME: &'static str = "TransactionCoordinator";
+    const TOPIC: &'static str = TRANSACTION_STATE_TOPIC;
+    const GIVES_ORDERS: bool = true;
+    type Settings = Settings;
+    type Loaded = LoadedTransactions;
+    type Reply = Reply;
+    type Then = Then;
+    type Errand = Marking;
+
+    fn start(settings: &Settings, loader: Loader<LoadedTransactions>, now_ms: i64, wall_ms: i64) -> Core {
+        let mut core = Core {
+            settings: settings.clone(),
+            wall_ahead_ms: wall_ms - now_ms,
+            grace_ends_ms: now_ms + settings.grace_ms,
+            entries: BTreeMap::new(),
+            deadlines: BTreeSet::new(),
+            effects: Vec::new(),
+        };
+        for (transactional_id, transaction) in loader.loaded.0 {
+            core.entries.insert(transactional_id.clone(), Entry::new(transaction));
+            core.turn(&transactional_id, now_ms, |turn| turn.enter());
+        }
+        core
+    }
+
+    fn count(&self) -> usize {
+        self.entries.len()
+    }
+
+    fn set_wall_ms(&mut self, now_ms: i64, wall_ms: i64) {
+        self.wall_ahead_ms = wall_ms - now_ms;
+    }
+
+    fn next_deadline_ms(&self) -> Option<i64> {
+        self.deadlines.first().map(|(deadline_ms, _)| *deadline_ms)
+    }
+
+    fn tick(&mut self, now_ms: i64) {
+        while let Some((_, transactional_id)) = self.deadlines.first().filter(|(due_ms, _)| *due_ms <= now_ms).cloned()
+        {
+            self.turn(&transactional_id, now_ms, |turn| turn.tick());
+        }
+    }
+
+    /// Forgets ids without a transaction that were not used for `transactional.id.expiration.ms`.
+    fn expire(&mut self, now_ms: i64) {
+        let used_before_ms = now_ms + self.wall_ahead_ms - self.settings.id_expiration_ms;
+        let is_idle = |Entry { transaction, is_writing, .. }: &Entry| {
+            let is_over = transaction.state != TransactionState::Ongoing && !transaction.state.is_prepared();
+            is_over && !is_writing && transaction.update_ms <= used_before_ms
+        };
+        let idle: Vec<String> =
+            self.entries.iter().filter(|(_, entry)| is_idle(entry)).map(|(id, _)| id.clone()).collect();
+        for transactional_id in &idle {
+            self.turn(transactional_id, now_ms, |turn| turn.write(None, None));
+        }
+    }
+
+    fn written(&mut self, now_ms: i64, Then { transactional_id, next, waiter }: Then, result: Result<i64, ErrorCode>) {
+        match (result, next) {
+            (Err(error), _) => self.turn(&transactional_id, now_ms, |turn| turn.not_written(error, waiter)),
+            (Ok(_), Some(next)) => self.turn(&transactional_id, now_ms, |turn| turn.written(next, waiter)),
+            (Ok(_), None) => {
+                self.turn(&transactional_id, now_ms, |turn| turn.turn_away());
+                self.entries.remove(&transactional_id);
+            }
+        }
+    }
+
+    fn take_effects(&mut self) -> Vec<Effect> {
+        std::mem::take(&mut self.effects)
+    }
+}

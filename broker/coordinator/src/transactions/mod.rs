@@ -1,0 +1,189 @@
+//! Transactions: which producer may use a transactional id, which partitions its transaction has, and how it ends. Kept in
+//! `__transaction_state` in Kafka's records, so that an Apache broker can take an id over at any point, and give it back.
+//!
+//! [`core`] is a machine without IO over `calls` and `transaction`; a shard runs one for each partition that this broker leads. [`markers`]
+//! ends transactions in their partitions, and `verification` keeps records out of partitions that a transaction does not have.
+
+mod calls;
+pub mod core;
+pub mod markers;
+#[cfg(test)]
+mod tests;
+mod transaction;
+mod verification;
+
+use std::{sync::Arc, time::Duration};
+
+use kedge_config::KafkaConfig;
+use kedge_metadata_state::Image;
+use kedge_net::{clock::SharedClock, connector::SharedConnector, pool::ConnectionPool};
+use kedge_protocol::ErrorCode;
+use kedge_replica::{ImageCell, ReplicaManager};
+use tokio::time::Instant;
+
+pub use self::{
+    calls::{Call, Reply},
+    transaction::{Partitions, Transaction, TransactionState},
+    verification::Offered,
+};
+use self::{
+    core::{Core, Marking, Settings},
+    markers::Markers,
+};
+use crate::{
+    groups::{GroupCoordinator, partition_of},
+    internal_topics::TRANSACTION_STATE_TOPIC,
+    machine::Producer,
+    shard::{Event, Shard, ShardContext, answer},
+    shards::Shards,
+};
+
+/// The transactional ids this broker coordinates, and its part as a leader in anybody's transactions.
+#[derive(Debug)]
+pub struct TransactionCoordinator {
+    shards: Shards<Core>,
+    markers: Arc<Markers>,
+    /// Apart from the connections of markers, which wait for followers.
+    coordinators: ConnectionPool,
+}
+
+impl TransactionCoordinator {
+    /// A coordinator that leads nothing yet.
+    pub fn new(
+        config: &KafkaConfig,
+        image: Arc<ImageCell>,
+        replicas: Arc<ReplicaManager>,
+        groups: Arc<GroupCoordinator>,
+        connector: SharedConnector,
+        clock: SharedClock,
+    ) -> Arc<TransactionCoordinator> {
+        let positive = |value: i32| Duration::from_millis(value.max(1) as u64);
+        let pool = |client_id| ConnectionPool::new(connector.clone(), &config.inter_broker_listener_name, client_id);
+        let markers = Arc::new(Markers {
+            broker_id: config.node_id,
+            image,
+            replicas: replicas.clone(),
+            groups,
+            leaders: pool("kedge-markers"),
+            clock: clock.clone(),
+            patience: positive(config.request_timeout_ms),
+        });
+        let sender = markers.clone();
+        let context = ShardContext {
+            log: replicas,
+            settings: Settings {
+                max_timeout_ms: config.transaction_max_timeout_ms,
+                id_expiration_ms: config.transactional_id_expiration_ms.into(),
+                grace_ms: config.transaction_abort_timed_out_transaction_cleanup_interval_ms.into(),
+            },
+            append_timeout: markers.patience,
+            expiry_interval: positive(config.transaction_remove_expired_transaction_cleanup_interval_ms),
+            load_bytes: usize::try_from(config.transaction_state_log_load_buffer_size).unwrap_or(1),
+            run_errand: Box::new(move |mut marking: Marking, tenure| {
+                let sender = sender.clone();
+                Box::pin(async move {
+                    sender.send(&mut marking, tenure).await;
+                    Box::new(move |core: &mut Core, now_ms| core.marked(now_ms, &marking.transactional_id))
+                        as Event<Core>
+                })
+            }),
+            anchor: (clock.now_ms(), Instant::now()),
+            clock,
+        };
+        Arc::new(TransactionCoordinator {
+            shards: Shards::new(context),
+            markers,
+            coordinators: pool("kedge-verification"),
+        })
+    }
+
+    /// This broker leads a partition of `__transaction_state` in this leader epoch; its ids load in the background.
+    pub fn elected(&self, partition: i32, leader_epoch: i32) {
+        self.shards.elected(partition, leader_epoch);
+    }
+
+    /// This broker does not lead a partition of `__transaction_state` any more. Its successor sends the markers that are still due.
+    pub fn resigned(&self, partition: i32) {
+        self.shards.resigned(partition);
+    }
+
+    /// The image has changed: `__transaction_state` may be there now.
+    pub fn on_metadata(&self, image: &Image) {
+        let topic = image.topics.get(TRANSACTION_STATE_TOPIC);
+        self.shards.topic_is(topic.map(|topic| (topic.topic_id, topic.partitions.len() as i32)));
+    }
+
+    /// Gives up all ids.
+    pub fn shutdown(&self) {
+        self.shards.close();
+    }
+
+    /// Where markers are written.
+    pub fn markers(&self) -> &Markers {
+        &self.markers
+    }
+
+    fn shard(&self, transactional_id: &str) -> Result<Arc<Shard<Core>>, ErrorCode> {
+        if transactional_id.is_empty() {
+            return Err(ErrorCode::INVALID_REQUEST);
+        }
+        self.shards.get(partition_of(transactional_id, self.shards.partitions_count().unwrap_or(1)))
+    }
+
+    /// A producer's call: answered when what it changes is on every in-sync replica.
+    pub async fn call(&self, transactional_id: &str, call: Call) -> Reply {
+        let shard = self.shard(transactional_id);
+        let parked = shard
+            .and_then(|shard| shard.park(|core, now_ms, waiter| core.call(now_ms, transactional_id, call, waiter)));
+        answer(parked).await.unwrap_or_else(Reply::Refused)
+    }
+
+    /// For each partition whether a producer's open transaction has it: NONE or TRANSACTION_ABORTABLE.
+    pub async fn verify(
+        &self,
+        transactional_id: &str,
+        producer: Producer,
+        asked: &[(&str, i32)],
+    ) -> Result<Vec<ErrorCode>, ErrorCode> {
+        let shard = self.shard(transactional_id)?;
+        let look = || {
+            shard.with_machine(|core, _| {
+                let transaction = core.to_verify(transactional_id, producer)?;
+                let verdict = |(topic, partition): &(&str, i32)| match transaction.has(topic, *partition) {
+                    true => ErrorCode::NONE,
+                    false => ErrorCode::TRANSACTION_ABORTABLE,
+                };
+                Ok(asked.iter().map(verdict).collect::<Vec<_>>())
+            })?
+        };
+        match look() {
+            Ok(verdicts) if verdicts.contains(&ErrorCode::TRANSACTION_ABORTABLE) => {}
+            Err(ErrorCode::PRODUCER_FENCED) => {}
+            harmless => return harmless,
+        }
+        // A refusal ends a producer, and may be that of a coordinator that has not heard of its successor yet.
+        match self.call(transactional_id, Call::Confirm).await {
+            Reply::Refused(error) => Err(error),
+            _ => look(),
+        }
+    }
+
+    /// What is known of an id.
+    pub fn describe(&self, transactional_id: &str) -> Result<Transaction, ErrorCode> {
+        let found = self.shard(transactional_id)?.with_machine(|core, _| core.get(transactional_id).cloned())?;
+        found.ok_or(ErrorCode::TRANSACTIONAL_ID_NOT_FOUND)
+    }
+
+    /// What `select` takes from the ids of this broker; 14 while some are being loaded.
+    pub fn list<T>(&self, select: impl Fn(&String, &Transaction) -> Option<T>) -> Result<Vec<T>, ErrorCode> {
+        let (found, is_loading) =
+            self.shards.collect(|core| core.all().filter_map(|(id, it)| select(id, it)).collect());
+        if is_loading { Err(ErrorCode::COORDINATOR_LOAD_IN_PROGRESS) } else { Ok(found) }
+    }
+}
+
+impl Drop for TransactionCoordinator {
+    fn drop(&mut self) {
+        self.shutdown();
+    }
+}

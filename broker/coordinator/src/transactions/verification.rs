@@ -1,0 +1,114 @@
+//! A leader asks the coordinator whether a partition belongs to a transaction, before it takes its first records (KIP-890, part 1).
+
+use std::time::Duration;
+
+use kedge_metadata_state::TopicIdPartition;
+use kedge_net::client::ClientError;
+use kedge_protocol::{
+    ErrorCode,
+    messages::{
+        AddPartitionsToTxnRequest,
+        add_partitions_to_txn_request::{AddPartitionsToTxnTopic, AddPartitionsToTxnTransaction},
+    },
+};
+use kedge_replica::Guard;
+
+use super::{TransactionCoordinator, markers::leader_of};
+use crate::{groups::partition_of, internal_topics::TRANSACTION_STATE_TOPIC, machine::Producer};
+
+/// A coordinator answers from memory. One that takes longer hangs, and the producer had better ask again.
+const ANSWERED_WITHIN: Duration = Duration::from_secs(5);
+
+/// A batch of a transaction that is to be appended here.
+#[derive(Clone, Copy, Debug)]
+pub struct Offered<'a> {
+    /// Its topic.
+    pub topic: &'a str,
+    /// Its partition.
+    pub id: TopicIdPartition,
+    /// Its first sequence.
+    pub sequence: i32,
+}
+
+impl TransactionCoordinator {
+    /// For each batch its guard, or why it may not be appended: TRANSACTION_ABORTABLE if the transaction does not have the partition,
+    /// COORDINATOR_NOT_AVAILABLE if it is worth another try.
+    pub async fn admit(
+        &self,
+        transactional_id: &str,
+        producer: Producer,
+        offered: &[Offered<'_>],
+    ) -> Vec<Result<Option<Guard>, ErrorCode>> {
+        let mut guards: Vec<_> =
+            offered.iter().map(|it| self.markers.replicas.guard(it.id, producer, it.sequence)).collect();
+        let (to_verify, asked): (Vec<_>, Vec<(&str, i32)>) = (guards.iter_mut().zip(offered))
+            .filter(|(guard, _)| matches!(guard, Ok(Some(Guard::ToVerify(_)))))
+            .map(|(guard, offered)| (guard, (offered.topic, offered.id.partition_id)))
+            .unzip();
+        if asked.is_empty() {
+            return guards;
+        }
+        let verdicts =
+            self.ask(transactional_id, producer, &asked).await.unwrap_or_else(|error| vec![error; asked.len()]);
+        for (guard, verdict) in to_verify.into_iter().zip(verdicts) {
+            *guard = Err(match verdict {
+                ErrorCode::NONE => continue,
+                ErrorCode::PRODUCER_FENCED => ErrorCode::INVALID_PRODUCER_EPOCH,
+                ErrorCode::CLUSTER_AUTHORIZATION_FAILED => ErrorCode::INVALID_TXN_STATE,
+                ErrorCode::COORDINATOR_LOAD_IN_PROGRESS
+                | ErrorCode::NOT_COORDINATOR
+                | ErrorCode::CONCURRENT_TRANSACTIONS => ErrorCode::COORDINATOR_NOT_AVAILABLE,
+                other => other,
+            });
+        }
+        guards
+    }
+
+    /// What the coordinator, wherever it is, says of each partition.
+    async fn ask(
+        &self,
+        transactional_id: &str,
+        producer: Producer,
+        asked: &[(&str, i32)],
+    ) -> Result<Vec<ErrorCode>, ErrorCode> {
+        const LATER: ErrorCode = ErrorCode::COORDINATOR_NOT_AVAILABLE;
+        let image = self.markers.image.load().image;
+        let partitions_count = image.topics.get(TRANSACTION_STATE_TOPIC).ok_or(LATER)?.partitions.len() as i32;
+        let coordinator = leader_of(&image, TRANSACTION_STATE_TOPIC, partition_of(transactional_id, partitions_count))
+            .ok_or(LATER)?;
+        if coordinator == self.markers.broker_id {
+            return self.verify(transactional_id, producer, asked).await;
+        }
+        let topics = asked.chunk_by(|left, right| left.0 == right.0).map(|run| AddPartitionsToTxnTopic {
+            name: run[0].0.to_owned(),
+            partitions: run.iter().map(|(_, partition)| *partition).collect(),
+        });
+        let transaction = AddPartitionsToTxnTransaction {
+            transactional_id: transactional_id.to_owned(),
+            producer_id: producer.0,
+            producer_epoch: producer.1,
+            verify_only: true,
+            topics: topics.collect(),
+        };
+        let request = AddPartitionsToTxnRequest { transactions: vec![transaction], ..Default::default() };
+        let answer = match self
+            .coordinators
+            .call(&image, coordinator, 4..=5, &request, self.markers.patience.min(ANSWERED_WITHIN))
+            .await
+        {
+            Ok(answer) if answer.error_code == ErrorCode::NONE.0 => answer,
+            Ok(answer) => return Err(ErrorCode(answer.error_code)),
+            // Before Kafka 3.6 nobody can be asked; its own leaders take the producer's word too.
+            Err(ClientError::NotServed { .. }) => return Ok(vec![ErrorCode::NONE; asked.len()]),
+            Err(_) => return Err(LATER),
+        };
+        let mut verdicts = std::collections::BTreeMap::new();
+        for topic in answer.results_by_transaction.iter().flat_map(|transaction| &transaction.topic_results) {
+            let partitions = topic.results_by_partition.iter();
+            verdicts.extend(
+                partitions.map(|it| ((topic.name.as_str(), it.partition_index), ErrorCode(it.partition_error_code))),
+            );
+        }
+        Ok(asked.iter().map(|partition| verdicts.get(partition).copied().unwrap_or(LATER)).collect())
+    }
+}

@@ -1,0 +1,77 @@
+//! Transactions whose first batch waits for their coordinator's word (KIP-890, Kafka's `VerificationStateEntry`). Pure.
+//!
+//! Only a coordinator ends a transaction, so a batch that it does not know of would hold `read_committed` readers up for ever. A leader
+//! takes a [`Guard`], asks the coordinator, and appends only if no marker has come in between.
+
+use std::collections::BTreeMap;
+
+use kedge_protocol::batch::BatchHeader;
+
+use crate::producer_state::ProducerStateError;
+
+/// Leave to append a batch of a transaction; a marker of its producer makes it void.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Guard {
+    /// The transaction is open in this log: the coordinator knows of it.
+    Open,
+    /// Good once the coordinator has said that the partition belongs to the transaction.
+    ToVerify(u64),
+}
+
+#[derive(Debug, Default)]
+pub(crate) struct Verifications {
+    by_producer: BTreeMap<i64, Verification>,
+    last_token: u64,
+}
+
+#[derive(Debug)]
+struct Verification {
+    token: u64,
+    producer_epoch: i16,
+    /// Of the batches that were offered. A log takes any sequence from a producer that it does not know, so the second batch would
+    /// overtake a first one that has to be sent again.
+    lowest_sequence: i32,
+    began_ms: i64,
+}
+
+impl Verifications {
+    pub(crate) fn begin(&mut self, producer_id: i64, producer_epoch: i16, sequence: i32, now_ms: i64) -> Guard {
+        let known = self.by_producer.entry(producer_id).or_insert_with(|| {
+            self.last_token += 1;
+            Verification { token: self.last_token, producer_epoch, lowest_sequence: sequence, began_ms: now_ms }
+        });
+        if producer_epoch > known.producer_epoch {
+            (known.producer_epoch, known.lowest_sequence) = (producer_epoch, sequence);
+        } else if producer_epoch == known.producer_epoch {
+            known.lowest_sequence = known.lowest_sequence.min(sequence);
+        }
+        Guard::ToVerify(known.token)
+    }
+
+    /// Whether a batch may open a transaction.
+    pub(crate) fn admit(&self, header: &BatchHeader, guard: Guard) -> Result<(), ProducerStateError> {
+        let producer_id = header.producer_id;
+        let known = self.by_producer.get(&producer_id).filter(|known| guard == Guard::ToVerify(known.token));
+        let known = known.ok_or(ProducerStateError::Unverified { producer_id })?;
+        if header.producer_epoch == known.producer_epoch && header.base_sequence > known.lowest_sequence {
+            return Err(ProducerStateError::OutOfOrderSequence {
+                producer_id,
+                producer_epoch: header.producer_epoch,
+                base_sequence: header.base_sequence,
+                expected_sequence: known.lowest_sequence,
+            });
+        }
+        Ok(())
+    }
+
+    /// A batch is in the log. If it is of a transaction, that is open or over by it.
+    pub(crate) fn appended(&mut self, header: &BatchHeader) {
+        if header.is_transactional() {
+            self.by_producer.remove(&header.producer_id);
+        }
+    }
+
+    pub(crate) fn expire(&mut self, now_ms: i64, expiration_ms: i64) {
+        self.by_producer.retain(|_, known| now_ms - known.began_ms < expiration_ms);
+    }
+}

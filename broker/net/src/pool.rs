@@ -1,0 +1,86 @@
+//! Connections to other brokers for requests that come many at once and each wait for something of their own.
+
+use std::{
+    collections::BTreeMap,
+    ops::RangeInclusive,
+    sync::{Arc, Mutex, MutexGuard, PoisonError},
+    time::Duration,
+};
+
+use kedge_metadata_state::{BrokerId, Image};
+use kedge_protocol::Request;
+use tokio::{sync::Semaphore, time::timeout};
+
+use crate::{
+    client::{ClientError, NodeConnection},
+    connector::SharedConnector,
+};
+
+/// Requests under way to one broker, and connections to it that are kept. One that hangs holds up no request for another.
+const AT_ONCE: usize = 32;
+
+/// Connections to brokers, on one of their listeners.
+#[derive(Debug)]
+pub struct ConnectionPool {
+    connector: SharedConnector,
+    listener_name: String,
+    client_id: &'static str,
+    peers: Mutex<BTreeMap<BrokerId, Arc<Peer>>>,
+}
+
+#[derive(Debug)]
+struct Peer {
+    address: String,
+    idle: Mutex<Vec<NodeConnection>>,
+    at_once: Semaphore,
+}
+
+fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    mutex.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
+impl ConnectionPool {
+    /// A pool without connections.
+    pub fn new(connector: SharedConnector, listener_name: &str, client_id: &'static str) -> ConnectionPool {
+        ConnectionPool { connector, listener_name: listener_name.to_owned(), client_id, peers: Mutex::default() }
+    }
+
+    /// Asks a broker, where `image` says that it is, in the newest version that both speak. [`ClientError::Unreachable`] if nothing was
+    /// sent. Who drops the future closes the connection.
+    pub async fn call<R: Request>(
+        &self,
+        image: &Image,
+        broker_id: BrokerId,
+        spoken: RangeInclusive<i16>,
+        request: &R,
+        deadline: Duration,
+    ) -> Result<R::Response, ClientError> {
+        let unreachable = |error| ClientError::Unreachable(Box::new(error));
+        let no_address = || unreachable(std::io::Error::other("metadata has no address for it").into());
+        let peer = self.peer(image, broker_id).ok_or_else(no_address)?;
+        let permit = timeout(deadline, peer.at_once.acquire()).await;
+        let _permit = permit.map_err(|_| unreachable(ClientError::TimedOut(deadline)))?;
+        let idle = lock(&peer.idle).pop();
+        let mut connection = match idle {
+            Some(connection) => connection,
+            None => {
+                let opened = NodeConnection::connect(&self.connector, &peer.address, self.client_id, deadline).await;
+                opened.map_err(unreachable)?.meant_for(broker_id)
+            }
+        };
+        let answer = connection.call_newest(spoken, request, deadline).await?;
+        lock(&peer.idle).push(connection);
+        Ok(answer)
+    }
+
+    fn peer(&self, image: &Image, broker_id: BrokerId) -> Option<Arc<Peer>> {
+        let address = image.cluster.brokers.get(&broker_id)?.listener(&self.listener_name)?.address();
+        let mut peers = lock(&self.peers);
+        if peers.get(&broker_id).is_none_or(|peer| peer.address != address) {
+            peers.retain(|known, _| image.cluster.brokers.contains_key(known));
+            let peer = Peer { address, idle: Mutex::default(), at_once: Semaphore::new(AT_ONCE) };
+            peers.insert(broker_id, Arc::new(peer));
+        }
+        peers.get(&broker_id).cloned()
+    }
+}

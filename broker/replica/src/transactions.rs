@@ -1,0 +1,45 @@
+//! What transactions need of partitions beside appends.
+
+use std::sync::Arc;
+
+use kedge_log::{Guard, ProducerEntry};
+use kedge_metadata_state::TopicIdPartition;
+use kedge_metadata_store::planted::{PlantedBug, has_bug};
+use kedge_protocol::ErrorCode;
+
+use crate::{
+    ReplicaManager, Waiter,
+    dynamic_configs::{VERIFICATION, broker_config},
+};
+
+impl ReplicaManager {
+    /// Leave for a batch of a transaction, taken before its coordinator is asked; none if this broker is told not to ask.
+    pub fn guard(
+        &self,
+        id: TopicIdPartition,
+        (producer_id, producer_epoch): (i64, i16),
+        sequence: i32,
+    ) -> Result<Option<Guard>, ErrorCode> {
+        let image = self.context.image();
+        let dynamic = broker_config(&image, self.config.broker_id, VERIFICATION);
+        let verifies = dynamic.map_or(self.config.verifies_transactions, |it| it.trim().eq_ignore_ascii_case("true"))
+            && !has_bug(PlantedBug::NobodyVerifies);
+        let partition = self.find(id)?;
+        partition.with_leader(-1, |log, _, _| Ok(verifies.then(|| log.guard(producer_id, producer_epoch, sequence))))
+    }
+
+    /// The producers that a replica knows, whether it leads or follows.
+    pub fn producers(&self, id: TopicIdPartition) -> Result<Vec<(i64, ProducerEntry)>, ErrorCode> {
+        Ok(self.find(id)?.log().producers())
+    }
+
+    /// Waits until every in-sync replica has a led partition up to `end_offset`.
+    pub async fn replicated(&self, id: TopicIdPartition, end_offset: i64) -> Result<(), ErrorCode> {
+        let (partition, waiter) = (self.find(id)?, Arc::new(Waiter::default()));
+        partition.high_watermark_moved.register(&waiter, 0);
+        while partition.with_leader(-1, |log, _, _| Ok(log.high_watermark() < end_offset))? {
+            waiter.notified().await;
+        }
+        Ok(())
+    }
+}

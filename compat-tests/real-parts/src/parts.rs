@@ -9,6 +9,8 @@ use crate::PartsError;
 /// where only tests of `--long` need it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ClassPath {
+    /// Kafka Streams with the programs of its system tests, Connect and MirrorMaker 2, of Apache Kafka 3.9.2.
+    Applications3_9_2,
     /// Apache Kafka 0.11.0.3, for its tools (`--long`).
     Kafka0_11_0_3,
     /// Apache Kafka 1.1.1, for its tools (`--long`).
@@ -44,6 +46,7 @@ impl ClassPath {
     /// Product and version: `kafka-2.0.0`.
     pub fn name(self) -> &'static str {
         match self {
+            ClassPath::Applications3_9_2 => "applications-3.9.2",
             ClassPath::Kafka0_11_0_3 => "kafka-0.11.0.3",
             ClassPath::Kafka1_1_1 => "kafka-1.1.1",
             ClassPath::Kafka2_0_0 => "kafka-2.0.0",

@@ -152,6 +152,16 @@ pub fn wait_for_full_isr(bootstrap: &str, topic: &str, deadline: Duration) {
     });
 }
 
+/// The same for all topics.
+pub fn all_in_sync(bootstrap: &str) {
+    eventually(SOON, "every replica of every topic in its ISR", || {
+        let mut topics = super::shares::all_topics(bootstrap)?.topics.into_iter();
+        let short = topics.find(|topic| topic.partitions.iter().any(|it| it.isr_nodes.len() < it.replica_nodes.len()));
+        short.map_or(Ok(()), |topic| Err(format!("{topic:?}")))
+    })
+    .unwrap();
+}
+
 /// Waits until every partition is led by its first replica.
 pub fn wait_for_preferred_leaders(bootstrap: &str, topic: &str, deadline: Duration) {
     wait_for_partitions(bootstrap, topic, "preferred leaders", deadline, |line| {

@@ -10,6 +10,7 @@ mod reassign;
 mod restart;
 mod tls;
 mod topics;
+mod transactions;
 
 use kedge_compat_tests::benchmark::Figure;
 use kedge_real_parts::TestSite;
@@ -20,6 +21,7 @@ pub(crate) const ALL: &[Case] = &[
     produce::CASE,
     consume::CASE,
     latency::CASE,
+    transactions::CASE,
     topics::CASE,
     restart::CASE,
     reassign::CASE,

@@ -1,0 +1,48 @@
+//! How many transactions one producer commits in a second on three nodes, and how long the slow ones take.
+
+use std::path::Path;
+
+use kedge_compat_tests::benchmark::Figure;
+use kedge_real_parts::{ClassPath, JavaProgram, Properties};
+
+use super::{Case, Measure, Subject, Turn};
+use crate::{
+    common::{SOON, combined_configs, topics::wait_for_full_isr},
+    nodes::Topics,
+};
+
+pub(crate) const CASE: Case = Case { name: "transactions", rounds: 3, measure: Measure::Warm(begin) };
+
+/// Of each size, in a turn.
+const COUNT: usize = 300;
+/// Records in a transaction, and the words for its two figures.
+const SIZES: [(&str, &str, &str); 3] = [
+    ("1", "transactions of 1 record per second", "the same: p99, ms"),
+    ("100", "transactions of 100 records per second", "the same: p99, ms"),
+    ("1000", "transactions of 1,000 records per second", "the same: p99, ms"),
+];
+
+fn begin(subject: Subject) -> Turn {
+    let properties = Properties::new()
+        .with("min.insync.replicas", 2)
+        .with("transaction.state.log.replication.factor", 3)
+        .with("transaction.state.log.min.isr", 2);
+    let nodes = subject.system.start(&subject.site, combined_configs(&subject.site, &properties));
+    let topics = Topics::new(1, 3);
+    topics.create(&nodes[0].bootstrap(), 3);
+    wait_for_full_isr(&nodes[0].bootstrap(), &topics.names[0], SOON);
+    let source = Path::new(env!("CARGO_MANIFEST_DIR")).join("clients/Transactions.java");
+    let program = JavaProgram::compile(&subject.site, &source).unwrap();
+    let turn = move || {
+        let args = [nodes[0].bootstrap(), topics.names[0].clone(), subject.part_of(COUNT).to_string()];
+        let args = args.into_iter().chain(SIZES.map(|(size, ..)| size.to_owned()));
+        let printed = program.run(ClassPath::Kafka3_9_2, args, 5 * SOON).unwrap().success().unwrap();
+        let figures = printed.lines().zip(SIZES).flat_map(|(line, (_, rate, slow))| {
+            let numbers: Vec<f64> = line.split(' ').filter_map(|word| word.parse().ok()).collect();
+            [Figure::more(rate, numbers[0]), Figure::less(slow, numbers[1] / 1000.0)]
+        });
+        figures.collect::<Vec<_>>()
+    };
+    turn();
+    Box::new(turn)
+}

@@ -55,11 +55,13 @@ fn the_same_requests_get_the_same_answers_and_tools_print_the_same() {
     eventually(SOON, "an unverified record is taken", || calls::leave_hanging(&bootstrap)).unwrap();
     let file = site.directory().join("starts.json");
     let start = |topic: &str| format!(r#"{{"partitions": [{{"topic": "{topic}", "partition": 0, "offset": -1}}]}}"#);
+    // Behind the class of an error each has its own words.
+    let to_class = |line: &str| line.split_inclusive("Exception: ").next().unwrap_or_default().to_owned();
     let compared = |tool: &str, class: &str, line: &str| {
         let java =
             JavaTool::new(&site, &format!("org.apache.kafka.tools.{class}")).args(["--bootstrap-server", &bootstrap]);
         let [mut java, mut ours] = [java.args(line.split(' ')).run().unwrap(), kedge(&site, tool, &bootstrap, line)]
-            .map(|output| output.success().unwrap().lines().map(str::to_owned).collect::<Vec<_>>());
+            .map(|output| output.success().unwrap().lines().map(to_class).collect::<Vec<_>>());
         java.sort();
         ours.sort();
         assert_eq!(ours, java, "{line}");
@@ -71,6 +73,7 @@ fn the_same_requests_get_the_same_answers_and_tools_print_the_same() {
     transactions("describe-producers --topic a --partition 2");
     let find = "find-hanging --broker-id 1 --max-transaction-timeout 0";
     assert_eq!(transactions(find).lines().count(), 2);
+    assert!(node.metric(r#"kafka_cluster_partition_laststableoffsetlag{topic="a",partition="2"}"#) > 0.0);
     kedge(&site, "transactions", &bootstrap, "abort --topic a --partition 2 --start-offset 0").success().unwrap();
     assert_eq!(kedge(&site, "transactions", &bootstrap, find).success().unwrap().lines().count(), 1);
     for topic in ["b", "c"] {

@@ -9,11 +9,12 @@ use common::{
     Kedge, SOON,
     cluster::{CHROOT, Shape, broker_properties, with_all},
     migration::Move,
+    streams::{create_topics, program},
     topics::{all_in_sync, describe},
 };
 use kedge_real_parts::{
-    ClassPath, JavaTool, KafkaConfig, KafkaNode, KedgeProcess, ManagedProcess, Properties, Python, TestSite,
-    ZooKeeperEnsemble, ZooKeeperVersion, eventually,
+    JavaTool, KafkaConfig, KafkaNode, KedgeProcess, ManagedProcess, Properties, Python, TestSite, ZooKeeperEnsemble,
+    ZooKeeperVersion, eventually,
 };
 
 /// Streams gives up a transaction after ten seconds, a dead member after six, and commits every five.
@@ -38,12 +39,7 @@ struct Applications {
 }
 
 fn streams(site: &TestSite, bootstrap: &str, command: &str) -> JavaTool {
-    let (file, state) = (site.directory().join("streams.properties"), site.directory().join("streams-state"));
-    let lines = "processing.guarantee=exactly_once_v2\nsession.timeout.ms=6000\nheartbeat.interval.ms=1000";
-    std::fs::write(&file, format!("bootstrap.servers={bootstrap}\nstate.dir={}\n{lines}\n", state.display())).unwrap();
-    let program =
-        JavaTool::new(site, "org.apache.kafka.streams.tests.StreamsEosTest").of_version(ClassPath::Applications3_9_2);
-    program.args([&file.display().to_string(), command]).deadline(PATIENCE)
+    program(site, bootstrap, "StreamsEosTest", command).deadline(PATIENCE)
 }
 
 fn counter(what: &str, bootstrap: &str) -> std::process::Command {
@@ -58,14 +54,7 @@ fn kedge(site: &TestSite, tool: &str, bootstrap: &str, line: &str) -> String {
 
 impl Applications {
     fn start(site: &TestSite, bootstrap: &str) -> Applications {
-        for topic in ["data", "echo", "min", "sum", "repartition", "max", "cnt", "counter", "originals", "copies"] {
-            kedge(
-                site,
-                "topics",
-                bootstrap,
-                &format!("--create --topic {topic} --partitions 3 --replication-factor 3"),
-            );
-        }
+        create_topics(site, bootstrap, "data echo min sum repartition max cnt counter originals copies", 3);
         let mut applications = Applications {
             site: site.clone(),
             bootstrap: bootstrap.to_owned(),

@@ -156,7 +156,7 @@ fn configs_are_changed(tools: &Tools, cluster: &Cluster, topic: &str) {
     }
     tools.alter_config("topics", topic, &["--delete-config", "max.message.bytes"]);
     addresses.iter().for_each(|address| wait_for_configs(address, TOPIC, topic, &["retention.ms=3600001"]));
-    // All that tools of before 1.1 let one set on a broker that runs. Throttles of replication are kept, not yet obeyed.
+    // All that tools of before 1.1 let one set on a broker that runs.
     tools.alter_config("brokers", "1", &["--add-config", "leader.replication.throttled.rate=1000003"]);
     wait_for_configs(&addresses[0], BROKER, "1", &["leader.replication.throttled.rate=1000003"]);
     tools.alter_config("brokers", "1", &["--delete-config", "leader.replication.throttled.rate"]);

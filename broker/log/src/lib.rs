@@ -53,7 +53,7 @@ pub use manager::{CleanerGauges, LogDirInfo, LogManager, LogManagerConfig, OpenR
 pub use meta_properties::{META_PROPERTIES, MetaProperties, parse_properties, verify_meta_properties};
 pub use names::TopicPartition;
 pub use partition_log::{
-    AppendOptions, FetchSlice, LoadReport, LogAppendInfo, OpenLog, PartitionLog, RecoveryPointLowered,
+    AppendOptions, CheckedBatch, FetchSlice, LoadReport, LogAppendInfo, OpenLog, PartitionLog, RecoveryPointLowered,
     TimestampedOffset,
 };
 pub use producer_state::{

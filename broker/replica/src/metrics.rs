@@ -184,6 +184,8 @@ pub struct PartitionGauges {
     pub log_start_offset: i64,
     /// The offset that the next record gets.
     pub log_end_offset: i64,
+    /// Offsets that open transactions keep from read_committed consumers.
+    pub last_stable_offset_lag: i64,
 }
 
 /// What clients have sent to a partition that is led here, and read from it, since its replica is here.

@@ -11,8 +11,9 @@ mod reading;
 use std::sync::{Arc, PoisonError, RwLock, RwLockReadGuard, RwLockWriteGuard, atomic::AtomicU64};
 
 use bytes::Bytes;
-use kedge_log::{AppendOptions, AppendOrigin, EpochEndOffset, Guard, LogAppendInfo, LogError, PartitionLog};
+use kedge_log::{AppendOrigin, EpochEndOffset, Guard, LogAppendInfo, LogError, PartitionLog};
 use kedge_metadata_state::{BrokerId, TopicIdPartition, image::PartitionImage};
+use kedge_net::blocking::may_block;
 use kedge_protocol::ErrorCode;
 use tracing::{info, warn};
 
@@ -339,6 +340,10 @@ impl Partition {
         origin: AppendOrigin,
         zstd_allowed: bool,
     ) -> Result<LeaderAppend, AppendFailure> {
+        // Before the lock, for which followers wait.
+        let log = self.log();
+        let check = || log.check(records, origin, zstd_allowed);
+        let checked = if log.recompresses(records) { may_block(check) } else { check() };
         let state = self.read_state();
         let Role::Leader(leader) = &state.role else {
             return Err(AppendFailure::Refused(ErrorCode::NOT_LEADER_OR_FOLLOWER));
@@ -346,8 +351,8 @@ impl Partition {
         if required_acks == -1 && leader.is_under_min_isr(state.min_insync_replicas) {
             return Err(AppendFailure::Refused(ErrorCode::NOT_ENOUGH_REPLICAS));
         }
-        let options = AppendOptions { leader_epoch: leader.leader_epoch(), origin, zstd_allowed };
-        let info = self.log().append_guarded(records, options, guard).map_err(AppendFailure::Log)?;
+        let appended = checked.and_then(|batch| self.log().append_checked(&batch, leader.leader_epoch(), guard));
+        let info = appended.map_err(AppendFailure::Log)?;
         let moved = self.advance_high_watermark(leader, state.min_insync_replicas);
         let tenure = state.tenure;
         drop(state);

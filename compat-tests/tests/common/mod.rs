@@ -17,6 +17,7 @@ pub mod secured;
 pub mod shares;
 pub mod shown;
 pub mod small_walk;
+pub mod streams;
 pub mod topics;
 pub mod walk;
 pub mod wire;

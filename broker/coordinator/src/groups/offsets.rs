@@ -11,6 +11,9 @@ use super::{
 };
 use crate::machine::{Framing, WaiterId};
 
+/// Each record of a commit repeats the group's id, which the request names once: the most that this may come to.
+const REPEATED_ID_BYTES_MAX: usize = 16 << 20;
+
 /// What a client is told when its commit could not be appended.
 pub(super) fn commit_error(log_error: ErrorCode) -> ErrorCode {
     match log_error {
@@ -71,6 +74,9 @@ impl Group {
     fn check_commit(&self, request: &CommitRequest) -> Result<(), ErrorCode> {
         if self.state == GroupState::Dead {
             return Err(ErrorCode::COORDINATOR_NOT_AVAILABLE);
+        }
+        if self.group_id.len() * request.offsets.len() > REPEATED_ID_BYTES_MAX {
+            return Err(ErrorCode::INVALID_COMMIT_OFFSET_SIZE);
         }
         // A consumer that assigns itself its partitions uses the group for its offsets alone.
         if request.generation_id < 0 && self.state == GroupState::Empty {
@@ -163,7 +169,7 @@ impl Group {
         // A commit that is still on its way lies before the tombstones in the log.
         let is_held =
             |partition: &TopicPartition| self.offsets.contains_key(partition) || self.has_pending_commit(partition);
-        let deleted: Vec<TopicPartition> = partitions
+        let deleted: BTreeSet<TopicPartition> = partitions
             .into_iter()
             .zip(&codes)
             .filter(|(partition, code)| code.is_none() && is_held(partition))
@@ -174,7 +180,7 @@ impl Group {
         }
         let tombstone = |partition: &TopicPartition| records::offset_tombstone(&self.group_id, partition);
         let (group_id, tombstones) = (self.group_id.clone(), deleted.iter().map(tombstone).collect());
-        turn.write(tombstones, Then::DeleteOffsets { group_id, waiter, deleted, codes });
+        turn.write(tombstones, Then::DeleteOffsets { group_id, waiter, deleted: Vec::from_iter(deleted), codes });
     }
 
     /// The tombstones are in the log, later commits behind them; whether the group can be forgotten now.

@@ -1,13 +1,14 @@
 //! Appends: a leader's (offsets assigned here) and a follower's (bytes verbatim), and the roll to a new segment.
 
+use std::borrow::Cow;
 use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 use bytes::Bytes;
 use kedge_protocol::batch::{
-    BatchError, BatchHeader, BatchIter, HEADER_SIZE_BYTES, ProduceError, ProduceLimits, ProducedBatch, TimestampType,
-    patch, patch_timestamps_of_header, recompress, validate_crc, validate_produced,
+    BatchError, BatchHeader, BatchIter, Compression, HEADER_SIZE_BYTES, ProduceError, ProduceLimits, ProducedBatch,
+    TimestampType, patch, patch_timestamps_of_header, recompress, validate_crc, validate_produced,
 };
 
 use super::{Appender, PartitionLog, transaction_marker};
@@ -31,6 +32,16 @@ pub struct AppendOptions {
     pub origin: AppendOrigin,
     /// Produce v7 or later: older clients may not send zstd.
     pub zstd_allowed: bool,
+}
+
+/// A produced batch that is fit for its log.
+#[derive(Debug)]
+pub struct CheckedBatch<'a> {
+    records: Cow<'a, [u8]>,
+    produced: ProducedBatch,
+    origin: AppendOrigin,
+    config: Arc<LogConfig>,
+    now_ms: i64,
 }
 
 /// What became of an append.
@@ -58,28 +69,37 @@ impl PartitionLog {
     /// Unless the topic has another codec, record bytes are not copied: the patched header and the client's buffer go to the file in one vectored write.
     /// The caller has checked that this broker leads with `options.leader_epoch` and holds that true for the call.
     pub fn append_as_leader(&self, records: &Bytes, options: AppendOptions) -> Result<LogAppendInfo> {
-        self.append_guarded(records, options, None)
+        self.append_checked(&self.check(records, options.origin, options.zstd_allowed)?, options.leader_epoch, None)
     }
 
-    /// The same; with a guard, a batch opens a transaction only if that is still good.
-    pub fn append_guarded(
+    /// Whether [`PartitionLog::check`] has to put the batch into another codec, which takes milliseconds and more.
+    pub fn recompresses(&self, records: &[u8]) -> bool {
+        BatchHeader::parse(records).is_ok_and(|header| other_codec(&header, &self.config()).is_some())
+    }
+
+    /// The first half of [`PartitionLog::append_as_leader`], which needs no lock and no leadership.
+    pub fn check<'a>(&self, records: &'a Bytes, origin: AppendOrigin, zstd_allowed: bool) -> Result<CheckedBatch<'a>> {
+        let (config, now_ms) = (self.config(), self.cache.clock().now_ms());
+        let produced = check_produced(records, &config, origin, zstd_allowed, now_ms)?;
+        let records = in_codec_of_topic(records, &produced.header, &config)?;
+        Ok(CheckedBatch { records, produced, origin, config, now_ms })
+    }
+
+    /// The second half. With a guard, a batch opens a transaction only if that is still good.
+    pub fn append_checked(
         &self,
-        records: &Bytes,
-        options: AppendOptions,
+        batch: &CheckedBatch<'_>,
+        leader_epoch: i32,
         guard: Option<Guard>,
     ) -> Result<LogAppendInfo> {
-        let config = self.config();
-        let now_ms = self.cache.clock().now_ms();
-        let produced = check_produced(records, &config, options, now_ms)?;
-        let recompressed = in_codec_of_topic(records, &produced.header, &config)?;
-        let records = recompressed.as_deref().unwrap_or(records);
+        let &CheckedBatch { ref records, ref produced, origin, ref config, now_ms } = batch;
         let marker = transaction_marker(&produced.header, records);
 
         let mut appender = self.appender();
         self.check_online()?;
         if let Some(marker) = &marker {
             appender.producers.admit_marker(&produced.header, marker)?;
-        } else if let Admission::Duplicate(batch) = appender.producers.admit(&produced.header, options.origin)? {
+        } else if let Admission::Duplicate(batch) = appender.producers.admit(&produced.header, origin)? {
             return Ok(LogAppendInfo {
                 first_offset: batch.base_offset(),
                 last_offset: batch.last_offset,
@@ -97,19 +117,19 @@ impl PartitionLog {
         let base_offset = self.log_end_offset();
         let (head, body) = records.split_at(HEADER_SIZE_BYTES);
         let mut head: [u8; HEADER_SIZE_BYTES] = head.try_into().expect("split there");
-        patch(&mut head, base_offset, options.leader_epoch);
+        patch(&mut head, base_offset, leader_epoch);
         if produced.needs_new_timestamps() {
             patch_timestamps_of_header(&mut head, body, produced.timestamp_type, produced.max_timestamp);
         }
         let header = BatchHeader::parse(&head).expect("a checked header with an offset of this log");
-        self.write_set(&mut appender, &config, &[&head, body], &[header], now_ms)?;
-        self.note_leader_epoch(options.leader_epoch, base_offset);
+        self.write_set(&mut appender, config, &[&head, body], &[header], now_ms)?;
+        self.note_leader_epoch(leader_epoch, base_offset);
         appender.verifications.appended(&header);
         let aborted = appender.producers.apply(&header, marker);
         self.add_aborted(aborted)?;
         self.publish(&appender, header.next_offset());
         drop(appender);
-        self.flush_if_due(&config)?;
+        self.flush_if_due(config)?;
         Ok(LogAppendInfo {
             first_offset: base_offset,
             last_offset: header.last_offset(),
@@ -292,8 +312,14 @@ pub(super) fn write_snapshot(
     if sync { file.sync().map_err(LogError::storage("sync", path)) } else { Ok(()) }
 }
 
-fn check_produced(records: &Bytes, config: &LogConfig, options: AppendOptions, now_ms: i64) -> Result<ProducedBatch> {
-    if options.origin != AppendOrigin::Client {
+fn check_produced(
+    records: &Bytes,
+    config: &LogConfig,
+    origin: AppendOrigin,
+    zstd_allowed: bool,
+    now_ms: i64,
+) -> Result<ProducedBatch> {
+    if origin != AppendOrigin::Client {
         // Our own coordinator built it: whole, one batch, right CRC is all there is to say.
         let header = validate_crc(records).map_err(ProduceError::Batch)?;
         if header.size_bytes() != records.len() {
@@ -308,7 +334,7 @@ fn check_produced(records: &Bytes, config: &LogConfig, options: AppendOptions, n
     let limits = ProduceLimits {
         max_message_bytes: config.max_message_bytes as usize,
         segment_bytes: config.segment_bytes as usize,
-        zstd_allowed: options.zstd_allowed,
+        zstd_allowed,
         key_required: config.cleanup_compact,
         timestamp_type: config.message_timestamp_type,
         timestamp_before_max_ms: config.message_timestamp_before_max_ms,
@@ -318,11 +344,14 @@ fn check_produced(records: &Bytes, config: &LogConfig, options: AppendOptions, n
     Ok(validate_produced(records, &limits)?)
 }
 
-/// A checked batch as `compression.type` wants it; none if it is stored as it came. Markers are never compressed.
-fn in_codec_of_topic(records: &[u8], header: &BatchHeader, config: &LogConfig) -> Result<Option<Vec<u8>>> {
-    let Some(codec) = config.compression.filter(|codec| *codec != header.compression() && !header.is_control()) else {
-        return Ok(None);
-    };
+/// The codec that `compression.type` wants instead of the batch's. Markers are never compressed.
+fn other_codec(header: &BatchHeader, config: &LogConfig) -> Option<Compression> {
+    config.compression.filter(|codec| *codec != header.compression() && !header.is_control())
+}
+
+/// A checked batch as `compression.type` wants it.
+fn in_codec_of_topic<'a>(records: &'a [u8], header: &BatchHeader, config: &LogConfig) -> Result<Cow<'a, [u8]>> {
+    let Some(codec) = other_codec(header, config) else { return Ok(Cow::Borrowed(records)) };
     let batch = recompress(records, codec, RECOMPRESSED_BYTES_MAX).map_err(|error| match error {
         BatchError::DecompressedTooLarge { limit_bytes } => {
             ProduceError::MessageTooLarge { size_bytes: limit_bytes + 1, limit_bytes }
@@ -333,7 +362,7 @@ fn in_codec_of_topic(records: &[u8], header: &BatchHeader, config: &LogConfig) -
     if size_bytes > limit_bytes {
         return Err(ProduceError::MessageTooLarge { size_bytes, limit_bytes }.into());
     }
-    Ok(Some(batch))
+    Ok(Cow::Owned(batch))
 }
 
 /// Headers of the whole batches, their CRCs checked.

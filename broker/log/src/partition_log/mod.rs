@@ -20,7 +20,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError, RwLock};
 use kedge_protocol::Uuid;
 use kedge_protocol::batch::{BatchHeader, BatchIter, ControlKey, ControlType, RecordIter};
 
-pub use append::{AppendOptions, LogAppendInfo};
+pub use append::{AppendOptions, CheckedBatch, LogAppendInfo};
 pub use load::{LoadReport, OpenLog, RecoveryPointLowered};
 pub use read::{FetchSlice, TimestampedOffset};
 
@@ -207,7 +207,7 @@ impl PartitionLog {
         appender.producers.producers().iter().map(|(producer_id, entry)| (*producer_id, entry.clone())).collect()
     }
 
-    /// Leave for a batch of a transaction that begins with `sequence`, for [`PartitionLog::append_guarded`].
+    /// Leave for a batch of a transaction that begins with `sequence`, for [`PartitionLog::append_checked`].
     pub fn guard(&self, producer_id: i64, producer_epoch: i16, sequence: i32) -> Guard {
         let mut appender = self.appender();
         if appender.producers.is_open(producer_id) {

@@ -20,6 +20,7 @@ use kedge_net::{
 };
 use kedge_protocol::{
     ErrorCode,
+    batch::Compression,
     messages::{
         FetchRequest, FetchResponse,
         fetch_response::{
@@ -62,6 +63,7 @@ pub async fn fetch(
         Err(code) => return failed(code, NO_SESSION),
     };
     let targeting = Targeting {
+        replicas,
         image: images.load().image,
         context: &context,
         is_follower,
@@ -77,7 +79,7 @@ pub async fn fetch(
             Reader::Follower { .. } => Source::Leader,
             _ if context.api_version < FIRST_RACK_VERSION => Source::Leader,
             _ if replicas.config().selects_by_rack && !request.rack_id.is_empty() => {
-                Source::Near(request.rack_id.clone())
+                Source::Near { rack: request.rack_id.clone(), listener_name: context.listener_name.clone() }
             }
             _ => Source::Any,
         },
@@ -89,7 +91,7 @@ pub async fn fetch(
     let looked = match mode {
         Mode::Incremental { session_id, next_epoch } => {
             let waiter = waiter.clone();
-            let mut wait = SessionWait { replicas, targeting, waiter, session_id, next_epoch, wanted: &mut wanted };
+            let mut wait = SessionWait { targeting, waiter, session_id, next_epoch, wanted: &mut wanted };
             match replicas.fetch(&params, &targets, &mut wait).await {
                 Some(looked) => looked,
                 None => return failed(ErrorCode::INVALID_FETCH_SESSION_EPOCH, session_id),
@@ -133,6 +135,7 @@ pub async fn fetch(
 
 /// What it takes to make a target of what a client wants.
 struct Targeting<'a> {
+    replicas: &'a ReplicaManager,
     image: Arc<Image>,
     context: &'a RequestContext,
     is_follower: bool,
@@ -167,11 +170,12 @@ impl Targeting<'_> {
         if !topic.partitions.contains_key(&key.partition_id) {
             return Err(ErrorCode::UNKNOWN_TOPIC_OR_PARTITION);
         }
-        let codec = || self.image.configs.topic(&topic.name)?.get("compression.type");
-        if self.context.api_version < FIRST_ZSTD_VERSION && codec().is_some_and(|codec| codec == "zstd") {
+        let id = TopicIdPartition { topic_id: topic.topic_id, partition_id: key.partition_id };
+        let codec = || self.replicas.find(id).ok()?.log().config().compression;
+        if self.context.api_version < FIRST_ZSTD_VERSION && codec() == Some(Compression::Zstd) {
             return Err(ErrorCode::UNSUPPORTED_COMPRESSION_TYPE);
         }
-        Ok(TopicIdPartition { topic_id: topic.topic_id, partition_id: key.partition_id })
+        Ok(id)
     }
 
     fn target(&self, wanted: &Wanted) -> FetchTarget {
@@ -191,7 +195,6 @@ impl Targeting<'_> {
 
 /// The wait of a session's request: it looks at what moves, named or not.
 struct SessionWait<'a> {
-    replicas: &'a ReplicaManager,
     targeting: Targeting<'a>,
     waiter: Arc<Waiter>,
     session_id: i32,
@@ -209,7 +212,7 @@ impl FetchWait for SessionWait<'_> {
     }
 
     fn take_moved(&mut self) -> Option<Vec<FetchTarget>> {
-        let moved = self.replicas.fetch_sessions().moved(self.session_id, self.next_epoch)?;
+        let moved = self.targeting.replicas.fetch_sessions().moved(self.session_id, self.next_epoch)?;
         let targets = moved.iter().map(|wanted| self.targeting.target(wanted)).collect();
         self.wanted.extend(moved.into_iter().map(|wanted| (wanted.number, wanted)));
         Some(targets)

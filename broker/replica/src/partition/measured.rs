@@ -50,6 +50,7 @@ impl Partition {
             size_bytes: log.size_bytes(),
             log_start_offset: log.log_start_offset(),
             log_end_offset: log.log_end_offset(),
+            last_stable_offset_lag: (log.high_watermark() - log.last_stable_offset()).max(0),
         }
     }
 }

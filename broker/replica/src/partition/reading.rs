@@ -1,5 +1,7 @@
 //! What consumers and followers read of a replica, and what its leader learns from a follower's read.
 
+use std::sync::Arc;
+
 use kedge_log::{EndedTransaction, EpochEndOffset, FetchSlice};
 use kedge_metadata_state::BrokerId;
 use kedge_protocol::ErrorCode;
@@ -25,8 +27,11 @@ pub(crate) enum Source {
     Leader,
     /// Whichever it asks (KIP-392).
     Any,
-    /// The same, and the leader sends it to one in this rack.
-    Near(String),
+    /// The same, and the leader sends it to one in its rack that has its listener.
+    Near {
+        rack: String,
+        listener_name: Arc<str>,
+    },
 }
 
 /// One partition of a fetch.
@@ -116,10 +121,12 @@ impl Partition {
             preferred_replica: None,
             is_for_added,
         };
-        if let (Some(leader), Source::Near(rack)) = (leader, source) {
+        if let (Some(leader), Source::Near { rack, listener_name }) = (leader, source) {
             let image = self.context.image();
-            let is_near =
-                |id| image.cluster.brokers.get(&id).is_some_and(|it| !it.fenced && it.rack.as_ref() == Some(rack));
+            let is_near = |id| {
+                let broker = image.cluster.brokers.get(&id).filter(|it| !it.fenced && it.rack.as_ref() == Some(rack));
+                broker.is_some_and(|it| it.listener(listener_name).is_some())
+            };
             read.preferred_replica = leader.preferred_read_replica(fetch.fetch_offset, is_near);
             if read.preferred_replica.is_some() {
                 return Ok(read);

@@ -3,7 +3,7 @@
 use kedge_net::dispatch::Answer;
 use kedge_protocol::{
     ApiKey,
-    batch::ControlType,
+    batch::{Compression, ControlType},
     messages::{
         FetchRequest, FetchResponse, ListOffsetsRequest, OffsetForLeaderEpochRequest,
         fetch_request::{FetchPartition, FetchTopic},
@@ -439,17 +439,18 @@ async fn where_a_leader_epoch_ended() {
 #[tokio::test]
 async fn a_consumer_is_sent_to_the_replica_in_its_rack_that_has_what_it_wants() {
     let broker = TestBroker::start_with(ReplicaConfig { selects_by_rack: true, ..ReplicaConfig::for_test(1) });
-    let in_rack = |broker_id: BrokerId| {
+    let in_rack = |broker_id: BrokerId, listener_name: &str| {
         let record = RegisterBrokerRecord {
             broker_id,
             rack: Some(format!("r{broker_id}")),
+            end_points: vec![BrokerEndpoint { name: listener_name.to_owned(), ..Default::default() }],
             fenced: false,
             ..Default::default()
         };
         Record::from(MetadataRecord::RegisterBroker(record))
     };
     let led = MetadataRecord::Partition(state(id(0), 1, 5, &[1, 2], 10)).into();
-    let image = broker.learn([in_rack(1), in_rack(2), in_rack(3), topic(TOPIC), led]);
+    let image = broker.learn([1, 2, 3].map(|id| in_rack(id, "PLAINTEXT")).into_iter().chain([topic(TOPIC), led]));
     broker.manager.append(id(0), batch(&["a"]), 1, AppendOrigin::Client, Duration::ZERO).await.unwrap();
     let stamp = SourceStamp { authority: Authority::KRaft, controller_epoch: 0, metadata_offset: 0 };
     let fixture = Fixture { broker, images: ImageCell::new(Published { image: Arc::new(image), stamp }) };
@@ -467,4 +468,17 @@ async fn a_consumer_is_sent_to_the_replica_in_its_rack_that_has_what_it_wants() 
     }
     // The third is not in sync.
     assert_eq!([sent_to("r1").await, sent_to("r2").await, sent_to("r3").await, sent_to("").await], [-1, 2, -1, -1]);
+    fixture.broker.learn([in_rack(2, "OTHER")]);
+    assert_eq!(sent_to("r2").await, -1, "the client has no address of it");
+}
+
+#[tokio::test]
+async fn an_old_consumer_is_refused_a_log_in_zstd_wherever_that_was_set() {
+    let fixture = fixture().await;
+    let log = fixture.broker.manager.find(id(0)).unwrap().log();
+    log.set_config(kedge_log::LogConfig { compression: Some(Compression::Zstd), ..(*log.config()).clone() });
+    let code = async |version| {
+        topics(&fixture.fetch(version, named(TOPIC_NAME, &[0]), |_| ()).await)[0].partitions[0].error_code
+    };
+    assert_eq!([code(9).await, code(10).await], [ErrorCode::UNSUPPORTED_COMPRESSION_TYPE.0, 0]);
 }

@@ -5,6 +5,7 @@
 
 use std::sync::Arc;
 
+use kedge_coordinator::internal_topics::is_internal;
 use kedge_coordinator::transactions::{Call, Partitions};
 use kedge_net::{
     context::{Operation, RequestContext, Resource},
@@ -82,7 +83,9 @@ async fn add(
     let image = broker.image.load().image;
     let (mut asked, mut codes) = (Vec::new(), Vec::new());
     for topic in &transaction.topics {
-        let is_allowed = !is_client || context.authorize(Operation::Write, Resource::Topic(&topic.name));
+        // A marker in `__transaction_state` would end Apache Kafka's load of it.
+        let is_allowed = !is_client
+            || (!is_internal(&topic.name) && context.authorize(Operation::Write, Resource::Topic(&topic.name)));
         let known = image.topics.get(&topic.name);
         for partition in &topic.partitions {
             asked.push((topic.name.as_str(), *partition));

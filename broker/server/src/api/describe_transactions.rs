@@ -1,8 +1,9 @@
 //! DescribeTransactions (key 65), version 0. Topics that the client may not see are left out.
 //!
-//! Differs from Kafka: a transaction that is being ended shows all its partitions, also those that have their marker.
+//! Differs from Kafka: a transaction that is being ended shows all its partitions, also those that have their marker. An id is answered once,
+//! however often it is named.
 
-use std::sync::Arc;
+use std::{collections::BTreeSet, sync::Arc};
 
 use kedge_net::{
     context::{Operation, RequestContext, Resource},
@@ -46,6 +47,8 @@ pub(crate) async fn handle(
             topics: topics.collect(),
         }
     };
-    let transaction_states = request.transactional_ids.into_iter().map(describe).collect();
+    let mut named = BTreeSet::new();
+    let ids = request.transactional_ids.iter().filter(|id| named.insert(*id));
+    let transaction_states = ids.cloned().map(describe).collect();
     DescribeTransactionsResponse { transaction_states, ..Default::default() }.into()
 }

@@ -157,6 +157,9 @@ families! {
             "1 if it is led here and below min.insync.replicas.", "kafka.cluster:type=Partition,name=UnderMinIsr";
         PARTITION_AT_MIN_ISR = Gauge "kafka_cluster_partition_atminisr" ["topic", "partition"]
             "1 if it is led here and just at min.insync.replicas.", "kafka.cluster:type=Partition,name=AtMinIsr";
+        PARTITION_STABLE_LAG = Gauge "kafka_cluster_partition_laststableoffsetlag" ["topic", "partition"]
+            "Offsets that open transactions keep from read_committed consumers.",
+            "kafka.cluster:type=Partition,name=LastStableOffsetLag";
         LOG_SIZE = Gauge "kafka_log_log_size" ["topic", "partition"]
             "Bytes of the replica's log.", "kafka.log:type=Log,name=Size";
         LOG_START_OFFSET = Gauge "kafka_log_log_logstartoffset" ["topic", "partition"]

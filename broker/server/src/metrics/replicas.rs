@@ -70,12 +70,13 @@ fn collect_topic(counters: &TopicMetrics, labels: &[&str], page: &mut Page) {
 fn collect_partition(partition: &PartitionGauges, page: &mut Page) {
     let number = partition.partition_id.to_string();
     let is = |condition: bool| f64::from(u8::from(condition));
-    let row: [(&'static Family, f64); 8] = [
+    let row: [(&'static Family, f64); 9] = [
         (&PARTITION_REPLICAS, partition.isr.map_or(0, |isr| isr.replicas) as f64),
         (&PARTITION_IN_SYNC, partition.isr.map_or(0, |isr| isr.in_sync) as f64),
         (&PARTITION_UNDER_REPLICATED, is(partition.isr.is_some_and(|isr| isr.is_under_replicated()))),
         (&PARTITION_UNDER_MIN_ISR, is(partition.isr.is_some_and(|isr| isr.is_under_min_isr()))),
         (&PARTITION_AT_MIN_ISR, is(partition.isr.is_some_and(|isr| isr.is_at_min_isr()))),
+        (&PARTITION_STABLE_LAG, partition.last_stable_offset_lag as f64),
         (&LOG_SIZE, partition.size_bytes as f64),
         (&LOG_START_OFFSET, partition.log_start_offset as f64),
         (&LOG_END_OFFSET, partition.log_end_offset as f64),

@@ -35,8 +35,8 @@ use super::{
     positions::{Positions, TopicPartition},
 };
 
-/// The last version of Fetch that names topics, not their ids.
-const FETCH_BY_NAME: i16 = 12;
+/// The last version of Fetch that only leaders serve: a former one may lag, and call a good position out of range.
+const FETCH_FROM_LEADER: i16 = 10;
 /// Timestamps that ListOffsets takes for the ends of a log.
 const LATEST: i64 = -1;
 const EARLIEST: i64 = -2;
@@ -338,7 +338,7 @@ impl<'a, W: Write> Consumer<'a, W> {
                         Some(peer) => peer,
                         None => Peer::connect(&connector, &address, &client_id).await?,
                     };
-                    let answer = peer.call(FETCH_BY_NAME, |_| request.clone(), REQUEST_DEADLINE).await?;
+                    let answer = peer.call(FETCH_FROM_LEADER, |_| request.clone(), REQUEST_DEADLINE).await?;
                     Ok((peer, answer))
                 };
                 Fetched { broker, answer: answer.await, request }

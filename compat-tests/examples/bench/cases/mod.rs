@@ -2,12 +2,14 @@
 
 mod acls;
 mod consume;
+mod coordinator;
 mod latency;
 mod log_ins;
 mod migration;
 mod produce;
 mod reassign;
 mod restart;
+mod streams;
 mod tls;
 mod topics;
 mod transactions;
@@ -22,6 +24,8 @@ pub(crate) const ALL: &[Case] = &[
     consume::CASE,
     latency::CASE,
     transactions::CASE,
+    coordinator::CASE,
+    streams::CASE,
     topics::CASE,
     restart::CASE,
     reassign::CASE,

@@ -8,7 +8,7 @@ use kedge_real_parts::{ClassPath, JavaProgram, Properties};
 use super::{Case, Measure, Subject, Turn};
 use crate::{
     common::{SOON, combined_configs, topics::wait_for_full_isr},
-    nodes::Topics,
+    nodes::{Node, Topics},
 };
 
 pub(crate) const CASE: Case = Case { name: "transactions", rounds: 3, measure: Measure::Warm(begin) };
@@ -22,12 +22,17 @@ const SIZES: [(&str, &str, &str); 3] = [
     ("1000", "transactions of 1,000 records per second", "the same: p99, ms"),
 ];
 
-fn begin(subject: Subject) -> Turn {
+/// Each is broker and controller, with Kafka's defaults for transactions.
+pub(super) fn three_nodes(subject: &Subject) -> Vec<Node> {
     let properties = Properties::new()
         .with("min.insync.replicas", 2)
         .with("transaction.state.log.replication.factor", 3)
         .with("transaction.state.log.min.isr", 2);
-    let nodes = subject.system.start(&subject.site, combined_configs(&subject.site, &properties));
+    subject.system.start(&subject.site, combined_configs(&subject.site, &properties))
+}
+
+fn begin(subject: Subject) -> Turn {
+    let nodes = three_nodes(&subject);
     let topics = Topics::new(1, 3);
     topics.create(&nodes[0].bootstrap(), 3);
     wait_for_full_isr(&nodes[0].bootstrap(), &topics.names[0], SOON);

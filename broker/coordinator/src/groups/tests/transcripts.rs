@@ -553,3 +553,22 @@ fn offsets_of_a_transaction_count_with_its_marker_unless_later_ones_are_there() 
     mark(&mut scene, true, Ok(()));
     assert_eq!(seen(&scene), (Some(25), false));
 }
+
+#[test]
+fn a_small_request_does_not_become_a_huge_write() {
+    let (mut core, group_id) = (Core::new(settings()), "g".repeat(32_767));
+    let partition = ("t".to_owned(), 0);
+    let commit = |count| CommitRequest {
+        group_id: group_id.clone(),
+        generation_id: -1,
+        offsets: vec![(partition.clone(), offset(1, 0)); count],
+        ..Default::default()
+    };
+    core.commit(0, commit(1_000), WaiterId(1));
+    let Some(Effect::Reply(_, Reply::Commit(codes))) = core.take_effects().pop() else { panic!("it is written") };
+    assert_eq!(codes, [ErrorCode::INVALID_COMMIT_OFFSET_SIZE; 1_000]);
+    core.commit(0, commit(1), WaiterId(2));
+    core.delete_offsets(0, &group_id, vec![partition; 1_000], WaiterId(3));
+    let Some(Effect::Write(deletion)) = core.take_effects().pop() else { panic!("it is refused") };
+    assert_eq!(deletion.records.len(), 1);
+}

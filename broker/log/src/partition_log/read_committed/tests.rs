@@ -248,7 +248,9 @@ fn of_producer_7(sequence: i32) -> Bytes {
 fn a_marker_makes_a_guard_void_and_no_batch_overtakes_the_first() {
     let bench = Bench::new();
     let append = |sequence, guard| {
-        let appended = bench.log.append_guarded(&of_producer_7(sequence), OF_CLIENT, Some(guard));
+        let batch = of_producer_7(sequence);
+        let checked = bench.log.check(&batch, OF_CLIENT.origin, true).unwrap();
+        let appended = bench.log.append_checked(&checked, OF_CLIENT.leader_epoch, Some(guard));
         appended.map(|info| info.first_offset).map_err(|error| error.error_code().name())
     };
     let late = bench.log.guard(7, 0, 0);

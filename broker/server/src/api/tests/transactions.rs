@@ -1,7 +1,10 @@
 //! Where transactional producers are sent. What they are told there is compared with Apache Kafka in `compat-tests/tests/applications.rs`.
 
 use kedge_coordinator::internal_topics::TRANSACTION_STATE_TOPIC;
-use kedge_protocol::messages::{FindCoordinatorRequest, InitProducerIdRequest, find_coordinator_response::Coordinator};
+use kedge_protocol::messages::{
+    AddPartitionsToTxnRequest, DescribeTransactionsRequest, FindCoordinatorRequest, InitProducerIdRequest,
+    add_partitions_to_txn_request::AddPartitionsToTxnTopic, find_coordinator_response::Coordinator,
+};
 
 use super::*;
 
@@ -37,4 +40,27 @@ async fn the_leader_of_its_partition_is_named_and_nobody_else_serves_an_id() {
     assert_eq!((found.error_code, found.node_id, found.port), (0, 2, 9092));
     let init = InitProducerIdRequest { transactional_id: Some("payments".to_owned()), ..Default::default() };
     assert_eq!(ErrorCode(node.ask(4, &init).await.expect("served").error_code), ErrorCode::NOT_COORDINATOR);
+}
+
+#[tokio::test]
+async fn no_client_adds_an_internal_topic_to_its_transaction() {
+    let node = TestNode::start(Dialect::kraft(MetadataVersion::LATEST)).await;
+    lead_transaction_state(&node, 2);
+    let topic = AddPartitionsToTxnTopic { name: TRANSACTION_STATE_TOPIC.to_owned(), partitions: vec![0] };
+    let request = AddPartitionsToTxnRequest {
+        v3_and_below_transactional_id: "payments".to_owned(),
+        v3_and_below_topics: vec![topic],
+        ..Default::default()
+    };
+    let answer = node.ask(3, &request).await.expect("served");
+    let code = answer.results_by_topic_v3_and_below[0].results_by_partition[0].partition_error_code;
+    assert_eq!(ErrorCode(code), ErrorCode::TOPIC_AUTHORIZATION_FAILED);
+}
+
+#[tokio::test]
+async fn an_id_is_described_once() {
+    let node = TestNode::start(Dialect::kraft(MetadataVersion::LATEST)).await;
+    let request = DescribeTransactionsRequest { transactional_ids: ["b", "a", "b"].map(str::to_owned).to_vec() };
+    let described = node.ask(0, &request).await.expect("served").transaction_states;
+    assert_eq!(described.iter().map(|it| &it.transactional_id).collect::<Vec<_>>(), ["b", "a"]);
 }

@@ -1,0 +1,52 @@
+//! How long a transactional id is not served when its coordinator is killed.
+
+use std::time::Instant;
+
+use kedge_compat_tests::benchmark::Figure;
+use kedge_protocol::messages::{
+    DescribeQuorumRequest, FindCoordinatorRequest, InitProducerIdRequest,
+    describe_quorum_request::{PartitionData, TopicData},
+};
+use kedge_real_parts::eventually;
+
+use super::{Case, Measure, Subject, transactions::three_nodes};
+use crate::{
+    common::{SOON, topics::all_in_sync, wire},
+    nodes::Node,
+};
+
+pub(crate) const CASE: Case = Case { name: "coordinator", rounds: 2, measure: Measure::Anew(measure) };
+
+fn measure(subject: &Subject) -> Vec<Figure> {
+    let mut nodes = three_nodes(subject);
+    let controller_id = active_controller(&nodes[0].bootstrap());
+    let mut served = (0..100).map(|number| format!("id-{number}")).map(|id| (coordinator_of(&id, &nodes), id));
+    let (coordinator_id, id) = served.find(|(node_id, _)| *node_id != controller_id).unwrap();
+    all_in_sync(&nodes[0].bootstrap());
+    nodes.remove(coordinator_id as usize - 1).process().kill_hard();
+    let began = Instant::now();
+    coordinator_of(&id, &nodes);
+    vec![Figure::less("from kill -9 of a coordinator until its ids are served, s", began.elapsed().as_secs_f64())]
+}
+
+/// Waits until a producer gets an epoch for the id, and tells from whom.
+fn coordinator_of(id: &str, nodes: &[Node]) -> i32 {
+    let init = InitProducerIdRequest {
+        transactional_id: Some(id.to_owned()),
+        transaction_timeout_ms: 60_000,
+        ..Default::default()
+    };
+    let find = FindCoordinatorRequest { key: id.to_owned(), key_type: 1, ..Default::default() };
+    let ask = || {
+        let found = wire::call(&nodes[0].bootstrap(), 3, &find, SOON)?;
+        let answer = wire::call(&format!("{}:{}", found.host, found.port), 4, &init, SOON)?;
+        if answer.error_code == 0 { Ok(found.node_id) } else { Err(format!("{answer:?}")) }
+    };
+    eventually(SOON, "the id is served", ask).unwrap()
+}
+
+fn active_controller(address: &str) -> i32 {
+    let topic = TopicData { topic_name: "__cluster_metadata".to_owned(), partitions: vec![PartitionData::default()] };
+    let answer = wire::call(address, 1, &DescribeQuorumRequest { topics: vec![topic] }, SOON).unwrap();
+    answer.topics[0].partitions[0].leader_id
+}

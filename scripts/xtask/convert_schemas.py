@@ -144,6 +144,10 @@ def snake(name):
 
 def write(name, definitions):
     text = "\n\n".join("\n".join(message_lines(d)) for d in definitions) + "\n"
+    if name.startswith("api_68_"):
+        # Version 1 is of Kafka 4.0: librdkafka sends no other.
+        text = text.replace("versions=0 ", "versions=0-1 ")
+        text = text.replace("  ServerAssignor ", "  SubscribedTopicRegex string 1+ null=1+ default=null\n  ServerAssignor ")
     (SCHEMAS / name).write_text(f"# Facts of Apache Kafka {KAFKA}, by scripts/xtask/convert_schemas.py.\n\n{text}")
 
 

@@ -9,7 +9,7 @@ use kedge_log::LogConfig;
 use kedge_security::Secret;
 
 use super::{
-    key_spec::{ANY, Bounds, ConfigError, ConfigType, Dynamic, Effect, KeySpec, at_least},
+    key_spec::{ANY, Bounds, ConfigError, ConfigType, Dynamic, Effect, KeySpec, MigrationPolicy, at_least},
     listeners::{ListenerConfig, SecurityProtocol},
 };
 
@@ -342,6 +342,14 @@ kafka_config! {
         group_initial_rebalance_delay_ms: i32 = "group.initial.rebalance.delay.ms", "3000", ANY, ReadOnly;
         /// Members of one group.
         group_max_size: i32 = "group.max.size", "2147483647", at_least(1), ReadOnly;
+        /// Members of one group of the consumer protocol.
+        group_consumer_max_size: i32 = "group.consumer.max.size", "2147483647", at_least(1), ReadOnly;
+        /// How long one of them may stay silent.
+        group_consumer_session_timeout_ms: i32 = "group.consumer.session.timeout.ms", "45000", at_least(1), ReadOnly;
+        /// How often it is told to speak.
+        group_consumer_heartbeat_interval_ms: i32 = "group.consumer.heartbeat.interval.ms", "5000", at_least(1), ReadOnly;
+        /// Which way a group with members may change its protocol.
+        group_consumer_migration_policy: MigrationPolicy = "group.consumer.migration.policy", "bidirectional", ANY, ReadOnly;
 
         /// Smallest ISR that acks=all is granted with.
         min_insync_replicas: i32 = "min.insync.replicas", "1", at_least(1), ClusterWide;

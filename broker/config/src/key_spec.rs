@@ -165,6 +165,29 @@ impl ConfigType for String {
     }
 }
 
+/// A value of `group.consumer.migration.policy`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct MigrationPolicy {
+    /// From the classic protocol to the consumer protocol.
+    pub upgrades: bool,
+    /// Back.
+    pub downgrades: bool,
+}
+
+impl ConfigType for MigrationPolicy {
+    const KIND: Kind = Kind::String;
+    fn read(text: &str, _: Bounds) -> Result<Self, String> {
+        let (upgrades, downgrades) = match text.to_ascii_lowercase().as_str() {
+            "bidirectional" => (true, true),
+            "upgrade" => (true, false),
+            "downgrade" => (false, true),
+            "disabled" => (false, false),
+            _ => return Err(format!("{text:?} is none of bidirectional, upgrade, downgrade and disabled")),
+        };
+        Ok(MigrationPolicy { upgrades, downgrades })
+    }
+}
+
 impl ConfigType for Vec<String> {
     const KIND: Kind = Kind::List;
     fn read(text: &str, _bounds: Bounds) -> Result<Self, String> {

@@ -95,7 +95,8 @@ const THROTTLE: Effect =
     NoEffect("Kafka takes it from a running cluster only: kafka-configs.sh --alter --entity-type brokers");
 const CODEC_LEVEL: Effect = NoEffect("a broker compresses at the codec's default level");
 const TIERED: Effect = Later("tiered storage is not there yet");
-const NEW_GROUPS: Effect = Later("only the classic group protocol is served");
+const NEW_GROUPS: Effect =
+    NoEffect("one coordinator serves all groups, and the feature group.version lets in the consumer protocol");
 const KERBEROS: Effect = NoEffect("a new ticket is got with the keytab when half of the old one's time has passed");
 const TOKEN: Effect = NoEffect("a node's own token is renewed when four fifths of its time have passed");
 const STORE_TYPE: Effect = NoEffect("a store is read as what it is");
@@ -235,9 +236,6 @@ const OTHER_KEYS: &[KeySpec] = &[
     key("group.coordinator.rebalance.protocols", List, Some("classic"), ReadOnly, NEW_GROUPS),
     key("group.coordinator.new.enable", Boolean, Some("false"), ReadOnly, NEW_GROUPS),
     key("group.coordinator.threads", Int, Some("1"), ReadOnly, NEW_GROUPS),
-    key("group.consumer.session.timeout.ms", Int, Some("45000"), ReadOnly, NEW_GROUPS),
-    key("group.consumer.heartbeat.interval.ms", Int, Some("5000"), ReadOnly, NEW_GROUPS),
-    key("group.consumer.migration.policy", String, Some("disabled"), ReadOnly, NEW_GROUPS),
     key("quota.producer.default", Long, LONG_MAX, ReadOnly, DEFAULT_QUOTA),
     key("quota.consumer.default", Long, LONG_MAX, ReadOnly, DEFAULT_QUOTA),
     key("leader.replication.throttled.rate", Long, LONG_MAX, ClusterWide, THROTTLE),
@@ -353,8 +351,11 @@ const FAMILIES: &[(&str, Effect)] = &[
     ("config.providers.", Honoured),
     ("remote.log.", TIERED),
     ("log.local.retention.", TIERED),
-    ("group.consumer.", NEW_GROUPS),
-    ("group.share.", NEW_GROUPS),
+    (
+        "group.consumer.",
+        NoEffect("groups have no settings of their own, and the assignor is uniform unless members ask for range"),
+    ),
+    ("group.share.", Later("share groups are not served")),
     ("authorizer.zookeeper.ssl.", Honoured),
     ("authorizer.zookeeper.session.timeout.ms", Honoured),
     ("authorizer.zookeeper.connection.timeout.ms", NoEffect("a node waits for its ACLs as long as it takes")),

@@ -30,7 +30,7 @@ pub use directories::Found;
 pub use doubts::RACK_AWARE_SELECTOR;
 pub use effective::EffectiveConfig;
 pub use kafka_config::{AdminListen, FirstStart, KafkaConfig, Roles};
-pub use key_spec::{ConfigError, Dynamic, Effect, KeySpec, Kind};
+pub use key_spec::{ConfigError, Dynamic, Effect, KeySpec, Kind, MigrationPolicy};
 pub use keys::{effect, is_sensitive, key_spec, keys};
 pub use listener_keys::client_keys;
 pub use listeners::{ListenerConfig, SecurityProtocol};

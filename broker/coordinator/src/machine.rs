@@ -29,6 +29,12 @@ pub struct KeyedRecord {
     pub value: Option<Bytes>,
 }
 
+impl KeyedRecord {
+    pub(crate) fn size_bytes(&self) -> usize {
+        self.key.len() + self.value.as_ref().map_or(0, Bytes::len)
+    }
+}
+
 /// A key or a value of an internal topic: its version, then its fields.
 pub(crate) fn versioned<M: Message>(version: i16, message: &M) -> Bytes {
     encode_versioned(message, version).expect("the version carries every field, and no string is too long")

@@ -9,7 +9,6 @@ use std::{
     time::Duration,
 };
 
-use bytes::Bytes;
 use futures_util::{StreamExt, future::BoxFuture, stream::FuturesUnordered};
 use kedge_metadata_state::TopicIdPartition;
 use kedge_metadata_store::planted::{PlantedBug, has_bug};
@@ -413,6 +412,5 @@ pub(crate) async fn answer<R>(parked: Result<oneshot::Receiver<R>, ErrorCode>) -
 }
 
 fn size_bytes<Then>(write: &Write<Then>) -> usize {
-    let record_bytes = |record: &KeyedRecord| record.key.len() + record.value.as_ref().map_or(0, Bytes::len);
-    write.records.iter().map(record_bytes).sum()
+    write.records.iter().map(KeyedRecord::size_bytes).sum()
 }

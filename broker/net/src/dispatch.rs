@@ -92,10 +92,10 @@ pub struct ApiTable {
     entries: BTreeMap<i16, ApiEntry>,
     features: Option<FeatureReport>,
     hold: Option<Hold>,
-    at_times: Option<AtTimes>,
+    at_times: Vec<AtTimes>,
 }
 
-/// APIs that come and go with the cluster's authority.
+/// APIs that come and go with the cluster's authority, or with a feature.
 struct AtTimes {
     keys: Vec<ApiKey>,
     are_served: Box<dyn Fn() -> bool + Send + Sync>,
@@ -147,11 +147,11 @@ impl ApiTable {
         are_served: impl Fn() -> bool + Send + Sync + 'static,
         keys: impl Into<Vec<ApiKey>>,
     ) {
-        self.at_times = Some(AtTimes { keys: keys.into(), are_served: Box::new(are_served) });
+        self.at_times.push(AtTimes { keys: keys.into(), are_served: Box::new(are_served) });
     }
 
     fn is_there(&self, key: ApiKey) -> bool {
-        self.at_times.as_ref().is_none_or(|some| !some.keys.contains(&key) || (some.are_served)())
+        self.at_times.iter().all(|some| !some.keys.contains(&key) || (some.are_served)())
     }
 
     fn entry(&self, key: ApiKey) -> Option<&ApiEntry> {
@@ -306,7 +306,10 @@ impl ApiTable {
                 }
                 Ok(request) => {
                     let is_kedge = request.client_software_name == KEDGE_SOFTWARE;
-                    (context.api_version, self.api_versions(ErrorCode::NONE, is_kedge, &|_| true))
+                    let mut response = self.api_versions(ErrorCode::NONE, is_kedge, &|_| true);
+                    // Java clients before 3.9 fail on a range that begins with 0; v4 says that it is understood.
+                    response.supported_features.retain(|range| range.min_version > 0 || context.api_version >= 4);
+                    (context.api_version, response)
                 }
             }
         };

@@ -14,6 +14,7 @@ pub mod consume;
 pub mod delegation_tokens;
 pub mod delete_records;
 pub mod dump_log;
+pub mod features;
 pub mod get_offsets;
 pub mod groups;
 mod key_values;

@@ -1,9 +1,9 @@
 //! Finalized features: what a new quorum's log begins with, UpdateFeatures, and the migration state.
 
 use kedge_metadata_state::{
-    BrokerId, ErrorCode, MetadataVersion,
+    BrokerId, ErrorCode,
     image::ZkMigrationState,
-    metadata_version::METADATA_VERSION_FEATURE,
+    metadata_version::{METADATA_VERSION_FEATURE, supported_features},
     records::{
         BeginTransactionRecord, EndTransactionRecord, FeatureLevelRecord, MetadataRecord, ZkMigrationStateRecord,
     },
@@ -41,7 +41,7 @@ pub struct FeatureUpdate {
     pub upgrade_type: Option<UpgradeType>,
 }
 
-/// UpdateFeatures (key 57, versions 0–1): raises `metadata.version`, the one feature there is, or lowers it. Between the levels that
+/// UpdateFeatures (key 57, versions 0–1): raises `metadata.version` or `group.version`, or lowers it. Between the levels that
 /// Kedge loads nothing is lost on the way down. `voters` are the quorum's; all of them must have said what they support. One result per
 /// update, in order.
 pub fn update_features(
@@ -59,9 +59,8 @@ pub fn update_features(
             })
         })
         .collect();
-    let present = context.image.features.metadata_version.map(MetadataVersion::feature_level);
     let allowed = updates.iter().zip(&results).filter(|(_, result)| result.is_ok() && !validate_only);
-    let records = allowed.filter(|(update, _)| present != Some(update.feature_level)).map(|(update, _)| {
+    let records = allowed.filter(|(update, _)| present(context, update) != update.feature_level).map(|(update, _)| {
         let FeatureUpdate { feature, feature_level, .. } = update.clone();
         FeatureLevelRecord { name: feature, feature_level }
     });
@@ -70,12 +69,18 @@ pub fn update_features(
     Decision { units, response: results }
 }
 
+fn present(context: &Context<'_>, update: &FeatureUpdate) -> i16 {
+    let features = &context.image.features;
+    match update.feature.as_str() {
+        METADATA_VERSION_FEATURE => features.metadata_version_or_latest().feature_level(),
+        other => features.finalized_levels.get(other).copied().unwrap_or(0),
+    }
+}
+
 /// As Kafka's `FeatureControlManager`. The error says what is in the way.
 fn check_update(context: &Context<'_>, voters: &[BrokerId], update: &FeatureUpdate) -> Result<(), String> {
     let (image, new_level) = (context.image, update.feature_level);
-    if update.feature != METADATA_VERSION_FEATURE {
-        return Err("there is no such feature here".to_owned());
-    }
+    let own_levels = supported_features().remove(&update.feature).ok_or("there is no such feature here")?;
     let upgrade_type = update.upgrade_type.ok_or("the type of the upgrade is not known")?;
     let supports = |who: String, range: Option<&(i16, i16)>| {
         let (lowest, highest) = range.copied().unwrap_or((0, 0));
@@ -85,16 +90,16 @@ fn check_update(context: &Context<'_>, voters: &[BrokerId], update: &FeatureUpda
         }
     };
     let own_id = context.settings.node_id;
-    supports(format!("controller {own_id}"), Some(&MetadataVersion::supported_levels()))?;
+    supports(format!("controller {own_id}"), Some(&own_levels))?;
     for broker in image.cluster.brokers.values() {
-        supports(format!("broker {}", broker.broker_id), broker.features.get(METADATA_VERSION_FEATURE))?;
+        supports(format!("broker {}", broker.broker_id), broker.features.get(&update.feature))?;
     }
     for voter in voters.iter().filter(|voter| **voter != own_id) {
         let registration = image.cluster.controllers.get(voter);
         let registration = registration.ok_or(format!("controller {voter} has not said yet what it supports"))?;
-        supports(format!("controller {voter}"), registration.features.get(METADATA_VERSION_FEATURE))?;
+        supports(format!("controller {voter}"), registration.features.get(&update.feature))?;
     }
-    let present = image.features.metadata_version_or_latest().feature_level();
+    let present = present(context, update);
     if new_level < present && upgrade_type == UpgradeType::Upgrade {
         return Err(format!("it is {present}, and a downgrade was not asked for"));
     }

@@ -1,9 +1,18 @@
 //! Levels of the feature `metadata.version`, and what each switches on (Kafka's `MetadataVersion`).
 
-use std::fmt;
+use std::{collections::BTreeMap, fmt};
 
 /// Name of the feature as it stands in FeatureLevelRecord.
 pub const METADATA_VERSION_FEATURE: &str = "metadata.version";
+
+/// At level 1 brokers serve the consumer protocol (KIP-848).
+pub const GROUP_VERSION_FEATURE: &str = "group.version";
+
+/// The lowest and the highest level of each feature, as nodes tell each other what they support.
+pub fn supported_features() -> BTreeMap<String, (i16, i16)> {
+    let features = [(METADATA_VERSION_FEATURE, MetadataVersion::supported_levels()), (GROUP_VERSION_FEATURE, (0, 1))];
+    features.into_iter().map(|(name, levels)| (name.to_owned(), levels)).collect()
+}
 
 /// A level of `metadata.version`. Kedge loads directories formatted at 17–21 and formats new ones at 21 (3.9-IV0).
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]

@@ -13,6 +13,7 @@ case "${class##*.}" in
     ClusterTool) tool=cluster ;;
     TransactionsCommand) tool=transactions ;;
     DeleteRecordsCommand) tool=delete-records ;;
+    FeatureCommand) tool=features ;;
     LogDirsCommand) tool=log-dirs ;;
     LeaderElectionCommand) tool=leader-election ;;
     ReassignPartitionsCommand) tool=reassign ;;

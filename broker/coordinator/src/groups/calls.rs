@@ -3,10 +3,14 @@
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
+use kedge_metadata_state::image::TopicsImage;
 use kedge_protocol::ErrorCode;
 use kedge_replica::Guard;
 
-use super::group::{CommittedOffset, GroupState, TopicPartition};
+use super::{
+    consumer::{BeatReply, Refusal},
+    group::{CommittedOffset, GroupState, TopicPartition},
+};
 use crate::machine::Producer;
 
 /// JoinGroup, the versions' differences resolved.
@@ -36,6 +40,8 @@ pub struct JoinRequest {
     pub requires_known_member_id: bool,
     /// KIP-814 (v9+): a static leader that has started again can be told that it leads, and is not to assign.
     pub can_skip_assignment: bool,
+    /// The cluster's: in a group of the consumer protocol the coordinator assigns them.
+    pub topics: TopicsImage,
 }
 
 /// A member as the leader of a group sees it.
@@ -136,6 +142,8 @@ pub struct CommitRequest {
     pub member_id: String,
     /// Its instance id, if static.
     pub group_instance_id: Option<String>,
+    /// OffsetCommit before v9, which no member of the consumer protocol may use.
+    pub is_before_epochs: bool,
     /// The transaction with which the offsets count.
     pub transaction: Option<(Producer, Option<Guard>)>,
     /// What to commit.
@@ -149,6 +157,8 @@ pub enum Reply {
     Join(JoinReply),
     /// To SyncGroup.
     Sync(SyncReply),
+    /// To ConsumerGroupHeartbeat.
+    Beat(Result<BeatReply, Refusal>),
     /// To OffsetCommit: a code for each offset, in the request's order.
     Commit(Vec<ErrorCode>),
     /// To a marker.
@@ -157,6 +167,19 @@ pub enum Reply {
     Delete(ErrorCode),
     /// To OffsetDelete: a code for each partition, in the request's order, or one for the group.
     DeleteOffsets(Result<Vec<ErrorCode>, ErrorCode>),
+}
+
+/// One group as ListGroups shows it.
+#[derive(Clone, Debug, PartialEq)]
+pub struct GroupListing {
+    /// Its id.
+    pub group_id: String,
+    /// `classic` or `consumer`.
+    pub group_type: &'static str,
+    /// Empty if none.
+    pub protocol_type: String,
+    /// Its state.
+    pub state: GroupState,
 }
 
 /// One group as DescribeGroups shows it.

@@ -10,10 +10,11 @@ use bytes::Bytes;
 use kedge_protocol::ErrorCode;
 
 pub use super::calls::{
-    CommitRequest, GroupDescription, JoinReply, JoinRequest, JoinedMember, MemberDescription, Reply, SyncReply,
-    SyncRequest,
+    CommitRequest, GroupDescription, GroupListing, JoinReply, JoinRequest, JoinedMember, MemberDescription, Reply,
+    SyncReply, SyncRequest,
 };
 use super::{
+    consumer::{Beat, ConsumerSettings, events::unwritten},
     group::{CommittedOffset, Group, GroupState, TopicPartition},
     records::{LoadedGroups, Loader},
 };
@@ -24,7 +25,7 @@ use crate::{
 
 /// What fits a string of a record. Everything that comes off the wire does, but for client ids, which grow when bad UTF-8 in them is
 /// replaced, and member ids made of them.
-const STRING_BYTES_MAX: usize = i16::MAX as usize;
+pub(super) const STRING_BYTES_MAX: usize = i16::MAX as usize;
 
 /// What the coordinator is allowed and asked to do, from `server.properties`.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -41,6 +42,8 @@ pub struct Settings {
     pub offset_metadata_max_bytes: usize,
     /// `offsets.retention.minutes`, in milliseconds.
     pub offsets_retention_ms: i64,
+    /// For groups of the consumer protocol.
+    pub consumer: ConsumerSettings,
 }
 
 /// What becomes true once records are in the log.
@@ -63,6 +66,15 @@ pub enum Then {
         waiter: WaiterId,
         /// What it is told, unless a rebalance has begun.
         reply: Box<JoinReply>,
+    },
+    /// The log has caught up with an event of a group of the consumer protocol, or with a part of it.
+    Consumer {
+        /// The group.
+        group_id: String,
+        /// Those of the write: should it fail, the group's state does not tell them.
+        tombstones: Vec<KeyedRecord>,
+        /// Who waits, and what for.
+        answer: Option<Box<(WaiterId, Reply)>>,
     },
     /// A transaction is over.
     Mark(Marker, WaiterId),
@@ -272,6 +284,12 @@ impl Core {
             .unwrap_or(ErrorCode::UNKNOWN_MEMBER_ID)
     }
 
+    /// ConsumerGroupHeartbeat, checked already. The answer comes as an effect, once the log has what it rests on.
+    pub fn beat(&mut self, now_ms: i64, beat: Beat<'_>, waiter: WaiterId) {
+        let group_id = beat.request.group_id.clone();
+        self.turn_or_new(&group_id, now_ms, |group, turn| group.beat(beat, waiter, turn));
+    }
+
     /// LeaveGroup for members given as (member id, instance id); a code for each.
     pub fn leave(&mut self, now_ms: i64, group_id: &str, members: &[(String, Option<String>)]) -> Vec<ErrorCode> {
         let left = self.turn(group_id, now_ms, |group, turn| {
@@ -306,10 +324,14 @@ impl Core {
         self.group(group_id).map(|group| &group.offsets)
     }
 
-    /// Every group: id, protocol type, state.
-    pub fn list(&self) -> Vec<(String, String, GroupState)> {
-        let listed =
-            |group: &Group| (group.group_id.clone(), group.protocol_type.clone().unwrap_or_default(), group.state);
+    /// Every group.
+    pub fn list(&self) -> Vec<GroupListing> {
+        let listed = |group: &Group| GroupListing {
+            group_id: group.group_id.clone(),
+            group_type: if group.consumer.is_some() { "consumer" } else { "classic" },
+            protocol_type: group.protocol_type.clone().unwrap_or_default(),
+            state: group.state,
+        };
         self.groups.values().map(listed).collect()
     }
 
@@ -329,10 +351,14 @@ impl Core {
             metadata: if is_stable { member.metadata(&protocol_name) } else { Bytes::new() },
             assignment: if is_stable { member.assignment.clone() } else { Bytes::new() },
         };
+        let (members, protocol_name) = match &group.consumer {
+            Some(group) => (group.described_members(), group.assignor().name().to_owned()),
+            None => (group.members.values().map(describe).collect(), protocol_name),
+        };
         Some(GroupDescription {
             state: group.state,
             protocol_type: group.protocol_type.clone().unwrap_or_default(),
-            members: group.members.values().map(describe).collect(),
+            members,
             protocol_name,
         })
     }
@@ -415,6 +441,14 @@ impl Machine for Core {
     fn written(&mut self, now_ms: i64, then: Then, result: Result<i64, ErrorCode>) {
         match then {
             Then::Nothing => {}
+            Then::Consumer { group_id, tombstones, answer } => {
+                if let Some(group) = self.groups.get_mut(&group_id).and_then(|group| group.consumer.as_mut()) {
+                    group.written(tombstones, result.is_ok());
+                }
+                if let Some((waiter, reply)) = answer.map(|answer| *answer) {
+                    self.answer(waiter, if let Err(error) = result { unwritten(reply, error) } else { reply });
+                }
+            }
             Then::Assign { group_id, generation_id, assignments } => {
                 self.turn(&group_id, now_ms, |group, turn| group.assigned(generation_id, assignments, result, turn));
             }

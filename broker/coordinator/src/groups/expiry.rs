@@ -3,6 +3,7 @@
 use kedge_protocol::ErrorCode;
 
 use super::{
+    consumer::ConsumerGroup,
     core::{Reply, Then, Turn},
     group::{CONSUMER_PROTOCOL_TYPE, CommittedOffset, Group, GroupState, JoinRound},
     records,
@@ -12,6 +13,9 @@ use crate::machine::WaiterId;
 impl Group {
     /// Handles everything that is due.
     pub(super) fn tick(&mut self, turn: &mut Turn<'_>) {
+        if self.consumer.is_some() {
+            return self.consumer_event(turn, ConsumerGroup::tick);
+        }
         let now_ms = turn.now_ms;
         let pending_count = self.pending_members.len();
         self.pending_members.retain(|_, lapses_ms| *lapses_ms > now_ms);
@@ -57,6 +61,10 @@ impl Group {
 
     /// Just loaded: members are given a session to show up in, and a group that is too large now joins again.
     pub(super) fn loaded(&mut self, turn: &mut Turn<'_>) {
+        if let Some(group) = &mut self.consumer {
+            self.state = group.state();
+            return group.loaded(turn);
+        }
         for member in self.members.values_mut() {
             member.renew_session(turn.now_ms);
         }
@@ -81,9 +89,7 @@ impl Group {
         let partitions = self.offsets.keys().chain(self.pending_commits.keys());
         let mut tombstones: Vec<_> =
             partitions.map(|partition| records::offset_tombstone(&self.group_id, partition)).collect();
-        if self.generation_id > 0 {
-            tombstones.push(records::group_tombstone(&self.group_id));
-        }
+        tombstones.extend(self.tombstones());
         self.pending_members.clear();
         self.transition(GroupState::Dead, turn.wall_ms);
         if tombstones.is_empty() {
@@ -98,7 +104,7 @@ impl Group {
     pub(super) fn expire_offsets(&mut self, turn: &mut Turn<'_>) -> bool {
         let wall_ms = turn.wall_ms;
         let retention_ms = turn.settings.offsets_retention_ms;
-        let subscribed = self.subscribed_topics.clone();
+        let subscribed = self.subscribed().cloned();
         let state_timestamp_ms = self.state_timestamp_ms;
         let (state, is_consumer) = (self.state, self.protocol_type.as_deref() == Some(CONSUMER_PROTOCOL_TYPE));
         let is_simple = self.protocol_type.as_deref().is_none_or(str::is_empty);
@@ -125,8 +131,8 @@ impl Group {
     /// Writes the tombstone of a group without members and offsets; whether it can be forgotten.
     pub(super) fn end_if_it_holds_nothing(&self, turn: &mut Turn<'_>) -> bool {
         let holds_nothing = self.state == GroupState::Empty && !self.has_offsets() && self.pending_members.is_empty();
-        if holds_nothing && self.generation_id > 0 {
-            turn.write(vec![records::group_tombstone(&self.group_id)], Then::Nothing);
+        if let Some(tombstones) = holds_nothing.then(|| self.tombstones()).filter(|records| !records.is_empty()) {
+            turn.write(tombstones, Then::Nothing);
         }
         holds_nothing
     }

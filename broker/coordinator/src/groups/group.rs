@@ -1,4 +1,4 @@
-//! One classic consumer group as data: its state, members and offsets. Pure.
+//! One group as data: its state, members and offsets. Pure.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -8,12 +8,13 @@ use kedge_protocol::{
     consumer_protocol::{ConsumerProtocolSubscription, decode_prefixed},
 };
 
-use crate::machine::WaiterId;
+use super::{calls::JoinRequest, consumer::ConsumerGroup, records};
+use crate::machine::{KeyedRecord, WaiterId};
 
 /// Protocol type of Kafka's own consumers; Connect and others have theirs.
 pub const CONSUMER_PROTOCOL_TYPE: &str = "consumer";
 
-/// Kafka's `GroupState` of a classic group.
+/// Kafka's `GroupState`. A classic group goes through these:
 ///
 /// ```text
 ///          join                 all rejoined, or time is up             leader's assignment stored
@@ -31,6 +32,10 @@ pub enum GroupState {
     CompletingRebalance,
     /// Every member has, or can fetch, its assignment.
     Stable,
+    /// Of the consumer protocol: the group's epoch has no targets yet.
+    Assigning,
+    /// Of the consumer protocol: not every member has its target yet.
+    Reconciling,
     /// Being deleted.
     Dead,
 }
@@ -43,6 +48,8 @@ impl GroupState {
             GroupState::PreparingRebalance => "PreparingRebalance",
             GroupState::CompletingRebalance => "CompletingRebalance",
             GroupState::Stable => "Stable",
+            GroupState::Assigning => "Assigning",
+            GroupState::Reconciling => "Reconciling",
             GroupState::Dead => "Dead",
         }
     }
@@ -97,6 +104,26 @@ pub struct Member {
 }
 
 impl Member {
+    /// Without an assignment and a deadline.
+    pub(super) fn new(member_id: &str, request: JoinRequest) -> Member {
+        Member {
+            member_id: member_id.to_owned(),
+            group_instance_id: request.group_instance_id,
+            client_id: request.client_id,
+            client_host: request.client_host,
+            session_timeout_ms: request.session_timeout_ms,
+            rebalance_timeout_ms: request.rebalance_timeout_ms,
+            protocols: request.protocols,
+            assignment: Bytes::new(),
+            joined_at: 0,
+            is_new: false,
+            has_synced: false,
+            awaiting_join: None,
+            awaiting_sync: None,
+            session_deadline_ms: None,
+        }
+    }
+
     /// Its metadata for a protocol; empty if it does not support it.
     pub fn metadata(&self, protocol_name: &str) -> Bytes {
         let found = self.protocols.iter().find(|(name, _)| name == protocol_name);
@@ -135,7 +162,7 @@ pub(super) struct PendingCommits {
     pub(super) void_count: u32,
 }
 
-/// A classic consumer group.
+/// A group's offsets and its members: classic ones, unless it has a [`ConsumerGroup`].
 #[derive(Clone, Debug, PartialEq)]
 pub struct Group {
     /// Its id.
@@ -154,6 +181,8 @@ pub struct Group {
     pub leader: Option<String>,
     /// Members by id.
     pub members: BTreeMap<String, Member>,
+    /// Of the consumer protocol: the members, in place of all that is about classic ones here.
+    pub consumer: Option<Box<ConsumerGroup>>,
     /// Committed offsets.
     pub offsets: BTreeMap<TopicPartition, CommittedOffset>,
     /// Topics all members together subscribe; none if not known.
@@ -183,6 +212,7 @@ impl Group {
             generation_id: 0,
             leader: None,
             members: BTreeMap::new(),
+            consumer: None,
             offsets: BTreeMap::new(),
             subscribed_topics: None,
             pending_members: BTreeMap::new(),
@@ -196,10 +226,34 @@ impl Group {
         }
     }
 
+    /// A group with nothing but the offsets of this one, which loses them.
+    pub(super) fn take_offsets(&mut self) -> Group {
+        Group {
+            offsets: std::mem::take(&mut self.offsets),
+            pending_commits: std::mem::take(&mut self.pending_commits),
+            transactional_offsets: std::mem::take(&mut self.transactional_offsets),
+            ..Group::new(&self.group_id)
+        }
+    }
+
+    /// What removes all but its offsets from the log.
+    pub(super) fn tombstones(&self) -> Vec<KeyedRecord> {
+        match &self.consumer {
+            Some(group) => group.tombstones(),
+            None => Vec::from_iter((self.generation_id > 0).then(|| records::group_tombstone(&self.group_id))),
+        }
+    }
+
+    /// The topics of all members; none if not known.
+    pub(super) fn subscribed(&self) -> Option<&BTreeSet<String>> {
+        self.consumer.as_ref().map_or(&self.subscribed_topics, |group| &group.subscribed).as_ref()
+    }
+
     /// Nothing would be lost by forgetting it, and nothing of it is in the log.
     pub(super) fn is_vacant(&self) -> bool {
         self.state == GroupState::Empty
             && self.generation_id == 0
+            && self.consumer.is_none()
             && self.pending_members.is_empty()
             && !self.has_offsets()
     }
@@ -222,6 +276,9 @@ impl Group {
 
     /// The earliest moment at which something is due.
     pub(super) fn next_deadline_ms(&self) -> Option<i64> {
+        if let Some(group) = &self.consumer {
+            return group.next_deadline_ms();
+        }
         let join = self.join_round.map(|round| match round {
             JoinRound::Initial { deadline_ms, .. } | JoinRound::Rejoin { deadline_ms } => deadline_ms,
         });

@@ -13,6 +13,19 @@ pub(super) const NEW_MEMBER_JOIN_TIMEOUT_MS: i64 = 5 * 60 * 1000;
 
 impl Group {
     pub(super) fn join(&mut self, request: JoinRequest, waiter: WaiterId, turn: &mut Turn<'_>) {
+        match self.state {
+            _ if self.consumer.is_none() => {}
+            GroupState::Dead => {}
+            GroupState::Empty => {
+                let tombstones = self.downgrade(turn);
+                turn.write(tombstones, Then::Nothing);
+            }
+            _ => {
+                return self.consumer_event(turn, |group, turn| {
+                    Some((waiter, Reply::Join(group.classic_join(request, turn))))
+                });
+            }
+        }
         let instance = request.group_instance_id.as_deref();
         let predecessor =
             instance.filter(|_| request.member_id.is_empty()).and_then(|instance| self.static_member(instance));
@@ -52,9 +65,7 @@ impl Group {
                 self.members.get(member_id).is_some_and(has_joined)
                     || self.members.values().filter(|member| has_joined(member)).count() < turn.settings.max_size
             }
-            GroupState::CompletingRebalance | GroupState::Stable => {
-                self.members.contains_key(member_id) || self.members.len() < turn.settings.max_size
-            }
+            _ => self.members.contains_key(member_id) || self.members.len() < turn.settings.max_size,
         }
     }
 
@@ -74,24 +85,15 @@ impl Group {
             self.new_member_added = true;
         }
         if self.members.is_empty() {
-            self.protocol_type = Some(request.protocol_type);
+            self.protocol_type = Some(request.protocol_type.clone());
         }
         self.joins_count += 1;
         let member = Member {
-            member_id: member_id.clone(),
-            group_instance_id: request.group_instance_id,
-            client_id: request.client_id,
-            client_host: request.client_host,
-            session_timeout_ms: request.session_timeout_ms,
-            rebalance_timeout_ms: request.rebalance_timeout_ms,
-            protocols: request.protocols,
-            assignment: Default::default(),
             joined_at: self.joins_count,
             is_new: true,
-            has_synced: false,
             awaiting_join: Some(waiter),
-            awaiting_sync: None,
             session_deadline_ms: Some(turn.now_ms + NEW_MEMBER_JOIN_TIMEOUT_MS),
+            ..Member::new(&member_id, request)
         };
         self.leader.get_or_insert_with(|| member_id.clone());
         let reason = format!("Adding new member {member_id}");
@@ -267,10 +269,12 @@ impl Group {
         }
     }
 
-    /// Answers every parked SyncGroup with an error; assignments of the generation are void.
+    /// Answers every parked SyncGroup with an error; assignments are void, unless members have got them.
     pub(super) fn fail_syncs(&mut self, error: ErrorCode, turn: &mut Turn<'_>) {
         for member in self.members.values_mut() {
-            member.assignment = Default::default();
+            if self.state != GroupState::Stable {
+                member.assignment = Default::default();
+            }
             if let Some(waiter) = member.awaiting_sync.take() {
                 member.renew_session(turn.now_ms);
                 turn.reply(waiter, Reply::Sync(SyncReply::refused(error)));
@@ -295,7 +299,7 @@ impl Group {
         match self.state {
             GroupState::CompletingRebalance | GroupState::Stable => self.rebalance(reason, turn),
             GroupState::PreparingRebalance => self.end_join_round_if_complete(turn),
-            GroupState::Empty | GroupState::Dead => {}
+            _ => {}
         }
     }
 }

@@ -1,4 +1,4 @@
-//! Consumer groups: the classic group protocol and committed offsets, kept in `__consumer_offsets` in Kafka's records.
+//! Consumer groups: the classic protocol, the [`consumer`] protocol and committed offsets, kept in `__consumer_offsets` in Kafka's records.
 //!
 //! [`core`] and the files under it are a machine without IO; a shard runs one for each partition of `__consumer_offsets` that this broker
 //! leads; [`GroupCoordinator`] finds the shard of a group.
@@ -6,6 +6,7 @@
 //! A commit is visible, and an assignment handed out, only once its record is on every in-sync replica.
 
 mod calls;
+pub mod consumer;
 pub mod core;
 mod expiry;
 pub mod group;
@@ -27,8 +28,12 @@ use kedge_replica::ReplicaManager;
 use tokio::time::Instant;
 
 use self::{
-    core::{CommitRequest, Core, GroupDescription, JoinReply, JoinRequest, Reply, Settings, SyncReply, SyncRequest},
-    group::{Group, GroupState, TopicPartition},
+    consumer::{Beat, BeatReply, ConsumerSettings, Refusal},
+    core::{
+        CommitRequest, Core, GroupDescription, GroupListing, JoinReply, JoinRequest, Reply, Settings, SyncReply,
+        SyncRequest,
+    },
+    group::{Group, TopicPartition},
 };
 use crate::{
     internal_topics::GROUP_METADATA_TOPIC,
@@ -51,8 +56,8 @@ pub struct GroupCoordinator {
 pub struct GroupList {
     /// Some partitions are still being loaded.
     pub is_loading: bool,
-    /// Group id, protocol type, state.
-    pub groups: Vec<(String, String, GroupState)>,
+    /// Those of the others.
+    pub groups: Vec<GroupListing>,
 }
 
 impl GroupCoordinator {
@@ -73,6 +78,13 @@ impl GroupCoordinator {
                 max_size: usize::try_from(config.group_max_size).unwrap_or(0),
                 offset_metadata_max_bytes: usize::try_from(config.offset_metadata_max_bytes).unwrap_or(0),
                 offsets_retention_ms: i64::from(config.offsets_retention_minutes) * 60_000,
+                consumer: ConsumerSettings {
+                    session_timeout_ms: config.group_consumer_session_timeout_ms,
+                    heartbeat_interval_ms: config.group_consumer_heartbeat_interval_ms,
+                    max_size: usize::try_from(config.group_consumer_max_size).unwrap_or(0),
+                    may_upgrade: config.group_consumer_migration_policy.upgrades,
+                    may_downgrade: config.group_consumer_migration_policy.downgrades,
+                },
             },
             append_timeout: positive(i64::from(config.offsets_commit_timeout_ms)),
             expiry_interval: positive(config.offsets_retention_check_interval_ms),
@@ -184,6 +196,20 @@ impl GroupCoordinator {
             // A member that is told of the load would only ask again; it keeps its place.
             Err(ErrorCode::COORDINATOR_LOAD_IN_PROGRESS) => ErrorCode::NONE,
             Err(error) => error,
+        }
+    }
+
+    /// ConsumerGroupHeartbeat. The request is made at once; its answer comes when the log has what it rests on.
+    pub fn beat(&self, beat: Beat<'_>) -> impl Future<Output = Result<BeatReply, Refusal>> + use<> {
+        let parked = beat.check().map(|()| {
+            let shard = self.shard(&beat.request.group_id)?;
+            shard.park(|core, now_ms, waiter| core.beat(now_ms, beat, waiter))
+        });
+        async move {
+            match answer(parked?).await? {
+                Reply::Beat(reply) => reply,
+                other => unreachable!("a heartbeat was answered with {other:?}"),
+            }
         }
     }
 

@@ -91,6 +91,14 @@ impl Group {
         {
             return Ok(());
         }
+        if let Some(group) = &self.consumer {
+            return match group.check_epoch(&request.member_id, request.generation_id) {
+                Ok(member) if request.is_before_epochs && !member.is_classic() => Err(ErrorCode::UNSUPPORTED_VERSION),
+                // Producers know of generations alone.
+                Err(ErrorCode::STALE_MEMBER_EPOCH) if is_transactional => Err(ErrorCode::ILLEGAL_GENERATION),
+                checked => checked.map(drop),
+            };
+        }
         self.check_member(&request.member_id, request.group_instance_id.as_deref())?;
         if request.generation_id != self.generation_id {
             return Err(ErrorCode::ILLEGAL_GENERATION);
@@ -158,8 +166,7 @@ impl Group {
         }
         // Subscriptions that are not known may name any topic.
         let subscribes = |topic: &String| {
-            self.state != GroupState::Empty
-                && self.subscribed_topics.as_ref().is_none_or(|topics| topics.contains(topic))
+            self.state != GroupState::Empty && self.subscribed().is_none_or(|topics| topics.contains(topic))
         };
         let code = |(topic, _): &TopicPartition| match subscribes(topic) {
             true => ErrorCode::GROUP_SUBSCRIBED_TO_TOPIC,

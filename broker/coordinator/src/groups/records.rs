@@ -1,8 +1,8 @@
 //! The records of `__consumer_offsets`: what Kedge writes, and loading what any broker wrote. Pure.
 //!
 //! Written as Kafka 3.9 does: offset keys version 1, values version 3, or 1 if the commit carries an expiry; group keys
-//! version 2, values version 3. Read: every version Kafka ever wrote. Keys of other kinds (KIP-848, share groups) are
-//! skipped and left alone.
+//! version 2, values version 3. Read: every version Kafka ever wrote. Those of the consumer protocol are in
+//! `consumer/records.rs`. Keys of other kinds (share groups) are skipped and left alone.
 
 use std::collections::BTreeMap;
 
@@ -14,7 +14,10 @@ use kedge_protocol::{
     wire::{DecodeError, Decoder, Message},
 };
 
-use super::group::{CommittedOffset, Group, GroupState, Member, TopicPartition};
+use super::{
+    consumer::{self, ConsumerGroup},
+    group::{CommittedOffset, Group, GroupState, Member, TopicPartition},
+};
 use crate::machine::{self, KeyedRecord, Loaded, parse_versioned, versioned};
 
 const OFFSET_KEY_VERSION: i16 = 1;
@@ -87,6 +90,7 @@ pub fn group_tombstone(group_id: &str) -> KeyedRecord {
 enum Entry {
     Offset(String, TopicPartition, Option<CommittedOffset>),
     Group(String, Option<Box<Group>>),
+    Consumer { group_id: String, entry: consumer::records::Entry, is_tombstone: bool },
 }
 
 /// Builds groups from the log: the latest value of a key counts.
@@ -154,6 +158,18 @@ impl LoadedGroups {
                 let group = loaded.map_or_else(|| Group::new(&group_id), |group| *group);
                 self.groups.insert(group_id, Group { offsets, ..group });
             }
+            // A value says of which protocol the group is now; a tombstone may be all that is left of an earlier one.
+            Entry::Consumer { group_id, entry, is_tombstone } => {
+                let group = self.group(group_id);
+                if group.consumer.is_none() && !is_tombstone {
+                    group.become_consumer(ConsumerGroup::new(&group.group_id));
+                }
+                match &mut group.consumer {
+                    Some(_) if entry == consumer::records::Entry::Epoch(None) => *group = group.take_offsets(),
+                    Some(consumer) => consumer.replay(entry),
+                    None => {}
+                }
+            }
         }
     }
 }
@@ -192,7 +208,11 @@ fn parse(key: &[u8], value: Option<&[u8]>, record_offset: i64) -> Result<Option<
             let group = value.map(|value| parse_group(&key.group, value)).transpose()?;
             Ok(Some(Entry::Group(key.group, group.map(Box::new))))
         }
-        _ => Ok(None),
+        _ => {
+            let is_tombstone = value.is_none();
+            let parsed = consumer::records::parse(key_version, &mut key, value)?;
+            Ok(parsed.map(|(group_id, entry)| Entry::Consumer { group_id, entry, is_tombstone }))
+        }
     }
 }
 

@@ -15,6 +15,11 @@ use crate::machine::WaiterId;
 
 impl Group {
     pub(super) fn sync(&mut self, request: SyncRequest, waiter: WaiterId, turn: &mut Turn<'_>) {
+        if self.consumer.is_some() {
+            return self.consumer_event(turn, |group, turn| {
+                Some((waiter, Reply::Sync(group.classic_sync(request, turn).unwrap_or_else(SyncReply::refused))))
+            });
+        }
         if let Err(error) = self.check_sync(&request) {
             return turn.reply(waiter, Reply::Sync(SyncReply::refused(error)));
         }
@@ -62,7 +67,9 @@ impl Group {
         match self.state {
             GroupState::CompletingRebalance | GroupState::Stable => Ok(()),
             GroupState::PreparingRebalance => Err(ErrorCode::REBALANCE_IN_PROGRESS),
-            GroupState::Empty | GroupState::Dead => Err(ErrorCode::UNKNOWN_MEMBER_ID),
+            GroupState::Assigning | GroupState::Reconciling | GroupState::Empty | GroupState::Dead => {
+                Err(ErrorCode::UNKNOWN_MEMBER_ID)
+            }
         }
     }
 
@@ -117,6 +124,10 @@ impl Group {
         if self.state == GroupState::Dead {
             return ErrorCode::COORDINATOR_NOT_AVAILABLE;
         }
+        if let Some(group) = &mut self.consumer {
+            let beat = group.classic_heartbeat((member_id, group_instance_id), generation_id, turn);
+            return beat.err().unwrap_or(ErrorCode::NONE);
+        }
         if let Err(error) = self.check_member(member_id, group_instance_id) {
             return error;
         }
@@ -133,6 +144,14 @@ impl Group {
     pub(super) fn leave(&mut self, member_id: &str, group_instance_id: Option<&str>, turn: &mut Turn<'_>) -> ErrorCode {
         if self.state == GroupState::Dead {
             return ErrorCode::COORDINATOR_NOT_AVAILABLE;
+        }
+        if self.consumer.is_some() {
+            let mut left = Ok(());
+            self.consumer_event(turn, |group, _| {
+                left = group.classic_leave(member_id, group_instance_id);
+                None
+            });
+            return left.err().unwrap_or(ErrorCode::NONE);
         }
         if group_instance_id.is_none() && self.pending_members.remove(member_id).is_some() {
             self.end_join_round_if_complete(turn);

@@ -849,7 +849,7 @@ pub const API_INFO: &[ApiInfo] = &[
         key: ApiKey::CONSUMER_GROUP_HEARTBEAT,
         name: "ConsumerGroupHeartbeat",
         min_version: 0,
-        max_version: 0,
+        max_version: 1,
         first_flexible: 0,
         zk_broker: true,
         broker: true,

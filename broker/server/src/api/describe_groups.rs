@@ -1,5 +1,6 @@
 //! DescribeGroups (key 15), versions 0–5. An unknown group is described as `Dead`.
 //!
+//! - Differs from Kafka, where it is `Dead` too: a group of the consumer protocol is described, with its assignor as the protocol.
 //! - v3: authorized operations, if asked for. v4: instance ids.
 
 use std::sync::Arc;

@@ -2,7 +2,10 @@
 
 use std::sync::Arc;
 
-use kedge_metadata_state::{Authority, Image, MetadataVersion, metadata_version::METADATA_VERSION_FEATURE};
+use kedge_metadata_state::{
+    Authority, Image,
+    metadata_version::{METADATA_VERSION_FEATURE, supported_features},
+};
 use kedge_net::dispatch::FeatureReport;
 use kedge_protocol::messages::{
     ApiVersionsResponse,
@@ -22,11 +25,8 @@ pub(crate) fn of_broker(image: Arc<ImageCell>) -> FeatureReport {
 
 /// Supported ranges and finalized levels as of an image, whose last record has this offset.
 pub(crate) fn fill(response: &mut ApiVersionsResponse, image: &Image, metadata_offset: i64) {
-    response.supported_features = vec![SupportedFeatureKey {
-        name: METADATA_VERSION_FEATURE.to_owned(),
-        min_version: MetadataVersion::MIN.feature_level(),
-        max_version: MetadataVersion::LATEST.feature_level(),
-    }];
+    let supported = |(name, (min_version, max_version))| SupportedFeatureKey { name, min_version, max_version };
+    response.supported_features = supported_features().into_iter().map(supported).collect();
     let metadata_version =
         image.features.metadata_version.map(|level| (METADATA_VERSION_FEATURE.to_owned(), level.feature_level()));
     let others = image.features.finalized_levels.iter().map(|(name, level)| (name.clone(), *level));
@@ -39,7 +39,7 @@ pub(crate) fn fill(response: &mut ApiVersionsResponse, image: &Image, metadata_o
 
 #[cfg(test)]
 mod tests {
-    use kedge_metadata_state::Dialect;
+    use kedge_metadata_state::{Dialect, MetadataVersion};
 
     use super::*;
 
@@ -51,7 +51,7 @@ mod tests {
         assert!(response.finalized_features.is_empty());
         image.features.metadata_version = Some(MetadataVersion::LATEST);
         fill(&mut response, &image, 5);
-        let (finalized, supported) = (&response.finalized_features[0], &response.supported_features[0]);
+        let (finalized, supported) = (&response.finalized_features[0], &response.supported_features[1]);
         let level = MetadataVersion::LATEST.feature_level();
         assert_eq!((finalized.name.as_str(), finalized.max_version_level), ("metadata.version", level));
         assert_eq!((supported.max_version, response.finalized_features_epoch), (level, 5));

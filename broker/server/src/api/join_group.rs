@@ -25,7 +25,8 @@ pub(crate) async fn handle(
     let reply = if !context.authorize(Operation::Read, Resource::Group(&request.group_id)) {
         JoinReply::refused(ErrorCode::GROUP_AUTHORIZATION_FAILED, &request.member_id)
     } else {
-        broker.groups.join(to_join(&context, request, (broker.new_id)())).await
+        let topics = broker.image.load().image.topics.clone();
+        broker.groups.join(JoinRequest { topics, ..to_join(&context, request, (broker.new_id)()) }).await
     };
     to_response(context.api_version, reply).into()
 }
@@ -52,6 +53,7 @@ fn to_join(context: &RequestContext, request: JoinGroupRequest, new_id: Uuid) ->
         group_id: request.group_id,
         member_id: request.member_id,
         protocol_type: request.protocol_type,
+        ..Default::default()
     }
 }
 

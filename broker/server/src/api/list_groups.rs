@@ -1,6 +1,6 @@
 //! ListGroups (key 16), versions 0–5: the groups this broker coordinates.
 //!
-//! - v4: state filter. v5: type filter; every group here is `classic`. Both ignore case.
+//! - v4: state filter. v5: type filter. Both ignore case.
 //! - While partitions are loading the answer is 14 with the groups known so far.
 
 use std::sync::Arc;
@@ -16,9 +16,6 @@ use kedge_protocol::{
 
 use crate::services::Broker;
 
-/// The type of groups that JoinGroup makes.
-const GROUP_TYPE: &str = "classic";
-
 pub(crate) async fn handle(
     broker: Arc<Broker>,
     context: RequestContext,
@@ -29,14 +26,14 @@ pub(crate) async fn handle(
     let groups = list
         .groups
         .into_iter()
-        .filter(|(group_id, ..)| may_see_all || context.would_authorize(Operation::Describe, Resource::Group(group_id)))
-        .filter(|(.., state)| is_wanted(&request.states_filter, state.name()))
-        .filter(|_| is_wanted(&request.types_filter, GROUP_TYPE))
-        .map(|(group_id, protocol_type, state)| ListedGroup {
-            group_id,
-            protocol_type,
-            group_state: state.name().to_owned(),
-            group_type: GROUP_TYPE.to_owned(),
+        .filter(|group| may_see_all || context.would_authorize(Operation::Describe, Resource::Group(&group.group_id)))
+        .filter(|group| is_wanted(&request.states_filter, group.state.name()))
+        .filter(|group| is_wanted(&request.types_filter, group.group_type))
+        .map(|group| ListedGroup {
+            group_id: group.group_id,
+            protocol_type: group.protocol_type,
+            group_state: group.state.name().to_owned(),
+            group_type: group.group_type.to_owned(),
         });
     let error = if list.is_loading { ErrorCode::COORDINATOR_LOAD_IN_PROGRESS } else { ErrorCode::NONE };
     ListGroupsResponse { error_code: error.0, groups: groups.collect(), ..Default::default() }.into()
@@ -54,6 +51,6 @@ mod tests {
     fn filters_ignore_case() {
         assert!(is_wanted(&[], "Stable"));
         assert!(is_wanted(&["empty".to_owned(), "STABLE".to_owned()], "Stable"));
-        assert!(!is_wanted(&["consumer".to_owned()], GROUP_TYPE));
+        assert!(!is_wanted(&["consumer".to_owned()], "classic"));
     }
 }

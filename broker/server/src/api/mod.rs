@@ -4,6 +4,8 @@ mod add_offsets_to_txn;
 mod add_partitions_to_txn;
 mod alter_replica_log_dirs;
 mod auto_creation;
+mod consumer_group_describe;
+mod consumer_group_heartbeat;
 mod controlled_shutdown;
 mod delete_groups;
 mod delete_records;
@@ -46,23 +48,23 @@ pub mod zookeeper_mode;
 
 use std::sync::Arc;
 
-use kedge_metadata_state::Authority;
+use kedge_metadata_state::{Authority, metadata_version::GROUP_VERSION_FEATURE};
 use kedge_protocol::{
     ApiKey,
     messages::{
         AddOffsetsToTxnRequest, AddPartitionsToTxnRequest, AlterClientQuotasRequest, AlterConfigsRequest,
         AlterPartitionReassignmentsRequest, AlterReplicaLogDirsRequest, AlterUserScramCredentialsRequest,
-        CreateAclsRequest, CreateDelegationTokenRequest, CreatePartitionsRequest, CreateTopicsRequest,
-        DeleteAclsRequest, DeleteGroupsRequest, DeleteRecordsRequest, DeleteTopicsRequest, DescribeAclsRequest,
-        DescribeClientQuotasRequest, DescribeClusterRequest, DescribeConfigsRequest, DescribeDelegationTokenRequest,
-        DescribeGroupsRequest, DescribeLogDirsRequest, DescribeProducersRequest, DescribeQuorumRequest,
-        DescribeTopicPartitionsRequest, DescribeTransactionsRequest, DescribeUserScramCredentialsRequest,
-        ElectLeadersRequest, EndTxnRequest, ExpireDelegationTokenRequest, FetchRequest, FindCoordinatorRequest,
-        HeartbeatRequest, IncrementalAlterConfigsRequest, InitProducerIdRequest, JoinGroupRequest, LeaveGroupRequest,
-        ListGroupsRequest, ListOffsetsRequest, ListPartitionReassignmentsRequest, ListTransactionsRequest,
-        MetadataRequest, OffsetCommitRequest, OffsetDeleteRequest, OffsetFetchRequest, OffsetForLeaderEpochRequest,
-        ProduceRequest, RenewDelegationTokenRequest, SyncGroupRequest, TxnOffsetCommitRequest, UnregisterBrokerRequest,
-        UpdateFeaturesRequest, WriteTxnMarkersRequest,
+        ConsumerGroupDescribeRequest, ConsumerGroupHeartbeatRequest, CreateAclsRequest, CreateDelegationTokenRequest,
+        CreatePartitionsRequest, CreateTopicsRequest, DeleteAclsRequest, DeleteGroupsRequest, DeleteRecordsRequest,
+        DeleteTopicsRequest, DescribeAclsRequest, DescribeClientQuotasRequest, DescribeClusterRequest,
+        DescribeConfigsRequest, DescribeDelegationTokenRequest, DescribeGroupsRequest, DescribeLogDirsRequest,
+        DescribeProducersRequest, DescribeQuorumRequest, DescribeTopicPartitionsRequest, DescribeTransactionsRequest,
+        DescribeUserScramCredentialsRequest, ElectLeadersRequest, EndTxnRequest, ExpireDelegationTokenRequest,
+        FetchRequest, FindCoordinatorRequest, HeartbeatRequest, IncrementalAlterConfigsRequest, InitProducerIdRequest,
+        JoinGroupRequest, LeaveGroupRequest, ListGroupsRequest, ListOffsetsRequest, ListPartitionReassignmentsRequest,
+        ListTransactionsRequest, MetadataRequest, OffsetCommitRequest, OffsetDeleteRequest, OffsetFetchRequest,
+        OffsetForLeaderEpochRequest, ProduceRequest, RenewDelegationTokenRequest, SyncGroupRequest,
+        TxnOffsetCommitRequest, UnregisterBrokerRequest, UpdateFeaturesRequest, WriteTxnMarkersRequest,
     },
 };
 
@@ -93,6 +95,8 @@ pub fn broker_apis(broker: &Arc<Broker>) -> ApiTable {
     serve!(SyncGroupRequest, 0..=5, sync_group::handle);
     serve!(DescribeGroupsRequest, 0..=5, describe_groups::handle);
     serve!(ListGroupsRequest, 0..=5, list_groups::handle);
+    serve!(ConsumerGroupHeartbeatRequest, 0..=1, consumer_group_heartbeat::handle);
+    serve!(ConsumerGroupDescribeRequest, 0..=0, consumer_group_describe::handle);
     serve!(DeleteGroupsRequest, 0..=2, delete_groups::handle);
     serve!(OffsetDeleteRequest, 0..=0, offset_delete::handle);
     serve!(InitProducerIdRequest, 0..=5, init_producer_id::handle);
@@ -147,5 +151,9 @@ pub fn broker_apis(broker: &Arc<Broker>) -> ApiTable {
         ApiKey::UPDATE_FEATURES,
     ];
     table.serve_only_while(is_kraft, on_quorum);
+    // Only then does every broker that may become a group's coordinator know its records.
+    let image = broker.image.clone();
+    let is_let_in = move || image.load().image.features.finalized_levels.contains_key(GROUP_VERSION_FEATURE);
+    table.serve_only_while(is_let_in, [ApiKey::CONSUMER_GROUP_HEARTBEAT, ApiKey::CONSUMER_GROUP_DESCRIBE]);
     table
 }

@@ -2,7 +2,7 @@
 //!
 //! - v0 keeps offsets in ZooKeeper: [`super::offsets_in_tree`].
 //! - v1: a timestamp for each partition. v2–4: one retention time, honoured for each commit. v6: leader epochs.
-//! - v9 only names member epochs of KIP-848 groups, which there are none of.
+//! - v9: the generation may be a member's epoch in the consumer protocol.
 
 use std::{ops::RangeInclusive, sync::Arc};
 
@@ -44,6 +44,7 @@ pub(crate) async fn handle(
         generation_id: request.generation_id_or_member_epoch,
         member_id: request.member_id,
         group_instance_id: request.group_instance_id,
+        is_before_epochs: context.api_version < 9,
         transaction: None,
         offsets: Vec::new(),
     };

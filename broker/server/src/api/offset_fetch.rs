@@ -3,7 +3,7 @@
 //! - v0 reads offsets from ZooKeeper: [`super::offsets_in_tree`].
 //! - v2: null topics mean all, and a top-level error; v1 has the error in each partition. v8: several groups at once.
 //! - v7: RequireStable. While a commit has no outcome, what was committed before would have records processed twice: 88.
-//! - v9: member id and epoch are for KIP-848 groups; a classic group ignores them, as in Kafka.
+//! - v9: member id and epoch count in a group of the consumer protocol; a classic group ignores them, as in Kafka.
 
 use std::{collections::BTreeSet, ops::RangeInclusive, sync::Arc};
 
@@ -44,7 +44,8 @@ pub(crate) async fn handle(
             let asked = group.topics.map(|topics| {
                 topics.into_iter().map(|topic| (topic.name, topic.partition_indexes)).collect::<Vec<_>>()
             });
-            let fetched = fetch(&broker, &context, &group.group_id, &asked, request.require_stable);
+            let member = group.member_id.as_deref().filter(|_| group.member_epoch >= 0).zip(Some(group.member_epoch));
+            let fetched = fetch(&broker, &context, &group.group_id, member, &asked, request.require_stable);
             let error_code = fetched.as_ref().err().copied().unwrap_or(ErrorCode::NONE).0;
             OffsetFetchResponseGroup { group_id: group.group_id, topics: fetched.unwrap_or_default(), error_code }
         });
@@ -52,7 +53,7 @@ pub(crate) async fn handle(
     }
     let asked: Asked =
         request.topics.map(|topics| topics.into_iter().map(|topic| (topic.name, topic.partition_indexes)).collect());
-    let (error, topics) = match fetch(&broker, &context, &request.group_id, &asked, request.require_stable) {
+    let (error, topics) = match fetch(&broker, &context, &request.group_id, None, &asked, request.require_stable) {
         Ok(topics) => (ErrorCode::NONE, topics),
         // v1 has no other place for the error.
         Err(error) if context.api_version < 2 => (ErrorCode::NONE, refused(asked.unwrap_or_default(), error)),
@@ -66,6 +67,7 @@ fn fetch(
     broker: &Broker,
     context: &RequestContext,
     group_id: &str,
+    member: Option<(&str, i32)>,
     asked: &Asked,
     require_stable: bool,
 ) -> Result<Vec<OffsetFetchResponseTopics>, ErrorCode> {
@@ -74,12 +76,17 @@ fn fetch(
     }
     let is_refused = |topic: &&str| !context.authorize(Operation::Describe, Resource::Topic(topic));
     let refused: BTreeSet<&str> = asked.iter().flatten().map(|(topic, _)| topic.as_str()).filter(is_refused).collect();
-    broker.groups.read_group(group_id, |group| match asked {
-        Some(asked) => some_offsets(group, asked, require_stable, |topic| !refused.contains(topic)),
-        None => all_offsets(group, require_stable, |topic| {
-            context.would_authorize(Operation::Describe, Resource::Topic(topic))
-        }),
-    })
+    broker.groups.read_group(group_id, |group| {
+        if let Some((consumer, (member_id, epoch))) = group.and_then(|group| group.consumer.as_ref()).zip(member) {
+            consumer.check_epoch(member_id, epoch)?;
+        }
+        Ok(match asked {
+            Some(asked) => some_offsets(group, asked, require_stable, |topic| !refused.contains(topic)),
+            None => all_offsets(group, require_stable, |topic| {
+                context.would_authorize(Operation::Describe, Resource::Topic(topic))
+            }),
+        })
+    })?
 }
 
 fn some_offsets(

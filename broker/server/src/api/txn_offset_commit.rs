@@ -77,8 +77,8 @@ pub(crate) async fn handle(
         generation_id: request.generation_id,
         member_id,
         group_instance_id: request.group_instance_id,
-        transaction: None,
         offsets,
+        ..Default::default()
     };
     let producer = (request.producer_id, request.producer_epoch);
     let codes = verify_and_commit(&broker, &request.transactional_id, producer, commit).await;

@@ -24,6 +24,7 @@ use kedge_tools::{
     delegation_tokens::{self, DelegationTokensArgs},
     delete_records::{self, DeleteRecordsArgs},
     dump_log::{self, DumpLogArgs},
+    features::{self, FeaturesArgs},
     get_offsets::{self, GetOffsetsArgs},
     groups::{self, GroupsArgs},
     leader_election::{self, LeaderElectionArgs},
@@ -82,6 +83,8 @@ enum Command {
     Transactions(TransactionsArgs),
     /// Deletes the records of partitions up to an offset.
     DeleteRecords(DeleteRecordsArgs),
+    /// Shows and changes the levels of a quorum's features: metadata.version and group.version.
+    Features(FeaturesArgs),
     /// Shows which versions of the protocol each broker speaks; fails when none answers.
     BrokerApiVersions(BrokerApiVersionsArgs),
     /// Shows the cluster's id, and forgets brokers.
@@ -143,6 +146,7 @@ pub fn main() -> ExitCode {
         Command::Consume(args) => consume::main(&args),
         Command::Groups(args) => tool(|out| groups::run(&args, out)),
         Command::Transactions(args) => tool(|out| transactions::run(&args, out)),
+        Command::Features(args) => tool(|out| features::run(&args, out)),
         Command::DeleteRecords(args) => tool(|out| delete_records::run(&args, out)),
         Command::BrokerApiVersions(args) => tool(|out| broker_api_versions::run(&args, out)),
         Command::Cluster(command) => tool(|out| cluster::run(&command, out)),

@@ -62,7 +62,7 @@ pub struct FormatArgs {
 /// Apache's flags for what this version does not have: they are refused with the reason, unless they ask for nothing.
 #[derive(Debug, Default, Args)]
 struct UnservedArgs {
-    /// Level 0 is taken: no feature beside metadata.version has another here.
+    /// Level 0 is taken: no feature beside metadata.version is formatted with another.
     #[arg(short, long, value_name = "FEATURE=LEVEL", hide = true)]
     feature: Vec<String>,
     /// No dynamic quorum yet.
@@ -84,6 +84,7 @@ impl UnservedArgs {
                     "Use --release-version instead of --feature metadata.version=X to avoid ambiguity."
                 }
                 Some((_, Ok(0))) => continue,
+                Some(("group.version", Ok(1))) => "set it with `kedge features upgrade` when the cluster runs",
                 Some((_, Ok(_))) => "this version has level 0 of it alone",
                 _ => "it is not of the form feature=level",
             };

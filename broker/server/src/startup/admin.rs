@@ -54,7 +54,7 @@ pub(super) async fn start(
                 metrics::collect_broker_state(*lifecycle.state.borrow() as u8, page);
                 metrics::collect_replicas(&services.replicas, page);
                 let groups = services.groups.list().groups;
-                metrics::collect_groups(groups.iter().map(|(_, _, state)| *state), page);
+                metrics::collect_groups(groups.iter().map(|group| group.state), page);
                 metrics::collect_cleaner(&services.replicas.logs().cleaner_gauges(), services.clock.now_ms(), page);
             });
             let lifecycle = broker.lifecycle.clone();

@@ -1,6 +1,6 @@
 //! The broker role on a quorum.
 
-use std::{collections::BTreeMap, future::ready, sync::Arc, time::Duration};
+use std::{future::ready, sync::Arc, time::Duration};
 
 use kedge_balance::report::Ask;
 use kedge_config::{KafkaConfig, ListenerConfig};
@@ -9,7 +9,7 @@ use kedge_log::{LogManager, OsFileSystem};
 use kedge_metadata_state::{
     Authority, BrokerEpoch, Dialect, Image, MetadataVersion, TimestampMs,
     image::{BrokerRegistration, Endpoint},
-    metadata_version::METADATA_VERSION_FEATURE,
+    metadata_version::supported_features,
 };
 use kedge_metadata_store::Registration;
 use kedge_migration::{
@@ -252,7 +252,7 @@ pub(super) fn registration(
             broker_epoch: BrokerEpoch::UNKNOWN_VALUE,
             incarnation_id: random_uuid(),
             listeners: listeners.collect(),
-            features: BTreeMap::from([(METADATA_VERSION_FEATURE.to_owned(), MetadataVersion::supported_levels())]),
+            features: supported_features(),
             rack: config.broker_rack.clone(),
             fenced: true,
             in_controlled_shutdown: false,

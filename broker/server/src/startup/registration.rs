@@ -1,12 +1,11 @@
 //! KIP-919: a controller makes itself known to the active one, until the metadata says so; again whenever they do not agree.
 
-use std::{collections::BTreeMap, sync::Arc, time::Duration};
+use std::{sync::Arc, time::Duration};
 
 use kedge_config::{KafkaConfig, ListenerConfig};
 use kedge_metadata_state::{
-    MetadataVersion,
     image::{ControllerRegistration, Endpoint},
-    metadata_version::METADATA_VERSION_FEATURE,
+    metadata_version::supported_features,
 };
 use kedge_net::{
     client::{ClientError, NodeConnection},
@@ -41,7 +40,7 @@ pub(super) fn own(config: &KafkaConfig, listener: &ListenerConfig, incarnation_i
             port,
             security_protocol: listener.security_protocol as i16,
         }],
-        features: BTreeMap::from([(METADATA_VERSION_FEATURE.to_owned(), MetadataVersion::supported_levels())]),
+        features: supported_features(),
     }
 }
 

@@ -36,7 +36,7 @@ impl GroupView {
         let name = &self.name;
         match self.state.as_str() {
             "Empty" => Some(format!("\nConsumer group '{name}' has no active members.")),
-            "PreparingRebalance" | "CompletingRebalance" => {
+            "PreparingRebalance" | "CompletingRebalance" | "Assigning" | "Reconciling" => {
                 Some(format!("\nWarning: Consumer group '{name}' is rebalancing."))
             }
             _ => None,

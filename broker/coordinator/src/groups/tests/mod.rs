@@ -1,5 +1,6 @@
 //! The machine by transcripts and by random behaviour, the records byte by byte, and the runtime over a log in memory.
 
+mod consumer_protocol;
 mod properties;
 mod records;
 mod runtime;
@@ -11,7 +12,7 @@ use kedge_protocol::{
     wire::{Decoder, Message},
 };
 
-use super::{core::Settings, group::CommittedOffset};
+use super::{consumer::ConsumerSettings, core::Settings, group::CommittedOffset};
 use crate::machine::KeyedRecord;
 
 fn settings() -> Settings {
@@ -22,6 +23,13 @@ fn settings() -> Settings {
         max_size: 100,
         offset_metadata_max_bytes: 16,
         offsets_retention_ms: 7 * 24 * 3_600_000,
+        consumer: ConsumerSettings {
+            session_timeout_ms: 45_000,
+            heartbeat_interval_ms: 5_000,
+            max_size: 100,
+            may_upgrade: true,
+            may_downgrade: true,
+        },
     }
 }
 

@@ -179,7 +179,7 @@ fn offsets_of_an_open_transaction_are_pending_and_keep_their_group() {
 #[test]
 fn other_keys_are_skipped_and_damage_is_named() {
     let mut loader = Loader::default();
-    let other = KeyedRecord { key: Bytes::from_static(b"\0\x03\0\x01g"), value: Some(Bytes::from_static(b"\0\0")) };
+    let other = KeyedRecord { key: Bytes::from_static(b"\0\x09\0\x01g"), value: Some(Bytes::from_static(b"\0\0")) };
     let damaged =
         KeyedRecord { value: Some(Bytes::from_static(b"\0\x09")), ..records::offset_tombstone("g", &place()) };
     let good = records::offset_record("g", &place(), &offset(1, 0));

@@ -221,6 +221,7 @@ fn answer(reply: &Reply) -> String {
         Reply::Sync(sync) => format!("sync {} {:?}", sync.error.name(), sync.assignment),
         Reply::Commit(codes) => format!("commit {}", names(codes)),
         Reply::Mark(result) => format!("marker {result:?}"),
+        Reply::Beat(reply) => format!("heartbeat {reply:?}"),
         Reply::Delete(code) => format!("delete {}", code.name()),
         Reply::DeleteOffsets(Ok(codes)) => format!("delete offsets {}", names(codes)),
         Reply::DeleteOffsets(Err(code)) => format!("delete offsets: the group {}", code.name()),

@@ -5,7 +5,7 @@ use crate::api::ApiKey;
 use crate::sample::{self, Sample};
 use crate::uuid::Uuid;
 use crate::wire::{Body, Decoder, Encoder, Message, Request};
-/// `ConsumerGroupHeartbeatRequest` of `ConsumerGroupHeartbeatRequest`, versions 0–0.
+/// `ConsumerGroupHeartbeatRequest` of `ConsumerGroupHeartbeatRequest`, versions 0–1.
 #[derive(Clone, Debug, PartialEq)]
 pub struct ConsumerGroupHeartbeatRequest {
     /// GroupId: `string 0+`.
@@ -22,6 +22,8 @@ pub struct ConsumerGroupHeartbeatRequest {
     pub rebalance_timeout_ms: i32,
     /// SubscribedTopicNames: `[]string 0+ null=0+ default=null`.
     pub subscribed_topic_names: Option<Vec<String>>,
+    /// SubscribedTopicRegex: `string 1+ null=1+ default=null`.
+    pub subscribed_topic_regex: Option<String>,
     /// ServerAssignor: `string 0+ null=0+ default=null`.
     pub server_assignor: Option<String>,
     /// TopicPartitions: `[]TopicPartitions 0+ null=0+ default=null`.
@@ -37,6 +39,7 @@ impl Default for ConsumerGroupHeartbeatRequest {
             rack_id: None,
             rebalance_timeout_ms: -1,
             subscribed_topic_names: None,
+            subscribed_topic_regex: None,
             server_assignor: None,
             topic_partitions: None,
         }
@@ -56,6 +59,16 @@ impl Body for ConsumerGroupHeartbeatRequest {
             "ConsumerGroupHeartbeatRequest.SubscribedTopicNames",
             self.subscribed_topic_names.as_deref(),
         );
+        if version >= 1 {
+            out.opt_string(
+                true,
+                true,
+                "ConsumerGroupHeartbeatRequest.SubscribedTopicRegex",
+                self.subscribed_topic_regex.as_deref(),
+            );
+        } else if self.subscribed_topic_regex.is_some() {
+            out.not_in_version("ConsumerGroupHeartbeatRequest.SubscribedTopicRegex", version);
+        }
         out.opt_string(true, true, "ConsumerGroupHeartbeatRequest.ServerAssignor", self.server_assignor.as_deref());
         out.opt_structs(
             true,
@@ -76,6 +89,11 @@ impl Body for ConsumerGroupHeartbeatRequest {
             rack_id: input.opt_string(true, true, "RackId"),
             rebalance_timeout_ms: input.i32(),
             subscribed_topic_names: input.opt_strings(true, true, "SubscribedTopicNames"),
+            subscribed_topic_regex: if version >= 1 {
+                input.opt_string(true, true, "SubscribedTopicRegex")
+            } else {
+                None
+            },
             server_assignor: input.opt_string(true, true, "ServerAssignor"),
             topic_partitions: input.opt_structs(true, true, version, "TopicPartitions"),
         };
@@ -96,6 +114,9 @@ impl Sample for ConsumerGroupHeartbeatRequest {
         this.rebalance_timeout_ms = sample::bits(random) as i32;
         this.subscribed_topic_names =
             sample::nullable(random, true, |random| sample::vec(random, |random| sample::string(random)));
+        if version >= 1 {
+            this.subscribed_topic_regex = sample::nullable(random, true, |random| sample::string(random));
+        }
         this.server_assignor = sample::nullable(random, true, |random| sample::string(random));
         this.topic_partitions = sample::nullable(random, true, |random| {
             sample::vec(random, |random| TopicPartitions::sample(version, random))
@@ -106,14 +127,14 @@ impl Sample for ConsumerGroupHeartbeatRequest {
 impl Message for ConsumerGroupHeartbeatRequest {
     const NAME: &'static str = "ConsumerGroupHeartbeatRequest";
     const MIN_VERSION: i16 = 0;
-    const MAX_VERSION: i16 = 0;
+    const MAX_VERSION: i16 = 1;
     const FIRST_FLEXIBLE: i16 = 0;
 }
 impl Request for ConsumerGroupHeartbeatRequest {
     const KEY: ApiKey = ApiKey::CONSUMER_GROUP_HEARTBEAT;
     type Response = super::consumer_group_heartbeat_response::ConsumerGroupHeartbeatResponse;
 }
-/// `TopicPartitions` of `ConsumerGroupHeartbeatRequest`, versions 0–0.
+/// `TopicPartitions` of `ConsumerGroupHeartbeatRequest`, versions 0–1.
 #[derive(Clone, Debug, PartialEq, Default)]
 pub struct TopicPartitions {
     /// TopicId: `uuid 0+`.

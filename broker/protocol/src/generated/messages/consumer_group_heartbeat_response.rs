@@ -4,7 +4,7 @@
 use crate::sample::{self, Sample};
 use crate::uuid::Uuid;
 use crate::wire::{Body, Decoder, Encoder, Message};
-/// `ConsumerGroupHeartbeatResponse` of `ConsumerGroupHeartbeatResponse`, versions 0–0.
+/// `ConsumerGroupHeartbeatResponse` of `ConsumerGroupHeartbeatResponse`, versions 0–1.
 #[derive(Clone, Debug, PartialEq, Default)]
 pub struct ConsumerGroupHeartbeatResponse {
     /// ThrottleTimeMs: `int32 0+`.
@@ -66,13 +66,13 @@ impl Sample for ConsumerGroupHeartbeatResponse {
 impl Message for ConsumerGroupHeartbeatResponse {
     const NAME: &'static str = "ConsumerGroupHeartbeatResponse";
     const MIN_VERSION: i16 = 0;
-    const MAX_VERSION: i16 = 0;
+    const MAX_VERSION: i16 = 1;
     const FIRST_FLEXIBLE: i16 = 0;
     fn throttle_time_ms(&mut self) -> Option<&mut i32> {
         Some(&mut self.throttle_time_ms)
     }
 }
-/// `Assignment` of `ConsumerGroupHeartbeatResponse`, versions 0–0.
+/// `Assignment` of `ConsumerGroupHeartbeatResponse`, versions 0–1.
 #[derive(Clone, Debug, PartialEq, Default)]
 pub struct Assignment {
     /// TopicPartitions: `[]TopicPartitions 0+`.
@@ -99,7 +99,7 @@ impl Sample for Assignment {
         this
     }
 }
-/// `TopicPartitions` of `ConsumerGroupHeartbeatResponse`, versions 0–0.
+/// `TopicPartitions` of `ConsumerGroupHeartbeatResponse`, versions 0–1.
 #[derive(Clone, Debug, PartialEq, Default)]
 pub struct TopicPartitions {
     /// TopicId: `uuid 0+`.

@@ -193,6 +193,12 @@ fn groups() -> Vec<(ApiKey, Sample)> {
         one(SyncGroupRequest { group_id: group(), ..Default::default() }),
         one(DescribeGroupsRequest { groups: vec![group()], include_authorized_operations: false }),
         one(ListGroupsRequest::default()),
+        one(ConsumerGroupHeartbeatRequest {
+            group_id: group(),
+            subscribed_topic_names: Some(vec![orders()]),
+            ..Default::default()
+        }),
+        one(ConsumerGroupDescribeRequest { group_ids: vec![group()], include_authorized_operations: false }),
         one(DeleteGroupsRequest { groups_names: vec![group()] }),
         one(OffsetDeleteRequest {
             group_id: group(),
@@ -461,6 +467,7 @@ async fn every_right_of_the_table_is_asked_for_and_in_its_order() {
     // These are asked for of groups and transactions that exist, and here are none.
     for (key, right) in [
         (ApiKey::LIST_GROUPS, "(Describe, Group)"),
+        (ApiKey::CONSUMER_GROUP_DESCRIBE, "(Describe, Topic)"),
         (ApiKey::LIST_TRANSACTIONS, "(Describe, TransactionalId)"),
         (ApiKey::DESCRIBE_TRANSACTIONS, "(Describe, Topic)"),
     ] {

@@ -25,7 +25,7 @@ use kedge_log::{LogManager, LogManagerConfig, OsFileSystem};
 use kedge_metadata_state::{
     Authority, BrokerEpoch, BrokerId, Delta, Dialect, Image, MetadataVersion, Record, Touched,
     image::{BrokerRegistration, Endpoint},
-    metadata_version::METADATA_VERSION_FEATURE,
+    metadata_version::{GROUP_VERSION_FEATURE, METADATA_VERSION_FEATURE},
     records::{DelegationTokenRecord, FeatureLevelRecord, MetadataRecord, PartitionRecord, TopicRecord},
 };
 use kedge_metadata_store::{
@@ -101,6 +101,7 @@ fn cluster(dialect: Dialect) -> Image {
     if dialect.authority == Authority::KRaft {
         let feature_level = MetadataVersion::LATEST.feature_level();
         records.push(FeatureLevelRecord { name: METADATA_VERSION_FEATURE.to_owned(), feature_level }.into());
+        records.push(FeatureLevelRecord { name: GROUP_VERSION_FEATURE.to_owned(), feature_level: 1 }.into());
         records.push(broker(3, true));
     }
     records.extend([

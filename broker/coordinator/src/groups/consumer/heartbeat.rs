@@ -1,0 +1,211 @@
+//! ConsumerGroupHeartbeat: joining, going on, leaving.
+
+use kedge_metadata_state::image::TopicsImage;
+use kedge_protocol::{ErrorCode, messages::ConsumerGroupHeartbeatRequest};
+
+use super::{
+    super::{
+        core::{Reply, STRING_BYTES_MAX, Turn},
+        group::{Group, GroupState},
+    },
+    Assignor, ConsumerGroup, ConsumerMember, Holding, Partitions, Progress,
+    classic::sorted,
+    records::Key,
+    subscriptions::compile,
+};
+use crate::machine::WaiterId;
+
+const JOIN_EPOCH: i32 = 0;
+const LEAVE_EPOCH: i32 = -1;
+/// Of a static member that stops, and whose successor is to get its partitions.
+const PAUSE_EPOCH: i32 = -2;
+/// Of the names that one member subscribes: its record has to fit a batch.
+const SUBSCRIPTION_BYTES_MAX: usize = 512 << 10;
+
+/// A heartbeat, and what is known of its sender.
+pub struct Beat<'a> {
+    /// With a member id.
+    pub request: ConsumerGroupHeartbeatRequest,
+    /// From the request's header.
+    pub client_id: String,
+    /// With a leading `/`.
+    pub client_host: String,
+    /// The cluster's.
+    pub topics: &'a TopicsImage,
+    /// Whether the sender may know of a topic.
+    pub may_see: &'a dyn Fn(&str) -> bool,
+}
+
+/// What a member is told.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct BeatReply {
+    /// Its epoch.
+    pub member_epoch: i32,
+    /// When to speak again.
+    pub heartbeat_interval_ms: i32,
+    /// What it may read; none if it knows.
+    pub assignment: Option<Partitions>,
+}
+
+/// A code, and words for the client's log if it needs any.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Refusal(pub ErrorCode, pub Option<String>);
+
+impl From<ErrorCode> for Refusal {
+    fn from(code: ErrorCode) -> Refusal {
+        Refusal(code, None)
+    }
+}
+
+/// A member leaves out what has not changed, but when it joins and after an error.
+fn is_whole(request: &ConsumerGroupHeartbeatRequest) -> bool {
+    request.rebalance_timeout_ms >= 0
+        && (request.subscribed_topic_names.is_some() || request.subscribed_topic_regex.is_some())
+        && request.topic_partitions.is_some()
+}
+
+impl Beat<'_> {
+    /// What can be said against it without its group.
+    pub(in super::super) fn check(&self) -> Result<(), Refusal> {
+        let request = &self.request;
+        let ids =
+            [Some(&request.group_id), Some(&request.member_id), request.instance_id.as_ref(), request.rack_id.as_ref()];
+        let names = request.subscribed_topic_names.as_ref();
+        let may_join = is_whole(request) && request.topic_partitions.as_ref().is_some_and(Vec::is_empty);
+        let texts = ids.into_iter().chain([Some(&self.client_id), request.subscribed_topic_regex.as_ref()]);
+        let fault = if ids.into_iter().flatten().any(String::is_empty) {
+            Some("the id of a group, member, instance or rack is empty")
+        } else if texts.chain(names.into_iter().flatten().map(Some)).flatten().any(|it| it.len() > STRING_BYTES_MAX) {
+            Some("a string is longer than 32,767 bytes")
+        } else if names.into_iter().flatten().map(|name| name.len() + 1).sum::<usize>() > SUBSCRIPTION_BYTES_MAX {
+            Some("the names of the subscribed topics are longer than 512 KiB")
+        } else if request.member_epoch == JOIN_EPOCH && !may_join {
+            Some("who joins names a rebalance timeout, a subscription, and an empty list of partitions")
+        } else if request.member_epoch < if request.instance_id.is_some() { PAUSE_EPOCH } else { LEAVE_EPOCH } {
+            Some("there is no such member epoch")
+        } else {
+            None
+        };
+        if let Some(fault) = fault {
+            return Err(Refusal(ErrorCode::INVALID_REQUEST, Some(fault.to_owned())));
+        }
+        if request.server_assignor.as_ref().is_some_and(|name| Assignor::named(name).is_none()) {
+            return Err(Refusal(
+                ErrorCode::UNSUPPORTED_ASSIGNOR,
+                Some("the assignors are uniform and range".to_owned()),
+            ));
+        }
+        let compiled = request.subscribed_topic_regex.as_deref().map(compile).transpose();
+        compiled.map(drop).map_err(|why| Refusal(ErrorCode::INVALID_REGULAR_EXPRESSION, Some(why)))
+    }
+}
+
+impl Group {
+    pub(in super::super) fn beat(&mut self, beat: Beat<'_>, waiter: WaiterId, turn: &mut Turn<'_>) {
+        let found = match &self.consumer {
+            _ if self.state == GroupState::Dead => Err(ErrorCode::COORDINATOR_NOT_AVAILABLE.into()),
+            Some(_) => Ok(()),
+            None if beat.request.member_epoch == JOIN_EPOCH => self.upgrade(beat.topics, turn),
+            None => Err(ErrorCode::GROUP_ID_NOT_FOUND.into()),
+        };
+        match found {
+            Ok(()) => self.consumer_event(turn, |group, turn| Some((waiter, Reply::Beat(group.beat(beat, turn))))),
+            Err(refusal) => turn.reply(waiter, Reply::Beat(Err(refusal))),
+        }
+    }
+}
+
+impl ConsumerGroup {
+    fn beat(&mut self, beat: Beat<'_>, turn: &mut Turn<'_>) -> Result<BeatReply, Refusal> {
+        let (request, now_ms, settings) = (beat.request, turn.now_ms, turn.settings.consumer);
+        let (member_id, epoch) = (request.member_id.as_str(), request.member_epoch);
+        let is_whole = is_whole(&request);
+        let owned: Option<Partitions> = request.topic_partitions.map(|topics| {
+            let partitions = topics.iter().flat_map(|topic| topic.partitions.iter().map(|it| (topic.topic_id, *it)));
+            partitions.collect()
+        });
+        if epoch == JOIN_EPOCH {
+            self.admit(member_id, request.instance_id.as_deref(), false, settings.max_size)?;
+        } else {
+            let holding = &self.identify(member_id, request.instance_id.as_deref())?.holding;
+            // The answer that gave it the present epoch may have been lost.
+            let asks_again =
+                epoch == holding.previous_epoch && owned.as_ref().is_some_and(|it| it.is_subset(&holding.assigned));
+            if epoch < JOIN_EPOCH {
+                self.leave(member_id, epoch, turn);
+                return Ok(BeatReply { member_epoch: epoch, heartbeat_interval_ms: 0, assignment: None });
+            } else if epoch != holding.epoch && !asks_again {
+                return Err(ErrorCode::FENCED_MEMBER_EPOCH.into());
+            }
+        }
+
+        let known = self.members.get(member_id);
+        let assigned_before = known.map(|member| member.holding.assigned.clone());
+        let mut metadata = known.map_or_else(|| ConsumerMember::default().metadata, |member| member.metadata.clone());
+        (metadata.client_id, metadata.client_host) = (beat.client_id, beat.client_host);
+        metadata.classic_member_metadata = None;
+        metadata.instance_id = request.instance_id.or(metadata.instance_id);
+        metadata.rack_id = request.rack_id.or(metadata.rack_id);
+        metadata.server_assignor = request.server_assignor.or(metadata.server_assignor);
+        metadata.subscribed_topic_regex = request.subscribed_topic_regex.or(metadata.subscribed_topic_regex);
+        if let Some(names) = request.subscribed_topic_names {
+            metadata.subscribed_topic_names = sorted(names);
+        }
+        if request.rebalance_timeout_ms >= 0 {
+            metadata.rebalance_timeout_ms = request.rebalance_timeout_ms;
+        }
+        if assigned_before.is_none() {
+            turn.log(format!("Member {member_id} joins group {} using the consumer protocol", self.group_id));
+        }
+        let is_changed = self.update(member_id, metadata) | self.match_patterns(now_ms, beat.topics, beat.may_see);
+        self.refresh(now_ms, beat.topics, is_changed);
+        self.reconcile(member_id, owned.as_ref());
+
+        let member = self.member(member_id);
+        member.heard_of(now_ms, &settings);
+        if member.holding.progress == Progress::Unrevoked {
+            member.must_act(now_ms);
+        }
+        let Holding { epoch: member_epoch, assigned, .. } = &member.holding;
+        let is_news = is_whole || assigned_before.as_ref() != Some(assigned);
+        let assignment = is_news.then(|| assigned.clone());
+        Ok(BeatReply { member_epoch: *member_epoch, heartbeat_interval_ms: settings.heartbeat_interval_ms, assignment })
+    }
+
+    /// Makes room for who joins: a static member takes the place of its predecessor, who must have left unless one of them is classic.
+    pub(super) fn admit(
+        &mut self,
+        member_id: &str,
+        instance_id: Option<&str>,
+        is_classic: bool,
+        max_size: usize,
+    ) -> Result<(), ErrorCode> {
+        let is_known = self.members.contains_key(member_id);
+        match instance_id.and_then(|instance_id| self.static_member(instance_id)).cloned() {
+            Some(holder) if is_known && holder != member_id => Err(ErrorCode::FENCED_INSTANCE_ID),
+            Some(holder) => {
+                let member = &self.members[&holder];
+                if is_classic || member.is_classic() || member.holding.epoch == PAUSE_EPOCH {
+                    self.replace(&holder, member_id);
+                } else if !is_known {
+                    return Err(ErrorCode::UNRELEASED_INSTANCE_ID);
+                }
+                Ok(())
+            }
+            None if !is_known && self.members.len() >= max_size => Err(ErrorCode::GROUP_MAX_SIZE_REACHED),
+            None => Ok(()),
+        }
+    }
+
+    fn leave(&mut self, member_id: &str, epoch: i32, turn: &mut Turn<'_>) {
+        if epoch == PAUSE_EPOCH {
+            let member = self.member(member_id);
+            member.rebalance_deadline_ms = None;
+            let assigned = member.holding.assigned.clone();
+            self.hold(member_id, Holding { epoch, assigned, ..Default::default() });
+            return self.store(Key::Holding(member_id));
+        }
+        turn.log(format!("Member {member_id} left group {}", self.group_id));
+        self.remove(member_id);
+    }
+}

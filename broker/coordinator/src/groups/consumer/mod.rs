@@ -1,0 +1,285 @@
+//! A group of the consumer protocol (KIP-848): the coordinator assigns, and each member is led to its target by its own heartbeats. Pure.
+//!
+//! ```text
+//! subscriptions or topics change ─▶ group epoch + 1 ─▶ next heartbeat: new targets ─▶ each member gives up what it loses,
+//!                                                                                     takes the epoch, gets what is free
+//! ```
+//!
+//! Memory is ahead of the log: an event changes the group, and its answer waits for the records. After a write that failed, the next
+//! event writes the whole group anew.
+
+mod assignors;
+mod classic;
+pub(super) mod events;
+mod heartbeat;
+pub(super) mod records;
+mod subscriptions;
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use kedge_protocol::{ErrorCode, Uuid, group_records::ConsumerGroupMemberMetadataValue};
+
+pub use self::{
+    assignors::Assignor,
+    heartbeat::{Beat, BeatReply, Refusal},
+};
+use self::{records::Key, subscriptions::Matches};
+use super::group::GroupState;
+use crate::machine::KeyedRecord;
+
+/// Topic ids with the numbers of partitions.
+pub type Partitions = BTreeSet<(Uuid, i32)>;
+
+/// As requests and records list them.
+pub fn by_topic(partitions: &Partitions) -> BTreeMap<Uuid, Vec<i32>> {
+    let mut topics: BTreeMap<Uuid, Vec<i32>> = BTreeMap::new();
+    partitions.iter().for_each(|(topic_id, number)| topics.entry(*topic_id).or_default().push(*number));
+    topics
+}
+
+/// The keys `group.consumer.*`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct ConsumerSettings {
+    /// How long a member may stay silent.
+    pub session_timeout_ms: i32,
+    /// How often it is told to speak.
+    pub heartbeat_interval_ms: i32,
+    /// Members of one group.
+    pub max_size: usize,
+    /// A classic group with members becomes one of these when such a member joins.
+    pub may_upgrade: bool,
+    /// It becomes classic again when the last such member has gone.
+    pub may_downgrade: bool,
+}
+
+/// How far a member has come towards its target, with the numbers that records have.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+enum Progress {
+    /// It has all that its epoch gives it.
+    #[default]
+    Stable = 0,
+    /// It has yet to give partitions up.
+    Unrevoked = 1,
+    /// It waits for partitions that others hold.
+    Unreleased = 2,
+}
+
+/// What a member holds (Kafka's current assignment).
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Holding {
+    /// The member's epoch.
+    pub epoch: i32,
+    /// What it may read.
+    pub assigned: Partitions,
+    previous_epoch: i32,
+    progress: Progress,
+    /// What it was told to give up: nobody else's until it has.
+    revoking: Partitions,
+}
+
+/// A member, of either protocol.
+#[derive(Clone, Debug, PartialEq)]
+pub struct ConsumerMember {
+    /// What it has said of itself.
+    pub metadata: ConsumerGroupMemberMetadataValue,
+    /// What it holds.
+    pub holding: Holding,
+    /// What it is to hold in the epoch of the assignment.
+    pub target: Partitions,
+    session_deadline_ms: i64,
+    /// By when it has to give partitions up, or, if classic, to join or sync.
+    rebalance_deadline_ms: Option<i64>,
+}
+
+impl Default for ConsumerMember {
+    fn default() -> ConsumerMember {
+        let metadata = ConsumerGroupMemberMetadataValue {
+            instance_id: None,
+            rack_id: None,
+            subscribed_topic_regex: None,
+            server_assignor: None,
+            classic_member_metadata: None,
+            ..Default::default()
+        };
+        let (holding, target) = Default::default();
+        ConsumerMember { metadata, holding, target, session_deadline_ms: 0, rebalance_deadline_ms: None }
+    }
+}
+
+impl ConsumerMember {
+    /// Whether it speaks the classic protocol.
+    pub fn is_classic(&self) -> bool {
+        self.metadata.classic_member_metadata.is_some()
+    }
+
+    fn is_at(&self, epoch: i32) -> bool {
+        self.holding.progress == Progress::Stable && self.holding.epoch == epoch
+    }
+
+    fn deadline_ms(&self) -> i64 {
+        self.session_deadline_ms.min(self.rebalance_deadline_ms.unwrap_or(i64::MAX))
+    }
+
+    fn heard_of(&mut self, now_ms: i64, settings: &ConsumerSettings) {
+        let own = self.metadata.classic_member_metadata.as_ref().map(|classic| classic.session_timeout_ms);
+        self.session_deadline_ms = now_ms + i64::from(own.unwrap_or(settings.session_timeout_ms));
+    }
+
+    fn must_act(&mut self, now_ms: i64) {
+        self.rebalance_deadline_ms.get_or_insert(now_ms + i64::from(self.metadata.rebalance_timeout_ms));
+    }
+}
+
+/// The members of a group and their partitions. Offsets are in the [`Group`](super::group::Group) that has this.
+#[derive(Clone, Debug, Default, PartialEq)]
+pub struct ConsumerGroup {
+    group_id: String,
+    /// Counts what calls for a new assignment.
+    pub epoch: i32,
+    /// The epoch for which the members' targets were made.
+    pub assignment_epoch: i32,
+    /// By id.
+    pub members: BTreeMap<String, ConsumerMember>,
+    /// The subscribed topics that exist, as of the epoch: name and number of partitions.
+    pub topics: BTreeMap<Uuid, (String, i32)>,
+    /// How many members hold a partition: one, unless a log said otherwise.
+    holders: BTreeMap<(Uuid, i32), usize>,
+    /// Every name that is subscribed, by a member or by its pattern; none when that has to be found out anew.
+    pub(super) subscribed: Option<BTreeSet<String>>,
+    /// By regular expression.
+    matches: BTreeMap<String, Matches>,
+    /// When the cluster's topics are looked at again.
+    look_at_ms: i64,
+    /// What the present event has changed.
+    unwritten: Vec<KeyedRecord>,
+    /// Writes that have not ended.
+    writes_count: usize,
+    /// A write failed: its tombstones.
+    lost: Option<Vec<KeyedRecord>>,
+}
+
+impl ConsumerGroup {
+    pub(super) fn new(group_id: &str) -> ConsumerGroup {
+        ConsumerGroup { group_id: group_id.to_owned(), ..Default::default() }
+    }
+
+    pub(super) fn state(&self) -> GroupState {
+        if self.members.is_empty() {
+            GroupState::Empty
+        } else if self.epoch > self.assignment_epoch {
+            GroupState::Assigning
+        } else if self.members.values().all(|member| member.is_at(self.assignment_epoch)) {
+            GroupState::Stable
+        } else {
+            GroupState::Reconciling
+        }
+    }
+
+    pub(super) fn next_deadline_ms(&self) -> Option<i64> {
+        self.members.values().map(ConsumerMember::deadline_ms).min()
+    }
+
+    /// Whether somebody commits, or reads offsets, as a member in its present epoch.
+    pub fn check_epoch(&self, member_id: &str, epoch: i32) -> Result<&ConsumerMember, ErrorCode> {
+        match self.members.get(member_id).ok_or(ErrorCode::UNKNOWN_MEMBER_ID)? {
+            member if member.holding.epoch == epoch => Ok(member),
+            member if member.is_classic() => Err(ErrorCode::ILLEGAL_GENERATION),
+            _ => Err(ErrorCode::STALE_MEMBER_EPOCH),
+        }
+    }
+
+    fn static_member(&self, instance_id: &str) -> Option<&String> {
+        let is_it = |member: &ConsumerMember| member.metadata.instance_id.as_deref() == Some(instance_id);
+        self.members.iter().find_map(|(member_id, member)| is_it(member).then_some(member_id))
+    }
+
+    /// The member that a request speaks for.
+    fn identify(&mut self, member_id: &str, instance_id: Option<&str>) -> Result<&mut ConsumerMember, ErrorCode> {
+        if let Some(instance_id) = instance_id
+            && self.static_member(instance_id).ok_or(ErrorCode::UNKNOWN_MEMBER_ID)? != member_id
+        {
+            return Err(ErrorCode::FENCED_INSTANCE_ID);
+        }
+        self.members.get_mut(member_id).ok_or(ErrorCode::UNKNOWN_MEMBER_ID)
+    }
+
+    fn member(&mut self, member_id: &str) -> &mut ConsumerMember {
+        self.members.get_mut(member_id).expect("the event has found or added the member")
+    }
+
+    /// Notes the present value of a key, or its tombstone, for the log.
+    fn store(&mut self, key: Key<'_>) {
+        self.unwritten.push(self.record(key));
+    }
+
+    fn next_epoch(&mut self) {
+        self.epoch += 1;
+        self.store(Key::Epoch);
+    }
+
+    /// Changes what a member holds, in memory.
+    fn hold(&mut self, member_id: &str, holding: Holding) {
+        for partition in holding.assigned.union(&holding.revoking) {
+            *self.holders.entry(*partition).or_default() += 1;
+        }
+        let before = std::mem::replace(&mut self.member(member_id).holding, holding);
+        for partition in before.assigned.union(&before.revoking) {
+            let count = self.holders.get_mut(partition).expect("it was counted when it was taken");
+            *count -= 1;
+            if *count == 0 {
+                self.holders.remove(partition);
+            }
+        }
+    }
+
+    /// Takes a member out with its records; the epoch stays.
+    fn take(&mut self, member_id: &str) -> ConsumerMember {
+        let holding = self.member(member_id).holding.clone();
+        self.hold(member_id, Holding::default());
+        let member = self.members.remove(member_id).expect("it has just been changed");
+        Key::of_member(member_id).into_iter().rev().for_each(|key| self.store(key));
+        ConsumerMember { holding, ..member }
+    }
+
+    fn remove(&mut self, member_id: &str) {
+        self.take(member_id);
+        self.subscribed = None;
+        self.next_epoch();
+    }
+
+    /// A static member goes on under a new id, with what it had.
+    fn replace(&mut self, predecessor: &str, member_id: &str) {
+        let ConsumerMember { holding, metadata, target, .. } = self.take(predecessor);
+        self.members.insert(member_id.to_owned(), ConsumerMember { metadata, target, ..Default::default() });
+        self.hold(member_id, Holding { assigned: holding.assigned, ..Default::default() });
+        Key::of_member(member_id).into_iter().for_each(|key| self.store(key));
+    }
+
+    /// Leads a member a step towards its target. `owned` is what it says that it has; none if it does not say.
+    fn reconcile(&mut self, member_id: &str, owned: Option<&Partitions>) {
+        let member = &self.members[member_id];
+        let (before, target) = (&member.holding, &member.target);
+        let owns_any = |partitions: &Partitions| owned.is_none_or(|owned| !owned.is_disjoint(partitions));
+        let was_revoking = before.progress == Progress::Unrevoked;
+        if member.is_at(self.assignment_epoch) || (was_revoking && owns_any(&before.revoking)) {
+            return;
+        }
+        let (mut assigned, lost) = (&before.assigned & target, &before.assigned - target);
+        let (epoch, progress, revoking) = if !lost.is_empty() && owns_any(&lost) {
+            (before.epoch + i32::from(was_revoking), Progress::Unrevoked, lost)
+        } else {
+            let is_free =
+                |partition: &&_| !self.holders.contains_key(*partition) || before.revoking.contains(partition);
+            assigned.extend(target.iter().filter(is_free));
+            let progress = if assigned.len() == target.len() { Progress::Stable } else { Progress::Unreleased };
+            (self.assignment_epoch, progress, Partitions::new())
+        };
+        let previous_epoch = if epoch == before.epoch { before.previous_epoch } else { before.epoch };
+        let holding = Holding { epoch, assigned, previous_epoch, progress, revoking };
+        if holding != *before {
+            self.hold(member_id, holding);
+            self.member(member_id).rebalance_deadline_ms = None;
+            self.store(Key::Holding(member_id));
+        }
+    }
+}

@@ -1,0 +1,189 @@
+//! The records of such a group in `__consumer_offsets`: keys 3 to 8, as Kafka 3.9 and 4.0 write them.
+//!
+//! What a pattern has matched (key 16) is not kept: it is found anew after a load.
+
+use bytes::Bytes;
+use kedge_protocol::{
+    group_records::*,
+    wire::{DecodeError, Decoder, Message},
+};
+
+use super::{ConsumerGroup, Holding, Partitions, Progress, by_topic};
+use crate::machine::{KeyedRecord, parse_versioned, versioned};
+
+/// What a record is about: the group, or the member with that id.
+#[derive(Clone, Copy, Debug)]
+pub(super) enum Key<'a> {
+    Epoch,
+    Topics,
+    Metadata(&'a str),
+    AssignmentEpoch,
+    Target(&'a str),
+    Holding(&'a str),
+}
+
+impl Key<'_> {
+    pub(super) fn of_member(member_id: &str) -> [Key<'_>; 3] {
+        [Key::Metadata(member_id), Key::Target(member_id), Key::Holding(member_id)]
+    }
+
+    fn encode(self, group_id: &str) -> Bytes {
+        let group_id = group_id.to_owned();
+        match self {
+            Key::Epoch => versioned(3, &ConsumerGroupMetadataKey { group_id }),
+            Key::Topics => versioned(4, &ConsumerGroupPartitionMetadataKey { group_id }),
+            Key::Metadata(id) => versioned(5, &ConsumerGroupMemberMetadataKey { group_id, member_id: id.to_owned() }),
+            Key::AssignmentEpoch => versioned(6, &ConsumerGroupTargetAssignmentMetadataKey { group_id }),
+            Key::Target(id) => {
+                versioned(7, &ConsumerGroupTargetAssignmentMemberKey { group_id, member_id: id.to_owned() })
+            }
+            Key::Holding(id) => {
+                versioned(8, &ConsumerGroupCurrentMemberAssignmentKey { group_id, member_id: id.to_owned() })
+            }
+        }
+    }
+}
+
+/// A record, read; none is a tombstone.
+#[derive(Clone, Debug, PartialEq)]
+pub(in super::super) enum Entry {
+    Epoch(Option<ConsumerGroupMetadataValue>),
+    Topics(Option<ConsumerGroupPartitionMetadataValue>),
+    Metadata(String, Option<Box<ConsumerGroupMemberMetadataValue>>),
+    AssignmentEpoch(Option<ConsumerGroupTargetAssignmentMetadataValue>),
+    Target(String, Option<ConsumerGroupTargetAssignmentMemberValue>),
+    Holding(String, Option<ConsumerGroupCurrentMemberAssignmentValue>),
+}
+
+/// The group of a record and what it says; none for keys of other kinds.
+pub(in super::super) fn parse(
+    key_version: i16,
+    key: &mut Decoder,
+    value: Option<Bytes>,
+) -> Result<Option<(String, Entry)>, DecodeError> {
+    fn read<M: Message>(value: Option<Bytes>) -> Result<Option<M>, DecodeError> {
+        value.map(parse_versioned).transpose()
+    }
+    // The keys of a group have one shape, and those of a member another.
+    let ConsumerGroupMemberMetadataKey { group_id, member_id } = match key_version {
+        3 | 4 | 6 => {
+            let group_id = ConsumerGroupMetadataKey::decode(3, key)?.group_id;
+            ConsumerGroupMemberMetadataKey { group_id, member_id: String::new() }
+        }
+        5 | 7 | 8 => ConsumerGroupMemberMetadataKey::decode(5, key)?,
+        _ => return Ok(None),
+    };
+    let entry = match key_version {
+        3 => Entry::Epoch(read(value)?),
+        4 => Entry::Topics(read(value)?),
+        5 => Entry::Metadata(member_id, read(value)?.map(Box::new)),
+        6 => Entry::AssignmentEpoch(read(value)?),
+        7 => Entry::Target(member_id, read(value)?),
+        _ => Entry::Holding(member_id, read(value)?),
+    };
+    Ok(Some((group_id, entry)))
+}
+
+fn listed(partitions: &Partitions) -> Vec<TopicPartitions> {
+    by_topic(partitions).into_iter().map(|(topic_id, partitions)| TopicPartitions { topic_id, partitions }).collect()
+}
+
+impl ConsumerGroup {
+    /// The present value of a key; the tombstone for a member that is gone.
+    pub(super) fn record(&self, key: Key<'_>) -> KeyedRecord {
+        let value = match key {
+            Key::Epoch => Some(versioned(0, &ConsumerGroupMetadataValue { epoch: self.epoch })),
+            Key::Topics => {
+                let topics = self.topics.iter().map(|(topic_id, (name, count))| TopicMetadata {
+                    topic_id: *topic_id,
+                    topic_name: name.clone(),
+                    num_partitions: *count,
+                    partition_metadata: Vec::new(),
+                });
+                Some(versioned(0, &ConsumerGroupPartitionMetadataValue { topics: topics.collect() }))
+            }
+            Key::Metadata(id) => self.members.get(id).map(|member| versioned(0, &member.metadata)),
+            Key::AssignmentEpoch => {
+                let assignment_epoch = self.assignment_epoch;
+                Some(versioned(0, &ConsumerGroupTargetAssignmentMetadataValue { assignment_epoch }))
+            }
+            Key::Target(id) => self.members.get(id).map(|member| {
+                let topics = by_topic(&member.target).into_iter();
+                let topics = topics.map(|(topic_id, partitions)| TopicPartition { topic_id, partitions });
+                versioned(0, &ConsumerGroupTargetAssignmentMemberValue { topic_partitions: topics.collect() })
+            }),
+            Key::Holding(id) => self.members.get(id).map(|member| {
+                let value = ConsumerGroupCurrentMemberAssignmentValue {
+                    member_epoch: member.holding.epoch,
+                    previous_member_epoch: member.holding.previous_epoch,
+                    state: member.holding.progress as i8,
+                    assigned_partitions: listed(&member.holding.assigned),
+                    partitions_pending_revocation: listed(&member.holding.revoking),
+                };
+                versioned(0, &value)
+            }),
+        };
+        KeyedRecord { key: key.encode(&self.group_id), value }
+    }
+
+    /// Apache's coordinator wants tombstones in the reverse of this order.
+    fn keys(&self) -> impl DoubleEndedIterator<Item = Key<'_>> {
+        let of_members = self.members.keys().flat_map(|member_id| Key::of_member(member_id));
+        [Key::Epoch, Key::Topics, Key::AssignmentEpoch].into_iter().chain(of_members)
+    }
+
+    pub(super) fn all_records(&self) -> Vec<KeyedRecord> {
+        let mut records: Vec<KeyedRecord> = self.keys().map(|key| self.record(key)).collect();
+        // Targets count only when all are there.
+        records[2..].rotate_left(1);
+        records
+    }
+
+    pub(in super::super) fn tombstones(&self) -> Vec<KeyedRecord> {
+        let own = self.keys().rev().map(|key| KeyedRecord { key: key.encode(&self.group_id), value: None });
+        self.lost.iter().flatten().cloned().chain(own).collect()
+    }
+
+    /// Takes a record in. Compaction leaves any of them out, so none needs another before it.
+    pub(in super::super) fn replay(&mut self, entry: Entry) {
+        let set_of = |topics: Vec<TopicPartitions>| -> Partitions {
+            topics.iter().flat_map(|topic| topic.partitions.iter().map(|number| (topic.topic_id, *number))).collect()
+        };
+        match entry {
+            Entry::Epoch(value) => self.epoch = value.unwrap_or_default().epoch,
+            Entry::AssignmentEpoch(value) => self.assignment_epoch = value.unwrap_or_default().assignment_epoch,
+            Entry::Topics(value) => {
+                let topics = value.unwrap_or_default().topics.into_iter();
+                self.topics = topics.map(|topic| (topic.topic_id, (topic.topic_name, topic.num_partitions))).collect();
+            }
+            // The three tombstones of a member come together.
+            Entry::Metadata(id, None) | Entry::Target(id, None) | Entry::Holding(id, None) => {
+                if self.members.contains_key(&id) {
+                    self.hold(&id, Holding::default());
+                    self.members.remove(&id);
+                }
+            }
+            Entry::Metadata(id, Some(metadata)) => self.members.entry(id).or_default().metadata = *metadata,
+            Entry::Target(id, Some(value)) => {
+                let topics = value.topic_partitions.into_iter();
+                let topics = topics.map(|it| TopicPartitions { topic_id: it.topic_id, partitions: it.partitions });
+                self.members.entry(id).or_default().target = set_of(topics.collect());
+            }
+            Entry::Holding(id, Some(value)) => {
+                let holding = Holding {
+                    epoch: value.member_epoch,
+                    previous_epoch: value.previous_member_epoch,
+                    progress: match value.state {
+                        0 => Progress::Stable,
+                        1 => Progress::Unrevoked,
+                        _ => Progress::Unreleased,
+                    },
+                    assigned: set_of(value.assigned_partitions),
+                    revoking: set_of(value.partitions_pending_revocation),
+                };
+                self.members.entry(id.clone()).or_default();
+                self.hold(&id, holding);
+            }
+        }
+    }
+}

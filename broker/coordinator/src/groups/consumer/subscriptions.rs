@@ -1,0 +1,174 @@
+//! From what members subscribe and what the cluster has, to the group's epoch and its targets.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use kedge_metadata_state::image::TopicsImage;
+use kedge_protocol::{Uuid, group_records::ConsumerGroupMemberMetadataValue};
+use regex_automata::{meta::Regex, util::syntax};
+
+use super::{
+    Assignor, ConsumerGroup, ConsumerMember,
+    assignors::{Candidate, Subscription},
+    records::Key,
+};
+
+/// How often a group looks for new topics and partitions, however many members beat.
+const LOOK_INTERVAL_MS: i64 = 1_000;
+/// How long what a pattern matched holds while topics stay the same: rights may have changed. Kafka's default.
+const MATCHES_LAST_MS: i64 = 600_000;
+const PATTERN_MEMORY_BYTES_MAX: usize = 1 << 20;
+
+/// The topics that a regular expression stands for.
+#[derive(Clone, Debug, PartialEq)]
+pub(super) struct Matches {
+    names: BTreeSet<String>,
+    /// The names that there were; the same map as long as they stay.
+    among: TopicsImage,
+    until_ms: i64,
+}
+
+/// What matches whole names, in time that grows with their length alone.
+pub(super) fn compile(pattern: &str) -> Result<Regex, String> {
+    let build = |pattern: &str| {
+        let config = Regex::config().nfa_size_limit(Some(PATTERN_MEMORY_BYTES_MAX));
+        let ascii = syntax::Config::new().unicode(false).utf8(false);
+        Regex::builder().configure(config).syntax(ascii).build(pattern).map_err(|error| {
+            error.syntax_error().map_or_else(|| "the regular expression is too large".to_owned(), ToString::to_string)
+        })
+    };
+    // By itself first: `a)|(b` would pass in brackets.
+    build(pattern)?;
+    build(&format!("^(?:{pattern})$"))
+}
+
+fn pattern_of(member: &ConsumerMember) -> Option<&String> {
+    member.metadata.subscribed_topic_regex.as_ref().filter(|pattern| !pattern.is_empty())
+}
+
+impl ConsumerGroup {
+    /// A member, which may be new, has said this of itself; whether that calls for a new assignment.
+    pub(super) fn update(&mut self, member_id: &str, metadata: ConsumerGroupMemberMetadataValue) -> bool {
+        let is_new = !self.members.contains_key(member_id);
+        let known = &mut self.members.entry(member_id.to_owned()).or_default().metadata;
+        let wishes_differ = known.subscribed_topic_names != metadata.subscribed_topic_names
+            || known.subscribed_topic_regex != metadata.subscribed_topic_regex
+            || known.server_assignor != metadata.server_assignor;
+        if is_new || *known != metadata {
+            *known = metadata;
+            self.store(Key::Metadata(member_id));
+        }
+        if is_new {
+            self.store(Key::Target(member_id));
+        }
+        if is_new || wishes_differ {
+            self.subscribed = None;
+        }
+        is_new || wishes_differ
+    }
+
+    /// After a load, until a member of the consumer protocol has spoken: only its rights say what a pattern stands for.
+    pub(super) fn lacks_matches(&self) -> bool {
+        self.members.values().filter_map(pattern_of).any(|pattern| !self.matches.contains_key(pattern))
+    }
+
+    /// Finds the topics of patterns that are new, or out of date; whether some pattern has others than before.
+    pub(super) fn match_patterns(&mut self, now_ms: i64, topics: &TopicsImage, may_see: &dyn Fn(&str) -> bool) -> bool {
+        if self.subscribed.is_some() && now_ms < self.look_at_ms {
+            return false;
+        }
+        let patterns: BTreeSet<&String> = self.members.values().filter_map(pattern_of).collect();
+        self.matches.retain(|pattern, _| patterns.contains(pattern));
+        let mut differ = false;
+        for pattern in patterns {
+            let known = self.matches.get(pattern);
+            if known.is_some_and(|known| now_ms < known.until_ms && known.among.by_name.ptr_eq(&topics.by_name)) {
+                continue;
+            }
+            let regex = compile(pattern);
+            let is_match = |name: &&String| regex.as_ref().is_ok_and(|regex| regex.is_match(*name)) && may_see(name);
+            let names: BTreeSet<String> = topics.by_name.keys().filter(is_match).cloned().collect();
+            if known.is_none_or(|known| known.names != names) {
+                differ |= known.is_some();
+                self.subscribed = None;
+            }
+            let mut among = TopicsImage::default();
+            among.by_name = topics.by_name.clone();
+            self.matches.insert(pattern.clone(), Matches { names, among, until_ms: now_ms + MATCHES_LAST_MS });
+        }
+        differ
+    }
+
+    fn names_of<'a>(&'a self, member: &'a ConsumerMember) -> impl Iterator<Item = &'a String> {
+        let matches = pattern_of(member).and_then(|pattern| self.matches.get(pattern));
+        member.metadata.subscribed_topic_names.iter().chain(matches.into_iter().flat_map(|matches| &matches.names))
+    }
+
+    /// One member for each subscription that there is, and for each member which of them it has.
+    fn kinds(&self) -> (Vec<&ConsumerMember>, BTreeMap<&String, usize>) {
+        let (mut kinds, mut places) = (Vec::new(), BTreeMap::new());
+        let of_members = self.members.iter().map(|(member_id, member)| {
+            let place =
+                places.entry((&member.metadata.subscribed_topic_names, pattern_of(member))).or_insert_with(|| {
+                    kinds.push(member);
+                    kinds.len() - 1
+                });
+            (member_id, *place)
+        });
+        let of_members = of_members.collect();
+        (kinds, of_members)
+    }
+
+    /// Begins an epoch if `is_changed` or the subscribed topics are, and sees to it that the epoch has its targets.
+    pub(super) fn refresh(&mut self, now_ms: i64, topics: &TopicsImage, mut is_changed: bool) {
+        if self.subscribed.is_none() {
+            let names = self.kinds().0.into_iter().flat_map(|member| self.names_of(member));
+            (self.subscribed, self.look_at_ms) = (Some(names.cloned().collect()), now_ms);
+        }
+        let mut found = None;
+        if now_ms >= self.look_at_ms {
+            self.look_at_ms = now_ms + LOOK_INTERVAL_MS;
+            let existing = self.subscribed.iter().flatten().filter_map(|name| topics.get(name));
+            let sizes = existing.map(|topic| (topic.topic_id, (topic.name.clone(), topic.partitions.len() as i32)));
+            found = Some(sizes.collect()).filter(|found| *found != self.topics);
+            is_changed |= found.is_some();
+        }
+        if is_changed {
+            self.next_epoch();
+        }
+        if let Some(found) = found {
+            self.topics = found;
+            self.store(Key::Topics);
+        }
+        if self.epoch > self.assignment_epoch {
+            self.assign();
+        }
+    }
+
+    /// The one that most members ask for.
+    pub fn assignor(&self) -> Assignor {
+        let votes = |assignor: Assignor| {
+            self.members.values().filter(|it| it.metadata.server_assignor.as_deref() == Some(assignor.name())).count()
+        };
+        if votes(Assignor::Range) > votes(Assignor::Uniform) { Assignor::Range } else { Assignor::Uniform }
+    }
+
+    fn assign(&mut self) {
+        let sizes: BTreeMap<&String, (Uuid, i32)> =
+            self.topics.iter().map(|(topic_id, (name, count))| (name, (*topic_id, *count))).collect();
+        let (kinds, kind_of) = self.kinds();
+        let subscription = |member| self.names_of(member).filter_map(|name| sizes.get(name).copied()).collect();
+        let subscriptions: Vec<Subscription> = kinds.into_iter().map(subscription).collect();
+        // A static member keeps its place in the row under a new id.
+        let mut row: Vec<(&String, &ConsumerMember)> = self.members.iter().collect();
+        row.sort_by_key(|(_, member)| (member.metadata.instance_id.is_none(), &member.metadata.instance_id));
+        let candidates: Vec<Candidate<'_>> = row.iter().map(|(id, member)| (kind_of[id], &member.target)).collect();
+        let targets = row.iter().zip(self.assignor().assign(&subscriptions, &candidates));
+        let changed = targets.filter(|((_, member), target)| member.target != *target);
+        for (member_id, target) in changed.map(|((id, _), target)| ((*id).clone(), target)).collect::<Vec<_>>() {
+            self.member(&member_id).target = target;
+            self.store(Key::Target(&member_id));
+        }
+        self.assignment_epoch = self.epoch;
+        self.store(Key::AssignmentEpoch);
+    }
+}

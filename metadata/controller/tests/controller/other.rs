@@ -175,3 +175,19 @@ fn an_ordinary_heartbeat_has_no_records() {
     let request = cluster.heartbeat_request(1);
     assert!(cluster.quietly(|context, liveness| heartbeat(context, liveness, &request)).is_empty());
 }
+
+#[test]
+fn group_version_waits_for_the_last_broker_that_lacks_it() {
+    let mut cluster = Cluster::kraft_with([1]);
+    let update = |cluster: &mut Cluster, feature_level, upgrade_type| {
+        let asked =
+            [FeatureUpdate { feature: "group.version".to_owned(), feature_level, upgrade_type: Some(upgrade_type) }];
+        let decision = cluster.quietly(|context, _| update_features(context, &[0], &asked, false));
+        decision.response[0].clone().map(|()| cluster.image.features.finalized_levels.get("group.version").copied())
+    };
+    let refusal = update(&mut cluster, 1, UpgradeType::Upgrade).unwrap_err().message.unwrap();
+    assert!(refusal.contains("broker 1 supports levels 0 to 0"), "{refusal}");
+    cluster.image.cluster.brokers.remove(&1);
+    assert_eq!(update(&mut cluster, 1, UpgradeType::Upgrade).unwrap(), Some(1));
+    assert_eq!(update(&mut cluster, 0, UpgradeType::SafeDowngrade).unwrap(), None);
+}

@@ -450,10 +450,15 @@ async fn every_right_of_the_table_is_asked_for_and_in_its_order() {
         let node = TestNode::start(Dialect::kraft(MetadataVersion::LATEST)).await;
         let mut answers = ask_all(&node.controller_apis, &judge).await;
         answers.extend(ask_all(&TestNode::start(Dialect::kraft(MetadataVersion::LATEST)).await.apis, &judge).await);
-        for Asked { key, rights, .. } in answers {
+        for Asked { key, mut rights, .. } in answers {
+            if key == ApiKey::DESCRIBE_TOPIC_PARTITIONS {
+                // The others fill in the authorized operations, which it always tells.
+                rights.truncate(1);
+            }
             let row = rights_of(key).unwrap_or_else(|| panic!("{key} has no row"));
-            let places =
-                rights.iter().map(|right| row.iter().position(|it| it == right).expect("asserted where asked"));
+            let places = rights.iter().map(|right| {
+                row.iter().position(|it| it == right).unwrap_or_else(|| panic!("{key} asks for {right:?}"))
+            });
             let mut first: Vec<usize> = Vec::new();
             places.for_each(|place| {
                 if !first.contains(&place) {

@@ -1,4 +1,4 @@
-//! What the coordinator of groups is asked, and what it answers.
+//! What the coordinator of groups is asked, and what it answers. Pure.
 
 use std::collections::BTreeMap;
 

@@ -442,9 +442,9 @@ impl Machine for Core {
         match then {
             Then::Nothing => {}
             Then::Consumer { group_id, tombstones, answer } => {
-                if let Some(group) = self.groups.get_mut(&group_id).and_then(|group| group.consumer.as_mut()) {
-                    group.written(tombstones, result.is_ok());
-                }
+                let group = self.groups.get_mut(&group_id).and_then(|group| group.consumer.as_mut());
+                let is_whole = group.is_none_or(|group| group.written(tombstones, result.is_ok()));
+                let result = result.and(if is_whole { Ok(()) } else { Err(ErrorCode::NOT_ENOUGH_REPLICAS) });
                 if let Some((waiter, reply)) = answer.map(|answer| *answer) {
                     self.answer(waiter, if let Err(error) = result { unwritten(reply, error) } else { reply });
                 }

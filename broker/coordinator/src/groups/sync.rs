@@ -15,7 +15,7 @@ use crate::machine::WaiterId;
 
 impl Group {
     pub(super) fn sync(&mut self, request: SyncRequest, waiter: WaiterId, turn: &mut Turn<'_>) {
-        if self.consumer.is_some() {
+        if self.consumer.is_some() && self.state != GroupState::Dead {
             return self.consumer_event(turn, |group, turn| {
                 Some((waiter, Reply::Sync(group.classic_sync(request, turn).unwrap_or_else(SyncReply::refused))))
             });

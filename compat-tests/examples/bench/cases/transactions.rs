@@ -27,6 +27,7 @@ pub(super) fn three_nodes(subject: &Subject) -> Vec<Node> {
     let properties = Properties::new()
         .with("min.insync.replicas", 2)
         .with("transaction.state.log.replication.factor", 3)
+        .with("transaction.state.log.num.partitions", 50)
         .with("transaction.state.log.min.isr", 2);
     subject.system.start(&subject.site, combined_configs(&subject.site, &properties))
 }

@@ -53,8 +53,9 @@ impl Assignor {
         }
         let mut taken = Partitions::new();
         for (member, (_, before)) in members.iter().enumerate() {
-            let exists =
-                |(topic, number): &&(Uuid, i32)| subscription(member).get(topic).is_some_and(|count| number < count);
+            let exists = |(topic, number): &&(Uuid, i32)| {
+                subscription(member).get(topic).is_some_and(|count| (0..*count).contains(number))
+            };
             targets[member].extend(before.iter().filter(exists).filter(|partition| taken.insert(**partition)));
         }
         for (topic, count) in topics {
@@ -68,21 +69,27 @@ impl Assignor {
                 by_load.insert((load + 1, member));
             }
         }
-        while even_out(&mut targets, |member, topic| subscription(member).contains_key(topic)) {}
+        while even_out(&mut targets, subscriptions, members) {}
         targets
     }
 }
 
 /// Moves partitions from who has most to who has least, where that makes them more alike; whether any has moved.
-fn even_out(targets: &mut [Partitions], subscribes: impl Fn(usize, &Uuid) -> bool) -> bool {
+fn even_out(targets: &mut [Partitions], subscriptions: &[Subscription], members: &[Candidate<'_>]) -> bool {
     let mut by_load: BTreeSet<(usize, usize)> = targets.iter().map(BTreeSet::len).zip(0..).collect();
-    let mut has_moved = false;
+    // Givers, each with a subscription that has none of its topics.
+    let (mut strangers, mut has_moved) = (BTreeSet::new(), false);
     while let Some((load, giver)) = by_load.pop_last() {
         // One partition of each topic.
         let next = |(topic, _): &&(Uuid, i32)| targets[giver].range(..(*topic, i32::MIN)).next_back();
         let offered = || std::iter::successors(targets[giver].last(), next);
         let mut poorer = by_load.iter().take_while(|(other, _)| other + 1 < load);
-        let found = poorer.find_map(|taker| Some((*taker, *offered().find(|(topic, _)| subscribes(taker.1, topic))?)));
+        let found = poorer.find_map(|taker| {
+            let pair = Some((giver, members[taker.1].0)).filter(|pair| !strangers.contains(pair))?;
+            let wanted = offered().find(|(topic, _)| subscriptions[pair.1].contains_key(topic));
+            strangers.extend(wanted.is_none().then_some(pair));
+            Some((*taker, *wanted?))
+        });
         if let Some(((takers_load, taker), partition)) = found {
             targets[giver].remove(&partition);
             targets[taker].insert(partition);

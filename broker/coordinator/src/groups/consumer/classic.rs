@@ -3,6 +3,8 @@
 //! To a classic member its epoch is the generation. It never leads: it is sent round by Heartbeat to join whenever it has a step to
 //! make, and SyncGroup gives it what it holds.
 
+use std::collections::BTreeSet;
+
 use bytes::Bytes;
 use kedge_metadata_state::image::TopicsImage;
 use kedge_protocol::{
@@ -20,7 +22,8 @@ use super::{
         group::{CONSUMER_PROTOCOL_TYPE, Group, GroupState, Member},
         records::group_record,
     },
-    ConsumerGroup, ConsumerMember, Holding, Partitions, Progress, Refusal, by_topic,
+    Beat, ConsumerGroup, ConsumerMember, Holding, Partitions, Progress, Refusal, by_topic,
+    heartbeat::SUBSCRIPTION_BYTES_MAX,
 };
 use crate::machine::{KeyedRecord, versioned};
 
@@ -36,10 +39,14 @@ fn with_ids<'a>(named: impl Iterator<Item = (&'a String, &'a Vec<i32>)>, topics:
     existing.flat_map(|(topic_id, numbers)| numbers.iter().map(move |number| (topic_id, *number))).collect()
 }
 
-/// What a classic member says of itself, and what it owns; none if its subscription is not a consumer's.
+/// What a classic member says of itself, and what it owns; none if its subscription is not a consumer's, or too large.
 fn read_member(member: Member, topics: &TopicsImage) -> Option<(ConsumerGroupMemberMetadataValue, Partitions)> {
     let (subscription, _) =
         decode_prefixed::<ConsumerProtocolSubscription>(member.protocols.first()?.1.clone()).ok()?;
+    let sizes = member.protocols.iter().map(|(name, metadata)| name.len() + metadata.len() + 3);
+    if sizes.chain(subscription.topics.iter().map(String::len)).sum::<usize>() > SUBSCRIPTION_BYTES_MAX {
+        return None;
+    }
     let protocols = member.protocols.into_iter().map(|(name, metadata)| ClassicProtocol { name, metadata });
     let classic = ClassicMemberMetadata {
         session_timeout_ms: member.session_timeout_ms,
@@ -66,24 +73,33 @@ impl ConsumerMember {
 
 impl Group {
     /// A member of the consumer protocol joins a classic group: the others stay, with what they hold.
-    pub(super) fn upgrade(&mut self, topics: &TopicsImage, turn: &mut Turn<'_>) -> Result<(), Refusal> {
+    pub(super) fn upgrade(&mut self, beat: &Beat<'_>, turn: &mut Turn<'_>) -> Result<(), Refusal> {
         let refusal = |why: &str| {
             Refusal(ErrorCode::GROUP_ID_NOT_FOUND, Some(format!("the group is a classic one with members, and {why}")))
         };
-        let mut group = ConsumerGroup::new(&self.group_id);
-        for (member_id, member) in &self.members {
+        let is_successor = beat.request.instance_id.as_ref().is_some_and(|it| self.static_member(it).is_some());
+        if self.members.len() >= turn.settings.consumer.max_size && !is_successor {
+            return Err(ErrorCode::GROUP_MAX_SIZE_REACHED.into());
+        }
+        let (mut group, topics) = (ConsumerGroup::new(&self.group_id), beat.topics);
+        // What a member was given counts before what another, in a rebalance, says that it owns.
+        let mut members: Vec<(&String, &Member)> = self.members.iter().collect();
+        members.sort_by_key(|(_, member)| member.assignment.is_empty());
+        for (member_id, member) in members {
             if !turn.settings.consumer.may_upgrade {
                 return Err(refusal("group.consumer.migration.policy keeps it so"));
             }
             let read = read_member(member.clone(), topics)
                 .filter(|_| self.protocol_type.as_deref() == Some(CONSUMER_PROTOCOL_TYPE));
-            let (metadata, mut assigned) = read.ok_or_else(|| refusal("they are no consumers"))?;
+            let (metadata, mut assigned) =
+                read.ok_or_else(|| refusal("they are no consumers, or subscribe too much"))?;
             if !member.assignment.is_empty() {
                 let given = decode_prefixed::<ConsumerProtocolAssignment>(member.assignment.clone()).ok();
                 let plain = given.filter(|(given, _)| given.user_data.as_ref().is_none_or(Bytes::is_empty));
                 let (given, _) = plain.ok_or_else(|| refusal("their assignor gives them data that would be lost"))?;
                 assigned = with_ids(given.assigned_partitions.iter().map(|it| (&it.topic, &it.partitions)), topics);
             }
+            assigned.retain(|partition| !group.holders.contains_key(partition));
             let (epoch, target) = (self.generation_id, assigned.clone());
             group.members.insert(member_id.clone(), ConsumerMember { metadata, target, ..Default::default() });
             group.hold(member_id, Holding { epoch, previous_epoch: epoch, assigned, ..Default::default() });
@@ -109,7 +125,9 @@ impl Group {
     pub(in super::super) fn downgrade(&mut self, turn: &mut Turn<'_>) -> Vec<KeyedRecord> {
         let group = self.consumer.take().expect("the caller has looked");
         let mut records = group.tombstones();
-        *self = self.take_offsets();
+        // Offsets expire as before, also if nobody joins after all.
+        let (protocol_type, state_timestamp_ms) = (self.protocol_type.take(), self.state_timestamp_ms);
+        *self = Group { protocol_type, state_timestamp_ms, ..self.take_offsets() };
         if group.members.is_empty() {
             return records;
         }
@@ -128,7 +146,6 @@ impl Group {
             let (assignment, joined_at) = (group.classic_assignment(member), self.joins_count);
             self.members.insert(member_id.clone(), Member { assignment, joined_at, ..Member::new(member_id, request) });
         }
-        self.protocol_type = Some(CONSUMER_PROTOCOL_TYPE.to_owned());
         self.protocol_name = self.elect_protocol();
         (self.generation_id, self.leader) = (group.assignment_epoch.max(1), self.members.keys().next().cloned());
         self.transition(GroupState::Stable, turn.wall_ms);
@@ -177,12 +194,11 @@ impl ConsumerGroup {
         let (now_ms, settings, topics) = (turn.now_ms, &turn.settings.consumer, std::mem::take(&mut request.topics));
         let (has_id, instance_id) = (!request.member_id.is_empty(), request.group_instance_id.clone());
         let member_id = if has_id { request.member_id.clone() } else { request.fresh_member_id.clone() };
-        let is_common = |name: &String| {
-            let mut others = self.members.iter().filter(|(id, member)| member.is_classic() && **id != member_id);
-            others.all(|(_, member)| member.protocols().any(|protocol| protocol.name == *name))
-        };
-        if request.protocol_type != CONSUMER_PROTOCOL_TYPE || !request.protocols.iter().any(|(name, _)| is_common(name))
-        {
+        let mut common: BTreeSet<&String> = request.protocols.iter().map(|(name, _)| name).collect();
+        for (_, other) in self.members.iter().filter(|(id, member)| member.is_classic() && **id != member_id) {
+            common = other.protocols().filter_map(|protocol| common.get(&protocol.name).copied()).collect();
+        }
+        if request.protocol_type != CONSUMER_PROTOCOL_TYPE || common.is_empty() {
             return Err(ErrorCode::INCONSISTENT_GROUP_PROTOCOL);
         }
         if !has_id && instance_id.is_none() && request.requires_known_member_id {

@@ -5,7 +5,7 @@ use kedge_protocol::ErrorCode;
 use super::{
     super::{
         core::{JoinReply, Reply, SyncReply, Then, Turn},
-        group::{CONSUMER_PROTOCOL_TYPE, Group, GroupState},
+        group::{CONSUMER_PROTOCOL_TYPE, Group},
         offsets::commit_error,
     },
     ConsumerGroup, ConsumerMember, Progress,
@@ -15,6 +15,8 @@ use crate::machine::{KeyedRecord, WaiterId};
 
 /// An event's records go into the log together up to about this size. A crash between two parts leaves a group that assigns anew.
 const WRITE_BYTES_MAX: usize = 256 << 10;
+/// While writes fail, the whole group is tried this often, however many members ask.
+const REWRITE_INTERVAL_MS: i64 = 1_000;
 
 /// Who waits for an event, and what for.
 pub(in super::super) type Answer = Option<(WaiterId, Reply)>;
@@ -27,11 +29,15 @@ impl Group {
         event: impl FnOnce(&mut ConsumerGroup, &mut Turn<'_>) -> Answer,
     ) {
         let group = self.consumer.as_mut().expect("the caller has looked");
-        if let Some(tombstones) = group.lost.take() {
+        if let Some(tombstones) = group.lost.take_if(|_| turn.now_ms >= group.rewrite_at_ms) {
+            group.rewrite_at_ms = turn.now_ms + REWRITE_INTERVAL_MS;
             group.unwritten = [tombstones, group.all_records()].concat();
         }
         let mut answer = event(group, turn);
-        if group.unwritten.is_empty() && group.writes_count > 0 && answer.is_some() {
+        if let Some(tombstones) = &mut group.lost {
+            tombstones.extend(group.unwritten.drain(..).filter(|record| record.value.is_none()));
+            answer = answer.map(|(waiter, reply)| (waiter, unwritten(reply, ErrorCode::NOT_ENOUGH_REPLICAS)));
+        } else if group.unwritten.is_empty() && group.writes_count > 0 && answer.is_some() {
             // Writes end in their order.
             group.store(Key::Epoch);
         }
@@ -40,7 +46,7 @@ impl Group {
         let is_downgraded = is_classic && turn.settings.consumer.may_downgrade && !records.is_empty();
         if is_downgraded {
             records.extend(self.downgrade(turn));
-        } else if state != self.state && self.state != GroupState::Dead {
+        } else if state != self.state {
             self.transition(state, turn.wall_ms);
         }
         while !records.is_empty() {
@@ -101,12 +107,14 @@ impl ConsumerGroup {
         None
     }
 
-    pub(in super::super) fn written(&mut self, tombstones: Vec<KeyedRecord>, is_written: bool) {
+    /// A write has ended; whether the log has it, and all before it.
+    pub(in super::super) fn written(&mut self, tombstones: Vec<KeyedRecord>, is_written: bool) -> bool {
         // It may be of the group that had this id before.
         self.writes_count = self.writes_count.saturating_sub(1);
         if !is_written {
             self.lost.get_or_insert_default().extend(tombstones);
         }
+        self.lost.is_none()
     }
 }
 

@@ -19,8 +19,8 @@ const JOIN_EPOCH: i32 = 0;
 const LEAVE_EPOCH: i32 = -1;
 /// Of a static member that stops, and whose successor is to get its partitions.
 const PAUSE_EPOCH: i32 = -2;
-/// Of the names that one member subscribes: its record has to fit a batch.
-const SUBSCRIPTION_BYTES_MAX: usize = 512 << 10;
+/// Of what one member subscribes: its record has to fit a batch.
+pub(super) const SUBSCRIPTION_BYTES_MAX: usize = 512 << 10;
 
 /// A heartbeat, and what is known of its sender.
 pub struct Beat<'a> {
@@ -105,7 +105,7 @@ impl Group {
         let found = match &self.consumer {
             _ if self.state == GroupState::Dead => Err(ErrorCode::COORDINATOR_NOT_AVAILABLE.into()),
             Some(_) => Ok(()),
-            None if beat.request.member_epoch == JOIN_EPOCH => self.upgrade(beat.topics, turn),
+            None if beat.request.member_epoch == JOIN_EPOCH => self.upgrade(&beat, turn),
             None => Err(ErrorCode::GROUP_ID_NOT_FOUND.into()),
         };
         match found {
@@ -141,6 +141,7 @@ impl ConsumerGroup {
 
         let known = self.members.get(member_id);
         let assigned_before = known.map(|member| member.holding.assigned.clone());
+        let known = known.filter(|_| epoch != JOIN_EPOCH);
         let mut metadata = known.map_or_else(|| ConsumerMember::default().metadata, |member| member.metadata.clone());
         (metadata.client_id, metadata.client_host) = (beat.client_id, beat.client_host);
         metadata.classic_member_metadata = None;

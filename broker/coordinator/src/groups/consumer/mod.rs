@@ -156,6 +156,8 @@ pub struct ConsumerGroup {
     writes_count: usize,
     /// A write failed: its tombstones.
     lost: Option<Vec<KeyedRecord>>,
+    /// Not before then is the group written anew.
+    rewrite_at_ms: i64,
 }
 
 impl ConsumerGroup {

@@ -4,7 +4,12 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use kedge_metadata_state::image::TopicsImage;
 use kedge_protocol::{Uuid, group_records::ConsumerGroupMemberMetadataValue};
-use regex_automata::{meta::Regex, util::syntax};
+use regex_automata::{
+    Anchored, Input,
+    dfa::{Automaton, StartKind, dense},
+    nfa::thompson,
+    util::syntax,
+};
 
 use super::{
     Assignor, ConsumerGroup, ConsumerMember,
@@ -16,6 +21,7 @@ use super::{
 const LOOK_INTERVAL_MS: i64 = 1_000;
 /// How long what a pattern matched holds while topics stay the same: rights may have changed. Kafka's default.
 const MATCHES_LAST_MS: i64 = 600_000;
+/// For each step of making an automaton of a pattern.
 const PATTERN_MEMORY_BYTES_MAX: usize = 1 << 20;
 
 /// The topics that a regular expression stands for.
@@ -27,18 +33,21 @@ pub(super) struct Matches {
     until_ms: i64,
 }
 
-/// What matches whole names, in time that grows with their length alone.
-pub(super) fn compile(pattern: &str) -> Result<Regex, String> {
-    let build = |pattern: &str| {
-        let config = Regex::config().nfa_size_limit(Some(PATTERN_MEMORY_BYTES_MAX));
-        let ascii = syntax::Config::new().unicode(false).utf8(false);
-        Regex::builder().configure(config).syntax(ascii).build(pattern).map_err(|error| {
-            error.syntax_error().map_or_else(|| "the regular expression is too large".to_owned(), ToString::to_string)
-        })
-    };
-    // By itself first: `a)|(b` would pass in brackets.
-    build(pattern)?;
-    build(&format!("^(?:{pattern})$"))
+/// What matches whole names, with one step for each letter: the coordinator's other groups wait meanwhile.
+pub(super) fn compile(pattern: &str) -> Result<impl Fn(&str) -> bool + use<>, String> {
+    let (ascii, limit) = (syntax::Config::new().unicode(false).utf8(false), Some(PATTERN_MEMORY_BYTES_MAX));
+    // By itself first: `a)|(b` would pass in brackets. The lines before the last quote it.
+    syntax::parse_with(pattern, &ascii)
+        .map_err(|error| error.to_string().lines().last().unwrap_or_default().to_owned())?;
+    let automaton = dense::Builder::new()
+        .configure(
+            dense::Config::new().start_kind(StartKind::Anchored).dfa_size_limit(limit).determinize_size_limit(limit),
+        )
+        .thompson(thompson::Config::new().utf8(false).nfa_size_limit(limit))
+        .syntax(ascii)
+        .build(&format!("(?:{pattern})$"))
+        .map_err(|_| "the regular expression needs more than 1 MiB")?;
+    Ok(move |name: &str| matches!(automaton.try_search_fwd(&Input::new(name).anchored(Anchored::Yes)), Ok(Some(_))))
 }
 
 fn pattern_of(member: &ConsumerMember) -> Option<&String> {
@@ -85,7 +94,7 @@ impl ConsumerGroup {
                 continue;
             }
             let regex = compile(pattern);
-            let is_match = |name: &&String| regex.as_ref().is_ok_and(|regex| regex.is_match(*name)) && may_see(name);
+            let is_match = |name: &&String| regex.as_ref().is_ok_and(|is_match| is_match(name)) && may_see(name);
             let names: BTreeSet<String> = topics.by_name.keys().filter(is_match).cloned().collect();
             if known.is_none_or(|known| known.names != names) {
                 differ |= known.is_some();
@@ -170,5 +179,20 @@ impl ConsumerGroup {
         }
         self.assignment_epoch = self.epoch;
         self.store(Key::AssignmentEpoch);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_pattern_matches_whole_names_or_is_refused_in_a_line() {
+        let is_match = compile(r"(^a\w*)|b|bc").unwrap();
+        assert_eq!(["a", "a_1", "a-1", "b", "bc", "cb"].map(is_match), [true, true, false, true, true, false]);
+        let names: Vec<String> = (0..100).map(|number| format!("{number}-the-events-of-some-service")).collect();
+        assert!(compile(&names.join("|")).unwrap()(&names[42]));
+        assert_eq!(compile("a)|(b").err().unwrap(), "error: unopened group");
+        assert_eq!(compile(".*[a-m].{30}").err().unwrap(), "the regular expression needs more than 1 MiB");
     }
 }

@@ -21,8 +21,8 @@ use kedge_protocol::{
 
 use super::{
     super::{
-        consumer::{Beat, Refusal},
-        core::{Core, Effect, JoinRequest, Reply, SyncRequest, Then},
+        consumer::{Beat, ConsumerSettings, Refusal},
+        core::{Core, Effect, JoinRequest, Reply, Settings, SyncRequest, Then},
         group::GroupState,
         records::Loader,
     },
@@ -242,6 +242,14 @@ impl World {
         }
     }
 
+    /// A step, and its answer.
+    fn call(&mut self, index: usize) {
+        self.step(index);
+        self.settle();
+        self.end_writes(Ok(0));
+        self.settle();
+    }
+
     fn pass(&mut self, time_ms: i64) {
         self.now_ms += time_ms;
         self.core.tick(self.now_ms);
@@ -288,9 +296,7 @@ fn no_partition_is_read_by_two_and_each_finds_its_reader() {
         }
         world.loses_answers = false;
         for round in 0..150 * CLIENTS {
-            world.step(round % CLIENTS);
-            world.settle();
-            world.end_writes(Ok(0));
+            world.call(round % CLIENTS);
             world.pass(200);
             world.settle();
         }
@@ -306,30 +312,57 @@ fn no_partition_is_read_by_two_and_each_finds_its_reader() {
 #[test]
 fn who_keeps_what_it_is_to_give_up_is_fenced_and_a_deleted_group_leaves_nothing() {
     let mut world = World::new();
-    let beat = |world: &mut World, index: usize| {
-        world.step(index);
-        world.settle();
-        world.end_writes(Ok(0));
-        world.settle();
-    };
     for index in [2, 3] {
         world.toggle(index, false);
-        beat(&mut world, index);
+        world.call(index);
     }
     for _ in 0..59 {
         world.clients[2].owned = (0..6).collect();
-        beat(&mut world, 2);
+        world.call(2);
         world.pass(5_000);
-        beat(&mut world, 3);
+        world.call(3);
         assert!(world.clients[3].owned.is_empty());
     }
     world.clients[2] = Client::default();
     world.pass(5_000);
-    beat(&mut world, 3);
+    world.call(3);
     assert_eq!(world.clients[3].owned.len(), 6);
     world.pass(45_000);
     world.core.expire(world.now_ms);
-    beat(&mut world, 0);
+    world.call(0);
     let last: BTreeMap<_, _> = world.log.iter().map(|record| (&record.key, &record.value)).collect();
     assert!(last.values().all(|value| value.is_none()) && world.core.count() == 0, "{last:?}");
+}
+
+#[test]
+fn a_full_classic_group_is_left_as_it_is() {
+    let mut world = World::new();
+    let consumer = ConsumerSettings { max_size: 1, ..settings().consumer };
+    world.core = Core::new(Settings { initial_rebalance_delay_ms: 0, consumer, ..settings() });
+    world.toggle(2, true);
+    (0..3).for_each(|_| world.call(2));
+    world.toggle(3, false);
+    world.step(3);
+    let refusal = Reply::Beat(Err(ErrorCode::GROUP_MAX_SIZE_REACHED.into()));
+    assert_eq!(world.core.take_effects(), [Effect::Reply(WaiterId(3), refusal)]);
+    assert_eq!(world.core.describe("g").unwrap().state, GroupState::Stable);
+}
+
+#[test]
+fn while_writes_fail_the_group_is_written_once_a_second() {
+    let mut world = World::new();
+    world.toggle(2, false);
+    let tries = (0..100).filter(|_| {
+        world.step(2);
+        world.settle();
+        let is_tried = !world.writes.is_empty();
+        world.end_writes(Err(ErrorCode::NOT_ENOUGH_REPLICAS));
+        world.settle();
+        world.pass(100);
+        is_tried
+    });
+    assert_eq!((tries.count(), world.owned().len()), (11, 0));
+    world.pass(1_000);
+    world.call(2);
+    assert_eq!((world.owned().len(), world.loaded(true).describe("g")), (6, world.core.describe("g")));
 }

@@ -176,7 +176,9 @@ fn through_the_move_and_back_and_the_death_of_coordinators() {
     applications.kill_and_start();
     dying.restart();
     all_in_sync(&bootstrap);
-    subject.finalize();
+    // Refused until that broker follows the quorum again.
+    eventually(SOON, "the order to finalize is taken", || subject.try_order("finalize")).unwrap();
+    subject.wait_for_state(&["final"], SOON, |_| ());
     subject.stop_zookeeper();
     applications.go_on();
 

@@ -1,7 +1,8 @@
 //! `kedge topics`: Kafka 3.9's `kafka-topics.sh`.
 //!
 //! Unlike there, several topics are described in the order of their names, and a topic's configs in the order of theirs; Apache
-//! prints both in the order of a Java hash table. Eligible leader replicas are `N/A`, as with any broker that does not serve them.
+//! prints both in the order of a Java hash table. Eligible leader replicas, which came with Kafka 4, are not asked for: they are empty
+//! where Apache's tool would ask, and `N/A` elsewhere.
 
 use std::{collections::BTreeMap, io::Write};
 
@@ -10,7 +11,7 @@ use kedge_protocol::{
     ErrorCode,
     messages::{
         CreatePartitionsRequest, CreateTopicsRequest, DeleteTopicsRequest, DescribeConfigsRequest,
-        ListPartitionReassignmentsRequest,
+        DescribeTopicPartitionsRequest, ListPartitionReassignmentsRequest,
         create_partitions_request::{CreatePartitionsAssignment, CreatePartitionsTopic},
         create_topics_request::{CreatableReplicaAssignment, CreatableTopic, CreatableTopicConfig},
         delete_topics_request::DeleteTopicState,
@@ -456,7 +457,9 @@ async fn describe(args: &TopicsArgs, client: &mut AdminClient, text: &mut String
     let configs = topic_configs(client, &topics).await?;
     let reassignments = reassignments(client).await?;
     let live: Vec<i32> = metadata.brokers.iter().map(|broker| broker.node_id).collect();
-    let view = View { report: args.report, live: &live, reassignments: &reassignments };
+    let has_elr = args.topic_id.is_none() && client.is_served::<DescribeTopicPartitionsRequest>(Target::Any).await?;
+    let view =
+        View { report: args.report, live: &live, reassignments: &reassignments, elr: if has_elr { "" } else { "N/A" } };
     for topic in &topics {
         let name = topic.name.as_deref().unwrap_or_default();
         let configs = configs.get(name).map(Vec::as_slice).unwrap_or_default();

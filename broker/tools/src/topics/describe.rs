@@ -20,6 +20,8 @@ pub(super) struct View<'a> {
     /// Ids of live brokers.
     pub(super) live: &'a [i32],
     pub(super) reassignments: &'a Reassignments,
+    /// What stands for eligible leader replicas.
+    pub(super) elr: &'a str,
 }
 
 /// A topic and its configs.
@@ -117,11 +119,12 @@ impl Description<'_> {
             format!("\tAdding Replicas: {adding}\tRemoving Replicas: {removing}")
         });
         format!(
-            "\tTopic: {}\tPartition: {}\tLeader: {leader}\tReplicas: {}\tIsr: {}{moving}\tElr: N/A\tLastKnownElr: N/A\n",
+            "\tTopic: {}\tPartition: {}\tLeader: {leader}\tReplicas: {}\tIsr: {}{moving}\tElr: {elr}\tLastKnownElr: {elr}\n",
             self.name(),
             partition.partition_index,
             joined(&partition.replica_nodes),
             joined(&partition.isr_nodes),
+            elr = view.elr,
         )
     }
 }

@@ -13,6 +13,8 @@ from confluent_kafka import Consumer, KafkaError, KafkaException, Producer, Topi
 what, bootstrap, topic = sys.argv[1:4]
 PARTITIONS = range(3)
 PATIENCE = 50
+# For a call within a transaction. One that takes longer costs the producer its place, as in Kafka Streams.
+CALL_PATIENCE = 20
 common = {"bootstrap.servers": bootstrap, "log_level": 2}
 consumer = Consumer(
     {**common, "group.id": topic, "isolation.level": "read_committed", "enable.auto.commit": False, "enable.partition.eof": True}
@@ -40,24 +42,27 @@ def start():
 
 def count():
     producer, number = start()
+    # Closing a producer that hangs may hang too.
+    given_up = []
     while True:
         try:
             producer.begin_transaction()
             for partition in PARTITIONS:
                 producer.produce(topic, str(number), partition=partition)
             offsets = [TopicPartition(topic, 0, number + 1)]
-            patiently(lambda: producer.send_offsets_to_transaction(offsets, consumer.consumer_group_metadata(), PATIENCE))
-            producer.flush(PATIENCE)
+            producer.send_offsets_to_transaction(offsets, consumer.consumer_group_metadata(), CALL_PATIENCE)
+            producer.flush(CALL_PATIENCE)
             # Whatever befalls a broker most likely finds a transaction open.
             time.sleep(0.05)
             if random.random() < 0.2:
-                patiently(lambda: producer.abort_transaction(PATIENCE))
+                producer.abort_transaction(CALL_PATIENCE)
                 continue
-            patiently(lambda: producer.commit_transaction(PATIENCE))
+            producer.commit_transaction(CALL_PATIENCE)
             print("committed", number)
             number += 1
         except KafkaException as failure:
             print("starts again:", failure)
+            given_up.append(producer)
             producer, number = start()
 
 

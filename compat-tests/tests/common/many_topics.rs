@@ -6,7 +6,7 @@ use std::{
     time::Duration,
 };
 
-use kedge_real_parts::{Python, TestSite};
+use kedge_real_parts::{Python, TestSite, eventually};
 
 const DEADLINE: Duration = Duration::from_secs(180);
 
@@ -39,7 +39,13 @@ pub fn set_broker_config(site: &TestSite, bootstrap: &str, key: &str, value: &st
 
 /// Every partition with its replicas and every config that somebody set, a line each, as clients see them.
 pub fn dump(site: &TestSite, bootstrap: &str) -> BTreeSet<String> {
-    run(site, &["dump", bootstrap]).lines().map(str::to_owned).collect()
+    // The load's groups may just have caused their topic: on ZooKeeper a broker hears of its configs by another way.
+    let is_whole =
+        |text: &String| text.contains("partition __consumer_offsets-") == text.contains("TOPIC __consumer_offsets ");
+    let text = eventually(DEADLINE, "the configs of __consumer_offsets", || {
+        Some(run(site, &["dump", bootstrap])).filter(is_whole)
+    });
+    text.unwrap().lines().map(str::to_owned).collect()
 }
 
 /// Lines that are only on one side.

@@ -117,6 +117,23 @@ async fn an_order_that_needs_zookeeper_is_refused_while_it_does_not_answer() {
     assert!(matches!(world.order(Order::Finalize).await, NodeReply::Done { .. }));
 }
 
+/// The look of a second before counted, though the whole copy had been made since.
+#[tokio::test(start_paused = true)]
+async fn a_zookeeper_that_has_answered_since_is_not_called_silent() {
+    let world = World::at_level(MetadataVersion::LATEST).await;
+    world.until("prepared").await;
+    world.shared.zookeeper.set_available(false);
+    while world.leader().status().zookeeper_silence.is_none() {
+        tokio::time::sleep(Duration::from_millis(10)).await;
+    }
+    world.shared.zookeeper.set_available(true);
+    let reply = world.order(Order::Start { without_brokers: [].into() }).await;
+    assert!(matches!(reply, NodeReply::Done { .. }), "{reply:?}");
+    world.until("dual").await;
+    let reply = world.order(Order::Rollback(RollbackOrder { accept_loss: true, ..Default::default() })).await;
+    assert!(matches!(reply, NodeReply::Done { .. }), "{reply:?}");
+}
+
 /// It goes right after the order: nobody waits for it long, and the order is answered by what became of it.
 #[tokio::test(start_paused = true)]
 async fn a_freeze_is_short_when_zookeeper_goes_in_it() {

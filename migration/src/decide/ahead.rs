@@ -110,14 +110,14 @@ impl Driver {
         self.fleet = fleet;
     }
 
-    /// A work that failed has waited in vain since it was given.
+    /// A work that failed has waited in vain since it was given. One that was done is newer than the last look.
     pub(super) fn heard_of_zookeeper(&mut self, is_fault: bool) {
         match is_fault {
             true => {
                 self.setbacks += 1;
                 self.silent_since = self.silent_since.or(Some(self.zk_work_since));
             }
-            false => self.silent_since = None,
+            false => (self.silent_since, self.fleet.zookeeper_silence) = (None, None),
         }
     }
 

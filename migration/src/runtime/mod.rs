@@ -360,6 +360,8 @@ impl MigrationRuntime {
                         true => board.faults.quorum += 1,
                         false => board.faults.zookeeper += 1,
                     }
+                } else if !done.is_for_the_log {
+                    self.zookeeper_silence = None;
                 }
                 if let Reply::Listed(Ok(listing)) = &reply {
                     let topics = &listing.tree.topics.by_id;

@@ -86,7 +86,8 @@ def produce(bootstrap, topics, name, rate):
     producer = confluent_kafka.Producer(
         common(bootstrap, name)
         | {
-            "enable.idempotence": True,
+            # A client that does not ask for versions stands for one of before 0.10.2, which has none.
+            "enable.idempotence": settings.get("api.version.request", True),
             "acks": "all",
             # With more, a leader that moves lets it take an out-of-order answer for a broken sequence, raise its epoch and send
             # again what was written (confluentinc/librdkafka#4953).

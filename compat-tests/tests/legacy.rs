@@ -1,4 +1,4 @@
-//! `docs/legacy.md`, run as it is written, from its first block to its last. Kedge takes the place of one of two Apache 3.9.2 brokers, on
+//! `docs/legacy.md`, run as it is written, from its first block to its last. Kedge takes the place of one of two Apache 2.0.0 brokers, on
 //! its file and its log directory, and gives it back, under load; then the same with a node on KRaft that is alone (`run=one-node`).
 //! After a block with `stop=apache` the test waits for Apache's end, as the page's reader does.
 
@@ -16,7 +16,7 @@ use common::{
     topics::wait_for_full_isr,
 };
 use kedge_real_parts::{
-    JavaTool, KafkaConfig, TEST_CLUSTER_ID, TestSite, ZooKeeperEnsemble, ZooKeeperVersion, eventually,
+    ClassPath, JavaTool, KafkaConfig, TEST_CLUSTER_ID, TestSite, ZooKeeperEnsemble, ZooKeeperVersion, eventually,
 };
 use tree::Tree;
 
@@ -29,14 +29,14 @@ const APACHE_ON_KRAFT: &str = "/opt/kafka";
 struct ApacheTree(PathBuf);
 
 impl ApacheTree {
-    fn unpack(site: &TestSite) -> ApacheTree {
+    fn unpack(site: &TestSite, version: ClassPath) -> ApacheTree {
         let tree = ApacheTree(site.unique_directory("kafka").unwrap());
         for directory in ["bin", "config/kraft", "logs"] {
             std::fs::create_dir_all(tree.0.join(directory)).unwrap();
         }
         // The log directory is Kafka's own `logs`, as in the tutorials: it holds such files too.
         std::fs::write(tree.0.join("logs/server.log"), "a line\n").unwrap();
-        let java = JavaTool::new(site, "kafka.Kafka").command().unwrap();
+        let java = JavaTool::new(site, "kafka.Kafka").of_version(version).command().unwrap();
         let words = std::iter::once(java.get_program()).chain(java.get_args());
         let java: String = words.map(|word| format!("'{}' ", word.display())).collect();
         for (name, text) in [
@@ -72,14 +72,14 @@ impl Drop for ApacheTree {
 #[test]
 fn a_kedge_broker_comes_into_an_old_cluster_and_goes_again() {
     let site = TestSite::new("legacy").unwrap();
-    let zookeeper = ZooKeeperEnsemble::start(&site, 1, ZooKeeperVersion::V3_9_5).unwrap();
+    let zookeeper = ZooKeeperEnsemble::start(&site, 1, ZooKeeperVersion::V3_4_14).unwrap();
     let connect = zookeeper.connect_string("");
     // Two nodes on one machine cannot share the port of the metrics page; the rest is for a small and quick cluster.
     let more = broker_properties(2).with("kedge.admin.listen", "").with("group.initial.rebalance.delay.ms", 0);
     let first = KafkaConfig::zookeeper_broker(&site, 1, &connect).unwrap();
-    let first = with_all(first, &more).start().unwrap();
+    let first = with_all(first, &more).with_version(ClassPath::Kafka2_0_0).start().unwrap();
 
-    let (tree, apache) = (Tree::build(&site), ApacheTree::unpack(&site));
+    let (tree, apache) = (Tree::build(&site), ApacheTree::unpack(&site, ClassPath::Kafka2_0_0));
     let mut page = Page::read(&site, "legacy.md");
     page.names = vec![
         ("zk1:2181,zk2:2181,zk3:2181".to_owned(), connect),
@@ -113,7 +113,7 @@ fn a_kedge_broker_comes_into_an_old_cluster_and_goes_again() {
 #[test]
 fn a_node_on_kraft_that_is_alone_changes_hands_and_back() {
     let site = TestSite::new("legacy_kraft").unwrap();
-    let (tree, apache) = (Tree::build(&site), ApacheTree::unpack(&site));
+    let (tree, apache) = (Tree::build(&site), ApacheTree::unpack(&site, ClassPath::Kafka3_9_2));
     let config = KafkaConfig::kraft_combined(&site, 1).unwrap().with("kedge.admin.listen", "");
     let config = config.format_storage(TEST_CLUSTER_ID).unwrap();
     config.properties().write(&apache.0.join("config/kraft/server.properties")).unwrap();

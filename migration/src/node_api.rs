@@ -24,6 +24,8 @@ use crate::{
 pub enum NodeRequest {
     /// Any node: who it is.
     Describe,
+    /// A broker: who speaks versions that Apache Kafka 4 has dropped.
+    Census,
     /// Any node of a move: log in to others as it would then, and say who does not let it.
     Try(Ways),
     /// A ZooKeeper-mode broker: learn the voters, register with the quorum, follow a move.
@@ -61,9 +63,10 @@ impl NodeRequest {
                 &[Operation::ClusterAction, Operation::Describe]
             }
             NodeRequest::TakeOver { .. } | NodeRequest::Try(_) => &[Operation::ClusterAction],
-            NodeRequest::Status | NodeRequest::Verify | NodeRequest::Balance(Ask::Status | Ask::Plan { .. }) => {
-                &[Operation::Describe]
-            }
+            NodeRequest::Status
+            | NodeRequest::Verify
+            | NodeRequest::Census
+            | NodeRequest::Balance(Ask::Status | Ask::Plan { .. }) => &[Operation::Describe],
             // What an order would do is as much as its problems say of every node.
             NodeRequest::Arm(_)
             | NodeRequest::Order { .. }
@@ -74,6 +77,21 @@ impl NodeRequest {
 
 /// What a broker answers [`NodeRequest::Arm`] if it changed nothing.
 pub const ARMED_ALREADY: &str = "armed already";
+
+/// A client that speaks versions which Apache Kafka 4 has dropped.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct OldClient {
+    /// What it calls itself.
+    pub client_id: String,
+    /// Its host.
+    pub address: String,
+    /// Its library, if it has said: they do from Kafka 2.4 on.
+    pub software: Option<String>,
+    /// The lowest version of each such API, by Kafka's name of it.
+    pub lowest_versions: BTreeMap<String, i16>,
+    /// When it last sent one, in milliseconds since 1970.
+    pub last_seen_ms: i64,
+}
 
 /// What a broker must know to follow a move.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -111,6 +129,11 @@ impl Ways {
 pub enum NodeReply {
     /// To [`NodeRequest::Describe`].
     Described(Box<NodeDescription>),
+    /// To [`NodeRequest::Census`].
+    Census {
+        /// Those that it has heard since its start.
+        clients: Vec<OldClient>,
+    },
     /// To [`NodeRequest::Try`].
     Tried {
         /// Those who do not let it in.

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use async_trait::async_trait;
 use bytes::Bytes;
-use kedge_metadata_state::TopicIdPartition;
+use kedge_metadata_state::{TopicIdPartition, floor::Release};
 use kedge_protocol::ErrorCode;
 use kedge_replica::{AppendOrigin, Guard, ReplicaManager};
 
@@ -30,6 +30,9 @@ pub trait InternalLog: Send + Sync + std::fmt::Debug {
 
     /// Whether metadata names this broker as the leader of a partition.
     fn is_to_lead(&self, topic: &str, partition: i32) -> bool;
+
+    /// The oldest Apache Kafka that may have to read it.
+    fn floor(&self) -> Release;
 }
 
 #[async_trait]
@@ -55,5 +58,9 @@ impl InternalLog for ReplicaManager {
 
     fn is_to_lead(&self, topic: &str, partition: i32) -> bool {
         self.is_to_lead(topic, partition)
+    }
+
+    fn floor(&self) -> Release {
+        self.floor()
     }
 }

@@ -2,12 +2,10 @@
 //! finished writes go in; answers, and records to write, come out. Pure; time is an argument.
 
 use bytes::Bytes;
+use kedge_metadata_state::floor::Release;
 use kedge_protocol::{
     ErrorCode,
-    batch::{
-        BatchBuilder, BatchError, BatchHeader, BatchIter, BatchView, Compression, ControlType, NO_SEQUENCE, RecordIter,
-        RecordView, decompress,
-    },
+    batch::{BatchBuilder, BatchError, BatchHeader, BatchIter, BatchView, ControlType, NO_SEQUENCE, RecordView},
     group_records::encode_versioned,
     wire::{DecodeError, Decoder, Message},
 };
@@ -144,6 +142,9 @@ pub trait Machine: Sized + Send + 'static {
     /// carries the time of day.
     fn set_wall_ms(&mut self, now_ms: i64, wall_ms: i64);
 
+    /// Says which Apache Kafka may have to read what is written from now on.
+    fn set_floor(&mut self, _floor: Release) {}
+
     /// When [`Machine::tick`] is due.
     fn next_deadline_ms(&self) -> Option<i64>;
 
@@ -182,7 +183,7 @@ impl<L: Loaded> Loader<L> {
     /// Takes in whole batches; what does not parse is skipped and told.
     pub fn load(&mut self, batches: &Bytes) -> Vec<String> {
         let mut skipped = Vec::new();
-        for batch in BatchIter::new(batches) {
+        for batch in BatchIter::of_any_format(batches) {
             let base_offset = self.next_offset;
             let result = batch.and_then(|batch| {
                 self.next_offset = batch.header.last_offset() + 1;
@@ -196,11 +197,7 @@ impl<L: Loaded> Loader<L> {
     }
 
     fn load_batch(&mut self, batch: &BatchView<'_>, skipped: &mut Vec<String>) -> Result<(), BatchError> {
-        let body = match batch.header.compression() {
-            Compression::None => None,
-            compression => Some(decompress(compression, batch.body(), DECOMPRESSED_LIMIT_BYTES)?),
-        };
-        for record in RecordIter::new(batch.header, body.as_deref().unwrap_or(batch.body())) {
+        for record in batch.unpack(DECOMPRESSED_LIMIT_BYTES)?.records() {
             let record = record?;
             if let Err(error) = self.loaded.take(&batch.header, &record) {
                 skipped.push(format!("record at offset {}: {error}", record.record_offset));

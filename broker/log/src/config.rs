@@ -43,6 +43,8 @@ pub struct LogConfig {
     pub max_message_bytes: u32,
     /// `compression.type`; none is `producer`.
     pub compression: Option<Compression>,
+    /// `message.downconversion.enable`.
+    pub message_downconversion_enable: bool,
     /// `message.timestamp.type`.
     pub message_timestamp_type: TimestampType,
     /// `message.timestamp.before.max.ms`.
@@ -71,6 +73,7 @@ impl Default for LogConfig {
             file_delete_delay_ms: 60_000,
             max_message_bytes: 1_048_588,
             compression: None,
+            message_downconversion_enable: true,
             message_timestamp_type: TimestampType::CreateTime,
             message_timestamp_before_max_ms: i64::MAX,
             message_timestamp_after_max_ms: i64::MAX,
@@ -107,6 +110,7 @@ impl LogConfig {
             "file.delete.delay.ms" => self.file_delete_delay_ms = known.at_least(0)?,
             "max.message.bytes" => self.max_message_bytes = known.at_least(0)?,
             "compression.type" => self.compression = known.compression()?,
+            "message.downconversion.enable" => self.message_downconversion_enable = known.boolean()?,
             "message.timestamp.type" => self.message_timestamp_type = known.timestamp_type()?,
             "message.timestamp.before.max.ms" => self.message_timestamp_before_max_ms = known.at_least(0)?,
             "message.timestamp.after.max.ms" => self.message_timestamp_after_max_ms = known.at_least(0)?,
@@ -132,6 +136,10 @@ struct ConfigValue<'a> {
 }
 
 impl ConfigValue<'_> {
+    fn boolean(&self) -> Result<bool> {
+        self.value.to_ascii_lowercase().parse().map_err(|_| self.invalid("true or false"))
+    }
+
     fn invalid(&self, what: &'static str) -> LogError {
         LogError::InvalidConfig { key: self.key.to_owned(), value: self.value.to_owned(), what }
     }

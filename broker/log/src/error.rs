@@ -38,22 +38,6 @@ pub enum LogError {
         /// What is wrong there.
         source: BatchError,
     },
-    /// A message of format v0 or v1: good data of a time before this one, never to be cut.
-    #[error(
-        "{} holds messages of format v{magic} at byte {position}; Kedge reads v2, the format since Apache Kafka 0.11, and has changed \
-         nothing here. Start Apache Kafka on this directory again, let it write v2 (log.message.format.version and the topics' \
-         message.format.version at 0.11.0 or later), and come back when retention has deleted what is older; copy a compacted topic \
-         to a new one",
-        path.display()
-    )]
-    OldFormat {
-        /// The file.
-        path: PathBuf,
-        /// Where, in bytes.
-        position: u64,
-        /// 0 or 1.
-        magic: i8,
-    },
     /// A fetch or lookup outside `log_start_offset..=log_end_offset`.
     #[error("offset {requested_offset} is outside {log_start_offset}..={log_end_offset}")]
     OffsetOutOfRange {
@@ -158,7 +142,6 @@ impl LogError {
                 ErrorCode::KAFKA_STORAGE_ERROR
             }
             LogError::Corrupt { .. } | LogError::ReplicatedBatch(_) => ErrorCode::CORRUPT_MESSAGE,
-            LogError::OldFormat { .. } => ErrorCode::UNSUPPORTED_FOR_MESSAGE_FORMAT,
             LogError::OffsetOutOfRange { .. } => ErrorCode::OFFSET_OUT_OF_RANGE,
             LogError::Produce(error) => error.error_code(),
             LogError::Producer(error) => error.error_code(),

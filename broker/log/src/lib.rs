@@ -21,8 +21,11 @@
 //! - Call the passes: `retention_pass` (5 min), `flush_pass`, `idle_pass`, `deletion_pass` (1 s), the three `checkpoint_…` (60 s; high
 //!   watermarks 5 s), and `shutdown_clean` last.
 //!
+//! # Formats v0 and v1
+//! Such messages are read, served and replicated as they are. What the cleaner writes anew is of format v2.
+//!
 //! # What is absent
-//! Message formats v0 and v1 (a start on them is refused, and they are never cut), tiered storage.
+//! Tiered storage.
 
 pub mod checkpoint;
 mod cleaner;

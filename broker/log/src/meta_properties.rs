@@ -12,6 +12,9 @@ use crate::files::{FileSystem, write_atomically};
 /// Name of the file.
 pub const META_PROPERTIES: &str = "meta.properties";
 
+/// How the line of the directory id begins, and how it does where Kafka must take it for a comment.
+const DIRECTORY_ID: [&str; 2] = ["\ndirectory.id=", "\n#kedge.directory.id="];
+
 /// The content of a `meta.properties`.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct MetaProperties {
@@ -30,7 +33,7 @@ impl MetaProperties {
     pub fn read(file_system: &dyn FileSystem, log_dir: &Path) -> Result<Option<MetaProperties>> {
         let path = log_dir.join(META_PROPERTIES);
         let Some(text) = read_optional(file_system, &path)? else { return Ok(None) };
-        let properties = parse_properties(&text);
+        let properties = parse_properties(&text.replace(DIRECTORY_ID[1], DIRECTORY_ID[0]));
         MetaProperties::from_properties(&properties).map(Some).map_err(|what| LogError::invalid_file(&path, what))
     }
 
@@ -84,6 +87,12 @@ impl MetaProperties {
     /// Writes the file of a log directory.
     pub fn write(&self, file_system: &dyn FileSystem, log_dir: &Path) -> Result<()> {
         write_atomically(file_system, &log_dir.join(META_PROPERTIES), self.to_text().as_bytes())
+    }
+
+    /// The same, with a directory id that Kedge alone reads.
+    pub(crate) fn write_hiding_directory_id(&self, file_system: &dyn FileSystem, log_dir: &Path) -> Result<()> {
+        let text = self.to_text().replace(DIRECTORY_ID[0], DIRECTORY_ID[1]);
+        write_atomically(file_system, &log_dir.join(META_PROPERTIES), text.as_bytes())
     }
 }
 

@@ -44,9 +44,12 @@ pub(crate) enum DirectoryKind {
     Stray,
     /// `….<32 hex>-future`: a replica being moved between log directories.
     Future(TopicPartition),
-    /// The metadata log and the tiered-storage cache: not ours to load.
+    /// The metadata log, the tiered-storage cache and [`STRAYS`]: not ours to load.
     Foreign,
 }
+
+/// Holds strays where Kafka must not see them: it takes this for a partition, and passes over the directories in one.
+pub(crate) const STRAYS: &str = "__kedge_strays-0";
 
 /// File name limit of every file system Kafka runs on, in bytes.
 const NAME_BYTES_MAX: usize = 255;
@@ -55,7 +58,7 @@ const UNIQUE_BYTES: usize = 33;
 
 /// What the directory `name` is; None if it is nothing Kafka makes.
 pub(crate) fn directory_kind(name: &str) -> Option<DirectoryKind> {
-    if name == "__cluster_metadata-0" || name == "remote-log-index-cache" {
+    if ["__cluster_metadata-0", "remote-log-index-cache", STRAYS].contains(&name) {
         return Some(DirectoryKind::Foreign);
     }
     for suffix in ["-delete", "-stray", "-future"] {

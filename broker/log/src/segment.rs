@@ -6,7 +6,7 @@ use std::collections::VecDeque;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
-use kedge_protocol::batch::{BatchError, BatchHeader, validate_crc};
+use kedge_protocol::batch::{BatchError, BatchHeader, BatchView};
 
 use crate::config::LogConfig;
 use crate::error::{LogError, Result};
@@ -439,7 +439,7 @@ impl Segment {
     }
 
     fn check(&self, header: &BatchHeader, bytes: &[u8], next_offset: i64) -> std::result::Result<(), BatchError> {
-        validate_crc(bytes)?;
+        BatchView { header: *header, position: 0, bytes }.validate_crc()?;
         if header.base_offset < next_offset || self.relative(header.last_offset()).is_none() {
             return Err(BatchError::InvalidField { field: "baseOffset", value: header.base_offset });
         }

@@ -309,6 +309,7 @@ impl Connection {
             refusals: self.shared.census.refusals.clone(),
             payer: Some(self.payer.clone()),
         };
+        self.shared.census.old_clients.note(&context);
         // An API that is not served gets no row of its own: a peer could name any number of them.
         let is_served = self.shared.apis.serves_any_version(context.api_key);
         let times = is_served.then(|| self.shared.requests.api(context.api_key));

@@ -79,8 +79,6 @@ struct ApiEntry {
     /// Private APIs between Kedge nodes are listed to these alone.
     listed: bool,
     handler: Handler,
-    /// Older versions that are answered by an error alone, and not listed.
-    refused: Option<(RangeInclusive<i16>, Handler)>,
 }
 
 /// Features for ApiVersions v3+: supported ranges, finalized levels and their epoch (−1 while unknown).
@@ -183,21 +181,9 @@ impl ApiTable {
             R::MIN_VERSION,
             R::MAX_VERSION
         );
-        let entry = ApiEntry { versions, listed, handler: handler_of::<R, F, Fut>(handler), refused: None };
+        let entry = ApiEntry { versions, listed, handler: handler_of::<R, F, Fut>(handler) };
         let replaced = self.entries.insert(R::KEY.0, entry);
         assert!(replaced.is_none(), "{} is served twice", R::NAME);
-    }
-
-    /// Answers versions of a served API by an error that such clients understand; without it their connections would just end. They
-    /// are not listed, and the log names who asks.
-    pub fn refuse<R>(&mut self, versions: RangeInclusive<i16>, refusal: fn(R) -> R::Response)
-    where
-        R: Request + Send + 'static,
-        R::Response: Send + 'static,
-    {
-        let entry = self.entries.get_mut(&R::KEY.0).expect("a served API");
-        let answer = move |_, request| std::future::ready(refusal(request).into());
-        entry.refused = Some((versions, handler_of::<R, _, _>(answer)));
     }
 
     /// Serves a private exchange between Kedge nodes under an API key that ApiVersions lists to [`KEDGE_SOFTWARE`] alone: raw bytes in
@@ -237,7 +223,7 @@ impl ApiTable {
                 }
             })
         });
-        self.entries.insert(key.0, ApiEntry { versions: 0..=0, listed: false, handler, refused: None });
+        self.entries.insert(key.0, ApiEntry { versions: 0..=0, listed: false, handler });
     }
 
     /// Whether a version of an API is served.
@@ -269,16 +255,13 @@ impl ApiTable {
         }
         match self.entry(context.api_key) {
             Some(entry) if entry.versions.contains(&context.api_version) => (entry.handler)(context, input).await,
-            Some(ApiEntry { versions, refused, .. }) => {
+            Some(ApiEntry { versions, .. }) => {
                 let (name, asked) = (context.api_key.name(), context.api_version);
                 let age = if asked < *versions.start() { "too old" } else { "too new" };
                 let reason =
                     format!("{name} v{asked} is {age}, served are v{} to v{}", versions.start(), versions.end());
                 context.tell_refusal(&reason);
-                match refused {
-                    Some((versions, refusal)) if versions.contains(&asked) => refusal(context, input).await,
-                    _ => Handled::Close(reason),
-                }
+                Handled::Close(reason)
             }
             None => {
                 let reason = format!("{} is not served on listener {}", context.api_key, context.listener_name);

@@ -19,6 +19,7 @@ pub mod lines_for_test;
 pub mod listener;
 mod misled;
 pub mod node_api;
+pub mod old_clients;
 pub mod pool;
 pub mod quotas;
 pub mod random;

@@ -162,6 +162,8 @@ pub struct Census {
     clients: Mutex<Vec<Client>>,
     /// Which of them the log has named as refused.
     pub(super) refusals: Arc<Refusals>,
+    /// Which of them speak what Kafka 4 does not.
+    pub old_clients: crate::old_clients::OldClients,
 }
 
 /// A connection that gives way when a broker comes and `max.connections` is reached.

@@ -2,10 +2,13 @@
 
 use std::{
     collections::BTreeSet,
-    sync::{Arc, Mutex, MutexGuard, PoisonError, RwLock},
+    sync::{
+        Arc, Mutex, MutexGuard, PoisonError, RwLock,
+        atomic::{AtomicU16, Ordering},
+    },
 };
 
-use kedge_metadata_state::{Authority, BrokerEpoch, BrokerId, Image, TimestampMs, TopicIdPartition};
+use kedge_metadata_state::{Authority, BrokerEpoch, BrokerId, Image, TimestampMs, TopicIdPartition, floor::Release};
 use kedge_net::{clock::SharedClock, connector::SharedConnector};
 
 use super::{config::ReplicaConfig, isr::PartitionQueue, metrics::ReplicaMetrics, throttle::Throttles};
@@ -38,6 +41,8 @@ pub(crate) struct ReplicaContext {
     /// Counters.
     pub(crate) metrics: ReplicaMetrics,
     image: RwLock<Arc<Image>>,
+    /// Major and minor; every append looks at it.
+    floor: AtomicU16,
 }
 
 impl ReplicaContext {
@@ -60,6 +65,7 @@ impl ReplicaContext {
             throttles: Throttles::new(config.replication_quota, config.log_dirs_quota),
             metrics: ReplicaMetrics::default(),
             image: RwLock::new(image),
+            floor: AtomicU16::new(u16::from_be_bytes([Release::CURRENT.0, Release::CURRENT.1])),
         }
     }
 
@@ -74,6 +80,15 @@ impl ReplicaContext {
     /// The metadata that partitions here act upon.
     pub(crate) fn image(&self) -> Arc<Image> {
         self.image.read().unwrap_or_else(PoisonError::into_inner).clone()
+    }
+
+    pub(crate) fn floor(&self) -> Release {
+        let [major, minor] = self.floor.load(Ordering::Relaxed).to_be_bytes();
+        Release(major, minor)
+    }
+
+    pub(crate) fn set_floor(&self, Release(major, minor): Release) {
+        self.floor.store(u16::from_be_bytes([major, minor]), Ordering::Relaxed);
     }
 
     pub(crate) fn set_image(&self, image: Arc<Image>) {

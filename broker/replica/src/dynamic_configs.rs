@@ -9,6 +9,7 @@ use kedge_controller::{
 use kedge_log::{LogConfig, LogError};
 use kedge_metadata_state::{
     BrokerId, Image,
+    floor::APACHE_RELEASE,
     image::{ConfigResourceType, configs::CORDONED_LOG_DIRS},
 };
 use tracing::error;
@@ -62,7 +63,11 @@ pub(super) fn without_effect(old: &Image, new: &Image, broker_id: BrokerId) -> V
 /// Why a config changes nothing on a running broker; none if it does.
 fn reason(name: &str) -> Option<&'static str> {
     // The active controller obeys the orders to spread partitions.
-    if RATES.contains(&name) || name == CORDONED_LOG_DIRS || name.starts_with("kedge.balance.") {
+    if RATES.contains(&name)
+        || name == CORDONED_LOG_DIRS
+        || name == APACHE_RELEASE
+        || name.starts_with("kedge.balance.")
+    {
         return None;
     }
     let Some(effect) = effect(name) else { return Some("Kafka defines no such config, and no plugin runs here") };

@@ -69,7 +69,7 @@ type Found = Result<Arc<Partition>, ErrorCode>;
 pub(crate) struct Looked {
     pub(crate) target: FetchTarget,
     pub(crate) read: Result<PartitionRead, ErrorCode>,
-    partition: Found,
+    pub(crate) partition: Found,
 }
 
 impl ReplicaManager {

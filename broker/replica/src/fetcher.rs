@@ -3,12 +3,15 @@
 //! A fetcher keeps no offsets: where a fetch starts is where the partition's log ends now, with the epoch of its last record, so
 //! truncation (the leader's DivergingEpoch, KIP-595) is just an earlier start of the next fetch. An answer is applied under the
 //! partition's change lock and only if it still follows in the epoch that the request was built with; partitions therefore come and
-//! go while a request is on its way.
+//! go while a request is on its way. Where a fetch cannot tell, [`alignment`] does.
 //!
 //! A round looks at the partitions that came, went or moved, not at all of them; only a new session, and now and then a full look,
 //! takes everything.
 
+mod alignment;
+
 use std::{
+    collections::BTreeMap,
     sync::{
         Arc, Mutex, MutexGuard, PoisonError, Weak,
         atomic::{AtomicBool, AtomicU64, Ordering},
@@ -18,18 +21,18 @@ use std::{
 
 use bytes::Bytes;
 use kedge_log::{EpochEndOffset, LogError};
-use kedge_metadata_state::{BrokerId, TopicIdPartition};
+use kedge_metadata_state::{Authority, BrokerId, TopicIdPartition};
 use kedge_net::{
     blocking::may_block,
     client::{ClientError, NodeConnection},
+    node_api::NODE_API,
 };
 use kedge_protocol::{
     ApiKey, ErrorCode, Message,
     messages::{
-        ApiVersionsRequest, FetchRequest, FetchResponse, ListOffsetsRequest,
+        FetchRequest, FetchResponse,
         fetch_request::{FetchPartition, FetchTopic, ForgottenTopic, ReplicaState},
         fetch_response::PartitionData,
-        list_offsets_request::{ListOffsetsPartition, ListOffsetsTopic},
     },
     wire::Records,
 };
@@ -47,10 +50,14 @@ use super::{
     partition::{FollowPosition, Partition},
 };
 
-/// Older leaders do not tell where logs diverge: they are refused, with a line in the log.
-const FETCH_VERSION_MIN: i16 = 12;
+/// That of Kafka 0.11. Older leaders know no leader epochs: they are refused, with a line in the log.
+const FETCH_VERSION_MIN: i16 = 5;
+/// From here on a leader tells where logs diverge.
+const FETCH_VERSION_DIVERGING_EPOCH: i16 = 12;
 /// From here on topics go by id.
 const FETCH_VERSION_TOPIC_IDS: i16 = 13;
+/// How long a leader may take to hear of a new topic.
+const IDS_PATIENCE: Duration = Duration::from_secs(5);
 /// From here on the follower's broker epoch goes along (KIP-903).
 const FETCH_VERSION_REPLICA_STATE: i16 = 15;
 /// How many times within `replica.lag.time.max.ms` a round looks at everything: retention moves log starts behind our back.
@@ -123,13 +130,28 @@ pub(super) struct Fetcher {
     is_stopped: AtomicBool,
     /// Where the next request starts, so that a full response does not starve the partitions behind it.
     first: Mutex<Option<TopicIdPartition>>,
+    /// The leader lists the versions that go by id, and knows no id: its controller's `inter.broker.protocol.version` is below 2.8.
+    knows_no_ids: AtomicBool,
 }
 
 /// A connection to a leader and what it speaks.
 struct LeaderConnection {
     connection: NodeConnection,
     fetch_version: i16,
-    list_offsets_version: i16,
+    /// When an Apache leader has to know an id at last; none once it does.
+    ids_deadline: Option<Instant>,
+}
+
+impl LeaderConnection {
+    /// Whether it is time to ask by name.
+    fn refuses_ids(&mut self, response: &FetchResponse) -> bool {
+        let Some(deadline) = self.ids_deadline else { return false };
+        let is_unknown = |data: &PartitionData| data.error_code == ErrorCode::UNKNOWN_TOPIC_ID.0;
+        if response.responses.iter().any(|topic| !topic.partitions.iter().all(is_unknown)) {
+            self.ids_deadline = None;
+        }
+        self.ids_deadline.is_some() && !response.responses.is_empty() && Instant::now() >= deadline
+    }
 }
 
 impl Fetcher {
@@ -145,6 +167,7 @@ impl Fetcher {
             changes: watch::Sender::new(0),
             is_stopped: AtomicBool::new(false),
             first: Mutex::default(),
+            knows_no_ids: AtomicBool::new(false),
         }
     }
 
@@ -280,9 +303,13 @@ impl Fetcher {
             *connection = Some(self.connect().await?);
         }
         let to_leader = connection.as_mut().expect("just connected");
+        let round = self.aligned(to_leader, round).await?;
         let broker_epoch = self.shared.context.link.load().broker_epoch.value;
         let has_session = to_leader.fetch_version >= FETCH_VERSION_TOPIC_IDS;
         let asked = session.request(round);
+        if session.is_new() && asked.named.is_empty() {
+            return Ok(0);
+        }
         let request = FetchRequest { max_bytes, ..self.fetch_request(to_leader, session, broker_epoch, asked) };
         let patience = self.shared.config.replica_fetch_wait_max + self.shared.config.replica_socket_timeout;
         let response = {
@@ -304,6 +331,10 @@ impl Fetcher {
         }
         if code != ErrorCode::NONE {
             return Err(ClientError::Protocol(format!("fetch answered {code}")));
+        }
+        if to_leader.refuses_ids(&response) {
+            self.knows_no_ids.store(true, Ordering::Relaxed);
+            return Err(ClientError::Protocol("the leader knows no topic ids: it is asked by name".to_owned()));
         }
         let (size_bytes, lost) = self.take(session, response);
         for asked in lost {
@@ -386,35 +417,34 @@ impl Fetcher {
         let patience = config.replica_socket_timeout;
         let opened = NodeConnection::connect(&self.shared.context.connector, &address, &self.client_id, patience);
         let mut connection = opened.await?.meant_for(self.leader);
-        let versions = connection.call(0, &ApiVersionsRequest::default(), patience).await?;
-        let common = |key: ApiKey, own_max: i16| {
-            versions.api_keys.iter().find(|api| api.api_key == key.0).map_or(-1, |api| api.max_version.min(own_max))
-        };
-        let fetch_version = common(ApiKey::FETCH, FetchRequest::MAX_VERSION);
-        let list_offsets_version = common(ApiKey::LIST_OFFSETS, ListOffsetsRequest::MAX_VERSION);
-        if fetch_version < FETCH_VERSION_MIN {
-            let problem = format!("broker {} serves Fetch up to v{fetch_version} only", self.leader);
-            return Err(ClientError::Protocol(problem));
+        let mut fetch_version =
+            connection.agree(ApiKey::FETCH, FETCH_VERSION_MIN..=FetchRequest::MAX_VERSION, patience).await?;
+        let may_lack_ids = self.shared.context.image().dialect.authority == Authority::ZooKeeper
+            && connection.agree(NODE_API, 0..=0, patience).await.is_err();
+        if may_lack_ids && self.knows_no_ids.load(Ordering::Relaxed) {
+            fetch_version = fetch_version.min(FETCH_VERSION_TOPIC_IDS - 1);
         }
+        let ids_deadline = may_lack_ids.then(|| Instant::now() + IDS_PATIENCE);
         info!(leader = self.leader, address, fetch_version, "fetches from");
-        Ok(LeaderConnection { connection, fetch_version, list_offsets_version })
+        Ok(LeaderConnection { connection, fetch_version, ids_deadline })
     }
 
     /// Applies a response. Returns how many bytes were appended, and the partitions whose position the leader does not have.
     fn take(&self, session: &FollowerSession<Asked>, response: FetchResponse) -> (usize, Vec<Asked>) {
         let (mut size_bytes, mut lost) = (0, Vec::new());
         let mut last_with_data = None;
+        let mut ids_by_name: Option<BTreeMap<&str, _>> = None;
         for topic in response.responses {
+            let topic_id = match topic.topic.as_str() {
+                "" => topic.topic_id,
+                name => {
+                    let ids =
+                        || session.all_sent().map(|(id, asked)| (asked.partition.topic_name(), id.topic_id)).collect();
+                    ids_by_name.get_or_insert_with(ids).get(name).copied().unwrap_or_default()
+                }
+            };
             for data in topic.partitions {
-                let found = if topic.topic.is_empty() {
-                    session.sent(TopicIdPartition { topic_id: topic.topic_id, partition_id: data.partition_index })
-                } else {
-                    let is_named = |asked: &&Asked| {
-                        asked.partition.topic_name() == topic.topic
-                            && asked.partition.id().partition_id == data.partition_index
-                    };
-                    session.all_sent().map(|(_, asked)| asked).find(is_named)
-                };
+                let found = session.sent(TopicIdPartition { topic_id, partition_id: data.partition_index });
                 let Some(asked) = found else { continue };
                 match self.take_partition(asked, data) {
                     Taken::Data(appended_bytes) => {
@@ -484,50 +514,6 @@ impl Fetcher {
             }
             None if has_data && !is_in_sync => self.shared.note_recovery(),
             _ => {}
-        }
-    }
-
-    /// The leader does not have our position: its log was truncated by an unclean election, or starts later.
-    async fn find_place(&self, to_leader: &mut LeaderConnection, asked: &Asked) -> Result<(), ClientError> {
-        const LATEST: i64 = -1;
-        const EARLIEST: i64 = -2;
-        let Some(leader_end) = self.list_offset(to_leader, asked, LATEST).await? else { return Ok(()) };
-        if leader_end < asked.position.fetch_offset {
-            self.note(asked, asked.partition.truncate_to_leader_end(asked.leader_epoch, leader_end));
-            return Ok(());
-        }
-        let Some(leader_start) = self.list_offset(to_leader, asked, EARLIEST).await? else { return Ok(()) };
-        if leader_start > asked.position.fetch_offset {
-            self.note(asked, asked.partition.restart_at(asked.leader_epoch, leader_start));
-        }
-        Ok(())
-    }
-
-    async fn list_offset(
-        &self,
-        to_leader: &mut LeaderConnection,
-        asked: &Asked,
-        timestamp: i64,
-    ) -> Result<Option<i64>, ClientError> {
-        let partition = ListOffsetsPartition {
-            partition_index: asked.partition.id().partition_id,
-            current_leader_epoch: asked.leader_epoch,
-            timestamp,
-            ..Default::default()
-        };
-        let topic = ListOffsetsTopic { name: asked.partition.topic_name().to_owned(), partitions: vec![partition] };
-        let request =
-            ListOffsetsRequest { replica_id: self.shared.context.broker_id, isolation_level: 0, topics: vec![topic] };
-        let patience = self.shared.config.replica_socket_timeout;
-        let response = to_leader.connection.call(to_leader.list_offsets_version, &request, patience).await?;
-        let answer = response.topics.into_iter().flat_map(|topic| topic.partitions).next();
-        match answer {
-            Some(answer) if answer.error_code == 0 => Ok(Some(answer.offset)),
-            Some(answer) => {
-                self.set_back(asked, &format!("ListOffsets answers {}", ErrorCode(answer.error_code)));
-                Ok(None)
-            }
-            None => Err(ClientError::Protocol("ListOffsets answers without the partition".to_owned())),
         }
     }
 

@@ -23,6 +23,8 @@ struct Followed<P, T> {
     leader_epoch: i32,
     /// It had all that the leader had committed, when it last heard of it.
     is_in_sync: bool,
+    /// Its log was cut to what the leader has, in this epoch, and fetches need not find out.
+    is_aligned: bool,
     /// Backed off until then.
     not_before: Option<T>,
     failures: u32,
@@ -49,7 +51,10 @@ impl<P, T> Default for FollowedSet<P, T> {
 
 impl<P: Clone, T: Copy + Ord + Add<Duration, Output = T>> FollowedSet<P, T> {
     pub(super) fn insert(&mut self, id: TopicIdPartition, partition: P, leader_epoch: i32) {
-        self.entries.insert(id, Followed { partition, leader_epoch, is_in_sync: false, not_before: None, failures: 0 });
+        self.entries.insert(
+            id,
+            Followed { partition, leader_epoch, is_in_sync: false, is_aligned: false, not_before: None, failures: 0 },
+        );
         self.changed.insert(id);
     }
 
@@ -69,6 +74,18 @@ impl<P: Clone, T: Copy + Ord + Add<Duration, Output = T>> FollowedSet<P, T> {
     pub(super) fn set_in_sync(&mut self, id: TopicIdPartition, is_in_sync: bool) {
         if let Some(entry) = self.entries.get_mut(&id) {
             entry.is_in_sync = is_in_sync;
+        }
+    }
+
+    /// Whether its log was cut to what the leader has, since it is followed in this epoch.
+    pub(super) fn is_aligned(&self, id: TopicIdPartition) -> bool {
+        self.entries.get(&id).is_some_and(|entry| entry.is_aligned)
+    }
+
+    /// It was, unless the partition has a newer leader epoch.
+    pub(super) fn aligned(&mut self, id: TopicIdPartition, leader_epoch: i32) {
+        if let Some(entry) = self.entries.get_mut(&id).filter(|entry| entry.leader_epoch == leader_epoch) {
+            entry.is_aligned = true;
         }
     }
 

@@ -26,6 +26,7 @@ mod fetch;
 mod fetch_session;
 mod fetcher;
 mod fetchers;
+mod floor;
 mod followed;
 mod follower_session;
 mod isr;
@@ -325,7 +326,7 @@ impl ReplicaManager {
             let slice = log.read(from_offset, max_bytes, i64::MAX, true).map_err(|error| partition.failed(&error))?;
             slice.read_bytes().map_err(|error| partition.failed(&error))
         })?;
-        let mut batches = BatchIter::new(&bytes);
+        let mut batches = BatchIter::of_any_format(&bytes);
         // The size limit may have cut the last one.
         while let Some(Ok(_)) = batches.next() {}
         let whole_bytes = batches.position();

@@ -342,7 +342,10 @@ impl Partition {
     ) -> Result<LeaderAppend, AppendFailure> {
         // Before the lock, for which followers wait.
         let log = self.log();
-        let check = || log.check(records, origin, zstd_allowed);
+        let check = || {
+            crate::floor::check_batch(self.context.floor(), &log, records)?;
+            log.check(records, origin, zstd_allowed)
+        };
         let checked = if log.recompresses(records) { may_block(check) } else { check() };
         let state = self.read_state();
         let Role::Leader(leader) = &state.role else {

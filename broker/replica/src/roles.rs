@@ -86,6 +86,7 @@ impl ReplicaManager {
 
     fn apply_metadata(&self, old: &Image, new: &Image, touched: &Touched) {
         self.context.set_image(Arc::new(new.clone()));
+        self.apply_floor(new, touched);
         let is_first = !self.has_image.swap(true, Ordering::AcqRel);
         if is_first {
             self.set_strays_aside(new);
@@ -106,6 +107,9 @@ impl ReplicaManager {
         }
         for id in &ids {
             self.apply_partition(new, *id, order);
+        }
+        if is_switch && new.dialect.authority == Authority::KRaft {
+            self.write_topic_ids();
         }
         self.apply_throttled_replicas(new, ids);
         if !self.hosted.read().unwrap_or_else(PoisonError::into_inner).is_empty() {
@@ -167,7 +171,11 @@ impl ReplicaManager {
             is_new_here && known.is_none() && self.logs.has_offline_dir() && !self.is_without_log(image, state);
         let created = match is_lost {
             true => Err(LogError::NoLogDir { directory: format!("of {topic_partition}") }),
-            false => self.logs.create_partition(&topic_partition, Some(id.topic_id), known),
+            false => self.logs.create_partition(
+                &topic_partition,
+                self.id_on_disk(image, &topic_partition, id.topic_id),
+                known,
+            ),
         };
         let hosted = match created {
             Ok(log) => {

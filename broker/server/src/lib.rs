@@ -15,6 +15,7 @@ pub mod logging;
 pub mod metadata_publisher;
 pub mod metadata_source;
 pub mod metrics;
+mod peers;
 pub mod scram_users;
 pub mod services;
 pub mod settings;

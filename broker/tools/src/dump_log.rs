@@ -14,8 +14,8 @@ use clap::Args;
 use kedge_log::ProducerState;
 use kedge_protocol::{
     batch::{
-        BatchError, BatchHeader, Compression, ControlKey, ControlType, HEADER_SIZE_BYTES, RecordIter, RecordView,
-        TimestampType, decompress, increment_sequence, validate_crc,
+        BatchError, BatchHeader, BatchView, Compression, ControlKey, ControlType, HEADER_SIZE_BYTES, RecordView,
+        TimestampType, increment_sequence,
     },
     wire::DecodeError,
 };
@@ -151,17 +151,18 @@ fn dump_batches(path: &Path, args: &DumpLogArgs, out: &mut impl Write) -> Result
     let mut last_offset = None;
     let mut gaps = Vec::new();
     while let Some(batch) = read_batch(&file, position, size_bytes)? {
-        let header = BatchHeader::parse(&batch).map_err(ToolError::new)?;
-        let is_valid = validate_crc(&batch).is_ok();
-        print_batch(&header, position, is_valid, out)?;
+        let header = BatchHeader::parse_any(&batch).map_err(ToolError::new)?;
+        let view = BatchView { header, position: 0, bytes: &batch };
+        print_batch(&header, position, view.validate_crc().is_ok(), out)?;
         if args.deep_iteration || contents != Contents::Nothing {
-            for_each_record(&header, &batch, |record| {
+            for record in view.unpack(DECOMPRESSED_MAX_BYTES).map_err(ToolError::new)?.records() {
+                let record = record.map_err(ToolError::new)?;
                 if last_offset.is_some_and(|last| record.record_offset != last + 1) {
                     gaps.push((last_offset, record.record_offset));
                 }
                 last_offset = Some(record.record_offset);
-                print_record(&header, record, !args.skip_record_metadata, contents, out)
-            })?;
+                print_record(&header, &record, !args.skip_record_metadata, contents, out)?;
+            }
         }
         position += batch.len() as u64;
     }
@@ -186,12 +187,9 @@ fn snapshot_id(name: &str) -> Option<(i64, i32)> {
 /// The whole batch at `position`; None at the end of the file or where only a part of a batch is left.
 fn read_batch(file: &File, position: u64, size_bytes: u64) -> Result<Option<Vec<u8>>, ToolError> {
     let remaining = usize::try_from(size_bytes - position).map_err(ToolError::new)?;
-    if remaining < HEADER_SIZE_BYTES {
-        return Ok(None);
-    }
-    let mut batch = vec![0; HEADER_SIZE_BYTES];
+    let mut batch = vec![0; HEADER_SIZE_BYTES.min(remaining)];
     file.read_exact_at(&mut batch, position)?;
-    let needed = match BatchHeader::parse(&batch) {
+    let needed = match BatchHeader::parse_any(&batch) {
         Ok(header) => header.size_bytes(),
         Err(BatchError::Incomplete { .. }) => return Ok(None),
         Err(error) => return Err(ToolError(format!("position {position}: {error}"))),
@@ -204,28 +202,9 @@ fn read_batch(file: &File, position: u64, size_bytes: u64) -> Result<Option<Vec<
     Ok(Some(batch))
 }
 
-fn for_each_record(
-    header: &BatchHeader,
-    batch: &[u8],
-    mut visit: impl FnMut(&RecordView<'_>) -> Result<(), ToolError>,
-) -> Result<(), ToolError> {
-    let body = &batch[HEADER_SIZE_BYTES..];
-    let unfolded;
-    let body = match header.compression() {
-        Compression::None => body,
-        compression => {
-            unfolded = decompress(compression, body, DECOMPRESSED_MAX_BYTES).map_err(ToolError::new)?;
-            &unfolded
-        }
-    };
-    for record in RecordIter::new(*header, body) {
-        visit(&record.map_err(ToolError::new)?)?;
-    }
-    Ok(())
-}
-
 fn time_name(header: &BatchHeader) -> &'static str {
     match header.timestamp_type() {
+        _ if header.magic == 0 => "NoTimestampType",
         TimestampType::CreateTime => "CreateTime",
         TimestampType::LogAppendTime => "LogAppendTime",
     }
@@ -239,6 +218,18 @@ fn print_batch(header: &BatchHeader, position: u64, is_valid: bool, out: &mut im
         Compression::Lz4 => "lz4",
         Compression::Zstd => "zstd",
     };
+    if header.is_legacy() {
+        return Ok(writeln!(
+            out,
+            "offset: {} position: {position} {}: {} size: {} magic: {} compresscodec: {codec} crc: {} isvalid: {is_valid}",
+            header.last_offset(),
+            time_name(header),
+            header.max_timestamp,
+            header.size_bytes(),
+            header.magic,
+            header.crc,
+        )?);
+    }
     let delete_horizon = match header.delete_horizon_ms() {
         Some(time_ms) => format!("OptionalLong[{time_ms}]"),
         None => "OptionalLong.empty".to_owned(),
@@ -283,14 +274,16 @@ fn print_record(
         let header_keys: Vec<_> = record.headers().map(|(key, _)| String::from_utf8_lossy(key)).collect();
         write!(
             out,
-            "{prefix}offset: {} {}: {} keySize: {} valueSize: {} sequence: {sequence} headerKeys: [{}]",
+            "{prefix}offset: {} {}: {} keySize: {} valueSize: {}",
             record.record_offset,
             time_name(header),
             record.timestamp_ms,
             size(record.key),
             size(record.value),
-            header_keys.join(","),
         )?;
+        if !header.is_legacy() {
+            write!(out, " sequence: {sequence} headerKeys: [{}]", header_keys.join(","))?;
+        }
         prefix = " ";
         if header.is_control() {
             write!(out, "{}", control_text(record))?;
@@ -385,7 +378,7 @@ fn dump_index(path: &Path, args: &DumpLogArgs, out: &mut impl Write) -> Result<(
             Ok(position) if position < size_bytes => read_batch(&log, position, size_bytes).unwrap_or_default(),
             _ => None,
         };
-        let in_log = batch.and_then(|batch| Some(BatchHeader::parse(&batch).ok()?.last_offset()));
+        let in_log = batch.and_then(|batch| Some(BatchHeader::parse_any(&batch).ok()?.last_offset()));
         if in_log != Some(offset) {
             let in_log = in_log.map_or_else(|| "none".to_owned(), |offset| offset.to_string());
             mismatches.push(format!("  Index offset: {offset}, log offset: {in_log}"));

@@ -143,8 +143,7 @@ pub(crate) async fn reach(
     let leader =
         cluster.brokers.iter().find(|node| endpoint_type == CONTROLLERS && node.broker_id == cluster.controller_id);
     if let Some(leader) = leader {
-        let host = if leader.host.contains(':') { format!("[{}]", leader.host) } else { leader.host.clone() };
-        node = Peer::connect(connector, &format!("{host}:{}", leader.port), client_id).await?;
+        node = Peer::connect(connector, &crate::servers::address(&leader.host, leader.port), client_id).await?;
     }
     Ok((cluster.cluster_id, node))
 }
@@ -215,9 +214,8 @@ impl Quorum {
             .iter()
             .flat_map(|node| &node.listeners)
             .map(|listener| {
-                let host =
-                    if listener.host.contains(':') { format!("[{}]", listener.host) } else { listener.host.clone() };
-                Value::from(format!("{}://{host}:{}", listener.name, listener.port)).to_string()
+                let address = crate::servers::address(&listener.host, listener.port);
+                Value::from(format!("{}://{address}", listener.name)).to_string()
             })
             .collect();
         let endpoints = match endpoints.is_empty() {

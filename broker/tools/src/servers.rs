@@ -30,6 +30,11 @@ pub(crate) fn resolve(servers: &str) -> Result<Vec<String>, ToolError> {
     Ok(found)
 }
 
+/// `host:port`, an IPv6 address in brackets.
+pub(crate) fn address(host: &str, port: impl std::fmt::Display) -> String {
+    if host.contains(':') { format!("[{host}]:{port}") } else { format!("{host}:{port}") }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -295,6 +295,7 @@ impl KafkaConfig {
     fn started_words(&self) -> String {
         match self.properties.get("process.roles") {
             Some(_) => "Kafka Server started".to_owned(),
+            None if matches!(self.version, ClassPath::Kafka0_11_0_3) => "], started".to_owned(),
             None => format!("[KafkaServer id={}] started", self.properties.get("broker.id").unwrap_or_default()),
         }
     }

@@ -11,13 +11,13 @@ use crate::PartsError;
 pub enum ClassPath {
     /// Kafka Streams with the programs of its system tests, Connect and MirrorMaker 2, of Apache Kafka 3.9.2.
     Applications3_9_2,
-    /// Apache Kafka 0.11.0.3, for its tools (`--long`).
+    /// Apache Kafka 0.11.0.3 (`--long`).
     Kafka0_11_0_3,
-    /// Apache Kafka 1.1.1, for its tools (`--long`).
+    /// Apache Kafka 1.1.1 (`--long`).
     Kafka1_1_1,
     /// Apache Kafka 2.0.0: the tutorials' broker and tools.
     Kafka2_0_0,
-    /// Apache Kafka 2.8.2, for its tools (`--long`).
+    /// Apache Kafka 2.8.2 (`--long`).
     Kafka2_8_2,
     /// Apache Kafka 3.7.1: the third tutorial's broker and tools (`--long`).
     Kafka3_7_1,

@@ -114,6 +114,19 @@ impl Move {
         extra: &Properties,
         change: impl Fn(KafkaConfig) -> KafkaConfig,
     ) -> Move {
+        Move::prepare_by(site, zookeeper, shape, extra, |_, configs| {
+            started(configs.into_iter().map(|config| Kedge::spawn(site, change(config))).collect())
+        })
+    }
+
+    /// As [`Self::prepare_in`]; `start` gets the brokers' properties and ends with a Kedge on each.
+    pub fn prepare_by(
+        site: &TestSite,
+        zookeeper: ZooKeeperEnsemble,
+        shape: Shape,
+        extra: &Properties,
+        start: impl FnOnce(&ZooKeeperEnsemble, Vec<KafkaConfig>) -> Vec<Kedge>,
+    ) -> Move {
         let connect = extra.get("zookeeper.connect").map_or_else(|| zookeeper.connect_string(CHROOT), str::to_owned);
         let node_ids: Vec<i32> = (FIRST_CONTROLLER_ID..).take(shape.n_controllers).collect();
         let controllers = KafkaConfig::kraft_controllers(site, &node_ids).unwrap();
@@ -131,9 +144,9 @@ impl Move {
             .merged(&migration);
         let brokers = (1..=shape.n_brokers).map(|broker_id| {
             let config = KafkaConfig::zookeeper_broker(site, broker_id as i32, &connect).unwrap();
-            Kedge::spawn(site, change(with_all(config, &armed).without("controlled.shutdown.enable")))
+            with_all(config, &armed).without("controlled.shutdown.enable")
         });
-        let brokers = started(brokers.collect());
+        let brokers = start(&zookeeper, brokers.collect());
 
         let cluster_id = cluster_id(&zookeeper);
         let controllers = controllers.into_iter().map(|config| {

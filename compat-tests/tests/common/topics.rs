@@ -7,8 +7,8 @@ use kedge_real_parts::{JavaTool, TestSite, eventually};
 
 use super::{SOON, node_calls::ASK_PATIENCE, wire};
 
-/// Metadata as Apache's clients ask it since 2.8, without making the topic.
-const METADATA_VERSION: i16 = 9;
+/// The first that asks without making the topic: Kafka 0.11 has it.
+const METADATA_VERSION: i16 = 4;
 
 /// What a broker tells clients about one partition.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use kedge_metadata_state::{
     BrokerId, ErrorCode, PartitionId, TopicId,
+    floor::{Release, floor, provisional},
     image::{ConfigResource, ConfigResourceType},
     records::{ConfigRecord, MetadataRecord, PartitionRecord, TopicRecord},
 };
@@ -106,6 +107,7 @@ fn create_topic(
     validate_name(context, &topic.name)?;
     let configs = validate_configs(topic)?;
     let topic_id = random::uuid(context.random);
+    let topic_id = if floor(context.image) < Release::TOPIC_IDS { provisional(topic_id) } else { topic_id };
     let partitions = if topic.assignments.is_empty() {
         place_partitions(context, topic, topic_id, budget)?
     } else {

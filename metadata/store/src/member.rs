@@ -1,11 +1,11 @@
 //! The narrow ports of ZooKeeper: [`Member`] for a broker that does not rule, [`Mirror`] for the move,
 //! [`Takeover`] for the successor at rollback. Implemented by `metadata/zookeeper`, on a real ensemble or on its model of one.
 
-use std::{collections::BTreeMap, sync::Arc};
+use std::{collections::BTreeMap, ops::Range, sync::Arc};
 
 use async_trait::async_trait;
 use kedge_metadata_state::{
-    BrokerId, Image, Record,
+    BrokerId, Image, Record, TopicId,
     image::{Endpoint, SecurityImage},
     sidecar::ForeignWrite,
 };
@@ -97,6 +97,23 @@ pub struct ConsumerPartition {
     pub partition_id: i32,
 }
 
+/// A partition's `state` znode, as its leader sees it.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct LeaderAndIsr {
+    /// The topic.
+    pub topic_name: String,
+    /// The partition.
+    pub partition_id: i32,
+    /// Who leads.
+    pub leader: BrokerId,
+    /// In which epoch.
+    pub leader_epoch: i32,
+    /// The dataVersion.
+    pub partition_epoch: i32,
+    /// In-sync replicas.
+    pub isr: Vec<BrokerId>,
+}
+
 /// A ZooKeeper-mode broker that does not rule.
 #[async_trait]
 pub trait Member: Send + Sync {
@@ -131,6 +148,19 @@ pub trait Member: Send + Sync {
 
     /// Tells the controller that a log directory of this broker has failed (`/log_dir_event_notification`). Told twice does no harm.
     async fn log_dir_failed(&self, broker_id: BrokerId) -> Result<(), MemberError>;
+
+    /// The overrides of all brokers, read fresh.
+    async fn broker_configs(&self) -> Result<Vec<Record>, MemberError>;
+
+    /// The ids of those of these topics that there are, for a controller of before Kafka 2.8, which names none. Every Kedge finds the same.
+    async fn topic_ids(&self, topic_names: Vec<String>) -> Result<BTreeMap<String, TopicId>, MemberError>;
+
+    /// Changes ISRs as leaders do under a controller of before Kafka 2.7: each only if the rest is as proposed. Answers with what stands
+    /// then, none for a partition that is gone. After an error the same may be asked again.
+    async fn change_isrs(&self, proposed: Vec<LeaderAndIsr>) -> Result<Vec<Option<LeaderAndIsr>>, MemberError>;
+
+    /// Takes the next block of producer ids, as brokers do under a controller of before Kafka 3.0.
+    async fn take_producer_ids(&self, broker_id: BrokerId) -> Result<Range<i64>, MemberError>;
 
     /// Configs, quotas, SCRAM users, ACLs and tokens: a commit under [`crate::Fence::Member`]. An ACL is removed by the id that the last
     /// notice gave it.

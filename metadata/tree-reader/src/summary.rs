@@ -37,6 +37,9 @@ pub struct Summary {
     pub delegation_tokens: BTreeMap<String, TokenSummary>,
     /// Offsets that consumers keep in ZooKeeper (`/consumers/<group>/offsets/<topic>/<partition>`), by group.
     pub consumer_offsets: BTreeMap<String, usize>,
+    /// Consumers that are in their group by way of ZooKeeper right now (`/consumers/<group>/ids/<id>`), by group.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub consumer_members: BTreeMap<String, usize>,
     /// Every znode that could not be understood.
     pub bad: Vec<BadZnode>,
 }

@@ -71,6 +71,7 @@ fn read_znode(parts: &[&str], node: &RawNode, data: &[u8], summary: &mut Summary
         ["consumers", group, "offsets", _, _] => {
             *summary.consumer_offsets.entry((*group).to_owned()).or_default() += 1;
         }
+        ["consumers", group, "ids", _] => *summary.consumer_members.entry((*group).to_owned()).or_default() += 1,
         ["delegation_token", "tokens", id] => {
             summary.delegation_tokens.insert((*id).to_owned(), token(data)?);
         }

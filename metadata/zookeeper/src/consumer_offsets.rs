@@ -3,11 +3,10 @@
 
 use kedge_metadata_store::{ConsumerPartition, MemberError};
 
-use crate::zk::{CreateKind, Op, Zk, ZkError};
-
-fn unavailable(error: ZkError) -> MemberError {
-    MemberError::Unavailable(error.to_string())
-}
+use crate::{
+    member::unavailable,
+    zk::{CreateKind, Op, Zk, ZkError},
+};
 
 /// The path, unless a name is none that one level of a path can have.
 fn path(partition: &ConsumerPartition) -> Result<String, MemberError> {

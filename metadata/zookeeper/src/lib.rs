@@ -31,6 +31,7 @@ mod settle;
 pub mod store;
 mod takeover;
 mod tasks;
+mod topic_ids;
 pub mod tree;
 pub mod tree_model;
 pub mod users;

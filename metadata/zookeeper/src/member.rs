@@ -3,20 +3,26 @@
 //! A task owns the session. When it ends, another is opened and the broker hears [`Notice::SessionRenewed`]: it registers
 //! again, and the controller and all configs are told anew.
 
+mod old_controller;
 mod rights;
 mod writes;
 
-use std::{collections::BTreeSet, sync::Arc, time::Duration};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    ops::Range,
+    sync::Arc,
+    time::Duration,
+};
 
 use async_trait::async_trait;
 use kedge_metadata_state::{
-    BrokerId, Record,
+    BrokerId, Record, TopicId,
     image::{ConfigResource, SecurityImage},
     records::{ConfigRecord, MetadataRecord},
 };
 use kedge_metadata_store::{
-    BadContent, CommitError, ConsumerPartition, ControllerZnode, Member, MemberError, Notice, Notices, Outcome,
-    Registration, Unit,
+    BadContent, CommitError, ConsumerPartition, ControllerZnode, LeaderAndIsr, Member, MemberError, Notice, Notices,
+    Outcome, Registration, Unit,
 };
 use tokio::{
     sync::{mpsc, oneshot},
@@ -30,6 +36,7 @@ use crate::{
     security,
     store::now_ms,
     tasks::answer,
+    topic_ids,
     tree::{self, Tree},
     zk::{CreateKind, Op, OpResult, Read, Zk, ZkConnector, ZkError, ZkEvent, ZkEvents},
     znodes::{self, Subject},
@@ -48,7 +55,6 @@ pub struct ZooKeeperMember {
     commands: mpsc::Sender<Command>,
 }
 
-#[derive(Debug)]
 enum Command {
     Register(Registration, oneshot::Sender<Result<i64, MemberError>>),
     ClusterId(Option<String>, oneshot::Sender<Result<Option<String>, MemberError>>),
@@ -56,9 +62,8 @@ enum Command {
     Security(oneshot::Sender<Result<Arc<SecurityImage>, MemberError>>),
     TopicConfigs(Vec<String>, oneshot::Sender<Vec<Record>>),
     Controller(oneshot::Sender<Result<ControllerZnode, MemberError>>),
-    ConsumerOffset(ConsumerPartition, oneshot::Sender<Result<Option<i64>, MemberError>>),
-    SetConsumerOffset(ConsumerPartition, i64, oneshot::Sender<Result<(), MemberError>>),
-    LogDirFailed(BrokerId, oneshot::Sender<Result<(), MemberError>>),
+    /// For what needs nothing of the task but that.
+    Session(oneshot::Sender<Option<Arc<dyn Zk>>>),
     Write(Vec<Unit>, oneshot::Sender<Result<Vec<Outcome>, CommitError>>),
 }
 
@@ -100,6 +105,20 @@ impl ZooKeeperMember {
         let answered = tokio::time::timeout(CALL_TIMEOUT, asked).await;
         answered.ok().flatten().ok_or_else(|| MemberError::Unavailable("no session".to_owned()))
     }
+
+    /// Does something in the present session, beside the member's task.
+    async fn in_session<T, F: Future<Output = Result<T, MemberError>>>(
+        &self,
+        act: impl FnOnce(Arc<dyn Zk>) -> F,
+    ) -> Result<T, MemberError> {
+        let zk = self.ask(Command::Session).await?.ok_or(ZkError::SessionOver).map_err(unavailable)?;
+        let done = tokio::time::timeout(CALL_TIMEOUT, act(zk)).await;
+        done.unwrap_or_else(|_| Err(MemberError::Unavailable(format!("no answer within {CALL_TIMEOUT:?}"))))
+    }
+}
+
+pub(crate) fn unavailable(error: ZkError) -> MemberError {
+    MemberError::Unavailable(error.to_string())
 }
 
 /// Makes sure that the znodes exist which every broker relies on (`KafkaZkClient.createTopLevelPaths`).
@@ -167,15 +186,51 @@ impl Member for ZooKeeperMember {
     }
 
     async fn consumer_offset(&self, partition: &ConsumerPartition) -> Result<Option<i64>, MemberError> {
-        self.ask(|reply| Command::ConsumerOffset(partition.clone(), reply)).await?
+        self.in_session(|zk| async move { consumer_offsets::read(&*zk, partition).await }).await
     }
 
     async fn set_consumer_offset(&self, partition: &ConsumerPartition, offset: i64) -> Result<(), MemberError> {
-        self.ask(|reply| Command::SetConsumerOffset(partition.clone(), offset, reply)).await?
+        self.in_session(|zk| async move { consumer_offsets::write(&*zk, partition, offset).await }).await
     }
 
     async fn log_dir_failed(&self, broker_id: BrokerId) -> Result<(), MemberError> {
-        self.ask(|reply| Command::LogDirFailed(broker_id, reply)).await?
+        let (path, notice) = (znodes::LOG_DIR_NOTICE_PREFIX, znodes::encode_log_dir_notice(broker_id));
+        let create = |zk: Arc<dyn Zk>| async move {
+            zk.create(path, &notice, CreateKind::PersistentSequential).await.map_err(unavailable)
+        };
+        self.in_session(create).await.map(drop)
+    }
+
+    async fn broker_configs(&self) -> Result<Vec<Record>, MemberError> {
+        let read = |zk| async move {
+            let mut found = Tree::new();
+            let read = Reader { zk: &zk, armed: None }.read_children(&mut found, znodes::BROKER_CONFIGS).await;
+            read.map(|_| found).map_err(unavailable)
+        };
+        let found = self.in_session(read).await?;
+        let mut records = Vec::new();
+        for (path, node) in found.iter() {
+            let Some(resource) = path.strip_prefix("/config/").and_then(znodes::config_resource) else { continue };
+            let config = znodes::decode_config(&node.data).unwrap_or_default();
+            records.extend(config.into_iter().map(|(key, value)| config_record(&resource, &key, Some(value))));
+        }
+        Ok(records)
+    }
+
+    async fn topic_ids(&self, topic_names: Vec<String>) -> Result<BTreeMap<String, TopicId>, MemberError> {
+        self.in_session(|zk| async move {
+            zk.sync().await.map_err(unavailable)?;
+            topic_ids::read(&zk, &topic_names).await.map_err(unavailable)
+        })
+        .await
+    }
+
+    async fn change_isrs(&self, proposed: Vec<LeaderAndIsr>) -> Result<Vec<Option<LeaderAndIsr>>, MemberError> {
+        self.in_session(|zk| async move { old_controller::change_isrs(&*zk, &proposed).await }).await
+    }
+
+    async fn take_producer_ids(&self, broker_id: BrokerId) -> Result<Range<i64>, MemberError> {
+        self.in_session(|zk| async move { old_controller::take_producer_ids(&*zk, broker_id).await }).await
     }
 
     async fn write(&self, units: Vec<Unit>) -> Result<Vec<Outcome>, CommitError> {
@@ -256,10 +311,6 @@ impl Actor {
         self.session.as_ref().map(|(zk, _)| zk.clone()).ok_or(ZkError::SessionOver)
     }
 
-    fn present_session(&self) -> Result<Arc<dyn Zk>, MemberError> {
-        self.zk().map_err(|error| MemberError::Unavailable(error.to_string()))
-    }
-
     async fn session_opened(&mut self, session: (Arc<dyn Zk>, ZkEvents)) {
         let is_renewal = !self.old_sessions.is_empty();
         self.session = Some(session);
@@ -331,7 +382,7 @@ impl Actor {
                 self.read_all_soon();
             }
             Command::Security(reply) => {
-                let read = self.read_security().await.map_err(|error| MemberError::Unavailable(error.to_string()));
+                let read = self.read_security().await.map_err(unavailable);
                 let _ = reply.send(read.map(|()| self.security.clone().unwrap_or_default()));
             }
             Command::TopicConfigs(topic_names, reply) => {
@@ -344,31 +395,8 @@ impl Actor {
             Command::Controller(reply) => {
                 let _ = reply.send(self.controller().await);
             }
-            Command::ConsumerOffset(partition, reply) => {
-                let result = match self.present_session() {
-                    Ok(zk) => consumer_offsets::read(&*zk, &partition).await,
-                    Err(error) => Err(error),
-                };
-                let _ = reply.send(result);
-            }
-            Command::SetConsumerOffset(partition, offset, reply) => {
-                let result = match self.present_session() {
-                    Ok(zk) => consumer_offsets::write(&*zk, &partition, offset).await,
-                    Err(error) => Err(error),
-                };
-                let _ = reply.send(result);
-            }
-            Command::LogDirFailed(broker_id, reply) => {
-                let result = match self.present_session() {
-                    Ok(zk) => {
-                        let notice = znodes::encode_log_dir_notice(broker_id);
-                        let created =
-                            zk.create(znodes::LOG_DIR_NOTICE_PREFIX, &notice, CreateKind::PersistentSequential).await;
-                        created.map(drop).map_err(|error| MemberError::Unavailable(error.to_string()))
-                    }
-                    Err(error) => Err(error),
-                };
-                let _ = reply.send(result);
+            Command::Session(reply) => {
+                let _ = reply.send(self.zk().ok());
             }
             Command::Write(units, reply) => {
                 let result = self.write(units).await;
@@ -380,7 +408,6 @@ impl Actor {
     // ---- registration -------------------------------------------------------------------------------------------------
 
     async fn cluster_id(&mut self, proposed: Option<&str>) -> Result<Option<String>, MemberError> {
-        let unavailable = |error: ZkError| MemberError::Unavailable(error.to_string());
         let zk = self.zk().map_err(unavailable)?;
         loop {
             match zk.get(znodes::CLUSTER_ID, false).await {
@@ -403,7 +430,6 @@ impl Actor {
     }
 
     async fn register(&mut self, registration: &Registration) -> Result<i64, MemberError> {
-        let unavailable = |error: ZkError| MemberError::Unavailable(error.to_string());
         let zk = self.zk().map_err(unavailable)?;
         create_top_level(&*zk).await.map_err(unavailable)?;
         let broker_id = registration.broker.broker_id;
@@ -583,7 +609,6 @@ impl Actor {
     }
 
     async fn controller(&mut self) -> Result<ControllerZnode, MemberError> {
-        let unavailable = |error: ZkError| MemberError::Unavailable(error.to_string());
         let zk = self.zk().map_err(unavailable)?;
         zk.sync().await.map_err(unavailable)?;
         let mut found = Tree::new();

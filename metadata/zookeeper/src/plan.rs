@@ -32,7 +32,7 @@ pub const MULTI_BYTES_MAX: usize = 512 * 1024;
 /// Most bytes of one znode; it is then alone in its multi.
 pub const ZNODE_BYTES_MAX: usize = 1000 * 1024;
 /// Producer ids per block.
-const PRODUCER_ID_BLOCK_SIZE: i64 = 1000;
+pub(crate) const PRODUCER_ID_BLOCK_SIZE: i64 = 1000;
 
 /// Whose decisions are planned.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -175,7 +175,7 @@ impl<'a> Planner<'a> {
             None => ops.push(Op::create(config_path, config)),
         }
         ops.push(Op::create(topic_path, topic_znode(topic).encode()));
-        ops.push(Op::create(znodes::partitions_path(name), Vec::new()));
+        ops.push(Op::create(znodes::partitions_path(name), crate::topic_ids::kept(topic.topic_id)));
         for (&partition_id, partition) in &topic.partitions {
             ops.push(Op::create(znodes::partition_path(name, partition_id), Vec::new()));
             if partition.partition_epoch >= 0 {

@@ -370,6 +370,15 @@ pub fn decode_reassignment(data: &[u8]) -> Result<Vec<ReassignmentRequest>, Prob
     Ok(requests.into_iter().map(request).collect())
 }
 
+/// What an ISR notice is created as; the server appends the number.
+pub const ISR_NOTICE_PREFIX: &str = "/isr_change_notification/isr_change_";
+
+/// An ISR notice.
+pub fn encode_isr_notice<'a>(partitions: impl Iterator<Item = (&'a str, PartitionId)>) -> Vec<u8> {
+    let entry = |(topic, partition)| format!(r#"{{"topic":{},"partition":{partition}}}"#, text(topic));
+    format!(r#"{{"version":1,"partitions":[{}]}}"#, partitions.map(entry).collect::<Vec<_>>().join(",")).into_bytes()
+}
+
 /// An ISR notice: partitions by topic name.
 pub fn decode_isr_notice(data: &[u8]) -> Result<Vec<(String, PartitionId)>, Problem> {
     topic_partitions(&object(data)?)

@@ -88,6 +88,7 @@ impl MigrationHandle {
                 Some(Err(reason)) => refused(&[Problem::new(codes::NOT_COMPARABLE, [reason])]),
             }),
             NodeRequest::Describe
+            | NodeRequest::Census
             | NodeRequest::Try(_)
             | NodeRequest::Arm(_)
             | NodeRequest::TakeOver { .. }

@@ -8,5 +8,6 @@ pub mod brokers;
 #[cfg(any(test, feature = "test-util"))]
 pub mod sample;
 mod security;
+pub mod sessions;
 pub mod tree;
 pub mod ways;

@@ -98,6 +98,14 @@ pub async fn read_tree_and_offsets(place: &Place, patience: Duration) -> Result<
     read_roots(place, &[ROOTS.as_slice(), &[CONSUMERS]].concat(), patience).await
 }
 
+/// What consumers of ZooKeeper's time keep there, and nothing else.
+///
+/// # Errors
+/// Why the last pass failed.
+pub async fn read_consumers(ensemble: &Ensemble, patience: Duration) -> Result<Summary, String> {
+    read_roots(&ensemble.clone().into(), &[CONSUMERS], patience).await
+}
+
 /// Where the registered brokers listen, `host:port` each.
 ///
 /// # Errors

@@ -37,6 +37,7 @@ const COMBINED_READERS: &[(&str, &str)] = &[
     ("log.flush.interval.ms", ".flush_ms"),
     ("log.index.interval.bytes", ".index_interval_bytes"),
     ("log.index.size.max.bytes", ".segment_index_bytes"),
+    ("log.message.downconversion.enable", ".message_downconversion_enable"),
     ("log.message.timestamp.after.max.ms", ".message_timestamp_after_max_ms"),
     ("log.message.timestamp.before.max.ms", ".message_timestamp_before_max_ms"),
     ("log.message.timestamp.difference.max.ms", ".message_timestamp_before_max_ms"),

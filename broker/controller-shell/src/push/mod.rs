@@ -2,6 +2,7 @@
 //! them, Apache's and Kedge's alike.
 //!
 //! - [`plan`]: from a change of the image to requests per broker. Pure.
+//! - `versions`: the same requests as older brokers take them. Pure.
 //! - [`mailbox`]: what waits for one broker, bounded.
 //! - `worker`: one task, one connection and one request in flight per broker, tried for ever.
 //!
@@ -10,6 +11,7 @@
 
 pub mod mailbox;
 pub mod plan;
+mod versions;
 mod worker;
 
 use std::{

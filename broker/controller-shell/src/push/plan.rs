@@ -7,10 +7,7 @@
 //! decision; receivers only log it), and StopReplica for a reassigned replica follows the LeaderAndIsr of the same change instead
 //! of waiting for a batch of its own.
 
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    ops::RangeInclusive,
-};
+use std::collections::{BTreeMap, BTreeSet};
 
 use kedge_metadata_state::{
     BrokerId, Image, PartitionId, TopicId, TopicIdPartition, Touched,
@@ -24,13 +21,6 @@ use kedge_protocol::messages::{
         UpdateMetadataBroker, UpdateMetadataEndpoint, UpdateMetadataPartitionState, UpdateMetadataTopicState,
     },
 };
-
-/// Versions of LeaderAndIsr that name topics by id, as the answers do: brokers of Kafka 2.8 and up.
-pub const LEADER_AND_ISR_VERSIONS: RangeInclusive<i16> = 5..=7;
-/// The same of UpdateMetadata.
-pub const UPDATE_METADATA_VERSIONS: RangeInclusive<i16> = 7..=8;
-/// Versions of StopReplica that say of each replica whether it is deleted.
-pub const STOP_REPLICA_VERSIONS: RangeInclusive<i16> = 3..=4;
 
 /// UpdateMetadata's leader of a partition whose topic is being deleted (`LeaderAndIsr.LeaderDuringDelete`).
 pub const LEADER_DURING_DELETE: BrokerId = -2;

@@ -1,14 +1,14 @@
 //! One broker's task: the next request, sent until it is answered.
 
-use std::{collections::BTreeMap, ops::RangeInclusive, sync::Arc, time::Duration};
+use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
-use kedge_metadata_state::{BrokerId, Image, TopicIdPartition};
+use kedge_metadata_state::{BrokerId, Image, TopicId, TopicIdPartition};
 use kedge_net::{
     client::{ClientError, NodeConnection},
     connector::SharedConnector,
 };
 use kedge_protocol::{
-    ErrorCode, Message as _, Request,
+    ErrorCode, Message as _,
     messages::{
         LeaderAndIsrRequest, LeaderAndIsrResponse, StopReplicaRequest, StopReplicaResponse, UpdateMetadataRequest,
     },
@@ -19,7 +19,8 @@ use tracing::{debug, error, info, warn};
 use super::{
     PushEvent, PushEvents,
     mailbox::{Mail, Mailbox},
-    plan::{LEADER_AND_ISR_VERSIONS, PushRequest, Pusher, STOP_REPLICA_VERSIONS, UPDATE_METADATA_VERSIONS},
+    plan::{PushRequest, Pusher},
+    versions::Push,
 };
 
 /// Kafka's pause between attempts (`RequestSendThread`).
@@ -60,17 +61,17 @@ impl Worker {
     async fn deliver(&self, connection: &mut Option<NodeConnection>, request: PushRequest) {
         match request {
             PushRequest::LeaderAndIsr(request) => {
-                if let Some(response) = self.exchange(connection, LEADER_AND_ISR_VERSIONS, &request).await {
+                if let Some(response) = self.exchange(connection, &request).await {
                     self.on_leader_and_isr(&request, &response);
                 }
             }
             PushRequest::UpdateMetadata(request) => {
-                if let Some(response) = self.exchange(connection, UPDATE_METADATA_VERSIONS, &request).await {
+                if let Some(response) = self.exchange(connection, &request).await {
                     self.report(UpdateMetadataRequest::NAME, response.error_code);
                 }
             }
             PushRequest::StopReplica { request, deletes } => {
-                if let Some(response) = self.exchange(connection, STOP_REPLICA_VERSIONS, &request).await {
+                if let Some(response) = self.exchange(connection, &request).await {
                     self.on_stop_replica(deletes, &response);
                 }
             }
@@ -78,15 +79,10 @@ impl Worker {
     }
 
     /// Sends a request until it is answered. None if it cannot be written at all.
-    async fn exchange<R: Request>(
-        &self,
-        connection: &mut Option<NodeConnection>,
-        spoken: RangeInclusive<i16>,
-        request: &R,
-    ) -> Option<R::Response> {
+    async fn exchange<R: Push>(&self, connection: &mut Option<NodeConnection>, request: &R) -> Option<R::Response> {
         let mut failures = 0;
         loop {
-            match self.attempt(connection, spoken.clone(), request).await {
+            match self.attempt(connection, request).await {
                 Ok(response) => return Some(response),
                 Err(ClientError::Encode(problem)) => {
                     error!(broker_id = self.broker_id, api = R::NAME, %problem, "[Controller] a push cannot be encoded");
@@ -105,10 +101,9 @@ impl Worker {
         }
     }
 
-    async fn attempt<R: Request>(
+    async fn attempt<R: Push>(
         &self,
         connection: &mut Option<NodeConnection>,
-        spoken: RangeInclusive<i16>,
         request: &R,
     ) -> Result<R::Response, ClientError> {
         let open = match connection {
@@ -119,7 +114,8 @@ impl Worker {
                 connection.insert(opened.await?.meant_for(self.broker_id))
             }
         };
-        open.call_newest(spoken, request, self.request_timeout).await
+        let api_version = open.agree(R::KEY, R::VERSIONS, self.request_timeout).await?;
+        open.call(api_version, &*request.in_version(api_version), self.request_timeout).await
     }
 
     /// A refusal of the whole request: the broker knows a newer controller, or is a newer incarnation than the one meant. Both
@@ -132,23 +128,27 @@ impl Worker {
 
     fn on_leader_and_isr(&self, request: &LeaderAndIsrRequest, response: &LeaderAndIsrResponse) {
         self.report(LeaderAndIsrRequest::NAME, response.error_code);
+        // Before version 5 an answer names topics.
+        let ids: BTreeMap<_, _> = match response.partition_errors.is_empty() {
+            true => BTreeMap::new(),
+            false => request.topic_states.iter().map(|topic| (topic.topic_name.clone(), topic.topic_id)).collect(),
+        };
         let mut offline = Vec::new();
-        for topic in &response.topics {
-            for partition in &topic.partition_errors {
-                match ErrorCode(partition.error_code) {
-                    // A resend finds its own leader epoch: noise.
-                    ErrorCode::NONE | ErrorCode::STALE_CONTROLLER_EPOCH => {}
-                    ErrorCode::KAFKA_STORAGE_ERROR => offline
-                        .push(TopicIdPartition { topic_id: topic.topic_id, partition_id: partition.partition_index }),
-                    refused => warn!(
-                        broker_id = self.broker_id,
-                        topic_id = %topic.topic_id,
-                        partition_id = partition.partition_index,
-                        error = refused.name(),
-                        "[Controller] a broker refused a role"
-                    ),
-                }
+        let mut take = |topic_id: TopicId, partition_id, error_code| match ErrorCode(error_code) {
+            // A resend finds its own leader epoch: noise.
+            ErrorCode::NONE | ErrorCode::STALE_CONTROLLER_EPOCH => {}
+            ErrorCode::KAFKA_STORAGE_ERROR => offline.push(TopicIdPartition { topic_id, partition_id }),
+            refused => {
+                let (broker_id, error) = (self.broker_id, refused.name());
+                warn!(broker_id, %topic_id, partition_id, error, "[Controller] a broker refused a role");
             }
+        };
+        for partition in &response.partition_errors {
+            let Some(topic_id) = ids.get(&partition.topic_name) else { continue };
+            take(*topic_id, partition.partition_index, partition.error_code);
+        }
+        for topic in &response.topics {
+            topic.partition_errors.iter().for_each(|it| take(topic.topic_id, it.partition_index, it.error_code));
         }
         debug!(broker_id = self.broker_id, topics = request.topic_states.len(), "LeaderAndIsr answered");
         if !offline.is_empty() {

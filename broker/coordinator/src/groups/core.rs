@@ -7,6 +7,7 @@ use std::{
 };
 
 use bytes::Bytes;
+use kedge_metadata_state::floor::Release;
 use kedge_protocol::ErrorCode;
 
 pub use super::calls::{
@@ -44,6 +45,8 @@ pub struct Settings {
     pub offsets_retention_ms: i64,
     /// For groups of the consumer protocol.
     pub consumer: ConsumerSettings,
+    /// Who may have to read its records. No key: the shard tells.
+    pub floor: Release,
 }
 
 /// What becomes true once records are in the log.
@@ -405,6 +408,10 @@ impl Machine for Core {
 
     fn count(&self) -> usize {
         self.groups.len()
+    }
+
+    fn set_floor(&mut self, floor: Release) {
+        self.settings.floor = floor;
     }
 
     fn set_wall_ms(&mut self, now_ms: i64, wall_ms: i64) {

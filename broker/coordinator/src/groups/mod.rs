@@ -21,7 +21,7 @@ mod tests;
 use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
 use kedge_config::KafkaConfig;
-use kedge_metadata_state::{Image, Touched};
+use kedge_metadata_state::{Image, Touched, floor::Release};
 use kedge_net::clock::SharedClock;
 use kedge_protocol::ErrorCode;
 use kedge_replica::ReplicaManager;
@@ -78,6 +78,7 @@ impl GroupCoordinator {
                 max_size: usize::try_from(config.group_max_size).unwrap_or(0),
                 offset_metadata_max_bytes: usize::try_from(config.offset_metadata_max_bytes).unwrap_or(0),
                 offsets_retention_ms: i64::from(config.offsets_retention_minutes) * 60_000,
+                floor: Release::CURRENT,
                 consumer: ConsumerSettings {
                     session_timeout_ms: config.group_consumer_session_timeout_ms,
                     heartbeat_interval_ms: config.group_consumer_heartbeat_interval_ms,

@@ -1,12 +1,14 @@
 //! The records of `__consumer_offsets`: what Kedge writes, and loading what any broker wrote. Pure.
 //!
 //! Written as Kafka 3.9 does: offset keys version 1, values version 3, or 1 if the commit carries an expiry; group keys
-//! version 2, values version 3. Read: every version Kafka ever wrote. Those of the consumer protocol are in
+//! version 2, values version 3. Under an older floor, values as that release writes them: at one of a later version it drops
+//! all groups of the partition, and serves on. Read: every version Kafka ever wrote. Those of the consumer protocol are in
 //! `consumer/records.rs`. Keys of other kinds (share groups) are skipped and left alone.
 
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
+use kedge_metadata_state::floor::Release;
 use kedge_metadata_store::planted::{PlantedBug, has_bug};
 use kedge_protocol::{
     batch::{BatchHeader, ControlKey, ControlType, RecordView},
@@ -24,7 +26,6 @@ const OFFSET_KEY_VERSION: i16 = 1;
 const GROUP_KEY_VERSION: i16 = 2;
 const OFFSET_VALUE_VERSION: i16 = 3;
 const OFFSET_VALUE_VERSION_WITH_EXPIRY: i16 = 1;
-const GROUP_VALUE_VERSION: i16 = 3;
 
 fn offset_key(group_id: &str, (topic, partition): &TopicPartition) -> Bytes {
     let key = OffsetCommitKey { group: group_id.to_owned(), topic: topic.clone(), partition: *partition };
@@ -36,10 +37,15 @@ fn group_key(group_id: &str) -> Bytes {
 }
 
 /// The record of a committed offset.
-pub fn offset_record(group_id: &str, partition: &TopicPartition, offset: &CommittedOffset) -> KeyedRecord {
+pub fn offset_record(
+    group_id: &str,
+    partition: &TopicPartition,
+    offset: &CommittedOffset,
+    floor: Release,
+) -> KeyedRecord {
     let version = match offset.expire_timestamp_ms {
-        Some(_) => OFFSET_VALUE_VERSION_WITH_EXPIRY,
-        None => OFFSET_VALUE_VERSION,
+        None if floor >= Release::ZSTD => OFFSET_VALUE_VERSION,
+        _ => OFFSET_VALUE_VERSION_WITH_EXPIRY,
     };
     let value = OffsetCommitValue {
         offset: offset.committed_offset,
@@ -57,11 +63,12 @@ pub fn offset_tombstone(group_id: &str, partition: &TopicPartition) -> KeyedReco
 }
 
 /// The record of a group's generation, with the assignments about to become valid.
-pub fn group_record(group: &Group, assignments: &BTreeMap<String, Bytes>) -> KeyedRecord {
+pub fn group_record(group: &Group, assignments: &BTreeMap<String, Bytes>, floor: Release) -> KeyedRecord {
+    let version = 1 + i16::from(floor >= Release::ZSTD) + i16::from(floor >= Release::STATIC_MEMBERS);
     let protocol_name = group.protocol_name.clone().unwrap_or_default();
     let member = |member: &Member| MemberMetadata {
         member_id: member.member_id.clone(),
-        group_instance_id: member.group_instance_id.clone(),
+        group_instance_id: member.group_instance_id.clone().filter(|_| floor >= Release::STATIC_MEMBERS),
         client_id: member.client_id.clone(),
         client_host: member.client_host.clone(),
         rebalance_timeout: member.rebalance_timeout_ms,
@@ -77,7 +84,7 @@ pub fn group_record(group: &Group, assignments: &BTreeMap<String, Bytes>) -> Key
         current_state_timestamp: group.state_timestamp_ms,
         members: group.members.values().map(member).collect(),
     };
-    KeyedRecord { key: group_key(&group.group_id), value: Some(versioned(GROUP_VALUE_VERSION, &value)) }
+    KeyedRecord { key: group_key(&group.group_id), value: Some(versioned(version, &value)) }
 }
 
 /// The record that removes a group.

@@ -8,13 +8,12 @@
 //! | a transaction marker | itself, when no batch of the transaction is left, and then after the same time as a tombstone |
 //! | a batch without records | itself; not the last of the round, nor the last of a known producer |
 //!
-//! The last two keep the end of the log where it was, and the producer's sequence.
+//! The last two keep the end of the log where it was, and the producer's sequence. A message of format v0 or v1 stays as it is if all of it
+//! does; else what is left is a batch.
 
 use std::collections::BTreeMap;
 
-use kedge_protocol::batch::{
-    BatchError, BatchHeader, BatchView, Compression, ControlType, RecordIter, RecordView, decompress, rewrite,
-};
+use kedge_protocol::batch::{BatchError, BatchHeader, BatchView, ControlType, RecordView, rewrite};
 
 use super::offset_map::{KeyHash, OffsetMap};
 use super::transactions::{AbortedTransactions, OpenTransactions, control_type};
@@ -78,15 +77,8 @@ impl<H: Fn(&[u8]) -> KeyHash> Survivors<H> {
 
     /// Decides about the next batch.
     pub(crate) fn judge(&mut self, batch: &BatchView<'_>) -> Result<Survivor, BatchError> {
-        let header = &batch.header;
-        let plain;
-        let body = match header.compression() {
-            Compression::None => batch.body(),
-            compression => {
-                plain = decompress(compression, batch.body(), DECOMPRESSED_BYTES_MAX)?;
-                &plain
-            }
-        };
+        let unpacked = batch.unpack(DECOMPRESSED_BYTES_MAX)?;
+        let header = &unpacked.header;
         let control_type = if header.is_control() { control_type(batch) } else { None };
         let ended = self.open.note(header, control_type);
         // A control record that is no marker is nothing of ours to take away.
@@ -95,7 +87,7 @@ impl<H: Fn(&[u8]) -> KeyHash> Survivors<H> {
         self.aborted.extend(ended.filter(|_| control_type == Some(ControlType::Abort)));
 
         let (mut left, mut count, mut may_expire) = (Vec::new(), 0, is_marker_of_nothing);
-        for record in RecordIter::new(*header, body) {
+        for record in unpacked.records() {
             let record = record?;
             count += 1;
             let is_left = match header.is_control() {

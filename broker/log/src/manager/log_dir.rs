@@ -15,8 +15,7 @@ use crate::checkpoint::{
 use crate::error::{LogError, Result};
 use crate::files::FileSystem;
 use crate::meta_properties::MetaProperties;
-use crate::names::{DirectoryKind, FileKind, TopicPartition, directory_kind};
-use crate::scan::refuse_old_format;
+use crate::names::TopicPartition;
 
 /// A log directory.
 pub(super) struct LogDir {
@@ -61,29 +60,6 @@ impl LogDir {
             cleaned_offsets: checkpoint(CLEANER_OFFSET_CHECKPOINT),
             _lock: lock,
         })
-    }
-
-    /// [`LogError::OldFormat`] if a partition's oldest data is of format v0 or v1. Reads only; what cannot be read is for the load to
-    /// find. Leader epochs would be no proof of v2: Kafka 1.1 to 2.1 kept them for older formats too (KAFKA-7897).
-    pub(super) fn refuse_old_formats(&self, file_system: &dyn FileSystem) -> Result<()> {
-        for (name, _) in file_system.list(&self.path).unwrap_or_default() {
-            if !matches!(directory_kind(&name), Some(DirectoryKind::Partition(_))) {
-                continue;
-            }
-            let directory = self.path.join(&name);
-            let files = file_system.list(&directory).unwrap_or_default().into_iter();
-            let mut segments =
-                files.map(|(name, _)| name).filter(|name| matches!(FileKind::parse(name), Some((FileKind::Log, _))));
-            let first = segments.find_map(|name| {
-                let path = directory.join(name);
-                let (size_bytes, _) = file_system.stat(&path).ok()?;
-                (size_bytes > 0).then_some((path, size_bytes))
-            });
-            if let Some((path, size_bytes)) = first {
-                refuse_old_format(file_system, &path, size_bytes)?;
-            }
-        }
-        Ok(())
     }
 
     /// Removes the clean-shutdown marker, before anything is loaded: a crash from here on must scan.

@@ -3,6 +3,7 @@
 mod cleaning;
 mod futures;
 mod log_dir;
+mod old_kafka;
 mod rivals;
 mod upkeep;
 
@@ -10,7 +11,7 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::path::{Path, PathBuf};
 use std::sync::{
     Arc, Mutex, PoisonError, RwLock,
-    atomic::{AtomicUsize, Ordering},
+    atomic::{AtomicBool, AtomicUsize, Ordering},
 };
 
 use kedge_protocol::Uuid;
@@ -117,6 +118,8 @@ pub struct LogManager {
     /// Logs that are to take the place of those in `logs`, in other log directories.
     futures: RwLock<BTreeMap<TopicPartition, Placed>>,
     cleaning: Cleaning,
+    /// An Apache Kafka of before 3.7 may take the directories back.
+    is_kept_for_old_kafka: AtomicBool,
 }
 
 struct Configs {
@@ -136,7 +139,6 @@ impl LogManager {
     ///
     /// `new_id` draws ids for directories without one and for the names of deleted directories. A directory that fails is offline
     /// and reported; the call fails if none is left, if another process holds a lock, or if a directory holds what is no partition.
-    /// It also fails on messages of format v0 or v1, before it has changed anything ([`LogError::OldFormat`]).
     pub fn open(
         config: LogManagerConfig,
         file_system: Arc<dyn FileSystem>,
@@ -159,9 +161,6 @@ impl LogManager {
         if dirs.is_empty() {
             return Err(LogError::NoLogDir { directory: format!("{:?} (none of log.dirs can be used)", config.dirs) });
         }
-        for dir in &dirs {
-            dir.refuse_old_formats(cache.file_system())?;
-        }
         report.previous_broker_epoch =
             dirs.iter().map(|dir| dir.clean_shutdown?.broker_epoch).min().flatten().filter(|epoch| *epoch >= 0);
         let manager = LogManager {
@@ -178,6 +177,7 @@ impl LogManager {
             changes: Mutex::new(()),
             futures: RwLock::default(),
             cleaning: Cleaning::default(),
+            is_kept_for_old_kafka: AtomicBool::new(false),
         };
         let threads = config.recovery_threads_per_dir.max(1);
         let loaded: Vec<_> = std::thread::scope(|scope| {
@@ -466,7 +466,8 @@ impl LogManager {
     fn set_aside(&self, placed: &Placed, suffix: &str) -> Result<PathBuf> {
         let topic_partition = placed.log.topic_partition();
         let dir = &self.dirs[placed.dir].path;
-        let path = dir.join(suffixed_directory(topic_partition, (self.new_id)(), suffix));
+        let parent = if suffix == "stray" { self.place_of_strays(dir)? } else { dir.clone() };
+        let path = parent.join(suffixed_directory(topic_partition, (self.new_id)(), suffix));
         placed.log.move_to(path.clone())?;
         match self.file_system().sync_dir(dir).map_err(LogError::storage("sync", dir)) {
             // The rename has happened: a log that stayed would be taken for the next partition of that name.
@@ -536,9 +537,10 @@ impl LogManager {
 
     /// Writes `meta.properties` of every online directory, each with its own directory id if `with_directory_ids`.
     pub fn write_meta_properties(&self, properties: &MetaProperties, with_directory_ids: bool) -> Result<()> {
+        let _changes = self.lock_changes();
         for dir in self.dirs.iter().filter(|dir| dir.is_online()) {
             let directory_id = with_directory_ids.then_some(dir.directory_id);
-            MetaProperties { directory_id, ..properties.clone() }.write(self.file_system(), &dir.path)?;
+            self.write_identity(&MetaProperties { directory_id, ..properties.clone() }, &dir.path)?;
         }
         Ok(())
     }

@@ -173,7 +173,10 @@ impl PartitionLog {
             for header in group {
                 let batch = &records[batch_start..batch_start + header.size_bytes()];
                 batch_start += header.size_bytes();
-                self.note_leader_epoch(header.partition_leader_epoch, header.base_offset);
+                match header.is_legacy() {
+                    true => self.forget_leader_epochs(),
+                    false => self.note_leader_epoch(header.partition_leader_epoch, header.base_offset),
+                }
                 appender.verifications.appended(header);
                 let aborted = appender.producers.apply(header, transaction_marker(header, batch));
                 self.add_aborted(aborted)?;
@@ -203,7 +206,8 @@ impl PartitionLog {
         now_ms: i64,
     ) -> Result<()> {
         let size_bytes = slices.iter().map(|slice| slice.len()).sum();
-        let first_offset = headers[0].base_offset;
+        // An old message may hold others below its own offset.
+        let first_offset = if headers[0].is_legacy() { self.log_end_offset() } else { headers[0].base_offset };
         let last_offset = headers[headers.len() - 1].last_offset();
         let mut newest = &headers[0];
         for header in headers {
@@ -213,7 +217,7 @@ impl PartitionLog {
         }
         let mut active = self.active_segment();
         if active.should_roll(size_bytes, last_offset, newest.max_timestamp, now_ms, config)? {
-            active = self.roll_to(appender, first_offset)?;
+            active = self.roll_to(appender, first_offset.max(last_offset - i64::from(i32::MAX)))?;
         }
         let set = AppendSet {
             slices,
@@ -368,7 +372,7 @@ fn in_codec_of_topic<'a>(records: &'a [u8], header: &BatchHeader, config: &LogCo
 /// Headers of the whole batches, their CRCs checked.
 fn check_replicated(records: &Bytes) -> Result<Vec<BatchHeader>> {
     let mut headers = Vec::new();
-    for batch in BatchIter::new(records) {
+    for batch in BatchIter::of_any_format(records) {
         match batch {
             Ok(batch) => {
                 batch.validate_crc().map_err(LogError::ReplicatedBatch)?;

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::hash::{BuildHasher, RandomState};
 use std::sync::Arc;
 
-use kedge_protocol::batch::{BatchError, BatchHeader, BatchView, Compression, RecordIter, decompress, validate_crc};
+use kedge_protocol::batch::{BatchError, BatchHeader, BatchView, patch};
 
 use super::PartitionLog;
 use crate::cleaner::{
@@ -156,7 +156,6 @@ impl Cleaning<'_> {
         let mut mapped_to = end_offset;
         let first = self.segments.partition_point(|segment| segment.base_offset <= first_dirty_offset) - 1;
         for segment in self.segments[first..].iter().take_while(|segment| segment.base_offset < end_offset) {
-            let mut plain = Vec::new();
             self.walk(segment, |batch| {
                 let header = &batch.header;
                 if header.last_offset() < first_dirty_offset {
@@ -168,15 +167,9 @@ impl Cleaning<'_> {
                 if header.is_control() || aborted.as_ref().is_some_and(|aborted| aborted.contain(header)) {
                     return Ok(true);
                 }
-                let body = match header.compression() {
-                    Compression::None => batch.body(),
-                    compression => {
-                        plain = decompress(compression, batch.body(), DECOMPRESSED_BYTES_MAX)
-                            .map_err(|source| corrupt(segment, batch, source))?;
-                        &plain
-                    }
-                };
-                for record in RecordIter::new(*header, body) {
+                let unpacked =
+                    batch.unpack(DECOMPRESSED_BYTES_MAX).map_err(|source| corrupt(segment, batch, source))?;
+                for record in unpacked.records() {
                     let record = record.map_err(|source| corrupt(segment, batch, source))?;
                     let Some(key) = record.key.filter(|_| record.record_offset >= first_dirty_offset) else { continue };
                     if !newest.insert(hash(key), record.record_offset) {
@@ -243,12 +236,17 @@ impl Cleaning<'_> {
                 let bytes = match survivor {
                     Survivor::Gone => return Ok(true),
                     Survivor::Whole => batch.bytes,
-                    Survivor::Rewritten(bytes) => {
+                    Survivor::Rewritten(mut bytes) => {
+                        // Kafka 1.1 to 2.1 kept epochs for old formats: a follower that named a lower one would be told to cut.
+                        if batch.header.is_legacy() {
+                            let base_offset = BatchHeader::parse(&bytes).expect("it was written just now").base_offset;
+                            patch(&mut bytes, base_offset, self.log.leader_epoch_of(base_offset).unwrap_or(0));
+                        }
                         rewritten = bytes;
                         &rewritten
                     }
                 };
-                let header = BatchHeader::parse(bytes).expect("it was read or written just now");
+                let header = BatchHeader::parse_any(bytes).expect("it was read or written just now");
                 writer.push(&header, bytes)?;
                 match (self.pace)(bytes.len()) {
                     true => Ok(true),
@@ -281,7 +279,7 @@ impl Cleaning<'_> {
             }
             let batch = view(header, position as usize, bytes);
             // A batch that is written again gets a CRC that is right: damage would never be found.
-            validate_crc(bytes).map_err(|source| corrupt(segment, &batch, source))?;
+            batch.validate_crc().map_err(|source| corrupt(segment, &batch, source))?;
             if !visit(&batch)? {
                 break;
             }

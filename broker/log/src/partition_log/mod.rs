@@ -261,6 +261,13 @@ impl PartitionLog {
         epochs.dirty |= epochs.cache.assign(leader_epoch, start_offset);
     }
 
+    /// Old messages tell of no epoch, so the last one would seem to go on. Without any, a follower cuts to its high watermark.
+    fn forget_leader_epochs(&self) {
+        let mut epochs = self.epochs.write().unwrap_or_else(PoisonError::into_inner);
+        epochs.dirty |= epochs.cache.latest().is_some();
+        epochs.cache.clear();
+    }
+
     fn write_leader_epochs(&self) -> Result<()> {
         let mut epochs = self.epochs.write().unwrap_or_else(PoisonError::into_inner);
         if epochs.dirty {

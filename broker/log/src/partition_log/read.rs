@@ -4,7 +4,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 
 use bytes::Bytes;
-use kedge_protocol::batch::{BatchIter, Compression, RecordIter, decompress};
+use kedge_protocol::batch::BatchIter;
 
 use super::PartitionLog;
 use crate::error::{LogError, Result};
@@ -166,6 +166,22 @@ impl PartitionLog {
         Ok(segment.find(bound_offset)?.map_or(size_bytes, |batch| batch.position))
     }
 
+    /// Where each segment begins and when it was last written, in milliseconds; then, unless the last is empty, the log's end and now
+    /// (ListOffsets v0).
+    pub fn segment_times(&self) -> Result<Vec<(i64, i64)>> {
+        self.settled(|| {
+            let time_of = |segment: &Arc<Segment>| {
+                let path = segment.log.path();
+                let (_, modified_ms) =
+                    self.cache.file_system().stat(&path).map_err(LogError::storage("stat", &path))?;
+                Ok((segment.base_offset.max(self.log_start_offset()), modified_ms))
+            };
+            let end = (self.active_segment().size_bytes() > 0)
+                .then(|| Ok((self.log_end_offset(), self.cache.clock().now_ms())));
+            self.segments().iter().map(time_of).chain(end).collect()
+        })
+    }
+
     /// The first record at or after `timestamp_ms` (ListOffsets).
     pub fn offset_for_timestamp(&self, timestamp_ms: i64) -> Result<Option<TimestampedOffset>> {
         self.settled(|| self.try_offset_for_timestamp(timestamp_ms))
@@ -238,18 +254,10 @@ fn find_record(
     let read = segment.log.read_at(&mut bytes, batch.position)?;
     let path = segment.log.path();
     let corrupt = |source| LogError::Corrupt { path: path.clone(), position: batch.position, source };
-    let view = BatchIter::new(&bytes[..read]).next().transpose().map_err(corrupt)?;
+    let view = BatchIter::of_any_format(&bytes[..read]).next().transpose().map_err(corrupt)?;
     let Some(view) = view else { return Ok(None) };
     view.validate_crc().map_err(corrupt)?;
-    let plain;
-    let body = match view.header.compression() {
-        Compression::None => view.body(),
-        compression => {
-            plain = decompress(compression, view.body(), DECOMPRESSED_BYTES_MAX).map_err(corrupt)?;
-            &plain
-        }
-    };
-    for record in RecordIter::new(view.header, body) {
+    for record in view.unpack(DECOMPRESSED_BYTES_MAX).map_err(corrupt)?.records() {
         let record = record.map_err(corrupt)?;
         if wanted(record.timestamp_ms, record.record_offset) {
             return Ok(Some(TimestampedOffset {

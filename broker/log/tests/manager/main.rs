@@ -3,6 +3,7 @@
 mod cleaning;
 mod descriptors;
 mod futures;
+mod old_kafka;
 #[path = "../support/mod.rs"]
 mod support;
 
@@ -431,101 +432,6 @@ fn plain_files_in_a_log_directory_are_left_alone() {
     for file in files {
         let text = std::fs::read_to_string(bench.path("d1").join(file)).unwrap();
         assert!(text.ends_with("INFO started\n"), "{file}");
-    }
-}
-
-/// Two messages each as Kafka 2.0's `MemoryRecords.withRecords` wrote them: v0, v0 in gzip, v1, v1 in gzip.
-const WRITTEN_BY_KAFKA: [(u8, &str); 4] = [
-    (
-        0,
-        "0000000000000000000000109c3f52cd0000000000016b000000016100000000000000010000000fc8d66b880000ffffffff0000000162",
-    ),
-    (
-        0,
-        "000000000000000100000042baaacfcc0001ffffffff000000341f8b08000000000000ff636080038139f64167c12cc66c10910815670462fe\
-         13d7b23b1818fe030148240900b457745337000000",
-    ),
-    (
-        1,
-        "0000000000000000000000189f160bec010000000145f680b000000000016b0000000161000000000000000100000017b8af2d340100000001\
-         45f680b001ffffffff0000000162",
-    ),
-    (
-        1,
-        "000000000000000100000052be882a3e010100000145f680b001ffffffff0000003c1f8b08000000000000ff6360800389f962dc6f18810c46\
-         d76f0d1b40228cd92022112a0f9212dfb15ed704ae86f13f10803849005e41644b47000000",
-    ),
-];
-
-/// Clusters born before 0.11, or with `log.message.format.version` pinned, have such data: it is no damage, and not ours to cut.
-#[test]
-fn a_start_on_messages_of_an_old_format_changes_nothing() {
-    let bench = Bench::new();
-    let (manager, _) = bench.open(&["d1", "d2"]);
-    for partition in 0..4 {
-        let log = manager.create_partition(&orders(partition), None, None).unwrap();
-        log.truncate_fully_and_start_at(10).unwrap();
-        append(&manager, partition, 2, 0, None);
-    }
-    assert!(manager.shutdown_clean(-1).is_empty());
-    drop(manager);
-    let refused = |what: &str| {
-        let mut before = String::new();
-        dump(bench.root.path(), "", &mut before);
-        let error = bench.try_open(bench.config(&["d1", "d2"])).err().unwrap_or_else(|| panic!("{what}: it started"));
-        let mut after = String::new();
-        dump(bench.root.path(), "", &mut after);
-        assert_eq!(before, after, "{what}");
-        error.to_string()
-    };
-    // The older of two segments, in the directory that is opened last.
-    let old = bench.path("d2/orders-3/00000000000000000000.log");
-    let bytes = |hex: &str| -> Vec<u8> {
-        (0..hex.len()).step_by(2).map(|at| u8::from_str_radix(&hex[at..at + 2], 16).unwrap()).collect()
-    };
-    let written = WRITTEN_BY_KAFKA.map(|(magic, hex)| (magic, bytes(hex)));
-    for (magic, messages) in [0, 1].map(|magic| (magic, old_messages(magic, 0, 10))).into_iter().chain(written) {
-        std::fs::write(&old, messages).unwrap();
-        let told = refused("after a clean stop");
-        let expected = format!("{} holds messages of format v{magic} at byte 0", old.display());
-        assert!(told.starts_with(&expected) && told.contains("log.message.format.version"), "{told}");
-    }
-    for dir in ["d1", "d2"] {
-        std::fs::remove_file(bench.path(dir).join(".kafka_cleanshutdown")).unwrap();
-    }
-    refused("after a crash");
-    std::fs::remove_file(&old).unwrap();
-    assert_eq!(bench.open(&["d1", "d2"]).1.bytes_truncated, 0, "the rest is as good as ever");
-}
-
-/// A format that was set back leaves old messages behind new ones; only the walk to the log's end meets them.
-#[test]
-fn old_messages_behind_new_ones_are_not_cut() {
-    for is_clean in [true, false] {
-        let bench = Bench::new();
-        let (manager, _) = bench.open(&["d1"]);
-        manager.create_partition(&orders(0), None, None).unwrap();
-        append(&manager, 0, 2, 0, None);
-        assert!(manager.shutdown_clean(-1).is_empty());
-        drop(manager);
-        let path = bench.path("d1/orders-0/00000000000000000000.log");
-        let new = std::fs::read(&path).unwrap();
-        let mixed = [new.clone(), old_messages(1, 2, 3)].concat();
-        std::fs::write(&path, &mixed).unwrap();
-        if !is_clean {
-            std::fs::remove_file(bench.path("d1/.kafka_cleanshutdown")).unwrap();
-        }
-        let error = bench.try_open(bench.config(&["d1"])).err().expect("a refusal");
-        let at = new.len() as u64;
-        assert!(matches!(error, LogError::OldFormat { position, magic: 1, .. } if position == at), "{error}");
-        assert_eq!(std::fs::read(&path).unwrap(), mixed);
-
-        // The same magic by a flipped bit is damage, as ever.
-        let mut damaged = [new.clone(), new.clone()].concat();
-        damaged[new.len() + 16] = 0;
-        std::fs::write(&path, &damaged).unwrap();
-        let (_, report) = bench.open(&["d1"]);
-        assert_eq!(report.bytes_truncated, at);
     }
 }
 

@@ -154,8 +154,28 @@ impl BatchBuilder {
     /// # Panics
     /// If no record was appended.
     pub fn build(self) -> Bytes {
+        let header = self.header();
+        let mut batch = self.batch;
+        let mut head = self.scratch;
+        head.clear();
+        header.write(&mut head);
+        batch[..HEADER_SIZE_BYTES].copy_from_slice(&head);
+        seal(&mut batch);
+        Bytes::from(batch)
+    }
+
+    /// The records, of a batch that is to have this codec.
+    #[cfg(feature = "compression")]
+    pub(super) fn unpacked(mut self, compression: super::Compression) -> super::Unpacked<'static> {
+        let header = self.header();
+        self.batch.drain(..HEADER_SIZE_BYTES);
+        let header = BatchHeader { attributes: header.attributes_with(compression, false), ..header };
+        super::Unpacked { header, body: self.batch.into() }
+    }
+
+    fn header(&self) -> BatchHeader {
         assert!(self.records_count > 0, "a batch holds at least one record");
-        let header = BatchHeader {
+        BatchHeader {
             base_offset: self.base_offset,
             batch_length: i32::try_from(self.batch.len() - LOG_OVERHEAD_BYTES).expect("a batch is smaller than 2 GiB"),
             partition_leader_epoch: self.partition_leader_epoch,
@@ -169,13 +189,6 @@ impl BatchBuilder {
             producer_epoch: self.producer_epoch,
             base_sequence: self.base_sequence,
             records_count: self.records_count,
-        };
-        let mut batch = self.batch;
-        let mut head = self.scratch;
-        head.clear();
-        header.write(&mut head);
-        batch[..HEADER_SIZE_BYTES].copy_from_slice(&head);
-        seal(&mut batch);
-        Bytes::from(batch)
+        }
     }
 }

@@ -2,13 +2,13 @@
 
 use super::{HEADER_SIZE_BYTES, LOG_OVERHEAD_BYTES, MAGIC_V2, NO_PRODUCER_ID, increment_sequence};
 
-const MAGIC_AT: usize = 16;
+pub(super) const MAGIC_AT: usize = 16;
 const CRC_AT: usize = 17;
 const ATTRIBUTES_AT: usize = 21;
 const MAX_TIMESTAMP_AT: usize = 35;
 
-const COMPRESSION_MASK: i16 = 0x07;
-const TIMESTAMP_TYPE_BIT: i16 = 0x08;
+pub(super) const COMPRESSION_MASK: i16 = 0x07;
+pub(super) const TIMESTAMP_TYPE_BIT: i16 = 0x08;
 const TRANSACTIONAL_BIT: i16 = 0x10;
 const CONTROL_BIT: i16 = 0x20;
 const DELETE_HORIZON_BIT: i16 = 0x40;
@@ -31,7 +31,7 @@ pub enum BatchError {
         batch_length: i32,
     },
     /// Magic 0 or 1.
-    #[error("message format v0/v1 not supported yet (magic {magic})")]
+    #[error("a message of format v{magic}, where a record batch is due")]
     UnsupportedMagic {
         /// 0 or 1.
         magic: i8,
@@ -131,7 +131,7 @@ pub struct BatchHeader {
     pub batch_length: i32,
     /// Epoch of the leader that appended the batch, −1 for none; outside the CRC.
     pub partition_leader_epoch: i32,
-    /// Always 2.
+    /// 2, or that of an [old message](BatchHeader::parse_any).
     pub magic: i8,
     /// CRC-32C over attributes … end.
     pub crc: u32,
@@ -186,13 +186,13 @@ impl BatchHeader {
             base_sequence: i32::from_be_bytes(array(bytes, 53)),
             records_count: i32::from_be_bytes(array(bytes, 57)),
         };
-        header.check()?;
+        header.check(HEADER_SIZE_BYTES - LOG_OVERHEAD_BYTES)?;
         Ok(header)
     }
 
-    fn check(&self) -> Result<(), BatchError> {
+    pub(super) fn check(&self, length_min: usize) -> Result<(), BatchError> {
         let invalid = |field, value| Err(BatchError::InvalidField { field, value });
-        if self.batch_length < (HEADER_SIZE_BYTES - LOG_OVERHEAD_BYTES) as i32 {
+        if self.batch_length < length_min as i32 {
             return Err(BatchError::InvalidLength { batch_length: self.batch_length });
         }
         if self.base_offset < 0 || self.base_offset > i64::MAX - i64::from(i32::MAX) {

@@ -1,6 +1,6 @@
 //! Walks consecutive batches in a buffer.
 
-use super::{BatchError, BatchHeader, HEADER_SIZE_BYTES, RecordIter, validate_crc};
+use super::{BatchError, BatchHeader, HEADER_SIZE_BYTES, RecordIter, legacy, validate_crc};
 
 /// One batch inside a buffer of batches.
 #[derive(Debug, Clone, Copy)]
@@ -16,17 +16,18 @@ pub struct BatchView<'a> {
 impl<'a> BatchView<'a> {
     /// Checks the CRC.
     pub fn validate_crc(&self) -> Result<(), BatchError> {
-        validate_crc(self.bytes).map(|_| ())
+        if self.header.is_legacy() { legacy::validate_crc(self) } else { validate_crc(self.bytes).map(|_| ()) }
     }
 
-    /// The bytes after the header: records, or the compressed block.
+    /// The bytes after the header of a v2 batch: records, or the compressed block.
     pub fn body(&self) -> &'a [u8] {
         &self.bytes[HEADER_SIZE_BYTES..]
     }
 
-    /// Walks the records; [`BatchError::Compressed`] for a compressed batch (use `decompress` and [`RecordIter::new`]).
+    /// Walks the records; [`BatchError::Compressed`] for a compressed batch (use `unpack`).
     pub fn records(&self) -> Result<RecordIter<'a>, BatchError> {
         match self.header.compression() {
+            _ if self.header.is_legacy() => Err(BatchError::UnsupportedMagic { magic: self.header.magic }),
             super::Compression::None => Ok(RecordIter::new(self.header, self.body())),
             compression => Err(BatchError::Compressed(compression)),
         }
@@ -40,12 +41,24 @@ pub struct BatchIter<'a> {
     buffer: &'a [u8],
     position: usize,
     failed: bool,
+    parse: Parse,
 }
+
+pub(super) type Parse = fn(&[u8]) -> Result<BatchHeader, BatchError>;
 
 impl<'a> BatchIter<'a> {
     /// Starts at the beginning of `buffer`.
     pub fn new(buffer: &'a [u8]) -> BatchIter<'a> {
-        BatchIter { buffer, position: 0, failed: false }
+        BatchIter::by(buffer, BatchHeader::parse)
+    }
+
+    /// The same for what a topic's log may hold: messages of format v0 and v1 too.
+    pub fn of_any_format(buffer: &'a [u8]) -> BatchIter<'a> {
+        BatchIter::by(buffer, BatchHeader::parse_any)
+    }
+
+    pub(super) fn by(buffer: &'a [u8], parse: Parse) -> BatchIter<'a> {
+        BatchIter { buffer, position: 0, failed: false, parse }
     }
 
     /// Bytes consumed so far: the end of the last whole batch.
@@ -62,7 +75,7 @@ impl<'a> Iterator for BatchIter<'a> {
         if self.failed || remaining.is_empty() {
             return None;
         }
-        let whole = BatchHeader::parse(remaining).and_then(|header| {
+        let whole = (self.parse)(remaining).and_then(|header| {
             let needed = header.size_bytes();
             let bytes = remaining.get(..needed).ok_or(BatchError::Incomplete { needed, remaining: remaining.len() })?;
             Ok(BatchView { header, position: self.position, bytes })

@@ -4,23 +4,31 @@
 //! batch is stored exactly as a client sent it but for those 12 bytes ([`patch`]). Nothing here believes a length: every length is
 //! checked against the bytes that remain, and every failure is a [`BatchError`] that names it.
 //!
-//! Formats v0 and v1 are recognised and refused ([`BatchError::UnsupportedMagic`]); a later change adds them.
+//! A message of format v0 or v1 is refused ([`BatchError::UnsupportedMagic`]), or by those who read a topic's log seen as a batch
+//! ([`BatchHeader::parse_any`]).
 
 mod builder;
 #[cfg(feature = "compression")]
 mod compression;
 mod control;
+#[cfg(feature = "compression")]
+mod conversion;
 mod header;
 mod iter;
+mod legacy;
 mod produce;
 mod record;
 #[cfg(feature = "compression")]
 mod rewrite;
+#[cfg(feature = "compression")]
+mod unpacked;
 
 pub use builder::BatchBuilder;
 #[cfg(feature = "compression")]
 pub use compression::{SkimmedRecord, compress, decompress, decompressor, skim_compressed};
 pub use control::{ControlKey, ControlType};
+#[cfg(feature = "compression")]
+pub use conversion::{down_convert, up_convert};
 pub use header::{
     BatchError, BatchHeader, Compression, TimestampType, patch, patch_timestamps, patch_timestamps_of_header,
     validate_crc,
@@ -30,12 +38,14 @@ pub use produce::{ProduceError, ProduceLimits, ProducedBatch, RecordFault, valid
 pub use record::{HeaderIter, RecordIter, RecordView};
 #[cfg(feature = "compression")]
 pub use rewrite::{recompress, rewrite};
+#[cfg(feature = "compression")]
+pub use unpacked::Unpacked;
 
 /// Size of a v2 batch header, and of a batch without records, in bytes.
 pub const HEADER_SIZE_BYTES: usize = 61;
 /// Size of the base offset and batch length fields: what `batch_length` does not count, in bytes.
 pub const LOG_OVERHEAD_BYTES: usize = 12;
-/// The only message format this module reads and writes.
+/// The message format since Kafka 0.11.
 pub const MAGIC_V2: i8 = 2;
 /// "No producer id" in a batch header.
 pub const NO_PRODUCER_ID: i64 = -1;

@@ -101,8 +101,8 @@ pub enum ProduceError {
         /// The limit.
         limit_bytes: usize,
     },
-    /// zstd from a client that speaks Produce below v7.
-    #[error("Produce requests below version 7 may not use zstd")]
+    /// zstd from a client that speaks Produce below v7, or for brokers that do not know it.
+    #[error("zstd needs Produce v7, and brokers of Kafka 2.1 or later")]
     ZstdNotAllowed,
 }
 

@@ -44,7 +44,7 @@ pub fn recompress(batch: &[u8], compression: Compression, limit_bytes: usize) ->
     Ok(assemble(BatchHeader { attributes: header.attributes_with(compression, false), ..header }, &body))
 }
 
-fn assemble(mut header: BatchHeader, body: &[u8]) -> Vec<u8> {
+pub(super) fn assemble(mut header: BatchHeader, body: &[u8]) -> Vec<u8> {
     let batch_length = i32::try_from(HEADER_SIZE_BYTES - LOG_OVERHEAD_BYTES + body.len());
     header.batch_length = batch_length.expect("a batch is smaller than 2 GiB");
     let mut batch = Vec::with_capacity(header.size_bytes());

@@ -1,12 +1,12 @@
-//! Fetch (key 1), versions 4–17, of consumers and of followers.
+//! Fetch (key 1), versions 0–17, of consumers and of followers.
 //!
 //! - v4: isolation level. v5: log start offset. v7: sessions. v9: the reader's leader epoch. v11: rack. v12: flexible, diverging
 //!   epochs (KIP-595), current leader. v13: topic ids. v15: replica id and broker epoch in a tagged field (KIP-903). v16: who leads
 //!   instead (KIP-951). v17: the replica's directory id, which brokers have no use for.
-//! - v0–3 want records converted to message formats v0 and v1: not served, and absent from ApiVersions as in Apache 4.x.
+//! - v0–1 get message format v0, v2–3 format v1 (`down_conversion`), unless `message.downconversion.enable` is off or a follower asks.
 //! - From v11 a consumer is served by any replica, and `replica.selector.class` has the leader name one in its rack (KIP-392).
 //! - A read_committed reader is told what was aborted; the list is null, not empty, for everybody else and where nothing was read.
-//! - Records leave as ranges of log files: a response slot per partition, nothing read into memory here.
+//! - Other records leave as ranges of log files: a response slot per partition, nothing read into memory here.
 
 use std::{cell::RefCell, collections::HashMap, ops::RangeInclusive, os::fd::BorrowedFd, sync::Arc, time::Duration};
 
@@ -14,6 +14,7 @@ use bytes::Bytes;
 use kedge_log::{EndedTransaction, RawFile};
 use kedge_metadata_state::{Image, TopicIdPartition};
 use kedge_net::{
+    blocking::may_block,
     context::{Operation, RequestContext, Resource},
     dispatch::Answer,
     reply::{FileRange, FileSource},
@@ -30,7 +31,10 @@ use kedge_protocol::{
     wire::Records,
 };
 
-use super::leader_hint::{self, HintedNodes};
+use super::{
+    down_conversion,
+    leader_hint::{self, HintedNodes},
+};
 use crate::fetch_session::{Begun, Mode, NO_SESSION, Outcome, Wanted};
 use crate::{
     FetchParams, FetchTarget, FetchWait, FullWait, ImageCell, Looked, PartitionFetch, PartitionRead, Reader,
@@ -38,7 +42,8 @@ use crate::{
 };
 
 /// Served versions.
-pub const VERSIONS: RangeInclusive<i16> = 4..=17;
+pub const VERSIONS: RangeInclusive<i16> = 0..=17;
+const FIRST_RESPONSE_LIMIT_VERSION: i16 = 3;
 const FIRST_STORAGE_ERROR_VERSION: i16 = 6;
 const FIRST_ZSTD_VERSION: i16 = 10;
 const FIRST_RACK_VERSION: i16 = 11;
@@ -53,8 +58,14 @@ pub async fn fetch(
     replicas: &ReplicaManager,
     images: &ImageCell,
     context: RequestContext,
-    request: FetchRequest,
+    mut request: FetchRequest,
 ) -> Answer<FetchResponse> {
+    if down_conversion::magic_for(context.api_version).is_some() {
+        request.max_bytes = request.max_bytes.min(down_conversion::RESPONSE_BYTES_MAX as i32);
+    }
+    if context.api_version < FIRST_RESPONSE_LIMIT_VERSION {
+        down_conversion::take_turns(&mut request, context.correlation_id);
+    }
     let reader = reader_of(&request);
     let is_follower = matches!(reader, Reader::Follower { .. });
     let begun = replicas.fetch_sessions().begin(&request, context.api_version, context.received_at);
@@ -127,7 +138,7 @@ pub async fn fetch(
     let mut response = ResponseBuilder::new(images, &context);
     for (((wanted, _), looked), is_told) in results.into_iter().zip(looked).zip(told) {
         if is_told {
-            response.add(wanted, looked.target.id, looked.read);
+            response.add(wanted, looked);
         }
     }
     response.finish(session_id)
@@ -174,6 +185,11 @@ impl Targeting<'_> {
         let codec = || self.replicas.find(id).ok()?.log().config().compression;
         if self.context.api_version < FIRST_ZSTD_VERSION && codec() == Some(Compression::Zstd) {
             return Err(ErrorCode::UNSUPPORTED_COMPRESSION_TYPE);
+        }
+        let converts = || self.replicas.find(id).map_or(true, |it| it.log().config().message_downconversion_enable);
+        if down_conversion::magic_for(self.context.api_version).is_some() && (self.is_follower || !converts()) {
+            self.context.tell_refusal(&format!("Fetch v{} needs records converted", self.context.api_version));
+            return Err(ErrorCode::UNSUPPORTED_VERSION);
         }
         Ok(id)
     }
@@ -299,9 +315,10 @@ impl<'a> ResponseBuilder<'a> {
         }
     }
 
-    fn add(&mut self, wanted: Wanted, id: Result<TopicIdPartition, ErrorCode>, read: Result<PartitionRead, ErrorCode>) {
-        let mut data = match read {
-            Ok(read) => self.partition(&read),
+    fn add(&mut self, wanted: Wanted, looked: Looked) {
+        let id = looked.target.id;
+        let mut data = match &looked.read {
+            Ok(read) => self.partition(read, &looked),
             Err(code) => PartitionData { error_code: code.0, high_watermark: -1, ..Default::default() },
         };
         data.partition_index = wanted.key.partition_id;
@@ -333,7 +350,7 @@ impl<'a> ResponseBuilder<'a> {
         }
     }
 
-    fn partition(&mut self, read: &PartitionRead) -> PartitionData {
+    fn partition(&mut self, read: &PartitionRead, looked: &Looked) -> PartitionData {
         let mut data = PartitionData {
             high_watermark: read.high_watermark,
             last_stable_offset: read.last_stable_offset,
@@ -349,6 +366,16 @@ impl<'a> ResponseBuilder<'a> {
             data.diverging_epoch = EpochEndOffset { epoch: diverging.leader_epoch, end_offset: diverging.end_offset };
         }
         let Some(slice) = read.slice.as_ref().filter(|slice| !slice.is_empty()) else { return data };
+        if let (Some(magic), Ok(partition)) = (down_conversion::magic_for(self.context.api_version), &looked.partition)
+        {
+            match may_block(|| {
+                down_conversion::convert(partition, (slice, read.high_watermark), &looked.target.fetch, magic)
+            }) {
+                Ok(bytes) => data.records = Some(Records::Bytes(bytes)),
+                Err(code) => data.error_code = code.0,
+            }
+            return data;
+        }
         match slice.file.as_ref().filter(|file| file.descriptor().is_some()) {
             Some(file) => {
                 let size_bytes =

@@ -1,8 +1,8 @@
-//! ListOffsets (key 2), versions 1–9.
+//! ListOffsets (key 2), versions 0–9.
 //!
 //! - v2: isolation level. v4: leader epochs. v7: timestamp −3 (largest timestamp). v8: −4 (earliest local offset, which without
 //!   tiered storage is the earliest). v9: −5 (latest tiered offset: there is none, −1).
-//! - v0 (base offsets of segments) is not served, and absent from ApiVersions as in Apache 4.x.
+//! - v0 answers with where segments begin, by when they were last written.
 //! - A new leader whose high watermark has not reached the start of its epoch yet answers OFFSET_NOT_AVAILABLE to clients that ask
 //!   for the latest offset (LEADER_NOT_AVAILABLE below v5), so that nobody sees offsets run backwards.
 
@@ -10,7 +10,10 @@ use std::{collections::BTreeSet, ops::RangeInclusive};
 
 use kedge_log::{PartitionLog, TimestampedOffset};
 use kedge_metadata_state::TopicIdPartition;
-use kedge_net::context::{Operation, RequestContext, Resource};
+use kedge_net::{
+    blocking::may_block,
+    context::{Operation, RequestContext, Resource},
+};
 use kedge_protocol::{
     ErrorCode,
     messages::{
@@ -23,7 +26,7 @@ use kedge_protocol::{
 use crate::{ImageCell, ReplicaManager};
 
 /// Served versions.
-pub const VERSIONS: RangeInclusive<i16> = 1..=9;
+pub const VERSIONS: RangeInclusive<i16> = 0..=9;
 const FIRST_LEADER_EPOCH_VERSION: i16 = 4;
 const FIRST_OFFSET_NOT_AVAILABLE_VERSION: i16 = 5;
 const FIRST_EARLIEST_LOCAL_VERSION: i16 = 8;
@@ -68,16 +71,25 @@ pub fn list_offsets(
         let mut partitions = Vec::with_capacity(topic.partitions.len());
         for asked in &topic.partitions {
             let is_first = seen.insert((topic.name.as_str(), asked.partition_index));
+            let mut old_style_offsets = Vec::new();
             let found = match topic_id {
                 _ if !is_allowed => Err(ErrorCode::TOPIC_AUTHORIZATION_FAILED),
                 _ if !is_first => Err(ErrorCode::INVALID_REQUEST),
                 None => Err(ErrorCode::UNKNOWN_TOPIC_OR_PARTITION),
                 Some(topic_id) => {
                     let id = TopicIdPartition { topic_id, partition_id: asked.partition_index };
-                    look_up(replicas, context.api_version, view, id, asked)
+                    match context.api_version {
+                        0 => segment_offsets(replicas, view, id, asked)
+                            .map(|found| old_style_offsets = found)
+                            .map(|()| None),
+                        _ => look_up(replicas, context.api_version, view, id, asked),
+                    }
                 }
             };
-            partitions.push(answer(context.api_version, asked.partition_index, found));
+            partitions.push(ListOffsetsPartitionResponse {
+                old_style_offsets,
+                ..answer(context.api_version, asked.partition_index, found)
+            });
         }
         topics.push(ListOffsetsTopicResponse { name: topic.name.clone(), partitions });
     }
@@ -108,6 +120,34 @@ fn answer(
         Err(code) => response.error_code = code.0,
     }
     response
+}
+
+/// Newest first (Kafka's `legacyFetchOffsetsForTimestamp`).
+fn segment_offsets(
+    replicas: &ReplicaManager,
+    view: View,
+    id: TopicIdPartition,
+    asked: &ListOffsetsPartition,
+) -> Result<Vec<i64>, ErrorCode> {
+    if asked.timestamp < EARLIEST {
+        return Err(ErrorCode::UNSUPPORTED_VERSION);
+    }
+    let partition = replicas.find(id)?;
+    partition.with_leader(-1, |log, _, _| {
+        let segments = may_block(|| log.segment_times()).map_err(|error| partition.failed(&error))?;
+        let count = match asked.timestamp {
+            LATEST => segments.len(),
+            EARLIEST => 1,
+            timestamp => {
+                segments.iter().rposition(|(_, written_ms)| *written_ms <= timestamp).map_or(0, |last| last + 1)
+            }
+        };
+        let bound_offset = if view == View::LogEnd { i64::MAX } else { log.high_watermark() };
+        let newest = segments[..count].iter().rev().take(asked.max_num_offsets.max(0) as usize);
+        let mut offsets: Vec<i64> = newest.map(|(offset, _)| bound_offset.min(*offset)).collect();
+        offsets.dedup();
+        Ok(offsets)
+    })
 }
 
 fn look_up(

@@ -1,5 +1,6 @@
 //! What other brokers and consumers ask of a partition's leader, one file per Kafka API.
 
+mod down_conversion;
 pub mod fetch;
 pub mod leader_hint;
 pub mod list_offsets;

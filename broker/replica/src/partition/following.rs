@@ -96,6 +96,11 @@ impl Partition {
         self.truncate(end_offset)
     }
 
+    /// The epoch of the last record. A later one, in which this replica led and wrote nothing, would mean nothing to another.
+    pub(crate) fn last_written_epoch(&self) -> Option<i32> {
+        self.log().leader_epoch_of(self.log().log_end_offset() - 1)
+    }
+
     /// The leader's log ends before ours (an unclean election): cut to it.
     pub(crate) fn truncate_to_leader_end(&self, leader_epoch: i32, leader_end_offset: i64) -> Result<(), LogError> {
         let state = self.read_state();

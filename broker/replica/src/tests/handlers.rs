@@ -482,3 +482,25 @@ async fn an_old_consumer_is_refused_a_log_in_zstd_wherever_that_was_set() {
     };
     assert_eq!([code(9).await, code(10).await], [ErrorCode::UNSUPPORTED_COMPRESSION_TYPE.0, 0]);
 }
+
+#[tokio::test]
+async fn what_an_old_follower_would_stop_at_is_refused_until_the_floor_rises() {
+    use kedge_metadata_state::{floor::APACHE_RELEASE, image::ConfigResourceType, records::ConfigRecord};
+    let Fixture { broker, .. } = fixture().await;
+    let zstd = kedge_protocol::batch::recompress(&batch(&["z"]), Compression::Zstd, 1 << 20).unwrap();
+    let batches = [Bytes::from(zstd), batch(&[&"x".repeat(1_020_000)])];
+    let (unsupported, large) = (Some(ErrorCode::UNSUPPORTED_COMPRESSION_TYPE), Some(ErrorCode::MESSAGE_TOO_LARGE));
+    for (release, wanted) in [(Some("2.0"), [unsupported, large]), (Some("2.4"), [None, large]), (None, [None, None])] {
+        let config = ConfigRecord {
+            resource_type: ConfigResourceType::Broker as i8,
+            resource_name: "2".to_owned(),
+            name: APACHE_RELEASE.to_owned(),
+            value: release.map(str::to_owned),
+        };
+        broker.learn([MetadataRecord::Config(config).into()]);
+        for (batch, wanted) in batches.iter().zip(wanted) {
+            let appended = broker.manager.append(id(0), batch.clone(), 1, AppendOrigin::Client, Duration::ZERO).await;
+            assert_eq!(appended.err(), wanted, "{release:?}");
+        }
+    }
+}

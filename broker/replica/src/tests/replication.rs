@@ -4,13 +4,13 @@ use kedge_net::{
     dispatch::ApiTable,
     listener::{self, ListenerShared, RunningListener},
 };
-use kedge_protocol::messages::{FetchRequest, ListOffsetsRequest, ProduceRequest};
+use kedge_protocol::messages::{FetchRequest, ListOffsetsRequest, OffsetForLeaderEpochRequest, ProduceRequest};
 use tokio::{net::TcpListener, time::timeout};
 
 use super::*;
 use crate::{
     AppendOrigin, ImageCell, Published, SourceStamp,
-    api::{fetch, list_offsets},
+    api::{fetch, list_offsets, offset_for_leader_epoch},
     waiters::Waiter,
 };
 
@@ -28,13 +28,27 @@ fn images() -> Arc<ImageCell> {
     Arc::new(ImageCell::new(Published { image: Arc::new(Image::empty(kraft())), stamp }))
 }
 
-fn serve(socket: TcpListener, broker: &TestBroker, images: &Arc<ImageCell>, round_trip: Duration) -> RunningListener {
+/// How a broker answers.
+#[derive(Clone, Copy)]
+struct Manner {
+    round_trip: Duration,
+    fetch_version: i16,
+    epoch_version: i16,
+}
+
+const KEDGE: Manner = Manner {
+    round_trip: Duration::ZERO,
+    fetch_version: *fetch::VERSIONS.end(),
+    epoch_version: *offset_for_leader_epoch::VERSIONS.end(),
+};
+
+fn serve(socket: TcpListener, broker: &TestBroker, images: &Arc<ImageCell>, manner: Manner) -> RunningListener {
     let mut apis = ApiTable::new();
     let (replicas, cell) = (broker.manager.clone(), images.clone());
-    apis.serve(fetch::VERSIONS, move |context, request: FetchRequest| {
+    apis.serve(0..=manner.fetch_version, move |context, request: FetchRequest| {
         let (replicas, cell) = (replicas.clone(), cell.clone());
         async move {
-            tokio::time::sleep(round_trip).await;
+            tokio::time::sleep(manner.round_trip).await;
             fetch::fetch(&replicas, &cell, context, request).await
         }
     });
@@ -42,6 +56,11 @@ fn serve(socket: TcpListener, broker: &TestBroker, images: &Arc<ImageCell>, roun
     apis.serve(list_offsets::VERSIONS, move |context, request: ListOffsetsRequest| {
         let (replicas, cell) = (replicas.clone(), cell.clone());
         async move { list_offsets::list_offsets(&replicas, &cell, &context, request).into() }
+    });
+    let (replicas, cell) = (broker.manager.clone(), images.clone());
+    apis.serve(0..=manner.epoch_version, move |context, request: OffsetForLeaderEpochRequest| {
+        let answer = offset_for_leader_epoch::offsets_for_leader_epochs(&replicas, &cell, &context, request);
+        async move { answer.into() }
     });
     let replicas = broker.manager.clone();
     apis.serve(7..=9, move |_, request: ProduceRequest| {
@@ -53,10 +72,10 @@ fn serve(socket: TcpListener, broker: &TestBroker, images: &Arc<ImageCell>, roun
 }
 
 pub(super) async fn pair() -> Pair {
-    distant_pair(Duration::ZERO).await
+    pair_of(KEDGE).await
 }
 
-async fn distant_pair(round_trip: Duration) -> Pair {
+async fn pair_of(manner: Manner) -> Pair {
     let sockets = [bind().await, bind().await];
     let ports = [0, 1].map(|index: usize| sockets[index].local_addr().unwrap().port());
     let brokers = [1, 2].map(|broker_id| {
@@ -66,8 +85,7 @@ async fn distant_pair(round_trip: Duration) -> Pair {
     });
     let images = [images(), images()];
     let [first, second] = sockets;
-    let listeners =
-        [serve(first, &brokers[0], &images[0], round_trip), serve(second, &brokers[1], &images[1], round_trip)];
+    let listeners = [serve(first, &brokers[0], &images[0], manner), serve(second, &brokers[1], &images[1], manner)];
     Pair { brokers, images, _listeners: listeners }
 }
 
@@ -108,7 +126,13 @@ pub(super) fn led_by(leader: BrokerId, leader_epoch: i32, isr: &[BrokerId], part
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_leader_change_truncates_what_the_new_leader_never_had() {
-    let pair = pair().await;
+    // And as Kafka 2.6, 2.0 and 0.11.
+    for (fetch_version, epoch_version) in [(KEDGE.fetch_version, KEDGE.epoch_version), (11, 3), (8, 1), (5, 0)] {
+        truncates(pair_of(Manner { fetch_version, epoch_version, ..KEDGE }).await).await;
+    }
+}
+
+async fn truncates(pair: Pair) {
     pair.learn_both(&led_by(1, 1, &[1, 2], 1));
     for offset in 0..10 {
         assert_eq!(pair.append(0, &format!("v{offset}"), -1).await, Ok(offset));
@@ -148,7 +172,7 @@ async fn a_leader_change_truncates_what_the_new_leader_never_had() {
 /// Each new partition cut the fetch that was out; the next one had to connect and to name everything, and was cut in turn.
 #[tokio::test(start_paused = true)]
 async fn records_are_replicated_while_partitions_are_added() {
-    let pair = distant_pair(Duration::from_millis(30)).await;
+    let pair = pair_of(Manner { round_trip: Duration::from_millis(30), ..KEDGE }).await;
     pair.learn_both(&led_by(1, 1, &[1, 2], 1));
     let add_partitions = async {
         for partition_id in 1..200 {

@@ -6,6 +6,7 @@
 use std::sync::Arc;
 
 use kedge_coordinator::groups::core::{JoinReply, JoinRequest};
+use kedge_metadata_state::floor::Release;
 use kedge_net::{
     context::{Operation, RequestContext, Resource},
     dispatch::Answer,
@@ -24,6 +25,9 @@ pub(crate) async fn handle(
 ) -> Answer<JoinGroupResponse> {
     let reply = if !context.authorize(Operation::Read, Resource::Group(&request.group_id)) {
         JoinReply::refused(ErrorCode::GROUP_AUTHORIZATION_FAILED, &request.member_id)
+    } else if request.group_instance_id.is_some() && broker.replicas.floor() < Release::STATIC_MEMBERS {
+        context.tell_refusal("static members need brokers of Kafka 2.3 or later (kedge.apache.release)");
+        JoinReply::refused(ErrorCode::UNSUPPORTED_VERSION, &request.member_id)
     } else {
         let topics = broker.image.load().image.topics.clone();
         broker.groups.join(JoinRequest { topics, ..to_join(&context, request, (broker.new_id)()) }).await

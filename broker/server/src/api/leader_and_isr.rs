@@ -3,7 +3,7 @@
 //! - v0–1 list partitions flat; v1 isNew; v2 the broker epoch, partitions by topic; v3 adding and removing replicas; v5 topic ids
 //!   (also in the response) and Type; v6 the leader recovery state; v7 isKRaftController.
 //! - The roles are in force when the answer goes out.
-//! - Below v5 a topic has no id: such partitions are taken only if the topic is known already, else UNKNOWN_TOPIC_ID.
+//! - Below v5 a topic has no id: the tree tells.
 //! - isNew is not looked at: the epochs of a partition say as much (`replica/roles.rs`). Type FULL removes no stray logs.
 
 use std::{collections::BTreeMap, sync::Arc};
@@ -21,7 +21,7 @@ use kedge_protocol::{
     },
 };
 
-use crate::metadata_source::rpc::{HostedReplicas, RoleResult, RpcInlet};
+use crate::metadata_source::rpc::{ASK_AGAIN, HostedReplicas, NO_TOPIC_IDS, RoleResult, RpcInlet};
 
 /// Responses name topics by id from here on.
 const FIRST_VERSION_WITH_TOPIC_IDS: i16 = 5;
@@ -38,6 +38,7 @@ pub(crate) async fn handle(
     }
     let results = match inlet.leader_and_isr(&request).await {
         Ok(results) => results,
+        Err(ASK_AGAIN) => return Answer::Close(NO_TOPIC_IDS.to_owned()),
         Err(error) => return refused(error).into(),
     };
     let code = |result: &RoleResult| {

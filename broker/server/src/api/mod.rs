@@ -39,7 +39,6 @@ mod stop_replica;
 mod sync_group;
 #[cfg(test)]
 mod tests;
-mod too_old;
 mod transactional;
 mod txn_offset_commit;
 mod update_metadata;
@@ -137,8 +136,6 @@ pub fn broker_apis(broker: &Arc<Broker>) -> ApiTable {
     serve!(RenewDelegationTokenRequest, 0..=2, forward::handle);
     serve!(ExpireDelegationTokenRequest, 0..=2, forward::handle);
     serve!(DescribeDelegationTokenRequest, 0..=3, security::describe_tokens);
-    table.refuse(0..=*fetch::VERSIONS.start() - 1, too_old::fetch);
-    table.refuse(0..=*list_offsets::VERSIONS.start() - 1, too_old::list_offsets);
     table.report_features(features::of_broker(broker.image.clone()));
     // Kafka's ZooKeeper-mode brokers do not have the first three. There, the ephemeral is the registration: to take it away from a
     // live broker would leave it leading in an old epoch. The last: nothing may ever be finalized in `/feature`.

@@ -2,9 +2,7 @@
 //!
 //! - v3: message format v2 with exactly one batch per partition, transactional id. v7: zstd. v8: which records are at fault.
 //!   v9: flexible. v10: who leads instead (KIP-951). v11: knows TRANSACTION_ABORTABLE.
-//! - v0–2 carry message formats v0 and v1, which Kedge does not write: every partition is answered UNSUPPORTED_VERSION. They
-//!   are advertised all the same, as Apache 4.x does (KAFKA-18659): older librdkafka concludes from a range that lacks 1 and 2 that
-//!   the broker cannot take record batches at all.
+//! - v0–2 carry message formats v0 and v1: a partition's messages become one batch.
 //! - The first batch of a transaction in a partition waits for its coordinator's word. Transactions are not passed on to a new leader.
 //! - acks=0 is never answered; if anything fails the connection is closed, the only sign such a client understands.
 
@@ -14,12 +12,13 @@ use bytes::Bytes;
 use kedge_coordinator::{internal_topics, machine::Producer, transactions::Offered};
 use kedge_metadata_state::{Image, TopicIdPartition};
 use kedge_net::{
+    blocking::may_block,
     context::{Operation, RequestContext, Resource},
     dispatch::Answer,
 };
 use kedge_protocol::{
     ErrorCode,
-    batch::BatchHeader,
+    batch::{BatchError, BatchHeader, up_convert},
     messages::{
         ProduceRequest, ProduceResponse,
         produce_response::{
@@ -35,13 +34,15 @@ use kedge_replica::{
 
 use crate::services::Broker;
 
-/// What is advertised; see above for v0–2.
 pub(crate) const VERSIONS: RangeInclusive<i16> = 0..=11;
 /// First version with message format v2.
 const FIRST_RECORD_BATCH_VERSION: i16 = 3;
+const FIRST_STORAGE_ERROR_VERSION: i16 = 4;
 const FIRST_ZSTD_VERSION: i16 = 7;
 const FIRST_LEADER_HINT_VERSION: i16 = 10;
 const FIRST_ABORTABLE_VERSION: i16 = 11;
+/// What the old messages of one partition may unpack to, and what those of a request may grow by.
+const UNPACKED_BYTES_MAX: usize = 64 << 20;
 /// Kafka's own tools may write internal topics under this client id.
 const ADMIN_CLIENT_ID: &str = "__admin_client";
 
@@ -50,11 +51,8 @@ pub(crate) async fn handle(
     context: RequestContext,
     request: ProduceRequest,
 ) -> Answer<ProduceResponse> {
-    if context.api_version < FIRST_RECORD_BATCH_VERSION {
-        context.tell_refusal(&format!("Produce v{} brings records of before Kafka 0.11", context.api_version));
-    }
     let image = broker.image.load().image;
-    let acks = request.acks;
+    let (acks, mut room_bytes) = (request.acks, UNPACKED_BYTES_MAX);
     let timeout = Duration::from_millis(request.timeout_ms.max(0) as u64);
     let refused = refusal(&context, &request);
     let mut topic_names: Vec<String> = Vec::with_capacity(request.topic_data.len());
@@ -74,9 +72,10 @@ pub(crate) async fn handle(
                 Some(code) => Err(code),
                 None => admit(&image, &context, acks, &topic.name, data.index),
             };
-            if let Ok(id) = admitted {
-                entries.push((id, records));
-            }
+            let admitted = admitted.and_then(|id| {
+                entries.push((id, as_batch(records, context.api_version, &mut room_bytes)?));
+                Ok(id)
+            });
             partitions.push(Asked { topic: topic_names.len(), index: data.index, admitted });
         }
         topic_names.push(topic.name);
@@ -176,9 +175,6 @@ struct Asked {
 /// Why nothing of a request is written. Who writes in a transaction needs the right to its id, and what the batches say counts, not the
 /// request's word alone (CVE-2018-17196).
 fn refusal(context: &RequestContext, request: &ProduceRequest) -> Option<ErrorCode> {
-    if context.api_version < FIRST_RECORD_BATCH_VERSION {
-        return Some(ErrorCode::UNSUPPORTED_VERSION);
-    }
     let mut partitions = request.topic_data.iter().flat_map(|topic| &topic.partition_data);
     let is_transactional = partitions
         .any(|data| matches!(&data.records, Some(Records::Bytes(bytes)) if transactional_header(bytes).is_some()));
@@ -190,6 +186,19 @@ fn refusal(context: &RequestContext, request: &ProduceRequest) -> Option<ErrorCo
 /// A partition's records are exactly one batch, or are refused where they are appended.
 fn transactional_header(records: &[u8]) -> Option<BatchHeader> {
     BatchHeader::parse(records).ok().filter(BatchHeader::is_transactional)
+}
+
+/// What a request of that version has brought for a partition, in format v2.
+fn as_batch(records: Bytes, api_version: i16, room_bytes: &mut usize) -> Result<Bytes, ErrorCode> {
+    if api_version >= FIRST_RECORD_BATCH_VERSION || BatchHeader::parse(&records).is_ok() {
+        return Ok(records);
+    }
+    let batch = may_block(|| up_convert(&records, *room_bytes)).map_err(|error| match error {
+        BatchError::DecompressedTooLarge { .. } => ErrorCode::MESSAGE_TOO_LARGE,
+        _ => ErrorCode::CORRUPT_MESSAGE,
+    })?;
+    *room_bytes = room_bytes.saturating_sub(batch.len().saturating_sub(records.len()));
+    Ok(batch.into())
 }
 
 /// What can be said of a partition before anything is appended.
@@ -239,6 +248,10 @@ fn respond(
     let mut responses: Vec<TopicProduceResponse> = named.collect();
     for (asked, result) in results {
         let mut response = partition_response(asked.index, result);
+        if response.error_code == ErrorCode::KAFKA_STORAGE_ERROR.0 && context.api_version < FIRST_STORAGE_ERROR_VERSION
+        {
+            response.error_code = ErrorCode::NOT_LEADER_OR_FOLLOWER.0;
+        }
         let wants_hint =
             context.api_version >= FIRST_LEADER_HINT_VERSION && leader_hint::is_due(ErrorCode(response.error_code));
         if let (true, Ok(id)) = (wants_hint, asked.admitted)

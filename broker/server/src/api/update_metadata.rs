@@ -3,7 +3,7 @@
 //! - v1 several endpoints per broker, v2 racks, v3 listener names, v4 offline replicas, v5 the broker epoch and partitions by topic,
 //!   v7 topic ids, v8 isKRaftController and Type.
 //! - What it says is in force when the answer goes out. Offline replicas are not kept: they follow from the live brokers.
-//! - Topics that this broker does not know and that come without an id (below v7) are left out.
+//! - Below v7 a topic has no id: the tree tells.
 
 use kedge_net::{
     context::{Operation, RequestContext, Resource},
@@ -14,7 +14,7 @@ use kedge_protocol::{
     messages::{UpdateMetadataRequest, UpdateMetadataResponse},
 };
 
-use crate::metadata_source::rpc::RpcInlet;
+use crate::metadata_source::rpc::{ASK_AGAIN, NO_TOPIC_IDS, RpcInlet};
 
 pub(crate) async fn handle(
     inlet: RpcInlet,
@@ -26,5 +26,9 @@ pub(crate) async fn handle(
     } else {
         ErrorCode::CLUSTER_AUTHORIZATION_FAILED
     };
-    UpdateMetadataResponse { error_code: error.0 }.into()
+    if error == ASK_AGAIN {
+        Answer::Close(NO_TOPIC_IDS.to_owned())
+    } else {
+        UpdateMetadataResponse { error_code: error.0 }.into()
+    }
 }

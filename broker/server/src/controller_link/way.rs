@@ -15,7 +15,7 @@ use tokio::{
     sync::Mutex,
     time::{Instant, sleep, timeout_at},
 };
-use tracing::warn;
+use tracing::info;
 
 use super::kraft::check;
 
@@ -106,7 +106,7 @@ impl ControllerWay {
             Ok(api_version) => api_version,
             Err(error @ ClientError::NotServed { .. }) => {
                 if is_new {
-                    warn!(controller_id, address, %error, "the controller is too old or too new for this broker");
+                    info!(controller_id, address, %error, "the controller cannot be asked for this");
                 }
                 *connected = Some((controller_id, address, connection));
                 return Err(LinkError::Refused(ErrorCode::UNSUPPORTED_VERSION));

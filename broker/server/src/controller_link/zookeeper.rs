@@ -2,6 +2,7 @@
 //! `/controller` names is asked over the inter-broker listener, and what any broker may write it writes itself.
 
 mod configs;
+mod old_controller;
 mod own_writes;
 mod shown;
 
@@ -61,6 +62,8 @@ mod versions {
     pub(super) const CONTROLLED_SHUTDOWN: RangeInclusive<i16> = 1..=3;
 }
 
+/// What comes of a request that the controller does not know.
+const NOT_SERVED: LinkError = LinkError::Refused(ErrorCode::UNSUPPORTED_VERSION);
 /// How long one try of a controlled shutdown may take at least.
 const SHUTDOWN_TRY_MIN: Duration = Duration::from_secs(5);
 /// Pause before a lost registration is tried again.
@@ -390,7 +393,10 @@ impl ControllerLink for ZooKeeperLink {
             topics: by_topic(&changes, api_version, name_of).into(),
         };
         let (spoken, patience) = (versions::ALTER_PARTITION, self.config.request_timeout);
-        let response = self.isr_changes.call(spoken, patience, request, |response| response.error_code).await?;
+        let response = match self.isr_changes.call(spoken, patience, request, |response| response.error_code).await {
+            Err(NOT_SERVED) => return self.change_isrs_in_tree(&image, &changes).await,
+            response => response?,
+        };
         Ok(isr_replies(asked, response.topics, |name| image.topics.by_name.get(name).copied()))
     }
 
@@ -406,7 +412,10 @@ impl ControllerLink for ZooKeeperLink {
         let (broker_id, broker_epoch) = (self.config.broker_id, self.broker_epoch());
         let request = |_| AllocateProducerIdsRequest { broker_id, broker_epoch };
         let (spoken, patience) = (versions::ALLOCATE_PRODUCER_IDS, self.config.request_timeout);
-        let response = self.producer_ids.call(spoken, patience, request, |response| response.error_code).await?;
+        let response = match self.producer_ids.call(spoken, patience, request, |response| response.error_code).await {
+            Err(NOT_SERVED) => return self.take_producer_ids_from_tree().await,
+            response => response?,
+        };
         Ok(ProducerIdBlock { first_producer_id: response.producer_id_start, size: response.producer_id_len })
     }
 

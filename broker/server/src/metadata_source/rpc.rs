@@ -7,14 +7,14 @@
 mod convert;
 
 use std::{
-    collections::VecDeque,
+    collections::{BTreeMap, VecDeque},
     sync::{Arc, Mutex, MutexGuard, PoisonError},
     time::Duration,
 };
 
 use async_trait::async_trait;
 use kedge_metadata_state::{
-    Authority, BrokerEpoch, BrokerId, Image, Record, TopicIdPartition,
+    Authority, BrokerEpoch, BrokerId, Image, Record, TopicId, TopicIdPartition,
     diff::{DiffScope, diff},
     image::SecurityImage,
 };
@@ -41,6 +41,11 @@ const DELIVERIES_MAX: usize = 16;
 /// its way.
 const WAY_BACK_PATIENCE: Duration = Duration::from_secs(10);
 
+/// A push that is not to be answered: its controller sends it again only if the connection ends.
+pub const ASK_AGAIN: ErrorCode = ErrorCode::NETWORK_EXCEPTION;
+/// Why.
+pub const NO_TOPIC_IDS: &str = "the controller names no topic ids, and ZooKeeper does not answer";
+
 /// What the handlers need of this broker's replicas.
 pub trait HostedReplicas: Send + Sync {
     /// Why a replica that metadata gives to this broker cannot be used: KAFKA_STORAGE_ERROR, INCONSISTENT_TOPIC_ID.
@@ -50,11 +55,14 @@ pub trait HostedReplicas: Send + Sync {
     fn stop(&self, replica: &StoppedReplica) -> Result<(), ErrorCode>;
 }
 
-/// Reads overrides of topics from the tree. A topic's config is written before the topic and no notice follows.
+/// What the tree knows of topics that are new to a broker, beyond what pushes say.
 #[async_trait]
-pub trait TopicConfigs: Send + Sync {
-    /// ConfigRecords of these topics; what cannot be read is left out.
-    async fn of_topics(&self, topic_names: Vec<String>) -> Vec<Record>;
+pub trait TopicsInTree: Send + Sync {
+    /// ConfigRecords of these topics; what cannot be read is left out. They are written before the topic, and no notice follows.
+    async fn configs(&self, topic_names: Vec<String>) -> Vec<Record>;
+
+    /// The ids of those that there are; none if the tree cannot be read.
+    async fn ids(&self, topic_names: Vec<String>) -> Option<BTreeMap<String, TopicId>>;
 }
 
 /// Records for the publisher, and who waits for them.
@@ -76,7 +84,7 @@ struct State {
 struct Shared {
     broker_id: BrokerId,
     link: Arc<LinkCell>,
-    topic_configs: Option<Arc<dyn TopicConfigs>>,
+    tree: Option<Arc<dyn TopicsInTree>>,
     deliveries: mpsc::Sender<Delivery>,
     state: Mutex<State>,
 }
@@ -146,12 +154,12 @@ impl RpcInlet {
             broker_epoch: request.broker_epoch,
             is_kraft_controller: request.is_kraft_controller,
         };
-        let topics = request.topic_states.iter();
-        let (mut names, count) = named(topics.map(|topic| (topic.topic_name.clone(), topic.partition_states.len())));
-        names.extend(request.ungrouped_partition_states.iter().map(|state| state.topic_name.clone()));
-        let configs = self.configs_of(names.into_iter()).await;
+        let mut topics = convert::leader_and_isr_topics(request);
+        let count = topics.iter().map(|topic| topic.partition_states.len()).sum();
+        let configs =
+            self.look_up(topics.iter_mut().map(|topic| (&topic.topic_name, &mut topic.topic_id)).collect()).await?;
         self.take_in(sender, count, false, configs, |upserts, roles, own| {
-            convert::leader_and_isr(upserts, roles, own, request)
+            convert::leader_and_isr(upserts, roles, own, &topics, request.is_kraft_controller)
         })
         .await
     }
@@ -164,11 +172,12 @@ impl RpcInlet {
             broker_epoch: request.broker_epoch,
             is_kraft_controller: request.is_kraft_controller,
         };
-        let topics = request.topic_states.iter();
-        let (names, count) = named(topics.map(|topic| (topic.topic_name.clone(), topic.partition_states.len())));
-        let configs = self.configs_of(names.into_iter()).await;
+        let mut topics = convert::update_metadata_topics(request);
+        let count = topics.iter().map(|topic| topic.partition_states.len()).sum();
+        let configs =
+            self.look_up(topics.iter_mut().map(|topic| (&topic.topic_name, &mut topic.topic_id)).collect()).await?;
         self.take_in(sender, count, true, configs, |upserts, roles, own| {
-            convert::update_metadata(upserts, roles, own, request)
+            convert::update_metadata(upserts, roles, own, request, &topics)
         })
         .await
     }
@@ -232,18 +241,23 @@ impl RpcInlet {
         let _ = applied.await;
     }
 
-    /// Overrides of topics that are new here. Those of topics that were there before come with the first notices.
-    async fn configs_of(&self, names: impl Iterator<Item = String> + Send) -> Vec<Record> {
+    /// Gives topics that are new here their ids, where a push has none, and returns their overrides. Those of topics that were there
+    /// before this broker come with the first notices.
+    async fn look_up(&self, mut topics: Vec<(&String, &mut TopicId)>) -> Result<Vec<Record>, ErrorCode> {
         let shared = self.shared();
-        let Some(reader) = &shared.topic_configs else { return Vec::new() };
-        let unknown = {
+        let Some(tree) = &shared.tree else { return Ok(Vec::new()) };
+        let wants_configs = {
             let state = shared.lock();
-            if !state.has_caught_up || state.is_stopped {
-                return Vec::new();
-            }
-            convert::unknown_topics(&state.image, names)
+            topics.retain(|(name, _)| !state.is_stopped && !state.image.topics.by_name.contains_key(*name));
+            state.has_caught_up && !topics.is_empty()
         };
-        if unknown.is_empty() { Vec::new() } else { reader.of_topics(unknown).await }
+        let names = topics.iter().map(|(name, _)| (*name).clone()).collect();
+        topics.retain(|(_, topic_id)| **topic_id == TopicId::ZERO);
+        if !topics.is_empty() {
+            let ids = tree.ids(topics.iter().map(|(name, _)| (*name).clone()).collect()).await.ok_or(ASK_AGAIN)?;
+            topics.into_iter().for_each(|(name, topic_id)| *topic_id = ids.get(name).copied().unwrap_or_default());
+        }
+        Ok(if wants_configs { tree.configs(names).await } else { Vec::new() })
     }
 
     /// `count`: partitions in the request.
@@ -348,9 +362,9 @@ impl RpcSource {
         broker_id: BrokerId,
         base: &Image,
         link: Arc<LinkCell>,
-        topic_configs: Option<Arc<dyn TopicConfigs>>,
+        tree: Option<Arc<dyn TopicsInTree>>,
     ) -> (RpcSource, RpcInlet) {
-        let source = RpcSource::over(broker_id, base, link, topic_configs, -1, false);
+        let source = RpcSource::over(broker_id, base, link, tree, -1, false);
         let inlet = RpcInlet { present: Arc::new(watch::Sender::new(source.shared.clone())) };
         (source, inlet)
     }
@@ -358,14 +372,8 @@ impl RpcSource {
     /// A source behind an inlet whose last one is stopped, over the whole image that the broker has (Back6).
     pub fn start_again(inlet: &RpcInlet, base: &Image) -> RpcSource {
         let last = inlet.shared();
-        let source = RpcSource::over(
-            last.broker_id,
-            base,
-            last.link.clone(),
-            last.topic_configs.clone(),
-            inlet.controller_epoch(),
-            true,
-        );
+        let source =
+            RpcSource::over(last.broker_id, base, last.link.clone(), last.tree.clone(), inlet.controller_epoch(), true);
         inlet.present.send_replace(source.shared.clone());
         source
     }
@@ -374,14 +382,14 @@ impl RpcSource {
         broker_id: BrokerId,
         base: &Image,
         link: Arc<LinkCell>,
-        topic_configs: Option<Arc<dyn TopicConfigs>>,
+        tree: Option<Arc<dyn TopicsInTree>>,
         controller_epoch: i32,
         has_caught_up: bool,
     ) -> RpcSource {
         let (sender, deliveries) = mpsc::channel(DELIVERIES_MAX);
         let state =
             State { image: base.clone(), roles: Roles::new(), controller_epoch, has_caught_up, is_stopped: false };
-        let shared = Arc::new(Shared { broker_id, link, topic_configs, deliveries: sender, state: Mutex::new(state) });
+        let shared = Arc::new(Shared { broker_id, link, tree, deliveries: sender, state: Mutex::new(state) });
         RpcSource { shared, deliveries, queued: VecDeque::new(), delivered: None }
     }
 
@@ -415,14 +423,6 @@ impl MetadataSource for RpcSource {
         // What was delivered last has been applied by whoever stops the source; the rest is dropped, and answered as stale.
         state.stamp()
     }
-}
-
-/// The topics of a request, and how many partitions they have together.
-fn named(topics: impl Iterator<Item = (String, usize)>) -> (Vec<String>, usize) {
-    topics.fold((Vec::new(), 0), |(mut names, count), (name, n_partitions)| {
-        names.push(name);
-        (names, count + n_partitions)
-    })
 }
 
 #[cfg(test)]

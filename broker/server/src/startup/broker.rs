@@ -14,10 +14,14 @@ use kedge_metadata_state::{
 use kedge_metadata_store::Registration;
 use kedge_migration::{
     codes,
-    node_api::{MetadataAuthority, NodeDescription, NodeReply, NodeRequest},
+    node_api::{MetadataAuthority, NodeDescription, NodeReply, NodeRequest, OldClient},
     readiness::Problem,
 };
-use kedge_net::{dispatch::ApiTable, listener::RunningListener, random::random_uuid};
+use kedge_net::{
+    dispatch::ApiTable,
+    listener::{Census, RunningListener},
+    random::random_uuid,
+};
 use kedge_protocol::Uuid;
 use kedge_replica::{ImageCell, LinkCell, Linked, Published, ReplicaManager, SourceStamp};
 use tokio::{net::TcpListener, sync::watch, task::JoinHandle};
@@ -103,7 +107,7 @@ pub(super) async fn start(
     let started_ms = common.clock.now_ms();
     for (listener, socket) in sockets {
         let mut apis = api::broker_apis(&services);
-        serve_description(&mut apis, &services, started_ms);
+        serve_description(&mut apis, &services, common.broker_census.clone(), started_ms);
         listeners.push(serve(socket, listener, apis, config, common)?);
     }
     lifecycle.unfence().await;
@@ -167,11 +171,12 @@ pub(super) fn follow(
 }
 
 /// Who this node is, for the controllers of a move that has ended: it has never been anything else, so there is nothing to order.
-fn serve_description(apis: &mut ApiTable, services: &Arc<Broker>, started_ms: TimestampMs) {
+fn serve_description(apis: &mut ApiTable, services: &Arc<Broker>, census: Arc<Census>, started_ms: TimestampMs) {
     let services = services.clone();
     serve_node_api(apis, move |request| {
         ready(match request {
             NodeRequest::Describe => NodeReply::Described(Box::new(describe(&services, started_ms))),
+            NodeRequest::Census => old_clients(&census),
             NodeRequest::Balance(Ask::Traffic) => NodeReply::Balance(balance::traffic(&services.replicas)),
             _ => {
                 let place = format!("broker {} was formatted for its quorum", services.broker_id);
@@ -179,6 +184,18 @@ fn serve_description(apis: &mut ApiTable, services: &Arc<Broker>, started_ms: Ti
             }
         })
     });
+}
+
+/// The answer to [`NodeRequest::Census`].
+pub(super) fn old_clients(census: &Census) -> NodeReply {
+    let clients = census.old_clients.list().into_iter().map(|((client_id, address), heard)| OldClient {
+        client_id,
+        address: address.to_string(),
+        software: heard.software,
+        lowest_versions: heard.lowest.into_iter().map(|(key, version)| (key.name().to_owned(), version)).collect(),
+        last_seen_ms: heard.last_ms,
+    });
+    NodeReply::Census { clients: clients.collect() }
 }
 
 fn describe(services: &Broker, started_ms: TimestampMs) -> NodeDescription {

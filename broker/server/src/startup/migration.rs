@@ -413,7 +413,7 @@ impl ControllerNodeApi {
                 let place = format!("controller {}", self.node_id);
                 NodeReply::refused(&Problem::new(codes::NO_MOVE_HERE, [place]))
             }
-            (None, NodeRequest::Arm(_) | NodeRequest::TakeOver { .. }) => self.wrong_role(),
+            (None, NodeRequest::Census | NodeRequest::Arm(_) | NodeRequest::TakeOver { .. }) => self.wrong_role(),
         }
     }
 

@@ -1,11 +1,9 @@
 //! What a Fetch brought: its records from a position on, without those that nobody may read. Pure.
 
-use std::{borrow::Cow, collections::BTreeSet};
+use std::collections::BTreeSet;
 
 use kedge_protocol::{
-    batch::{
-        BatchError, BatchIter, Compression, ControlKey, ControlType, RecordIter, RecordView, TimestampType, decompress,
-    },
+    batch::{BatchError, BatchIter, ControlKey, ControlType, RecordView, TimestampType},
     messages::fetch_response::AbortedTransaction,
 };
 
@@ -23,7 +21,7 @@ pub(super) fn visit_records(
     let mut open: BTreeSet<i64> = BTreeSet::new();
     let mut coming: Vec<&AbortedTransaction> = aborted.iter().collect();
     coming.sort_by_key(|transaction| std::cmp::Reverse(transaction.first_offset));
-    for batch in BatchIter::new(bytes) {
+    for batch in BatchIter::of_any_format(bytes) {
         let batch = match batch {
             // The broker cuts the last batch where the response is full.
             Err(BatchError::Incomplete { .. }) => break,
@@ -36,11 +34,7 @@ pub(super) fn visit_records(
         let is_left_out = header.is_control() || (header.is_transactional() && open.contains(&header.producer_id));
         if header.last_offset() >= position && (header.is_control() || !is_left_out) {
             batch.validate_crc()?;
-            let body = match header.compression() {
-                Compression::None => Cow::Borrowed(batch.body()),
-                compression => Cow::Owned(decompress(compression, batch.body(), DECOMPRESSED_MAX_BYTES)?),
-            };
-            for record in RecordIter::new(header, &body) {
+            for record in batch.unpack(DECOMPRESSED_MAX_BYTES)?.records() {
                 let record = record?;
                 if header.is_control() {
                     let control = record.key.and_then(ControlKey::parse);

@@ -175,6 +175,7 @@ fn name_of(reply: &NodeReply) -> &'static str {
         NodeReply::Preview { .. } => "a preview",
         NodeReply::Verified { .. } => "a proof",
         NodeReply::Balance(_) => "how it spreads partitions",
+        NodeReply::Census { .. } => "who its old clients are",
         NodeReply::NotActive { .. } => "that it is not active",
         NodeReply::Unknown { .. } => "that the outcome is not known",
         NodeReply::Refused { .. } => "with a refusal",

@@ -1,6 +1,6 @@
 //! `kedge migrate …`: the move of a live cluster, as its operator sees and steers it.
 //!
-//! - [`preflight`]: what stands in the way of a move.
+//! - [`preflight`]: what stands in the way of a move. [`census`]: who still uses what is old.
 //! - [`order`]: start, rollback, finalize, hold, resume, acknowledge; [`wait`] follows an order.
 //! - [`status`] and [`verify`]: what is, and the proof of it. [`controllers`]: who answers. [`view`]: how it is shown.
 //!
@@ -8,6 +8,7 @@
 //! be asked, or the outcome of an order is not known: it may be given again); verify 0, 1, 2;
 //! `status --exit-code` as its help says; 64 for a wrong command line.
 
+pub mod census;
 pub mod controllers;
 pub mod order;
 pub mod preflight;
@@ -43,6 +44,8 @@ const SEARCH_PATIENCE: Duration = Duration::from_secs(15);
 pub enum MigrateCommand {
     /// Looks for everything that would stand in the way of a move. Reads only.
     Preflight(preflight::PreflightArgs),
+    /// Lists clients that speak versions which Apache Kafka 4 has dropped, and who uses ZooKeeper itself. Reads only.
+    Census(census::CensusArgs),
     /// Arms the brokers and moves the cluster from ZooKeeper to the quorum. Only shows what it would do without --execute.
     Start(order::StartArgs),
     /// Shows where the move stands and why it waits, if it does.
@@ -202,6 +205,7 @@ pub fn main(command: &MigrateCommand) -> ExitCode {
 async fn run(command: &MigrateCommand, out: &mut impl Write) -> Result<u8, ToolError> {
     match command {
         MigrateCommand::Preflight(args) => preflight::run(args, out).await,
+        MigrateCommand::Census(args) => census::run(args, out).await,
         MigrateCommand::Start(args) => order::start(args, out).await,
         MigrateCommand::Status(args) => status::run(args, out).await,
         MigrateCommand::Verify(args) => verify::run(args, out).await,

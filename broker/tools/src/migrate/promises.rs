@@ -13,7 +13,7 @@ use kedge_migration::{
 use serde::Serialize;
 use serde_json::{Value, json};
 
-use super::{preflight, tests};
+use super::{census, preflight, tests};
 
 #[path = "../../../../compat-tests/src/promises.rs"]
 #[allow(unreachable_pub, reason = "another crate's module")]
@@ -76,6 +76,7 @@ fn documents() -> Vec<(&'static str, Value)> {
         NodeRequest::Arm(ArmOrder { cluster_id: String::new(), voters: BTreeMap::new() }),
         NodeRequest::TakeOver { cluster_id, highest_stamp: Some(1) },
         NodeRequest::Status,
+        NodeRequest::Census,
         NodeRequest::Verify,
         order(Order::Start { without_brokers: BTreeSet::new() }),
         order(Order::Rollback(RollbackOrder::default())),
@@ -95,8 +96,12 @@ fn documents() -> Vec<(&'static str, Value)> {
         NodeReply::Unknown { text },
         NodeReply::Refused { problems },
     ];
-    let mut documents =
-        vec![("status", document(&status)), ("verify", document(&proof)), ("preflight", preflight::tests::document())];
+    let mut documents = vec![
+        ("status", document(&status)),
+        ("verify", document(&proof)),
+        ("preflight", preflight::tests::document()),
+        ("census", document(&census::tests::report())),
+    ];
     documents.extend(requests.iter().map(|request| ("node-request", tagged(document(request)))));
     documents.extend(replies.iter().map(|reply| ("node-reply", document(reply))));
     documents

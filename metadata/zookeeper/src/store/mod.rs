@@ -47,6 +47,7 @@ use crate::{
     reader::{Armed, Reader},
     takeover,
     tasks::{answer, outcome},
+    topic_ids,
     tree::{self, Tree},
     zk::{Op, Zk, ZkConnector, ZkError, ZkEvent, ZkEvents},
     znodes::{
@@ -511,16 +512,18 @@ impl Actor {
         Ok(())
     }
 
-    /// Writes ids into topics that have none: the one this process knows (tools before 2.8 wipe it), else a fresh one. False
-    /// if nothing was written.
+    /// Writes ids into topics that have none: the one this process knows (tools before 2.8 wipe it), else the one that every
+    /// Kedge finds. False if nothing was written.
     async fn give_topic_ids(&mut self, topic_names: &[String]) -> bool {
+        let Some(zk) = &self.zk else { return false };
+        let Ok(found) = topic_ids::read(zk, topic_names).await else { return false };
         let mut ops = Vec::new();
-        for name in topic_names {
+        for (name, found) in &found {
             let path = znodes::topic_path(name);
             let Some(node) = self.shadow.get(&path) else { continue };
             let Ok(mut topic) = znodes::TopicZnode::decode(&node.data) else { continue };
             let known = self.image.topics.by_name.get(name).copied().or_else(|| self.id_before_the_reign(name));
-            topic.topic_id = Some(known.unwrap_or_else(random_topic_id));
+            topic.topic_id = Some(known.unwrap_or(*found));
             ops.push(Op::set(path, topic.encode(), Some(node.stat.zk_version)));
         }
         self.fenced_write(ops).await.is_ok()
@@ -653,25 +656,6 @@ async fn next_event(events: &mut Option<ZkEvents>) -> Option<ZkEvent> {
     match events {
         Some(events) => events.recv().await,
         None => std::future::pending().await,
-    }
-}
-
-/// A random topic id: not reserved, and without a leading `-`, which command lines take for an option.
-fn random_topic_id() -> TopicId {
-    use std::hash::{BuildHasher, RandomState};
-    loop {
-        // The standard library's hash seeds are the operating system's random bytes.
-        let halves = [RandomState::new().hash_one(0u8), RandomState::new().hash_one(1u8)];
-        let mut bytes = [0; 16];
-        bytes[..8].copy_from_slice(&halves[0].to_be_bytes());
-        bytes[8..].copy_from_slice(&halves[1].to_be_bytes());
-        // Version 4, variant 1, as Java draws them.
-        bytes[6] = bytes[6] & 0x0f | 0x40;
-        bytes[8] = bytes[8] & 0x3f | 0x80;
-        let topic_id = TopicId::from_bytes(bytes);
-        if topic_id != TopicId::ZERO && topic_id != TopicId::ONE && !topic_id.to_string().starts_with('-') {
-            return topic_id;
-        }
     }
 }
 

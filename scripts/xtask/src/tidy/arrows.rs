@@ -112,8 +112,21 @@ const ARROWS: &[(&str, &[&str])] = &[
 pub(crate) const PURE_CRATES: &[&str] = &[PROTOCOL, STATE, AUTHORIZER, CONTROLLER, BALANCE];
 
 /// What a pure crate may depend on besides ours: nothing here reaches outside the process.
-const PURE_BLOCKS: &[&str] =
-    &["bytes", "base64", "thiserror", "crc32c", "imbl", "serde", "serde_json", "flate2", "snap", "lz4_flex", "zstd"];
+const PURE_BLOCKS: &[&str] = &[
+    "bytes",
+    "base64",
+    "thiserror",
+    "crc32c",
+    "crc32fast",
+    "twox-hash",
+    "imbl",
+    "serde",
+    "serde_json",
+    "flate2",
+    "snap",
+    "lz4_flex",
+    "zstd",
+];
 
 /// What the tests of a pure crate may use on top.
 const PURE_TEST_BLOCKS: &[&str] = &["insta", "proptest", "tempfile"];

@@ -7,6 +7,7 @@ mod runtime;
 mod transcripts;
 
 use bytes::Bytes;
+use kedge_metadata_state::floor::Release;
 use kedge_protocol::{
     group_records::{GroupMetadataKey, GroupMetadataValue, OffsetCommitKey, OffsetCommitValue},
     wire::{Decoder, Message},
@@ -23,6 +24,7 @@ fn settings() -> Settings {
         max_size: 100,
         offset_metadata_max_bytes: 16,
         offsets_retention_ms: 7 * 24 * 3_600_000,
+        floor: Release::CURRENT,
         consumer: ConsumerSettings {
             session_timeout_ms: 45_000,
             heartbeat_interval_ms: 5_000,

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
+use kedge_metadata_state::floor::Release;
 use kedge_protocol::batch::{BatchBuilder, ControlType};
 
 use super::{
@@ -62,20 +63,20 @@ fn place() -> (String, i32) {
 #[test]
 fn offset_records() {
     let mut committed = offset(0x2a, 0x0304);
-    let plain = hex(&records::offset_record("g", &place(), &committed));
+    let plain = hex(&records::offset_record("g", &place(), &committed, Release::CURRENT));
     committed.expire_timestamp_ms = Some(0x0506);
-    let expiring = hex(&records::offset_record("g", &place(), &committed));
+    let expiring = hex(&records::offset_record("g", &place(), &committed, Release::CURRENT));
     insta::assert_snapshot!(plain + &expiring + &hex(&records::offset_tombstone("g", &place())));
 }
 
 /// Key 2: group. Value 3: protocol type, generation, protocol, leader, state timestamp, members.
 #[test]
 fn group_records() {
-    let stable = hex(&records::group_record(&group(), &assignments()));
+    let stable = hex(&records::group_record(&group(), &assignments(), Release::CURRENT));
     let mut empty = Group::new("g");
     empty.protocol_type = Some("consumer".to_owned());
     empty.generation_id = 8;
-    let empty = hex(&records::group_record(&empty, &BTreeMap::new()));
+    let empty = hex(&records::group_record(&empty, &BTreeMap::new(), Release::CURRENT));
     insta::assert_snapshot!(stable + &empty + &hex(&records::group_tombstone("g")));
 }
 
@@ -93,9 +94,15 @@ fn what_is_written_is_loaded() {
     let committed = offset(42, 77);
     let first = batch(
         0,
-        &[records::offset_record("g", &place(), &committed), records::offset_record("h", &place(), &committed)],
+        &[
+            records::offset_record("g", &place(), &committed, Release::CURRENT),
+            records::offset_record("h", &place(), &committed, Release::CURRENT),
+        ],
     );
-    let later = batch(2, &[records::group_record(&group(), &assignments()), records::offset_tombstone("h", &place())]);
+    let later = batch(
+        2,
+        &[records::group_record(&group(), &assignments(), Release::CURRENT), records::offset_tombstone("h", &place())],
+    );
     let both = Bytes::from([first, later].concat());
     assert!(loader.load(&both).is_empty());
     assert_eq!(loader.next_offset(), 4);
@@ -109,8 +116,8 @@ fn what_is_written_is_loaded() {
 fn a_group_tombstone_keeps_the_offsets() {
     let mut loader = Loader::default();
     let written = [
-        records::group_record(&group(), &assignments()),
-        records::offset_record("g", &place(), &offset(1, 0)),
+        records::group_record(&group(), &assignments(), Release::CURRENT),
+        records::offset_record("g", &place(), &offset(1, 0), Release::CURRENT),
         records::group_tombstone("g"),
     ];
     assert!(loader.load(&batch(0, &written)).is_empty());
@@ -120,7 +127,7 @@ fn a_group_tombstone_keeps_the_offsets() {
 
 /// What TxnOffsetCommit appends.
 fn transactional(base_offset: i64, producer_id: i64, group_id: &str, committed_offset: i64) -> Bytes {
-    let record = records::offset_record(group_id, &place(), &offset(committed_offset, 0));
+    let record = records::offset_record(group_id, &place(), &offset(committed_offset, 0), Release::CURRENT);
     let mut builder = BatchBuilder::new(base_offset).producer(producer_id, 0, 0).transactional();
     builder.append(0, Some(&record.key), record.value.as_deref(), &[]);
     builder.build()
@@ -141,7 +148,7 @@ fn transactional_offsets_count_once_committed() {
         transactional(0, 1, "g", 100),
         transactional(1, 2, "g", 200),
         marker(2, 2, ControlType::Abort),
-        batch(3, &[records::offset_record("g", &place(), &offset(300, 0))]),
+        batch(3, &[records::offset_record("g", &place(), &offset(300, 0), Release::CURRENT)]),
         marker(4, 1, ControlType::Commit),
         transactional(5, 3, "g", 500),
     ];
@@ -152,7 +159,7 @@ fn transactional_offsets_count_once_committed() {
 /// Who read the offset before them would process again what an open transaction has done.
 #[test]
 fn offsets_of_an_open_transaction_are_pending_and_keep_their_group() {
-    let committed = batch(0, &[records::offset_record("g", &place(), &offset(1, 0))]);
+    let committed = batch(0, &[records::offset_record("g", &place(), &offset(1, 0), Release::CURRENT)]);
     let log = [committed, transactional(1, 7, "g", 100), transactional(2, 7, "only", 5)];
     let load = |more: &[Bytes]| {
         let mut loader = Loader::default();
@@ -182,7 +189,7 @@ fn other_keys_are_skipped_and_damage_is_named() {
     let other = KeyedRecord { key: Bytes::from_static(b"\0\x09\0\x01g"), value: Some(Bytes::from_static(b"\0\0")) };
     let damaged =
         KeyedRecord { value: Some(Bytes::from_static(b"\0\x09")), ..records::offset_tombstone("g", &place()) };
-    let good = records::offset_record("g", &place(), &offset(1, 0));
+    let good = records::offset_record("g", &place(), &offset(1, 0), Release::CURRENT);
     assert_eq!(shown(&good), "offset g t-5 = 1");
     let errors = loader.load(&batch(0, &[other, damaged, good]));
     assert_eq!(errors.len(), 1, "{errors:?}");
@@ -197,4 +204,17 @@ fn groups_lie_in_the_partitions_of_kafka() {
     for (group_id, partition) in vectors {
         assert_eq!(partition_of(group_id, 50), partition, "{group_id}");
     }
+}
+
+#[test]
+fn values_are_of_the_versions_that_the_floor_reads() {
+    let versions = [(2, 0), (2, 1), (2, 2), (2, 3)].map(|(major, minor)| {
+        let floor = Release(major, minor);
+        let written = [
+            records::offset_record("g", &place(), &offset(1, 0), floor),
+            records::group_record(&group(), &assignments(), floor),
+        ];
+        written.map(|record| record.value.unwrap()[1])
+    });
+    assert_eq!(versions, [[1, 1], [3, 2], [3, 2], [3, 3]]);
 }

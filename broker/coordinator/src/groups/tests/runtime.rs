@@ -15,6 +15,7 @@ use kedge_config::KafkaConfig;
 use kedge_log::ManualClock;
 use kedge_metadata_state::{
     Dialect, Image, TopicIdPartition, Touched, Uuid,
+    floor::Release,
     image::{PartitionImage, TopicImage},
     records::PartitionRecord,
 };
@@ -84,6 +85,10 @@ impl MemoryLog {
 
 #[async_trait]
 impl InternalLog for MemoryLog {
+    fn floor(&self) -> Release {
+        Release::CURRENT
+    }
+
     async fn append(
         &self,
         _id: TopicIdPartition,

@@ -7,7 +7,6 @@ mod log_dirs;
 mod metadata;
 mod offset_delete;
 mod security;
-mod too_old;
 mod transactions;
 
 use std::{sync::Arc, time::Duration};

@@ -10,6 +10,7 @@ use kedge_metadata_state::{
     image::{BrokerRegistration, Endpoint, LeaderRecoveryState},
     records::MetadataRecord,
 };
+use kedge_metadata_store::LeaderAndIsr;
 use kedge_metadata_store::{Outcome, Position, Unit, memory::MemoryCluster};
 use kedge_net::{
     clock::SystemClock,
@@ -84,6 +85,18 @@ impl Member for FakeMember {
     async fn log_dir_failed(&self, broker_id: BrokerId) -> Result<(), MemberError> {
         self.log_dir_notices.lock().unwrap().push(broker_id);
         Ok(())
+    }
+    async fn broker_configs(&self) -> Result<Vec<Record>, MemberError> {
+        Ok(Vec::new())
+    }
+    async fn topic_ids(&self, _: Vec<String>) -> Result<std::collections::BTreeMap<String, TopicId>, MemberError> {
+        unreachable!("these controllers name ids")
+    }
+    async fn change_isrs(&self, _: Vec<LeaderAndIsr>) -> Result<Vec<Option<LeaderAndIsr>>, MemberError> {
+        unreachable!("these controllers can be asked")
+    }
+    async fn take_producer_ids(&self, _: BrokerId) -> Result<std::ops::Range<i64>, MemberError> {
+        unreachable!("these controllers can be asked")
     }
     async fn write(&self, units: Vec<Unit>) -> Result<Vec<Outcome>, kedge_metadata_store::CommitError> {
         let outcomes = units.iter().map(|_| Outcome::Committed(Position(1))).collect();

@@ -11,7 +11,7 @@ use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 
 use kedge_metadata_state::{
-    BrokerId, Delta, Image, PartitionId, Record, ReplayError, SidecarRecord, TopicId, TopicIdPartition,
+    BrokerId, Delta, Image, PartitionId, Record, ReplayError, SidecarRecord, TopicId, TopicIdPartition, floor,
     image::{BrokerRegistration, Endpoint, LeaderRecoveryState, PartitionImage},
     records::{MetadataRecord, RemoveTopicRecord, TopicRecord, UnregisterBrokerRecord},
 };
@@ -92,14 +92,15 @@ pub(super) fn leader_and_isr(
     upserts: &mut Upserts,
     roles: &mut Roles,
     own: Own,
-    request: &LeaderAndIsrRequest,
+    topics: &[LeaderAndIsrTopicState],
+    is_kraft_controller: bool,
 ) -> Vec<RoleResult> {
     let mut results = Vec::new();
-    for topic in &leader_and_isr_topics(request) {
+    for topic in topics {
         let topic_id = find_or_make_topic(upserts, own, &topic.topic_name, topic.topic_id);
         for state in &topic.partition_states {
             let error = match topic_id {
-                Ok(topic_id) => take_role(upserts, roles, own, topic_id, &state, request.is_kraft_controller),
+                Ok(topic_id) => take_role(upserts, roles, own, topic_id, &state, is_kraft_controller),
                 Err(error) => error,
             };
             results.push(RoleResult {
@@ -114,7 +115,7 @@ pub(super) fn leader_and_isr(
 }
 
 /// Versions 0 and 1 list partitions without their topics.
-fn leader_and_isr_topics(request: &LeaderAndIsrRequest) -> Vec<LeaderAndIsrTopicState> {
+pub(super) fn leader_and_isr_topics(request: &LeaderAndIsrRequest) -> Vec<LeaderAndIsrTopicState> {
     let mut by_name: BTreeMap<String, Vec<LeaderAndIsrPartitionState>> = BTreeMap::new();
     for state in &request.ungrouped_partition_states {
         by_name.entry(state.topic_name.clone()).or_default().push(state.into_owned());
@@ -125,12 +126,6 @@ fn leader_and_isr_topics(request: &LeaderAndIsrRequest) -> Vec<LeaderAndIsrTopic
         partition_states: partition_states.into(),
     });
     request.topic_states.iter().map(Cow::into_owned).chain(grouped).collect()
-}
-
-/// Names of topics in a request that an image does not know.
-pub(super) fn unknown_topics(image: &Image, names: impl Iterator<Item = String>) -> Vec<String> {
-    let unknown: BTreeSet<String> = names.filter(|name| !image.topics.by_name.contains_key(name)).collect();
-    unknown.into_iter().collect()
 }
 
 fn has_replica(image: &Image, topic_id: &TopicId, broker_id: BrokerId) -> bool {
@@ -156,6 +151,9 @@ fn find_or_make_topic(
         None if topic_id == Uuid::ZERO => return Err(ErrorCode::UNKNOWN_TOPIC_ID),
         Some(known) if has_replica(upserts.image(), &known, own.broker_id) => {
             tracing::warn!(topic_name, %known, pushed = %topic_id, "a topic of this broker was pushed under another id");
+            if floor::is_provisional(known) {
+                tracing::error!(topic_name, "the controller has given the topic its first id: restart this broker");
+            }
             return Err(ErrorCode::INCONSISTENT_TOPIC_ID);
         }
         // Deleted and made anew; this broker had nothing of it.
@@ -262,9 +260,14 @@ fn put_partition(
 }
 
 /// UpdateMetadata (`ZkMetadataCache.updateMetadata`): the broker list as a whole, partitions as far as named.
-pub(super) fn update_metadata(upserts: &mut Upserts, roles: &mut Roles, own: Own, request: &UpdateMetadataRequest) {
+pub(super) fn update_metadata(
+    upserts: &mut Upserts,
+    roles: &mut Roles,
+    own: Own,
+    request: &UpdateMetadataRequest,
+    topics: &[UpdateMetadataTopicState],
+) {
     update_brokers(upserts, own, &request.live_brokers);
-    let topics = update_metadata_topics(request);
     if request.r#type == TYPE_FULL {
         let named: BTreeSet<TopicId> = topics.iter().map(|topic| topic.topic_id).collect();
         let image = upserts.image().clone();
@@ -274,7 +277,7 @@ pub(super) fn update_metadata(upserts: &mut Upserts, roles: &mut Roles, own: Own
             }
         }
     }
-    for topic in &topics {
+    for topic in topics {
         let is_marked = topic.partition_states.iter().any(|state| state.leader == LEADER_DURING_DELETE);
         if is_marked {
             let known = upserts.image().topics.by_name.get(&topic.topic_name).copied();
@@ -301,7 +304,7 @@ fn forget_topic(upserts: &mut Upserts, roles: &mut Roles, topic_id: TopicId) {
 }
 
 /// Versions below 5 list partitions without their topics.
-fn update_metadata_topics(request: &UpdateMetadataRequest) -> Vec<UpdateMetadataTopicState> {
+pub(super) fn update_metadata_topics(request: &UpdateMetadataRequest) -> Vec<UpdateMetadataTopicState> {
     let mut by_name: BTreeMap<String, Vec<UpdateMetadataPartitionState>> = BTreeMap::new();
     for state in &request.ungrouped_partition_states {
         by_name.entry(state.topic_name.clone()).or_default().push(state.into_owned());

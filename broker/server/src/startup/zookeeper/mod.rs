@@ -45,9 +45,7 @@ use self::{
     source_file::SourceFiles,
 };
 use super::{
-    Common, StartupError,
-    authorizer::RoleAuthorizer,
-    balance, bind,
+    Common, StartupError, balance, bind,
     broker::{RunningBroker, follow, lifecycle, open_logs, registration, services, stay_alive},
     node_keys, serve,
 };
@@ -64,11 +62,12 @@ use crate::{
         MetadataSource,
         join::Joiner,
         log::{LogSource, NO_LEADER, ObserverConfig},
-        rpc::{HostedReplicas, RpcInlet, RpcSource, TopicConfigs},
+        rpc::{HostedReplicas, RpcInlet, RpcSource, TopicsInTree},
         switch::{
             LogWitness, QuorumSide, SwitchParts, SwitchProgress, SwitchRules, SwitchingSource, TreeSide, TreeView,
         },
     },
+    peers::{Peers, Predecessor},
     services::Broker,
     settings,
 };
@@ -78,13 +77,17 @@ const TREE_BACKOFF: Duration = Duration::from_secs(1);
 /// How long a start may take without a word.
 const SILENCE: Duration = Duration::from_secs(15);
 
-/// Overrides of topics, read by a member.
-struct MemberConfigs(Arc<dyn Member>);
+/// Topics, as a member reads them.
+struct MemberTopics(Arc<dyn Member>);
 
 #[async_trait]
-impl TopicConfigs for MemberConfigs {
-    async fn of_topics(&self, topic_names: Vec<String>) -> Vec<Record> {
+impl TopicsInTree for MemberTopics {
+    async fn configs(&self, topic_names: Vec<String>) -> Vec<Record> {
         self.0.topic_configs(topic_names).await
+    }
+
+    async fn ids(&self, topic_names: Vec<String>) -> Option<BTreeMap<String, Uuid>> {
+        self.0.topic_ids(topic_names).await.ok()
     }
 }
 
@@ -207,6 +210,7 @@ struct Found {
     files: Arc<SourceFiles>,
     cluster_id: String,
     logs: Arc<LogManager>,
+    predecessor: Option<Predecessor>,
     arming: Arc<Arming>,
     quorum: watch::Sender<Option<QuorumSide>>,
     authority: Authority,
@@ -228,6 +232,8 @@ struct Following {
     inlet: RpcInlet,
     progress: Arc<SwitchProgress>,
     publisher: JoinHandle<()>,
+    peers: JoinHandle<()>,
+    /// The first image is there, and the floor is known.
     loaded: watch::Receiver<bool>,
 }
 
@@ -275,6 +281,7 @@ impl Found {
             }
         };
         let logs = Arc::new(open_logs(config, common).await?);
+        let predecessor = Predecessor::find(&logs);
         write_meta_properties(&logs, config.node_id, &cluster_id, !voters.is_empty())?;
         noted.own();
         let (arming, quorum) =
@@ -306,7 +313,20 @@ impl Found {
         }
         let image = Arc::new(ImageCell::new(Published { image: Arc::new(first), stamp }));
         let quorum = watch::Sender::new(quorum);
-        Ok(Found { sessions, member, files, cluster_id, logs, arming, quorum, authority, log, link, image })
+        Ok(Found {
+            sessions,
+            member,
+            files,
+            cluster_id,
+            logs,
+            predecessor,
+            arming,
+            quorum,
+            authority,
+            log,
+            link,
+            image,
+        })
     }
 
     /// Starts the controller that this broker is while it rules the tree.
@@ -360,15 +380,15 @@ impl Found {
     }
 
     /// Starts to follow whoever is the authority now, and to watch for a change.
-    async fn follow(&mut self, services: &Arc<Broker>, ruling: &Ruling, authorizer: &RoleAuthorizer) -> Following {
-        let broker_id = services.broker_id;
-        let configs: Arc<dyn TopicConfigs> = Arc::new(MemberConfigs(self.member.clone()));
+    async fn follow(&mut self, services: &Arc<Broker>, ruling: &Ruling, common: &Common) -> Following {
+        let (broker_id, authorizer) = (services.broker_id, &common.broker_authorizer);
+        let topics: Arc<dyn TopicsInTree> = Arc::new(MemberTopics(self.member.clone()));
         let base = self.image.load().image;
         if self.authority == Authority::ZooKeeper {
             // The controller's first push is judged, too.
             authorizer.begin_with(&base);
         }
-        let (pushes, inlet) = RpcSource::start(broker_id, &base, self.link.clone(), Some(configs));
+        let (pushes, inlet) = RpcSource::start(broker_id, &base, self.link.clone(), Some(topics));
         let tree = Arc::new(Tree {
             link: ruling.link.clone(),
             member: self.member.clone(),
@@ -399,7 +419,19 @@ impl Found {
         self.log = None;
         let (publisher, loaded) = follow(services, authorizer, Box::new(source));
         tree.follow_again().await;
-        Following { inlet, progress, publisher, loaded }
+        let peers = Peers {
+            broker_id,
+            predecessor: self.predecessor.take(),
+            image: self.image.clone(),
+            member: self.member.clone(),
+            inlet: inlet.clone(),
+            connector: common.security.to_brokers.clone(),
+            listener_name: services.config.inter_broker_listener_name.clone(),
+            clock: common.clock.clone(),
+        };
+        let (is_ready, ready) = watch::channel(false);
+        let peers = tokio::spawn(peers.run(loaded, is_ready));
+        Following { inlet, progress, publisher, peers, loaded: ready }
     }
 }
 
@@ -435,8 +467,7 @@ pub(super) async fn start(config: &Arc<KafkaConfig>, common: &Common) -> Result<
     let declared = registration(config, &sockets, found.logs.online_directories());
     let (logs, image, link) = (found.logs.clone(), found.image.clone(), found.link.clone());
     let services = services(config, &found.cluster_id, common, logs, image, link);
-    let Following { inlet, progress, publisher, mut loaded } =
-        found.follow(&services, &ruling, &common.broker_authorizer).await;
+    let Following { inlet, progress, publisher, peers, mut loaded } = found.follow(&services, &ruling, common).await;
     // A killed process of this broker keeps its znode for a session.
     let registration_timeout = settings::millis(config.initial_broker_registration_timeout_ms)
         .max(settings::millis(config.zookeeper_session_timeout_ms) * 2);
@@ -457,6 +488,7 @@ pub(super) async fn start(config: &Arc<KafkaConfig>, common: &Common) -> Result<
         image: found.image.clone(),
         balance: balance::start(config, &ruling.controller, common),
         replicas: services.replicas.clone(),
+        census: common.broker_census.clone(),
     });
     let mut tables = Vec::new();
     for (listener, socket) in sockets {
@@ -494,7 +526,7 @@ pub(super) async fn start(config: &Arc<KafkaConfig>, common: &Common) -> Result<
     }
     lifecycle.unfence().await;
 
-    let mut tasks = Vec::new();
+    let mut tasks = vec![peers];
     let has_moved = found.authority == Authority::KRaft;
     // Not what it booted as counts: its source may have changed while it waited for the session of the process before to end.
     if ruling.link.broker_epoch() == BrokerEpoch::UNKNOWN_VALUE {

@@ -13,7 +13,7 @@ use kedge_migration::{
     node_api::{ARMED_ALREADY, ArmOrder, MetadataAuthority, NodeDescription, NodeReply, NodeRequest, ProblemView},
     readiness::Problem,
 };
-use kedge_net::dispatch::ApiTable;
+use kedge_net::{dispatch::ApiTable, listener::Census};
 use kedge_replica::{ImageCell, LinkCell, ReplicaManager};
 use kedge_survey::ways;
 use tokio::sync::watch;
@@ -22,7 +22,7 @@ use tracing::{info, warn};
 use super::{Arming, boot, session::RulingStore, source_file::SourceFiles, write_meta_properties};
 use crate::{
     metadata_source::switch::{QuorumSide, SwitchProgress, TreeView},
-    startup::{authorizer::serve_node_api, balance, description},
+    startup::{authorizer::serve_node_api, balance, broker::old_clients, description},
 };
 
 pub(super) struct NodeServices {
@@ -41,6 +41,7 @@ pub(super) struct NodeServices {
     pub(super) image: Arc<ImageCell>,
     pub(super) balance: BalanceHandle,
     pub(super) replicas: Arc<ReplicaManager>,
+    pub(super) census: Arc<Census>,
 }
 
 /// A refusal, with what is wrong here.
@@ -61,6 +62,7 @@ impl NodeServices {
     async fn answer(&self, request: NodeRequest, listener_name: &str) -> NodeReply {
         match request {
             NodeRequest::Describe => NodeReply::Described(Box::new(self.describe())),
+            NodeRequest::Census => old_clients(&self.census),
             NodeRequest::Try(asked) => {
                 let voters = asked.controllers_among(&self.config.controller_quorum_voters);
                 NodeReply::Tried { closed: ways::closed(&self.arming.connector, "controller", &voters).await }

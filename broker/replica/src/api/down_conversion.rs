@@ -1,0 +1,73 @@
+//! Records for consumers of before Kafka 0.11 (Fetch v0–3): read into memory, and written anew in the format that they know.
+
+use bytes::Bytes;
+use kedge_log::FetchSlice;
+use kedge_protocol::{
+    ErrorCode,
+    batch::{BatchError, BatchIter, down_convert},
+    messages::FetchRequest,
+};
+use tracing::error;
+
+use crate::{Partition, PartitionFetch};
+
+/// What is read for one response, beyond its first batch.
+pub(super) const RESPONSE_BYTES_MAX: usize = 8 << 20;
+/// What one batch may unpack to.
+const UNPACKED_BYTES_MAX: usize = 64 << 20;
+
+/// The newest format that a version of Fetch knows; none if it knows all.
+pub(super) fn magic_for(api_version: i16) -> Option<i8> {
+    (api_version < 4).then_some(i8::from(api_version >= 2))
+}
+
+/// Has each request begin at another partition. Before v3 a client expects some of each, and asks in the same order every time.
+pub(super) fn take_turns(request: &mut FetchRequest, correlation_id: i32) {
+    let mut turn = correlation_id.unsigned_abs() as usize;
+    let topics_count = request.topics.len().max(1);
+    request.topics.rotate_left(turn % topics_count);
+    turn /= topics_count;
+    for partitions in request.topics.iter_mut().map(|topic| &mut topic.partitions) {
+        let first = turn % partitions.len().max(1);
+        partitions.rotate_left(first);
+    }
+}
+
+/// What `slice` holds, within the partition's limit and twice its own size but for the first batch. A consumer goes on behind the last record that it got, so
+/// where there are only markers, or batches that compaction emptied, the log is read on up to `end_offset`.
+pub(super) fn convert(
+    partition: &Partition,
+    (slice, end_offset): (&FetchSlice, i64),
+    fetch: &PartitionFetch,
+    magic: i8,
+) -> Result<Bytes, ErrorCode> {
+    let failed = |error| partition.failed(&error);
+    let (mut bytes, mut out) = (slice.read_bytes().map_err(failed)?, Vec::with_capacity(slice.size_bytes));
+    let max_bytes = fetch.max_bytes.min(2 * slice.size_bytes);
+    loop {
+        let mut next_offset = None;
+        for batch in BatchIter::of_any_format(&bytes) {
+            let before = out.len();
+            let converted = batch.and_then(|batch| {
+                next_offset = Some(batch.header.next_offset());
+                down_convert(&batch, (magic, fetch.fetch_offset), UNPACKED_BYTES_MAX, &mut out)
+            });
+            match converted {
+                Ok(()) if before == 0 || out.len() <= max_bytes => {}
+                Err(BatchError::Incomplete { .. }) => break,
+                _ if before > 0 => {
+                    out.truncate(before);
+                    break;
+                }
+                Err(BatchError::Compressed(_)) => return Err(ErrorCode::UNSUPPORTED_COMPRESSION_TYPE),
+                problem => {
+                    error!(partition = partition.name(), ?problem, "a batch cannot be converted for an old consumer");
+                    return Err(ErrorCode::CORRUPT_MESSAGE);
+                }
+            }
+        }
+        let Some(next_offset) = next_offset.filter(|_| out.is_empty()) else { return Ok(out.into()) };
+        let more = partition.log().read(next_offset, slice.size_bytes, end_offset, true);
+        bytes = more.and_then(|slice| slice.read_bytes()).map_err(failed)?;
+    }
+}

@@ -1,0 +1,168 @@
+//! Cuts a follower's log to what its leader has, where the answer to a fetch does not say how: leaders of before Kafka 2.7 and logs in
+//! old formats (KIP-101, KIP-279), and positions outside the leader's log.
+
+use std::collections::BTreeMap;
+
+use kedge_log::EpochEndOffset;
+use kedge_net::client::ClientError;
+use kedge_protocol::{
+    ErrorCode, Message,
+    messages::{
+        ListOffsetsRequest, OffsetForLeaderEpochRequest,
+        list_offsets_request::{ListOffsetsPartition, ListOffsetsTopic},
+        offset_for_leader_epoch_request::{OffsetForLeaderPartition, OffsetForLeaderTopic},
+    },
+};
+
+use super::{Asked, Changes, FETCH_VERSION_DIVERGING_EPOCH, Fetcher, LeaderConnection};
+
+impl Fetcher {
+    /// A round in which nothing is fetched that could be appended to records which the leader does not have.
+    pub(super) async fn aligned(
+        &self,
+        to_leader: &mut LeaderConnection,
+        mut round: Changes,
+    ) -> Result<Changes, ClientError> {
+        let tells_divergence = to_leader.fetch_version >= FETCH_VERSION_DIVERGING_EPOCH;
+        let is_unsure = |asked: &Asked| {
+            let log = || asked.partition.log();
+            let is_without_epochs =
+                || log().latest_leader_epoch().is_none() && log().log_end_offset() > log().high_watermark();
+            !tells_divergence || (asked.position.last_fetched_epoch < 0 && is_without_epochs())
+        };
+        let is_aligned = |asked: &Asked| self.followed().is_aligned(asked.partition.id());
+        let wanted = round.iter().filter_map(|(_, wanted)| wanted.as_ref());
+        let due: Vec<&Asked> = wanted.filter(|asked| is_unsure(asked) && !is_aligned(asked)).collect();
+        let has_cut = !due.is_empty();
+        self.align(to_leader, due).await?;
+        for (_, wanted) in &mut round {
+            *wanted = wanted.take().and_then(|mut asked| {
+                if !is_aligned(&asked) {
+                    return (!is_unsure(&asked)).then_some(asked);
+                }
+                if has_cut {
+                    asked.position = asked.partition.follow_position(asked.leader_epoch)?;
+                }
+                asked.position.last_fetched_epoch = -1;
+                Some(asked)
+            });
+        }
+        Ok(round)
+    }
+
+    /// Asks where the epoch of each last record ended, cuts, and asks again while the leader names an epoch that is not known here. A
+    /// partition is aligned afterwards, or backed off.
+    async fn align(&self, to_leader: &mut LeaderConnection, mut due: Vec<&Asked>) -> Result<(), ClientError> {
+        while !due.is_empty() {
+            let epochs: Vec<Option<i32>> = due.iter().map(|asked| asked.partition.last_written_epoch()).collect();
+            let answers = self.ends_of_epochs(to_leader, &due, &epochs).await?;
+            let mut again = Vec::new();
+            for (asked, epoch) in due.into_iter().zip(epochs) {
+                let (partition, id) = (&asked.partition, asked.partition.id());
+                let answer = answers.get(partition.topic_name()).and_then(|of_topic| of_topic.get(&id.partition_id));
+                let end = match answer.copied() {
+                    _ if epoch.is_none() => EpochEndOffset::UNDEFINED,
+                    Some(Ok(end)) => end,
+                    refused => {
+                        let code = refused.and_then(Result::err).unwrap_or(ErrorCode::UNKNOWN_SERVER_ERROR);
+                        self.set_back(asked, &format!("OffsetForLeaderEpoch answers {code}"));
+                        continue;
+                    }
+                };
+                let own = partition.log().end_offset_for(end.leader_epoch);
+                let cut = partition.truncate_to_divergence(asked.leader_epoch, end);
+                let is_other_epoch = own != EpochEndOffset::UNDEFINED && own.leader_epoch != end.leader_epoch;
+                if cut.is_ok() && is_other_epoch && partition.last_written_epoch() < epoch {
+                    again.push(asked);
+                } else if cut.is_ok() {
+                    self.followed().aligned(id, asked.leader_epoch);
+                }
+                self.note(asked, cut);
+            }
+            due = again;
+        }
+        Ok(())
+    }
+
+    /// By topic and partition. Before version 1 an answer has no epoch.
+    async fn ends_of_epochs(
+        &self,
+        to_leader: &mut LeaderConnection,
+        due: &[&Asked],
+        epochs: &[Option<i32>],
+    ) -> Result<BTreeMap<String, BTreeMap<i32, Result<EpochEndOffset, ErrorCode>>>, ClientError> {
+        let mut topics: BTreeMap<&str, Vec<OffsetForLeaderPartition>> = BTreeMap::new();
+        for (asked, epoch) in due.iter().zip(epochs) {
+            let Some(leader_epoch) = *epoch else { continue };
+            let (partition, current_leader_epoch) = (asked.partition.id().partition_id, asked.leader_epoch);
+            let partitions = topics.entry(asked.partition.topic_name()).or_default();
+            partitions.push(OffsetForLeaderPartition { partition, current_leader_epoch, leader_epoch });
+        }
+        if topics.is_empty() {
+            return Ok(BTreeMap::new());
+        }
+        let topics =
+            topics.into_iter().map(|(name, partitions)| OffsetForLeaderTopic { topic: name.to_owned(), partitions });
+        let request =
+            OffsetForLeaderEpochRequest { replica_id: self.shared.context.broker_id, topics: topics.collect() };
+        let (spoken, patience) =
+            (0..=OffsetForLeaderEpochRequest::MAX_VERSION, self.shared.config.replica_socket_timeout);
+        let topics =
+            to_leader.connection.call_newest(spoken, &request, patience).await?.topics.into_iter().map(|topic| {
+                let ends = topic.partitions.into_iter().map(|it| {
+                    let end = EpochEndOffset { leader_epoch: it.leader_epoch, end_offset: it.end_offset };
+                    (it.partition, if it.error_code == 0 { Ok(end) } else { Err(ErrorCode(it.error_code)) })
+                });
+                (topic.topic, ends.collect())
+            });
+        Ok(topics.collect())
+    }
+
+    /// The leader does not have our position: its log was truncated by an unclean election, or starts later.
+    pub(super) async fn find_place(&self, to_leader: &mut LeaderConnection, asked: &Asked) -> Result<(), ClientError> {
+        const LATEST: i64 = -1;
+        const EARLIEST: i64 = -2;
+        let Some(leader_end) = self.list_offset(to_leader, asked, LATEST).await? else { return Ok(()) };
+        if leader_end < asked.position.fetch_offset {
+            self.note(asked, asked.partition.truncate_to_leader_end(asked.leader_epoch, leader_end));
+            return Ok(());
+        }
+        let Some(leader_start) = self.list_offset(to_leader, asked, EARLIEST).await? else { return Ok(()) };
+        if leader_start > asked.position.fetch_offset {
+            self.note(asked, asked.partition.restart_at(asked.leader_epoch, leader_start));
+        } else if asked.position.last_fetched_epoch >= 0 {
+            // It is the epoch that it does not know: it writes an old format, which has none.
+            self.align(to_leader, vec![asked]).await?;
+        }
+        Ok(())
+    }
+
+    async fn list_offset(
+        &self,
+        to_leader: &mut LeaderConnection,
+        asked: &Asked,
+        timestamp: i64,
+    ) -> Result<Option<i64>, ClientError> {
+        let partition = ListOffsetsPartition {
+            partition_index: asked.partition.id().partition_id,
+            current_leader_epoch: asked.leader_epoch,
+            timestamp,
+            ..Default::default()
+        };
+        let topic = ListOffsetsTopic { name: asked.partition.topic_name().to_owned(), partitions: vec![partition] };
+        let request =
+            ListOffsetsRequest { replica_id: self.shared.context.broker_id, isolation_level: 0, topics: vec![topic] };
+        let patience = self.shared.config.replica_socket_timeout;
+        let response =
+            to_leader.connection.call_newest(1..=ListOffsetsRequest::MAX_VERSION, &request, patience).await?;
+        let answer = response.topics.into_iter().flat_map(|topic| topic.partitions).next();
+        match answer {
+            Some(answer) if answer.error_code == 0 => Ok(Some(answer.offset)),
+            Some(answer) => {
+                self.set_back(asked, &format!("ListOffsets answers {}", ErrorCode(answer.error_code)));
+                Ok(None)
+            }
+            None => Err(ClientError::Protocol("ListOffsets answers without the partition".to_owned())),
+        }
+    }
+}

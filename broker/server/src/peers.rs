@@ -1,0 +1,239 @@
+//! Finds out which Apache Kafka the other brokers of a ZooKeeper cluster are, and which one this broker has replaced, and writes it down:
+//! the [floor](kedge_metadata_state::floor) follows from that.
+
+use std::{collections::BTreeMap, ops::RangeInclusive, path::PathBuf, sync::Arc, time::Duration};
+
+use futures_util::future::join_all;
+use kedge_log::{LogManager, OsFileSystem, write_atomically};
+use kedge_metadata_state::{
+    Authority, BrokerId, Record,
+    floor::{self, APACHE_RELEASE, Release},
+    image::{BrokerRegistration, ConfigResourceType},
+    records::{ConfigRecord, MetadataRecord},
+};
+use kedge_metadata_store::{Member, Outcome, Unit};
+use kedge_net::{
+    client::{ClientError, NodeConnection},
+    clock::SharedClock,
+    connector::SharedConnector,
+    node_api::{NODE_API, own_identity},
+};
+use kedge_protocol::{ApiKey, messages::ApiVersionsRequest};
+use kedge_replica::{ImageCell, Published};
+use tokio::{
+    sync::watch,
+    time::{sleep, timeout},
+};
+use tracing::{debug, error, info, warn};
+
+use crate::metadata_source::rpc::RpcInlet;
+
+/// How long a broker may take to say who it is. Clients wait for the first round.
+const PATIENCE: Duration = Duration::from_secs(2);
+/// Before what has failed is tried again.
+const PAUSE: Duration = Duration::from_secs(1);
+
+/// In each log directory, from the first start on what an old broker has left until ZooKeeper has the note: opening the logs wipes the traces.
+const FILE_NAME: &str = "kedge-predecessor";
+
+/// The Apache Kafka of before 3.7 that has had the log directories last.
+#[derive(Clone, Debug)]
+pub(crate) struct Predecessor {
+    /// What it can have been, by what it left there.
+    releases: RangeInclusive<Release>,
+    files: Vec<PathBuf>,
+}
+
+impl Predecessor {
+    /// None for Kedge, a new broker, and 3.7 or later.
+    pub(crate) fn find(logs: &LogManager) -> Option<Predecessor> {
+        let files: Vec<PathBuf> = logs.dirs().iter().map(|dir| dir.path.join(FILE_NAME)).collect();
+        let mut identities = logs.dirs().into_iter().filter_map(|dir| dir.meta_properties);
+        let has_topic_ids = || logs.partitions().iter().any(|(_, log)| log.topic_id().is_some());
+        let oldest = match files.iter().find_map(|file| std::fs::read_to_string(file).ok()?.parse().ok()) {
+            Some(oldest) => oldest,
+            None if identities.any(|identity| identity.cluster_id.is_none()) => Release::OLDEST,
+            None if !logs.was_left_by_old_kafka() => return None,
+            None if has_topic_ids() => Release::TOPIC_IDS,
+            None => Release(2, 4),
+        };
+        for file in &files {
+            if let Err(problem) = write_atomically(&OsFileSystem, file, oldest.to_string().as_bytes()) {
+                warn!(path = %file.display(), %problem, "[Floor] cannot be written");
+            }
+        }
+        let newest = if oldest == Release::OLDEST { Release(2, 3) } else { Release(3, 6) };
+        Some(Predecessor { releases: oldest..=newest, files })
+    }
+
+    /// A file that stays is found again, and tells nothing new.
+    fn forget(self) {
+        self.files.iter().for_each(|file| drop(std::fs::remove_file(file)));
+    }
+}
+
+/// Who looks.
+pub(crate) struct Peers {
+    pub(crate) broker_id: BrokerId,
+    pub(crate) predecessor: Option<Predecessor>,
+    pub(crate) image: Arc<ImageCell>,
+    pub(crate) member: Arc<dyn Member>,
+    pub(crate) inlet: RpcInlet,
+    pub(crate) connector: SharedConnector,
+    /// `inter.broker.listener.name`.
+    pub(crate) listener_name: String,
+    pub(crate) clock: SharedClock,
+}
+
+impl Peers {
+    /// Asks each broker that comes while ZooKeeper rules. `is_ready` is set when metadata is `loaded` and the floor is in force.
+    pub(crate) async fn run(mut self, mut loaded: watch::Receiver<bool>, is_ready: watch::Sender<bool>) {
+        let _ = loaded.wait_for(|loaded| *loaded).await;
+        while self.image.load().image.dialect.authority == Authority::ZooKeeper && !self.read_notes().await {
+            sleep(PAUSE).await;
+        }
+        // Guessed anew until every other broker has answered.
+        let mut guessed = self.predecessor.as_ref().map(|it| (self.broker_id, it.releases.clone()));
+        guessed.take_if(|(own_id, _)| floor::noted(&self.image.load().image).any(|(id, _)| id == *own_id));
+        let mut images = self.image.subscribe();
+        let mut answered: BTreeMap<BrokerId, Arc<BrokerRegistration>> = BTreeMap::new();
+        let mut unwritten: BTreeMap<BrokerId, Release> = BTreeMap::new();
+        loop {
+            let image = images.borrow_and_update().image.clone();
+            let brokers = &image.cluster.brokers;
+            answered.retain(|broker_id, known| brokers.get(broker_id).is_some_and(|now| Arc::ptr_eq(now, known)));
+            let is_due = |broker: &&Arc<BrokerRegistration>| {
+                image.dialect.authority == Authority::ZooKeeper
+                    && broker.broker_id != self.broker_id
+                    && !answered.contains_key(&broker.broker_id)
+            };
+            let due: Vec<&Arc<BrokerRegistration>> = brokers.values().filter(is_due).collect();
+            let (mut found, mut is_complete) = (BTreeMap::new(), true);
+            for (broker, release) in due.iter().zip(join_all(due.iter().map(|broker| self.ask(broker))).await) {
+                match release {
+                    Ok(release) => {
+                        found.extend(release.map(|release| (broker.broker_id, release)));
+                        answered.insert(broker.broker_id, Arc::clone(broker));
+                    }
+                    Err(problem) => {
+                        debug!(broker.broker_id, %problem, "[Floor] a broker does not say which Kafka it is");
+                        is_complete = false;
+                    }
+                }
+            }
+            let noted = floor::noted(&self.image.load().image).collect();
+            let mut news = news(&noted, found, guessed.clone());
+            self.inlet.configs(records(&news)).await;
+            is_ready.send_replace(true);
+            if !is_complete {
+                news.remove(&self.broker_id);
+            }
+            guessed.take_if(|_| is_complete);
+            unwritten.extend(news);
+            if !unwritten.is_empty() && self.write(&unwritten).await {
+                unwritten.clear();
+            }
+            if let Some(predecessor) = self.predecessor.take_if(|_| guessed.is_none() && unwritten.is_empty()) {
+                predecessor.forget();
+            }
+            let differs = |now: &Published| {
+                now.image.cluster.brokers != *brokers || now.image.dialect.authority != image.dialect.authority
+            };
+            let pause = if is_complete && unwritten.is_empty() { Duration::MAX } else { PAUSE };
+            let _ = timeout(pause, images.wait_for(differs)).await.map(drop);
+        }
+    }
+
+    /// What others have written down; the notices that bring all configs may take long.
+    async fn read_notes(&self) -> bool {
+        let Ok(mut notes) = self.member.broker_configs().await else { return false };
+        notes.retain(
+            |record| matches!(record, Record::Metadata(MetadataRecord::Config(it)) if it.name == APACHE_RELEASE),
+        );
+        self.inlet.configs(notes).await;
+        true
+    }
+
+    /// None for a Kedge.
+    async fn ask(&self, broker: &BrokerRegistration) -> Result<Option<Release>, ClientError> {
+        let Some(endpoint) = broker.listener(&self.listener_name) else { return Ok(None) };
+        let asked = async {
+            let opened = NodeConnection::connect(&self.connector, &endpoint.address(), "kedge", PATIENCE).await?;
+            let mut connection = opened.meant_for(broker.broker_id);
+            let api_version = connection.agree(ApiKey::API_VERSIONS, 0..=3, PATIENCE).await?;
+            let request = if api_version < 3 { ApiVersionsRequest::default() } else { own_identity() };
+            connection.call(api_version, &request, PATIENCE).await
+        };
+        let served = timeout(PATIENCE, asked).await.map_err(|_| ClientError::TimedOut(PATIENCE))??.api_keys;
+        let serves = |key: ApiKey, version| served.iter().any(|api| api.api_key == key.0 && api.max_version >= version);
+        let release = Release::of_broker(serves);
+        if release < Release::OLDEST {
+            error!(
+                broker.broker_id,
+                "[Floor] a broker is older than Apache Kafka {}: Kedge cannot work beside it",
+                Release::OLDEST
+            );
+        }
+        Ok((!serves(NODE_API, 0)).then_some(release))
+    }
+
+    async fn write(&self, releases: &BTreeMap<BrokerId, Release>) -> bool {
+        let written = self.member.write(vec![Unit { records: records(releases), at: self.clock.now_ms() }]).await;
+        let is_written = matches!(written.as_deref(), Ok([Outcome::Committed(_)]));
+        for (broker_id, release) in releases.iter().filter(|_| is_written) {
+            info!(
+                "[Floor] broker {broker_id} is, or was, Apache Kafka {release}: written down as its {APACHE_RELEASE}"
+            );
+        }
+        is_written
+    }
+}
+
+/// What has to be written down of the Apache brokers that were `found`, and of this broker's predecessor. That one is taken for the oldest of
+/// the others that it can have been.
+fn news(
+    noted: &BTreeMap<BrokerId, Release>,
+    mut found: BTreeMap<BrokerId, Release>,
+    predecessor: Option<(BrokerId, RangeInclusive<Release>)>,
+) -> BTreeMap<BrokerId, Release> {
+    let guess = predecessor.map(|(own_id, releases)| {
+        let others = found.iter().chain(noted).filter(|(id, release)| **id != own_id && releases.contains(release));
+        (own_id, *others.map(|(_, release)| release).min().unwrap_or(releases.start()))
+    });
+    found.retain(|broker_id, release| *release != noted.get(broker_id).copied().unwrap_or(Release::CURRENT));
+    found.extend(guess);
+    found
+}
+
+fn records(releases: &BTreeMap<BrokerId, Release>) -> Vec<Record> {
+    let record = |(broker_id, release): (&BrokerId, &Release)| ConfigRecord {
+        resource_type: ConfigResourceType::Broker as i8,
+        resource_name: broker_id.to_string(),
+        name: APACHE_RELEASE.to_owned(),
+        value: (*release < Release::CURRENT).then(|| release.to_string()),
+    };
+    releases.iter().map(record).map(|record| MetadataRecord::Config(record).into()).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn what_is_news() {
+        let (v2_0, v2_8, current) = (Release(2, 0), Release(2, 8), Release::CURRENT);
+        let check = |noted: &[(BrokerId, Release)],
+                     found: &[(BrokerId, Release)],
+                     is_heir: bool,
+                     wanted: &[(BrokerId, Release)]| {
+            let [noted, found, wanted] =
+                [noted, found, wanted].map(|list| list.iter().copied().collect::<BTreeMap<_, _>>());
+            assert_eq!(news(&noted, found, is_heir.then_some((1, Release::OLDEST..=Release(2, 3)))), wanted);
+        };
+        check(&[], &[(2, current)], false, &[]);
+        check(&[(2, v2_0), (3, v2_0)], &[(2, v2_0), (3, current)], false, &[(3, current)]);
+        check(&[], &[(2, v2_0)], true, &[(1, v2_0), (2, v2_0)]);
+        check(&[(2, v2_8)], &[], true, &[(1, Release::OLDEST)]);
+        check(&[(1, Release::OLDEST)], &[(2, v2_0)], true, &[(1, v2_0), (2, v2_0)]);
+    }
+}

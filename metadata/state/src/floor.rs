@@ -1,0 +1,172 @@
+//! The *floor*: the oldest release of Apache Kafka that may take a partition back. Nothing is written that it could not read.
+//!
+//! It follows from a config of each broker that is, or was, an Apache broker of before 3.7 (`docs/decisions/0018-old-brokers.md`).
+
+use std::{fmt, str::FromStr};
+
+use kedge_protocol::ApiKey;
+
+use crate::{
+    BrokerId, Image, TopicId,
+    image::{ConfigResource, ConfigResourceType, ZkMigrationState},
+};
+
+/// The broker config.
+pub const APACHE_RELEASE: &str = "kedge.apache.release";
+
+/// A release of Apache Kafka: major and minor.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Release(pub u8, pub u8);
+
+impl Release {
+    /// The oldest that Kedge works beside.
+    pub const OLDEST: Release = Release(0, 11);
+    /// Knows zstd, and reads committed offsets with a leader epoch.
+    pub const ZSTD: Release = Release(2, 1);
+    /// Knows static members.
+    pub const STATIC_MEMBERS: Release = Release(2, 3);
+    /// `message.max.bytes` is 1,048,588 by default. Before, it is less, and followers hold their leader to it.
+    pub const LARGER_BATCHES: Release = Release(2, 5);
+    /// Leaves the id in a topic's znode.
+    pub const TOPIC_IDS: Release = Release(2, 8);
+    /// Reads all that Kedge writes, as does every later one.
+    pub const CURRENT: Release = Release(3, 7);
+
+    /// By what a broker lists in ApiVersions: whether it serves a version. 3.6 passes for 3.5.
+    pub fn of_broker(serves: impl Fn(ApiKey, i16) -> bool) -> Release {
+        const FIRST_SERVED: [(Release, ApiKey, i16); 19] = [
+            (Release(3, 7), ApiKey::FETCH, 16),
+            (Release(3, 5), ApiKey::FETCH, 15),
+            (Release(3, 4), ApiKey::LEADER_AND_ISR, 7),
+            (Release(3, 3), ApiKey::ALTER_PARTITION, 2),
+            (Release(3, 2), ApiKey::LEADER_AND_ISR, 6),
+            (Release(3, 1), ApiKey::FETCH, 13),
+            (Release(3, 0), ApiKey::LIST_OFFSETS, 7),
+            (Release(2, 8), ApiKey::LEADER_AND_ISR, 5),
+            (Release(2, 7), ApiKey::FETCH, 12),
+            (Release(2, 6), ApiKey::STOP_REPLICA, 3),
+            (Release(2, 5), ApiKey::JOIN_GROUP, 7),
+            (Release(2, 4), ApiKey::LEADER_AND_ISR, 4),
+            (Release(2, 3), ApiKey::FETCH, 11),
+            (Release(2, 2), ApiKey::LEADER_AND_ISR, 2),
+            (Release(2, 1), ApiKey::FETCH, 10),
+            (Release(2, 0), ApiKey::FETCH, 8),
+            (Release(1, 1), ApiKey::FETCH, 7),
+            (Release(1, 0), ApiKey::FETCH, 6),
+            (Release(0, 11), ApiKey::FETCH, 5),
+        ];
+        let found = FIRST_SERVED.into_iter().find(|(_, key, api_version)| serves(*key, *api_version));
+        found.map_or(Release(0, 10), |(release, ..)| release)
+    }
+}
+
+impl fmt::Display for Release {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{}.{}", self.0, self.1)
+    }
+}
+
+/// `2.0`, `2.8.2`, `0.11.0-IV2`.
+impl FromStr for Release {
+    type Err = std::num::ParseIntError;
+
+    fn from_str(text: &str) -> Result<Release, Self::Err> {
+        let mut numbers = text.trim().split(['.', '-']);
+        let mut next = || numbers.next().unwrap_or_default().parse();
+        Ok(Release(next()?, next()?))
+    }
+}
+
+/// The brokers that have the config. What cannot be read counts as the oldest.
+pub fn noted(image: &Image) -> impl Iterator<Item = (BrokerId, Release)> {
+    let first = ConfigResource { resource_type: ConfigResourceType::Broker, resource_name: String::new() };
+    let of_brokers = image.configs.by_resource.range(first..);
+    of_brokers.take_while(|(resource, _)| resource.resource_type == ConfigResourceType::Broker).filter_map(
+        |(resource, configs)| {
+            Some((
+                resource.resource_name.parse().ok()?,
+                configs.get(APACHE_RELEASE)?.parse().unwrap_or(Release::OLDEST),
+            ))
+        },
+    )
+}
+
+/// The oldest release among the brokers that are there or have replicas. When the move is final no Apache broker comes back.
+pub fn floor(image: &Image) -> Release {
+    if image.features.zk_migration_state == ZkMigrationState::PostMigration {
+        return Release::CURRENT;
+    }
+    let has_replicas = |broker_id: &BrokerId| {
+        let mut partitions = image.topics.by_id.values().flat_map(|topic| topic.partitions.values());
+        partitions.any(|partition| partition.replicas.contains(broker_id))
+    };
+    let counts =
+        |(broker_id, _): &(BrokerId, Release)| image.cluster.brokers.contains_key(broker_id) || has_replicas(broker_id);
+    noted(image).filter(counts).map(|(_, release)| release).fold(Release::CURRENT, Release::min)
+}
+
+/// `zkid`, as ids are written.
+const PROVISIONAL: [u8; 3] = [0xce, 0x48, 0x9d];
+
+/// An id for a topic whose znode may lose it, or never have it: an Apache controller may yet give it another. No disk is told of it while
+/// ZooKeeper rules.
+pub fn provisional(unique: TopicId) -> TopicId {
+    let mut bytes = *unique.as_bytes();
+    bytes[..PROVISIONAL.len()].copy_from_slice(&PROVISIONAL);
+    TopicId::from_bytes(bytes)
+}
+
+/// Whether an id is [`provisional`].
+pub fn is_provisional(topic_id: TopicId) -> bool {
+    topic_id.as_bytes().starts_with(&PROVISIONAL)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::{
+        Delta, Dialect,
+        records::{ConfigRecord, MetadataRecord, PartitionRecord, RegisterBrokerRecord, TopicRecord},
+    };
+
+    fn image(releases: &[&str], registered: &[BrokerId], replicas: &[BrokerId]) -> Image {
+        let topic_id = TopicId::from_bytes([7; 16]);
+        let configs = releases.iter().zip(1..).map(|(release, broker_id)| {
+            MetadataRecord::Config(ConfigRecord {
+                resource_type: ConfigResourceType::Broker as i8,
+                resource_name: format!("{broker_id}"),
+                name: APACHE_RELEASE.to_owned(),
+                value: Some((*release).to_owned()),
+            })
+        });
+        let brokers = registered
+            .iter()
+            .map(|&broker_id| MetadataRecord::RegisterBroker(RegisterBrokerRecord { broker_id, ..Default::default() }));
+        let topic = [
+            MetadataRecord::Topic(TopicRecord { name: "t".to_owned(), topic_id }),
+            MetadataRecord::Partition(PartitionRecord { topic_id, replicas: replicas.to_vec(), ..Default::default() }),
+        ];
+        let mut delta = Delta::new(&Image::empty(Dialect::ZOOKEEPER));
+        configs.chain(brokers).chain(topic).for_each(|record| delta.replay(&record.into()).unwrap());
+        delta.apply().0
+    }
+
+    #[test]
+    fn the_floor_rises_when_the_oldest_has_gone_and_when_the_move_is_final() {
+        let releases = ["2.0", "2.8.2"];
+        assert_eq!(floor(&image(&releases, &[1, 2, 3], &[3])), Release(2, 0));
+        assert_eq!(floor(&image(&releases, &[2, 3], &[1, 3])), Release(2, 0), "it may come back");
+        assert_eq!(floor(&image(&releases, &[2, 3], &[3])), Release(2, 8));
+        assert_eq!(floor(&image(&releases, &[3], &[3])), Release::CURRENT);
+        let mut moved = image(&["two"], &[1], &[1]);
+        assert_eq!(floor(&moved), Release::OLDEST);
+        moved.features.zk_migration_state = ZkMigrationState::PostMigration;
+        assert_eq!(floor(&moved), Release::CURRENT);
+    }
+
+    #[test]
+    fn a_provisional_id_says_so() {
+        let topic_id = provisional(TopicId::ONE);
+        assert!(topic_id.to_string().starts_with("zkid") && is_provisional(topic_id) && !is_provisional(TopicId::ONE));
+    }
+}

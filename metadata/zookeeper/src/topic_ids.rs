@@ -1,0 +1,56 @@
+//! Ids of topics whose znodes have none: Kafka before 2.8 gives none, and drops one whenever it writes the znode.
+//!
+//! Brokers fetch from each other by id, so every Kedge has to find the same without asking another, whoever has written the znode since.
+
+use std::{collections::BTreeMap, sync::Arc};
+
+use kedge_metadata_state::{TopicId, floor};
+use twox_hash::XxHash3_128;
+
+use crate::{
+    reader::Reader,
+    tree::Tree,
+    zk::{Zk, ZkError},
+    znodes::{self, TopicZnode},
+};
+
+/// What the znode `partitions` of a topic is created with. Kafka neither reads nor writes its data, and deletes it with the topic.
+pub(crate) fn kept(topic_id: TopicId) -> Vec<u8> {
+    if floor::is_provisional(topic_id) { topic_id.to_string().into_bytes() } else { Vec::new() }
+}
+
+/// The ids of those of these topics that there are.
+pub(crate) async fn read(zk: &Arc<dyn Zk>, topic_names: &[String]) -> Result<BTreeMap<String, TopicId>, ZkError> {
+    let paths = topic_names.iter().flat_map(|name| [znodes::topic_path(name), znodes::partitions_path(name)]);
+    let mut tree = Tree::new();
+    Reader { zk, armed: None }.read_paths(&mut tree, &paths.map(|path| (path, false)).collect::<Vec<_>>()).await?;
+    Ok(topic_names.iter().filter_map(|name| Some((name.clone(), id_in(&tree, name)?))).collect())
+}
+
+/// The id that the topic's znode has, else the one that was [`kept`], else one made of its name and of when it was created.
+fn id_in(tree: &Tree, topic_name: &str) -> Option<TopicId> {
+    let topic = tree.get(&znodes::topic_path(topic_name))?;
+    let written = TopicZnode::decode(&topic.data).ok().and_then(|topic| topic.topic_id);
+    let kept = || std::str::from_utf8(&tree.get(&znodes::partitions_path(topic_name))?.data).ok()?.parse().ok();
+    Some(written.or_else(kept).unwrap_or_else(|| {
+        let birth = [&topic.stat.czxid.to_be_bytes(), &topic.stat.ctime_ms.to_be_bytes(), topic_name.as_bytes()];
+        floor::provisional(TopicId::from_u128(XxHash3_128::oneshot(&birth.concat())))
+    }))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::zk::Stat;
+
+    /// Brokers of different versions of Kedge have to agree.
+    #[test]
+    fn a_derived_id_is_the_same_for_good() {
+        let derived = |name: &str, czxid| {
+            let mut tree = Tree::new();
+            tree.insert(znodes::topic_path(name), b"{}".to_vec(), Stat { czxid, ctime_ms: 1, ..Stat::default() });
+            id_in(&tree, name).unwrap().to_string()
+        };
+        insta::assert_snapshot!([derived("a", 7), derived("b", 7), derived("a", 8)].join(" "), @"");
+    }
+}

@@ -64,7 +64,7 @@ impl Group {
     /// Waits until the coordinator has loaded the group, in a state that begins so: that state, and how many members it has.
     fn state(&self, wanted: &str) -> String {
         eventually(SOON, format!("{} is {wanted}", self.group_id), || {
-            let request = DescribeGroupsRequest { groups: vec![self.group_id.clone()].into(), ..Default::default() };
+            let request = DescribeGroupsRequest { groups: vec![self.group_id.clone()], ..Default::default() };
             let group = self.call(0, request).groups.into_iter().next()?;
             let is_wanted = group.error_code == 0 && group.group_state.starts_with(wanted);
             is_wanted.then(|| format!("{} of {}", group.group_state, group.members.len()))

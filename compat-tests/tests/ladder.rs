@@ -144,9 +144,12 @@ impl Users {
         self.new.stop_and_judge(SOON);
         self.old.stop_producers(SOON);
         let log = self.old.judge_log(&self.bootstrap, SOON);
-        // Without idempotence a record that is sent again is there twice.
+        // Without idempotence a record that is sent again is there twice, or late.
         let faults = self.old.judge_groups(SOON).into_values().chain([log]).flat_map(|verdict| verdict.faults);
-        assert_eq!(faults.filter(|fault| !matches!(fault, Fault::Duplicated(..))).collect::<Vec<_>>(), []);
+        assert_eq!(
+            faults.filter(|fault| !matches!(fault, Fault::Duplicated(..) | Fault::Reordered(..))).collect::<Vec<_>>(),
+            []
+        );
         self.old.stop_groups(SOON);
     }
 }

@@ -14,8 +14,8 @@ use clap::Args;
 use kedge_log::ProducerState;
 use kedge_protocol::{
     batch::{
-        BatchError, BatchHeader, BatchView, Compression, ControlKey, ControlType, HEADER_SIZE_BYTES, RecordView,
-        TimestampType, increment_sequence,
+        BatchHeader, BatchView, Compression, ControlKey, ControlType, HEADER_SIZE_BYTES, RecordView, TimestampType,
+        increment_sequence,
     },
     wire::DecodeError,
 };
@@ -191,7 +191,7 @@ fn read_batch(file: &File, position: u64, size_bytes: u64) -> Result<Option<Vec<
     file.read_exact_at(&mut batch, position)?;
     let needed = match BatchHeader::parse_any(&batch) {
         Ok(header) => header.size_bytes(),
-        Err(BatchError::Incomplete { .. }) => return Ok(None),
+        Err(_) if remaining < HEADER_SIZE_BYTES => return Ok(None),
         Err(error) => return Err(ToolError(format!("position {position}: {error}"))),
     };
     if needed > remaining {

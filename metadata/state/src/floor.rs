@@ -144,7 +144,12 @@ mod tests {
             .map(|&broker_id| MetadataRecord::RegisterBroker(RegisterBrokerRecord { broker_id, ..Default::default() }));
         let topic = [
             MetadataRecord::Topic(TopicRecord { name: "t".to_owned(), topic_id }),
-            MetadataRecord::Partition(PartitionRecord { topic_id, replicas: replicas.to_vec(), ..Default::default() }),
+            MetadataRecord::Partition(PartitionRecord {
+                topic_id,
+                partition_id: 0,
+                replicas: replicas.to_vec(),
+                ..Default::default()
+            }),
         ];
         let mut delta = Delta::new(&Image::empty(Dialect::ZOOKEEPER));
         configs.chain(brokers).chain(topic).for_each(|record| delta.replay(&record.into()).unwrap());

@@ -12,7 +12,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use kedge_metadata_state::{
-    Image, PartitionId, Record, TopicId, TopicIdPartition, Touched,
+    Image, PartitionId, Record, TopicId, TopicIdPartition, Touched, floor,
     image::{ConfigResource, ConfigResourceType, PartitionImage, TopicImage},
     records::MetadataRecord,
 };
@@ -175,7 +175,9 @@ impl<'a> Planner<'a> {
             None => ops.push(Op::create(config_path, config)),
         }
         ops.push(Op::create(topic_path, topic_znode(topic).encode()));
-        ops.push(Op::create(znodes::partitions_path(name), crate::topic_ids::kept(topic.topic_id)));
+        // Kafka before 2.8 drops the id from the topic's znode; this one's data it neither reads nor writes.
+        let kept = if floor::is_provisional(topic.topic_id) { topic.topic_id.to_string() } else { String::new() };
+        ops.push(Op::create(znodes::partitions_path(name), kept));
         for (&partition_id, partition) in &topic.partitions {
             ops.push(Op::create(znodes::partition_path(name, partition_id), Vec::new()));
             if partition.partition_epoch >= 0 {

@@ -14,11 +14,6 @@ use crate::{
     znodes::{self, TopicZnode},
 };
 
-/// What the znode `partitions` of a topic is created with. Kafka neither reads nor writes its data, and deletes it with the topic.
-pub(crate) fn kept(topic_id: TopicId) -> Vec<u8> {
-    if floor::is_provisional(topic_id) { topic_id.to_string().into_bytes() } else { Vec::new() }
-}
-
 /// The ids of those of these topics that there are.
 pub(crate) async fn read(zk: &Arc<dyn Zk>, topic_names: &[String]) -> Result<BTreeMap<String, TopicId>, ZkError> {
     let paths = topic_names.iter().flat_map(|name| [znodes::topic_path(name), znodes::partitions_path(name)]);
@@ -27,7 +22,7 @@ pub(crate) async fn read(zk: &Arc<dyn Zk>, topic_names: &[String]) -> Result<BTr
     Ok(topic_names.iter().filter_map(|name| Some((name.clone(), id_in(&tree, name)?))).collect())
 }
 
-/// The id that the topic's znode has, else the one that was [`kept`], else one made of its name and of when it was created.
+/// The id that the topic's znode has, else the one in its `partitions`, else one made of its name and of when it was created.
 fn id_in(tree: &Tree, topic_name: &str) -> Option<TopicId> {
     let topic = tree.get(&znodes::topic_path(topic_name))?;
     let written = TopicZnode::decode(&topic.data).ok().and_then(|topic| topic.topic_id);
@@ -51,6 +46,6 @@ mod tests {
             tree.insert(znodes::topic_path(name), b"{}".to_vec(), Stat { czxid, ctime_ms: 1, ..Stat::default() });
             id_in(&tree, name).unwrap().to_string()
         };
-        insta::assert_snapshot!([derived("a", 7), derived("b", 7), derived("a", 8)].join(" "), @"");
+        insta::assert_snapshot!([derived("a", 7), derived("b", 7), derived("a", 8)].join(" "), @"zkidUYCCuJJhMopfoLRCMg zkidh3EmbjjRHJYepapLAA zkidQEB9pHS0c-AKp1B_yw");
     }
 }

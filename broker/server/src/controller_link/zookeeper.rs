@@ -8,6 +8,7 @@ mod shown;
 
 use std::{
     collections::BTreeSet,
+    ops::RangeInclusive,
     sync::{
         Arc, Mutex, PoisonError,
         atomic::{AtomicI64, Ordering},
@@ -19,7 +20,7 @@ use async_trait::async_trait;
 use bytes::{Bytes, BytesMut};
 use kedge_controller::{Decision, Settings};
 use kedge_controller_shell::{api::member_apis, runtime::ControllerHandle};
-use kedge_metadata_state::{Authority, BrokerEpoch, BrokerId, TopicId};
+use kedge_metadata_state::{Authority, BrokerEpoch, BrokerId, TopicId, floor};
 use kedge_metadata_store::{ConsumerPartition, ControllerZnode, Member, MemberError, Notice, Notices, Registration};
 use kedge_net::{
     clock::SharedClock,
@@ -59,6 +60,7 @@ mod versions {
 
     pub(super) const ALTER_PARTITION: RangeInclusive<i16> = 0..=3;
     pub(super) const ALLOCATE_PRODUCER_IDS: RangeInclusive<i16> = 0..=0;
+    pub(super) const ALTER_PARTITION_BY_NAME: RangeInclusive<i16> = 0..=1;
     pub(super) const CONTROLLED_SHUTDOWN: RangeInclusive<i16> = 1..=3;
 }
 
@@ -294,6 +296,27 @@ impl ZooKeeperLink {
         }
         controller.active_epoch().is_some()
     }
+
+    async fn change_isrs(
+        &self,
+        spoken: RangeInclusive<i16>,
+        changes: &[IsrChange],
+    ) -> Result<Vec<IsrReply>, LinkError> {
+        let asked: Vec<_> = changes.iter().map(|change| (change.topic_id, change.partition_id)).collect();
+        let image = self.config.image.load().image;
+        let name_of = |topic_id: &TopicId| image.topics.by_id.get(topic_id).map(|topic| topic.name.clone());
+        let request = |api_version| AlterPartitionRequest {
+            broker_id: self.config.broker_id,
+            broker_epoch: self.broker_epoch(),
+            topics: by_topic(changes, api_version, name_of).into(),
+        };
+        let patience = self.config.request_timeout;
+        let response = match self.isr_changes.call(spoken, patience, request, |response| response.error_code).await {
+            Err(NOT_SERVED) => return self.change_isrs_in_tree(&image, changes).await,
+            response => response?,
+        };
+        Ok(isr_replies(asked, response.topics, |name| image.topics.by_name.get(name).copied()))
+    }
 }
 
 /// Serves a request on the spot.
@@ -384,20 +407,17 @@ impl ControllerLink for ZooKeeperLink {
     }
 
     async fn alter_partition(&self, changes: Vec<IsrChange>) -> Result<Vec<IsrReply>, LinkError> {
-        let asked: Vec<_> = changes.iter().map(|change| (change.topic_id, change.partition_id)).collect();
-        let image = self.config.image.load().image;
-        let name_of = |topic_id: &TopicId| image.topics.by_id.get(topic_id).map(|topic| topic.name.clone());
-        let request = |api_version| AlterPartitionRequest {
-            broker_id: self.config.broker_id,
-            broker_epoch: self.broker_epoch(),
-            topics: by_topic(&changes, api_version, name_of).into(),
-        };
-        let (spoken, patience) = (versions::ALTER_PARTITION, self.config.request_timeout);
-        let response = match self.isr_changes.call(spoken, patience, request, |response| response.error_code).await {
-            Err(NOT_SERVED) => return self.change_isrs_in_tree(&image, &changes).await,
-            response => response?,
-        };
-        Ok(isr_replies(asked, response.topics, |name| image.topics.by_name.get(name).copied()))
+        let mut replies = self.change_isrs(versions::ALTER_PARTITION, &changes).await?;
+        // A controller whose `inter.broker.protocol.version` is below 2.8 lists the versions that go by id, and knows none.
+        let is_unknown =
+            |it: &mut IsrReply| it.result == Err(ErrorCode::UNKNOWN_TOPIC_ID) && floor::is_provisional(it.topic_id);
+        let unknown: BTreeSet<_> =
+            replies.extract_if(.., is_unknown).map(|it| (it.topic_id, it.partition_id)).collect();
+        if !unknown.is_empty() {
+            let again = changes.into_iter().filter(|it| unknown.contains(&(it.topic_id, it.partition_id)));
+            replies.extend(self.change_isrs(versions::ALTER_PARTITION_BY_NAME, &again.collect::<Vec<_>>()).await?);
+        }
+        Ok(replies)
     }
 
     async fn consumer_offset(&self, partition: &ConsumerPartition) -> Result<Option<i64>, LinkError> {

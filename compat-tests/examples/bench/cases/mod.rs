@@ -6,6 +6,7 @@ mod coordinator;
 mod latency;
 mod log_ins;
 mod migration;
+mod old_consumer;
 mod produce;
 mod reassign;
 mod restart;
@@ -22,6 +23,7 @@ use crate::nodes::System;
 pub(crate) const ALL: &[Case] = &[
     produce::CASE,
     consume::CASE,
+    old_consumer::CASE,
     latency::CASE,
     transactions::CASE,
     coordinator::CASE,

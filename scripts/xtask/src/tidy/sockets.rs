@@ -17,6 +17,8 @@ const OTHERS: &[&str] = &[
     // A ZooKeeper server: is it there?
     "broker/server/src/startup/zookeeper/boot.rs",
     "migration/survey/src/tree.rs",
+    // And who has a session in it?
+    "migration/survey/src/sessions.rs",
 ];
 
 pub(crate) fn check(tree: &Tree) -> Vec<Finding> {

@@ -187,9 +187,11 @@ fn skip_the_ladder(version: ClassPath, protocol: Option<&str>) {
     let zookeeper = ZooKeeperEnsemble::start(&site, 1, server).unwrap();
     let connect = zookeeper.connect_string(CHROOT);
     let extra = Properties::new().with("delete.topic.enable", true).with("auto.create.topics.enable", false);
-    let extra = protocol.into_iter().fold(extra, |extra, it| extra.with("inter.broker.protocol.version", it));
     let mut users = None;
     let mut subject = Move::prepare_by(&site, zookeeper, SHAPE, &extra, |zookeeper, configs| {
+        let held =
+            |config| protocol.iter().fold(config, |it, to| KafkaConfig::with(it, "inter.broker.protocol.version", to));
+        let configs: Vec<KafkaConfig> = configs.into_iter().map(held).collect();
         // The last to be replaced is the first to start: it rules until then.
         let mut old: Vec<KafkaNode> = vec![apache(&configs[2], version).start().unwrap()];
         old.extend([1, 0].map(|index| apache(&configs[index], version).start_without_waiting().unwrap()));

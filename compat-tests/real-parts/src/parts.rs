@@ -11,6 +11,10 @@ use crate::PartsError;
 pub enum ClassPath {
     /// Kafka Streams with the programs of its system tests, Connect and MirrorMaker 2, of Apache Kafka 3.9.2.
     Applications3_9_2,
+    /// Apache Kafka 0.8.2.2, for its clients (`--long`).
+    Kafka0_8_2_2,
+    /// Apache Kafka 0.10.2.2, for its clients (`--long`).
+    Kafka0_10_2_2,
     /// Apache Kafka 0.11.0.3 (`--long`).
     Kafka0_11_0_3,
     /// Apache Kafka 1.1.1 (`--long`).
@@ -47,6 +51,8 @@ impl ClassPath {
     pub fn name(self) -> &'static str {
         match self {
             ClassPath::Applications3_9_2 => "applications-3.9.2",
+            ClassPath::Kafka0_8_2_2 => "kafka-0.8.2.2",
+            ClassPath::Kafka0_10_2_2 => "kafka-0.10.2.2",
             ClassPath::Kafka0_11_0_3 => "kafka-0.11.0.3",
             ClassPath::Kafka1_1_1 => "kafka-1.1.1",
             ClassPath::Kafka2_0_0 => "kafka-2.0.0",

@@ -1,4 +1,4 @@
-<!-- Apache Kafka 0.11: tools only. Java 11 and later lack jaxb-api; log4j 1.2 comes along. -->
+<!-- Apache Kafka 0.11. Java 11 and later lack jaxb-api; log4j 1.2 comes along. -->
 <project>
   <modelVersion>4.0.0</modelVersion>
   <groupId>kedge.parts</groupId><artifactId>kafka-0.11.0.3</artifactId><version>1</version><packaging>pom</packaging>

@@ -1,4 +1,4 @@
-<!-- Apache Kafka 1.1: tools only. -->
+<!-- Apache Kafka 1.1. -->
 <project>
   <modelVersion>4.0.0</modelVersion>
   <groupId>kedge.parts</groupId><artifactId>kafka-1.1.1</artifactId><version>1</version><packaging>pom</packaging>

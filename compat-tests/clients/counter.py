@@ -4,6 +4,7 @@
   counter.py check BOOTSTRAP TOPIC      fences it; prints "counted N" if a read_committed consumer gets 0 to N-1 from each, once
 """
 
+import faulthandler
 import random
 import sys
 import time
@@ -45,6 +46,8 @@ def count():
     # Closing a producer that hangs may hang too.
     given_up = []
     while True:
+        # When a broker dies under it, send_offsets_to_transaction may outlast its timeout for good. Says where, and ends.
+        faulthandler.dump_traceback_later(CALL_PATIENCE + 10, exit=True)
         try:
             producer.begin_transaction()
             for partition in PARTITIONS:

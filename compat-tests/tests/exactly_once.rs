@@ -69,7 +69,12 @@ impl Applications {
     /// Waits until both have done more. Streams reads `repartition` with `read_committed`: it has committed what it finds there.
     fn go_on(&mut self) {
         let marks = (self.counter.log_mark(), self.streams.log_mark());
-        self.counter.wait_for_log_line_after(marks.0, &["committed "], PATIENCE).unwrap();
+        if let Err(problem) = self.counter.wait_for_log_line_after(marks.0, &["committed "], PATIENCE) {
+            // Its library hung past the call's own timeout. The successor has to get on.
+            assert_eq!(self.counter.log_lines(&["Timeout ("]).unwrap().len(), 1, "{problem}");
+            self.counter = ManagedProcess::spawn(&self.site, "counter", counter("count", &self.bootstrap)).unwrap();
+            self.counter.wait_for_log_line(&["committed "], PATIENCE).unwrap();
+        }
         self.streams.wait_for_log_line_after(marks.1, &["processed", "topic=repartition"], PATIENCE).unwrap();
     }
 

@@ -7,7 +7,10 @@
 use std::{future::Future, io::ErrorKind, time::Duration};
 
 use bytes::Bytes;
-use kedge_protocol::{ApiKey, messages::ApiVersionsRequest};
+use kedge_protocol::{
+    ApiKey,
+    messages::{ApiVersionsRequest, api_versions_response::ApiVersion},
+};
 use serde::{Serialize, de::DeserializeOwned};
 
 use crate::{
@@ -79,6 +82,13 @@ pub fn own_identity() -> ApiVersionsRequest {
         client_software_name: KEDGE_SOFTWARE.to_owned(),
         client_software_version: KEDGE_VERSION.to_owned(),
     }
+}
+
+/// What a node of any age serves. A Kedge lists [`NODE_API`] only to one that says who it is, which [`NodeConnection::agree`] does not.
+pub async fn served(connection: &mut NodeConnection, patience: Duration) -> Result<Vec<ApiVersion>, ClientError> {
+    let api_version = connection.agree(ApiKey::API_VERSIONS, 0..=3, patience).await?;
+    let request = if api_version < 3 { ApiVersionsRequest::default() } else { own_identity() };
+    Ok(connection.call(api_version, &request, patience).await?.api_keys)
 }
 
 /// Asks a node, on a connection of its own.

@@ -25,7 +25,7 @@ use kedge_metadata_state::{Authority, BrokerId, TopicIdPartition};
 use kedge_net::{
     blocking::may_block,
     client::{ClientError, NodeConnection},
-    node_api::NODE_API,
+    node_api::{self, NODE_API},
 };
 use kedge_protocol::{
     ApiKey, ErrorCode, Message,
@@ -420,7 +420,7 @@ impl Fetcher {
         let mut fetch_version =
             connection.agree(ApiKey::FETCH, FETCH_VERSION_MIN..=FetchRequest::MAX_VERSION, patience).await?;
         let may_lack_ids = self.shared.context.image().dialect.authority == Authority::ZooKeeper
-            && connection.agree(NODE_API, 0..=0, patience).await.is_err();
+            && node_api::served(&mut connection, patience).await?.iter().all(|api| api.api_key != NODE_API.0);
         if may_lack_ids && self.knows_no_ids.load(Ordering::Relaxed) {
             fetch_version = fetch_version.min(FETCH_VERSION_TOPIC_IDS - 1);
         }

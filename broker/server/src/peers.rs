@@ -16,9 +16,9 @@ use kedge_net::{
     client::{ClientError, NodeConnection},
     clock::SharedClock,
     connector::SharedConnector,
-    node_api::{NODE_API, own_identity},
+    node_api::{self, NODE_API},
 };
-use kedge_protocol::{ApiKey, messages::ApiVersionsRequest};
+use kedge_protocol::ApiKey;
 use kedge_replica::{ImageCell, Published};
 use tokio::{
     sync::watch,
@@ -47,8 +47,9 @@ pub(crate) struct Predecessor {
 impl Predecessor {
     /// None for Kedge, a new broker, and 3.7 or later.
     pub(crate) fn find(logs: &LogManager) -> Option<Predecessor> {
-        let files: Vec<PathBuf> = logs.dirs().iter().map(|dir| dir.path.join(FILE_NAME)).collect();
-        let mut identities = logs.dirs().into_iter().filter_map(|dir| dir.meta_properties);
+        let dirs = logs.dirs();
+        let files: Vec<PathBuf> = dirs.iter().map(|dir| dir.path.join(FILE_NAME)).collect();
+        let mut identities = dirs.into_iter().filter_map(|dir| dir.meta_properties);
         let has_topic_ids = || logs.partitions().iter().any(|(_, log)| log.topic_id().is_some());
         let oldest = match files.iter().find_map(|file| std::fs::read_to_string(file).ok()?.parse().ok()) {
             Some(oldest) => oldest,
@@ -159,12 +160,9 @@ impl Peers {
         let Some(endpoint) = broker.listener(&self.listener_name) else { return Ok(None) };
         let asked = async {
             let opened = NodeConnection::connect(&self.connector, &endpoint.address(), "kedge", PATIENCE).await?;
-            let mut connection = opened.meant_for(broker.broker_id);
-            let api_version = connection.agree(ApiKey::API_VERSIONS, 0..=3, PATIENCE).await?;
-            let request = if api_version < 3 { ApiVersionsRequest::default() } else { own_identity() };
-            connection.call(api_version, &request, PATIENCE).await
+            node_api::served(&mut opened.meant_for(broker.broker_id), PATIENCE).await
         };
-        let served = timeout(PATIENCE, asked).await.map_err(|_| ClientError::TimedOut(PATIENCE))??.api_keys;
+        let served = timeout(PATIENCE, asked).await.map_err(|_| ClientError::TimedOut(PATIENCE))??;
         let serves = |key: ApiKey, version| served.iter().any(|api| api.api_key == key.0 && api.max_version >= version);
         let release = Release::of_broker(serves);
         if release < Release::OLDEST {
@@ -217,7 +215,27 @@ fn records(releases: &BTreeMap<BrokerId, Release>) -> Vec<Record> {
 
 #[cfg(test)]
 mod tests {
+    use kedge_log::{LogManagerConfig, ManualClock};
+    use kedge_net::random::random_uuid;
+
     use super::*;
+
+    #[test]
+    fn a_predecessor_is_remembered_until_it_is_written_down() {
+        let dir = tempfile::tempdir().unwrap();
+        let left_by = |identity: &str| {
+            std::fs::write(dir.path().join("meta.properties"), format!("version=0\nbroker.id=1\n{identity}")).unwrap();
+            let (config, clock) = (LogManagerConfig::new(vec![dir.path().to_owned()]), Arc::new(ManualClock::new(0)));
+            let opened = LogManager::open(config, Arc::new(OsFileSystem), clock, Box::new(random_uuid));
+            Predecessor::find(&opened.unwrap().0)
+        };
+        let (before_2_4, as_kedge_leaves_it) = (Release::OLDEST..=Release(2, 3), "cluster.id=MkU3OEVBNTcwNTJENDM2Qg");
+        assert_eq!(left_by("").unwrap().releases, before_2_4);
+        let again = left_by(as_kedge_leaves_it).unwrap();
+        assert_eq!(again.releases, before_2_4);
+        again.forget();
+        assert!(left_by(as_kedge_leaves_it).is_none());
+    }
 
     #[test]
     fn what_is_news() {

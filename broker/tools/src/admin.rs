@@ -23,7 +23,10 @@ use super::{
     ToolError,
     peer::{Peer, PeerError, REQUEST_DEADLINE},
 };
-use crate::{metadata_quorum::CONTROLLERS, servers};
+use crate::{
+    metadata_quorum::CONTROLLERS,
+    servers::{self, address},
+};
 
 /// `default.api.timeout.ms` of Kafka's clients.
 const CALL_DEADLINE: Duration = Duration::from_secs(60);
@@ -379,10 +382,6 @@ impl AdminClient {
             }
         }
     }
-}
-
-fn address(host: &str, port: i32) -> String {
-    if host.contains(':') { format!("[{host}]:{port}") } else { format!("{host}:{port}") }
 }
 
 /// An error that a broker answered with, in its own words or the code's.

@@ -37,6 +37,21 @@ fn wrapped(first_offset: i64, keys: &str) -> Bytes {
 }
 
 #[test]
+fn a_batch_whose_magic_was_flipped_to_an_old_one_is_cut_as_damage() {
+    for magic in [0, 1] {
+        let bench = Bench::new();
+        append(&bench.open(&["d1"]).0, 0, 2, 5, None);
+        let path = bench.path("d1/orders-0/00000000000000000000.log");
+        let whole = std::fs::read(&path).unwrap();
+        let mut damaged = [&whole[..], &whole].concat();
+        damaged[whole.len() + 7] = 2;
+        damaged[whole.len() + 16] = magic;
+        std::fs::write(&path, &damaged).unwrap();
+        assert_eq!(bench.open(&["d1"]).1.bytes_truncated, whole.len() as u64);
+    }
+}
+
+#[test]
 fn formats_stand_side_by_side_after_a_stop_and_after_a_crash() {
     for is_clean in [true, false] {
         let bench = Bench::new();

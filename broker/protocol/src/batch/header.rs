@@ -310,7 +310,8 @@ impl BatchHeader {
     }
 }
 
-fn array<const N: usize>(bytes: &[u8; HEADER_SIZE_BYTES], at: usize) -> [u8; N] {
+#[inline]
+pub(super) fn array<const N: usize>(bytes: &[u8], at: usize) -> [u8; N] {
     bytes[at..at + N].try_into().expect("field lies inside the header")
 }
 

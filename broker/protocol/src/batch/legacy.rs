@@ -6,7 +6,7 @@
 use super::{
     BatchError, BatchHeader, BatchView, Compression, MAGIC_V2, NO_PARTITION_LEADER_EPOCH, NO_PRODUCER_EPOCH,
     NO_PRODUCER_ID, NO_SEQUENCE, NO_TIMESTAMP,
-    header::{COMPRESSION_MASK, MAGIC_AT, TIMESTAMP_TYPE_BIT},
+    header::{COMPRESSION_MASK, MAGIC_AT, TIMESTAMP_TYPE_BIT, array},
 };
 
 pub(super) const CRC_AT: usize = 12;
@@ -41,14 +41,14 @@ impl BatchHeader {
         }
         let (timestamp_ms, known_bits) = match magic {
             0 => (NO_TIMESTAMP, COMPRESSION_MASK),
-            _ => (i64::from_be_bytes(field(bytes, TIMESTAMP_AT)), COMPRESSION_MASK | TIMESTAMP_TYPE_BIT),
+            _ => (i64::from_be_bytes(array(bytes, TIMESTAMP_AT)), COMPRESSION_MASK | TIMESTAMP_TYPE_BIT),
         };
         let header = BatchHeader {
-            base_offset: offset(i64::from_be_bytes(field(bytes, 0))),
-            batch_length: i32::from_be_bytes(field(bytes, 8)),
+            base_offset: offset(i64::from_be_bytes(array(bytes, 0))),
+            batch_length: i32::from_be_bytes(array(bytes, 8)),
             partition_leader_epoch: NO_PARTITION_LEADER_EPOCH,
             magic,
-            crc: u32::from_be_bytes(field(bytes, CRC_AT)),
+            crc: u32::from_be_bytes(array(bytes, CRC_AT)),
             attributes: i16::from(bytes[ATTRIBUTES_AT]) & known_bits,
             last_offset_delta: 0,
             base_timestamp: timestamp_ms,
@@ -70,10 +70,6 @@ impl BatchHeader {
     pub fn is_legacy(&self) -> bool {
         self.magic < MAGIC_V2
     }
-}
-
-fn field<const N: usize>(bytes: &[u8], at: usize) -> [u8; N] {
-    bytes[at..at + N].try_into().expect("the length was checked")
 }
 
 pub(super) fn validate_crc(message: &BatchView<'_>) -> Result<(), BatchError> {

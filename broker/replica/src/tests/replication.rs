@@ -3,9 +3,10 @@
 use kedge_net::{
     dispatch::ApiTable,
     listener::{self, ListenerShared, RunningListener},
+    node_api,
 };
 use kedge_protocol::messages::{FetchRequest, ListOffsetsRequest, OffsetForLeaderEpochRequest, ProduceRequest};
-use tokio::{net::TcpListener, time::timeout};
+use tokio::{net::TcpListener, sync::watch, time::timeout};
 
 use super::*;
 use crate::{
@@ -20,6 +21,8 @@ pub(super) const PATIENCE: Duration = Duration::from_secs(60);
 pub(super) struct Pair {
     pub(super) brokers: [TestBroker; 2],
     images: [Arc<ImageCell>; 2],
+    /// The version of each Fetch that either has got.
+    fetches: watch::Sender<Vec<i16>>,
     _listeners: [RunningListener; 2],
 }
 
@@ -34,18 +37,30 @@ struct Manner {
     round_trip: Duration,
     fetch_version: i16,
     epoch_version: i16,
+    is_kedge: bool,
 }
 
 const KEDGE: Manner = Manner {
     round_trip: Duration::ZERO,
     fetch_version: *fetch::VERSIONS.end(),
     epoch_version: *offset_for_leader_epoch::VERSIONS.end(),
+    is_kedge: true,
 };
 
-fn serve(socket: TcpListener, broker: &TestBroker, images: &Arc<ImageCell>, manner: Manner) -> RunningListener {
+fn serve(
+    socket: TcpListener,
+    broker: &TestBroker,
+    images: &Arc<ImageCell>,
+    manner: Manner,
+    fetches: watch::Sender<Vec<i16>>,
+) -> RunningListener {
     let mut apis = ApiTable::new();
+    if manner.is_kedge {
+        node_api::serve(&mut apis, |_, ()| async {});
+    }
     let (replicas, cell) = (broker.manager.clone(), images.clone());
     apis.serve(0..=manner.fetch_version, move |context, request: FetchRequest| {
+        fetches.send_modify(|versions| versions.push(context.api_version));
         let (replicas, cell) = (replicas.clone(), cell.clone());
         async move {
             tokio::time::sleep(manner.round_trip).await;
@@ -85,8 +100,10 @@ async fn pair_of(manner: Manner) -> Pair {
     });
     let images = [images(), images()];
     let [first, second] = sockets;
-    let listeners = [serve(first, &brokers[0], &images[0], manner), serve(second, &brokers[1], &images[1], manner)];
-    Pair { brokers, images, _listeners: listeners }
+    let fetches = watch::Sender::default();
+    let listeners =
+        [(first, 0), (second, 1)].map(|(socket, at)| serve(socket, &brokers[at], &images[at], manner, fetches.clone()));
+    Pair { brokers, images, fetches, _listeners: listeners }
 }
 
 async fn bind() -> TcpListener {
@@ -130,6 +147,21 @@ async fn a_leader_change_truncates_what_the_new_leader_never_had() {
     for (fetch_version, epoch_version) in [(KEDGE.fetch_version, KEDGE.epoch_version), (11, 3), (8, 1), (5, 0)] {
         truncates(pair_of(Manner { fetch_version, epoch_version, ..KEDGE }).await).await;
     }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn an_apache_leader_that_knows_no_topic_id_is_asked_by_name_and_a_kedge_never() {
+    let [kedge, apache] = [pair().await, pair_of(Manner { is_kedge: false, ..KEDGE }).await];
+    for pair in [&kedge, &apache] {
+        pair.brokers[1].switch_to(|image| image.dialect = Dialect::ZOOKEEPER);
+        // The leader does not hear of the topic.
+        pair.learn(1, &led_by(1, 1, &[1, 2], 1));
+    }
+    let is_by_name = |versions: &Vec<i16>| versions.iter().any(|version| *version < 13);
+    timeout(PATIENCE, apache.fetches.subscribe().wait_for(is_by_name)).await.unwrap().unwrap();
+    let (so_far, mut fetches) = (kedge.fetches.borrow().len(), kedge.fetches.subscribe());
+    let versions = timeout(PATIENCE, fetches.wait_for(|all| all.len() > so_far + 1)).await.unwrap().unwrap();
+    assert!(!is_by_name(&versions), "{versions:?}");
 }
 
 async fn truncates(pair: Pair) {

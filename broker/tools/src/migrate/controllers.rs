@@ -16,7 +16,7 @@ use kedge_protocol::ErrorCode;
 use tokio::time::Instant;
 
 use super::view;
-use crate::{Peer, ToolError};
+use crate::{Peer, ToolError, servers};
 
 /// One question about who is active, or how things stand.
 const ASK_TIMEOUT: Duration = Duration::from_secs(5);
@@ -206,8 +206,7 @@ pub async fn voters(
         let node = described.nodes.iter().find(|node| node.node_id == voter.replica_id);
         let listener = node.and_then(|node| node.listeners.first());
         let listener = listener.ok_or_else(|| failed(&format!("it knows no address of voter {}", voter.replica_id)))?;
-        let host = if listener.host.contains(':') { format!("[{}]", listener.host) } else { listener.host.clone() };
-        voters.insert(voter.replica_id, format!("{host}:{}", listener.port));
+        voters.insert(voter.replica_id, servers::address(&listener.host, listener.port));
     }
     Ok(voters)
 }

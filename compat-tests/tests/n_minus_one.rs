@@ -22,7 +22,7 @@ const FAILOVER: Duration = Duration::from_secs(90);
 /// What the acceptance allows for the ISR, and for leaders beside `leader.imbalance.check.interval.seconds` (5 here).
 const ISR_RETURNS: Duration = Duration::from_secs(30);
 const LEADERS_RETURN: Duration = Duration::from_secs(5 + 10);
-/// The least part of what is fetched that goes by `sendfile`.
+/// The least part of the log that goes to its reader by `sendfile`.
 const SENDFILE_SHARE: f64 = 0.95;
 
 /// A broker of either product.
@@ -33,8 +33,8 @@ trait Node {
     fn restart(&mut self);
     fn pid(&mut self) -> u32;
     fn log_dir(&self) -> &Path;
-    /// Bytes of answers to Fetch, and those of them that went by `sendfile`, as the broker counts them; Apache's does not.
-    fn fetched_bytes(&self) -> Option<[f64; 2]>;
+    /// Bytes that went by `sendfile`, as the broker counts them; Apache's does not.
+    fn sendfile_bytes(&self) -> Option<f64>;
 }
 
 impl Node for Kedge {
@@ -58,9 +58,8 @@ impl Node for Kedge {
         self.config.log_dir()
     }
 
-    fn fetched_bytes(&self) -> Option<[f64; 2]> {
-        let series = ["kedge_network_response_bytes_total{request=\"Fetch\"}", "kedge_network_sendfile_bytes_total"];
-        Some(series.map(|series| self.metric(series)))
+    fn sendfile_bytes(&self) -> Option<f64> {
+        Some(self.metric("kedge_network_sendfile_bytes_total"))
     }
 }
 
@@ -124,7 +123,7 @@ mod apache {
             self.config().log_dir()
         }
 
-        fn fetched_bytes(&self) -> Option<[f64; 2]> {
+        fn sendfile_bytes(&self) -> Option<f64> {
             None
         }
     }
@@ -222,19 +221,14 @@ fn stays_off_line(site: &TestSite, only: &str) {
 /// While `read` reads the whole log from a broker, it goes from the page cache to the socket.
 fn by_sendfile(site: &TestSite, broker: &mut impl Node, with_strace: bool, read: impl FnOnce()) {
     let strace = if with_strace { Sendfiles::trace(site, broker.pid()) } else { None };
-    let before = broker.fetched_bytes();
+    let before = broker.sendfile_bytes();
     read();
-    let counted = before.zip(broker.fetched_bytes()).map(|(before, now)| [now[0] - before[0], now[1] - before[1]]);
-    if let Some([fetched, by_sendfile]) = counted {
-        println!("{by_sendfile} of {fetched} fetched bytes by sendfile");
-        assert!(by_sendfile >= SENDFILE_SHARE * fetched, "{by_sendfile} of {fetched} bytes");
-    }
-    if let Some(strace) = strace {
-        let (seen, log) = (strace.stop(), log_bytes(broker.log_dir()));
-        println!("strace saw {seen} bytes by sendfile, the log has {log}");
-        assert!(seen >= SENDFILE_SHARE * log, "{seen} of {log} bytes");
-        assert!(counted.is_none_or(|[_, by_sendfile]| by_sendfile <= seen), "{counted:?} counted, {seen} seen");
-    }
+    let counted = before.zip(broker.sendfile_bytes()).map(|(before, now)| now - before);
+    // Not a share of all that is fetched: the empty answers to idle members grow with the time that the reader takes.
+    let (seen, log) = (strace.map(Sendfiles::stop), log_bytes(broker.log_dir()));
+    println!("by sendfile: {counted:?} bytes counted, {seen:?} seen by strace; the log has {log}");
+    assert!(counted.into_iter().chain(seen).all(|bytes| bytes >= SENDFILE_SHARE * log));
+    assert!(counted.zip(seen).is_none_or(|(counted, seen)| counted <= seen));
 }
 
 /// What a reader of the whole topic is sent.

@@ -6,6 +6,7 @@ target_dir="$(cd "$target_dir" && pwd)"
 stage_logs="$target_dir/test-logs"
 # A line for each stage that has ended: seconds, how busy the processors were in percent, name.
 stage_times="$stage_logs/times"
+stage_failures="$stage_logs/failures"
 # What an interrupt has to end: it does not reach them by itself, a stage runs in a process group of its own.
 stage_pids=()
 FAILURE_TAIL_LINES=300
@@ -44,8 +45,8 @@ stage() {
     log="$stage_logs/$name.log"
     left=$((stages_limit_seconds - (SECONDS - stages_began)))
     if [ "$left" -le 0 ]; then
-        stages_table
-        echo "FAILED: no time left for $name, the limit is $((stages_limit_seconds / 60)) minutes"
+        echo "FAILED: no time left for $name, the limit is $((stages_limit_seconds / 60)) minutes" >>"$stage_failures"
+        [ -n "${stage_is_beside_others:-}" ] || stages_failed
         exit 1
     fi
     echo "==> $name: $*"
@@ -64,13 +65,22 @@ stage() {
         stage_attempts=$((attempts - 1)) stage "$name-again" "$@"
         return
     fi
-    stages_table
-    if [ "$status" -eq 124 ] || [ "$status" -eq 137 ]; then
-        echo "FAILED: $name was stopped at the limit of $((stages_limit_seconds / 60)) minutes, log: $log"
-    else
-        echo "FAILED: $name ended with code $status, log: $log"
-    fi
+    {
+        if [ "$status" -eq 124 ] || [ "$status" -eq 137 ]; then
+            echo "FAILED: $name was stopped at the limit of $((stages_limit_seconds / 60)) minutes, log: $log"
+        else
+            echo "FAILED: $name ended with code $status, log: $log"
+        fi
+        grep -m 3 -A 4 ' panicked at ' "$log" | cut -c 1-900 || true
+    } >>"$stage_failures"
+    [ -n "${stage_is_beside_others:-}" ] || stages_failed
     exit 1
+}
+
+# The times, then what failed and why: who keeps only the end of the output has the cause.
+stages_failed() {
+    stages_table
+    cat "$stage_failures"
 }
 
 # side_by_side COMMAND NAME...: calls COMMAND, which runs a stage, with each name, two at a time; ends the run after the last if one failed.
@@ -81,7 +91,7 @@ side_by_side() {
     for lane in 1 2; do
         (
             trap stages_interrupted INT TERM
-            stage_pids=()
+            stage_pids=() stage_is_beside_others=1
             # Who makes the directory has the name.
             for name in "$@"; do if mkdir "$stage_logs/$name.taken" 2>/dev/null; then "$command" "$name"; fi; done
         ) &
@@ -91,8 +101,7 @@ side_by_side() {
     for lane in "${lanes[@]}"; do wait "$lane" || status=1; done
     stage_pids=()
     if [ "$status" -ne 0 ]; then
-        stages_table
-        echo "FAILED: see above"
+        stages_failed
         exit 1
     fi
 }

@@ -81,6 +81,11 @@ impl ReportFollower {
 
     /// The reports of the lines that were completed since the last call.
     pub fn reports(&mut self) -> Vec<Report> {
+        self.lines().iter().filter_map(|line| parse(line)).collect()
+    }
+
+    /// Those lines as they are.
+    pub fn lines(&mut self) -> Vec<String> {
         // A log that cannot be read has no lines: whoever waits for them has a deadline.
         if let Ok(mut file) = File::open(&self.log)
             && file.seek(SeekFrom::Start(self.position)).is_ok()
@@ -89,7 +94,7 @@ impl ReportFollower {
         }
         let Some(end) = self.partial.iter().rposition(|byte| *byte == b'\n') else { return Vec::new() };
         let complete: Vec<u8> = self.partial.drain(..=end).collect();
-        String::from_utf8_lossy(&complete).lines().filter_map(parse).collect()
+        String::from_utf8_lossy(&complete).lines().map(str::to_owned).collect()
     }
 }
 

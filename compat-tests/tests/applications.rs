@@ -10,8 +10,8 @@ use common::{
     cluster::{Cluster, Mode, Shape, with_all},
 };
 use kedge_real_parts::{
-    ClassPath, JavaTool, KafkaConfig, KafkaNode, KedgeProcess, Properties, TEST_CLUSTER_ID, TestSite, ToolOutput,
-    eventually,
+    ClassPath, JavaProgram, JavaTool, KafkaConfig, KafkaNode, KedgeProcess, Properties, TEST_CLUSTER_ID, TestSite,
+    ToolOutput, eventually,
 };
 
 const PATIENCE: std::time::Duration = std::time::Duration::from_secs(180);
@@ -80,6 +80,18 @@ fn the_same_requests_get_the_same_answers_and_tools_print_the_same() {
         std::fs::write(&file, start(topic)).unwrap();
         compared("delete-records", "DeleteRecordsCommand", &format!("--offset-json-file {}", file.display()));
     }
+}
+
+#[test]
+fn consoles_get_the_same_answers() {
+    let site = TestSite::new("applications_consoles").unwrap();
+    let (apache, node) = both(&site);
+    let source = std::path::Path::new(env!("CARGO_MANIFEST_DIR")).join("clients/Consoles.java");
+    let program = JavaProgram::compile(&site, &source).unwrap();
+    let [of_apache, of_kedge] = [apache.bootstrap(), node.bootstrap()]
+        .map(|bootstrap| program.run(ClassPath::Kafka3_9_2, [bootstrap], SOON).unwrap().success().unwrap());
+    insta::assert_snapshot!("consoles", of_apache);
+    assert_eq!(of_kedge.lines().collect::<Vec<_>>(), of_apache.lines().collect::<Vec<_>>());
 }
 
 /// Its tasks are Connect's exactly-once sources: each generation fences the one before, and offsets are written in the transactions.

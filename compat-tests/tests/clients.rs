@@ -20,7 +20,7 @@ use kedge_protocol::{
         offset_fetch_request::OffsetFetchRequestTopic,
     },
 };
-use kedge_real_parts::{JavaTool, KafkaConfig, KedgeProcess, Properties, Python, TestSite, eventually};
+use kedge_real_parts::{JavaTool, KafkaConfig, KedgeProcess, Properties, TestSite, eventually};
 
 const N_RECORDS: usize = 100;
 
@@ -52,21 +52,6 @@ fn the_tools_of_apache_39_work_in_dual() {
 #[test]
 fn the_tools_of_apache_39_work_in_final() {
     the_tools_of_apache_39_work(Mode::Final);
-}
-
-#[test]
-fn python_clients_produce_and_consume_in_kraft_mode() {
-    python_clients_produce_and_consume(Mode::KRaft);
-}
-
-#[test]
-fn python_clients_produce_and_consume_in_zookeeper_mode() {
-    python_clients_produce_and_consume(Mode::ZooKeeper);
-}
-
-#[test]
-fn python_clients_produce_and_consume_in_dual() {
-    python_clients_produce_and_consume(Mode::Dual);
 }
 
 #[test]
@@ -187,17 +172,6 @@ fn apache_reads_the_metadata_log(site: &TestSite, log_dir: &Path) {
     assert!(!dump.contains("isvalid: false"), "a batch is not valid");
     let ours = KedgeProcess::run(site, ["dump-log", "--cluster-metadata-decoder", "--files", &segment], SOON).unwrap();
     assert!(ours.success().unwrap().contains("TOPIC_RECORD"));
-}
-
-fn python_clients_produce_and_consume(mode: Mode) {
-    let site = TestSite::new(&format!("python_{mode:?}")).unwrap();
-    let cluster = one_node(&site, mode);
-    let script = Path::new(env!("CARGO_MANIFEST_DIR")).join("clients/round_trip.py");
-    for library in ["confluent-kafka", "kafka-python", "aiokafka"] {
-        create_topic(&site, &cluster.bootstrap(), library, 2, 1);
-        let output = Python::run(&site, &script, [library, &cluster.bootstrap(), library], SOON).unwrap();
-        assert_eq!(output.success().unwrap().trim(), format!("{library} 200 200"));
-    }
 }
 
 fn nothing_is_lost_when_the_node_is_killed_under_load(mode: Mode) {

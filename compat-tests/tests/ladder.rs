@@ -5,23 +5,17 @@ mod common;
 
 use common::{
     Kedge, SOON,
-    cluster::{CHROOT, Shape, wait_for_controller},
+    cluster::{CHROOT, Shape, ask_each, wait_for_controller},
     load::{Library, Load},
-    migration::Move,
-    node_calls::ASK_PATIENCE,
-    topics::{describe, wait_for_full_isr},
-    wire,
+    migration::{Move, unarmed},
+    topics::{create_on_the_wire, describe, wait_for_full_isr},
 };
 use kedge_compat_tests::oracle::Fault;
-use kedge_protocol::{
-    Request,
-    messages::{
-        AlterConfigsRequest, CreateTopicsRequest, DeleteTopicsRequest, OffsetCommitRequest, OffsetFetchRequest,
-        alter_configs_request::{AlterConfigsResource, AlterableConfig},
-        create_topics_request::{CreatableTopic, CreatableTopicConfig},
-        offset_commit_request::{OffsetCommitRequestPartition, OffsetCommitRequestTopic},
-        offset_fetch_request::OffsetFetchRequestTopic,
-    },
+use kedge_protocol::messages::{
+    AlterConfigsRequest, DeleteTopicsRequest, OffsetCommitRequest, OffsetFetchRequest,
+    alter_configs_request::{AlterConfigsResource, AlterableConfig},
+    offset_commit_request::{OffsetCommitRequestPartition, OffsetCommitRequestTopic},
+    offset_fetch_request::OffsetFetchRequestTopic,
 };
 use kedge_real_parts::{
     ClassPath, KafkaConfig, KafkaNode, KedgeProcess, Properties, TestSite, ZooKeeperEnsemble, ZooKeeperVersion,
@@ -37,7 +31,6 @@ const FORMAT: &str = "message.format.version";
 /// A group without members: nobody mends its offsets if they are lost.
 const PARKED: &str = "parked";
 const TOPIC_RESOURCE: i8 = 2;
-const TOPIC_ALREADY_EXISTS: i16 = 36;
 const UNKNOWN_TOPIC: i16 = 3;
 
 /// Everybody who uses the cluster.
@@ -49,29 +42,8 @@ struct Users {
     step: i64,
 }
 
-/// Asks one broker after the other until `pick` likes an answer: that of the controller, or of a coordinator.
-fn ask<R: Request, T>(bootstrap: &str, version: i16, request: &R, pick: impl Fn(&R::Response) -> Option<T>) -> T
-where
-    R::Response: std::fmt::Debug,
-{
-    eventually(SOON, format!("a good answer to {:?}", R::KEY), || {
-        let answers: Vec<_> = bootstrap.split(',').map(|it| wire::call(it, version, request, ASK_PATIENCE)).collect();
-        answers.iter().flatten().find_map(&pick).ok_or_else(|| format!("{answers:?}"))
-    })
-    .unwrap()
-}
-
 fn create(bootstrap: &str, name: &str, format: Option<&str>) {
-    let config = |it: &str| CreatableTopicConfig { name: FORMAT.to_owned(), value: Some(it.to_owned()) };
-    let topic = CreatableTopic {
-        name: name.to_owned(),
-        num_partitions: 3,
-        replication_factor: 3,
-        configs: format.into_iter().map(config).collect(),
-        ..Default::default()
-    };
-    let request = CreateTopicsRequest { topics: vec![topic], timeout_ms: 1000, ..Default::default() };
-    ask(bootstrap, 1, &request, |it| [0, TOPIC_ALREADY_EXISTS].contains(&it.topics[0].error_code).then_some(()));
+    create_on_the_wire(bootstrap, name, (3, 3), format.map(|it| (FORMAT, it)).as_slice()).unwrap();
     wait_for_full_isr(bootstrap, name, SOON);
 }
 
@@ -100,7 +72,7 @@ impl Users {
                 configs: vec![AlterableConfig { name: FORMAT.to_owned(), value: Some("0.11.0".to_owned()) }],
             };
             let request = AlterConfigsRequest { resources: vec![resource], ..Default::default() };
-            ask(&users.bootstrap, 0, &request, |it| (it.responses[0].error_code == 0).then_some(()));
+            ask_each(&users.bootstrap, 0, &request, |it| (it.responses[0].error_code == 0).then_some(())).unwrap();
         }
         users.commit();
         users
@@ -111,7 +83,8 @@ impl Users {
         let topic = OffsetCommitRequestTopic { name: NEW_TOPIC.to_owned(), partitions: vec![partition] };
         let request =
             OffsetCommitRequest { group_id: PARKED.to_owned(), topics: vec![topic].into(), ..Default::default() };
-        ask(&self.bootstrap, 2, &request, |it| (it.topics[0].partitions[0].error_code == 0).then_some(()));
+        ask_each(&self.bootstrap, 2, &request, |it| (it.topics[0].partitions[0].error_code == 0).then_some(()))
+            .unwrap();
     }
 
     /// All is in sync as `witness` knows it, records flow, the offset is kept, and topics come and go.
@@ -125,15 +98,19 @@ impl Users {
         let topic = OffsetFetchRequestTopic { name: NEW_TOPIC.to_owned(), partition_indexes: vec![0] };
         let request =
             OffsetFetchRequest { group_id: PARKED.to_owned(), topics: Some(vec![topic].into()), ..Default::default() };
-        let offset = ask(&self.bootstrap, 1, &request, |it| {
+        let offset = ask_each(&self.bootstrap, 1, &request, |it| {
             it.topics[0].partitions.iter().find(|it| it.error_code == 0).map(|it| it.committed_offset)
-        });
+        })
+        .unwrap();
         assert_eq!(offset, self.step, "the offset of {PARKED}: {what}");
 
         let old_name = format!("step-{}", self.step);
         let request =
             DeleteTopicsRequest { topic_names: vec![old_name.clone()], timeout_ms: 1000, ..Default::default() };
-        ask(&self.bootstrap, 1, &request, |it| [0, UNKNOWN_TOPIC].contains(&it.responses[0].error_code).then_some(()));
+        ask_each(&self.bootstrap, 1, &request, |it| {
+            [0, UNKNOWN_TOPIC].contains(&it.responses[0].error_code).then_some(())
+        })
+        .unwrap();
         eventually(SOON, format!("{old_name} is gone"), || describe(witness, &old_name).err()).unwrap();
         self.step += 1;
         create(&self.bootstrap, &format!("step-{}", self.step), None);
@@ -152,12 +129,6 @@ impl Users {
         );
         self.old.stop_groups(SOON);
     }
-}
-
-/// The broker as it was before anybody thought of a move.
-fn apache(config: &KafkaConfig, version: ClassPath) -> KafkaConfig {
-    let armed = ["controller.quorum.voters", "controller.listener.names", "zookeeper.metadata.migration.enable"];
-    armed.into_iter().fold(config.clone(), KafkaConfig::without).with_version(version)
 }
 
 /// Apache becomes the controller of a tree that Kedge has ruled.
@@ -193,8 +164,8 @@ fn skip_the_ladder(version: ClassPath, protocol: Option<&str>) {
             |config| protocol.iter().fold(config, |it, to| KafkaConfig::with(it, "inter.broker.protocol.version", to));
         let configs: Vec<KafkaConfig> = configs.into_iter().map(held).collect();
         // The last to be replaced is the first to start: it rules until then.
-        let mut old: Vec<KafkaNode> = vec![apache(&configs[2], version).start().unwrap()];
-        old.extend([1, 0].map(|index| apache(&configs[index], version).start_without_waiting().unwrap()));
+        let mut old: Vec<KafkaNode> = vec![unarmed(&configs[2]).with_version(version).start().unwrap()];
+        old.extend([1, 0].map(|index| unarmed(&configs[index]).with_version(version).start_without_waiting().unwrap()));
         old.iter_mut().for_each(|node| node.wait_until_started().unwrap());
         let bootstrap = configs.iter().map(KafkaConfig::bootstrap).collect::<Vec<_>>().join(",");
         let users = users.insert(Users::begin(&site, bootstrap));

@@ -11,7 +11,9 @@ use common::{
     Kedge, SOON,
     cluster::{Cluster, Mode, Shape},
     load::{Library, Load},
-    topics::{create_topic, describe, wait_for_full_isr, wait_for_partitions, wait_for_preferred_leaders},
+    topics::{
+        PartitionLine, create_topic, describe, wait_for_full_isr, wait_for_partitions, wait_for_preferred_leaders,
+    },
 };
 use kedge_real_parts::{KedgeProcess, ManagedProcess, Properties, TestSite, eventually, skipped};
 
@@ -184,9 +186,14 @@ fn all_but_one_die(site: &TestSite, brokers: &mut [impl Node], with_strace: bool
     insta::assert_snapshot!("transcript", steps.join("\n"));
 }
 
+/// A broker that is busy with a failover may miss one question.
+fn partitions(bootstrap: &str) -> Vec<PartitionLine> {
+    eventually(SOON, "answer about the topic", || describe(bootstrap, TOPIC)).unwrap()
+}
+
 /// A step of the transcript. Where replicas lie, and with it who leads, is drawn at random.
 fn described(step: &str, bootstrap: &str) -> String {
-    let partitions = describe(bootstrap, TOPIC).unwrap().into_iter().map(|mut line| {
+    let partitions = partitions(bootstrap).into_iter().map(|mut line| {
         line.isr.sort_unstable();
         format!("\n  partition {} led: {}, ISR {:?}", line.partition, line.leader.is_some(), line.isr)
     });
@@ -208,13 +215,13 @@ fn one_of_three_is_idle(site: &TestSite, bootstrap: &str) {
 
 /// The only broker alive was left behind: it rules or follows, leads what is new, and does not lead what it has not whole.
 fn stays_off_line(site: &TestSite, only: &str) {
-    let waits_for_the_last = |line: &common::topics::PartitionLine| line.leader.is_none() && line.isr == [3];
+    let waits_for_the_last = |line: &PartitionLine| line.leader.is_none() && line.isr == [3];
     wait_for_partitions(only, TOPIC, "partitions off line", SOON, waits_for_the_last);
     let create = ["--create", "--topic", "new", "--partitions", "1", "--replication-factor", "1"];
     let create = ["topics", "--bootstrap-server", only].into_iter().chain(create);
     KedgeProcess::run(site, create, SOON).unwrap().success().unwrap();
     wait_for_partitions(only, "new", "a leader of what is new", SOON, |line| line.leader == Some(1));
-    let now = describe(only, TOPIC).unwrap();
+    let now = partitions(only);
     assert!(now.iter().all(waits_for_the_last), "an unclean election: {now:?}");
 }
 

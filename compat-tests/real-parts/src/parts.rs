@@ -21,8 +21,14 @@ pub enum ClassPath {
     Kafka1_1_1,
     /// Apache Kafka 2.0.0: the tutorials' broker and tools.
     Kafka2_0_0,
+    /// Apache Kafka 2.4.1 (`--long`).
+    Kafka2_4_1,
     /// Apache Kafka 2.8.2 (`--long`).
     Kafka2_8_2,
+    /// Apache Kafka 3.3.2 (`--long`).
+    Kafka3_3_2,
+    /// Apache Kafka 3.6.2 (`--long`).
+    Kafka3_6_2,
     /// Apache Kafka 3.7.1: the third tutorial's broker and tools (`--long`).
     Kafka3_7_1,
     /// Apache Kafka 3.9.2: broker, tools, metadata shell. It also holds a ZooKeeper 3.8 client and shell.
@@ -56,7 +62,10 @@ impl ClassPath {
             ClassPath::Kafka0_11_0_3 => "kafka-0.11.0.3",
             ClassPath::Kafka1_1_1 => "kafka-1.1.1",
             ClassPath::Kafka2_0_0 => "kafka-2.0.0",
+            ClassPath::Kafka2_4_1 => "kafka-2.4.1",
             ClassPath::Kafka2_8_2 => "kafka-2.8.2",
+            ClassPath::Kafka3_3_2 => "kafka-3.3.2",
+            ClassPath::Kafka3_6_2 => "kafka-3.6.2",
             ClassPath::Kafka3_7_1 => "kafka-3.7.1",
             ClassPath::Kafka3_9_2 => "kafka-3.9.2",
             ClassPath::ZooKeeper3_4_12 => "zookeeper-3.4.12",

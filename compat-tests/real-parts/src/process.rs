@@ -3,7 +3,7 @@
 use std::fs::{File, OpenOptions};
 use std::io::{Read, Seek, SeekFrom};
 use std::path::{Path, PathBuf};
-use std::process::{Child, Command, ExitStatus, Stdio};
+use std::process::{Child, ChildStdin, Command, ExitStatus, Stdio};
 use std::time::Duration;
 
 use rustix::param::clock_ticks_per_second;
@@ -33,13 +33,31 @@ impl ManagedProcess {
     ///
     /// # Errors
     /// [`PartsError::Io`] if the log cannot be opened or the program cannot be started.
-    pub fn spawn(site: &TestSite, name: &str, mut command: Command) -> Result<ManagedProcess, PartsError> {
+    pub fn spawn(site: &TestSite, name: &str, command: Command) -> Result<ManagedProcess, PartsError> {
+        ManagedProcess::start(site, name, command, Stdio::null())
+    }
+
+    /// As [`Self::spawn`], with a pipe to its standard input.
+    ///
+    /// # Errors
+    /// The same.
+    pub fn spawn_with_input(
+        site: &TestSite,
+        name: &str,
+        command: Command,
+    ) -> Result<(ManagedProcess, ChildStdin), PartsError> {
+        let mut process = ManagedProcess::start(site, name, command, Stdio::piped())?;
+        let input = process.child.stdin.take().expect("it is a pipe");
+        Ok((process, input))
+    }
+
+    fn start(site: &TestSite, name: &str, mut command: Command, input: Stdio) -> Result<ManagedProcess, PartsError> {
         let log = site.log_file(name);
         let open = || OpenOptions::new().create(true).append(true).open(&log);
         let output = open().map_err(PartsError::io(log.display().to_string()))?;
         let log_start = LogMark(output.metadata().map_err(PartsError::io(log.display().to_string()))?.len());
         let errors = output.try_clone().map_err(PartsError::io(log.display().to_string()))?;
-        command.envs(site.variables()).stdin(Stdio::null()).stdout(output).stderr(errors);
+        command.envs(site.variables()).stdin(input).stdout(output).stderr(errors);
         let program = command.get_program().display().to_string();
         let child = spawner::spawn(command).map_err(PartsError::io(format!("start {program}")))?;
         Ok(ManagedProcess { name: name.to_owned(), child, exit_status: None, log, log_start, _site: site.clone() })

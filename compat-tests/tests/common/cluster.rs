@@ -2,11 +2,12 @@
 
 use std::path::PathBuf;
 
+use kedge_protocol::Request;
 use kedge_real_parts::{
-    KafkaConfig, Properties, TEST_CLUSTER_ID, TestSite, ZooKeeperEnsemble, ZooKeeperVersion, eventually,
+    KafkaConfig, PartsError, Properties, TEST_CLUSTER_ID, TestSite, ZooKeeperEnsemble, ZooKeeperVersion, eventually,
 };
 
-use super::{Kedge, SOON, migration::Move};
+use super::{Kedge, SOON, migration::Move, node_calls::ASK_PATIENCE, wire};
 
 /// Where the cluster keeps its metadata.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -163,6 +164,19 @@ pub fn started(mut nodes: Vec<Kedge>) -> Vec<Kedge> {
         node.wait_until_started();
     }
     nodes
+}
+
+/// Asks one broker after the other until `pick` likes an answer: that of the controller, or of a coordinator.
+pub fn ask_each<R: Request<Response: std::fmt::Debug>, T>(
+    bootstrap: &str,
+    version: i16,
+    request: &R,
+    pick: impl Fn(&R::Response) -> Option<T>,
+) -> Result<T, PartsError> {
+    eventually(SOON, format!("good answer to {:?}", R::KEY), || {
+        let answers: Vec<_> = bootstrap.split(',').map(|it| wire::call(it, version, request, ASK_PATIENCE)).collect();
+        answers.iter().flatten().find_map(&pick).ok_or_else(|| format!("{answers:?}"))
+    })
 }
 
 /// `id` of `/cluster/id`, which the first broker writes.

@@ -65,6 +65,12 @@ impl Status {
     }
 }
 
+/// A broker of a [`Move`] as it was before anybody thought of one.
+pub fn unarmed(config: &KafkaConfig) -> KafkaConfig {
+    let armed = ["controller.quorum.voters", "controller.listener.names", "zookeeper.metadata.migration.enable"];
+    armed.into_iter().fold(config.clone(), KafkaConfig::without)
+}
+
 /// Three kinds of nodes with properties as an operator would write them before a move: brokers in ZooKeeper mode that know the
 /// voters, controllers that know ZooKeeper, and `zookeeper.metadata.migration.enable` on both.
 pub struct Move {

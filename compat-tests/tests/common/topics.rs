@@ -2,10 +2,17 @@
 
 use std::{path::Path, time::Duration};
 
-use kedge_protocol::messages::{MetadataRequest, MetadataResponse, metadata_request::MetadataRequestTopic};
+use kedge_protocol::{
+    ErrorCode,
+    messages::{
+        CreateTopicsRequest, MetadataRequest, MetadataResponse,
+        create_topics_request::{CreatableTopic, CreatableTopicConfig},
+        metadata_request::MetadataRequestTopic,
+    },
+};
 use kedge_real_parts::{JavaTool, TestSite, eventually};
 
-use super::{SOON, node_calls::ASK_PATIENCE, wire};
+use super::{SOON, cluster::ask_each, node_calls::ASK_PATIENCE, wire};
 
 /// The first that asks without making the topic: Kafka 0.11 has it.
 const METADATA_VERSION: i16 = 4;
@@ -40,6 +47,27 @@ pub fn create_topic_with(
     let configs = configs.iter().flat_map(|config| ["--config", config]);
     let created = JavaTool::topics(site, bootstrap).args(create).args(configs).run().unwrap();
     assert!(created.success().unwrap().contains(&format!("Created topic {topic}.")));
+}
+
+/// Creates a topic unless it is there, in a version that Kafka 0.11 and Kafka 4 both have.
+pub fn create_on_the_wire(
+    bootstrap: &str,
+    topic: &str,
+    (num_partitions, replication_factor): (i32, i16),
+    configs: &[(&str, &str)],
+) -> Result<(), String> {
+    let config =
+        |(name, value): &(&str, &str)| CreatableTopicConfig { name: name.to_string(), value: Some(value.to_string()) };
+    let (name, configs) = (topic.to_owned(), configs.iter().map(config).collect());
+    let topic = CreatableTopic { name, num_partitions, replication_factor, configs, ..Default::default() };
+    let request = CreateTopicsRequest { topics: vec![topic], timeout_ms: 1000, ..Default::default() };
+    let there = [ErrorCode::NONE, ErrorCode::TOPIC_ALREADY_EXISTS];
+    let refused =
+        [ErrorCode::TOPIC_AUTHORIZATION_FAILED, ErrorCode::CLUSTER_AUTHORIZATION_FAILED, ErrorCode::POLICY_VIOLATION];
+    let is_last_word = |code: &ErrorCode| there.contains(code) || refused.contains(code);
+    let code = ask_each(bootstrap, 2, &request, |it| Some(ErrorCode(it.topics[0].error_code)).filter(is_last_word));
+    let code = code.map_err(|error| error.to_string())?;
+    if there.contains(&code) { Ok(()) } else { Err(code.to_string()) }
 }
 
 /// Adds partitions until there are that many.

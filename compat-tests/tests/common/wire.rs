@@ -2,7 +2,7 @@
 
 use std::{
     io::{self, Read, Write},
-    net::{SocketAddr, TcpStream},
+    net::{TcpStream, ToSocketAddrs},
     time::Duration,
 };
 
@@ -12,14 +12,14 @@ use kedge_protocol::{
     wire::{Decoder, Encoder},
 };
 
-/// Nodes are on this machine: one that does not answer a connection is dead or stopped.
+/// Nodes are near: one that does not answer a connection is dead or stopped.
 const CONNECT_PATIENCE: Duration = Duration::from_millis(500);
 const CORRELATION_ID: i32 = 7;
 
 /// Sends what stands behind the length of a request, and returns what stands behind the length of its response.
 pub fn exchange(address: &str, request: &[u8], patience: Duration) -> io::Result<Vec<u8>> {
-    let address: SocketAddr = address.parse().map_err(io::Error::other)?;
-    let mut stream = TcpStream::connect_timeout(&address, CONNECT_PATIENCE)?;
+    let tries = address.to_socket_addrs()?.map(|address| TcpStream::connect_timeout(&address, CONNECT_PATIENCE));
+    let mut stream = tries.reduce(Result::or).ok_or(io::ErrorKind::NotFound)??;
     stream.set_read_timeout(Some(patience))?;
     stream.set_write_timeout(Some(patience))?;
     stream.write_all(&(request.len() as u32).to_be_bytes())?;

@@ -1,7 +1,7 @@
-//! Kedge's automation, one program: `cargo xtask codegen [--check]`, `cargo xtask tidy` and `cargo xtask bench`.
+//! Kedge's automation, one program: `cargo xtask codegen [--check]`, `tidy`, `bench` and `compat`.
 
-mod bench;
 mod codegen;
+mod examples;
 mod tidy;
 
 use std::ffi::OsString;
@@ -38,12 +38,20 @@ enum Task {
         #[arg(trailing_var_arg = true, allow_hyphen_values = true)]
         arguments: Vec<OsString>,
     },
+    /// Run the compatibility matrix, or try a cluster with its clients; `cargo xtask compat --help` says how
+    #[command(disable_help_flag = true)]
+    Compat {
+        /// What the runner takes
+        #[arg(trailing_var_arg = true, allow_hyphen_values = true)]
+        arguments: Vec<OsString>,
+    },
 }
 
 fn main() -> ExitCode {
     let result = match Arguments::parse().command {
         Task::Codegen { check } => codegen::run(check),
-        Task::Bench { arguments } => bench::run(&repository(), &arguments),
+        Task::Bench { arguments } => examples::run(&repository(), "bench", &arguments),
+        Task::Compat { arguments } => examples::run(&repository(), "compat", &arguments),
         Task::Tidy { root } => tidy::run(&root.unwrap_or_else(repository)),
     };
     match result {

@@ -1,26 +1,24 @@
-//! `cargo xtask bench`: builds what users get and the benchmark (`compat-tests/examples/bench`), and runs it.
+//! `cargo xtask bench` and `cargo xtask compat`: build what users get and a program of `compat-tests/examples`, and run that.
 
 use std::ffi::OsString;
 use std::path::Path;
 use std::process::Command;
 
 const BUILD_KEDGE: &[&str] = &["build", "--release", "--package", "kedge-server", "--bin", "kedge"];
-const RUN_BENCHMARK: &[&str] = &[
-    "run",
-    "--quiet",
-    "--package",
-    "kedge-compat-tests",
-    "--features",
-    "kedge-compat-tests/real-parts",
-    "--example",
-    "bench",
-    "--",
-];
+const RUN_EXAMPLE: &[&str] =
+    &["run", "--quiet", "--package", "kedge-compat-tests", "--features", "kedge-compat-tests/real-parts", "--example"];
 
 /// Hands `arguments` on. `KEDGE_BIN` names a binary that is built already.
-pub(crate) fn run(root: &Path, arguments: &[OsString]) -> Result<(), String> {
+pub(crate) fn run(root: &Path, example: &str, arguments: &[OsString]) -> Result<(), String> {
     let cargo = std::env::var_os("CARGO").unwrap_or_else(|| "cargo".into());
-    succeed(Command::new(root.join("scripts/test.sh")).arg("--setup"))?;
+    let mut run = Command::new(&cargo);
+    run.args(RUN_EXAMPLE).args([example, "--"]).args(arguments);
+    // Neither needs a Kedge.
+    if arguments.iter().filter_map(|it| it.to_str()).any(|it| it == "--help" || it.starts_with("--bootstrap")) {
+        return succeed(&mut run);
+    }
+    let with_old_releases = (example == "compat").then_some(("KEDGE_LONG", "1"));
+    succeed(Command::new(root.join("scripts/test.sh")).arg("--setup").envs(with_old_releases))?;
     let kedge = match std::env::var_os("KEDGE_BIN") {
         Some(kedge) => kedge.into(),
         None => {
@@ -30,7 +28,7 @@ pub(crate) fn run(root: &Path, arguments: &[OsString]) -> Result<(), String> {
             this.ancestors().nth(2).unwrap_or(root).join("release/kedge")
         }
     };
-    succeed(Command::new(&cargo).args(RUN_BENCHMARK).args(arguments).env("KEDGE_BIN", kedge))
+    succeed(run.env("KEDGE_BIN", kedge))
 }
 
 fn succeed(command: &mut Command) -> Result<(), String> {

@@ -1,0 +1,83 @@
+"""aiokafka: an event loop for each order."""
+
+import asyncio
+from typing import Any
+
+import aiokafka
+from aiokafka import admin
+from aiokafka.admin.config_resource import ConfigResource, ConfigResourceType
+from orders import BOOTSTRAP, RETENTION, Order, serve
+
+
+def produce(order: Order, topic: str, acks: str, codec: str, count: str, pause_ms: str) -> None:
+    async def run() -> None:
+        settings = {"acks": acks if acks == "all" else int(acks), "compression_type": None if codec == "none" else codec}
+        async with aiokafka.AIOKafkaProducer(bootstrap_servers=BOOTSTRAP, **settings) as producer:
+            for number, value in order.records(count, pause_ms):
+                place = await producer.send_and_wait(topic, value, partition=number % 2)
+                order.say("acked", number, -1 if place is None else place.offset)
+
+    asyncio.run(run())
+
+
+def consume(order: Order, topic: str, group: str) -> None:
+    async def run() -> None:
+        settings = {"group_id": group, "auto_offset_reset": "earliest", "auto_commit_interval_ms": 200, "heartbeat_interval_ms": 300}
+        async with aiokafka.AIOKafkaConsumer(topic, bootstrap_servers=BOOTSTRAP, **settings) as consumer:
+            while not order.stopped.is_set():
+                for batch in (await consumer.getmany(timeout_ms=200)).values():
+                    for message in batch:
+                        order.read(message.value, message.partition, message.offset)
+
+    asyncio.run(run())
+
+
+def call(name: str, *args: object) -> Any:
+    async def run() -> Any:
+        client = admin.AIOKafkaAdminClient(bootstrap_servers=BOOTSTRAP)
+        await client.start()
+        try:
+            return await getattr(client, name)(*args)
+        finally:
+            await client.close()
+
+    return asyncio.run(run())
+
+
+def create(_: Order, topic: str) -> None:
+    call("create_topics", [admin.NewTopic(topic, 2, 1)])
+
+
+def delete(_: Order, topic: str) -> None:
+    call("delete_topics", [topic])
+
+
+def widen(_: Order, topic: str) -> None:
+    call("create_partitions", {topic: admin.NewPartitions(3)})
+
+
+def describe(_: Order, topic: str) -> int:
+    return len(call("describe_topics", [topic])[0]["partitions"])
+
+
+def alter(_: Order, topic: str) -> None:
+    call("alter_configs", [ConfigResource(ConfigResourceType.TOPIC, topic, RETENTION)])
+
+
+def config(_: Order, topic: str) -> Any:
+    return call("describe_configs", [ConfigResource(ConfigResourceType.TOPIC, topic, {"retention.ms": None})])[0].resources[0][4][0][1]
+
+
+def groups(_: Order, group: str) -> int:
+    return sum(it[0] == group for it in call("list_consumer_groups"))
+
+
+def members(_: Order, group: str) -> int:
+    return len(call("describe_consumer_groups", [group])[0].groups[0][5])
+
+
+def offsets(_: Order, group: str, _topic: str) -> int:
+    return sum(it.offset for it in call("list_consumer_group_offsets", group).values())
+
+
+serve([produce, consume, create, delete, widen, describe, alter, config, groups, members, offsets])

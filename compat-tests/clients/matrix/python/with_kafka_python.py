@@ -1,0 +1,81 @@
+"""kafka-python, from 1.4.7 on. Release 3 has renamed the admin calls, and answers with dictionaries."""
+
+from contextlib import closing
+from typing import Any
+
+import kafka
+from kafka import admin
+from orders import BOOTSTRAP, RETENTION, Order, serve
+
+IS_3 = kafka.__version__.startswith("3.")
+
+
+def produce(order: Order, topic: str, acks: str, codec: str, count: str, pause_ms: str) -> None:
+    settings = {
+        "acks": acks if acks == "all" else int(acks),
+        "compression_type": None if codec == "none" else codec,
+        "retries": 1000,
+        "max_in_flight_requests_per_connection": 1,
+    }
+    with closing(kafka.KafkaProducer(bootstrap_servers=BOOTSTRAP.split(","), **settings)) as producer:
+        for number, value in order.records(count, pause_ms):
+            order.say("acked", number, producer.send(topic, value, partition=number % 2).get().offset)
+
+
+def consume(order: Order, topic: str, group: str) -> None:
+    settings = {"group_id": group, "auto_offset_reset": "earliest", "auto_commit_interval_ms": 200, "heartbeat_interval_ms": 300}
+    with closing(kafka.KafkaConsumer(topic, bootstrap_servers=BOOTSTRAP.split(","), **settings)) as consumer:
+        while not order.stopped.is_set():
+            for batch in consumer.poll(timeout_ms=500).values():
+                for message in batch:
+                    order.read(message.value, message.partition, message.offset)
+
+
+def call(name: str, *args: object) -> Any:
+    with closing(kafka.KafkaAdminClient(bootstrap_servers=BOOTSTRAP.split(","))) as client:
+        return getattr(client, name.replace("consumer_", "") if IS_3 else name)(*args)
+
+
+def create(_: Order, topic: str) -> None:
+    call("create_topics", [admin.NewTopic(topic, 2, 1)])
+
+
+def delete(_: Order, topic: str) -> None:
+    call("delete_topics", [topic])
+
+
+def widen(_: Order, topic: str) -> None:
+    call("create_partitions", {topic: admin.NewPartitions(3)})
+
+
+def describe(_: Order, topic: str) -> int:
+    return len(call("describe_topics", [topic])[0]["partitions"])
+
+
+def alter(_: Order, topic: str) -> None:
+    call("alter_configs", [admin.ConfigResource("TOPIC", topic, RETENTION)])
+
+
+def config(_: Order, topic: str) -> Any:
+    answer = call("describe_configs", [admin.ConfigResource("TOPIC", topic, {"retention.ms": None})])
+    if IS_3:
+        return answer["topic"][topic].get("retention.ms", {}).get("value")
+    return (answer[0] if isinstance(answer, list) else answer).resources[0][4][0][1]
+
+
+def groups(_: Order, group: str) -> int:
+    return sum(it["group_id" if IS_3 else 0] == group for it in call("list_consumer_groups"))
+
+
+def members(_: Order, group: str) -> int:
+    answer = call("describe_consumer_groups", [group])
+    return len(answer[group]["members"] if IS_3 else answer[0][5])
+
+
+def offsets(_: Order, group: str, _topic: str) -> int:
+    answer = call("list_consumer_group_offsets", group)
+    return sum(it.offset for it in (answer[group] if IS_3 else answer).values())
+
+
+of_topics = [describe] if hasattr(kafka.KafkaAdminClient, "describe_topics") else []
+serve([produce, consume, create, delete, widen, alter, config, groups, members, offsets, *of_topics])

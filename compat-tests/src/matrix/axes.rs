@@ -1,0 +1,203 @@
+//! What the matrix varies, and the tours that cover it.
+
+use kedge_protocol::split_mix;
+
+use super::{Cell, Outcome, Phase};
+
+/// Servers; the last is that of tours which vary something else.
+pub const ZOOKEEPERS: [&str; 6] = ["3.4.14", "3.5.10", "3.6.4", "3.7.2", "3.8.6", "3.9.5"];
+/// Apache Kafka as the cluster's first brokers.
+pub const PEERS: [&str; 8] = ["0.11.0.3", "1.1.1", "2.0.0", "2.4.1", "2.8.2", "3.3.2", "3.6.2", "3.9.2"];
+/// The client of tours which vary something else.
+pub const USUAL_CLIENT: &str = "java-3.9.2";
+/// The step that a client without it leaves out.
+pub const GROUP_OF_TWO: &str = "group of two";
+const N_SAMPLES: usize = 4;
+const CLIENTS_PER_SAMPLE: usize = 5;
+
+/// A library at one version.
+#[derive(Debug, PartialEq, Eq)]
+pub struct Client {
+    /// As `scripts/clients.sh` takes it.
+    pub name: &'static str,
+    /// Codecs, acks and steps that the library has not. Of admin calls its driver says so.
+    pub lacks: &'static [&'static str],
+    /// The oldest Kafka that may share a cluster with Kedge under it.
+    since: &'static str,
+}
+
+impl Client {
+    /// Whether its producer is so by default.
+    pub fn is_idempotent(&self) -> bool {
+        ["java-3.", "java-4.", "franz-go-"].iter().any(|prefix| self.name.starts_with(prefix))
+    }
+}
+
+const fn client(name: &'static str, lacks: &'static [&'static str]) -> Client {
+    Client { name, lacks, since: "0" }
+}
+
+/// Every client.
+pub const CLIENTS: [Client; 24] = [
+    client("java-0.8.2.2", &["zstd", GROUP_OF_TWO]),
+    client("java-0.10.2.2", &["zstd"]),
+    client("java-0.11.0.3", &["zstd"]),
+    client("java-1.1.1", &["zstd"]),
+    client("java-2.0.0", &["zstd"]),
+    client("java-2.8.2", &[]),
+    client(USUAL_CLIENT, &[]),
+    Client { since: "2.1", ..client("java-4.4.0", &[]) },
+    client("confluent-kafka-0.11.6", &["zstd"]),
+    client("confluent-kafka-1.9.2", &[]),
+    client("confluent-kafka-2.16.1", &[]),
+    client("kcat-1.7.1", &[]),
+    client("rdkafka-0.39.0", &[]),
+    client("franz-go-1.0.0", &[]),
+    client("franz-go-1.22.3", &[]),
+    client("sarama-1.19.0", &["zstd"]),
+    client("sarama-1.62.0", &[]),
+    client("kafka-go-0.3.0", &["zstd", "acks=0"]),
+    client("kafka-go-0.4.51", &[]),
+    client("kafka-python-1.4.7", &["zstd"]),
+    client("kafka-python-2.0.2", &[]),
+    // Its admin client takes the versions of one broker for those of all.
+    Client { since: "3.0", ..client("kafka-python-3.0.12", &[]) },
+    client("aiokafka-0.14.0", &[]),
+    client("kafkajs-2.2.4", &["lz4", "zstd"]),
+];
+
+/// Faults of clients that show while a Kafka of before some release shares a cluster with a newer broker: client, release, and what it is.
+const FAULTS_BESIDE_OLD_PEERS: [(&str, &str, &str); 2] = [
+    (
+        "franz-go-1.0.0",
+        "2.1",
+        "franz-go 1.0 stalls where some brokers tell leader epochs and others do not, also with Apache Kafka 1.1 beside 3.9. Take a newer one first",
+    ),
+    (
+        "kafka-python-2.0.2",
+        "2.1",
+        "kafka-python takes the versions of one broker for those of all, and the old one closes the connection. Set `api_version` to the old release first",
+    ),
+];
+
+/// What is known to make this client fail beside that peer.
+pub fn known_fault(client: &str, peer: Option<&str>) -> Option<&'static str> {
+    let applies = |it: &&(&str, &str, &str)| it.0 == client && peer.is_some_and(|peer| !is_at_least(peer, it.1));
+    FAULTS_BESIDE_OLD_PEERS.iter().find(applies).map(|it| it.2)
+}
+
+/// What is judged by a test of `compat-tests/tests`.
+#[derive(Debug)]
+pub struct Framework {
+    /// Its name on the page.
+    pub name: &'static str,
+    /// What of it is run.
+    pub what: &'static str,
+    /// The file, and the beginning of the test's name.
+    pub test: (&'static str, &'static str),
+}
+
+/// Every framework.
+pub const FRAMEWORKS: [Framework; 6] = [
+    Framework {
+        name: "Kafka Streams 3.9",
+        what: "`StreamsEosTest` with `exactly_once_v2` through the move, back and again; coordinators are killed",
+        test: ("exactly_once", "through_the_move"),
+    },
+    Framework {
+        name: "Kafka Connect 3.9",
+        what: "a distributed worker with exactly-once sources, those of MirrorMaker 2; worker and broker are killed",
+        test: ("applications", "mirror_maker"),
+    },
+    Framework { name: "MirrorMaker 2", what: "from Apache to Kedge and back", test: ("applications", "mirror_maker") },
+    Framework { name: "kafka-ui", what: CONSOLE, test: ("applications", "consoles") },
+    Framework { name: "AKHQ", what: CONSOLE, test: ("applications", "consoles") },
+    Framework {
+        name: "Cruise Control",
+        what: "the calls of its executor, not the program; on ZooKeeper and on a quorum",
+        test: ("reassign", "on_"),
+    },
+];
+const CONSOLE: &str = "its admin calls, not the program; on a quorum, beside the answers of Apache Kafka";
+
+/// Whether `version` is `least` or later.
+pub fn is_at_least(version: &str, least: &str) -> bool {
+    let numbers = |text: &str| text.split('.').map(|it| it.parse().unwrap_or(0)).collect::<Vec<u32>>();
+    numbers(version) >= numbers(least)
+}
+
+/// One cluster on its way through the phases, with clients that stay connected.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Tour {
+    /// What `--tour` takes.
+    pub name: String,
+    /// None for the frameworks.
+    pub zookeeper: Option<&'static str>,
+    /// Without one it is Kedge from the beginning.
+    pub peer: Option<&'static str>,
+    /// None for the frameworks.
+    pub clients: Vec<&'static Client>,
+}
+
+impl Tour {
+    /// The tour of these clients on the usual cluster.
+    pub fn of_clients(is_wanted: impl Fn(&str) -> bool) -> Tour {
+        let clients = CLIENTS.iter().filter(|client| is_wanted(client.name)).collect();
+        Tour { name: "clients".to_owned(), zookeeper: ZOOKEEPERS.last().copied(), peer: None, clients }
+    }
+
+    /// Its clients, or the frameworks.
+    pub fn subjects(&self) -> Vec<&'static str> {
+        match self.zookeeper {
+            Some(_) => self.clients.iter().map(|client| client.name).collect(),
+            None => FRAMEWORKS.iter().map(|framework| framework.name).collect(),
+        }
+    }
+
+    /// One of its cells.
+    pub fn cell(&self, client: &str, phase: Option<Phase>, outcome: Outcome) -> Cell {
+        let [zookeeper, peer] = [self.zookeeper, self.peer].map(|version| version.map(str::to_owned));
+        Cell { tour: self.name.clone(), zookeeper, peer, client: client.to_owned(), phase, outcome }
+    }
+
+    /// All its cells, with the same outcome.
+    pub fn blank(&self, outcome: &Outcome) -> Vec<Cell> {
+        let phases = if self.zookeeper.is_some() { Phase::ALL.map(Some).to_vec() } else { vec![None] };
+        let of = |client| phases.iter().map(move |phase| self.cell(client, *phase, outcome.clone()));
+        self.subjects().into_iter().flat_map(of).collect()
+    }
+
+    /// Why it has no cluster that was born on KRaft.
+    pub fn why_not_born_kraft(&self) -> Option<&'static str> {
+        match self.peer {
+            Some(peer) if !is_at_least(peer, "3.3") => Some("Apache Kafka has KRaft for production from 3.3 on"),
+            Some(peer) if !is_at_least(peer, "3.7") => Some("a Kedge quorum has `metadata.version` 3.7-IV2 or later"),
+            None if self.name.starts_with("zookeeper") => Some("such a cluster has no ZooKeeper"),
+            _ => None,
+        }
+    }
+}
+
+/// Every value of an axis beside the usual ones of the others; combinations by the seed; the frameworks.
+pub fn tours(seed: u64) -> Vec<Tour> {
+    let usual = Tour::of_clients(|name| name == USUAL_CLIENT);
+    let mut tours = vec![Tour::of_clients(|_| true)];
+    tours.extend(ZOOKEEPERS.map(|it| Tour { name: format!("zookeeper-{it}"), zookeeper: Some(it), ..usual.clone() }));
+    tours.extend(PEERS.map(|it| Tour { name: format!("kafka-{it}"), peer: Some(it), ..usual.clone() }));
+    let mut random = seed;
+    let mut draw = |n: usize| (split_mix::next(&mut random) % n as u64) as usize;
+    // Brokers are restarted under them: a reader without a group follows no leader.
+    let mut left: Vec<&Client> = CLIENTS.iter().filter(|client| !client.lacks.contains(&GROUP_OF_TWO)).collect();
+    let (mut zookeepers, mut peers) = (ZOOKEEPERS.to_vec(), PEERS.to_vec());
+    for number in 1..=N_SAMPLES {
+        let (zookeeper, peer) = (zookeepers.remove(draw(zookeepers.len())), peers.remove(draw(peers.len())));
+        let mut clients = Vec::new();
+        while clients.len() < CLIENTS_PER_SAMPLE {
+            let at = draw(left.len());
+            clients.extend(is_at_least(peer, left[at].since).then(|| left.remove(at)));
+        }
+        tours.push(Tour { name: format!("sample-{number}"), zookeeper: Some(zookeeper), peer: Some(peer), clients });
+    }
+    tours.push(Tour { name: "frameworks".to_owned(), zookeeper: None, peer: None, clients: Vec::new() });
+    tours
+}

@@ -1,0 +1,134 @@
+//! A client library in a process of its own, and what it says of the orders that it was given (`clients/matrix/README.md`).
+
+use std::{
+    collections::BTreeMap,
+    io::Write,
+    path::Path,
+    process::{ChildStdin, Command},
+    sync::Arc,
+    time::Duration,
+};
+
+use kedge_compat_tests::{
+    matrix::axes::Client,
+    oracle::{Observation, Place, RecordName},
+    reports::ReportFollower,
+};
+use kedge_real_parts::{ManagedProcess, TestSite, eventually};
+
+/// Longer than the session of a member that went without a word.
+pub const PATIENCE: Duration = Duration::from_secs(60);
+/// The exit code of `scripts/clients.sh` for a machine without the runtime.
+const LACKS_RUNTIME: i32 = 3;
+
+/// Builds the driver. The error says what this machine lacks for it.
+pub fn program(client: &Client) -> Result<String, String> {
+    let script = Path::new(env!("CARGO_MANIFEST_DIR")).join("../scripts/clients.sh");
+    let output = Command::new(script).arg(client.name).output().unwrap();
+    let said = String::from_utf8_lossy(&output.stdout).trim().to_owned();
+    match output.status.code() {
+        Some(0) => Ok(said),
+        Some(LACKS_RUNTIME) => Err(said),
+        _ => panic!("{} cannot be built:\n{}", client.name, String::from_utf8_lossy(&output.stderr)),
+    }
+}
+
+/// What has been said of one order.
+#[derive(Default)]
+pub struct Progress {
+    topic: Arc<str>,
+    /// With a negative offset where the library does not tell it.
+    pub acknowledged: Vec<Observation>,
+    pub read: Vec<Observation>,
+    /// The answer, or why it failed.
+    end: Option<Result<String, String>>,
+}
+
+impl Progress {
+    fn hear(&mut self, order: &str, words: &str) -> Option<()> {
+        let observation = |producer: &str, number: &str, partition: Option<&str>, offset: &str| {
+            let record = RecordName { producer: producer.to_owned(), sequence: number.parse().ok()? };
+            let partition = partition.map_or(Some(record.sequence as i32 % 2), |it| it.parse().ok())?;
+            let place = Place { topic: Arc::clone(&self.topic), partition, record_offset: offset.parse().ok()? };
+            Some(Observation { record, place })
+        };
+        match *words.split_whitespace().collect::<Vec<_>>() {
+            ["acked", number, offset] => self.acknowledged.push(observation(order, number, None, offset)?),
+            ["read", name, partition, offset] => {
+                let (producer, number) = name.split_once(':')?;
+                self.read.push(observation(producer, number, Some(partition), offset)?);
+            }
+            ["lacks"] => self.end = Some(Ok("lacks".to_owned())),
+            ["done", ref answer @ ..] => self.end = Some(Ok(answer.join(" "))),
+            ["failed", ref reason @ ..] => self.end = Some(Err(reason.join(" "))),
+            _ => {}
+        }
+        Some(())
+    }
+}
+
+pub struct Driver {
+    pub client: &'static Client,
+    process: ManagedProcess,
+    input: ChildStdin,
+    follower: ReportFollower,
+    orders: BTreeMap<String, Progress>,
+}
+
+impl Driver {
+    /// `release`: the oldest Kafka of the cluster.
+    pub fn start(site: &TestSite, client: &'static Client, program: &str, bootstrap: &str, release: &str) -> Driver {
+        let mut command = Command::new(program);
+        command.args([bootstrap, release]);
+        let (process, input) = ManagedProcess::spawn_with_input(site, client.name, command).unwrap();
+        Driver { client, follower: ReportFollower::new(process.log()), process, input, orders: BTreeMap::new() }
+    }
+
+    /// Gives an order, and returns its name. Names sort as the orders were given.
+    pub fn order(&mut self, verb: &str, topic: &str, more: &str) -> String {
+        let name = format!("o{:04}", self.orders.len());
+        self.orders.insert(name.clone(), Progress { topic: topic.into(), ..Progress::default() });
+        self.tell(format!("{name} {verb} {topic} {more}").trim_end());
+        name
+    }
+
+    /// Ends an order, without waiting.
+    pub fn stop(&mut self, order: &str) {
+        self.tell(&format!("{order} stop"));
+    }
+
+    /// Ends those orders that go on, and are not spared.
+    pub fn stop_all_but(&mut self, spared: &[String]) {
+        let running = self.orders.iter().filter(|(name, order)| order.end.is_none() && !spared.contains(name));
+        running.map(|(name, _)| name.clone()).collect::<Vec<_>>().iter().for_each(|name| self.stop(name));
+    }
+
+    fn tell(&mut self, line: &str) {
+        // Whoever waits notices a process that has ended.
+        let _ = self.input.write_all(format!("{line}\n").as_bytes());
+    }
+
+    pub fn of(&self, order: &str) -> &Progress {
+        &self.orders[order]
+    }
+
+    /// Waits until `found` finds something. The end of the process, or the failure of one of `orders`, ends the wait.
+    pub fn wait<T>(&mut self, what: &str, orders: &[&str], found: impl Fn(&Driver) -> Option<T>) -> Result<T, String> {
+        let waited = eventually(PATIENCE, what, || {
+            let exit_status = self.process.exit_status();
+            for line in self.follower.lines() {
+                let Some((name, words)) = line.split_once(' ') else { continue };
+                self.orders.get_mut(name).and_then(|order| order.hear(name, words));
+            }
+            let failure = orders.iter().find_map(|order| self.of(order).end.clone()?.err());
+            let failure = failure.or(exit_status.map(|status| format!("the client ended with {status}")));
+            failure.map(Err).or_else(|| found(self).map(Ok))
+        });
+        waited.unwrap_or_else(|_| Err(format!("no {what} in {} s", PATIENCE.as_secs())))
+    }
+
+    /// Waits for the answer.
+    pub fn end_of(&mut self, order: &str) -> Result<String, String> {
+        self.wait("answer", &[order], |driver| driver.of(order).end.clone()?.ok())
+    }
+}

@@ -1,0 +1,114 @@
+//! The runner's own look at a cluster, in versions that Kafka 0.11 and Kafka 4 both have: what a client says is checked by it.
+
+use kedge_protocol::{
+    ErrorCode,
+    batch::BatchIter,
+    messages::{
+        DeleteTopicsRequest, FetchRequest, FindCoordinatorRequest, MetadataRequest, OffsetFetchRequest,
+        fetch_request::{FetchPartition, FetchTopic},
+        offset_fetch_request::OffsetFetchRequestTopic,
+    },
+    wire::Records,
+};
+use kedge_real_parts::{PartsError, eventually};
+
+use crate::common::{
+    SOON,
+    cluster::ask_each,
+    node_calls::ASK_PATIENCE,
+    topics::{create_on_the_wire, describe},
+    wire,
+};
+
+/// The first that hands out zstd, and what Kafka 0.11 has.
+const FETCH_VERSIONS: [i16; 2] = [10, 4];
+
+pub struct Probe {
+    /// Every broker.
+    pub bootstrap: String,
+}
+
+impl Probe {
+    /// Finds the brokers, and has the topic of the offsets made.
+    pub fn of(bootstrap: &str) -> Result<Probe, PartsError> {
+        let request = MetadataRequest { topics: Some(Vec::new().into()), ..Default::default() };
+        let brokers = ask_each(bootstrap, 4, &request, |it| Some(it.brokers.clone()).filter(|it| !it.is_empty()))?;
+        let addresses: Vec<String> = brokers.iter().map(|it| format!("{}:{}", it.host, it.port)).collect();
+        let request = FindCoordinatorRequest { key: "kedge-compat".to_owned(), ..Default::default() };
+        ask_each(bootstrap, 1, &request, |it| (it.error_code == 0).then_some(()))?;
+        Ok(Probe { bootstrap: addresses.join(",") })
+    }
+
+    /// Two partitions, on up to three brokers.
+    pub fn create(&self, topic: &str) -> Result<(), String> {
+        let replicas = self.bootstrap.split(',').count().min(3);
+        create_on_the_wire(&self.bootstrap, topic, (2, replicas as i16), &[])?;
+        self.has_partitions(topic, 2)?;
+        // A leader is named a moment before it leads, and a record without acks is not sent again.
+        [0, 1].into_iter().try_for_each(|partition| self.fetch(topic, partition, 0).map(drop))
+    }
+
+    /// Whether or not it is there.
+    pub fn delete(&self, topic: &str) -> Result<(), String> {
+        let request =
+            DeleteTopicsRequest { topic_names: vec![topic.to_owned()], timeout_ms: 1000, ..Default::default() };
+        let is_last_word = |code: &ErrorCode| ![ErrorCode::NOT_CONTROLLER, ErrorCode::REQUEST_TIMED_OUT].contains(code);
+        let answer = ask_each(&self.bootstrap, 1, &request, |it| {
+            Some(ErrorCode(it.responses[0].error_code)).filter(is_last_word)
+        });
+        match answer.map_err(|error| error.to_string())? {
+            ErrorCode::NONE | ErrorCode::UNKNOWN_TOPIC_OR_PARTITION => Ok(()),
+            refusal => Err(refusal.to_string()),
+        }
+    }
+
+    /// Waits until every broker knows so many partitions with a leader; with 0, until none knows the topic.
+    pub fn has_partitions(&self, topic: &str, count: usize) -> Result<(), String> {
+        let unknown = format!("error {}", ErrorCode::UNKNOWN_TOPIC_OR_PARTITION.0);
+        let agrees = |broker| match describe(broker, topic) {
+            Ok(all) => all.len() == count && all.iter().all(|it| it.leader.is_some()),
+            Err(why) => count == 0 && why.ends_with(&unknown),
+        };
+        eventually(SOON, "partitions", || self.bootstrap.split(',').all(agrees))
+            .map_err(|_| format!("the topic does not come to have {count} partitions"))
+    }
+
+    /// Waits until the offsets of the group add up to that.
+    pub fn has_committed(&self, group: &str, topic: &str, sum: usize) -> Result<(), String> {
+        let topic = OffsetFetchRequestTopic { name: topic.to_owned(), partition_indexes: vec![0, 1] };
+        let request =
+            OffsetFetchRequest { group_id: group.to_owned(), topics: Some(vec![topic].into()), ..Default::default() };
+        let committed = ask_each(&self.bootstrap, 1, &request, |it| {
+            let offsets = it.topics.iter().flat_map(|it| &it.partitions).map(|it| it.committed_offset);
+            (offsets.sum::<i64>() == sum as i64).then_some(())
+        });
+        committed.map_err(|_| "the group's offsets do not reach the end".to_owned())
+    }
+
+    /// The codec of the batch of partition 0 that has this offset.
+    pub fn codec_at(&self, topic: &str, offset: i64) -> Result<String, String> {
+        let Some(Records::Bytes(bytes)) = self.fetch(topic, 0, offset)? else { return Err("no records".to_owned()) };
+        let batch = BatchIter::of_any_format(&bytes).flatten().next().ok_or("no whole batch")?;
+        Ok(format!("{:?}", batch.header.compression()).to_lowercase())
+    }
+
+    /// Waits for an answer of the leader.
+    fn fetch(&self, topic: &str, partition: i32, fetch_offset: i64) -> Result<Option<Records>, String> {
+        let partition = FetchPartition { partition, fetch_offset, partition_max_bytes: 1 << 16, ..Default::default() };
+        let topic = FetchTopic { topic: topic.to_owned(), partitions: vec![partition], ..Default::default() };
+        let request = FetchRequest { topics: vec![topic], ..Default::default() };
+        let served = |broker, version| {
+            let data = wire::call(broker, version, &request, ASK_PATIENCE)
+                .ok()?
+                .responses
+                .into_vec()
+                .pop()?
+                .partitions
+                .pop()?;
+            (data.error_code == 0).then_some(data.records)
+        };
+        let by_any = |version| self.bootstrap.split(',').find_map(|broker| served(broker, version));
+        eventually(SOON, "answer to a fetch", || FETCH_VERSIONS.into_iter().find_map(by_any))
+            .map_err(|it| it.to_string())
+    }
+}

@@ -1,0 +1,249 @@
+//! A cluster on its way through the phases, and clients that run the body in each.
+
+use std::{
+    collections::BTreeMap,
+    panic::{AssertUnwindSafe, catch_unwind},
+    sync::Mutex,
+};
+
+use kedge_compat_tests::matrix::{
+    Cell, Outcome, Phase, Reference, Seen,
+    axes::{Client, PEERS, Tour, ZOOKEEPERS, known_fault},
+    differences,
+};
+use kedge_real_parts::{
+    ClassPath, KafkaConfig, KafkaNode, Properties, TEST_CLUSTER_ID, TestSite, ZooKeeperEnsemble, ZooKeeperVersion,
+    eventually,
+};
+
+use super::{
+    body::{self, Standing},
+    driver::{Driver, program},
+    probe::Probe,
+};
+use crate::common::{
+    Kedge, SOON, bootstrap_of,
+    cluster::{Cluster, Mode, Shape, started, wait_for_controller},
+    migration::{Move, unarmed},
+    topics::{all_in_sync, wait_for_preferred_leaders},
+};
+
+const SHAPE: Shape = Shape { n_zookeeper_servers: 1, n_controllers: 1, n_brokers: 2 };
+pub const NEWEST: &str = PEERS[PEERS.len() - 1];
+const AT_ONCE: usize = 6;
+const PEER_CLASS_PATHS: [ClassPath; PEERS.len()] = {
+    use ClassPath::*;
+    [Kafka0_11_0_3, Kafka1_1_1, Kafka2_0_0, Kafka2_4_1, Kafka2_8_2, Kafka3_3_2, Kafka3_6_2, Kafka3_9_2]
+};
+const SERVERS: [ZooKeeperVersion; ZOOKEEPERS.len()] = {
+    use ZooKeeperVersion::*;
+    [V3_4_14, V3_5_10, V3_6_4, V3_7_2, V3_8_6, V3_9_5]
+};
+
+/// Clients with their drivers built.
+pub type Built = Vec<(&'static Client, String)>;
+
+/// Those that this machine can run; and what it lacks for each of the others.
+pub fn build(clients: &[&'static Client]) -> (Built, Vec<(&'static str, String)>) {
+    let (mut built, mut lacking) = (Vec::new(), Vec::new());
+    for client in clients {
+        match program(client) {
+            Ok(program) => built.push((*client, program)),
+            Err(what) => lacking.push((client.name, what)),
+        }
+    }
+    (built, lacking)
+}
+
+/// `work` for each, a few at a time, in any order.
+pub fn side_by_side<T: Send, R: Send>(
+    lanes: usize,
+    all: impl Iterator<Item = T> + Send,
+    work: impl Fn(T) -> R + Sync,
+) -> Vec<R> {
+    let all = Mutex::new(all);
+    let next = || all.lock().unwrap().next();
+    let lane = || std::iter::from_fn(next).map(&work).collect::<Vec<R>>();
+    std::thread::scope(|scope| {
+        let lanes: Vec<_> = (0..lanes).map(|_| scope.spawn(lane)).collect();
+        lanes.into_iter().flat_map(|lane| lane.join().unwrap()).collect()
+    })
+}
+
+/// The body of each client, once, on a cluster that is somebody else's.
+pub fn once(probe: &Probe, built: &Built, release: &str) -> BTreeMap<&'static str, Seen> {
+    let site = TestSite::new("matrix_once").unwrap();
+    let run = |(client, program): &(&'static Client, String)| {
+        let mut driver = Driver::start(&site, client, program, &probe.bootstrap, release);
+        // A group of an earlier run would have offsets.
+        let topic = format!("kedge-compat-{}-{}", std::time::UNIX_EPOCH.elapsed().unwrap().as_secs(), client.name);
+        (client.name, body::run(&mut driver, probe, &topic, release, None))
+    };
+    side_by_side(AT_ONCE, built.iter(), run).into_iter().collect()
+}
+
+/// The clients of a tour while they are connected to one cluster.
+struct Guests {
+    probe: Probe,
+    drivers: Vec<(Driver, Result<Standing, String>)>,
+}
+
+struct Walk<'a> {
+    tour: &'a Tour,
+    built: Built,
+    apache: &'a BTreeMap<String, Reference>,
+    cells: Vec<Cell>,
+}
+
+/// Every cell of the tour. If the cluster does not get to a phase, that is why its cells fail.
+pub fn walk(tour: &Tour, apache: &BTreeMap<String, Reference>) -> Vec<Cell> {
+    let (built, lacking) = build(&tour.clients);
+    let mut walk = Walk { tour, built, apache, cells: Vec::new() };
+    for (client, what) in lacking {
+        walk.cells.extend(Phase::ALL.map(|it| tour.cell(client, Some(it), Outcome::NotApplicable(what.clone()))));
+    }
+    walk.or_fail(&Phase::ALL[..5], Walk::through_the_move);
+    match tour.why_not_born_kraft() {
+        Some(why) => walk.fill(&[Phase::BornKraft], &Outcome::NotApplicable(why.to_owned())),
+        None => walk.or_fail(&[Phase::BornKraft], Walk::born_on_kraft),
+    }
+    walk.cells
+}
+
+impl Walk<'_> {
+    fn or_fail(&mut self, phases: &[Phase], way: fn(&mut Self, &TestSite)) {
+        let walked = catch_unwind(AssertUnwindSafe(|| {
+            let (site, before) = (TestSite::new("matrix").unwrap(), self.cells.len());
+            way(self, &site);
+            // By a panic the site shows its logs and keeps them.
+            let failed = self.cells[before..].iter().find(|cell| cell.fails_unexplained());
+            assert_eq!(failed, None);
+        }));
+        if let Err(panic) = walked {
+            let why = panic.downcast_ref::<String>().and_then(|text| text.lines().next()).unwrap_or("a panic");
+            self.fill(phases, &Outcome::Fails(format!("the cluster did not get there: {why}")));
+        }
+    }
+
+    /// For the cells of these phases that have no outcome yet.
+    fn fill(&mut self, phases: &[Phase], outcome: &Outcome) {
+        let mut cells = self.tour.blank(outcome);
+        let is_there = |new: &Cell| self.cells.iter().any(|it| (&it.client, it.phase) == (&new.client, new.phase));
+        cells.retain(|cell| cell.phase.is_some_and(|phase| phases.contains(&phase)) && !is_there(cell));
+        self.cells.extend(cells);
+    }
+
+    fn peer(&self) -> Option<ClassPath> {
+        PEERS.iter().position(|it| Some(*it) == self.tour.peer).map(|at| PEER_CLASS_PATHS[at])
+    }
+
+    fn arrive(&self, site: &TestSite, bootstrap: &str) -> Guests {
+        let probe = Probe::of(bootstrap).unwrap();
+        let drivers = side_by_side(AT_ONCE, self.built.iter(), |(client, program)| {
+            let mut driver = Driver::start(site, client, program, &probe.bootstrap, self.tour.peer.unwrap_or(NEWEST));
+            let standing = Standing::begin(&mut driver, &probe);
+            (driver, standing)
+        });
+        Guests { probe, drivers }
+    }
+
+    fn visit(&mut self, Guests { probe, drivers }: &mut Guests, phase: Phase) {
+        // A coordinator that moves lets members read again what they had not committed.
+        wait_for_preferred_leaders(&probe.bootstrap, "__consumer_offsets", SOON);
+        let (tour, apache) = (self.tour, self.apache);
+        let cells = side_by_side(AT_ONCE, drivers.iter_mut(), |(driver, standing)| {
+            let name = driver.client.name;
+            // A library that is told the release goes by it to the end.
+            let release = tour.peer.filter(|_| phase != Phase::Final || name.starts_with("sarama")).unwrap_or(NEWEST);
+            let mut seen = body::run(driver, probe, &format!("{phase:?}-{name}"), release, standing.as_ref().ok());
+            let stays = standing.as_ref().map_err(String::clone).and_then(|it| it.judge(driver, tour.peer.is_some()));
+            seen.push(("staying connected".to_owned(), stays));
+            let differences = differences(&seen, apache.get(name));
+            differences.iter().for_each(|line| println!("{}, {phase:?}, {name}: {line}", tour.name));
+            let cause = known_fault(name, tour.peer).map(|fault| format!(". {fault}")).unwrap_or_default();
+            tour.cell(
+                name,
+                Some(phase),
+                differences.first().map_or(Outcome::Pass, |it| Outcome::Fails(format!("{it}{cause}"))),
+            )
+        });
+        self.cells.extend(cells);
+    }
+
+    fn through_the_move(&mut self, site: &TestSite) {
+        let server = SERVERS[ZOOKEEPERS.iter().position(|it| Some(*it) == self.tour.zookeeper).unwrap()];
+        let zookeeper = ZooKeeperEnsemble::start(site, 1, server).unwrap();
+        let (mut guests, mut returning) = (None, None);
+        let mut subject = Move::prepare_by(site, zookeeper, SHAPE, &properties(), |zookeeper, configs| {
+            let bootstrap = configs.iter().map(KafkaConfig::bootstrap).collect::<Vec<_>>().join(",");
+            let Some(peer) = self.peer() else {
+                let brokers = started(configs.into_iter().map(|config| Kedge::spawn(site, config)).collect());
+                self.visit(guests.insert(self.arrive(site, &bootstrap)), Phase::Zookeeper);
+                return brokers;
+            };
+            // The first to start rules.
+            let [first, mut second] = [0, 1].map(|at| unarmed(&configs[at]).with_version(peer).start().unwrap());
+            let guests = guests.insert(self.arrive(site, &bootstrap));
+            let replace = |node: &mut KafkaNode, config: &KafkaConfig| {
+                node.stop().unwrap();
+                let kedge = Kedge::start(site, config.clone());
+                all_in_sync(&kedge.bootstrap());
+                kedge
+            };
+            let second = replace(&mut second, &configs[1]);
+            wait_for_controller(zookeeper, 1);
+            self.visit(guests, Phase::Zookeeper);
+            vec![replace(returning.insert(first), &configs[0]), second]
+        });
+        let guests = guests.as_mut().unwrap();
+        subject.command("hold", &["the clients are at work"]).success().unwrap();
+        subject.order("start");
+        eventually(SOON, "the gate of joining", || {
+            subject.status().map(|it| it.waiting().starts_with("held")) == Ok(true)
+        })
+        .unwrap();
+        self.visit(guests, Phase::Joining);
+        subject.command("resume", &[]).success().unwrap();
+        subject.wait_for_state(&["dual"], SOON, |_| ());
+        subject.wait_until_brokers_are(true, SOON);
+        self.visit(guests, Phase::Dual);
+        subject.back();
+        let witness = subject.cluster.brokers[1].bootstrap();
+        if let Some(apache) = &mut returning {
+            subject.cluster.brokers[0].stop();
+            apache.restart().unwrap();
+            all_in_sync(&witness);
+        }
+        self.visit(guests, Phase::Back);
+        if let Some(apache) = &mut returning {
+            apache.stop().unwrap();
+            subject.cluster.brokers[0].restart();
+            all_in_sync(&witness);
+        }
+        subject.forward();
+        subject.finalize();
+        subject.stop_zookeeper();
+        self.visit(guests, Phase::Final);
+    }
+
+    fn born_on_kraft(&mut self, site: &TestSite) {
+        let mut cluster = Cluster::start(site, Mode::KRaft, SHAPE, &properties());
+        let bootstrap = bootstrap_of(&cluster.brokers);
+        let _apache = self.peer().map(|peer| {
+            let kedge = &mut cluster.brokers[0];
+            kedge.stop();
+            std::fs::remove_dir_all(kedge.config.log_dir()).unwrap();
+            kedge.config.clone().with_version(peer).format_storage(TEST_CLUSTER_ID).unwrap().start().unwrap()
+        });
+        self.visit(&mut self.arrive(site, &bootstrap), Phase::BornKraft);
+    }
+}
+
+/// A client that asks for a topic which was just deleted must not bring it back. No broker is killed, and a busy one is not to be fenced.
+pub fn properties() -> Properties {
+    Properties::new()
+        .with("auto.create.topics.enable", false)
+        .with("delete.topic.enable", true)
+        .with("zookeeper.session.timeout.ms", 18_000)
+        .with("broker.session.timeout.ms", 18_000)
+}

@@ -1,0 +1,10 @@
+<!-- Apache Kafka 3.3: a peer of the matrix. -->
+<project>
+  <modelVersion>4.0.0</modelVersion>
+  <groupId>kedge.parts</groupId><artifactId>kafka-3.3.2</artifactId><version>1</version><packaging>pom</packaging>
+  <dependencies>
+    <dependency><groupId>org.apache.kafka</groupId><artifactId>kafka_2.13</artifactId><version>3.3.2</version></dependency>
+    <dependency><groupId>ch.qos.reload4j</groupId><artifactId>reload4j</artifactId><version>1.2.25</version></dependency>
+    <dependency><groupId>org.slf4j</groupId><artifactId>slf4j-reload4j</artifactId><version>1.7.36</version></dependency>
+  </dependencies>
+</project>

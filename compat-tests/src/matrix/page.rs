@@ -90,9 +90,9 @@ pub fn to_markdown(matrix: &Matrix) -> String {
         ("frameworks-work", answer(matrix, "frameworks", |it| it.client.clone())),
         ("seed", matrix.seed.to_string()),
         ("peers", notes.table(matrix, "kafka", "Apache Kafka", peer)),
-        ("servers", notes.table(matrix, "zookeeper", "ZooKeeper", server)),
+        ("servers", notes.table(matrix, "zookeeper", "server", server)),
         ("clients", notes.table(matrix, "clients", "client | it has no", with_lacks)),
-        ("samples", notes.table(matrix, "sample", "ZooKeeper | Apache Kafka | client", combination)),
+        ("samples", notes.table(matrix, "sample", "server | Apache Kafka | client", combination)),
     ];
     let frameworks = rows(matrix, "frameworks").zip(&FRAMEWORKS).map(|(row, framework)| {
         format!("| {} | {} | {} |", framework.name, framework.what, notes.word(&row[0].outcome))

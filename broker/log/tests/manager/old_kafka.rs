@@ -40,8 +40,9 @@ fn wrapped(first_offset: i64, keys: &str) -> Bytes {
 fn a_batch_whose_magic_was_flipped_to_an_old_one_is_cut_as_damage() {
     for magic in [0, 1] {
         let bench = Bench::new();
-        append(&bench.open(&["d1"]).0, 0, 2, 5, None);
         let path = bench.path("d1/orders-0/00000000000000000000.log");
+        std::fs::create_dir_all(path.parent().unwrap()).unwrap();
+        append(&bench.open(&["d1"]).0, 0, 2, 5, None);
         let whole = std::fs::read(&path).unwrap();
         let mut damaged = [&whole[..], &whole].concat();
         damaged[whole.len() + 7] = 2;

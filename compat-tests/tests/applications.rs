@@ -8,6 +8,7 @@ mod common;
 use common::{
     Kedge, SOON,
     cluster::{Cluster, Mode, Shape, with_all},
+    load::client_source,
 };
 use kedge_real_parts::{
     ClassPath, JavaProgram, JavaTool, KafkaConfig, KafkaNode, KedgeProcess, Properties, TEST_CLUSTER_ID, TestSite,
@@ -86,8 +87,7 @@ fn the_same_requests_get_the_same_answers_and_tools_print_the_same() {
 fn consoles_get_the_same_answers() {
     let site = TestSite::new("applications_consoles").unwrap();
     let (apache, node) = both(&site);
-    let source = std::path::Path::new(env!("CARGO_MANIFEST_DIR")).join("clients/Consoles.java");
-    let program = JavaProgram::compile(&site, &source).unwrap();
+    let program = JavaProgram::compile(&site, &client_source("Consoles.java")).unwrap();
     let [of_apache, of_kedge] = [apache.bootstrap(), node.bootstrap()]
         .map(|bootstrap| program.run(ClassPath::Kafka3_9_2, [bootstrap], SOON).unwrap().success().unwrap());
     insta::assert_snapshot!("consoles", of_apache);

@@ -43,7 +43,7 @@ struct Users {
 }
 
 fn create(bootstrap: &str, name: &str, format: Option<&str>) {
-    create_on_the_wire(bootstrap, name, (3, 3), format.map(|it| (FORMAT, it)).as_slice()).unwrap();
+    create_on_the_wire(bootstrap, name, (3, 3), format.map(|it| (FORMAT, it)).as_slice()).unwrap().unwrap();
     wait_for_full_isr(bootstrap, name, SOON);
 }
 

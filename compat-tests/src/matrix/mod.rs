@@ -146,7 +146,10 @@ impl Matrix {
 
     /// What is recorded for the same combination and phase.
     pub fn outcome(&self, of: &Cell) -> Option<&Outcome> {
-        let is_same = |cell: &&Cell| Cell { outcome: of.outcome.clone(), ..(*cell).clone() } == *of;
+        let is_same = |it: &&Cell| {
+            (&it.tour, &it.zookeeper, &it.peer, &it.client, it.phase)
+                == (&of.tour, &of.zookeeper, &of.peer, &of.client, of.phase)
+        };
         self.cells.iter().find(is_same).map(|cell| &cell.outcome)
     }
 

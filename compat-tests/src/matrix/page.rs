@@ -60,7 +60,7 @@ fn answer(matrix: &Matrix, tours: &str, name: impl Fn(&Cell) -> String) -> Strin
     if doubtful.is_empty() { "works".to_owned() } else { format!("works, but see {}", doubtful.join(", ")) }
 }
 
-/// What the library has not, and where it writes another codec than it was told to.
+/// What the library has not.
 fn left_out(matrix: &Matrix, client: &str) -> String {
     let by_table =
         CLIENTS.iter().filter(|it| it.name == client).flat_map(|it| it.lacks.iter().map(|it| it.to_string()));

@@ -50,7 +50,8 @@ pub struct Load {
     failed: Vec<String>,
 }
 
-fn client_source(file: &str) -> PathBuf {
+/// A file of `clients/`.
+pub fn client_source(file: &str) -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("clients").join(file)
 }
 

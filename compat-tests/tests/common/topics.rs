@@ -10,7 +10,7 @@ use kedge_protocol::{
         metadata_request::MetadataRequestTopic,
     },
 };
-use kedge_real_parts::{JavaTool, TestSite, eventually};
+use kedge_real_parts::{JavaTool, PartsError, TestSite, eventually};
 
 use super::{SOON, cluster::ask_each, node_calls::ASK_PATIENCE, wire};
 
@@ -49,13 +49,13 @@ pub fn create_topic_with(
     assert!(created.success().unwrap().contains(&format!("Created topic {topic}.")));
 }
 
-/// Creates a topic unless it is there, in a version that Kafka 0.11 and Kafka 4 both have.
+/// Creates a topic unless it is there, in a version that Kafka 0.11 and Kafka 4 both have. The inner error is a refusal for good.
 pub fn create_on_the_wire(
     bootstrap: &str,
     topic: &str,
     (num_partitions, replication_factor): (i32, i16),
     configs: &[(&str, &str)],
-) -> Result<(), String> {
+) -> Result<Result<(), ErrorCode>, PartsError> {
     let config =
         |(name, value): &(&str, &str)| CreatableTopicConfig { name: name.to_string(), value: Some(value.to_string()) };
     let (name, configs) = (topic.to_owned(), configs.iter().map(config).collect());
@@ -65,9 +65,8 @@ pub fn create_on_the_wire(
     let refused =
         [ErrorCode::TOPIC_AUTHORIZATION_FAILED, ErrorCode::CLUSTER_AUTHORIZATION_FAILED, ErrorCode::POLICY_VIOLATION];
     let is_last_word = |code: &ErrorCode| there.contains(code) || refused.contains(code);
-    let code = ask_each(bootstrap, 2, &request, |it| Some(ErrorCode(it.topics[0].error_code)).filter(is_last_word));
-    let code = code.map_err(|error| error.to_string())?;
-    if there.contains(&code) { Ok(()) } else { Err(code.to_string()) }
+    let code = ask_each(bootstrap, 2, &request, |it| Some(ErrorCode(it.topics[0].error_code)).filter(is_last_word))?;
+    Ok(if there.contains(&code) { Ok(()) } else { Err(code) })
 }
 
 /// Adds partitions until there are that many.

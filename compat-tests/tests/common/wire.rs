@@ -18,8 +18,11 @@ const CORRELATION_ID: i32 = 7;
 
 /// Sends what stands behind the length of a request, and returns what stands behind the length of its response.
 pub fn exchange(address: &str, request: &[u8], patience: Duration) -> io::Result<Vec<u8>> {
-    let tries = address.to_socket_addrs()?.map(|address| TcpStream::connect_timeout(&address, CONNECT_PATIENCE));
-    let mut stream = tries.reduce(Result::or).ok_or(io::ErrorKind::NotFound)??;
+    let mut stream = Err(io::ErrorKind::NotFound.into());
+    for address in address.to_socket_addrs()? {
+        stream = stream.or_else(|_| TcpStream::connect_timeout(&address, CONNECT_PATIENCE));
+    }
+    let mut stream = stream?;
     stream.set_read_timeout(Some(patience))?;
     stream.set_write_timeout(Some(patience))?;
     stream.write_all(&(request.len() as u32).to_be_bytes())?;

@@ -82,11 +82,7 @@ impl Standing {
 
     /// Records still flow, and none is amiss.
     pub fn judge(&self, driver: &mut Driver, brokers_restart: bool) -> Result<String, String> {
-        let producer = self.0.producers[0].as_str();
-        let before = driver.wait("word", &[producer], |driver| Some(driver.of(producer).acknowledged.len()))?;
-        driver.wait("acknowledgement", &[producer], |it| {
-            (it.of(producer).acknowledged.len() > before + 1).then_some(())
-        })?;
+        driver.flows_past(&self.0.producers[0], 1)?;
         let may_repeat = brokers_restart && !driver.client.is_idempotent();
         self.0.judge(driver, |fault| may_repeat && matches!(fault, Fault::Duplicated(..) | Fault::Reordered(..)))
     }
@@ -197,26 +193,22 @@ impl Body<'_> {
             (kept.place.partition != taken.place.partition).then_some(())
         })?;
         // Some libraries drop a commit that meets a rebalance, and make the next one only for new records.
-        let enough = self.driver.of(&flow).acknowledged.len() + RECORDS;
-        self.driver.wait("acknowledgement", &[&flow], |it| (it.of(&flow).acknowledged.len() > enough).then_some(()))?;
-        self.driver.stop(&flow);
-        self.driver.end_of(&flow)?;
+        self.driver.flows_past(&flow, RECORDS)?;
+        self.driver.finish(&flow)?;
         self.ledger.catch_up(self.driver).map(|_| OK.to_owned())
     }
 
     /// All leave, and the next member reads what came since and nothing else.
     fn resume(&mut self) -> Result<String, String> {
         for member in self.ledger.members.clone() {
-            self.driver.stop(&member);
-            self.driver.end_of(&member)?;
+            self.driver.finish(&member)?;
         }
         let since = self.produce(&format!("all none {RECORDS} 0"));
         self.driver.end_of(&since)?;
         let member = self.join();
         self.ledger.catch_up(self.driver)?;
         let again = self.driver.of(&member).read.iter().filter(|it| it.record.producer != since).count();
-        self.driver.stop(&member);
-        self.driver.end_of(&member)?;
+        self.driver.finish(&member)?;
         if again == 0 { Ok(OK.to_owned()) } else { Err(format!("{again} records are read again")) }
     }
 

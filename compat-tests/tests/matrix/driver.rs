@@ -93,7 +93,7 @@ impl Driver {
     }
 
     /// Ends an order, without waiting.
-    pub fn stop(&mut self, order: &str) {
+    fn stop(&mut self, order: &str) {
         self.tell(&format!("{order} stop"));
     }
 
@@ -125,6 +125,19 @@ impl Driver {
             failure.map(Err).or_else(|| found(self).map(Ok))
         });
         waited.unwrap_or_else(|_| Err(format!("no {what} in {} s", PATIENCE.as_secs())))
+    }
+
+    /// Waits until more than `count` further records of a producer are acknowledged.
+    pub fn flows_past(&mut self, producer: &str, count: usize) -> Result<(), String> {
+        let so_far = |driver: &Driver| driver.of(producer).acknowledged.len();
+        let before = self.wait("word", &[producer], |driver| Some(so_far(driver)))?;
+        self.wait("acknowledgement", &[producer], |driver| (so_far(driver) > before + count).then_some(()))
+    }
+
+    /// Ends an order, and waits for that.
+    pub fn finish(&mut self, order: &str) -> Result<(), String> {
+        self.stop(order);
+        self.end_of(order).map(drop)
     }
 
     /// Waits for the answer.

@@ -42,7 +42,8 @@ impl Probe {
     /// Two partitions, on up to three brokers.
     pub fn create(&self, topic: &str) -> Result<(), String> {
         let replicas = self.bootstrap.split(',').count().min(3);
-        create_on_the_wire(&self.bootstrap, topic, (2, replicas as i16), &[])?;
+        let answer = create_on_the_wire(&self.bootstrap, topic, (2, replicas as i16), &[]);
+        answer.map_err(|late| late.to_string())?.map_err(|refusal| refusal.to_string())?;
         self.has_partitions(topic, 2)?;
         // A leader is named a moment before it leads, and a record without acks is not sent again.
         [0, 1].into_iter().try_for_each(|partition| self.fetch(topic, partition, 0).map(drop))

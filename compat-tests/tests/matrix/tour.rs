@@ -22,7 +22,7 @@ use super::{
     probe::Probe,
 };
 use crate::common::{
-    Kedge, SOON, bootstrap_of,
+    Kedge, SOON,
     cluster::{Cluster, Mode, Shape, started, wait_for_controller},
     migration::{Move, unarmed},
     topics::{all_in_sync, wait_for_preferred_leaders},
@@ -228,7 +228,7 @@ impl Walk<'_> {
 
     fn born_on_kraft(&mut self, site: &TestSite) {
         let mut cluster = Cluster::start(site, Mode::KRaft, SHAPE, &properties());
-        let bootstrap = bootstrap_of(&cluster.brokers);
+        let bootstrap = cluster.bootstrap();
         let _apache = self.peer().map(|peer| {
             let kedge = &mut cluster.brokers[0];
             kedge.stop();

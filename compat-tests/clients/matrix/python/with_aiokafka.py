@@ -6,13 +6,13 @@ from typing import Any
 import aiokafka
 from aiokafka import admin
 from aiokafka.admin.config_resource import ConfigResource, ConfigResourceType
+from kin import member_settings, producer_settings, topic_verbs
 from orders import BOOTSTRAP, RETENTION, Order, serve
 
 
 def produce(order: Order, topic: str, acks: str, codec: str, count: str, pause_ms: str) -> None:
     async def run() -> None:
-        settings = {"acks": acks if acks == "all" else int(acks), "compression_type": None if codec == "none" else codec}
-        async with aiokafka.AIOKafkaProducer(bootstrap_servers=BOOTSTRAP, **settings) as producer:
+        async with aiokafka.AIOKafkaProducer(bootstrap_servers=BOOTSTRAP, **producer_settings(acks, codec)) as producer:
             for number, value in order.records(count, pause_ms):
                 place = await producer.send_and_wait(topic, value, partition=number % 2)
                 order.say("acked", number, -1 if place is None else place.offset)
@@ -22,8 +22,7 @@ def produce(order: Order, topic: str, acks: str, codec: str, count: str, pause_m
 
 def consume(order: Order, topic: str, group: str) -> None:
     async def run() -> None:
-        settings = {"group_id": group, "auto_offset_reset": "earliest", "auto_commit_interval_ms": 200, "heartbeat_interval_ms": 300}
-        async with aiokafka.AIOKafkaConsumer(topic, bootstrap_servers=BOOTSTRAP, **settings) as consumer:
+        async with aiokafka.AIOKafkaConsumer(topic, bootstrap_servers=BOOTSTRAP, **member_settings(group)) as consumer:
             while not order.stopped.is_set():
                 for batch in (await consumer.getmany(timeout_ms=200)).values():
                     for message in batch:
@@ -42,22 +41,6 @@ def call(name: str, *args: object) -> Any:
             await client.close()
 
     return asyncio.run(run())
-
-
-def create(_: Order, topic: str) -> None:
-    call("create_topics", [admin.NewTopic(topic, 2, 1)])
-
-
-def delete(_: Order, topic: str) -> None:
-    call("delete_topics", [topic])
-
-
-def widen(_: Order, topic: str) -> None:
-    call("create_partitions", {topic: admin.NewPartitions(3)})
-
-
-def describe(_: Order, topic: str) -> int:
-    return len(call("describe_topics", [topic])[0]["partitions"])
 
 
 def alter(_: Order, topic: str) -> None:
@@ -80,4 +63,4 @@ def offsets(_: Order, group: str, _topic: str) -> int:
     return sum(it.offset for it in call("list_consumer_group_offsets", group).values())
 
 
-serve([produce, consume, create, delete, widen, describe, alter, config, groups, members, offsets])
+serve([produce, consume, alter, config, groups, members, offsets, *topic_verbs(admin, call)])

@@ -5,26 +5,21 @@ from typing import Any
 
 import kafka
 from kafka import admin
+from kin import member_settings, producer_settings, topic_verbs
 from orders import BOOTSTRAP, RETENTION, Order, serve
 
 IS_3 = kafka.__version__.startswith("3.")
 
 
 def produce(order: Order, topic: str, acks: str, codec: str, count: str, pause_ms: str) -> None:
-    settings = {
-        "acks": acks if acks == "all" else int(acks),
-        "compression_type": None if codec == "none" else codec,
-        "retries": 1000,
-        "max_in_flight_requests_per_connection": 1,
-    }
+    settings = {**producer_settings(acks, codec), "retries": 1000, "max_in_flight_requests_per_connection": 1}
     with closing(kafka.KafkaProducer(bootstrap_servers=BOOTSTRAP.split(","), **settings)) as producer:
         for number, value in order.records(count, pause_ms):
             order.say("acked", number, producer.send(topic, value, partition=number % 2).get().offset)
 
 
 def consume(order: Order, topic: str, group: str) -> None:
-    settings = {"group_id": group, "auto_offset_reset": "earliest", "auto_commit_interval_ms": 200, "heartbeat_interval_ms": 300}
-    with closing(kafka.KafkaConsumer(topic, bootstrap_servers=BOOTSTRAP.split(","), **settings)) as consumer:
+    with closing(kafka.KafkaConsumer(topic, bootstrap_servers=BOOTSTRAP.split(","), **member_settings(group))) as consumer:
         while not order.stopped.is_set():
             for batch in consumer.poll(timeout_ms=500).values():
                 for message in batch:
@@ -34,22 +29,6 @@ def consume(order: Order, topic: str, group: str) -> None:
 def call(name: str, *args: object) -> Any:
     with closing(kafka.KafkaAdminClient(bootstrap_servers=BOOTSTRAP.split(","))) as client:
         return getattr(client, name.replace("consumer_", "") if IS_3 else name)(*args)
-
-
-def create(_: Order, topic: str) -> None:
-    call("create_topics", [admin.NewTopic(topic, 2, 1)])
-
-
-def delete(_: Order, topic: str) -> None:
-    call("delete_topics", [topic])
-
-
-def widen(_: Order, topic: str) -> None:
-    call("create_partitions", {topic: admin.NewPartitions(3)})
-
-
-def describe(_: Order, topic: str) -> int:
-    return len(call("describe_topics", [topic])[0]["partitions"])
 
 
 def alter(_: Order, topic: str) -> None:
@@ -77,5 +56,5 @@ def offsets(_: Order, group: str, _topic: str) -> int:
     return sum(it.offset for it in (answer[group] if IS_3 else answer).values())
 
 
-of_topics = [describe] if hasattr(kafka.KafkaAdminClient, "describe_topics") else []
-serve([produce, consume, create, delete, widen, alter, config, groups, members, offsets, *of_topics])
+of_topics = topic_verbs(admin, call, describes=hasattr(kafka.KafkaAdminClient, "describe_topics"))
+serve([produce, consume, alter, config, groups, members, offsets, *of_topics])

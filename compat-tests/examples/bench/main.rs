@@ -3,16 +3,21 @@
 mod cases;
 #[path = "../../tests/common/mod.rs"]
 mod common;
+mod connection;
 mod limits;
 mod machine;
 mod nodes;
+mod partitions;
 mod secured;
 mod tools;
+mod trio;
 
 use std::{collections::BTreeMap, path::PathBuf, process::ExitCode, time::Instant};
 
 use clap::Parser;
-use kedge_compat_tests::benchmark::{Figure, Limit, Outcome, Round, Spread, into_page, lines, to_markdown};
+use kedge_compat_tests::benchmark::{
+    Figure, Limit, Outcome, Round, Spread, into_page, lines, rows_into_page, to_markdown,
+};
 use kedge_real_parts::TestSite;
 
 use self::{
@@ -27,20 +32,23 @@ struct Arguments {
     /// Only this case; may be given more than once
     #[arg(long = "case", value_name = "NAME", value_parser = ALL.iter().map(|case| case.name).collect::<Vec<_>>())]
     cases: Vec<String>,
+    /// Measures only Kedge
+    #[arg(long)]
+    alone: bool,
     /// Rounds of each case that count; by default what the case says
     #[arg(long, value_parser = clap::value_parser!(u16).range(1..))]
     rounds: Option<u16>,
     /// A round counts if others have used no more than this share of the machine, in percent
     #[arg(long, value_name = "PERCENT", default_value_t = 5.0)]
     foreign: f64,
-    /// Does only a part of the work, in percent: to try a case, not to measure
-    #[arg(long, value_name = "PERCENT", default_value_t = 100, value_parser = clap::value_parser!(u16).range(1..=100))]
+    /// How much work is done, in percent: to try a case, or to see how its cost grows
+    #[arg(long, value_name = "PERCENT", default_value_t = 100, value_parser = clap::value_parser!(u16).range(1..=1000))]
     size: u16,
     /// Writes every value to this file
     #[arg(long, value_name = "FILE")]
     json: Option<PathBuf>,
-    /// Puts the table into this page, in the place of the one that is there
-    #[arg(long, value_name = "PAGE", conflicts_with_all = ["cases", "size"])]
+    /// Puts the table into this page, in the place of the one that is there; with --case only the rows of those cases
+    #[arg(long, value_name = "PAGE", conflicts_with = "size")]
     write: Option<PathBuf>,
 }
 
@@ -63,8 +71,12 @@ fn main() -> ExitCode {
     }
     if let Some(file) = &arguments.write {
         let page = std::fs::read_to_string(file).unwrap();
-        let page = into_page(&page, &markdown).expect("the page has a place for the table");
-        std::fs::write(file, page).unwrap();
+        let page = if arguments.cases.is_empty() {
+            into_page(&page, &markdown)
+        } else {
+            rows_into_page(&page, &outcome.lines, &ALL.iter().map(|case| case.name).collect::<Vec<_>>())
+        };
+        std::fs::write(file, page.expect("the page has a place for the table")).unwrap();
     }
     ExitCode::SUCCESS
 }
@@ -92,12 +104,16 @@ impl Run<'_> {
     fn rounds(&mut self, case: &Case) -> Vec<Round> {
         let wanted = self.arguments.rounds.map_or(case.rounds, usize::from);
         let mut kedge = self.begin(case, System::Kedge);
-        let mut apache = self.begin(case, System::Apache);
+        let is_alone = self.arguments.alone || matches!(case.measure, Measure::Alone(_));
+        let mut apache = (!is_alone).then(|| self.begin(case, System::Apache));
         let mut rounds = Vec::new();
         let mut thrown_away = 0;
         while rounds.len() < wanted && thrown_away <= wanted {
-            let kedge = self.turn(case, System::Kedge, &mut kedge);
-            match kedge.and_then(|kedge| Some(Round { kedge, apache: self.turn(case, System::Apache, &mut apache)? })) {
+            let round = self.turn(case, System::Kedge, &mut kedge).and_then(|kedge| match &mut apache {
+                Some(apache) => Some(Round { kedge, apache: Some(self.turn(case, System::Apache, apache)?) }),
+                None => Some(Round { kedge, apache: None }),
+            });
+            match round {
                 Some(round) => rounds.push(round),
                 None => thrown_away += 1,
             }
@@ -111,7 +127,7 @@ impl Run<'_> {
         let (name, size) = (format!("bench-{}", case.name), self.arguments.size.into());
         let subject = move || Subject { site: TestSite::new(&name).unwrap(), system, size };
         match case.measure {
-            Measure::Anew(measure) => Box::new(move || measure(&subject())),
+            Measure::Anew(measure) | Measure::Alone(measure) => Box::new(move || measure(&subject())),
             Measure::Warm(begin) => begin(subject()),
         }
     }
@@ -124,10 +140,10 @@ impl Run<'_> {
         }
         let figures = turn();
         let foreign = machine::foreign_percent(&before);
-        let values: Vec<String> = figures.iter().map(|figure| format!("{:.2}", figure.value)).collect();
+        let values: Vec<String> = figures.iter().map(|it| format!("{:>20.3}  {}", it.value, it.name)).collect();
         let counts = foreign <= self.arguments.foreign;
         let verdict = if counts { "" } else { ": thrown away" };
-        self.say(&format!("{} on {system:?}: {}; others {foreign:.1} %{verdict}", case.name, values.join(", ")));
+        self.say(&format!("{} on {system:?}; others {foreign:.1} %{verdict}\n{}", case.name, values.join("\n")));
         counts.then_some(figures)
     }
 
@@ -137,6 +153,7 @@ impl Run<'_> {
         Outcome {
             machine: machine::describe(),
             versions: [machine::kedge_version(), "Apache Kafka 3.9.2".to_owned()],
+            size_percent: self.arguments.size,
             thrown_away: self.thrown_away,
             foreign_percent: self.arguments.foreign,
             lines: rounds.iter().flat_map(|(case, rounds)| lines(case.name, rounds, &limits)).collect(),

@@ -1,22 +1,22 @@
 //! Nodes of either system, started from the same properties, and what is asked of both in the same way.
 
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use kedge_protocol::messages::{
-    CreateTopicsRequest, ListOffsetsRequest, MetadataRequest,
-    create_topics_request::CreatableTopic,
-    list_offsets_request::{ListOffsetsPartition, ListOffsetsTopic},
+    DescribeQuorumRequest,
+    describe_quorum_request::{PartitionData, TopicData},
 };
 use kedge_real_parts::{KafkaConfig, KafkaNode, ManagedProcess, TEST_CLUSTER_ID, TestSite, eventually};
+use rustix::process::{Pid, Signal, kill_process};
 
-use crate::common::{Kedge, SOON, wire};
+use crate::{
+    common::{Kedge, SOON, wire},
+    partitions::{metadata, poll},
+};
 
-/// Versions that both systems speak.
-const CREATE_TOPICS_VERSION: i16 = 7;
-const LIST_OFFSETS_VERSION: i16 = 7;
-const METADATA_VERSION: i16 = 9;
-const LATEST: i64 = -1;
-const POLL_INTERVAL: Duration = Duration::from_millis(5);
+/// How long idle nodes are left alone before they are watched, and how long they are watched.
+const SETTLING: Duration = Duration::from_secs(2);
+const IDLING: Duration = Duration::from_secs(20);
 
 /// Which of the two is measured.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -63,9 +63,8 @@ impl System {
 /// Waits until the cluster has a controller and that many brokers, and returns the controller's address. Apache's controller on
 /// ZooKeeper hears of a broker a moment after that has said that it is started.
 pub(crate) fn wait_for_controller(address: &str, n_brokers: usize) -> String {
-    let request = MetadataRequest { topics: Some(Vec::new().into()), ..MetadataRequest::default() };
     eventually(SOON, "every node in the cluster", || {
-        let answer = wire::call(address, METADATA_VERSION, &request, SOON)?;
+        let answer = metadata(address, &[])?;
         let controller = answer.brokers.iter().find(|broker| broker.node_id == answer.controller_id);
         match controller {
             Some(controller) if answer.brokers.len() == n_brokers => {
@@ -93,11 +92,18 @@ impl Node {
         }
     }
 
-    /// A new process on the same files, once it is ready. The old one must have ended.
-    pub(crate) fn start_again(&mut self) {
+    /// SIGTERM, until it has ended.
+    pub(crate) fn stop(&mut self) {
+        let process = self.process();
+        kill_process(Pid::from_raw(process.pid() as i32).expect("a process has an id"), Signal::TERM).unwrap();
+        poll("the end of a node", || process.exit_status().ok_or_else(|| "it runs".to_owned()));
+    }
+
+    /// A new process on the same files, without waiting. The old one must have ended.
+    pub(crate) fn spawn_again(&mut self, site: &TestSite) {
         match self {
-            Node::Kedge(node) => node.restart(),
-            Node::Apache(node) => node.restart().unwrap(),
+            Node::Kedge(node) => **node = Kedge::spawn_formatted(site, node.config.clone()),
+            Node::Apache(node) => **node = node.config().clone().start_without_waiting().unwrap(),
         }
     }
 
@@ -117,80 +123,24 @@ impl Node {
     }
 }
 
-/// Topics with as many partitions each.
-pub(crate) struct Topics {
-    pub(crate) names: Vec<String>,
-    pub(crate) partitions: i32,
+/// Seconds of a processor that each node uses while `work` is done.
+pub(crate) fn cpu_seconds_of_each(nodes: &mut [Node], work: impl FnOnce()) -> Vec<f64> {
+    let before: Vec<Duration> = nodes.iter_mut().map(|node| node.process().cpu_time().unwrap()).collect();
+    work();
+    let since = |(node, before): (&mut Node, Duration)| (node.process().cpu_time().unwrap() - before).as_secs_f64();
+    nodes.iter_mut().zip(before).map(since).collect()
 }
 
-impl Topics {
-    /// `bench-0`, `bench-1`, …
-    pub(crate) fn new(n_topics: usize, partitions: i32) -> Topics {
-        Topics { names: (0..n_topics).map(|number| format!("bench-{number}")).collect(), partitions }
-    }
+/// The share of a processor that each node uses while nobody asks for anything, in percent.
+pub(crate) fn idle_percents(nodes: &mut [Node]) -> Vec<f64> {
+    std::thread::sleep(SETTLING);
+    let used = cpu_seconds_of_each(nodes, || std::thread::sleep(IDLING));
+    used.into_iter().map(|seconds| 100.0 * seconds / IDLING.as_secs_f64()).collect()
+}
 
-    /// How many partitions there are in all.
-    pub(crate) fn n_partitions(&self) -> usize {
-        self.names.len() * self.partitions as usize
-    }
-
-    /// Creates them with one request to the controller.
-    pub(crate) fn create(&self, controller: &str, replicas: i16) {
-        let topic = |name: &String| CreatableTopic {
-            name: name.clone(),
-            num_partitions: self.partitions,
-            replication_factor: replicas,
-            ..CreatableTopic::default()
-        };
-        let request = CreateTopicsRequest {
-            topics: self.names.iter().map(topic).collect(),
-            timeout_ms: SOON.as_millis() as i32,
-            ..CreateTopicsRequest::default()
-        };
-        let answer = wire::call(controller, CREATE_TOPICS_VERSION, &request, SOON).unwrap();
-        let refused: Vec<_> = answer.topics.iter().filter(|topic| topic.error_code != 0).collect();
-        assert!(refused.is_empty(), "{refused:?}");
-    }
-
-    /// Creates them with one replica on the only node, until that answers for every partition.
-    pub(crate) fn seconds_to_create(&self, node: &str) -> f64 {
-        let began = Instant::now();
-        self.create(node, 1);
-        self.wait_until_usable(node);
-        began.elapsed().as_secs_f64()
-    }
-
-    /// Waits until the only node answers for every partition.
-    pub(crate) fn wait_until_usable(&self, bootstrap: &str) {
-        let partition = |partition_index| ListOffsetsPartition {
-            partition_index,
-            timestamp: LATEST,
-            ..ListOffsetsPartition::default()
-        };
-        let topic = |name: &String| ListOffsetsTopic {
-            name: name.clone(),
-            partitions: (0..self.partitions).map(partition).collect(),
-        };
-        let request = ListOffsetsRequest {
-            replica_id: -1,
-            topics: self.names.iter().map(topic).collect(),
-            ..ListOffsetsRequest::default()
-        };
-        let began = Instant::now();
-        loop {
-            let missing = match wire::call(bootstrap, LIST_OFFSETS_VERSION, &request, SOON) {
-                Ok(answer) => {
-                    let partitions = answer.topics.iter().flat_map(|topic| &topic.partitions);
-                    let usable = partitions.filter(|partition| partition.error_code == 0).count();
-                    if usable == self.n_partitions() {
-                        return;
-                    }
-                    format!("{usable} are")
-                }
-                Err(error) => error,
-            };
-            assert!(began.elapsed() < SOON, "{} partitions are not usable: {missing}", self.n_partitions());
-            std::thread::sleep(POLL_INTERVAL);
-        }
-    }
+/// The id of the active controller of a quorum.
+pub(crate) fn quorum_leader(address: &str) -> i32 {
+    let topic = TopicData { topic_name: "__cluster_metadata".to_owned(), partitions: vec![PartitionData::default()] };
+    let answer = wire::call(address, 1, &DescribeQuorumRequest { topics: vec![topic] }, SOON).unwrap();
+    answer.topics[0].partitions[0].leader_id
 }

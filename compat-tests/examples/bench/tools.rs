@@ -12,7 +12,19 @@ pub(crate) const RECORD_SIZE: usize = 1024;
 
 /// `kafka-producer-perf-test`: records of [`RECORD_SIZE`] bytes in batches of at most `batch_size` bytes, as fast as they go.
 pub(crate) fn produce(site: &TestSite, bootstrap: &str, topic: &str, records: usize, batch_size: usize, more: &[&str]) {
-    let (records, size) = (records.to_string(), RECORD_SIZE.to_string());
+    produce_sized(site, bootstrap, topic, (records, RECORD_SIZE), batch_size, more);
+}
+
+/// The same with so many records of so many bytes.
+pub(crate) fn produce_sized(
+    site: &TestSite,
+    bootstrap: &str,
+    topic: &str,
+    (records, size): (usize, usize),
+    batch_size: usize,
+    more: &[&str],
+) {
+    let (records, size) = (records.to_string(), size.to_string());
     let (server, batch_size) = (format!("bootstrap.servers={bootstrap}"), format!("batch.size={batch_size}"));
     run(
         site,

@@ -6,7 +6,7 @@ mod page;
 use serde::Serialize;
 
 pub use foreign::{Usage, foreign_share};
-pub use page::{into_page, to_markdown};
+pub use page::{grouped, into_page, rows_into_page, to_markdown};
 
 /// What the machine itself can do, in gigabytes per second of one processor.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
@@ -38,7 +38,7 @@ pub enum Better {
 #[derive(Clone, Debug, PartialEq)]
 pub struct Figure {
     /// What it is, with its unit.
-    pub name: &'static str,
+    pub name: String,
     /// Which values are good.
     pub better: Better,
     /// The value.
@@ -49,12 +49,12 @@ pub struct Figure {
 
 impl Figure {
     /// More of it is better.
-    pub fn more(name: &'static str, value: f64) -> Figure {
-        Figure { name, better: Better::More, value, bounded_by: &[] }
+    pub fn more(name: impl Into<String>, value: f64) -> Figure {
+        Figure { name: name.into(), better: Better::More, value, bounded_by: &[] }
     }
 
     /// Less of it is better.
-    pub fn less(name: &'static str, value: f64) -> Figure {
+    pub fn less(name: impl Into<String>, value: f64) -> Figure {
         Figure { better: Better::Less, ..Figure::more(name, value) }
     }
 
@@ -91,8 +91,8 @@ impl Spread {
 pub struct Round {
     /// On Kedge.
     pub kedge: Vec<Figure>,
-    /// The same figures, in the same order, on Apache Kafka.
-    pub apache: Vec<Figure>,
+    /// The same figures, in the same order, on Apache Kafka, if it was measured.
+    pub apache: Option<Vec<Figure>>,
 }
 
 /// One figure over all rounds.
@@ -101,17 +101,17 @@ pub struct Line {
     /// The case that measured it.
     pub case: &'static str,
     /// What it is, with its unit.
-    pub figure: &'static str,
+    pub figure: String,
     /// Which values are good.
     pub better: Better,
     /// Kedge and Apache Kafka in each round.
-    pub rounds: Vec<[f64; 2]>,
+    pub rounds: Vec<(f64, Option<f64>)>,
     /// Kedge over the rounds.
     pub kedge: Spread,
-    /// Apache Kafka over the rounds.
-    pub apache: Spread,
+    /// Apache Kafka over the rounds, if it was measured.
+    pub apache: Option<Spread>,
     /// How many times as good Kedge is, taken within each round.
-    pub ratio: Spread,
+    pub ratio: Option<Spread>,
     /// Kedge's share of what the machine allows, if the figure has such a bound.
     pub share_of_limit: Option<f64>,
 }
@@ -120,18 +120,19 @@ pub struct Line {
 pub fn lines(case: &'static str, rounds: &[Round], limits: &[(Limit, Spread)]) -> Vec<Line> {
     let Some(first) = rounds.first() else { return Vec::new() };
     let line = |index: usize| {
-        let Figure { name, better, bounded_by, .. } = first.kedge[index];
-        let pairs: Vec<[f64; 2]> =
-            rounds.iter().map(|round| [round.kedge[index].value, round.apache[index].value]).collect();
+        let Figure { ref name, better, bounded_by, .. } = first.kedge[index];
+        let pair = |round: &Round| (round.kedge[index].value, round.apache.as_ref().map(|it| it[index].value));
+        let pairs: Vec<(f64, Option<f64>)> = rounds.iter().map(pair).collect();
+        let both: Option<Vec<[f64; 2]>> = pairs.iter().map(|(kedge, apache)| Some([*kedge, (*apache)?])).collect();
         let ratio = |[kedge, apache]: &[f64; 2]| if better == Better::More { kedge / apache } else { apache / kedge };
-        let kedge = Spread::of(pairs.iter().map(|pair| pair[0]));
+        let kedge = Spread::of(pairs.iter().map(|pair| pair.0));
         Line {
             case,
-            figure: name,
+            figure: name.clone(),
             better,
             kedge,
-            apache: Spread::of(pairs.iter().map(|pair| pair[1])),
-            ratio: Spread::of(pairs.iter().map(ratio)),
+            apache: both.as_ref().map(|both| Spread::of(both.iter().map(|pair| pair[1]))),
+            ratio: both.as_ref().map(|both| Spread::of(both.iter().map(ratio))),
             share_of_limit: megabytes_possible(bounded_by, limits).map(|possible| kedge.median / possible),
             rounds: pairs,
         }
@@ -153,6 +154,8 @@ pub struct Outcome {
     pub machine: String,
     /// What was compared.
     pub versions: [String; 2],
+    /// How much of the work of each case was done, in percent.
+    pub size_percent: u16,
     /// Rounds thrown away because others used the machine.
     pub thrown_away: usize,
     /// The share of the machine that others may have had in a round that counts, in percent.
@@ -173,7 +176,7 @@ mod tests {
                 let rate = Figure::more("MB per second of a processor", rate);
                 vec![rate.bounded_by(&[Limit::Checksum, Limit::Write]), Figure::less("p99, ms", wait)]
             };
-            Round { kedge: figures(kedge), apache: figures(apache) }
+            Round { kedge: figures(kedge), apache: Some(figures(apache)) }
         };
         let rounds = [
             round([1200.0, 1.0], [200.0, 8.0]),
@@ -184,6 +187,7 @@ mod tests {
         Outcome {
             machine: "2 × AMD EPYC, 24 GiB, Linux 6.18".to_owned(),
             versions: ["Kedge 0.1.0".to_owned(), "Apache Kafka 3.9.2".to_owned()],
+            size_percent: 100,
             thrown_away: 1,
             foreign_percent: 5.0,
             lines: lines("produce", &rounds, &limits),
@@ -194,8 +198,8 @@ mod tests {
     #[test]
     fn ratios_are_taken_within_a_round_and_in_kedges_favour() {
         let lines = outcome().lines;
-        assert_eq!(lines[0].ratio, Spread { median: 5.0, lowest: 4.0, highest: 6.0 });
-        assert_eq!(lines[1].ratio, Spread { median: 8.0, lowest: 4.0, highest: 8.0 });
+        assert_eq!(lines[0].ratio, Some(Spread { median: 5.0, lowest: 4.0, highest: 6.0 }));
+        assert_eq!(lines[1].ratio, Some(Spread { median: 8.0, lowest: 4.0, highest: 8.0 }));
     }
 
     #[test]

@@ -1,6 +1,6 @@
 //! What it costs to tell a client of all topics that it may see, where each topic has an ACL.
 
-use kedge_compat_tests::benchmark::Figure;
+use kedge_compat_tests::benchmark::{Figure, grouped};
 use kedge_metadata_state::acl::{Operation, PatternType, Permission, ResourceType};
 use kedge_protocol::messages::{CreateAclsRequest, MetadataRequest, create_acls_request::AclCreation};
 use kedge_real_parts::{KafkaConfig, eventually};
@@ -8,7 +8,7 @@ use kedge_real_parts::{KafkaConfig, eventually};
 use super::{Case, Measure, Subject, Turn};
 use crate::{
     common::{SOON, wire},
-    nodes::Topics,
+    partitions::Topics,
 };
 
 pub(crate) const CASE: Case = Case { name: "acls", rounds: 4, measure: Measure::Warm(begin) };
@@ -52,7 +52,8 @@ fn begin(subject: Subject) -> Turn {
     let mut turn = move || {
         let requests = subject.part_of(REQUESTS);
         let seconds = node.cpu_seconds(|bootstrap| (0..requests).for_each(|_| sees_half(bootstrap).unwrap()));
-        let name = "Metadata of 10,000 topics under 10,000 ACLs, ms of the broker's CPU";
+        let count = grouped(subject.part_of(TOPICS));
+        let name = format!("Metadata of {count} topics under {count} ACLs, ms of the broker's CPU");
         vec![Figure::less(name, seconds * 1000.0 / requests as f64)]
     };
     turn();

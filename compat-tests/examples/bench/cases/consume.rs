@@ -4,7 +4,7 @@ use kedge_compat_tests::benchmark::{Figure, Limit};
 
 use super::{Case, Measure, Subject, Turn};
 use crate::{
-    nodes::Topics,
+    partitions::Topics,
     tools::{RECORD_SIZE, consume, produce},
 };
 

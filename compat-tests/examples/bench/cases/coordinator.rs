@@ -3,23 +3,20 @@
 use std::time::Instant;
 
 use kedge_compat_tests::benchmark::Figure;
-use kedge_protocol::messages::{
-    DescribeQuorumRequest, FindCoordinatorRequest, InitProducerIdRequest,
-    describe_quorum_request::{PartitionData, TopicData},
-};
+use kedge_protocol::messages::{FindCoordinatorRequest, InitProducerIdRequest};
 use kedge_real_parts::eventually;
 
 use super::{Case, Measure, Subject, transactions::three_nodes};
 use crate::{
     common::{SOON, topics::all_in_sync, wire},
-    nodes::Node,
+    nodes::{Node, quorum_leader},
 };
 
 pub(crate) const CASE: Case = Case { name: "coordinator", rounds: 2, measure: Measure::Anew(measure) };
 
 fn measure(subject: &Subject) -> Vec<Figure> {
     let mut nodes = three_nodes(subject);
-    let controller_id = active_controller(&nodes[0].bootstrap());
+    let controller_id = quorum_leader(&nodes[0].bootstrap());
     let mut served = (0..100).map(|number| format!("id-{number}")).map(|id| (coordinator_of(&id, &nodes), id));
     let (coordinator_id, id) = served.find(|(node_id, _)| *node_id != controller_id).unwrap();
     all_in_sync(&nodes[0].bootstrap());
@@ -43,10 +40,4 @@ fn coordinator_of(id: &str, nodes: &[Node]) -> i32 {
         if answer.error_code == 0 { Ok(found.node_id) } else { Err(format!("{answer:?}")) }
     };
     eventually(SOON, "the id is served", ask).unwrap()
-}
-
-fn active_controller(address: &str) -> i32 {
-    let topic = TopicData { topic_name: "__cluster_metadata".to_owned(), partitions: vec![PartitionData::default()] };
-    let answer = wire::call(address, 1, &DescribeQuorumRequest { topics: vec![topic] }, SOON).unwrap();
-    answer.topics[0].partitions[0].leader_id
 }

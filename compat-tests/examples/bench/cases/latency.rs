@@ -1,4 +1,6 @@
-//! How long a producer waits for acks=all of three nodes, at a low rate.
+//! How long a producer waits for acks=all of three nodes, at a low rate, and what a record costs them.
+
+use std::time::{Duration, Instant};
 
 use kedge_compat_tests::benchmark::Figure;
 use kedge_real_parts::Properties;
@@ -6,41 +8,67 @@ use kedge_real_parts::Properties;
 use super::{Case, Measure, Subject, Turn};
 use crate::{
     common::{SOON, combined_configs, topics::wait_for_full_isr},
-    nodes::Topics,
-    tools::{latencies_ms, latency_program},
+    connection::Connection,
+    nodes::cpu_seconds_of_each,
+    partitions::{PRODUCE_VERSION, Producer, Topics, all_written, leaders, poll},
 };
 
 pub(crate) const CASE: Case = Case { name: "latency", rounds: 3, measure: Measure::Warm(begin) };
 
-const RECORDS_PER_SECOND: usize = 250;
-/// Those that count.
-const RECORDS: usize = 2_000;
-/// Those before them: the client is new in each turn.
-const WARM_UP: usize = 500;
+const PARTITIONS: u32 = 3;
+const RECORDS_PER_SECOND: u32 = 300;
+const RECORDS: usize = 6_000;
 /// Before the first turn, at a rate that keeps the brokers busy.
-const BROKER_WARM_UP: (usize, usize) = (1_000, 10_000);
+const WARM_UP: (u32, usize) = (1_000, 10_000);
 
 fn begin(subject: Subject) -> Turn {
     let configs = combined_configs(&subject.site, &Properties::new().with("min.insync.replicas", 2));
-    let nodes = subject.system.start(&subject.site, configs);
+    let mut nodes = subject.system.start(&subject.site, configs);
     let bootstrap = nodes[0].bootstrap();
-    let topics = Topics::new(1, 3);
+    let topics = Topics::new(1, PARTITIONS as i32);
     topics.create(&bootstrap, 3);
     wait_for_full_isr(&bootstrap, &topics.names[0], SOON);
-    let program = latency_program(&subject.site);
-    // The nodes run as long as this is there.
-    let run = move |rate: usize, warm_up: usize, records: usize| {
-        let [rate, warm_up, records] = [rate, warm_up, records].map(|number| number.to_string());
-        let args = [&nodes[0].bootstrap(), &topics.names[0], &rate, &warm_up, &records];
-        latencies_ms(program.spawn("latency", args).unwrap())
-    };
-    let (rate, records) = BROKER_WARM_UP;
-    run(rate, subject.part_of(records), 1);
+    topics.wait_until_usable(&bootstrap);
+    let (rate, records) = WARM_UP;
+    produce(&bootstrap, &topics, rate, subject.part_of(records));
     Box::new(move || {
-        let milliseconds = run(RECORDS_PER_SECOND, WARM_UP, subject.part_of(RECORDS));
+        let mut waits = Vec::new();
+        let work = || waits = produce(&bootstrap, &topics, RECORDS_PER_SECOND, subject.part_of(RECORDS));
+        let seconds: f64 = cpu_seconds_of_each(&mut nodes, work).iter().sum();
+        waits.sort();
+        let ms = |thousandths: usize| waits[(waits.len() - 1) * thousandths / 1000].as_secs_f64() * 1000.0;
         vec![
-            Figure::less("acks=all of three nodes, 250 records/s: p50, ms", milliseconds[0]),
-            Figure::less("the same: p99, ms", milliseconds[1]),
+            Figure::less("acks=all of three nodes, 300 records/s: p50, ms", ms(500)),
+            Figure::less("the same: p99, ms", ms(990)),
+            Figure::less("the same: p99.9, ms", ms(999)),
+            Figure::less("the same: the slowest, ms", ms(1000)),
+            Figure::less("CPU of all three nodes per record, ms", seconds * 1000.0 / waits.len() as f64),
         ]
+    })
+}
+
+/// Writes to the partitions in turn, each on a connection of its own. A record's wait runs from the moment at which it was due, so
+/// one that waits behind others counts whole.
+fn produce(bootstrap: &str, topics: &Topics, rate: u32, records: usize) -> Vec<Duration> {
+    let topic = &topics.names[0];
+    let mut writers = Vec::new();
+    for (leader, led) in poll("leaders", || leaders(bootstrap, &topics.names)) {
+        writers.extend(led[topic].iter().map(|index| (*index, Connection::open(&leader), Producer::new(bootstrap))));
+    }
+    let began = Instant::now();
+    let write = |(index, mut connection, mut producer): (i32, Connection, Producer)| {
+        let waits = (index as u32..records as u32).step_by(PARTITIONS as usize).map(|number| {
+            let due = began + Duration::from_secs(number.into()) / rate;
+            let request = producer.request(topic, &[index]);
+            producer.sequence += 1;
+            std::thread::sleep(due.saturating_duration_since(Instant::now()));
+            all_written(&connection.call(PRODUCE_VERSION, &request)).unwrap();
+            due.elapsed()
+        });
+        waits.collect::<Vec<_>>()
+    };
+    std::thread::scope(|scope| {
+        let threads: Vec<_> = writers.into_iter().map(|writer| scope.spawn(move || write(writer))).collect();
+        threads.into_iter().flat_map(|thread| thread.join().unwrap()).collect()
     })
 }

@@ -39,7 +39,7 @@ fn begin(subject: Subject) -> Turn {
             let clients = (0..CLIENTS).map(|_| log_in(address.clone(), properties.clone(), times));
             let seconds =
                 node.cpu_seconds(|_| drop(runtime.block_on(async { JoinSet::from_iter(clients).join_all().await })));
-            Figure::more(name, (CLIENTS * times) as f64 / seconds)
+            Figure::more(*name, (CLIENTS * times) as f64 / seconds)
         });
         figures.collect::<Vec<_>>()
     };

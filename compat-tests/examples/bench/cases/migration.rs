@@ -3,7 +3,7 @@
 
 use std::time::{Duration, Instant, SystemTime};
 
-use kedge_compat_tests::benchmark::Figure;
+use kedge_compat_tests::benchmark::{Figure, grouped};
 use kedge_real_parts::{KafkaConfig, KafkaNode, Properties, TestSite, ZooKeeperEnsemble, ZooKeeperVersion};
 
 use super::{Case, Measure, Subject};
@@ -15,7 +15,8 @@ use crate::{
         migration::Move,
         topics::wait_for_full_isr,
     },
-    nodes::{System, Topics, wait_for_controller},
+    nodes::{System, wait_for_controller},
+    partitions::Topics,
 };
 
 pub(crate) const CASE: Case = Case { name: "move", rounds: 2, measure: Measure::Anew(measure) };
@@ -59,8 +60,9 @@ fn under_load(site: &TestSite, bootstrap: &str, topics: &Topics, forward: impl F
     load.wait_for_more(STEADY_RECORDS, SOON);
     let slowest_ms = load.slowest_ms_since(since.as_millis() as u64);
     load.stop_producers(SOON);
+    let words = grouped(topics.n_partitions());
     vec![
-        Figure::less("300 partitions of three brokers, from ZooKeeper to a quorum, s", seconds),
+        Figure::less(format!("{words} partitions of three brokers, from ZooKeeper to a quorum, s"), seconds),
         Figure::less("a producer's longest wait for acks=all meanwhile, ms", slowest_ms as f64),
     ]
 }

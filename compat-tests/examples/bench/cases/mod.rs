@@ -1,8 +1,13 @@
 //! The cases, a file each. A new one gives a name and a function that measures one system; it stands in [`ALL`].
 
 mod acls;
+mod connections;
 mod consume;
+mod controller;
 mod coordinator;
+mod failover;
+mod large;
+mod large_move;
 mod latency;
 mod log_ins;
 mod migration;
@@ -25,19 +30,24 @@ pub(crate) const ALL: &[Case] = &[
     consume::CASE,
     old_consumer::CASE,
     latency::CASE,
+    connections::CASE,
     transactions::CASE,
     coordinator::CASE,
     streams::CASE,
     topics::CASE,
     restart::CASE,
+    large::CASE,
+    failover::CASE,
+    controller::CASE,
     reassign::CASE,
     migration::CASE,
+    large_move::CASE,
     tls::CASE,
     log_ins::CASE,
     acls::CASE,
 ];
 
-/// Something that both systems are measured at.
+/// Something that is measured.
 pub(crate) struct Case {
     /// For `--case`, and in the table.
     pub(crate) name: &'static str,
@@ -51,6 +61,8 @@ pub(crate) struct Case {
 pub(crate) enum Measure {
     /// From nothing in each round.
     Anew(fn(&Subject) -> Vec<Figure>),
+    /// The same, and only Kedge: for what Apache Kafka cannot do on such a machine.
+    Alone(fn(&Subject) -> Vec<Figure>),
     /// Made ready once; the other one idles while this one is measured. For what Java does well only after a while.
     Warm(fn(Subject) -> Turn),
 }

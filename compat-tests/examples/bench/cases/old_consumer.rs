@@ -13,7 +13,7 @@ use kedge_protocol::{
 use super::{Case, Measure, Subject, Turn};
 use crate::{
     common::{SOON, wire},
-    nodes::Topics,
+    partitions::Topics,
     tools::{RECORD_SIZE, produce},
 };
 

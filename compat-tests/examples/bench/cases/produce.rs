@@ -4,18 +4,22 @@ use kedge_compat_tests::benchmark::{Figure, Limit};
 
 use super::{Case, Measure, Subject, Turn};
 use crate::{
-    nodes::Topics,
-    tools::{RECORD_SIZE, produce},
+    partitions::Topics,
+    tools::{RECORD_SIZE, produce, produce_sized},
 };
 
 pub(crate) const CASE: Case = Case { name: "produce", rounds: 4, measure: Measure::Warm(begin) };
 
-const RECORDS: usize = 500_000;
 const WARM_UP: usize = 1_500_000;
 /// The client's default, and what is set where throughput counts.
-const BATCH_SIZES: [(usize, &str); 2] = [
-    (16 << 10, "MB taken in per CPU-second of the broker, batches of 16 KiB"),
-    (256 << 10, "MB taken in per CPU-second of the broker, batches of 256 KiB"),
+const SMALL_BATCH: usize = 16 << 10;
+const LARGE_BATCH: usize = 256 << 10;
+/// So many records of so many bytes, in batches of at most that size.
+const LOADS: [(usize, usize, usize, &str); 4] = [
+    (500_000, RECORD_SIZE, SMALL_BATCH, "batches of 16 KiB"),
+    (500_000, RECORD_SIZE, LARGE_BATCH, "batches of 256 KiB"),
+    (2_000_000, 100, SMALL_BATCH, "records of 100 B in batches of 16 KiB"),
+    (500, 1_000_000, SMALL_BATCH, "records of 1 MB"),
 ];
 const WORK: &[Limit] = &[Limit::Receive, Limit::Checksum, Limit::Write];
 
@@ -23,14 +27,15 @@ fn begin(subject: Subject) -> Turn {
     let mut node = subject.system.start_one(&subject.site);
     let topics = Topics::new(1, 4);
     topics.seconds_to_create(&node.bootstrap());
-    let records = subject.part_of(RECORDS);
-    produce(&subject.site, &node.bootstrap(), &topics.names[0], subject.part_of(WARM_UP), BATCH_SIZES[0].0, &[]);
+    produce(&subject.site, &node.bootstrap(), &topics.names[0], subject.part_of(WARM_UP), SMALL_BATCH, &[]);
     Box::new(move || {
-        let figures = BATCH_SIZES.map(|(batch_size, name)| {
+        let figures = LOADS.map(|(records, size, batch_size, words)| {
+            let records = subject.part_of(records);
             let seconds = node.cpu_seconds(|bootstrap| {
-                produce(&subject.site, bootstrap, &topics.names[0], records, batch_size, &[]);
+                produce_sized(&subject.site, bootstrap, &topics.names[0], (records, size), batch_size, &[]);
             });
-            Figure::more(name, (records * RECORD_SIZE) as f64 / 1e6 / seconds).bounded_by(WORK)
+            let name = format!("MB taken in per CPU-second of the broker, {words}");
+            Figure::more(name, (records * size) as f64 / 1e6 / seconds).bounded_by(WORK)
         });
         figures.into()
     })

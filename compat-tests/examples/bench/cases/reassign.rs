@@ -3,7 +3,7 @@
 
 use std::time::{Duration, Instant};
 
-use kedge_compat_tests::benchmark::Figure;
+use kedge_compat_tests::benchmark::{Figure, grouped};
 use kedge_protocol::messages::{
     CreateTopicsRequest,
     create_topics_request::{CreatableReplicaAssignment, CreatableTopic},
@@ -14,7 +14,7 @@ use serde_json::json;
 use super::{Case, Measure, Subject, Turn};
 use crate::{
     common::{SOON, combined_configs, topics::wait_for_full_isr, wire},
-    nodes::Topics,
+    partitions::Topics,
     tools::{RECORD_SIZE, latencies_ms, latency_program, produce},
 };
 
@@ -55,7 +55,10 @@ fn begin(subject: Subject) -> Turn {
         let (seconds, sent) = (began.elapsed().as_secs_f64(), loopback_bytes() - sent);
         let meanwhile = latencies_ms(producer)[1];
         vec![
-            Figure::less("400 MB in four partitions move to another broker, s", seconds),
+            Figure::less(
+                format!("{} MB in four partitions move to another broker, s", grouped(records / 1000)),
+                seconds,
+            ),
             Figure::less("bytes over the network for each byte moved", sent as f64 / (records * RECORD_SIZE) as f64),
             Figure::less("p99 of another producer meanwhile, as a multiple of the steady one", meanwhile / steady),
         ]

@@ -1,42 +1,44 @@
-//! How long a broker on a quorum takes to make many partitions, and how long it is away when it starts with them: until every
-//! partition answers.
+//! One node on its own quorum with many partitions: what it takes to make them, to write to each and to keep them, and how long it
+//! is away when it stops and starts.
 
-use std::time::Instant;
-
-use kedge_compat_tests::benchmark::Figure;
+use kedge_compat_tests::benchmark::{Figure, grouped};
 
 use super::{Case, Measure, Subject};
 use crate::{
-    common::SOON,
-    nodes::{Node, Topics},
-    tools::produce,
+    nodes::{Node, idle_percents},
+    partitions::{Producer, Topics, seconds},
 };
 
 pub(crate) const CASE: Case = Case { name: "restart", rounds: 2, measure: Measure::Anew(measure) };
 
-const PARTITIONS: usize = 2_000;
-/// Some batches for each partition.
-const RECORDS: usize = 200_000;
+const PARTITIONS: usize = 10_000;
 
 fn measure(subject: &Subject) -> Vec<Figure> {
     let mut node = subject.system.start_one(&subject.site);
-    let topics = Topics::new(1, subject.part_of(PARTITIONS) as i32);
-    let created = topics.seconds_to_create(&node.bootstrap());
-    produce(&subject.site, &node.bootstrap(), &topics.names[0], subject.part_of(RECORDS), 16 << 10, &[]);
-    node.process().terminate_and_wait(SOON).unwrap();
-    let stopped = seconds_until_usable(&mut node, &topics);
+    let bootstrap = node.bootstrap();
+    let topics = Topics::with_partitions(subject.part_of(PARTITIONS));
+    let start = |node: &mut Node| {
+        seconds(|| {
+            node.spawn_again(&subject.site);
+            topics.wait_until_usable(&bootstrap);
+        })
+    };
+    let created = topics.seconds_to_create(&bootstrap);
+    let mut producer = Producer::new(&bootstrap);
+    let written = seconds(|| topics.write_to_each(&bootstrap, &mut producer));
+    let idle = idle_percents(std::slice::from_mut(&mut node))[0];
+    let stopped = seconds(|| node.stop());
+    let after_stop = start(&mut node);
+    topics.write_to_each(&bootstrap, &mut producer);
     node.process().kill_hard();
-    let killed = seconds_until_usable(&mut node, &topics);
+    let after_kill = start(&mut node);
+    let (count, words) = (topics.n_partitions() as f64, grouped(topics.n_partitions()));
     vec![
-        Figure::more("partitions created and usable per second, on a quorum", topics.n_partitions() as f64 / created),
-        Figure::less("start with 2,000 partitions after a clean stop, s", stopped),
-        Figure::less("the same after kill -9, s", killed),
+        Figure::more(format!("{words} partitions on one node: created and usable per second"), count / created),
+        Figure::less("the first record into each, ms per partition", written * 1000.0 / count),
+        Figure::less("idle, % of a core", idle),
+        Figure::less("clean stop, s", stopped),
+        Figure::less("start after a clean stop, s", after_stop),
+        Figure::less("start after kill -9, s", after_kill),
     ]
-}
-
-fn seconds_until_usable(node: &mut Node, topics: &Topics) -> f64 {
-    let began = Instant::now();
-    node.start_again();
-    topics.wait_until_usable(&node.bootstrap());
-    began.elapsed().as_secs_f64()
 }

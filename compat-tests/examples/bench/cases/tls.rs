@@ -4,7 +4,7 @@ use kedge_compat_tests::benchmark::Figure;
 
 use super::{Case, Measure, Subject, Turn};
 use crate::{
-    nodes::Topics,
+    partitions::Topics,
     secured::Secured,
     tools::{RECORD_SIZE, consume, produce},
 };

@@ -4,7 +4,7 @@ use kedge_compat_tests::benchmark::Figure;
 use kedge_real_parts::{KafkaConfig, ZooKeeperEnsemble, ZooKeeperVersion};
 
 use super::{Case, Measure, Subject};
-use crate::nodes::Topics;
+use crate::partitions::Topics;
 
 pub(crate) const CASE: Case = Case { name: "topics", rounds: 3, measure: Measure::Anew(measure) };
 

@@ -8,7 +8,8 @@ use kedge_real_parts::{ClassPath, JavaProgram, Properties};
 use super::{Case, Measure, Subject, Turn};
 use crate::{
     common::{SOON, combined_configs, topics::wait_for_full_isr},
-    nodes::{Node, Topics},
+    nodes::Node,
+    partitions::Topics,
 };
 
 pub(crate) const CASE: Case = Case { name: "transactions", rounds: 3, measure: Measure::Warm(begin) };

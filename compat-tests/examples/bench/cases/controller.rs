@@ -1,0 +1,48 @@
+//! How long nothing is decided when the active controller is killed.
+
+use std::time::Duration;
+
+use kedge_compat_tests::benchmark::Figure;
+use kedge_protocol::{
+    ErrorCode,
+    messages::{CreateTopicsRequest, create_topics_request::CreatableTopic},
+};
+
+use super::{Case, Measure, Subject};
+use crate::{
+    common::wire,
+    partitions::{CREATE_TOPICS_VERSION, Topics, poll, seconds},
+    trio::{Store, Trio},
+};
+
+pub(crate) const CASE: Case = Case { name: "controller", rounds: 3, measure: Measure::Anew(measure) };
+
+/// A request that was passed on to the dead controller is not waited for.
+const ANSWER_PATIENCE: Duration = Duration::from_millis(100);
+
+fn measure(subject: &Subject) -> Vec<Figure> {
+    Store::BOTH.map(|store| measure_on(subject, store)).into()
+}
+
+fn measure_on(subject: &Subject, store: Store) -> Figure {
+    let mut trio = Trio::start(subject, store);
+    let controller_id = trio.controller_id();
+    let (controller, topics) = (trio.node(controller_id).bootstrap(), Topics::new(1, 3));
+    topics.create(&controller, 3);
+    topics.wait_until_usable(&controller);
+    let survivors = Trio::others(controller_id).map(|node_id| trio.node(node_id).bootstrap());
+    let away = seconds(|| {
+        trio.node(controller_id).process().kill_hard();
+        poll("the next topic", || create_next(&survivors[0]).or_else(|_| create_next(&survivors[1])));
+    });
+    Figure::less(format!("{store}: from kill -9 of the active controller until the next topic is created, s"), away)
+}
+
+fn create_next(node: &str) -> Result<(), String> {
+    let topic =
+        CreatableTopic { name: "next".to_owned(), num_partitions: 1, replication_factor: 1, ..Default::default() };
+    let request = CreateTopicsRequest { topics: vec![topic], timeout_ms: 1_000, ..Default::default() };
+    let answer = wire::call(node, CREATE_TOPICS_VERSION, &request, ANSWER_PATIENCE)?;
+    let is_there = [ErrorCode::NONE, ErrorCode::TOPIC_ALREADY_EXISTS].contains(&ErrorCode(answer.topics[0].error_code));
+    if is_there { Ok(()) } else { Err(format!("{answer:?}")) }
+}

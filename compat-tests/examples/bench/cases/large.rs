@@ -1,0 +1,45 @@
+//! Three nodes with more partitions than Apache Kafka has descriptors for.
+
+use kedge_compat_tests::benchmark::{Figure, grouped};
+use kedge_real_parts::Properties;
+
+use super::{Case, Measure, Subject};
+use crate::{
+    common::combined_configs,
+    nodes::{Node, idle_percents},
+    partitions::{Producer, Topics, seconds},
+};
+
+pub(crate) const CASE: Case = Case { name: "large", rounds: 1, measure: Measure::Alone(measure) };
+
+const PARTITIONS: usize = 100_000;
+
+fn measure(subject: &Subject) -> Vec<Figure> {
+    let mut nodes = subject.system.start(&subject.site, combined_configs(&subject.site, &Properties::new()));
+    let bootstrap = nodes[0].bootstrap();
+    let topics = Topics::with_partitions(subject.part_of(PARTITIONS));
+    let created = topics.seconds_to_create(&bootstrap);
+    topics.write_to_each(&bootstrap, &mut Producer::new(&bootstrap));
+    let idle = idle_percents(&mut nodes).into_iter().fold(0.0, f64::max);
+    let before = largest_megabytes(&mut nodes);
+    for node in &mut nodes {
+        node.process().kill_hard();
+    }
+    let started = seconds(|| {
+        for node in &mut nodes {
+            node.spawn_again(&subject.site);
+        }
+        topics.wait_until_usable(&bootstrap);
+    });
+    let words = grouped(topics.n_partitions());
+    vec![
+        Figure::less(format!("{words} partitions on three nodes: created and usable, s"), created),
+        Figure::less("start after kill -9 of all three, s", started),
+        Figure::less("resident memory of the largest node, MB", before.max(largest_megabytes(&mut nodes))),
+        Figure::less("the busiest node when idle, % of a core", idle),
+    ]
+}
+
+fn largest_megabytes(nodes: &mut [Node]) -> f64 {
+    nodes.iter_mut().map(|node| node.process().resident_bytes().unwrap() as f64 / 1e6).fold(0.0, f64::max)
+}

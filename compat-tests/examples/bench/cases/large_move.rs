@@ -1,0 +1,141 @@
+//! The move of many partitions from ZooKeeper to a quorum and back, under load: how long it takes, how long metadata cannot be
+//! changed, and the worst that it does to a producer.
+
+use std::{
+    sync::mpsc::{self, Receiver, TryRecvError},
+    time::{Duration, Instant},
+};
+
+use kedge_compat_tests::benchmark::{Figure, grouped};
+use kedge_protocol::messages::{
+    IncrementalAlterConfigsRequest,
+    incremental_alter_configs_request::{AlterConfigsResource, AlterableConfig},
+};
+use kedge_real_parts::Properties;
+
+use super::{Case, Measure, Subject};
+use crate::{
+    common::{
+        Kedge,
+        cluster::Shape,
+        load::{Library, Load},
+        migration::Move,
+        node_calls::{self, ASK_PATIENCE},
+        wire,
+    },
+    nodes::wait_for_controller,
+    partitions::{PATIENCE, Producer, Topics, now_ms, poll, seconds},
+};
+
+pub(crate) const CASE: Case = Case { name: "large-move", rounds: 1, measure: Measure::Alone(measure) };
+
+const SHAPE: Shape = Shape { n_zookeeper_servers: 1, n_controllers: 3, n_brokers: 3 };
+/// More than these have one replica each.
+const PARTITIONS: usize = 10_000;
+const RECORDS_PER_SECOND: u32 = 200;
+/// Before the move, and after each way.
+const WARM_UP: usize = 1_000;
+const STEADY_RECORDS: usize = 400;
+/// Between two changes of a config.
+const PAUSE: Duration = Duration::from_millis(20);
+const INCREMENTAL_ALTER_CONFIGS_VERSION: i16 = 1;
+const TOPIC_RESOURCE: i8 = 2;
+
+/// An order, the state that it leads to, and whom brokers follow there.
+type Way = (&'static str, &'static str, &'static str);
+const THERE: Way = ("start", "dual", "kraft");
+const BACK: Way = ("rollback", "prepared", "zookeeper");
+
+fn measure(subject: &Subject) -> Vec<Figure> {
+    // Kafka's own values, where the clusters of tests have others.
+    let defaults = Properties::new()
+        .with("zookeeper.session.timeout.ms", 18_000)
+        .with("broker.session.timeout.ms", 9_000)
+        .with("leader.imbalance.check.interval.seconds", 300)
+        .with("leader.imbalance.per.broker.percentage", 10);
+    let moving = Move::prepare(&subject.site, SHAPE, &defaults);
+    let controller = wait_for_controller(&moving.cluster.brokers[0].bootstrap(), SHAPE.n_brokers);
+    let (topics, loaded) = (Topics::with_partitions(subject.part_of(PARTITIONS)), Topics::named("load", 1, 6));
+    let is_replicated = topics.n_partitions() <= PARTITIONS;
+    loaded.create(&controller, 3);
+    topics.create(&controller, if is_replicated { 3 } else { 1 });
+    topics.wait_until_usable(&controller);
+    if is_replicated {
+        // Followers that have a record of each partition are done with making it.
+        topics.write_to_each(&controller, &mut Producer::new(&controller));
+    }
+    let mut load = Load::new(&subject.site, &moving.cluster.bootstrap(), &loaded.names);
+    load.add_producer(Library::Java, RECORDS_PER_SECOND);
+    load.wait_for_more(WARM_UP, PATIENCE);
+    wait_for_end_of(&moving, BACK);
+
+    let names = [
+        format!("{} partitions of three brokers: from the order to `dual`, s", grouped(topics.n_partitions())),
+        "the whole rollback, s".to_owned(),
+    ];
+    let ways = [THERE, BACK].into_iter().zip(names);
+    let figures = ways.flat_map(|(way, name)| go(&moving, &mut load, &topics.names[0], way, name)).collect();
+    load.stop_producers(PATIENCE);
+    figures
+}
+
+fn go(moving: &Move, load: &mut Load, topic: &str, way: Way, name: String) -> [Figure; 3] {
+    let brokers: Vec<String> = moving.cluster.brokers.iter().map(Kedge::bootstrap).collect();
+    let since_ms = now_ms();
+    std::thread::scope(|scope| {
+        let (going, until) = mpsc::channel();
+        let watch = scope.spawn(move || longest_freeze(&brokers, topic, &until));
+        let took = seconds(|| {
+            moving.order(way.0);
+            wait_for_end_of(moving, way);
+        });
+        load.wait_for_more(STEADY_RECORDS, PATIENCE);
+        drop(going);
+        [
+            Figure::less(name, took),
+            Figure::less("metadata frozen meanwhile, s", watch.join().unwrap().as_secs_f64()),
+            Figure::less("the slowest record meanwhile, ms", load.slowest_ms_since(since_ms) as f64),
+        ]
+    })
+}
+
+fn wait_for_end_of(moving: &Move, (_, state, authority): Way) {
+    let controllers: Vec<String> = moving.cluster.controllers.iter().map(|it| it.address_of("CONTROLLER")).collect();
+    poll(state, || {
+        let (_, status) = node_calls::active_status(&controllers)?;
+        if status["state"] == state {
+            Ok(())
+        } else {
+            Err(format!("{} waits for {}", status["state"], status["waiting"]))
+        }
+    });
+    for broker in &moving.cluster.brokers {
+        poll(authority, || {
+            let described = node_calls::describe(&broker.bootstrap())?;
+            if described["authority"] == authority { Ok(()) } else { Err(described.to_string()) }
+        });
+    }
+}
+
+/// Changes a config of the topic again and again, until the sender is gone: the longest that one change took, with its retries.
+fn longest_freeze(brokers: &[String], topic: &str, until: &Receiver<()>) -> Duration {
+    let mut brokers = brokers.iter().cycle();
+    let mut longest = Duration::ZERO;
+    while until.try_recv() == Err(TryRecvError::Empty) {
+        let began = Instant::now();
+        poll("a change of a config", || change_config(brokers.next().expect("there are brokers"), topic));
+        longest = longest.max(began.elapsed());
+        std::thread::sleep(PAUSE);
+    }
+    longest
+}
+
+fn change_config(broker: &str, topic: &str) -> Result<(), String> {
+    let config =
+        AlterableConfig { name: "retention.ms".to_owned(), config_operation: 0, value: Some(now_ms().to_string()) };
+    let resource =
+        AlterConfigsResource { resource_type: TOPIC_RESOURCE, resource_name: topic.to_owned(), configs: vec![config] };
+    let request = IncrementalAlterConfigsRequest { resources: vec![resource], validate_only: false };
+    let answer = wire::call(broker, INCREMENTAL_ALTER_CONFIGS_VERSION, &request, ASK_PATIENCE)?;
+    if answer.responses[0].error_code == 0 { Ok(()) } else { Err(format!("{answer:?}")) }
+}

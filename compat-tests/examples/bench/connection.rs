@@ -1,0 +1,53 @@
+//! Requests on a connection that stays open.
+
+use std::{
+    io::{Read, Write},
+    net::TcpStream,
+};
+
+use kedge_protocol::{
+    Message, Request,
+    header::{self, RequestHeader},
+    wire::{Decoder, Encoder},
+};
+
+use crate::partitions::PATIENCE;
+
+/// A request as it is sent, with its length.
+pub(crate) fn frame<R: Request>(api_version: i16, request: &R) -> Vec<u8> {
+    let client_id = Some("bench".to_owned());
+    let header = RequestHeader { api_key: R::KEY, api_version, correlation_id: 0, client_id, addressee: None };
+    let mut out = Encoder::new();
+    header::encode_request_header(&header, &mut out).unwrap();
+    request.encode(api_version, &mut out).unwrap();
+    let bytes = out.into_bytes();
+    [&(bytes.len() as u32).to_be_bytes(), &bytes[..]].concat()
+}
+
+/// A client's, with one request at a time.
+pub(crate) struct Connection(TcpStream);
+
+impl Connection {
+    pub(crate) fn open(address: &str) -> Connection {
+        let stream = TcpStream::connect(address).unwrap();
+        stream.set_nodelay(true).unwrap();
+        stream.set_read_timeout(Some(PATIENCE)).unwrap();
+        Connection(stream)
+    }
+
+    /// Sends a [`frame`], and returns what stands behind the length of the response.
+    pub(crate) fn exchange(&mut self, frame: &[u8]) -> Vec<u8> {
+        self.0.write_all(frame).unwrap();
+        let mut length = [0; 4];
+        self.0.read_exact(&mut length).unwrap();
+        let mut response = vec![0; u32::from_be_bytes(length) as usize];
+        self.0.read_exact(&mut response).unwrap();
+        response
+    }
+
+    pub(crate) fn call<R: Request>(&mut self, api_version: i16, request: &R) -> R::Response {
+        let mut input = Decoder::new(self.exchange(&frame(api_version, request)).into());
+        header::decode_response_header(R::KEY, api_version, &mut input).unwrap();
+        R::Response::decode(api_version, &mut input).unwrap()
+    }
+}

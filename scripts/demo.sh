@@ -3,11 +3,18 @@
 # good, and ZooKeeper is stopped. With --spread: three brokers become five, two are drained, one is replaced. Writes a report (HTML
 # and JSON; KEDGE_REPORT names it without its ending). Exit code 0 only if nothing was lost, duplicated, moved, reordered or
 # different, no broker that was to stay restarted, and no client lost a connection that it should have kept.
+# With --partitions N the cluster that moves has N partitions, of three replicas each, and Kedge is the release build (or KEDGE_BIN).
 set -euo pipefail
-case "${1-}" in
-    "") example=demo ;;
-    --spread) example=spread ;;
-    *) echo "usage: scripts/demo.sh [--spread]" >&2; exit 64 ;;
+usage() { echo "usage: scripts/demo.sh [--spread | --partitions N]${1:+: $1}" >&2; exit 64; }
+example=demo
+partitions=
+case "$#:${1-}" in
+    0:) ;;
+    1:--spread) example=spread ;;
+    2:--partitions)
+        [[ $2 =~ ^[1-9][0-9]{0,8}$ ]] && [ "$2" -ge 5 ] || usage "N is a number, 5 or more"
+        partitions=$2 ;;
+    *) usage ;;
 esac
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
 source scripts/lib/setup.sh
@@ -15,4 +22,9 @@ kedge_setup
 echo "building kedge"
 # One command for both: two would compile what they share twice.
 cargo build --quiet --package kedge-server --package kedge-compat-tests --features kedge-compat-tests/real-parts --bin kedge --example "$example"
-"${CARGO_TARGET_DIR:-target}/debug/examples/$example"
+if [ -n "$partitions" ] && [ -z "${KEDGE_BIN-}" ]; then
+    cargo build --quiet --release --package kedge-server --bin kedge
+    KEDGE_BIN=$(realpath "${CARGO_TARGET_DIR:-target}/release/kedge")
+    export KEDGE_BIN
+fi
+"${CARGO_TARGET_DIR:-target}/debug/examples/$example" ${partitions:+--partitions "$partitions"}

@@ -5,9 +5,13 @@
 
 #[path = "../tests/common/mod.rs"]
 mod common;
+#[path = "bench/partitions.rs"]
+#[expect(dead_code, reason = "the benchmark uses the rest")]
+mod partitions;
 
 use std::{process::ExitCode, time::Instant};
 
+use clap::Parser;
 use common::{
     SOON,
     cluster::Shape,
@@ -20,16 +24,30 @@ use common::{
 };
 use kedge_compat_tests::report::Scenario;
 use kedge_real_parts::{Properties, TestSite};
+use partitions::{Producer, Topics, metadata, poll};
 
 const SHAPE: Shape = Shape { n_zookeeper_servers: 3, n_controllers: 3, n_brokers: 3 };
+/// Those under load.
 const TOPICS: usize = 200;
 const PARTITIONS_PER_TOPIC: usize = 5;
+/// Of each further topic.
+const PARTITIONS_PER_EXTRA_TOPIC: usize = 100;
+
+/// Moves a live cluster from ZooKeeper to a quorum, back, and there for good
+#[derive(Parser)]
+struct Arguments {
+    /// Partitions in all; at most 1,000 of them are under load
+    #[arg(long, value_name = "N", default_value_t = (TOPICS * PARTITIONS_PER_TOPIC) as u32, value_parser = clap::value_parser!(u32).range(PARTITIONS_PER_TOPIC as i64..))]
+    partitions: u32,
+}
 
 fn main() -> ExitCode {
+    let n_partitions = Arguments::parse().partitions as usize;
     let began = Instant::now();
     let say = move |what: &str| println!("{:>6.1} s  {what}", began.elapsed().as_secs_f32());
     let site = TestSite::new("demo").unwrap();
-    let (mut subject, topics) = prepare(&site, &say);
+    let (mut subject, topics) = prepare(&site, TOPICS.min(n_partitions / PARTITIONS_PER_TOPIC), &say);
+    let n_extra_topics = add_partitions(&subject, n_partitions - topics.len() * PARTITIONS_PER_TOPIC, &say);
     let bootstrap = subject.cluster.bootstrap();
     let load = shown::load(&site, &bootstrap, &topics, &say);
 
@@ -40,8 +58,8 @@ fn main() -> ExitCode {
         n_zookeeper_servers: SHAPE.n_zookeeper_servers,
         n_brokers: SHAPE.n_brokers,
         n_controllers: SHAPE.n_controllers,
-        n_topics: TOPICS,
-        n_partitions: TOPICS * PARTITIONS_PER_TOPIC,
+        n_topics: topics.len() + n_extra_topics,
+        n_partitions,
         replication_factor: SHAPE.n_brokers,
         records_per_second: RECORDS_PER_SECOND,
         n_loaded_topics: topics.len(),
@@ -51,15 +69,39 @@ fn main() -> ExitCode {
 }
 
 /// ZooKeeper, brokers, controllers and topics.
-fn prepare(site: &TestSite, say: &impl Fn(&str)) -> (Move, Vec<String>) {
+fn prepare(site: &TestSite, n_topics: usize, say: &impl Fn(&str)) -> (Move, Vec<String>) {
     let subject = Move::prepare(site, SHAPE, &Properties::new().with("min.insync.replicas", 2));
     say("three ZooKeeper servers, three Kedge brokers on them, three Kedge controllers beside them");
     let bootstrap = subject.cluster.bootstrap();
     let began = Instant::now();
-    let topics = create_topics(site, &bootstrap, "orders", TOPICS, PARTITIONS_PER_TOPIC, SHAPE.n_brokers);
+    let topics = create_topics(site, &bootstrap, "orders", n_topics, PARTITIONS_PER_TOPIC, SHAPE.n_brokers);
     set_broker_config(site, &bootstrap, "log.retention.ms", "604800001");
-    wait_for_full_isr(&bootstrap, &topics[TOPICS - 1], SOON);
-    let partitions = TOPICS * PARTITIONS_PER_TOPIC;
-    say(&format!("{TOPICS} topics with {partitions} partitions made in {:.1} s", began.elapsed().as_secs_f32()));
+    wait_for_full_isr(&bootstrap, &topics[n_topics - 1], SOON);
+    let partitions = n_topics * PARTITIONS_PER_TOPIC;
+    say(&format!("{n_topics} topics with {partitions} partitions made in {:.1} s", began.elapsed().as_secs_f32()));
     (subject, topics)
+}
+
+/// Further topics with that many partitions in all, and a record in each. Returns how many topics they are.
+fn add_partitions(subject: &Move, n_partitions: usize, say: &impl Fn(&str)) -> usize {
+    if n_partitions == 0 {
+        return 0;
+    }
+    let began = Instant::now();
+    let brokers = &subject.cluster.brokers;
+    let controller = poll("a controller", || {
+        let controller_id = metadata(&brokers[0].bootstrap(), &[])?.controller_id;
+        let controller = (1..).zip(brokers).find(|(broker_id, _)| *broker_id == controller_id);
+        controller.map(|(_, broker)| broker.bootstrap()).ok_or_else(|| format!("it is {controller_id}"))
+    });
+    let (n_whole, rest) = (n_partitions / PARTITIONS_PER_EXTRA_TOPIC, n_partitions % PARTITIONS_PER_EXTRA_TOPIC);
+    let whole = Topics::named("archive", n_whole, PARTITIONS_PER_EXTRA_TOPIC as i32);
+    let rest = (rest > 0).then(|| Topics::named("rest", 1, rest as i32));
+    for topics in std::iter::once(whole).chain(rest) {
+        topics.create(&controller, SHAPE.n_brokers as i16);
+        // Followers that have a record of each partition are done with making it.
+        topics.write_to_each(&controller, &mut Producer::new(&controller));
+    }
+    say(&format!("{n_partitions} more partitions made and written to in {:.1} s", began.elapsed().as_secs_f32()));
+    n_partitions.div_ceil(PARTITIONS_PER_EXTRA_TOPIC)
 }

@@ -1,6 +1,7 @@
 //! Kafka's small text files: offset checkpoints, leader epochs, `partition.metadata`, `.kafka_cleanshutdown`.
 
 use std::collections::BTreeMap;
+use std::fmt::{self, Write};
 use std::io;
 use std::path::Path;
 
@@ -55,8 +56,12 @@ pub fn write_offset_checkpoint(
     path: &Path,
     offsets: &BTreeMap<TopicPartition, i64>,
 ) -> Result<()> {
-    let entries = offsets.iter().map(|(key, offset)| format!("{} {} {offset}", key.topic, key.partition));
-    write_atomically(file_system, path, format_entries(offsets.len(), entries).as_bytes())
+    write_atomically(file_system, path, offsets_text(offsets.iter().map(|(key, offset)| (key, *offset))).as_bytes())
+}
+
+/// What an offset checkpoint holds.
+pub(crate) fn offsets_text<'a>(offsets: impl Iterator<Item = (&'a TopicPartition, i64)>) -> String {
+    format_entries(offsets, |text, (key, offset)| writeln!(text, "{} {} {offset}", key.topic, key.partition))
 }
 
 /// Reads a leader-epoch checkpoint: `(leader_epoch, start_offset)`, both increasing; a missing file has no entries.
@@ -70,17 +75,17 @@ pub(crate) fn read_leader_epochs(file_system: &dyn FileSystem, path: &Path) -> R
 
 /// Writes a leader-epoch checkpoint whole.
 pub(crate) fn write_leader_epochs(file_system: &dyn FileSystem, path: &Path, epochs: &[(i32, i64)]) -> Result<()> {
-    let entries = epochs.iter().map(|(leader_epoch, start_offset)| format!("{leader_epoch} {start_offset}"));
-    write_atomically(file_system, path, format_entries(epochs.len(), entries).as_bytes())
+    write_atomically(file_system, path, leader_epochs_text(epochs).as_bytes())
 }
 
-fn format_entries(count: usize, entries: impl Iterator<Item = String>) -> String {
-    let mut text = format!("0\n{count}\n");
-    for entry in entries {
-        text.push_str(&entry);
-        text.push('\n');
-    }
-    text
+pub(crate) fn leader_epochs_text(epochs: &[(i32, i64)]) -> String {
+    format_entries(epochs.iter(), |text, (leader_epoch, start_offset)| writeln!(text, "{leader_epoch} {start_offset}"))
+}
+
+fn format_entries<T>(entries: impl Iterator<Item = T>, write: impl Fn(&mut String, T) -> fmt::Result) -> String {
+    let mut lines = String::new();
+    let count = entries.map(|entry| write(&mut lines, entry)).filter(fmt::Result::is_ok).count();
+    format!("0\n{count}\n{lines}")
 }
 
 /// Line 1 is the version, line 2 the number of entries, then one entry a line. Apache creates the file empty and leaves it so until there
@@ -128,7 +133,11 @@ pub fn read_partition_metadata(file_system: &dyn FileSystem, path: &Path) -> Res
 
 /// Writes `partition.metadata`.
 pub fn write_partition_metadata(file_system: &dyn FileSystem, path: &Path, topic_id: Uuid) -> Result<()> {
-    write_atomically(file_system, path, format!("version: 0\ntopic_id: {topic_id}\n").as_bytes())
+    write_atomically(file_system, path, partition_metadata_text(topic_id).as_bytes())
+}
+
+pub(crate) fn partition_metadata_text(topic_id: Uuid) -> String {
+    format!("version: 0\ntopic_id: {topic_id}\n")
 }
 
 /// What `.kafka_cleanshutdown` says.

@@ -18,6 +18,7 @@ use std::time::{Duration, UNIX_EPOCH};
 use crate::clock::Clock;
 use crate::deletions::Deletions;
 use crate::error::{LogError, Result};
+use crate::volume::{self, Volume};
 
 /// An open file with positional reads and writes.
 pub trait RawFile: Send + Sync {
@@ -66,6 +67,11 @@ pub trait FileSystem: Send + Sync {
     /// Whether the path exists.
     fn exists(&self, path: &Path) -> bool {
         self.stat(path).is_ok()
+    }
+
+    /// What holds the path, if all of that can be made durable at once.
+    fn volume(&self, _path: &Path) -> Option<Box<dyn Volume>> {
+        None
     }
 }
 
@@ -164,20 +170,45 @@ impl FileSystem for OsFileSystem {
     fn sync_dir(&self, path: &Path) -> io::Result<()> {
         File::open(path)?.sync_all()
     }
+
+    fn volume(&self, path: &Path) -> Option<Box<dyn Volume>> {
+        volume::open(path)
+    }
 }
 
 /// Writes a small file whole: `<name>.tmp`, sync, rename, sync of the directory. A crash leaves the old file or the new one.
 pub fn write_atomically(file_system: &dyn FileSystem, path: &Path, content: &[u8]) -> Result<()> {
-    let mut temporary = path.as_os_str().to_owned();
-    temporary.push(".tmp");
-    let temporary = PathBuf::from(temporary);
-    let file = file_system.open(&temporary, true).map_err(LogError::storage("create", &temporary))?;
-    file.set_len(0).map_err(LogError::storage("truncate", &temporary))?;
-    file.write_all_at(&[content], 0).map_err(LogError::storage("write", &temporary))?;
-    file.sync().map_err(LogError::storage("sync", &temporary))?;
-    file_system.rename(&temporary, path).map_err(LogError::storage("rename", &temporary))?;
+    write_aside(file_system, path, content)?.sync().map_err(LogError::storage("sync", &aside(path)))?;
+    put_in_place(file_system, path)?;
     let directory = path.parent().expect("a file has a directory");
     file_system.sync_dir(directory).map_err(LogError::storage("sync", directory))
+}
+
+fn aside(path: &Path) -> PathBuf {
+    let mut temporary = path.as_os_str().to_owned();
+    temporary.push(".tmp");
+    temporary.into()
+}
+
+/// Writes `<name>.tmp`. It has to be durable before [`put_in_place`].
+pub(crate) fn write_aside(file_system: &dyn FileSystem, path: &Path, content: &[u8]) -> Result<Arc<dyn RawFile>> {
+    write_whole(file_system, &aside(path), content)
+}
+
+pub(crate) fn put_in_place(file_system: &dyn FileSystem, path: &Path) -> Result<()> {
+    let temporary = aside(path);
+    file_system.rename(&temporary, path).map_err(LogError::storage("rename", &temporary))
+}
+
+/// Creates a file, or writes over it.
+pub(crate) fn write_whole(file_system: &dyn FileSystem, path: &Path, content: &[u8]) -> Result<Arc<dyn RawFile>> {
+    let file = file_system.open(path, true).map_err(LogError::storage("create", path))?;
+    // ext4 writes a file out as it is closed if it was cut to nothing, though it held nothing.
+    if !file.is_empty().map_err(LogError::storage("stat", path))? {
+        file.set_len(0).map_err(LogError::storage("truncate", path))?;
+    }
+    file.write_all_at(&[content], 0).map_err(LogError::storage("write", path))?;
+    Ok(file)
 }
 
 /// The open descriptors of all logs of a process, at most `capacity` at once (files in the middle of an operation may exceed it by
@@ -188,6 +219,8 @@ pub struct FileCache {
     capacity: usize,
     open: Mutex<Vec<Weak<Slot>>>,
     pub(crate) deletions: Deletions,
+    /// A log has a sealed segment to flush, or a `flush.ms` to keep. Most brokers have neither most of the time, and look at no log.
+    pub(crate) awaits_flush: AtomicBool,
 }
 
 struct Slot {
@@ -204,7 +237,14 @@ impl FileCache {
     /// If `capacity` is 0.
     pub fn new(file_system: Arc<dyn FileSystem>, clock: Arc<dyn Clock>, capacity: usize) -> Arc<FileCache> {
         assert!(capacity > 0, "a log needs at least one descriptor");
-        Arc::new(FileCache { file_system, clock, capacity, open: Mutex::default(), deletions: Deletions::default() })
+        Arc::new(FileCache {
+            file_system,
+            clock,
+            capacity,
+            open: Mutex::default(),
+            deletions: Deletions::default(),
+            awaits_flush: AtomicBool::new(true),
+        })
     }
 
     /// The file system below; what needs a descriptor when the process has none left gets one of this cache's.
@@ -318,6 +358,10 @@ impl FileSystem for FileCache {
 
     fn sync_dir(&self, path: &Path) -> io::Result<()> {
         self.with_room(|below| below.sync_dir(path))
+    }
+
+    fn volume(&self, path: &Path) -> Option<Box<dyn Volume>> {
+        self.file_system.volume(path)
     }
 }
 

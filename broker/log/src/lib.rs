@@ -45,6 +45,7 @@ mod scan;
 mod segment;
 mod transaction_index;
 mod verifications;
+mod volume;
 
 pub use cleaner::{CleanableRange, Cleaned, CleanerMemory, Pace};
 pub use clock::{Clock, ManualClock, SystemClock};
@@ -52,7 +53,7 @@ pub use config::LogConfig;
 pub use error::{LogError, Result};
 pub use files::{DirPath, FileCache, FileSystem, LogFile, OsFileSystem, RawFile, write_atomically};
 pub use leader_epochs::{EpochEndOffset, LeaderEpochCache};
-pub use manager::{CleanerGauges, LogDirInfo, LogManager, LogManagerConfig, OpenReport};
+pub use manager::{CleanerGauges, LogDirInfo, LogManager, LogManagerConfig, OpenReport, WantedLog};
 pub use meta_properties::{META_PROPERTIES, MetaProperties, parse_properties, verify_meta_properties};
 pub use names::TopicPartition;
 pub use partition_log::{
@@ -64,3 +65,4 @@ pub use producer_state::{
     ProducerStateError,
 };
 pub use verifications::Guard;
+pub use volume::Volume;

@@ -103,7 +103,9 @@ impl Segment {
     ) -> Result<Segment> {
         let segment = Segment::open_as(cache, directory, base_offset, suffix)?;
         segment.log.create()?;
-        segment.log.set_len(0)?;
+        if segment.size_bytes() > 0 {
+            segment.log.set_len(0)?;
+        }
         segment.offset_index.reset()?;
         segment.time_index.reset()?;
         segment.transaction_index.clear()?;
@@ -521,6 +523,11 @@ impl Segment {
         self.offset_index.flush(false)?;
         self.time_index.flush(false)?;
         self.transaction_index.flush(false)
+    }
+
+    /// Its index files may lack something, or not be durable.
+    pub(crate) fn has_changed(&self) -> bool {
+        !self.indexes_synced.load(Ordering::Acquire)
     }
 
     /// Gives descriptors and cached index blocks back.

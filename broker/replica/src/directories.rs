@@ -4,6 +4,7 @@
 use std::{sync::Arc, time::Duration};
 
 use kedge_metadata_state::{Authority, Image};
+use kedge_net::blocking::may_block;
 use tracing::{debug, info};
 
 use super::ReplicaManager;
@@ -41,13 +42,15 @@ impl ReplicaManager {
     pub(super) async fn assign_directories(&self, looked_at: &mut Option<Arc<Image>>) {
         let image = self.context.image();
         let linked = self.context.link.load();
-        let is_looked_at = looked_at.as_ref().is_some_and(|seen| Arc::ptr_eq(seen, &image));
-        if is_looked_at || image.dialect.authority != Authority::KRaft || linked.broker_epoch.value < 0 {
+        let is_looked_at = looked_at.as_ref().is_some_and(|seen| seen.topics.by_id.ptr_eq(&image.topics.by_id));
+        // While roles are being taken on, much is about to change.
+        let is_applying = self.roles.try_lock().is_err();
+        if is_looked_at || is_applying || image.dialect.authority != Authority::KRaft || linked.broker_epoch.value < 0 {
             return;
         }
         // Asked first: a log that is opened after the look would never be told of.
         let is_settled = self.is_settled() && !self.directory_moves.has_promised();
-        let assignments = self.unassigned(&image);
+        let assignments = may_block(|| self.unassigned(&image));
         if assignments.is_empty() {
             *looked_at = is_settled.then_some(image);
             return;

@@ -53,6 +53,10 @@ impl DirectoryMoves {
         self.wanted().remove(&id)
     }
 
+    pub(super) fn is_wanted(&self, id: TopicIdPartition) -> bool {
+        self.wanted().contains_key(&id)
+    }
+
     pub(super) fn forget_topic(&self, topic_id: TopicId) {
         self.wanted().retain(|id, _| id.topic_id != topic_id);
     }

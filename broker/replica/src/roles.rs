@@ -6,7 +6,7 @@ use std::{
     sync::{Arc, MutexGuard, PoisonError, atomic::Ordering},
 };
 
-use kedge_log::{LogConfig, LogError, PartitionLog, TopicPartition};
+use kedge_log::{LogConfig, LogError, PartitionLog, TopicPartition, WantedLog};
 use kedge_metadata_state::{
     Authority, Image, TopicId, TopicIdPartition, Touched,
     image::{ConfigResourceType, PartitionImage, TopicImage, topics::DIRECTORY_MIGRATING},
@@ -105,9 +105,11 @@ impl ReplicaManager {
         if is_switch {
             ids.extend(self.online().iter().map(|partition| partition.id()));
         }
-        for id in &ids {
-            self.apply_partition(new, *id, order);
-        }
+        // Elections do not wait for logs that are being made.
+        let (hosted, others): (Vec<_>, Vec<_>) = ids.iter().partition(|id| self.find(**id).is_ok());
+        hosted.into_iter().for_each(|id| self.apply_partition(new, id, order));
+        self.prepare_logs(new, &ids);
+        others.into_iter().for_each(|id| self.apply_partition(new, id, order));
         if is_switch && new.dialect.authority == Authority::KRaft {
             self.write_topic_ids();
         }
@@ -127,6 +129,27 @@ impl ReplicaManager {
                 partition.brokers_changed();
             }
         }
+    }
+
+    /// Lets the logs that [`Self::host`] is about to make, and those that lack their topic's id, wait for the disk together.
+    fn prepare_logs(&self, image: &Image, ids: &BTreeSet<TopicIdPartition>) {
+        if self.logs.has_offline_dir() {
+            return;
+        }
+        let online = self.logs.online_directories();
+        let wanted = |id: &TopicIdPartition| {
+            let topic = image.topics.by_id.get(&id.topic_id)?;
+            let state = topic.partitions.get(&id.partition_id)?;
+            let has_id = || self.find(*id).is_ok_and(|partition| partition.log().topic_id().is_some());
+            if !state.replicas.contains(&self.config.broker_id) || has_id() || self.directory_moves.is_wanted(*id) {
+                return None;
+            }
+            let topic_partition = TopicPartition::new(topic.name.as_str(), id.partition_id);
+            let topic_id = self.id_on_disk(image, &topic_partition, id.topic_id)?;
+            let directory_id = state.directory(self.config.broker_id).filter(|directory| online.contains(directory));
+            Some(WantedLog { topic_partition, topic_id, directory_id })
+        };
+        self.logs.prepare(&ids.iter().filter_map(wanted).collect::<Vec<_>>());
     }
 
     fn apply_partition(&self, image: &Image, id: TopicIdPartition, order: EpochOrder) {
@@ -346,8 +369,13 @@ impl ReplicaManager {
         for topic in &topics {
             self.logs.set_topic_config(topic, self.topic_log_config(image, topic));
         }
-        let mut touched = self.online();
-        touched.retain(|partition| is_default_touched || topics.contains(partition.topic_name()));
+        let ids_of = |topic: &Arc<TopicImage>| {
+            let topic_id = topic.topic_id;
+            topic.partitions.keys().map(|&partition_id| TopicIdPartition { topic_id, partition_id }).collect::<Vec<_>>()
+        };
+        let of_topics = topics.iter().filter_map(|name| image.topics.get(name)).flat_map(ids_of);
+        let touched =
+            if is_default_touched { self.online() } else { of_topics.filter_map(|id| self.find(id).ok()).collect() };
         for partition in &touched {
             partition.set_min_insync_replicas(self.min_insync_replicas(image, partition.topic_name()));
         }

@@ -155,11 +155,17 @@ pub fn millis(value_ms: i32) -> Duration {
     Duration::from_millis(u64::try_from(value_ms).unwrap_or(0))
 }
 
+/// Threads that open the logs of a directory, unless the file says how many. They mostly wait for the disk.
+const RECOVERY_THREADS: usize = 8;
+
 /// The log directories and what holds for every log in them.
 pub fn log_manager(config: &KafkaConfig) -> LogManagerConfig {
     LogManagerConfig {
         defaults: config.log.clone(),
-        recovery_threads_per_dir: config.num_recovery_threads_per_data_dir.unsigned_abs() as usize,
+        recovery_threads_per_dir: match config.static_configs.contains_key("num.recovery.threads.per.data.dir") {
+            true => config.num_recovery_threads_per_data_dir.unsigned_abs() as usize,
+            false => RECOVERY_THREADS,
+        },
         open_files_max: Descriptors::of_process().log_files,
         producer_expiration_ms: i64::from(config.producer_id_expiration_ms),
         ..LogManagerConfig::new(config.log_dirs.clone())

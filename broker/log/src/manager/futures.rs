@@ -76,11 +76,11 @@ impl LogManager {
         let _changes = self.lock_changes();
         let unknown = || LogError::UnknownPartition { partition: topic_partition.to_string() };
         let present = self.placed(topic_partition).ok_or_else(unknown)?;
-        let dir = self.place(Some(directory_id))?;
+        let dir = self.place(Some(directory_id), &mut None)?;
         if present.dir == dir {
             return Ok(());
         }
-        self.dirs[dir].lower_checkpoints(self.file_system(), topic_partition, 0)?;
+        self.dirs[dir].lower_checkpoints(self.file_system(), &[topic_partition], 0)?;
         let name = suffixed_directory(topic_partition, (self.new_id)(), "future");
         let (log, _) = PartitionLog::open(self.open_log(dir, self.dirs[dir].path.join(name), topic_partition))?;
         if let Some(topic_id) = present.log.topic_id() {

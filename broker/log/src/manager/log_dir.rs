@@ -16,6 +16,7 @@ use crate::error::{LogError, Result};
 use crate::files::FileSystem;
 use crate::meta_properties::MetaProperties;
 use crate::names::TopicPartition;
+use crate::volume::Volume;
 
 /// A log directory.
 pub(super) struct LogDir {
@@ -28,6 +29,8 @@ pub(super) struct LogDir {
     pub(super) log_start_offsets: KnownCheckpoint,
     pub(super) recovery_points: KnownCheckpoint,
     cleaned_offsets: KnownCheckpoint,
+    /// None if files have to be synced one by one.
+    volume: Mutex<Option<Box<dyn Volume>>>,
     /// Holding the descriptor holds the lock.
     _lock: File,
 }
@@ -58,6 +61,7 @@ impl LogDir {
             log_start_offsets: checkpoint(LOG_START_OFFSET_CHECKPOINT),
             recovery_points: checkpoint(RECOVERY_POINT_CHECKPOINT),
             cleaned_offsets: checkpoint(CLEANER_OFFSET_CHECKPOINT),
+            volume: Mutex::new(file_system.volume(path)),
             _lock: lock,
         })
     }
@@ -91,13 +95,15 @@ impl LogDir {
         })
     }
 
-    pub(super) fn write_checkpoint(
-        &self,
-        file_system: &dyn FileSystem,
-        name: &str,
-        offsets: &BTreeMap<TopicPartition, i64>,
-    ) -> Result<()> {
-        write_offset_checkpoint(file_system, &self.path.join(name), offsets)
+    pub(super) fn has_volume(&self) -> bool {
+        self.volume.lock().unwrap_or_else(PoisonError::into_inner).is_some()
+    }
+
+    /// Makes everything durable. A failure is told once and names no file, so from then on each file answers for itself.
+    pub(super) fn sync_volume(&self) -> Result<()> {
+        let mut volume = self.volume.lock().unwrap_or_else(PoisonError::into_inner);
+        let synced = volume.as_ref().map_or(Err(std::io::ErrorKind::Unsupported.into()), |volume| volume.sync());
+        synced.inspect_err(|_| *volume = None).map_err(LogError::storage("sync the file system of", &self.path))
     }
 
     /// First offset of a partition that has not been cleaned, as far as the checkpoint knows.
@@ -124,16 +130,16 @@ impl LogDir {
         write_offset_checkpoint(file_system, &self.cleaned_offsets.path, &written)
     }
 
-    /// Makes sure that recovery points, log starts and cleaned offsets on disk claim no more than `end_offset` for a partition that was
-    /// truncated, or made anew (0).
+    /// Makes sure that recovery points, log starts and cleaned offsets on disk claim no more than `end_offset` for partitions that were
+    /// truncated, or are made anew (0).
     pub(super) fn lower_checkpoints(
         &self,
         file_system: &dyn FileSystem,
-        topic_partition: &TopicPartition,
+        topic_partitions: &[&TopicPartition],
         end_offset: i64,
     ) -> Result<()> {
         for checkpoint in [&self.recovery_points, &self.log_start_offsets, &self.cleaned_offsets] {
-            checkpoint.lower(file_system, topic_partition, end_offset)?;
+            checkpoint.lower(file_system, topic_partitions, end_offset)?;
         }
         Ok(())
     }
@@ -178,18 +184,18 @@ impl KnownCheckpoint {
         Ok(())
     }
 
-    fn lower(&self, file_system: &dyn FileSystem, topic_partition: &TopicPartition, end_offset: i64) -> Result<()> {
+    fn lower(&self, file_system: &dyn FileSystem, topic_partitions: &[&TopicPartition], end_offset: i64) -> Result<()> {
         let mut written = self.written();
-        let claimed = match written.get_mut(topic_partition) {
-            Some(claimed) if *claimed > end_offset => std::mem::replace(claimed, end_offset),
-            _ => return Ok(()),
-        };
-        let lowered = write_offset_checkpoint(file_system, &self.path, &written);
-        if lowered.is_err() {
-            // The file still claims it, for whoever tries again.
-            written.insert(topic_partition.clone(), claimed);
+        let claims_more = |name: &&&TopicPartition| written.get(**name).is_some_and(|claimed| *claimed > end_offset);
+        let lower: Vec<_> =
+            topic_partitions.iter().filter(claims_more).map(|name| ((*name).clone(), end_offset)).collect();
+        if !lower.is_empty() {
+            // If it fails the file still claims them, for whoever tries again.
+            let lowered = written.clone().into_iter().chain(lower).collect();
+            write_offset_checkpoint(file_system, &self.path, &lowered)?;
+            *written = lowered;
         }
-        lowered
+        Ok(())
     }
 }
 

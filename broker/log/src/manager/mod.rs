@@ -5,18 +5,16 @@ mod futures;
 mod log_dir;
 mod old_kafka;
 mod rivals;
+mod together;
 mod upkeep;
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::path::{Path, PathBuf};
-use std::sync::{
-    Arc, Mutex, PoisonError, RwLock,
-    atomic::{AtomicBool, AtomicUsize, Ordering},
-};
+use std::sync::{Arc, Mutex, PoisonError, RwLock, atomic::AtomicBool};
 
 use kedge_protocol::Uuid;
 
-pub use self::cleaning::CleanerGauges;
+pub use self::{cleaning::CleanerGauges, together::WantedLog};
 use self::{
     cleaning::Cleaning,
     log_dir::{Checkpoints, LogDir},
@@ -30,9 +28,6 @@ use crate::files::{FileCache, FileSystem};
 use crate::meta_properties::MetaProperties;
 use crate::names::{DirectoryKind, TopicPartition, directory_kind, suffixed_directory};
 use crate::partition_log::{OpenLog, PartitionLog};
-
-/// Logs closed at once when a broker stops.
-const CLOSING_THREADS: usize = 16;
 
 /// How a broker keeps its logs.
 #[derive(Debug, Clone)]
@@ -203,7 +198,7 @@ impl LogManager {
         if manager.dirs.iter().all(|dir| !dir.is_online()) {
             return Err(LogError::NoLogDir { directory: format!("{:?} (none of log.dirs can be used)", config.dirs) });
         }
-        report.partitions_count = manager.logs().len();
+        report.partitions_count = manager.counts().iter().sum();
         Ok((manager, report))
     }
 
@@ -295,7 +290,7 @@ impl LogManager {
             config: self.config_of(&topic_partition.topic),
             producer_expiration_ms: self.producer_expiration_ms,
             recovery_point_lowered: Some(Arc::new(move |topic_partition, recovery_point| {
-                log_dir.lower_checkpoints(cache.file_system(), topic_partition, recovery_point)
+                log_dir.lower_checkpoints(cache.file_system(), &[topic_partition], recovery_point)
             })),
             ..OpenLog::new(self.cache.clone(), directory, topic_partition.clone())
         }
@@ -303,7 +298,7 @@ impl LogManager {
 
     /// The log directories, those that never opened last.
     pub fn dirs(&self) -> Vec<LogDirInfo> {
-        let logs = self.logs();
+        let counts = self.counts();
         let mut infos: Vec<LogDirInfo> = self
             .dirs
             .iter()
@@ -314,7 +309,7 @@ impl LogManager {
                 meta_properties: dir.meta_properties.clone(),
                 online: dir.is_online(),
                 clean_shutdown: dir.clean_shutdown.is_some(),
-                partitions_count: logs.values().filter(|placed| placed.dir == index).count(),
+                partitions_count: counts[index],
             })
             .collect();
         infos.extend(self.offline_from_start.iter().map(|path| LogDirInfo {
@@ -345,7 +340,7 @@ impl LogManager {
 
     /// All partitions with their logs.
     pub fn partitions(&self) -> Vec<(TopicPartition, Arc<PartitionLog>)> {
-        self.logs().into_iter().map(|(topic_partition, placed)| (topic_partition, placed.log)).collect()
+        self.logs_where(|_| true).into_iter().map(|placed| (placed.log.topic_partition().clone(), placed.log)).collect()
     }
 
     /// The id of the directory a partition is in.
@@ -372,14 +367,10 @@ impl LogManager {
             Some(log) if log.is_cut_short() => self.open_anew(topic_partition, &log)?,
             Some(log) => log,
             None => {
-                let directory_in = |dir: usize| self.dirs[dir].path.join(topic_partition.to_string());
-                // A try without file descriptors may have left an empty one; in two log directories they would stop the next start.
-                let left = (0..self.dirs.len())
-                    .find(|dir| self.dirs[*dir].is_online() && self.file_system().exists(&directory_in(*dir)));
-                let dir = left.map_or_else(|| self.place(directory_id), Ok)?;
-                let directory = directory_in(dir);
+                let dir = self.begun_in(topic_partition).map_or_else(|| self.place(directory_id, &mut None), Ok)?;
+                let directory = self.dirs[dir].path.join(topic_partition.to_string());
                 // The checkpoints may still tell of a partition of that name that was deleted.
-                self.dirs[dir].lower_checkpoints(self.file_system(), topic_partition, 0)?;
+                self.dirs[dir].lower_checkpoints(self.file_system(), &[topic_partition], 0)?;
                 let (log, _) = PartitionLog::open(self.open_log(dir, directory, topic_partition))?;
                 // Topics come by hundreds of partitions, and most of them are written to later.
                 log.release();
@@ -406,7 +397,7 @@ impl LogManager {
             high_watermark: cut_short.high_watermark(),
             ..self.open_log(dir, cut_short.directory(), topic_partition)
         })?;
-        self.dirs[dir].lower_checkpoints(self.file_system(), topic_partition, log.recovery_point())?;
+        self.dirs[dir].lower_checkpoints(self.file_system(), &[topic_partition], log.recovery_point())?;
         log.release();
         let log = Arc::new(log);
         let mut logs = self.logs.write().unwrap_or_else(PoisonError::into_inner);
@@ -414,18 +405,25 @@ impl LogManager {
         Ok(log)
     }
 
-    fn place(&self, directory_id: Option<Uuid>) -> Result<usize> {
-        let online = (0..self.dirs.len()).filter(|dir| self.dirs[*dir].is_online());
-        if let Some(directory_id) = directory_id {
-            let mut online = online;
-            return online
-                .find(|dir| self.dirs[*dir].directory_id == directory_id)
-                .ok_or_else(|| LogError::NoLogDir { directory: directory_id.to_string() });
+    /// Where a partition without a log has a directory all the same: it was prepared, or a try without file descriptors left it. In two
+    /// log directories it would stop the next start.
+    fn begun_in(&self, topic_partition: &TopicPartition) -> Option<usize> {
+        let name = topic_partition.to_string();
+        self.dirs.iter().position(|dir| dir.is_online() && self.file_system().exists(&dir.path.join(&name)))
+    }
+
+    /// The directory of a new log. `counts` is filled if there is a choice, and kept up to date for the next call.
+    fn place(&self, directory_id: Option<Uuid>, counts: &mut Option<Vec<usize>>) -> Result<usize> {
+        let is_wanted = |dir: &LogDir| dir.is_online() && directory_id.is_none_or(|wanted| wanted == dir.directory_id);
+        let choice: Vec<usize> = (0..self.dirs.len()).filter(|dir| is_wanted(&self.dirs[*dir])).collect();
+        if choice.len() > 1 {
+            counts.get_or_insert_with(|| self.counts());
         }
-        let logs = self.logs.read().unwrap_or_else(PoisonError::into_inner);
-        online
-            .min_by_key(|dir| logs.values().filter(|placed| placed.dir == *dir).count())
-            .ok_or_else(|| LogError::NoLogDir { directory: "(any)".to_owned() })
+        let dir = choice.into_iter().min_by_key(|dir| counts.as_ref().map(|counts| counts[*dir]));
+        let named = || directory_id.map_or("(any)".to_owned(), |directory_id| directory_id.to_string());
+        let dir = dir.ok_or_else(|| LogError::NoLogDir { directory: named() })?;
+        counts.iter_mut().for_each(|counts| counts[dir] += 1);
+        Ok(dir)
     }
 
     /// Deletes a partition: its directory is renamed at once and removed by a later [`LogManager::deletion_pass`]. If it is being moved
@@ -502,7 +500,7 @@ impl LogManager {
             configs.defaults = defaults.clone();
             configs.topics.keys().cloned().collect()
         };
-        for (_, placed) in self.logs().into_iter().filter(|(key, _)| !own.contains(&key.topic)) {
+        for placed in self.logs_where(|log| !own.contains(&log.topic_partition().topic)) {
             placed.log.set_config(defaults.clone());
         }
     }
@@ -572,32 +570,21 @@ impl LogManager {
         failures
     }
 
-    /// Closes every log of an online directory, several at once: each waits for the disk, which orders many better than one by one.
-    /// Returns the failures, each with the directory it was in.
-    fn close_all(&self) -> Vec<(usize, LogError)> {
-        let all = self.logs().into_values().chain(self.futures().into_values());
-        let logs: Vec<Placed> = all.filter(|placed| self.dirs[placed.dir].is_online()).collect();
-        let next = AtomicUsize::new(0);
-        let close = || {
-            let mut failures = Vec::new();
-            while let Some(placed) = logs.get(next.fetch_add(1, Ordering::Relaxed)) {
-                failures.extend(placed.log.close().err().map(|error| (placed.dir, error)));
-            }
-            failures
-        };
-        std::thread::scope(|scope| {
-            let threads: Vec<_> = (0..CLOSING_THREADS.min(logs.len())).map(|_| scope.spawn(close)).collect();
-            threads.into_iter().flat_map(|thread| thread.join().expect("closing a log does not panic")).collect()
-        })
-    }
-
     fn placed(&self, topic_partition: &TopicPartition) -> Option<Placed> {
         self.logs.read().unwrap_or_else(PoisonError::into_inner).get(topic_partition).cloned()
     }
 
-    /// A copy of all of them: for what concerns every partition.
-    fn logs(&self) -> BTreeMap<TopicPartition, Placed> {
-        self.logs.read().unwrap_or_else(PoisonError::into_inner).clone()
+    /// A copy of those that are wanted.
+    fn logs_where(&self, is_wanted: impl Fn(&PartitionLog) -> bool) -> Vec<Placed> {
+        let logs = self.logs.read().unwrap_or_else(PoisonError::into_inner);
+        logs.values().filter(|placed| is_wanted(&placed.log)).cloned().collect()
+    }
+
+    /// How many logs each of `dirs` has.
+    fn counts(&self) -> Vec<usize> {
+        let mut counts = vec![0; self.dirs.len()];
+        self.logs.read().unwrap_or_else(PoisonError::into_inner).values().for_each(|placed| counts[placed.dir] += 1);
+        counts
     }
 
     fn file_system(&self) -> &dyn FileSystem {

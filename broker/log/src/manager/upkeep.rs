@@ -2,11 +2,12 @@
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
-use std::sync::{Arc, PoisonError};
+use std::sync::{Arc, PoisonError, atomic::Ordering};
 
 use super::{LogManager, log_dir::LogDir};
-use crate::checkpoint::HIGH_WATERMARK_CHECKPOINT;
+use crate::checkpoint::{HIGH_WATERMARK_CHECKPOINT, offsets_text};
 use crate::error::{LogError, Result};
+use crate::files::write_atomically;
 use crate::names::TopicPartition;
 use crate::partition_log::PartitionLog;
 
@@ -20,23 +21,34 @@ impl LogManager {
     /// failures.
     pub fn retention_pass(&self) -> (usize, Vec<(TopicPartition, LogError)>) {
         let mut deleted = 0;
-        let failures = self.for_each(|log| {
-            deleted += log.apply_retention()?;
-            log.expire_producers();
-            Ok(())
-        });
+        let failures = self.for_each(
+            |_| true,
+            |log| {
+                deleted += log.apply_retention()?;
+                log.expire_producers();
+                Ok(())
+            },
+        );
         (deleted, failures)
     }
 
     /// Flushes the logs whose `flush.ms` is over or that sealed a segment since (`log.flush.scheduler.interval.ms`).
     pub fn flush_pass(&self) -> Vec<(TopicPartition, LogError)> {
-        self.for_each(|log| log.flush_if_old().map(drop))
+        if !self.cache.awaits_flush.swap(false, Ordering::AcqRel) {
+            return Vec::new();
+        }
+        let now_ms = self.clock.now_ms();
+        // One that is not due yet, or fails, is looked at again.
+        let is_due = |log: &PartitionLog| {
+            log.flush_due_ms().inspect(|_| log.await_flush()).is_some_and(|due_ms| due_ms <= now_ms)
+        };
+        self.for_each(is_due, PartitionLog::flush)
     }
 
     /// Closes descriptors and frees index blocks that nobody used for `idle_file_ms`.
     pub fn idle_pass(&self) {
         self.cache.close_idle(self.idle_file_ms);
-        self.logs().values().chain(self.futures().values()).for_each(|placed| placed.log.release_memory());
+        self.logs_where(|_| true).iter().chain(self.futures().values()).for_each(|placed| placed.log.release_memory());
     }
 
     /// Number of descriptors the logs hold.
@@ -44,13 +56,18 @@ impl LogManager {
         self.cache.open_count()
     }
 
-    fn for_each(&self, mut act: impl FnMut(&PartitionLog) -> Result<()>) -> Vec<(TopicPartition, LogError)> {
+    fn for_each(
+        &self,
+        is_due: impl Fn(&PartitionLog) -> bool,
+        mut act: impl FnMut(&PartitionLog) -> Result<()>,
+    ) -> Vec<(TopicPartition, LogError)> {
         let mut failures = Vec::new();
-        for (topic_partition, placed) in self.logs() {
+        for placed in self.logs_where(is_due) {
             if let Err(error) = act(&placed.log) {
                 // One that was deleted meanwhile, or has moved to another log directory, has no files left.
-                let is_present = self.get(&topic_partition).is_some_and(|log| Arc::ptr_eq(&log, &placed.log));
-                failures.extend(is_present.then_some((topic_partition, error)));
+                let topic_partition = placed.log.topic_partition();
+                let is_present = self.get(topic_partition).is_some_and(|log| Arc::ptr_eq(&log, &placed.log));
+                failures.extend(is_present.then_some((topic_partition.clone(), error)));
             }
         }
         failures
@@ -60,8 +77,8 @@ impl LogManager {
     /// take it; the others did.
     pub fn checkpoint_high_watermarks(&self) -> Vec<(PathBuf, LogError)> {
         self.in_every_dir(|index, dir| {
-            let offsets = self.offsets_in(index, |log| Some(log.high_watermark()));
-            dir.write_checkpoint(self.file_system(), HIGH_WATERMARK_CHECKPOINT, &offsets)
+            let text = self.look_in(index, |logs| offsets_text(logs.map(|(key, log)| (key, log.high_watermark()))));
+            write_atomically(self.file_system(), &dir.path.join(HIGH_WATERMARK_CHECKPOINT), text.as_bytes())
         })
     }
 
@@ -87,11 +104,20 @@ impl LogManager {
     }
 
     fn offsets_in(&self, dir: usize, offset: impl Fn(&PartitionLog) -> Option<i64>) -> BTreeMap<TopicPartition, i64> {
+        self.look_in(dir, |logs| logs.filter_map(|(key, log)| Some((key.clone(), offset(log)?))).collect())
+    }
+
+    /// Shows the logs of a directory, future ones too.
+    fn look_in<T>(
+        &self,
+        dir: usize,
+        look: impl FnOnce(&mut dyn Iterator<Item = (&TopicPartition, &PartitionLog)>) -> T,
+    ) -> T {
         let (logs, futures) = (self.logs.read(), self.futures.read());
         let logs = logs.unwrap_or_else(PoisonError::into_inner);
         let futures = futures.unwrap_or_else(PoisonError::into_inner);
         let inside = logs.iter().chain(futures.iter()).filter(|(_, placed)| placed.dir == dir);
-        inside.filter_map(|(key, placed)| Some((key.clone(), offset(&placed.log)?))).collect()
+        look(&mut inside.map(|(key, placed)| (key, &*placed.log)))
     }
 
     /// Writes something into every online directory; one that fails does not keep it from the others.

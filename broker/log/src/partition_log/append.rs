@@ -14,7 +14,7 @@ use kedge_protocol::batch::{
 use super::{Appender, PartitionLog, transaction_marker};
 use crate::config::LogConfig;
 use crate::error::{LogError, Result};
-use crate::files::FileSystem;
+use crate::files::{FileSystem, write_whole};
 use crate::names::FileKind;
 use crate::producer_state::{Admission, AppendOrigin, EndedTransaction, ProducerState};
 use crate::segment::{AppendSet, Segment};
@@ -287,6 +287,7 @@ impl PartitionLog {
         self.directory_dirty.store(true, Ordering::Release);
         segments.push(segment.clone());
         self.replace_segments(segments);
+        self.await_flush();
         Ok(segment)
     }
 
@@ -300,6 +301,9 @@ impl PartitionLog {
     }
 
     fn flush_if_due(&self, config: &LogConfig) -> Result<()> {
+        if config.flush_ms < i64::MAX {
+            self.await_flush();
+        }
         if self.log_end_offset() - self.recovery_point() >= config.flush_messages { self.flush() } else { Ok(()) }
     }
 }
@@ -310,9 +314,7 @@ pub(super) fn write_snapshot(
     producers: &ProducerState,
     sync: bool,
 ) -> Result<()> {
-    let file = file_system.open(path, true).map_err(LogError::storage("create", path))?;
-    let written = file.set_len(0).and_then(|()| file.write_all_at(&[&producers.to_snapshot()], 0));
-    written.map_err(LogError::storage("write", path))?;
+    let file = write_whole(file_system, path, &producers.to_snapshot())?;
     if sync { file.sync().map_err(LogError::storage("sync", path)) } else { Ok(()) }
 }
 

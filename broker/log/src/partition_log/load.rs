@@ -118,9 +118,13 @@ impl Loader {
     }
 
     fn load(mut self) -> Result<(PartitionLog, LoadReport)> {
-        self.finish_interrupted_swaps()?;
+        let mut names = self.names()?;
+        if names.iter().any(|name| [".deleted", ".tmp", ".cleaned", ".swap"].iter().any(|end| name.ends_with(end))) {
+            self.finish_interrupted_swaps(names)?;
+            names = self.names()?;
+        }
         let (topic_id, epochs_known) = self.read_metadata()?;
-        self.open_segments()?;
+        self.open_segments(&names)?;
         let log_end_offset = self.recover_or_trust()?;
         let (log_start_offset, log_end_offset) = self.settle_start(log_end_offset)?;
 
@@ -145,11 +149,7 @@ impl Loader {
     }
 
     /// Clears what Kafka's cleaner, its segment split, or a delayed deletion left behind.
-    fn finish_interrupted_swaps(&self) -> Result<()> {
-        let names = self.names()?;
-        if !names.iter().any(|name| [".deleted", ".tmp", ".cleaned", ".swap"].iter().any(|end| name.ends_with(end))) {
-            return Ok(());
-        }
+    fn finish_interrupted_swaps(&self, names: Vec<String>) -> Result<()> {
         let mut unfinished_from = i64::MAX;
         let mut cleaned = Vec::new();
         for name in names {
@@ -218,8 +218,8 @@ impl Loader {
         let path = self.open.directory.join(LEADER_EPOCH_CHECKPOINT);
         let epochs_known = match read_leader_epochs(file_system, &path) {
             Ok(entries) => {
-                let known = file_system.stat(&path).is_ok_and(|(size_bytes, _)| size_bytes > 0);
                 let count = entries.len();
+                let known = count > 0 || file_system.stat(&path).is_ok_and(|(size_bytes, _)| size_bytes > 0);
                 self.epochs = LeaderEpochCache::from_entries(entries);
                 known && self.epochs.entries().len() == count
             }
@@ -236,10 +236,10 @@ impl Loader {
         Ok((topic_id, epochs_known))
     }
 
-    fn open_segments(&mut self) -> Result<()> {
+    fn open_segments(&mut self, names: &[String]) -> Result<()> {
         let mut files: BTreeMap<i64, BTreeSet<FileKind>> = BTreeMap::new();
-        for name in self.names()? {
-            if let Some((kind, base_offset)) = FileKind::parse(&name) {
+        for name in names {
+            if let Some((kind, base_offset)) = FileKind::parse(name) {
                 files.entry(base_offset).or_default().insert(kind);
             }
         }
@@ -260,7 +260,9 @@ impl Loader {
             if !kinds.contains(&FileKind::TimeIndex) {
                 segment.time_index.file().create()?;
             }
-            if !has_index || !self.has_plausible_transactions(base_offset, &kinds)? {
+            // Above the recovery point that is done in any case, and only after those before it, which may be torn.
+            let is_recovered_anyway = !self.open.clean_shutdown && base_offset > self.open.recovery_point;
+            if !is_recovered_anyway && (!has_index || !self.has_plausible_transactions(base_offset, &kinds)?) {
                 segment.offset_index.file().create()?;
                 let (mut producers, mut aborted) = (self.producers_at(base_offset)?, Vec::new());
                 self.report.segments_scanned += 1;
@@ -490,6 +492,9 @@ impl Loader {
             }),
             flush: Mutex::new(()),
         };
+        if log.flush_due_ms().is_some() {
+            log.await_flush();
+        }
         if self.report.bytes_truncated > 0 || self.report.segments_removed > 0 {
             // The cut is on disk before anything is appended over it.
             log.sync_segments(true)?;

@@ -8,9 +8,12 @@ use std::sync::{Arc, PoisonError};
 use kedge_protocol::Uuid;
 
 use super::{Appender, PartitionLog, transaction_marker};
-use crate::checkpoint::{PARTITION_METADATA, write_partition_metadata};
+use crate::checkpoint::{
+    LEADER_EPOCH_CHECKPOINT, PARTITION_METADATA, leader_epochs_text, read_partition_metadata, write_partition_metadata,
+};
 use crate::deletions::Deleted;
 use crate::error::{LogError, Result};
+use crate::files::write_aside;
 use crate::names::FileKind;
 use crate::producer_state::ProducerState;
 use crate::segment::Segment;
@@ -42,17 +45,22 @@ impl PartitionLog {
         Ok(())
     }
 
-    /// Flushes if `flush.ms` has passed since the last time, or segments were sealed since. Returns whether it did.
-    pub fn flush_if_old(&self) -> Result<bool> {
+    /// When it is to be flushed: at once if segments were sealed since the last time, else when `flush.ms` is over, if ever.
+    pub(crate) fn flush_due_ms(&self) -> Option<i64> {
         let recovery_point = self.recovery_point();
-        let unflushed = self.log_end_offset() > recovery_point;
-        let elapsed_ms = self.cache.clock().now_ms() - self.last_flush_ms.load(Ordering::Acquire);
-        let sealed = self.active_segment().base_offset > recovery_point;
-        if unflushed && (sealed || elapsed_ms >= self.config().flush_ms) {
-            self.flush()?;
-            return Ok(true);
+        if self.log_end_offset() <= recovery_point {
+            return None;
         }
-        Ok(false)
+        if self.active_segment().base_offset > recovery_point {
+            return Some(i64::MIN);
+        }
+        let flush_ms = self.config().flush_ms;
+        (flush_ms < i64::MAX).then(|| self.last_flush_ms.load(Ordering::Acquire).saturating_add(flush_ms))
+    }
+
+    /// Has the next [`crate::LogManager::flush_pass`] look.
+    pub(crate) fn await_flush(&self) {
+        self.cache.awaits_flush.store(true, Ordering::Release);
     }
 
     /// Syncs every segment that has unsynced bytes; the active one's indexes only if `with_active_indexes`, since recovery makes
@@ -301,7 +309,10 @@ impl PartitionLog {
             Some(stored) => Err(LogError::InconsistentTopicId { path: self.directory(), stored, expected }),
             None => {
                 let path = self.directory.join(PARTITION_METADATA);
-                write_partition_metadata(self.cache.file_system(), &path, expected)?;
+                // It may have been written together with those of many others.
+                if read_partition_metadata(self.cache.file_system(), &path)? != Some(expected) {
+                    write_partition_metadata(self.cache.file_system(), &path, expected)?;
+                }
                 *topic_id = Some(expected);
                 Ok(())
             }
@@ -327,6 +338,33 @@ impl PartitionLog {
         self.flush()?;
         self.release();
         Ok(())
+    }
+
+    /// Writes what [`PartitionLog::close`] writes, but waits for nothing; a log that has not changed is not touched. Returns the file
+    /// of leader epochs, if that is to be put in place once the volume is durable.
+    pub(crate) fn write_out(&self) -> Result<Option<PathBuf>> {
+        self.check_online()?;
+        let _flush = self.flush_lock();
+        let mut appender = self.appender();
+        self.remove_outdated_snapshots(&mut appender)?;
+        self.segments().iter().filter(|segment| segment.has_changed()).try_for_each(|segment| segment.seal())?;
+        self.release();
+        let log_end_offset = self.log_end_offset();
+        if log_end_offset > 0 && !appender.snapshots.contains(&log_end_offset) {
+            self.write_producer_snapshot(&mut appender, log_end_offset, false)?;
+        }
+        let epochs = self.epochs.read().unwrap_or_else(PoisonError::into_inner);
+        if !epochs.dirty {
+            return Ok(None);
+        }
+        let path = self.directory.join(LEADER_EPOCH_CHECKPOINT);
+        write_aside(self.cache.file_system(), &path, leader_epochs_text(epochs.cache.entries()).as_bytes())?;
+        Ok(Some(path))
+    }
+
+    /// All that [`PartitionLog::write_out`] wrote is durable, and nothing was appended since.
+    pub(crate) fn written_out(&self) {
+        self.recovery_point.fetch_max(self.log_end_offset(), Ordering::AcqRel);
     }
 
     /// Gives the partition's descriptors and cached index blocks back; the next use opens them again.

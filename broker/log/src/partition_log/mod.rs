@@ -108,6 +108,7 @@ impl PartitionLog {
     /// Puts other topic configs in force.
     pub fn set_config(&self, config: LogConfig) {
         *self.config.write().unwrap_or_else(PoisonError::into_inner) = Arc::new(config);
+        self.await_flush();
     }
 
     /// First offset there is. Only DeleteRecords, retention and truncation to a later start move it.

@@ -409,9 +409,11 @@ fn flush_follows_its_configs() {
     assert_eq!(bench.log.recovery_point(), 10, "flush.messages");
     bench.append(1);
     bench.clock.advance(4_999);
-    assert!(!bench.log.flush_if_old().unwrap());
+    let due_ms = bench.log.flush_due_ms().expect("flush.ms");
+    assert!(due_ms > bench.clock.now_ms());
     bench.clock.advance(1);
-    assert!(bench.log.flush_if_old().unwrap(), "flush.ms");
+    assert!(due_ms <= bench.clock.now_ms());
+    bench.log.flush().unwrap();
     assert_eq!(bench.log.recovery_point(), 11);
 }
 

@@ -6,6 +6,7 @@ mod futures;
 mod old_kafka;
 #[path = "../support/mod.rs"]
 mod support;
+mod together;
 
 use std::collections::BTreeMap;
 use std::fmt::Write as _;

@@ -11,7 +11,9 @@ use std::sync::atomic::{AtomicI64, Ordering};
 use std::sync::{Arc, Mutex};
 
 use bytes::Bytes;
-use kedge_log::{FileCache, FileSystem, LogConfig, OpenLog, OsFileSystem, PartitionLog, RawFile, TopicPartition};
+use kedge_log::{
+    FileCache, FileSystem, LogConfig, OpenLog, OsFileSystem, PartitionLog, RawFile, TopicPartition, Volume,
+};
 use kedge_protocol::{batch::BatchBuilder, sample::seeded};
 
 /// A deterministic generator; a failing round is replayed by its seed.
@@ -48,6 +50,8 @@ struct State {
     descriptors: AtomicI64,
     /// Changes to files until the process dies, after which there are none; negative is never.
     life: AtomicI64,
+    /// Syncs of a file, a directory or everything.
+    waits: AtomicI64,
 }
 
 impl FaultFileSystem {
@@ -57,6 +61,7 @@ impl FaultFileSystem {
             countdown: AtomicI64::new(-1),
             descriptors: AtomicI64::new(1 << 20),
             life: AtomicI64::new(-1),
+            waits: AtomicI64::new(0),
         };
         Arc::new(FaultFileSystem { state: Arc::new(state) })
     }
@@ -69,6 +74,11 @@ impl FaultFileSystem {
     /// The process dies after `changes` more changes to files; half of a write that it dies in arrives.
     pub(crate) fn die_after(&self, changes: i64) {
         self.state.life.store(changes, Ordering::SeqCst);
+    }
+
+    /// How often the disk was waited for since the last call.
+    pub(crate) fn take_waits(&self) -> i64 {
+        self.state.waits.swap(0, Ordering::SeqCst)
     }
 
     /// Changes how many more files may be open.
@@ -225,6 +235,7 @@ impl RawFile for FaultFile {
     fn sync(&self) -> io::Result<()> {
         self.state.live()?;
         self.state.check()?;
+        self.state.waits.fetch_add(1, Ordering::SeqCst);
         let size_bytes = self.inner.len()?;
         // Power fails in this test only, so the disk itself need not be waited for.
         self.state.synced.lock().unwrap().insert(self.path.clone(), size_bytes);
@@ -272,8 +283,12 @@ impl FileSystem for FaultFileSystem {
     fn rename(&self, from: &Path, to: &Path) -> io::Result<()> {
         self.state.live()?;
         OsFileSystem.rename(from, to)?;
-        // A directory takes its files along.
         let mut synced = self.state.synced.lock().unwrap();
+        if let Some(size_bytes) = synced.remove(from) {
+            synced.insert(to.to_path_buf(), size_bytes);
+            return Ok(());
+        }
+        // A directory takes its files along.
         let renamed = |path: PathBuf| match path.strip_prefix(from) {
             Ok(inside) => to.components().chain(inside.components()).collect(),
             Err(_) => path,
@@ -294,7 +309,24 @@ impl FileSystem for FaultFileSystem {
     }
 
     fn sync_dir(&self, _path: &Path) -> io::Result<()> {
+        self.state.waits.fetch_add(1, Ordering::SeqCst);
         self.state.has_descriptor()
+    }
+
+    fn volume(&self, _path: &Path) -> Option<Box<dyn Volume>> {
+        Some(Box::new(FaultFileSystem { state: self.state.clone() }))
+    }
+}
+
+impl Volume for FaultFileSystem {
+    fn sync(&self) -> io::Result<()> {
+        self.state.live()?;
+        self.state.check()?;
+        self.state.waits.fetch_add(1, Ordering::SeqCst);
+        for (path, synced) in self.state.synced.lock().unwrap().iter_mut() {
+            *synced = OsFileSystem.stat(path).map_or(0, |(size_bytes, _)| size_bytes);
+        }
+        Ok(())
     }
 }
 

@@ -1,0 +1,123 @@
+//! Many logs made or closed with two waits for the disk in all ([`crate::Volume`]), not with several for each.
+//!
+//! Both are short cuts: whatever goes wrong is done again log by log, and fails there with the name of its file.
+
+use std::num::NonZero;
+use std::path::{Path, PathBuf};
+use std::sync::atomic::{AtomicUsize, Ordering};
+
+use kedge_protocol::Uuid;
+
+use super::{LogManager, Placed, log_dir::LogDir};
+use crate::checkpoint::{PARTITION_METADATA, partition_metadata_text};
+use crate::error::{LogError, Result};
+use crate::files::{put_in_place, write_aside};
+use crate::names::TopicPartition;
+
+/// Fewer logs of a directory go one by one: a volume's sync also waits for all that producers, or other programs, have written.
+const TOGETHER_MIN: usize = 400;
+/// Logs that are closed one by one at the same time: the disk orders many waits better than one.
+const CLOSING_THREADS: usize = 16;
+
+/// The arguments of a [`LogManager::create_partition`] that is to come.
+#[derive(Debug, Clone)]
+pub struct WantedLog {
+    /// Whose log.
+    pub topic_partition: TopicPartition,
+    /// For `partition.metadata`.
+    pub topic_id: Uuid,
+    /// Where, if it is new; None for the log directory with the fewest partitions.
+    pub directory_id: Option<Uuid>,
+}
+
+impl LogManager {
+    /// Gives many partitions their directories and topic ids, so that [`LogManager::create_partition`] has no wait for the disk left.
+    pub fn prepare(&self, wanted: &[WantedLog]) {
+        if wanted.len() < TOGETHER_MIN {
+            return;
+        }
+        let _changes = self.lock_changes();
+        let futures = self.futures();
+        let mut by_dir: Vec<Vec<(&TopicPartition, Uuid)>> = vec![Vec::new(); self.dirs.len()];
+        let mut counts = None;
+        for WantedLog { topic_partition, topic_id, directory_id } in wanted {
+            let dir = match self.placed(topic_partition) {
+                Some(placed) => placed.log.topic_id().is_none().then_some(placed.dir),
+                None if futures.contains_key(topic_partition) || self.begun_in(topic_partition).is_some() => None,
+                None => self.place(*directory_id, &mut counts).ok(),
+            };
+            if let Some(dir) = dir {
+                by_dir[dir].push((topic_partition, *topic_id));
+            }
+        }
+        for (dir, logs) in self.dirs.iter().zip(by_dir).filter(|(dir, logs)| go_together(dir, logs.len())) {
+            // The checkpoints may still tell of partitions of these names that were deleted.
+            let new: Vec<_> = logs.iter().map(|(name, _)| *name).filter(|name| self.placed(name).is_none()).collect();
+            let directory = |name: &TopicPartition| dir.path.join(name.to_string());
+            let write =
+                |(name, topic_id): &(&TopicPartition, Uuid)| self.write_topic_id(&directory(name), *topic_id).map(Some);
+            if dir.lower_checkpoints(self.file_system(), &new, 0).is_ok() && !self.together(dir, &logs, write) {
+                // An id that is in place is believed. One that never was has no directory, or is written again.
+                logs.iter().for_each(|(name, _)| drop(self.file_system().sync_dir(&directory(name))));
+            }
+        }
+    }
+
+    fn write_topic_id(&self, directory: &Path, topic_id: Uuid) -> Result<PathBuf> {
+        self.file_system().create_dir_all(directory).map_err(LogError::storage("create", directory))?;
+        let path = directory.join(PARTITION_METADATA);
+        write_aside(self.file_system(), &path, partition_metadata_text(topic_id).as_bytes())?;
+        Ok(path)
+    }
+
+    /// Closes every log of an online directory. Returns the failures, each with the directory it was in.
+    pub(super) fn close_all(&self) -> Vec<(usize, LogError)> {
+        let all: Vec<Placed> = self.logs_where(|_| true).into_iter().chain(self.futures().into_values()).collect();
+        let close_in = |dir: usize| {
+            let logs: Vec<_> = all.iter().filter(|placed| placed.dir == dir).map(|placed| &placed.log).collect();
+            if go_together(&self.dirs[dir], logs.len()) && self.together(&self.dirs[dir], &logs, |log| log.write_out())
+            {
+                logs.iter().for_each(|log| log.written_out());
+                return Vec::new();
+            }
+            let closed = side_by_side(&logs, CLOSING_THREADS, |log| log.close());
+            closed.into_iter().filter_map(Result::err).map(|error| (dir, error)).collect()
+        };
+        let online: Vec<usize> = (0..self.dirs.len()).filter(|dir| self.dirs[*dir].is_online()).collect();
+        side_by_side(&online, online.len(), |dir| close_in(*dir)).into_iter().flatten().collect()
+    }
+
+    /// Has `write` write for each log, and puts the files that it names in place. Returns whether all of that is durable now.
+    fn together<T: Sync>(
+        &self,
+        dir: &LogDir,
+        logs: &[T],
+        write: impl Fn(&T) -> Result<Option<PathBuf>> + Sync,
+    ) -> bool {
+        let threads = std::thread::available_parallelism().map_or(1, NonZero::get).min(CLOSING_THREADS);
+        let write_all = || {
+            let written: Result<Vec<Option<PathBuf>>> = side_by_side(logs, threads, write).into_iter().collect();
+            let written: Vec<PathBuf> = written?.into_iter().flatten().collect();
+            dir.sync_volume()?;
+            let renamed = side_by_side(&written, threads, |path| put_in_place(self.file_system(), path));
+            renamed.into_iter().collect::<Result<()>>()?;
+            dir.sync_volume()
+        };
+        write_all().inspect_err(|error| tracing::warn!("{error}; going on log by log")).is_ok()
+    }
+}
+
+fn go_together(dir: &LogDir, logs_count: usize) -> bool {
+    logs_count >= TOGETHER_MIN && dir.has_volume()
+}
+
+/// What `work` says of each item, in any order.
+fn side_by_side<T: Sync, R: Send>(items: &[T], threads: usize, work: impl Fn(&T) -> R + Sync) -> Vec<R> {
+    let next = AtomicUsize::new(0);
+    let share =
+        || std::iter::from_fn(|| items.get(next.fetch_add(1, Ordering::Relaxed))).map(&work).collect::<Vec<R>>();
+    std::thread::scope(|scope| {
+        let threads: Vec<_> = (0..threads.min(items.len())).map(|_| scope.spawn(share)).collect();
+        threads.into_iter().flat_map(|thread| thread.join().expect("work on a log does not panic")).collect()
+    })
+}

@@ -6,7 +6,7 @@
 
 use std::{collections::BTreeMap, io, ops::RangeInclusive, time::Duration};
 
-use bytes::{BufMut, Bytes, BytesMut};
+use bytes::{Buf, BufMut, Bytes, BytesMut};
 use kedge_protocol::{
     ApiKey, Message, Request,
     header::{self, RequestHeader},
@@ -205,8 +205,8 @@ async fn exchange(stream: &mut Stream, header: &RequestHeader, body: &Bytes) -> 
     let mut out = BytesMut::with_capacity(4 + head.len());
     out.extend_from_slice(&size_bytes.to_be_bytes());
     out.extend_from_slice(&head);
-    stream.write_all(&out).await?;
-    stream.write_all(body).await?;
+    // One write: each is a packet, and wakes the peer.
+    stream.write_all_buf(&mut Buf::chain(out, body.clone())).await?;
     stream.flush().await?;
     let mut input = Decoder::new(read_frame(stream, header.correlation_id).await?);
     header::decode_response_header(header.api_key, header.api_version, &mut input)?;

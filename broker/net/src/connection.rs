@@ -404,6 +404,13 @@ pub(super) async fn write_reply(stream: &mut Stream, mut reply: Reply, idle: Dur
     let mut sent = SentBytes::default();
     // Small responses are one write: prefix, header and body are joined, large ones keep their own buffers.
     let mut pending = BytesMut::new();
+    // Without it a few records and the bytes around them are three packets, each of which wakes the peer.
+    let has_files = reply.parts.iter().any(|part| matches!(part, Part::File(_)));
+    let cork = |stream: &Stream, is_corked| match stream {
+        Stream::Plain(socket) if has_files => rustix::net::sockopt::set_tcp_cork(socket, is_corked),
+        _ => Ok(()),
+    };
+    cork(stream, true)?;
     while let Some(part) = reply.parts.pop_front() {
         if let Part::Bytes(bytes) = &part {
             sent.copied += bytes.len() as u64;
@@ -428,6 +435,7 @@ pub(super) async fn write_reply(stream: &mut Stream, mut reply: Reply, idle: Dur
         }
     }
     send_bytes(stream, &mut pending, idle).await?;
+    cork(stream, false)?;
     // What TLS has taken may not be with the socket yet.
     timeout(idle, stream.flush()).await??;
     Ok(sent)

@@ -338,8 +338,11 @@ async fn accept_loop(mut incoming: Incoming, shared: Arc<ListenerShared>, mut st
             });
             continue;
         }
-        if !shared.is_protected {
-            sleep(shared.quotas.accepted(shared.limits.creation_rate_max)).await;
+        let pause =
+            if shared.is_protected { Duration::ZERO } else { shared.quotas.accepted(shared.limits.creation_rate_max) };
+        // Even a sleep of nothing lasts until the timer's next millisecond.
+        if !pause.is_zero() {
+            sleep(pause).await;
         }
         let last_request_ms = Arc::new(AtomicI64::new(shared.clock.now_ms()));
         let listener_name = shared.listener_name.clone();

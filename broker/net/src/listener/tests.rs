@@ -116,8 +116,10 @@ async fn ranges_of_files_go_by_sendfile_and_the_rest_is_copied() {
     let (client, accepted) = tokio::join!(client, socket.accept());
     let (mut client, (accepted, _)) = (client.unwrap(), accepted.unwrap());
     let reply = Reply { parts: parts.into(), is_elsewhere: false };
-    let sent = write_reply(&mut Stream::Plain(accepted), reply, Duration::from_secs(20)).await.unwrap();
+    let mut stream = Stream::Plain(accepted);
+    let sent = write_reply(&mut stream, reply, Duration::from_secs(20)).await.unwrap();
     assert_eq!(sent, SentBytes { copied: 3, by_sendfile: 5 });
+    assert!(matches!(&stream, Stream::Plain(socket) if rustix::net::sockopt::tcp_cork(socket) == Ok(false)));
     let mut answer = [0; 8];
     client.read_exact(&mut answer).await.unwrap();
     assert_eq!(&answer, b"ab34567c");

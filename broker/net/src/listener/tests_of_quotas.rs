@@ -69,3 +69,22 @@ async fn an_address_that_connects_too_often_is_turned_away_until_it_has_rested()
     sleep(Duration::from_secs(12)).await;
     assert!(is_served().await);
 }
+
+/// Each one waited for the timer: 8,000 clients took as many milliseconds, and those beyond the backlog far longer.
+#[tokio::test(start_paused = true)]
+async fn without_a_quota_nobody_waits_to_be_accepted() {
+    let (network, address) = (MemoryNetwork::new(|| Duration::ZERO), ADDRESS.parse::<SocketAddr>().unwrap());
+    let (incoming, shared) = (network.listen(address).unwrap(), ListenerShared::for_test("L", ApiTable::new()));
+    let (connector, census) = (network.connector([127, 0, 0, 2].into()), shared.census.clone());
+    let mut crowd = Vec::new();
+    for _ in 0..50 {
+        crowd.push(connector.connect(ADDRESS).await.unwrap());
+    }
+    // Between two ticks of the timer, as time is nearly always.
+    tokio::time::advance(Duration::from_micros(100)).await;
+    let _listener = start(incoming, shared).unwrap();
+    for _ in 0..500 {
+        tokio::task::yield_now().await;
+    }
+    assert_eq!(census.total.load(std::sync::atomic::Ordering::Relaxed), 50);
+}

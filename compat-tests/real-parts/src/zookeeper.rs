@@ -13,6 +13,8 @@ const STOP_DEADLINE: Duration = Duration::from_secs(30);
 // A server that is just starting may accept a connection and never answer it, so a probe is short and is repeated.
 const PROBE_TIMEOUT: Duration = Duration::from_millis(300);
 const HEAP_MEBIBYTES: u32 = 64;
+/// What it may grow to, as by Kafka's `zookeeper-server-start.sh`: enough for 100,000 partitions.
+const HEAP_MEBIBYTES_MAX: u32 = 512;
 const SERVER_LOG4J: &str = include_str!("../log4j/server.properties");
 const SERVER_LOGBACK: &str = include_str!("../log4j/logback.xml");
 
@@ -381,7 +383,7 @@ impl Server {
     fn start(&mut self, site: &TestSite) -> Result<(), PartsError> {
         let mut flags = vec![
             format!("-Xms{HEAP_MEBIBYTES}m"),
-            format!("-Xmx{HEAP_MEBIBYTES}m"),
+            format!("-Xmx{HEAP_MEBIBYTES_MAX}m"),
             "-Dzookeeper.admin.enableServer=false".to_owned(),
             // 3.9 logs through slf4j-simple, 3.8 through logback, the others through log4j; each ignores the others' flags.
             "-Dorg.slf4j.simpleLogger.defaultLogLevel=warn".to_owned(),

@@ -47,7 +47,7 @@ pub struct RawNode {
 /// Znodes by path.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct RawTree {
-    /// Every znode of the pass.
+    /// Every znode of the pass. That of a partition is only known to be there.
     pub nodes: BTreeMap<String, RawNode>,
 }
 
@@ -170,11 +170,16 @@ async fn read_node(
     with_children: bool,
 ) -> Result<Found, ReadError> {
     let _permit = permits.acquire().await.expect("never closed");
+    if with_children && is_partition(&path) {
+        // Kafka keeps nothing in a partition's znode and only `state` below it: one request, not four, for nearly all of a large tree.
+        let state = vec!["state".to_owned()];
+        return Ok(Some((path, RawNode { data: None, zk_version: 0, czxid: 0, ephemeral_owner: 0 }, state)));
+    }
     let (data, stat) = match existing(&path, limit, client.get_data(&path, false)).await? {
         Some(found) => found,
         None => return Ok(None),
     };
-    let children = match with_children {
+    let children = match with_children && stat.num_children > 0 {
         true => existing(&path, limit, client.get_children(&path, false)).await?,
         false => Some(Vec::new()),
     };
@@ -186,6 +191,11 @@ async fn read_node(
         ephemeral_owner: stat.ephemeral_owner,
     };
     Ok(Some((path, node, children)))
+}
+
+fn is_partition(path: &str) -> bool {
+    let below_topics = path.strip_prefix("/brokers/topics/").unwrap_or_default();
+    matches!(below_topics.split('/').collect::<Vec<_>>()[..], [_, "partitions", _])
 }
 
 async fn existing<T>(

@@ -24,6 +24,19 @@ async fn a_real_tree_is_read_whole() {
         create(&format!("/kafka/brokers/topics/topic-{number}"), document).await;
     }
 
+    create("/kafka/brokers/topics/topic-2/partitions", "").await;
+    for index in 0..300 {
+        let partition = format!("/kafka/brokers/topics/topic-2/partitions/{index}");
+        create(&partition, "").await;
+        create(&format!("{partition}/state"), r#"{"controller_epoch":3,"leader":1,"leader_epoch":4,"isr":[1]}"#).await;
+    }
+    let requests = |ensemble: &ZooKeeperEnsemble| -> usize {
+        let told = (0..3).map(|server| ensemble.four_letter_word(server, "srvr").expect("an answer"));
+        told.filter_map(|text| text.lines().find_map(|line| line.strip_prefix("Received: ")?.parse::<usize>().ok()))
+            .sum()
+    };
+    let requests_before = requests(&ensemble);
+
     let options = ReadOptions {
         connect: ensemble.connect_string("/kafka"),
         call_timeout: Duration::from_secs(5),
@@ -32,7 +45,9 @@ async fn a_real_tree_is_read_whole() {
     let mut tree = read_tree(&options).await.expect("a pass");
     assert!(tree.nodes.keys().all(|path| !path.starts_with("/kafka")), "paths are those inside the chroot");
     let summary = summarize(&tree);
-    assert_eq!((summary.topics.len(), summary.bad.len()), (300, 0));
+    assert_eq!((summary.topics.len(), summary.partitions(), summary.bad.len()), (300, 599, 0));
+    let requests = requests(&ensemble) - requests_before;
+    assert!((600..700).contains(&requests), "{requests} requests, not one for each topic and partition");
 
     // What is known to have changed is read without the rest.
     create("/kafka/brokers/topics/new", r#"{"partitions":{"0":[1]},"topic_id":"y","version":3}"#).await;

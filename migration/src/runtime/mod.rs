@@ -28,7 +28,7 @@ use kedge_metadata_store::{KRaftEpoch, TreeControl};
 use tokio::{
     sync::{mpsc, oneshot, watch},
     task::{JoinHandle, JoinSet},
-    time::{Interval, MissedTickBehavior},
+    time::{Instant, Interval, MissedTickBehavior},
 };
 
 pub use board::{IdleNode, idle_status};
@@ -50,6 +50,8 @@ use crate::{
 const COMMANDS_MAX: usize = 64;
 /// Pause between two looks at the fleet.
 const FLEET_INTERVAL: Duration = Duration::from_secs(1);
+/// How long what a preview has read of the tree is kept for the order that may follow.
+const PREVIEW_KEPT: Duration = Duration::from_secs(120);
 /// Shortest sleep before a tick: a driver that is overdue and waits for a commit asks for one at once.
 const TICK_MIN: Duration = Duration::from_millis(20);
 /// Longest sleep before a tick.
@@ -106,6 +108,7 @@ pub fn start(config: MigrationConfig) -> (MigrationHandle, JoinHandle<()>) {
         ephemerals: BTreeMap::new(),
         zookeeper_silence: None,
         followers: 0,
+        previewed_at: None,
         last_order: 0,
         orders: BTreeMap::new(),
     };
@@ -154,6 +157,8 @@ struct MigrationRuntime {
     /// Why the last such look failed.
     zookeeper_silence: Option<String>,
     followers: usize,
+    /// When the tree was last read for a preview.
+    previewed_at: Option<Instant>,
     last_order: u64,
     orders: BTreeMap<u64, oneshot::Sender<Answer>>,
 }
@@ -375,6 +380,10 @@ impl MigrationRuntime {
     }
 
     fn gather(&mut self) {
+        let is_resting = matches!(self.driver.state(), DriverState::Prepared | DriverState::Standby);
+        if is_resting && self.previewed_at.take_if(|at| at.elapsed() > PREVIEW_KEPT).is_some() {
+            self.worker.ports.second_reader.forget();
+        }
         let Some(reign) = self.feed.borrow().reign.clone() else { return };
         if self.driver.state() == DriverState::Standby {
             return;
@@ -424,6 +433,7 @@ impl MigrationRuntime {
                 let _ = answer.send(refusal);
             }
             Command::Findings { answer } => {
+                self.previewed_at = Some(Instant::now());
                 let worker = self.worker.clone();
                 tokio::spawn(async move {
                     let found = worker.findings().await;

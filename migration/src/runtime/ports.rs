@@ -145,7 +145,7 @@ pub trait FleetPort: Send + Sync {
 #[async_trait]
 pub trait SecondReader: Send + Sync {
     /// What is in the tree and among the brokers, for [`crate::readiness::check`]. The error says why the tree cannot be
-    /// read.
+    /// read. It may keep what it has read, as [`Self::followed_summary`] does.
     async fn findings(
         &self,
         brokers: BTreeMap<BrokerId, Option<NodeDescription>>,

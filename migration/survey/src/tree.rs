@@ -25,7 +25,7 @@ use kedge_zookeeper::{
     apart::NO_ACLS_THERE,
     follow::{Changes, Follow as _},
     read_as_it_is,
-    znodes::{ACLS, is_of_acls},
+    znodes::{ACLS, BROKER_SEQUENCE, is_of_acls},
 };
 use tokio::{
     io::{AsyncReadExt as _, AsyncWriteExt as _},
@@ -106,14 +106,21 @@ pub async fn read_consumers(ensemble: &Ensemble, patience: Duration) -> Result<S
     read_roots(&ensemble.clone().into(), &[CONSUMERS], patience).await
 }
 
+/// The cluster's id and its registered brokers, and nothing else.
+///
+/// # Errors
+/// No server of `connect` answers, or why the last pass failed.
+pub async fn read_brokers(ensemble: &Ensemble, patience: Duration) -> Result<Summary, String> {
+    probe(ensemble).await?;
+    read_roots(&ensemble.clone().into(), &[BROKER_IDS, "/cluster"], patience).await
+}
+
 /// Where the registered brokers listen, `host:port` each.
 ///
 /// # Errors
 /// No server of `connect` answers, or why the last pass failed.
 pub async fn broker_addresses(ensemble: &Ensemble, patience: Duration) -> Result<Vec<String>, String> {
-    probe(ensemble).await?;
-    let summary = read_roots(&ensemble.clone().into(), &[BROKER_IDS], patience).await?;
-    Ok(summary.brokers.values().filter_map(address_of).collect())
+    Ok(read_brokers(ensemble, patience).await?.brokers.values().filter_map(address_of).collect())
 }
 
 async fn read_roots(place: &Place, roots: &[&str], patience: Duration) -> Result<Summary, String> {
@@ -218,7 +225,8 @@ impl FollowedTree {
     pub async fn read(known: Option<FollowedTree>, place: &Place, patience: Duration) -> Result<Self, String> {
         let (mut tree, changed) = match known {
             Some(FollowedTree { raw, summary, changes: Some(mut changes) }) => {
-                let changed = changes.take().await;
+                // Nobody is told of that one.
+                let changed = changes.take().await.map(|changed| &changed | &[BROKER_SEQUENCE.to_owned()].into());
                 (FollowedTree { raw, summary, changes: Some(changes) }, changed)
             }
             _ => {
@@ -256,6 +264,11 @@ impl FollowedTree {
         }
         self.summary.topics.extend(anew.topics);
         self.summary.topic_configs.extend(anew.topic_configs);
+    }
+
+    /// All that it says.
+    pub fn whole(&self) -> Summary {
+        may_block(|| summarize(&self.raw))
     }
 
     /// What it says, as verify compares it.

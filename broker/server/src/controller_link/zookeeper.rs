@@ -292,7 +292,12 @@ impl ZooKeeperLink {
     async fn rules(&self) -> bool {
         let controller = &self.config.controller;
         if controller.active_epoch().is_none() && self.controller_for_clients() == Some(self.config.broker_id) {
-            let _ = timeout(ELECTED_PATIENCE, controller.until_active()).await;
+            // Or it has just been deposed, and has not heard by whom yet.
+            let mut znode = self.znode.subscribe();
+            tokio::select! {
+                _ = timeout(ELECTED_PATIENCE, controller.until_active()) => {}
+                _ = znode.wait_for(|znode| znode.controller_id != Some(self.config.broker_id)) => {}
+            }
         }
         controller.active_epoch().is_some()
     }

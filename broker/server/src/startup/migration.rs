@@ -332,6 +332,13 @@ struct TreeReader {
 }
 
 impl TreeReader {
+    /// Reads what has changed since the last time, and looks at the tree.
+    async fn follow<T>(&self, place: &Place, look: fn(&FollowedTree) -> T) -> Result<T, String> {
+        let mut followed = self.followed.lock().await;
+        let tree = FollowedTree::read(followed.take(), place, TREE_PATIENCE).await?;
+        Ok(look(followed.insert(tree)))
+    }
+
     fn decoded(&self, mut summary: TreeSummary) -> TreeSummary {
         let values = summary.broker_configs.values_mut().flat_map(BTreeMap::values_mut);
         for value in values.filter(|value| is_encoded(value)) {
@@ -351,7 +358,7 @@ impl SecondReader for TreeReader {
         brokers: BTreeMap<BrokerId, Option<NodeDescription>>,
         quorum: QuorumFindings,
     ) -> Result<Findings, String> {
-        let summary = tree::read_tree(&self.nodes.place, TREE_PATIENCE).await?;
+        let summary = self.follow(&self.nodes.place, FollowedTree::whole).await?;
         let mut findings = tree::findings(&summary, &brokers, Some(quorum));
         let of_brokers = summary.configs.iter().filter(|(entity, _)| entity.starts_with("brokers/"));
         let encoded = of_brokers.flat_map(|(_, config)| config.values()).filter(|value| is_encoded(value));
@@ -364,11 +371,7 @@ impl SecondReader for TreeReader {
     }
 
     async fn followed_summary(&self) -> Result<TreeSummary, String> {
-        let mut followed = self.followed.lock().await;
-        let tree = FollowedTree::read(followed.take(), self.nodes.agreed_place()?, TREE_PATIENCE).await?;
-        let summary = tree.summary();
-        *followed = Some(tree);
-        Ok(self.decoded(summary))
+        Ok(self.decoded(self.follow(self.nodes.agreed_place()?, FollowedTree::summary).await?))
     }
 
     fn forget(&self) {

@@ -8,7 +8,8 @@ use std::{
 
 use kedge_compat_tests::benchmark::{Figure, grouped};
 use kedge_protocol::messages::{
-    IncrementalAlterConfigsRequest,
+    CreateTopicsRequest, IncrementalAlterConfigsRequest,
+    create_topics_request::CreatableTopic,
     incremental_alter_configs_request::{AlterConfigsResource, AlterableConfig},
 };
 use kedge_real_parts::Properties;
@@ -24,7 +25,7 @@ use crate::{
         wire,
     },
     nodes::wait_for_controller,
-    partitions::{PATIENCE, Producer, Topics, now_ms, poll, seconds},
+    partitions::{CREATE_TOPICS_VERSION, PATIENCE, Producer, Topics, now_ms, poll, seconds},
 };
 
 pub(crate) const CASE: Case = Case { name: "large-move", rounds: 1, measure: Measure::Alone(measure) };
@@ -117,13 +118,15 @@ fn wait_for_end_of(moving: &Move, (_, state, authority): Way) {
     }
 }
 
-/// Changes a config of the topic again and again, until the sender is gone: the longest that one change took, with its retries.
+/// Changes a config of the topic and has a topic validated, again and again until the sender is gone: the longest that both took, with
+/// their retries. On ZooKeeper any broker does the first, and only the controller the second.
 fn longest_freeze(brokers: &[String], topic: &str, until: &Receiver<()>) -> Duration {
     let mut brokers = brokers.iter().cycle();
     let mut longest = Duration::ZERO;
     while until.try_recv() == Err(TryRecvError::Empty) {
         let began = Instant::now();
         poll("a change of a config", || change_config(brokers.next().expect("there are brokers"), topic));
+        poll("a decision", || validate_topic(brokers.next().expect("there are brokers")));
         longest = longest.max(began.elapsed());
         std::thread::sleep(PAUSE);
     }
@@ -138,4 +141,12 @@ fn change_config(broker: &str, topic: &str) -> Result<(), String> {
     let request = IncrementalAlterConfigsRequest { resources: vec![resource], validate_only: false };
     let answer = wire::call(broker, INCREMENTAL_ALTER_CONFIGS_VERSION, &request, ASK_PATIENCE)?;
     if answer.responses[0].error_code == 0 { Ok(()) } else { Err(format!("{answer:?}")) }
+}
+
+fn validate_topic(broker: &str) -> Result<(), String> {
+    let topic =
+        CreatableTopic { name: "next".to_owned(), num_partitions: 1, replication_factor: 1, ..Default::default() };
+    let request = CreateTopicsRequest { topics: vec![topic], timeout_ms: 1_000, validate_only: true };
+    let answer = wire::call(broker, CREATE_TOPICS_VERSION, &request, ASK_PATIENCE)?;
+    if answer.topics[0].error_code == 0 { Ok(()) } else { Err(format!("{answer:?}")) }
 }

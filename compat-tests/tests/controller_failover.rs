@@ -1,13 +1,17 @@
 //! Three controllers that start in the same instant, at Kafka's default time-outs: whether their leader dies or is frozen, the next one
 //! rules within three seconds, each time. `KEDGE_FAILOVERS` says how often. A run that does not, has other tests on the same processors, and
-//! takes six.
+//! takes six. And a broker that is killed loses its partitions within its session, one that hangs does not.
 
 mod common;
 
 use std::time::{Duration, Instant};
 
-use common::{Kedge, SOON};
-use kedge_real_parts::{KafkaConfig, TestSite, eventually};
+use common::{
+    Kedge, SOON, bootstrap_of,
+    cluster::{CHROOT, Cluster, Mode, Shape, controller_id},
+    topics::{create_on_the_wire, describe, wait_for_full_isr, wait_for_partitions},
+};
+use kedge_real_parts::{KafkaConfig, Properties, TestSite, eventually};
 
 /// The controller that became active last, among those that are `asked`, and in which epoch.
 fn active(nodes: &[Kedge], asked: impl Fn(usize) -> bool) -> Option<(i32, usize)> {
@@ -56,4 +60,35 @@ fn a_controller_that_dies_or_freezes_is_replaced_soon_each_time() {
     }
     assert!(times.iter().all(|time| *time < Duration::from_secs(longest)), "{times:?}");
     nodes.iter_mut().for_each(Kedge::stop);
+}
+
+#[test]
+fn a_killed_broker_leaves_before_its_session_ends_and_a_frozen_one_does_not() {
+    // ZooKeeper's longest, and longer than any test waits.
+    let sessions =
+        Properties::new().with("zookeeper.session.timeout.ms", 40_000).with("broker.session.timeout.ms", 600_000);
+    for mode in [Mode::ZooKeeper, Mode::KRaft] {
+        let site = TestSite::new("fast_failover").unwrap();
+        let shape = Shape { n_zookeeper_servers: 1, n_controllers: 1, n_brokers: 3 };
+        let mut cluster = Cluster::start(&site, mode, shape, &sessions);
+        create_on_the_wire(&cluster.bootstrap(), "t", (6, 3), &[]).unwrap().unwrap();
+        wait_for_full_isr(&cluster.bootstrap(), "t", SOON);
+        // On ZooKeeper it is the controller, too.
+        let victim_id = cluster.zookeeper.as_ref().map_or(1, |zookeeper| controller_id(zookeeper).unwrap());
+        let mut victim = cluster.brokers.remove(victim_id as usize - 1);
+        let others = bootstrap_of(&cluster.brokers);
+
+        victim.process.pause();
+        std::thread::sleep(Duration::from_secs(3));
+        assert!(describe(&others, "t").unwrap().iter().all(|line| line.isr.contains(&victim_id)), "{mode:?}");
+        victim.kill();
+        wait_for_partitions(&others, "t", "others lead", SOON, |line| line.leader.is_some() && line.isr.len() == 2);
+        if let Some(zookeeper) = &cluster.zookeeper {
+            let registered = zookeeper.children(&format!("{CHROOT}/brokers/ids")).unwrap().unwrap();
+            assert_eq!(registered.len(), 3, "its session has not ended");
+        } else {
+            victim.restart();
+            wait_for_full_isr(&others, "t", SOON);
+        }
+    }
 }

@@ -104,6 +104,7 @@ fn on_zookeeper_with_either_as_the_controller() {
     apache.kill();
     traffic.wait_until_alone(KEDGE);
     wait_for_controller(&zookeeper, KEDGE);
+    zookeeper.wait_until_gone(&format!("{CHROOT}/brokers/ids/{APACHE}"), SOON).unwrap();
     apache.restart().unwrap();
     traffic.wait_until_whole();
     brokers.revoke(users);

@@ -309,7 +309,7 @@ fn one_zookeeper_dies(tutorial: &mut Tutorial, load: &mut Load) -> [String; 2] {
     [produced, described]
 }
 
-/// The broker that was first, and so is the controller too. While nobody rules, a fourth one comes with a number that is taken.
+/// The broker that was first, and so is the controller too. At once a fourth one comes with a number that is taken.
 fn one_host_dies(tutorial: &mut Tutorial, load: &mut Load) -> [String; 2] {
     let killed_ms = now_ms();
     tutorial.brokers[0].kill();

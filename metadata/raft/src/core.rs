@@ -251,7 +251,8 @@ impl Core {
     /// A scratch copy to try records on before they are proposed.
     pub(crate) fn scratch(&self) -> Scratch {
         Scratch {
-            image: (*self.image).clone(),
+            delta: Delta::new(&self.image),
+            replayed: Vec::new(),
             transaction: self.transaction.clone(),
             next_offset: self.log.end_offset(),
         }
@@ -438,7 +439,10 @@ fn replay(image: &Image, records: &[Record]) -> io::Result<Image> {
 
 /// The state with records that have not been proposed yet.
 pub(crate) struct Scratch {
-    image: Image,
+    /// One for all units: an image that is kept for each would have each copy its topic.
+    delta: Delta,
+    /// What it has taken, to make it anew after a unit that fitted in part.
+    replayed: Vec<CompleteRecords>,
     transaction: TransactionBuffer,
     pub(crate) next_offset: i64,
 }
@@ -446,7 +450,7 @@ pub(crate) struct Scratch {
 impl Scratch {
     /// The level that record versions follow.
     pub(crate) fn metadata_version(&self) -> MetadataVersion {
-        self.image.features.metadata_version_or_latest()
+        self.delta.image().features.metadata_version_or_latest()
     }
 
     /// Tries a unit; it then counts for the units after it. An error leaves the scratch as it was.
@@ -455,15 +459,49 @@ impl Scratch {
         let before = self.transaction.clone();
         let next_offset = batch.last_offset + 1;
         let complete = self.transaction.feed(batch).map_err(|error| error.to_string())?;
-        let mut delta = Delta::new(&self.image);
-        for complete in &complete {
-            if let Err(error) = delta.replay_all(&complete.records) {
-                self.transaction = before;
-                return Err(error.to_string());
-            }
+        if let Err(error) = self.delta.replay_all(complete.iter().flat_map(|complete| &complete.records)) {
+            let replayed: Vec<Record> = self.replayed.drain(..).flat_map(|complete| complete.records).collect();
+            self.delta = Delta::new(&replay(self.delta.base(), &replayed).expect("they did fit"));
+            self.transaction = before;
+            return Err(error.to_string());
         }
-        self.image = delta.apply().0;
+        self.replayed.extend(complete);
         self.next_offset = next_offset;
         Ok(())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use kedge_metadata_state::{
+        TopicId,
+        records::{MetadataRecord, PartitionRecord, TopicRecord},
+    };
+
+    use super::*;
+
+    const TOPIC_ID: TopicId = TopicId::from_bytes([7; 16]);
+
+    fn partition(topic_id: TopicId, partition_id: i32) -> Record {
+        MetadataRecord::Partition(PartitionRecord { topic_id, partition_id, ..PartitionRecord::default() }).into()
+    }
+
+    /// An election is a unit for each partition, and each copied all partitions of its topic.
+    #[test]
+    fn units_share_one_copy_of_a_topic_and_one_that_fails_leaves_nothing() {
+        let delta = Delta::new(&Image::empty(Dialect::kraft(MetadataVersion::LATEST)));
+        let mut scratch =
+            Scratch { delta, replayed: Vec::new(), transaction: TransactionBuffer::new(0), next_offset: 0 };
+        let topic = TopicRecord { name: "t".to_owned(), topic_id: TOPIC_ID };
+        scratch.try_unit(1, &[MetadataRecord::Topic(topic).into()]).unwrap();
+        let place = |scratch: &Scratch| Arc::as_ptr(&scratch.delta.image().topics.by_id[&TOPIC_ID]);
+        let first = place(&scratch);
+        scratch.try_unit(1, &[partition(TOPIC_ID, 0)]).unwrap();
+        assert_eq!(place(&scratch), first);
+        for partition_id in [1, 2] {
+            scratch.try_unit(1, &[partition(TOPIC_ID, 9), partition(TopicId::ONE, 0)]).unwrap_err();
+            scratch.try_unit(1, &[partition(TOPIC_ID, partition_id)]).unwrap();
+        }
+        assert!(scratch.delta.image().topics.by_id[&TOPIC_ID].partitions.keys().eq(&[0, 1, 2]));
     }
 }

@@ -33,6 +33,8 @@ pub(crate) struct ElectionClock {
     timeouts: Timeouts,
     /// When its turn in the next election is counted from.
     from: Instant,
+    /// When a leader was heard last.
+    heard_at: Instant,
     /// It has been late for an election and has listened once more.
     has_listened: bool,
 }
@@ -41,7 +43,7 @@ impl ElectionClock {
     /// A voter that starts now. A leader that lives has time to find it; one that is alone has nobody to wait for.
     pub(crate) fn new(node_id: i32, voter_ids: Vec<i32>, timeouts: Timeouts, now: Instant) -> ElectionClock {
         let patience = if voter_ids.len() > 1 { timeouts.election + timeouts.heartbeat } else { Duration::ZERO };
-        ElectionClock { node_id, voter_ids, timeouts, from: now + patience, has_listened: false }
+        ElectionClock { node_id, voter_ids, timeouts, from: now + patience, heard_at: now, has_listened: false }
     }
 
     /// When it stands for the term after this one.
@@ -58,7 +60,12 @@ impl ElectionClock {
 
     /// A leader was heard.
     pub(crate) fn heard_leader(&mut self, now: Instant) {
-        (self.from, self.has_listened) = (now + self.timeouts.silence, false);
+        (self.from, self.heard_at, self.has_listened) = (now + self.timeouts.silence, now, false);
+    }
+
+    /// The leader's process has ended. Only the lease is waited for: within it the others would refuse.
+    pub(crate) fn leader_ended(&mut self, now: Instant) {
+        self.from = self.from.min(now.max(self.heard_at + self.timeouts.lease() + self.timeouts.heartbeat / 20));
     }
 
     /// Another one stands: it gets a moment, until this voter has decided about it.
@@ -117,6 +124,14 @@ impl Elections {
     pub(crate) fn heard_leader(&self, raft: &Raft, term: u64) {
         if term >= raft.server_metrics().borrow().vote.leader_id().term {
             self.clock().heard_leader(Instant::now());
+        }
+    }
+
+    /// The process of a voter has ended.
+    pub(crate) fn ended(&self, raft: &Raft, voter_id: u64) {
+        if raft.server_metrics().borrow().current_leader == Some(voter_id) {
+            self.clock().leader_ended(Instant::now());
+            self.is_sooner.notify_one();
         }
     }
 
@@ -300,6 +315,18 @@ mod tests {
             let longest = times.max().expect("a seed");
             assert!(longest < Duration::from_millis(2_900), "{voters_count} voters, {delay_ms_max} ms: {longest:?}");
         }
+    }
+
+    #[test]
+    fn a_leader_that_has_ended_is_waited_for_as_long_as_its_lease() {
+        let (now, timeouts) = (Instant::now(), Timeouts::default());
+        let mut clock = ElectionClock::new(1, vec![1, 2, 3], timeouts, now);
+        clock.heard_leader(now);
+        clock.leader_ended(now);
+        let first = (0..100).map(|term| clock.due(term) - now).min().expect("a term");
+        assert!(timeouts.lease() < first && first < Duration::from_millis(800), "{first:?}");
+        clock.heard_leader(now);
+        assert!(clock.due(0) >= now + timeouts.silence, "it lives after all");
     }
 
     #[test]

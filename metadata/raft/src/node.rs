@@ -84,9 +84,9 @@ impl Timeouts {
         self.election * 3 / 8 / u32::try_from(voters_count.max(1)).unwrap_or(u32::MAX)
     }
 
-    /// For so long after it has heard a leader a voter votes for nobody else: less than the shortest silence that ends in an election.
-    fn lease(&self) -> Duration {
-        self.silence * 3 / 5
+    /// For so long after it has heard a leader a voter votes for nobody else: from one heartbeat to the next, and a half.
+    pub(crate) fn lease(&self) -> Duration {
+        self.heartbeat * 3 / 2
     }
 }
 
@@ -283,6 +283,11 @@ impl RaftNode {
     pub fn store(&self) -> RaftStore {
         let inner = &self.inner;
         RaftStore::new(inner.raft.clone(), inner.shared.clone(), inner.leadership.clone(), inner.config.timeouts)
+    }
+
+    /// The process of a voter has ended: if it led, the election does not wait for its silence.
+    pub fn voter_ended(&self, voter_id: i32) {
+        self.inner.elections.ended(&self.inner.raft, raft_node_id(voter_id));
     }
 
     /// The node's id.

@@ -149,6 +149,10 @@ pub trait Member: Send + Sync {
     /// Tells the controller that a log directory of this broker has failed (`/log_dir_event_notification`). Told twice does no harm.
     async fn log_dir_failed(&self, broker_id: BrokerId) -> Result<(), MemberError>;
 
+    /// Deletes `/controller` if it is the ephemeral of this broker, whose process has ended, so that the election need not wait for its
+    /// session. A controller that was elected meanwhile stays.
+    async fn depose(&self, broker_id: BrokerId) -> Result<(), MemberError>;
+
     /// The overrides of all brokers, read fresh.
     async fn broker_configs(&self) -> Result<Vec<Record>, MemberError>;
 

@@ -35,6 +35,7 @@ use crate::{
     reader::{Armed, Reader},
     security,
     store::now_ms,
+    takeover,
     tasks::answer,
     topic_ids,
     tree::{self, Tree},
@@ -199,6 +200,10 @@ impl Member for ZooKeeperMember {
             zk.create(path, &notice, CreateKind::PersistentSequential).await.map_err(unavailable)
         };
         self.in_session(create).await.map(drop)
+    }
+
+    async fn depose(&self, broker_id: BrokerId) -> Result<(), MemberError> {
+        self.in_session(|zk| async move { takeover::depose(&*zk, broker_id).await.map_err(unavailable) }).await
     }
 
     async fn broker_configs(&self) -> Result<Vec<Record>, MemberError> {

@@ -1,4 +1,5 @@
-//! The successor broker's half of a rollback (`docs/decisions/0004-the-switch.md`, Back5): one multi, in the session of its store.
+//! `/controller` taken from another: the successor broker's half of a rollback (`docs/decisions/0004-the-switch.md`, Back5), and the
+//! end of a dead broker's reign. One multi each.
 
 use std::sync::Arc;
 
@@ -68,6 +69,26 @@ pub(crate) async fn take_over(
         }
     }
     Err(ClaimError::Raced("the tree kept changing".to_owned()))
+}
+
+/// Deletes `/controller` if it is that broker's ephemeral.
+pub(crate) async fn depose(zk: &dyn Zk, broker_id: i32) -> Result<(), ZkError> {
+    let deposed = async {
+        // The epoch first: an election from here on fails the check.
+        let (_, epoch) = zk.get(znodes::CONTROLLER_EPOCH, false).await?;
+        let (data, stat) = zk.get(znodes::CONTROLLER, false).await?;
+        let is_named = znodes::decode_controller(&data).is_ok_and(|named| named.controller_id == Some(broker_id));
+        if is_named && stat.ephemeral_owner != 0 {
+            let check = Op::Check { path: znodes::CONTROLLER_EPOCH.to_owned(), zk_version: epoch.zk_version };
+            zk.multi(vec![check, Op::delete(znodes::CONTROLLER, None)]).await.map_err(|failed| failed.error)?;
+        }
+        Ok(())
+    };
+    match deposed.await {
+        // Another broker was first.
+        Err(ZkError::NoNode | ZkError::BadVersion) => Ok(()),
+        deposed => deposed,
+    }
 }
 
 /// The controller epoch and its dataVersion. They are not equal by contract.

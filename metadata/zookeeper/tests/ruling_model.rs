@@ -15,10 +15,10 @@ use kedge_metadata_state::{
     sidecar::ReassignmentRequest,
 };
 use kedge_metadata_store::{
-    AdminNodeRequest, Candidate, Fence, Held, MetadataStore, Observations, Observed, Outcome, Reign, Unit,
+    AdminNodeRequest, Candidate, Fence, Held, Member, MetadataStore, Observations, Observed, Outcome, Reign, Unit,
 };
 use kedge_zookeeper::{
-    ZooKeeperStore,
+    ZooKeeperMember, ZooKeeperStore,
     model_client::{ModelCluster, WriteFault},
     store::can_hold,
     zk::Op,
@@ -341,4 +341,25 @@ async fn lost_answers_and_lost_elections_are_settled_within_the_reign() {
     while let Some(event) = observations.try_next() {
         assert!(matches!(event, Observed::Batch { own: true, .. }), "{event:?}");
     }
+}
+
+#[tokio::test]
+async fn a_member_deposes_the_broker_that_it_names_and_nobody_else() {
+    let cluster = cluster();
+    let member = ZooKeeperMember::open(Arc::new(cluster.connector(2)));
+    member.depose(1).await.expect("nobody rules");
+    let (store, reign, _observations) = ruling(&cluster).await;
+    member.depose(3).await.expect("another one rules");
+    assert!(data_at(&cluster, znodes::CONTROLLER).is_some());
+    member.depose(1).await.expect("deposed");
+    assert_eq!(data_at(&cluster, znodes::CONTROLLER), None);
+    let next = ZooKeeperStore::open(Arc::new(cluster.connector(3)));
+    next.campaign(Candidate { node_id: 3, at: 2 }).await.expect("no session has to end");
+    assert!(store.commit(Fence::Reign(&reign), unit(orders())).await.is_err(), "it lived, and is fenced");
+
+    let claim =
+        [Op::delete(znodes::CONTROLLER, None), Op::create(znodes::CONTROLLER, znodes::encode_controller(1, 0, 4))];
+    cluster.outside_write(&claim).expect("a quorum claims");
+    member.depose(1).await.expect("a quorum rules");
+    assert!(data_at(&cluster, znodes::CONTROLLER).is_some());
 }

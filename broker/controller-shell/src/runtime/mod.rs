@@ -23,6 +23,7 @@ use std::{
 use kedge_controller::{
     Context, DecisionUnit, Election, Settings, SplitMix64, Subject,
     activation::{self, LogState},
+    brokers::PresumedDead,
     deletion::{self, TopicDeletions},
     election,
     liveness::Liveness,
@@ -42,7 +43,7 @@ use crate::mutation_quotas::MutationQuotas;
 use gate::{Control, Gate, Kind};
 pub use item::{ControllerError, ControllerHandle};
 use item::{Item, Settled};
-use kedge_net::clock::SharedClock;
+use kedge_net::{blocking::may_take_long, clock::SharedClock};
 use timers::Timers;
 
 /// Requests that may wait for the controller; callers beyond wait themselves.
@@ -63,6 +64,8 @@ const CONFLICT_RETRIES_MAX: u8 = 3;
 pub struct SoftState {
     /// Heartbeats (KRaft).
     pub liveness: Liveness,
+    /// Brokers whose process has ended before their session (ZooKeeper).
+    pub presumed_dead: PresumedDead,
     /// Acknowledged deletions (ZooKeeper).
     pub deletions: TopicDeletions,
     /// What clients have left of their quotas.
@@ -208,6 +211,7 @@ impl Runtime {
             .without_former_self(&image, &self.config.settings);
         let soft = SoftState {
             liveness,
+            presumed_dead: PresumedDead::default(),
             deletions: TopicDeletions::default(),
             mutations: Default::default(),
             is_frozen: false,
@@ -303,13 +307,16 @@ impl Runtime {
                 delta.replace(&image);
                 self.advance(ruling, delta, at);
                 // Brokers may have come and gone unseen.
+                ruling.soft.presumed_dead = PresumedDead::default();
                 Ok(Some(item::internal(Kind::Content, |context, _| activation::revisit(context))))
             }
-            Observed::BrokerUp(registration) => Ok(Some(item::internal(Kind::Membership, move |context, _| {
+            Observed::BrokerUp(registration) => Ok(Some(item::internal(Kind::Membership, move |context, soft| {
+                soft.presumed_dead.settle(registration.broker.broker_id, registration.broker.broker_epoch);
                 kedge_controller::brokers::broker_up(context, &registration.broker)
             }))),
             Observed::BrokerDown { broker_id, broker_epoch } => {
-                Ok(Some(item::internal(Kind::Membership, move |context, _| {
+                Ok(Some(item::internal(Kind::Membership, move |context, soft| {
+                    soft.presumed_dead.settle(broker_id, broker_epoch);
                     kedge_controller::brokers::broker_down(context, broker_id, broker_epoch)
                 })))
             }
@@ -344,12 +351,15 @@ impl Runtime {
                 next_offset,
                 random: &mut self.random,
             };
-            let units = item.decide(&mut context, &mut ruling.soft);
-            for record in units.iter().flat_map(|unit| &unit.records) {
-                replay(&mut delta, std::slice::from_ref(record));
-                next_offset += i64::from(matches!(record, Record::Metadata(_)));
-                records_count += 1;
-            }
+            // A broker that comes or goes has every partition looked at, and the quorum's heartbeats must not wait for that.
+            let units = may_take_long(context.image.topics.by_id.len(), || item.decide(&mut context, &mut ruling.soft));
+            may_take_long(units.len(), || {
+                for record in units.iter().flat_map(|unit| &unit.records) {
+                    replay(&mut delta, std::slice::from_ref(record));
+                    next_offset += i64::from(matches!(record, Record::Metadata(_)));
+                    records_count += 1;
+                }
+            });
             decided.push((item, units));
             if records_count >= COMMIT_RECORDS_MAX / 2 {
                 break;

@@ -99,6 +99,7 @@ impl Timers {
             }
         } else {
             items.push(item::internal(Kind::Content, |context, soft| soft.deletions.finish(context)));
+            items.push(item::internal(Kind::Membership, |context, soft| soft.presumed_dead.recall_one(context)));
         }
         if let Some(interval) = self.token_check_interval.filter(|_| Instant::now() >= self.next_token_check) {
             self.next_token_check = Instant::now() + interval;

@@ -33,8 +33,8 @@ use tokio::task::JoinHandle;
 use tracing::{info, warn};
 
 use super::{
-    Common, StartupError, authorizer::serve_node_api, balance, bind, directory_id, migration, node_keys::files,
-    registration, serve,
+    Common, StartupError, authorizer::serve_node_api, balance, bind, directory_id, lookouts, migration,
+    node_keys::files, registration, serve,
 };
 use crate::{api::features, bootstrap::Bootstrap, settings};
 
@@ -44,8 +44,8 @@ pub(super) struct RunningController {
     pub(super) handle: ControllerHandle,
     pub(super) listener: RunningListener,
     pub(super) answering: Arc<migration::ControllerNodeApi>,
-    /// Follows the ACLs, if there is an authorizer.
-    pub(super) acls: Option<JoinHandle<()>>,
+    /// They watch other nodes, and follow the ACLs if there is an authorizer.
+    pub(super) tasks: Vec<JoinHandle<()>>,
 }
 
 pub(super) async fn start(
@@ -127,7 +127,8 @@ pub(super) async fn start(
         response.zk_migration_ready = is_migration_ready;
     }));
     let own = registration::own(config, listener, random_uuid());
-    let acls = common.controller_authorizer.follow(raft.metadata_log(), migration::is_enabled(config));
+    let mut tasks = lookouts::of_voter(config, common, &raft, &handle);
+    tasks.extend(common.controller_authorizer.follow(raft.metadata_log(), migration::is_enabled(config)));
     let listener = serve(socket, listener, apis, config, common)?;
     tokio::spawn(registration::keep_registered(
         config.clone(),
@@ -136,7 +137,7 @@ pub(super) async fn start(
         own,
     ));
     info!(node_id = config.node_id, address = %listener.local_address, "[ControllerServer id={}] started", config.node_id);
-    Ok(RunningController { raft, handle, listener, answering, acls })
+    Ok(RunningController { raft, handle, listener, answering, tasks })
 }
 
 fn raft_config(config: &KafkaConfig, cluster_id: &str) -> RaftNodeConfig {

@@ -6,6 +6,7 @@ mod authorizer;
 mod balance;
 mod broker;
 mod controller;
+mod lookouts;
 mod migration;
 mod node_keys;
 mod registration;
@@ -288,9 +289,7 @@ impl Node {
         }
         if let Some(controller) = self.controller {
             controller.listener.stop(LISTENER_GRACE).await;
-            if let Some(acls) = controller.acls {
-                acls.abort();
-            }
+            controller.tasks.iter().for_each(|task| task.abort());
             controller.raft.shutdown().await;
         }
     }

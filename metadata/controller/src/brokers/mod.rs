@@ -3,10 +3,12 @@
 //! A broker is *fenced* (registered, may not lead or be in an ISR), *unfenced*, or in *controlled shutdown* (still
 //! serving, handing its leaderships over). ZooKeeper knows no fenced brokers: one that is gone is unregistered.
 
+mod ended;
 mod ephemeral;
 mod heartbeat;
 mod registration;
 
+pub use ended::{PresumedDead, process_ended};
 pub use ephemeral::{ShutdownReply, broker_down, broker_up, controlled_shutdown};
 pub use heartbeat::{HeartbeatReply, HeartbeatRequest, fence_one_stale_broker, heartbeat, late_heartbeat};
 pub use registration::{RegisterBrokerRequest, register_broker, unregister_broker};

@@ -4,6 +4,7 @@ mod brokers;
 mod cluster;
 mod configs;
 mod elections;
+mod ended;
 mod isr;
 mod other;
 mod placement;

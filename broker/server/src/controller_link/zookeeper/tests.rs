@@ -86,6 +86,9 @@ impl Member for FakeMember {
         self.log_dir_notices.lock().unwrap().push(broker_id);
         Ok(())
     }
+    async fn depose(&self, _: BrokerId) -> Result<(), MemberError> {
+        unreachable!("these controllers live")
+    }
     async fn broker_configs(&self) -> Result<Vec<Record>, MemberError> {
         Ok(Vec::new())
     }
@@ -495,4 +498,17 @@ async fn whoever_is_asked_writes_quotas() {
         assert!(matches!(written.as_slice(), [Record::Metadata(MetadataRecord::ClientQuota(_))]), "{written:?}");
         assert!(!broker.image.load().image.security.client_quotas.is_empty(), "what a broker has answered it shows");
     }
+}
+
+/// A request that reached the former controller just as a quorum claimed the tree waited five seconds for it to rule again.
+#[tokio::test]
+async fn a_deposed_broker_does_not_wait_for_its_reign_once_it_hears_of_another() {
+    let cluster = start_cluster().await;
+    let link = &cluster.brokers[1 - cluster.ruler].link;
+    let named = |controller_id, kraft_controller_epoch| ControllerZnode { controller_id, kraft_controller_epoch };
+    link.znode.send_replace(named(Some(link.config.broker_id), -1));
+    let mut rules = std::pin::pin!(link.rules());
+    assert!(timeout(Duration::ZERO, &mut rules).await.is_err());
+    link.znode.send_replace(named(Some(3000), 4));
+    assert_eq!(timeout(Duration::ZERO, rules).await, Ok(false));
 }

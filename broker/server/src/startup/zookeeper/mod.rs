@@ -47,7 +47,7 @@ use self::{
 use super::{
     Common, StartupError, balance, bind,
     broker::{RunningBroker, follow, lifecycle, open_logs, registration, services, stay_alive},
-    node_keys, serve,
+    lookouts, node_keys, serve,
 };
 use crate::{
     api::{
@@ -527,6 +527,7 @@ pub(super) async fn start(config: &Arc<KafkaConfig>, common: &Common) -> Result<
     lifecycle.unfence().await;
 
     let mut tasks = vec![peers];
+    tasks.extend(lookouts::of_member(config, common, found.image, found.member, ruling.controller.clone()));
     let has_moved = found.authority == Authority::KRaft;
     // Not what it booted as counts: its source may have changed while it waited for the session of the process before to end.
     if ruling.link.broker_epoch() == BrokerEpoch::UNKNOWN_VALUE {

@@ -1,0 +1,263 @@
+//! Notices within a moment that another node's process has ended (`docs/decisions/0019-refused-means-ended.md`).
+//!
+//! One idle connection is kept to each node. When it closes and new ones are *refused*, the machine is there and the process is not.
+//! Silence proves nothing, nor does the refusal of a node that was never reached, or of all at once: those are left to sessions and
+//! heartbeats.
+
+use std::{collections::BTreeMap, io, time::Duration};
+
+use kedge_controller::{Decision, brokers};
+use kedge_metadata_state::{BrokerId, Image, image::Endpoint};
+use kedge_net::connector::{Opened, SharedConnector};
+use tokio::{
+    io::AsyncReadExt,
+    sync::watch::{Receiver, Sender},
+    task::{AbortHandle, JoinSet},
+    time::{Instant, sleep, timeout},
+};
+use tracing::info;
+
+use crate::runtime::ControllerHandle;
+
+/// Refusals in a row that are believed, and the pause before each.
+const REFUSALS: u32 = 3;
+const REFUSAL_PAUSE: Duration = Duration::from_millis(50);
+/// Pause between two looks at who is to be watched, and between two tries to reach a node.
+const PAUSE: Duration = Duration::from_secs(1);
+/// The longest pause for a node that does not let this one in: each try is a line in its log.
+const PAUSE_MAX: Duration = Duration::from_secs(300);
+const CONNECT_PATIENCE: Duration = Duration::from_secs(10);
+
+/// A node that is watched.
+#[derive(Clone, Debug)]
+pub struct Watched {
+    /// Its id.
+    pub node_id: BrokerId,
+    address: String,
+    connector: SharedConnector,
+    /// All who are watched.
+    all: Receiver<BTreeMap<BrokerId, String>>,
+}
+
+/// Where the brokers that serve listen for their kind, but for this node's own. Without a listener's name there are no keys either, and
+/// only plain ones are of use.
+pub fn other_brokers(image: &Image, own_id: BrokerId, listener_name: &str) -> BTreeMap<BrokerId, String> {
+    const PLAINTEXT: i16 = 0;
+    let others = image.cluster.brokers.values().filter(|broker| broker.broker_id != own_id && !broker.fenced);
+    let lets_in = |it: &&Endpoint| {
+        it.listener_name == listener_name || (listener_name.is_empty() && it.security_protocol == PLAINTEXT)
+    };
+    others.filter_map(|broker| Some((broker.broker_id, broker.listeners.iter().find(lets_in)?.address()))).collect()
+}
+
+/// Watches whom `nodes` names, for ever, and runs `ended` each time that the process of one has.
+pub async fn watch<F: Future<Output = ()> + Send>(
+    connector: SharedConnector,
+    nodes: impl Fn() -> BTreeMap<BrokerId, String>,
+    ended: impl Fn(Watched) -> F + Clone + Send + 'static,
+) {
+    let (mut tasks, all) = (JoinSet::new(), Sender::new(BTreeMap::new()));
+    let mut watched: BTreeMap<(BrokerId, String), AbortHandle> = BTreeMap::new();
+    loop {
+        let nodes = nodes();
+        all.send_replace(nodes.clone());
+        watched.retain(|(node_id, address), task| {
+            let stays = nodes.get(node_id) == Some(address);
+            if !stays {
+                task.abort();
+            }
+            stays
+        });
+        while tasks.try_join_next().is_some() {}
+        for (node_id, address) in nodes {
+            watched.entry((node_id, address.clone())).or_insert_with(|| {
+                let (node, ended) =
+                    (Watched { node_id, address, connector: connector.clone(), all: all.subscribe() }, ended.clone());
+                tasks.spawn(async move {
+                    loop {
+                        node.until_ended().await;
+                        if !node.is_shut_out().await {
+                            ended(node.clone()).await;
+                        }
+                    }
+                })
+            });
+        }
+        sleep(PAUSE).await;
+    }
+}
+
+impl Watched {
+    async fn connect(&self) -> io::Result<Opened> {
+        timeout(CONNECT_PATIENCE, self.connector.connect(&self.address)).await?
+    }
+
+    /// There are others, and all of them refuse too: a firewall in front of this node is more likely than the end of all.
+    async fn is_shut_out(&self) -> bool {
+        let mut others = self.all.borrow().clone();
+        others.remove(&self.node_id);
+        for address in others.values() {
+            let connected = timeout(PAUSE, self.connector.connect(address)).await;
+            if !matches!(connected, Ok(Err(error)) if is_refusal(&error)) {
+                return false;
+            }
+        }
+        !others.is_empty()
+    }
+
+    async fn until_ended(&self) {
+        let (mut was_reached, mut refusals, mut pause) = (false, 0, Duration::ZERO);
+        loop {
+            let began = Instant::now();
+            match self.connect().await {
+                Ok(mut opened) => {
+                    (was_reached, refusals) = (true, 0);
+                    // Nothing was asked, so whatever comes is the end.
+                    drop(opened.stream.read(&mut [0]).await);
+                }
+                Err(error) if is_refusal(&error) => {
+                    refusals += u32::from(was_reached);
+                    if refusals == REFUSALS {
+                        return;
+                    }
+                    sleep(if was_reached { REFUSAL_PAUSE } else { PAUSE }).await;
+                    continue;
+                }
+                Err(_) => refusals = 0,
+            }
+            // Doubled, since a process that dies may still take a connection or two.
+            pause = if began.elapsed() > CONNECT_PATIENCE * 2 {
+                REFUSAL_PAUSE
+            } else {
+                (pause * 2).clamp(REFUSAL_PAUSE, PAUSE_MAX)
+            };
+            sleep(pause).await;
+        }
+    }
+
+    /// Takes the broker out of the cluster, if this node rules or comes to within `patience`, and the broker still refuses then.
+    /// `meanwhile` is done after each refusal while it does not rule.
+    pub async fn report<F: Future<Output = ()>>(
+        &self,
+        controller: &ControllerHandle,
+        patience: Duration,
+        meanwhile: impl Fn() -> F,
+    ) {
+        let (broker_id, until) = (self.node_id, Instant::now() + patience);
+        let doubt_ms = i64::try_from(patience.as_millis() * 2).unwrap_or(i64::MAX);
+        while Instant::now() < until {
+            // The epoch first: a broker listens before it registers, so the refusal is not that of a later process.
+            let known = controller.decide_membership(move |context, _| {
+                Decision::unchanged(context.image.cluster.brokers.get(&broker_id).map(|broker| broker.broker_epoch))
+            });
+            let known = known.await;
+            if !self.connect().await.is_err_and(|error| is_refusal(&error)) {
+                return;
+            }
+            let left = match known {
+                Ok(None) => return,
+                Ok(Some(broker_epoch)) => {
+                    let ended = controller.decide_membership(move |context, soft| {
+                        let broker = (broker_id, broker_epoch);
+                        brokers::process_ended(context, &mut soft.liveness, &mut soft.presumed_dead, broker, doubt_ms)
+                    });
+                    ended.await
+                }
+                Err(error) => Err(error),
+            };
+            match left {
+                Ok(true) => {
+                    return info!(
+                        broker_id,
+                        address = self.address,
+                        "[Controller] a broker refuses connections: it has ended"
+                    );
+                }
+                Ok(false) => return,
+                Err(_) => meanwhile().await,
+            }
+            sleep(REFUSAL_PAUSE).await;
+            drop(timeout(PAUSE, controller.until_active()).await);
+        }
+    }
+}
+
+fn is_refusal(error: &io::Error) -> bool {
+    error.kind() == io::ErrorKind::ConnectionRefused
+}
+
+#[cfg(test)]
+mod tests {
+    use std::{
+        net::{IpAddr, Ipv4Addr},
+        sync::{
+            Arc,
+            atomic::{AtomicU32, Ordering},
+        },
+    };
+
+    use kedge_net::{
+        connector::memory::MemoryNetwork,
+        dispatch::ApiTable,
+        listener::{self, ListenerShared, RunningListener},
+    };
+
+    use super::*;
+
+    const NEAR: IpAddr = IpAddr::V4(Ipv4Addr::new(10, 0, 0, 1));
+    const FAR: IpAddr = IpAddr::V4(Ipv4Addr::new(10, 0, 0, 2));
+    const OTHER: IpAddr = IpAddr::V4(Ipv4Addr::new(10, 0, 0, 3));
+    /// Several times as long as a listener keeps an idle connection.
+    const HOUR: Duration = Duration::from_secs(3_600);
+
+    fn start(network: &MemoryNetwork, node: IpAddr) -> RunningListener {
+        let shared = ListenerShared::for_test("L", ApiTable::new());
+        listener::start(network.listen((node, 9092).into()).unwrap(), shared).unwrap()
+    }
+
+    /// A network, and how many ends were told.
+    fn watching(nodes: &'static [IpAddr]) -> (MemoryNetwork, Arc<AtomicU32>) {
+        let (network, ends) = (MemoryNetwork::new(|| Duration::from_millis(1)), Arc::new(AtomicU32::new(0)));
+        let counted = ends.clone();
+        let ended = move |_| {
+            counted.fetch_add(1, Ordering::Relaxed);
+            std::future::ready(())
+        };
+        let nodes = move || (2..).zip(nodes).map(|(node_id, node)| (node_id, format!("{node}:9092"))).collect();
+        tokio::spawn(watch(network.connector(NEAR), nodes, ended));
+        (network, ends)
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_node_that_all_others_refuse_believes_none_of_it() {
+        for (closed, told) in [(&[FAR][..], 1), (&[FAR, OTHER], 0)] {
+            let (network, ends) = watching(&[FAR, OTHER]);
+            let _listeners = [FAR, OTHER].map(|node| start(&network, node));
+            sleep(PAUSE).await;
+            closed.iter().for_each(|node| network.close(*node));
+            sleep(HOUR).await;
+            assert_eq!(ends.load(Ordering::Relaxed), told);
+        }
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn an_end_is_told_once_and_nothing_else_is_taken_for_one() {
+        let (network, ends) = watching(&[FAR]);
+        let ends_after = async |time| {
+            sleep(time).await;
+            ends.swap(0, Ordering::Relaxed)
+        };
+        assert_eq!(ends_after(HOUR).await, 0, "it was never reached: a firewall refuses, too");
+        for _ in 0..2 {
+            let _listener = start(&network, FAR);
+            assert_eq!(ends_after(HOUR).await, 0, "it closes idle connections");
+            network.cut(NEAR, FAR);
+            assert_eq!(ends_after(Duration::from_secs(60)).await, 0, "it hangs");
+            network.mend(NEAR, FAR);
+            assert_eq!(ends_after(Duration::from_secs(100)).await, 0);
+            network.close(FAR);
+            assert_eq!(ends_after(Duration::from_millis(300)).await, 1);
+            assert_eq!(ends_after(HOUR).await, 0);
+        }
+    }
+}

@@ -1,0 +1,50 @@
+//! A broker whose process is seen to have ended: it leaves before its session is over (`docs/decisions/0019-refused-means-ended.md`).
+
+use std::{collections::BTreeMap, sync::Arc};
+
+use kedge_metadata_state::{Authority, BrokerId, TimestampMs, image::BrokerRegistration};
+
+use super::{broker_down, broker_up, fence};
+use crate::{Context, Decision, liveness::Liveness};
+
+/// Brokers that were taken for dead while ZooKeeper still has their znodes, each with the time at which that is doubted. Soft state.
+#[derive(Clone, Debug, Default)]
+pub struct PresumedDead(BTreeMap<BrokerId, (Arc<BrokerRegistration>, TimestampMs)>);
+
+impl PresumedDead {
+    /// ZooKeeper has spoken about a broker; if that is about an earlier registration, it says nothing.
+    pub fn settle(&mut self, broker_id: BrokerId, broker_epoch: i64) {
+        self.0.retain(|id, (known, _)| *id != broker_id || known.broker_epoch > broker_epoch);
+    }
+
+    /// Takes one broker back whose session has outlasted the doubt: it lives.
+    pub fn recall_one(&mut self, context: &mut Context<'_>) -> Decision<()> {
+        let due = self.0.iter().find(|(_, (_, until_ms))| *until_ms <= context.now_ms).map(|(broker_id, _)| *broker_id);
+        match due.and_then(|broker_id| self.0.remove(&broker_id)) {
+            Some((registration, _)) => broker_up(context, &registration),
+            None => Decision::unchanged(()),
+        }
+    }
+}
+
+/// Nothing listens where the broker of this epoch did. Any other epoch is another process, and stays. One that lives all the same is
+/// back with its next heartbeat, or under ZooKeeper after `doubt_ms`. Responds whether it left now.
+pub fn process_ended(
+    context: &mut Context<'_>,
+    liveness: &mut Liveness,
+    presumed_dead: &mut PresumedDead,
+    (broker_id, broker_epoch): (BrokerId, i64),
+    doubt_ms: TimestampMs,
+) -> Decision<bool> {
+    let image = context.image;
+    let known = image.cluster.brokers.get(&broker_id);
+    let Some(known) = known.filter(|known| known.broker_epoch == broker_epoch && !known.fenced) else {
+        return Decision::unchanged(false);
+    };
+    if image.dialect.authority == Authority::KRaft {
+        liveness.fenced(broker_id);
+        return Decision { units: fence(image, context.settings, known), response: true };
+    }
+    presumed_dead.0.insert(broker_id, (known.clone(), context.now_ms.saturating_add(doubt_ms)));
+    broker_down(context, broker_id, broker_epoch).map(|()| true)
+}

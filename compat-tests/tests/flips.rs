@@ -36,6 +36,8 @@ fn fifty_changes_of_source_under_load_are_not_noticed() {
     // A lagging replica on a busy machine would be a change of its own; only the deaths at the end need short sessions.
     let extra = Properties::new()
         .with("min.insync.replicas", 2)
+        // The move overtakes only a death that nobody has noticed: one that was leaves partitions under-replicated, and it waits.
+        .with("kedge.fast.failover.enable", false)
         .with("zookeeper.session.timeout.ms", 12_000)
         .with("broker.session.timeout.ms", 12_000);
     let subject = Move::prepare(&site, SHAPE, &extra);

@@ -42,16 +42,15 @@ fn measure(subject: &Subject) -> Vec<Figure> {
     let among_few = microseconds(&mut node);
 
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
-    let before = node.process().resident_bytes().unwrap();
     let address = node.bootstrap().parse().unwrap();
     let mut idle = Vec::new();
     let connected = seconds(|| idle = runtime.block_on(connect_all(address, clients, &request)));
-    let grown = node.process().resident_bytes().unwrap().saturating_sub(before);
+    let resident = node.process().resident_bytes().unwrap();
     let among_many = microseconds(&mut node);
     let words = grouped(idle.len());
     vec![
         Figure::less(format!("{words} clients connect at once, until each has an answer, s"), connected),
-        Figure::less("resident memory per connection, kB", grown as f64 / 1e3 / clients as f64),
+        Figure::less("resident memory with them, MB", resident as f64 / 1e6),
         Figure::less("CPU per request with 10 connections, µs", among_few),
         Figure::less(format!("the same with {words} idle ones beside them, µs"), among_many),
     ]

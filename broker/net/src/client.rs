@@ -6,7 +6,7 @@
 
 use std::{collections::BTreeMap, io, ops::RangeInclusive, time::Duration};
 
-use bytes::{Buf, BufMut, Bytes, BytesMut};
+use bytes::{Buf, Bytes, BytesMut};
 use kedge_protocol::{
     ApiKey, Message, Request,
     header::{self, RequestHeader},
@@ -21,6 +21,7 @@ use tokio::{
 use crate::{
     connector::{Opened, SharedConnector, Stream},
     dispatch::KEDGE_SOFTWARE,
+    limits::FIRST_READ_BYTES,
 };
 
 /// A connection that was not used for so long is not used again: whatever lies between the two may have forgotten it, or the peer may have
@@ -230,21 +231,26 @@ pub(crate) async fn call_on<R: Request>(
 /// Reads a response of any size: a leader's is as large as `replica.fetch.response.max.bytes` and one batch more. Memory grows with what
 /// arrives.
 async fn read_frame(stream: &mut Stream, correlation_id: i32) -> Result<Bytes, ClientError> {
-    let claimed = stream.read_i32().await?;
-    let echoed = stream.read_i32().await.map_err(|error| match claimed.to_be_bytes() {
-        // An alert of TLS, which has seven bytes.
-        [0x15, 3, ..] => {
-            io::Error::new(io::ErrorKind::InvalidData, "the peer speaks TLS: security.protocol must be SSL or SASL_SSL")
+    let mut frame = BytesMut::with_capacity(FIRST_READ_BYTES);
+    while frame.len() < 8 {
+        let read = stream.read_buf(&mut frame).await;
+        match (read, &frame[..]) {
+            (Ok(1..), _) => {}
+            // An alert of TLS, which has seven bytes.
+            (_, [0x15, 3, ..]) => {
+                let problem = "the peer speaks TLS: security.protocol must be SSL or SASL_SSL";
+                return Err(io::Error::new(io::ErrorKind::InvalidData, problem).into());
+            }
+            (read, _) => return Err(read.err().unwrap_or_else(|| io::ErrorKind::UnexpectedEof.into()).into()),
         }
-        _ => error,
-    })?;
+    }
+    let (claimed, echoed) = (frame.get_i32(), (&frame[..]).get_i32());
     // Whoever does not speak Kafka's protocol shows it here, before the length that its first bytes spell is waited for.
-    let size_bytes = usize::try_from(claimed).ok().filter(|size| *size >= 4 && echoed == correlation_id);
+    let size_bytes = usize::try_from(claimed).ok().filter(|size| *size >= frame.len() && echoed == correlation_id);
     let size_bytes = size_bytes.ok_or_else(|| {
         ClientError::Protocol(format!("response {echoed} of {claimed} bytes to request {correlation_id}"))
     })?;
-    let mut frame = BytesMut::with_capacity(size_bytes.min(1024 * 1024));
-    frame.put_i32(echoed);
+    frame.reserve(size_bytes.min(1024 * 1024) - frame.len());
     let mut limited = stream.take((size_bytes - frame.len()) as u64);
     while frame.len() < size_bytes {
         if limited.read_buf(&mut frame).await? == 0 {

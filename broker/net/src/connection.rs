@@ -16,7 +16,7 @@ use std::{
     time::Duration,
 };
 
-use bytes::{Buf, Bytes, BytesMut};
+use bytes::{Buf, BufMut, Bytes, BytesMut};
 use kedge_protocol::ApiKey;
 use rustix::io::{Errno, ReadWriteFlags};
 use tokio::{
@@ -39,8 +39,8 @@ use crate::{
     dispatch::{Handled, client_software, read_header},
     handshake,
     limits::{
-        COPY_STEP_BYTES, FAREWELL_MAX, FRAME_BUDGET_WAIT, FREE_FRAME_BYTES, JOINED_PART_BYTES, KERNEL_TLS_FROM_BYTES,
-        REQUEST_HEADER_MIN_BYTES, SENDFILE_STEP_BYTES, TRUSTED_FRAME_BYTES,
+        COPY_STEP_BYTES, FAREWELL_MAX, FIRST_READ_BYTES, FRAME_BUDGET_WAIT, FREE_FRAME_BYTES, JOINED_PART_BYTES,
+        KERNEL_TLS_FROM_BYTES, REQUEST_HEADER_MIN_BYTES, SENDFILE_STEP_BYTES, TRUSTED_FRAME_BYTES,
     },
     misled::Misled,
     quotas::Payer,
@@ -49,6 +49,8 @@ use crate::{
 
 /// How a client begins that speaks TLS.
 const TLS_HANDSHAKE: [u8; 3] = [0x16, 3, 1];
+/// The page cache holds no less of a file.
+const PAGE_BYTES_MIN: u64 = 4096;
 
 /// Why a connection ended.
 #[derive(Debug, thiserror::Error)]
@@ -153,8 +155,8 @@ pub(super) struct Connection {
     pub(super) client_software: Option<Arc<str>>,
     pub(super) misled: Misled,
     pub(super) payer: Payer,
-    /// The first byte of the next frame, if it was read early.
-    pub(super) read_ahead: Option<u8>,
+    /// What was read beyond the last frame, [`FIRST_READ_BYTES`] at most.
+    pub(super) read_ahead: BytesMut,
 }
 
 impl Connection {
@@ -286,9 +288,10 @@ impl Connection {
         drop(frame);
         // Who has given these up may have sent them again and gone on: they would act on the producer's next transaction.
         if matches!(header.api_key, ApiKey::TXN_OFFSET_COMMIT | ApiKey::END_TXN | ApiKey::WRITE_TXN_MARKERS)
+            && self.read_ahead.is_empty()
             && let Poll::Ready(next) = self.stream.next_byte().await
         {
-            self.read_ahead = Some(next.ok_or(Ended::ByPeer)?);
+            self.read_ahead.put_u8(next.ok_or(Ended::ByPeer)?);
         }
         if let (Some(addressee), Some(own)) = (header.addressee, self.shared.node_id)
             && addressee != own
@@ -334,12 +337,15 @@ impl Connection {
     /// Reads one frame into a buffer of its own. Small claims are believed at once; beyond that the buffer only grows with what has
     /// arrived. The frame's share of the budget is held by its bytes, or comes along.
     async fn read_frame(&mut self, bounds: &FrameBounds) -> Result<(Bytes, Option<OwnedSemaphorePermit>), Ended> {
-        let mut prefix = BytesMut::with_capacity(4);
-        prefix.extend(self.read_ahead.take());
-        while prefix.len() < 4 {
-            self.read_some(&mut prefix, 4).await?;
+        if *self.shutdown.borrow() {
+            return Err(Ended::Shutdown);
         }
-        let claimed = prefix.get_i32();
+        let mut frame = std::mem::take(&mut self.read_ahead);
+        while frame.len() < 4 {
+            frame.reserve(FIRST_READ_BYTES - frame.len());
+            self.read_some(&mut frame, FIRST_READ_BYTES).await?;
+        }
+        let claimed = frame.get_i32();
         let (most, key) = bounds.most;
         let frame_bytes = usize::try_from(claimed).ok().filter(|size| *size <= most).ok_or_else(|| {
             Ended::Refused(match claimed.to_be_bytes().starts_with(&TLS_HANDSHAKE) {
@@ -355,7 +361,10 @@ impl Connection {
         }
         let at_once = frame_bytes.min(bounds.trusted);
         let mut permit = bounds.budget.charge(None, at_once).await?;
-        let mut frame = BytesMut::with_capacity(at_once);
+        match frame.len() >= frame_bytes {
+            true => self.read_ahead = frame.split_off(frame_bytes),
+            false => frame.reserve(at_once.saturating_sub(frame.len())),
+        }
         while frame.len() < frame_bytes {
             if frame.len() == frame.capacity() {
                 let step = frame.len().min(frame_bytes - frame.len());
@@ -375,7 +384,7 @@ impl Connection {
         })
     }
 
-    /// Reads what is there, up to the buffer's capacity and never beyond `wanted`: the next frame stays in the socket.
+    /// Reads what is there, up to the buffer's capacity and never beyond `wanted`.
     async fn read_some(&mut self, buffer: &mut BytesMut, wanted: usize) -> Result<(), Ended> {
         let started = buffer.is_empty();
         let step = (wanted - buffer.len()).min(buffer.capacity() - buffer.len());
@@ -465,7 +474,9 @@ async fn send_file(socket: &mut TcpStream, range: FileRange, idle: Duration) -> 
         let sent = socket.try_io(Interest::WRITABLE, || {
             let (file, step) = (range.file.fd(), (end - position).min(SENDFILE_STEP_BYTES as u64));
             let send = || rustix::fs::sendfile(socket.as_fd(), file, Some(&mut position.clone()), step as usize);
-            let is_in_memory = is_in_memory(file, position) && is_in_memory(file, position + step - 1);
+            let last = position + step - 1;
+            let is_one_page = position / PAGE_BYTES_MIN == last / PAGE_BYTES_MIN;
+            let is_in_memory = is_in_memory(file, position) && (is_one_page || is_in_memory(file, last));
             let sent = if is_in_memory { send() } else { may_block(send) };
             sent.map_err(io::Error::from)
         });

@@ -18,7 +18,10 @@ use std::{
 
 use async_trait::async_trait;
 use kedge_security::tls::{ClientTls, TlsStream, kernel};
-use rustix::net::sockopt;
+use rustix::{
+    io::Errno,
+    net::{RecvFlags, sockopt},
+};
 use tokio::{
     io::{AsyncRead, AsyncWrite, DuplexStream, ReadBuf},
     net::{TcpStream, lookup_host},
@@ -154,6 +157,13 @@ impl Stream {
     /// Reads a byte that is there already; none if the connection has ended.
     pub(crate) async fn next_byte(&mut self) -> Poll<Option<u8>> {
         let mut byte = [0];
+        // Not by tokio: after a read that left the socket empty it knows only what the last round of events has told it.
+        if let Stream::Plain(socket) = self {
+            return match rustix::net::recv(&*socket, &mut byte, RecvFlags::DONTWAIT) {
+                Err(Errno::AGAIN) => Poll::Pending,
+                read => Poll::Ready(read.is_ok_and(|(count, _)| count > 0).then_some(byte[0])),
+            };
+        }
         let look = poll_fn(|context| {
             let mut buffer = ReadBuf::new(&mut byte);
             let read = Pin::new(&mut *self).poll_read(context, &mut buffer);
@@ -205,6 +215,11 @@ impl AsyncWrite for Stream {
         parts: &[IoSlice<'_>],
     ) -> Poll<io::Result<usize>> {
         self.io().poll_write_vectored(context, parts)
+    }
+
+    /// Else head and body of a request are a packet each.
+    fn is_write_vectored(&self) -> bool {
+        true
     }
 
     fn poll_flush(self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<io::Result<()>> {

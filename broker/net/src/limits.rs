@@ -2,6 +2,8 @@
 
 use std::time::Duration;
 
+/// The first read of a frame takes up to this: most requests, and the answers to a follower of quiet partitions, are whole then.
+pub const FIRST_READ_BYTES: usize = 512;
 /// Frames up to this size are not counted in the frame budget: `max.connections` bounds them.
 pub const FREE_FRAME_BYTES: usize = 16 * 1024;
 /// A frame that claims at most this much gets its buffer at once; a longer one grows with the bytes that arrive.

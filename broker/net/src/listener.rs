@@ -362,7 +362,7 @@ async fn accept_loop(mut incoming: Incoming, shared: Arc<ListenerShared>, mut st
                     last_request_ms,
                     client_software: None,
                     misled: Default::default(),
-                    read_ahead: None,
+                    read_ahead: bytes::BytesMut::new(),
                     payer,
                 })
             }

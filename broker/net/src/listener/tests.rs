@@ -11,7 +11,7 @@ use bytes::Bytes;
 use kedge_protocol::{
     ApiKey, Message,
     messages::{
-        ProduceRequest,
+        ApiVersionsRequest, ProduceRequest,
         produce_request::{PartitionProduceData, TopicProduceData},
     },
     wire::{Encoder, Records},
@@ -22,16 +22,18 @@ use tokio::{
 };
 
 use crate::{
-    connection::{FrameBudget, send_bytes, write_reply},
-    listener::{Census, ConnectionLimits, ListenerShared, RunningListener, SocketOptions, bind, start},
-    reply::{FileRange, FileSource, Part, Reply},
-};
-use crate::{
+    client::call_on,
     connector::Stream,
-    context::Operation,
+    context::{Operation, Principal},
     dispatch::ApiTable,
     lines_for_test::LinesForTest,
+    quotas::Payer,
     request_metrics::{RequestMetrics, SentBytes},
+};
+use crate::{
+    connection::{Connection, FrameBudget, send_bytes, write_reply},
+    listener::{Census, ConnectionLimits, ListenerShared, RunningListener, SocketOptions, bind, start},
+    reply::{FileRange, FileSource, Part, Reply},
 };
 
 /// Request header version 1 without a body, behind its length.
@@ -64,6 +66,64 @@ async fn answer_until_the_end(to: std::net::SocketAddr, bytes: &[u8]) -> usize {
     let mut answer = Vec::new();
     let read = tokio::time::timeout(Duration::from_secs(20), socket.read_to_end(&mut answer)).await;
     read.expect("the connection is closed").unwrap()
+}
+
+/// Sockets that keep what was written at once together, and throw away what a read leaves of it.
+fn packets() -> (TcpStream, TcpStream) {
+    use rustix::net::{AddressFamily, SocketFlags, SocketType, socketpair};
+    let ends = socketpair(AddressFamily::UNIX, SocketType::SEQPACKET, SocketFlags::NONBLOCK, None).unwrap();
+    <[_; 2]>::from(ends).map(|end| TcpStream::from_std(end.into()).unwrap()).into()
+}
+
+/// Each packet wakes the peer, and each read is a system call.
+#[tokio::test]
+async fn a_small_request_and_its_answer_are_one_write_and_one_read_each() {
+    let ((client, mut near), (mut far, server)) = (packets(), packets());
+    let (shared, (_stop, shutdown)) =
+        (Arc::new(ListenerShared::for_test("L", ApiTable::new())), tokio::sync::watch::channel(false));
+    let connection = Connection {
+        stream: Stream::Plain(server),
+        peer: (Ipv4Addr::LOCALHOST, 1).into(),
+        principal: Principal::anonymous(),
+        session: None,
+        payer: Payer::new(shared.quotas.clone()),
+        shared,
+        shutdown,
+        last_request_ms: Arc::default(),
+        client_software: None,
+        misled: Default::default(),
+        read_ahead: Default::default(),
+    };
+    tokio::spawn(connection.serve());
+    tokio::spawn(async move {
+        let mut packet = [0; 1024];
+        let size = near.read(&mut packet).await.unwrap();
+        far.write_all(&packet[..size]).await.unwrap();
+        let size = far.read(&mut packet).await.unwrap();
+        near.write_all(&packet[..size]).await.unwrap();
+    });
+    let (mut client, request) = (Stream::Plain(client), ApiVersionsRequest::default());
+    let answer = tokio::time::timeout(Duration::from_secs(20), call_on(&mut client, 0, &request)).await;
+    assert_eq!(answer.unwrap().unwrap().error_code, 0);
+}
+
+#[tokio::test]
+async fn requests_that_come_at_once_are_all_answered_wherever_a_read_ends() {
+    let mut apis = ApiTable::new();
+    let key = ApiKey(32_050);
+    apis.serve_private(key, Operation::Describe, |_, body| std::future::ready(Ok(body)));
+    let listener = serve(apis, Arc::default()).await;
+    let bodies: Vec<Vec<u8>> = (0..600).chain(0..40).map(|size| vec![size as u8; size]).collect();
+    let requests: Vec<u8> = bodies.iter().flat_map(|body| request_with(key.0, 0, body)).collect();
+    let (mut answers, mut socket) = TcpStream::connect(listener.local_address).await.unwrap().into_split();
+    let read = async {
+        for body in &bodies {
+            let mut answer = vec![0; answers.read_u32().await.unwrap() as usize];
+            answers.read_exact(&mut answer).await.unwrap();
+            assert_eq!(answer[4..], body[..]);
+        }
+    };
+    tokio::join!(socket.write_all(&requests), read).0.unwrap();
 }
 
 /// KAFKA-14698: what a node does not serve was logged at every request.

@@ -23,6 +23,10 @@ impl Deletions {
         self.0.lock().unwrap_or_else(PoisonError::into_inner).entry(due_ms).or_default().push(deleted);
     }
 
+    pub(crate) fn is_empty(&self) -> bool {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner).is_empty()
+    }
+
     /// Removes what is due; what cannot go does not keep the others, and is found again at the next start. Returns how many wait still.
     pub(crate) fn remove_due(&self, file_system: &dyn FileSystem, now_ms: i64) -> Result<usize> {
         let due = {

@@ -303,8 +303,21 @@ impl Segment {
         Ok(None)
     }
 
+    /// The batch that begins with `record_offset`, if an append before it is remembered: who keeps up with the log asks for no other.
+    fn find_recent(&self, record_offset: i64) -> Result<Option<BatchPosition>> {
+        let Some(position) = self.known_end(record_offset) else { return Ok(None) };
+        let (path, file) = (self.log.path(), self.log.get()?);
+        let first = BatchScanner::new(&*file, &path, position, self.size_bytes()).with_window(0).next();
+        // A truncation may have come in between.
+        let first = first.ok().flatten().filter(|(_, header)| header.base_offset == record_offset);
+        Ok(first.map(|(position, header)| BatchPosition { position, header }))
+    }
+
     /// The first batch that ends at or after `record_offset`; None if there is none in this segment.
     pub(crate) fn find(&self, record_offset: i64) -> Result<Option<BatchPosition>> {
+        if let Some(batch) = self.find_recent(record_offset)? {
+            return Ok(Some(batch));
+        }
         let found = self
             .offset_index
             .find_last(|entry| self.base_offset + i64::from(entry.relative_offset) <= record_offset)?;

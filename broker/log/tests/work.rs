@@ -7,8 +7,11 @@ use std::cell::Cell;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU8, Ordering};
 
-use kedge_log::{LogConfig, LogManager, LogManagerConfig, ManualClock, OsFileSystem, TopicPartition};
-use kedge_protocol::Uuid;
+use kedge_log::{
+    AppendOptions, AppendOrigin, FileCache, LogConfig, LogManager, LogManagerConfig, ManualClock, OpenLog,
+    OsFileSystem, PartitionLog, TopicPartition,
+};
+use kedge_protocol::{Uuid, batch::BatchBuilder};
 
 struct Counting;
 
@@ -53,4 +56,28 @@ fn a_partition_comes_and_goes_at_the_same_price_among_many() {
     }
     let among_many = price();
     assert!(among_many < alone + 100, "{among_many} allocations among 300 others, {alone} alone");
+}
+
+/// What this thread has read from files so far.
+fn bytes_read() -> usize {
+    let counts = std::fs::read_to_string("/proc/thread-self/io").unwrap();
+    counts.split_whitespace().nth(1).unwrap().parse().unwrap()
+}
+
+#[test]
+fn who_keeps_up_with_a_log_is_served_without_a_search() {
+    let dir = tempfile::tempdir().unwrap();
+    let cache = FileCache::new(Arc::new(OsFileSystem), Arc::new(ManualClock::new(0)), 8);
+    let (log, _) = PartitionLog::open(OpenLog::new(cache, dir.path().into(), TopicPartition::new("t", 0))).unwrap();
+    let options = AppendOptions { leader_epoch: 0, origin: AppendOrigin::Client, zstd_allowed: true };
+    let mut builder = BatchBuilder::new(0);
+    builder.append(0, None, Some(&[7; 100]), &[]);
+    let batch = builder.build();
+    let before = bytes_read();
+    for offset in 0..200 {
+        log.append_as_leader(&batch, options).unwrap();
+        assert_eq!(log.read(offset, 1 << 20, i64::MAX, true).unwrap().size_bytes, batch.len());
+    }
+    let read = bytes_read() - before;
+    assert!(read < 200 * 100, "{read} bytes for 200 headers");
 }

@@ -76,7 +76,7 @@ impl LogManager {
         let _changes = self.lock_changes();
         let unknown = || LogError::UnknownPartition { partition: topic_partition.to_string() };
         let present = self.placed(topic_partition).ok_or_else(unknown)?;
-        let dir = self.place(Some(directory_id), &mut None)?;
+        let dir = self.place(Some(directory_id), &self.counts())?;
         if present.dir == dir {
             return Ok(());
         }

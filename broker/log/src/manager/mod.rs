@@ -4,6 +4,7 @@ mod cleaning;
 mod futures;
 mod log_dir;
 mod old_kafka;
+mod placed;
 mod rivals;
 mod together;
 mod upkeep;
@@ -18,6 +19,7 @@ pub use self::{cleaning::CleanerGauges, together::WantedLog};
 use self::{
     cleaning::Cleaning,
     log_dir::{Checkpoints, LogDir},
+    placed::{Placed, PlacedLogs},
 };
 use crate::checkpoint::{CLEAN_SHUTDOWN, write_clean_shutdown};
 use crate::clock::Clock;
@@ -105,7 +107,7 @@ pub struct LogManager {
     dirs: Vec<Arc<LogDir>>,
     offline_from_start: Vec<PathBuf>,
     configs: RwLock<Configs>,
-    logs: RwLock<BTreeMap<TopicPartition, Placed>>,
+    logs: RwLock<PlacedLogs>,
     /// Logs of partitions that `logs` has under another topic id.
     rivals: Mutex<Vec<Placed>>,
     /// Serialises creation, deletion and offline handling.
@@ -120,13 +122,6 @@ pub struct LogManager {
 struct Configs {
     defaults: LogConfig,
     topics: BTreeMap<String, LogConfig>,
-}
-
-#[derive(Clone)]
-struct Placed {
-    log: Arc<PartitionLog>,
-    /// Index into `dirs`.
-    dir: usize,
 }
 
 impl LogManager {
@@ -165,9 +160,9 @@ impl LogManager {
             idle_file_ms: config.idle_file_ms,
             producer_expiration_ms: config.producer_expiration_ms,
             offline_from_start: report.offline_dirs.iter().map(|(path, _)| path.clone()).collect(),
+            logs: RwLock::new(PlacedLogs::new(dirs.len())),
             dirs,
             configs: RwLock::new(Configs { defaults: config.defaults, topics: config.topic_configs }),
-            logs: RwLock::default(),
             rivals: Mutex::default(),
             changes: Mutex::new(()),
             futures: RwLock::default(),
@@ -367,7 +362,8 @@ impl LogManager {
             Some(log) if log.is_cut_short() => self.open_anew(topic_partition, &log)?,
             Some(log) => log,
             None => {
-                let dir = self.begun_in(topic_partition).map_or_else(|| self.place(directory_id, &mut None), Ok)?;
+                let dir =
+                    self.begun_in(topic_partition).map_or_else(|| self.place(directory_id, &self.counts()), Ok)?;
                 let directory = self.dirs[dir].path.join(topic_partition.to_string());
                 // The checkpoints may still tell of a partition of that name that was deleted.
                 self.dirs[dir].lower_checkpoints(self.file_system(), &[topic_partition], 0)?;
@@ -412,18 +408,12 @@ impl LogManager {
         self.dirs.iter().position(|dir| dir.is_online() && self.file_system().exists(&dir.path.join(&name)))
     }
 
-    /// The directory of a new log. `counts` is filled if there is a choice, and kept up to date for the next call.
-    fn place(&self, directory_id: Option<Uuid>, counts: &mut Option<Vec<usize>>) -> Result<usize> {
+    /// The directory of a new log: the one that is wanted, or that with the lowest of `counts`.
+    fn place(&self, directory_id: Option<Uuid>, counts: &[usize]) -> Result<usize> {
         let is_wanted = |dir: &LogDir| dir.is_online() && directory_id.is_none_or(|wanted| wanted == dir.directory_id);
-        let choice: Vec<usize> = (0..self.dirs.len()).filter(|dir| is_wanted(&self.dirs[*dir])).collect();
-        if choice.len() > 1 {
-            counts.get_or_insert_with(|| self.counts());
-        }
-        let dir = choice.into_iter().min_by_key(|dir| counts.as_ref().map(|counts| counts[*dir]));
+        let dir = (0..self.dirs.len()).filter(|dir| is_wanted(&self.dirs[*dir])).min_by_key(|dir| counts[*dir]);
         let named = || directory_id.map_or("(any)".to_owned(), |directory_id| directory_id.to_string());
-        let dir = dir.ok_or_else(|| LogError::NoLogDir { directory: named() })?;
-        counts.iter_mut().for_each(|counts| counts[dir] += 1);
-        Ok(dir)
+        dir.ok_or_else(|| LogError::NoLogDir { directory: named() })
     }
 
     /// Deletes a partition: its directory is renamed at once and removed by a later [`LogManager::deletion_pass`]. If it is being moved
@@ -582,9 +572,7 @@ impl LogManager {
 
     /// How many logs each of `dirs` has.
     fn counts(&self) -> Vec<usize> {
-        let mut counts = vec![0; self.dirs.len()];
-        self.logs.read().unwrap_or_else(PoisonError::into_inner).values().for_each(|placed| counts[placed.dir] += 1);
-        counts
+        self.logs.read().unwrap_or_else(PoisonError::into_inner).counts().to_vec()
     }
 
     fn file_system(&self) -> &dyn FileSystem {

@@ -39,12 +39,12 @@ impl LogManager {
         let _changes = self.lock_changes();
         let futures = self.futures();
         let mut by_dir: Vec<Vec<(&TopicPartition, Uuid)>> = vec![Vec::new(); self.dirs.len()];
-        let mut counts = None;
+        let mut counts = self.counts();
         for WantedLog { topic_partition, topic_id, directory_id } in wanted {
             let dir = match self.placed(topic_partition) {
                 Some(placed) => placed.log.topic_id().is_none().then_some(placed.dir),
                 None if futures.contains_key(topic_partition) || self.begun_in(topic_partition).is_some() => None,
-                None => self.place(*directory_id, &mut counts).ok(),
+                None => self.place(*directory_id, &counts).ok().inspect(|dir| counts[*dir] += 1),
             };
             if let Some(dir) = dir {
                 by_dir[dir].push((topic_partition, *topic_id));

@@ -17,6 +17,16 @@ impl LogManager {
         self.cache.remove_deleted()
     }
 
+    /// Whether a [`LogManager::deletion_pass`] may find something to do. It does not block.
+    pub fn awaits_deletion(&self) -> bool {
+        !self.cache.deletions.is_empty()
+    }
+
+    /// The same for a [`LogManager::flush_pass`].
+    pub fn awaits_flush(&self) -> bool {
+        self.cache.awaits_flush.load(Ordering::Acquire)
+    }
+
     /// Applies retention to every log (`log.retention.check.interval.ms`) and forgets expired producers. Returns segments deleted and the
     /// failures.
     pub fn retention_pass(&self) -> (usize, Vec<(TopicPartition, LogError)>) {

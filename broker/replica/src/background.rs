@@ -48,17 +48,22 @@ impl ReplicaManager {
                 });
             }
         }));
-        let weak = Arc::downgrade(self);
+        let (weak, context) = (Arc::downgrade(self), self.context.clone());
         tasks.push(tokio::spawn(async move {
             let mut looked_at = None;
             loop {
                 tokio::time::sleep(directories::INTERVAL).await;
                 let Some(manager) = weak.upgrade() else { return };
-                manager.assign_directories(&mut looked_at).await;
+                let is_done = manager.assign_directories(&mut looked_at).await;
+                drop(manager);
+                if is_done {
+                    context.image_set.notified().await;
+                }
             }
         }));
         tasks.push(tokio::spawn(log_dirs::run(Arc::downgrade(self), self.directory_moves.clone())));
-        tasks.push(self.every(HOST_AGAIN_INTERVAL, ReplicaManager::host_again));
+        let lacks_descriptors = |manager: &ReplicaManager| !manager.context.without_descriptors().is_empty();
+        tasks.push(self.every_if(HOST_AGAIN_INTERVAL, lacks_descriptors, ReplicaManager::host_again));
         let config = &self.config;
         tasks.push(self.every(config.replica_lag_time_max / 2, |manager| {
             for partition in manager.online() {
@@ -74,7 +79,8 @@ impl ReplicaManager {
             manager.logs.idle_pass();
             manager.fetch_sessions().forget_idle(manager.context.now_ms());
         }));
-        tasks.push(self.every(config.flush_interval, |manager| {
+        let awaits_flush = |manager: &ReplicaManager| manager.logs.awaits_flush();
+        tasks.push(self.every_if(config.flush_interval, awaits_flush, |manager| {
             for (partition, problem) in manager.logs.flush_pass() {
                 manager.maintenance_failed("flush", &partition, &problem);
             }
@@ -88,7 +94,8 @@ impl ReplicaManager {
                 manager.maintenance_failed("apply retention to", &partition, &problem);
             }
         }));
-        tasks.push(self.every(DELETION_INTERVAL, |manager| {
+        let awaits_deletion = |manager: &ReplicaManager| manager.logs.awaits_deletion();
+        tasks.push(self.every_if(DELETION_INTERVAL, awaits_deletion, |manager| {
             if let Err(problem) = manager.logs.deletion_pass() {
                 error!(%problem, "cannot remove what was deleted");
             }
@@ -105,6 +112,16 @@ impl ReplicaManager {
         period: Duration,
         work: impl Fn(&ReplicaManager) + Clone + Send + 'static,
     ) -> tokio::task::JoinHandle<()> {
+        self.every_if(period, |_| true, work)
+    }
+
+    /// The same for work that is seldom there: no thread is woken to find that out.
+    fn every_if(
+        self: &Arc<Self>,
+        period: Duration,
+        is_there: fn(&ReplicaManager) -> bool,
+        work: impl Fn(&ReplicaManager) + Clone + Send + 'static,
+    ) -> tokio::task::JoinHandle<()> {
         let weak: Weak<ReplicaManager> = Arc::downgrade(self);
         let period = period.max(Duration::from_millis(1));
         tokio::spawn(async move {
@@ -113,6 +130,9 @@ impl ReplicaManager {
             loop {
                 ticks.tick().await;
                 let Some(manager) = weak.upgrade() else { return };
+                if !is_there(&manager) {
+                    continue;
+                }
                 let work = work.clone();
                 if let Err(panic) = elsewhere(move || work(&manager)).await {
                     error!(%panic, "periodic work of the replica manager panicked");

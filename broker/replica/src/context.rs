@@ -41,6 +41,8 @@ pub(crate) struct ReplicaContext {
     /// Counters.
     pub(crate) metrics: ReplicaMetrics,
     image: RwLock<Arc<Image>>,
+    /// Wakes the one task that waits for another image.
+    pub(crate) image_set: tokio::sync::Notify,
     /// Major and minor; every append looks at it.
     floor: AtomicU16,
 }
@@ -65,6 +67,7 @@ impl ReplicaContext {
             throttles: Throttles::new(config.replication_quota, config.log_dirs_quota),
             metrics: ReplicaMetrics::default(),
             image: RwLock::new(image),
+            image_set: tokio::sync::Notify::new(),
             floor: AtomicU16::new(u16::from_be_bytes([Release::CURRENT.0, Release::CURRENT.1])),
         }
     }
@@ -93,6 +96,7 @@ impl ReplicaContext {
 
     pub(crate) fn set_image(&self, image: Arc<Image>) {
         *self.image.write().unwrap_or_else(PoisonError::into_inner) = image;
+        self.image_set.notify_one();
     }
 }
 

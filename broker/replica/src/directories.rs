@@ -38,27 +38,31 @@ impl ReplicaManager {
         assignments
     }
 
-    /// One look. `looked_at` is the image of the last one after which nothing was left to say.
-    pub(super) async fn assign_directories(&self, looked_at: &mut Option<Arc<Image>>) {
+    /// One look. `looked_at` is the image of the last one after which nothing was left to say. True if nothing will be before the
+    /// next image.
+    pub(super) async fn assign_directories(&self, looked_at: &mut Option<Arc<Image>>) -> bool {
         let image = self.context.image();
         let linked = self.context.link.load();
         let is_looked_at = looked_at.as_ref().is_some_and(|seen| seen.topics.by_id.ptr_eq(&image.topics.by_id));
+        if is_looked_at || image.dialect.authority != Authority::KRaft {
+            return true;
+        }
         // While roles are being taken on, much is about to change.
-        let is_applying = self.roles.try_lock().is_err();
-        if is_looked_at || is_applying || image.dialect.authority != Authority::KRaft || linked.broker_epoch.value < 0 {
-            return;
+        if self.roles.try_lock().is_err() || linked.broker_epoch.value < 0 {
+            return false;
         }
         // Asked first: a log that is opened after the look would never be told of.
         let is_settled = self.is_settled() && !self.directory_moves.has_promised();
         let assignments = may_block(|| self.unassigned(&image));
         if assignments.is_empty() {
             *looked_at = is_settled.then_some(image);
-            return;
+            return false;
         }
         let count = assignments.len();
         match linked.link.assign_directories(assignments).await {
             Ok(()) => info!(count, "told the controller in which log directories replicas are"),
             Err(error) => debug!(%error, count, "the controller did not take directory assignments"),
         }
+        false
     }
 }

@@ -3,7 +3,7 @@
 //!
 //! A request of a session looks at the partitions that it names, at those that have moved since the last look (each session is
 //! registered with its partitions as a [`Waiter`]), and at those that were not settled then: it costs what has changed, not what
-//! the session holds. Now and then it looks at all of them, which keeps a follower of an idle partition known as caught up.
+//! the session holds. A [`Sweep`] adds a few of the others, which keeps a follower of an idle partition known as caught up.
 //!
 //! Kafka's rules: at most `max.incremental.fetch.session.cache.slots` sessions; followers are privileged. A session idle for two
 //! minutes goes first; else a consumer's goes for a follower's, and one older than two minutes for a larger one. No room means
@@ -13,6 +13,7 @@
 use std::{
     collections::{BTreeMap, BTreeSet, HashMap},
     sync::Arc,
+    time::Duration,
 };
 
 use kedge_metadata_state::TimestampMs;
@@ -26,7 +27,7 @@ use kedge_protocol::{
     wire::LazyArray,
 };
 
-use crate::Waiter;
+use crate::{Waiter, sweep::Sweep};
 
 /// A session younger than this is not evicted by its like, and one idle for longer is evicted first. Milliseconds, as in Kafka.
 const MIN_RESIDENCE_MS: i64 = 120_000;
@@ -129,8 +130,9 @@ struct Session {
     is_privileged: bool,
     created_ms: TimestampMs,
     last_used_ms: TimestampMs,
-    /// None: the next request looks at everything.
-    looked_at_all_ms: Option<TimestampMs>,
+    /// When the sweep last gave any. None: the next request looks at everything.
+    swept_ms: Option<TimestampMs>,
+    sweep: Sweep<usize>,
     partitions: BTreeMap<usize, Remembered>,
     number_of: HashMap<SessionKey, usize>,
     /// What the next request looks at.
@@ -203,8 +205,8 @@ impl Session {
 #[derive(Debug)]
 pub(crate) struct FetchSessions {
     slots: usize,
-    /// How often a session's request looks at everything, in milliseconds.
-    look_at_all_ms: i64,
+    /// How long a session takes to look at each of its partitions.
+    sweep_period: Duration,
     sessions: BTreeMap<i32, Session>,
     partitions_count: usize,
     /// What the next ids are drawn from.
@@ -216,13 +218,14 @@ pub(crate) struct FetchSessions {
 impl FetchSessions {
     /// An empty table of `slots` sessions. Ids are drawn from `seed`, which differs from start to start: a client that comes back with a
     /// session of an earlier process must not meet another client's, and none learns from its own id what the others' are.
-    pub(crate) fn new(slots: usize, seed: u64, look_at_all_ms: i64) -> FetchSessions {
-        FetchSessions { slots, look_at_all_ms, sessions: BTreeMap::new(), partitions_count: 0, ids: seed, evictions: 0 }
+    pub(crate) fn new(slots: usize, seed: u64, sweep_period_ms: i64) -> FetchSessions {
+        let sweep_period = Duration::from_millis(sweep_period_ms.unsigned_abs());
+        FetchSessions { slots, sweep_period, sessions: BTreeMap::new(), partitions_count: 0, ids: seed, evictions: 0 }
     }
 
     /// Lets the next request of every session look at all of its partitions: something has changed about the readers.
     pub(crate) fn look_at_all(&mut self) {
-        self.sessions.values_mut().for_each(|session| session.looked_at_all_ms = None);
+        self.sessions.values_mut().for_each(|session| session.swept_ms = None);
     }
 
     /// Sessions there are, and partitions in them.
@@ -288,9 +291,12 @@ impl FetchSessions {
         }
         let session = self.sessions.get_mut(&session_id).expect("found above");
         session.take_moved();
-        if session.looked_at_all_ms.is_none_or(|last_ms| now_ms - last_ms >= self.look_at_all_ms) {
-            session.looked_at_all_ms = Some(now_ms);
-            session.due = session.partitions.keys().copied().collect();
+        let elapsed = |swept_ms| Duration::from_millis(u64::try_from(now_ms - swept_ms).unwrap_or(0));
+        let elapsed = session.swept_ms.map_or(self.sweep_period, elapsed);
+        let swept = session.sweep.due(&session.partitions, elapsed, self.sweep_period);
+        if !swept.is_empty() {
+            session.swept_ms = Some(now_ms);
+            session.due.extend(swept);
         }
         let wanted = session.in_order(session.due.iter().copied());
         Ok(Begun { mode, wanted, waiter: session.waiter.clone() })
@@ -365,7 +371,8 @@ impl FetchSessions {
             is_privileged,
             created_ms: now_ms,
             last_used_ms: now_ms,
-            looked_at_all_ms: Some(now_ms),
+            swept_ms: Some(now_ms),
+            sweep: Sweep::default(),
             partitions: BTreeMap::new(),
             number_of: HashMap::new(),
             due: BTreeSet::new(),

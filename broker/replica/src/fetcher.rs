@@ -5,8 +5,8 @@
 //! partition's change lock and only if it still follows in the epoch that the request was built with; partitions therefore come and
 //! go while a request is on its way. Where a fetch cannot tell, [`alignment`] does.
 //!
-//! A round looks at the partitions that came, went or moved, not at all of them; only a new session, and now and then a full look,
-//! takes everything.
+//! A round looks at the partitions that came, went or moved, and at a few of the others in turn; only a new session takes
+//! everything.
 
 mod alignment;
 
@@ -60,7 +60,7 @@ const FETCH_VERSION_TOPIC_IDS: i16 = 13;
 const IDS_PATIENCE: Duration = Duration::from_secs(5);
 /// From here on the follower's broker epoch goes along (KIP-903).
 const FETCH_VERSION_REPLICA_STATE: i16 = 15;
-/// How many times within `replica.lag.time.max.ms` a round looks at everything: retention moves log starts behind our back.
+/// How many times within `replica.lag.time.max.ms` each partition is looked at: retention moves log starts behind our back.
 const LOOKS_PER_LAG: u32 = 10;
 /// When partitions are added while a long fetch is out, how long its answer is still waited for before the connection is dropped:
 /// otherwise the new partitions would stand still for up to `replica.fetch.wait.max.ms`.
@@ -202,8 +202,8 @@ impl Fetcher {
         let mut session = FollowerSession::default();
         let mut failures = 0;
         let mut interruptible_from = Instant::now();
-        let full_look_interval = self.shared.config.replica_lag_time_max / LOOKS_PER_LAG;
-        let mut next_full_look = Instant::now() + full_look_interval;
+        let sweep_period = self.shared.config.replica_lag_time_max / LOOKS_PER_LAG;
+        let mut swept_at = Instant::now();
         let mut pace = Pace::default();
         while !self.is_stopped.load(Ordering::Acquire) {
             changes.borrow_and_update();
@@ -211,11 +211,10 @@ impl Fetcher {
             if connection.is_none() {
                 session.begin_again();
             }
-            let is_full = session.is_new() || now >= next_full_look;
-            if is_full {
-                next_full_look = now + full_look_interval;
+            if session.is_new() || self.followed().sweep(now - swept_at, sweep_period) {
+                swept_at = now;
             }
-            let (round, next_change) = self.next_round(is_full, now);
+            let (round, next_change) = self.next_round(session.is_new(), now);
             let wants_nothing = round.iter().all(|(_, wanted)| wanted.is_none());
             if wants_nothing && (session.is_new() || session.all_sent().next().is_none()) {
                 wait(&mut changes, next_change).await;

@@ -8,6 +8,8 @@ use std::{
 
 use kedge_metadata_state::TopicIdPartition;
 
+use crate::sweep::Sweep;
+
 /// First wait after a failure; doubled up to the longest. A new leader often learns of its role milliseconds later.
 const BACKOFF_FIRST: Duration = Duration::from_millis(20);
 
@@ -41,11 +43,17 @@ pub(super) struct FollowedSet<P, T> {
     changed: BTreeSet<TopicIdPartition>,
     /// When backoffs end; one that was cleared meanwhile stays until then.
     backed_off: BTreeSet<(T, TopicIdPartition)>,
+    sweep: Sweep<TopicIdPartition>,
 }
 
 impl<P, T> Default for FollowedSet<P, T> {
     fn default() -> FollowedSet<P, T> {
-        FollowedSet { entries: BTreeMap::new(), changed: BTreeSet::new(), backed_off: BTreeSet::new() }
+        FollowedSet {
+            entries: BTreeMap::new(),
+            changed: BTreeSet::new(),
+            backed_off: BTreeSet::new(),
+            sweep: Sweep::default(),
+        }
     }
 }
 
@@ -92,6 +100,13 @@ impl<P: Clone, T: Copy + Ord + Add<Duration, Output = T>> FollowedSet<P, T> {
     /// Its log may end elsewhere now.
     pub(super) fn moved(&mut self, id: TopicIdPartition) {
         self.changed.insert(id);
+    }
+
+    /// Has those looked at whose turn it is, `elapsed` after it last was anybody's. Returns whether there are any.
+    pub(super) fn sweep(&mut self, elapsed: Duration, period: Duration) -> bool {
+        let due = self.sweep.due(&self.entries, elapsed, period);
+        self.changed.extend(&due);
+        !due.is_empty()
     }
 
     /// What came, went or moved since the last look; with `all` everything, from `first` on. What is not in sync may have to `pause`: it

@@ -240,6 +240,10 @@ impl LeaderState {
         self.followers.contains_key(&broker_id)
     }
 
+    pub(crate) fn lacks_a_follower(&self) -> bool {
+        self.followers.keys().any(|broker_id| !self.committed_isr.contains(broker_id))
+    }
+
     /// Metadata in the same leader epoch; fetch progress stays. A newer partition epoch, or another authority's (`is_absolute`),
     /// also says what the ISR is and settles a pending proposal. The epoch we have brings only the assignment: the answer to
     /// AlterPartition may have been here before its metadata. Returns whether anything is different now.

@@ -39,6 +39,7 @@ mod partition;
 mod produce;
 mod relay;
 mod roles;
+mod sweep;
 mod throttle;
 mod transactions;
 mod waiters;
@@ -78,7 +79,7 @@ pub(crate) use waiters::Waiters;
 
 use self::{context::ReplicaContext, fetch_session::FetchSessions, fetchers::Fetchers, log_dirs::DirectoryMoves};
 
-/// How many times within `replica.lag.time.max.ms` a fetch session's request looks at all of its partitions.
+/// How many times within `replica.lag.time.max.ms` a fetch session looks at each of its partitions.
 const LOOKS_PER_LAG: i64 = 10;
 
 /// Who appends through [`ReplicaManager::append`].

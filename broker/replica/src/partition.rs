@@ -309,6 +309,11 @@ impl Partition {
         }
     }
 
+    /// Whether this replica leads, and one of the others is not in the ISR.
+    pub(crate) fn lacks_a_follower(&self) -> bool {
+        matches!(&self.read_state().role, Role::Leader(leader) if leader.lacks_a_follower())
+    }
+
     /// The leader epoch if this replica leads.
     #[cfg(test)]
     pub(crate) fn led_epoch(&self) -> Option<i32> {

@@ -120,7 +120,7 @@ impl ReplicaManager {
         if !self.logs.future_logs().is_empty() {
             self.directory_moves.look_again();
         }
-        if is_switch || !touched.brokers.is_empty() {
+        if (is_switch || !touched.brokers.is_empty()) && self.online().iter().any(|it| it.lacks_a_follower()) {
             // Who may join an ISR is decided anew with the next fetch.
             self.fetch_sessions().look_at_all();
         }

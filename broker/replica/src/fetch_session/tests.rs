@@ -152,6 +152,20 @@ fn a_request_looks_at_what_has_changed() {
 }
 
 #[test]
+fn no_request_of_a_large_session_looks_at_all_of_it() {
+    let mut sessions = FetchSessions::new(10, 1, 1_000);
+    let mut look = |request: FetchRequest, now_ms| {
+        let begun = sessions.begin(&request, 12, now_ms).unwrap();
+        let results: Vec<(Wanted, Outcome)> = begun.wanted.into_iter().map(|wanted| (wanted, outcome(5))).collect();
+        let (id, _) = sessions.finish(begun.mode, &begun.waiter, true, false, &results, now_ms).unwrap();
+        (id, results.len())
+    };
+    let (id, _) = look(request(0, 0, &Vec::from_iter(0..5_000)), 0);
+    let looks: Vec<usize> = (1..=10).map(|epoch| look(request(id, epoch, &[]), i64::from(epoch) * 100).1).collect();
+    assert_eq!(looks, [500; 10]);
+}
+
+#[test]
 fn what_moves_while_a_request_waits_is_due_until_it_is_settled() {
     let mut sessions = FetchSessions::new(10, 1, 1_000);
     let (id, _) = run(&mut sessions, &request(0, 0, &[0, 1, 2]), |_| outcome(5), 0).unwrap();

@@ -1,0 +1,58 @@
+//! Quiet partitions are looked at now and then, a few at a time: no record waits for a look at thousands. Pure.
+
+use std::{collections::BTreeMap, ops::Bound, time::Duration};
+
+/// Fewer are not worth a look of their own, unless they are all.
+const SLICE_MIN: usize = 128;
+
+/// Goes round the keys of a map once in a period.
+#[derive(Debug)]
+pub(crate) struct Sweep<K> {
+    /// The key that it gave last.
+    last: Option<K>,
+}
+
+impl<K> Default for Sweep<K> {
+    fn default() -> Sweep<K> {
+        Sweep { last: None }
+    }
+}
+
+impl<K: Copy + Ord> Sweep<K> {
+    /// Whose turn it is, `elapsed` after it last was anybody's.
+    pub(crate) fn due<V>(&mut self, all: &BTreeMap<K, V>, elapsed: Duration, period: Duration) -> Vec<K> {
+        let share = (all.len() as u128 * elapsed.as_millis()).checked_div(period.as_millis());
+        let count = share.map_or(all.len(), |share| share.min(all.len() as u128) as usize);
+        if count < SLICE_MIN.min(all.len()) {
+            return Vec::new();
+        }
+        let after = self.last.map_or(Bound::Unbounded, Bound::Excluded);
+        let due: Vec<K> = all.range((after, Bound::Unbounded)).chain(all).map(|(key, _)| *key).take(count).collect();
+        self.last = due.last().copied();
+        due
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn each_has_its_turn_once_in_a_period_however_often_it_is_asked() {
+        let period = Duration::from_secs(3);
+        for (count, step_ms, slice_max) in [(1, 7, 1), (100, 1, 100), (10_000, 1, 130), (10_000, 500, 1_667)] {
+            let mut turns: BTreeMap<usize, u32> = (0..count).map(|key| (key, 0)).collect();
+            let (mut sweep, mut elapsed) = (Sweep::default(), Duration::ZERO);
+            for _ in 0..31_000 / step_ms {
+                elapsed += Duration::from_millis(step_ms);
+                let due = sweep.due(&turns, elapsed, period);
+                assert!(due.len() <= slice_max, "{} of {count}", due.len());
+                for key in due {
+                    *turns.get_mut(&key).unwrap() += 1;
+                    elapsed = Duration::ZERO;
+                }
+            }
+            assert!(turns.values().all(|turns| (10..=11).contains(turns)), "{count} every {step_ms} ms");
+        }
+    }
+}

@@ -11,18 +11,18 @@ use kedge_metadata_state::{BrokerId, Image, image::Endpoint};
 use kedge_net::connector::{Opened, SharedConnector};
 use tokio::{
     io::AsyncReadExt,
-    sync::watch::{Receiver, Sender},
+    sync::watch::Receiver,
     task::{AbortHandle, JoinSet},
     time::{Instant, sleep, timeout},
 };
 use tracing::info;
 
-use crate::runtime::ControllerHandle;
+use crate::runtime::{ControllerHandle, SoftState};
 
 /// Refusals in a row that are believed, and the pause before each.
 const REFUSALS: u32 = 3;
 const REFUSAL_PAUSE: Duration = Duration::from_millis(50);
-/// Pause between two looks at who is to be watched, and between two tries to reach a node.
+/// Pause between two tries to reach a node.
 const PAUSE: Duration = Duration::from_secs(1);
 /// The longest pause for a node that does not let this one in: each try is a line in its log.
 const PAUSE_MAX: Duration = Duration::from_secs(300);
@@ -50,17 +50,16 @@ pub fn other_brokers(image: &Image, own_id: BrokerId, listener_name: &str) -> BT
     others.filter_map(|broker| Some((broker.broker_id, broker.listeners.iter().find(lets_in)?.address()))).collect()
 }
 
-/// Watches whom `nodes` names, for ever, and runs `ended` each time that the process of one has.
+/// Watches whom `all` names, for as long as that has a sender, and runs `ended` each time that the process of one has.
 pub async fn watch<F: Future<Output = ()> + Send>(
     connector: SharedConnector,
-    nodes: impl Fn() -> BTreeMap<BrokerId, String>,
+    mut all: Receiver<BTreeMap<BrokerId, String>>,
     ended: impl Fn(Watched) -> F + Clone + Send + 'static,
 ) {
-    let (mut tasks, all) = (JoinSet::new(), Sender::new(BTreeMap::new()));
+    let mut tasks = JoinSet::new();
     let mut watched: BTreeMap<(BrokerId, String), AbortHandle> = BTreeMap::new();
     loop {
-        let nodes = nodes();
-        all.send_replace(nodes.clone());
+        let nodes = all.borrow_and_update().clone();
         watched.retain(|(node_id, address), task| {
             let stays = nodes.get(node_id) == Some(address);
             if !stays {
@@ -72,7 +71,7 @@ pub async fn watch<F: Future<Output = ()> + Send>(
         for (node_id, address) in nodes {
             watched.entry((node_id, address.clone())).or_insert_with(|| {
                 let (node, ended) =
-                    (Watched { node_id, address, connector: connector.clone(), all: all.subscribe() }, ended.clone());
+                    (Watched { node_id, address, connector: connector.clone(), all: all.clone() }, ended.clone());
                 tasks.spawn(async move {
                     loop {
                         node.until_ended().await;
@@ -83,7 +82,9 @@ pub async fn watch<F: Future<Output = ()> + Send>(
                 })
             });
         }
-        sleep(PAUSE).await;
+        if all.changed().await.is_err() {
+            return;
+        }
     }
 }
 
@@ -157,25 +158,24 @@ impl Watched {
             let left = match known {
                 Ok(None) => return,
                 Ok(Some(broker_epoch)) => {
+                    let address = self.address.clone();
                     let ended = controller.decide_membership(move |context, soft| {
-                        let broker = (broker_id, broker_epoch);
-                        brokers::process_ended(context, &mut soft.liveness, &mut soft.presumed_dead, broker, doubt_ms)
+                        let (broker, SoftState { liveness, presumed_dead, .. }) = ((broker_id, broker_epoch), soft);
+                        let decision = brokers::process_ended(context, liveness, presumed_dead, broker, doubt_ms);
+                        // Here, since nobody watches a broker that has left, and so nobody hears the answer.
+                        if decision.response {
+                            info!(broker_id, address, "[Controller] a broker refuses connections: it has ended");
+                        }
+                        decision
                     });
                     ended.await
                 }
                 Err(error) => Err(error),
             };
-            match left {
-                Ok(true) => {
-                    return info!(
-                        broker_id,
-                        address = self.address,
-                        "[Controller] a broker refuses connections: it has ended"
-                    );
-                }
-                Ok(false) => return,
-                Err(_) => meanwhile().await,
+            if left.is_ok() {
+                return;
             }
+            meanwhile().await;
             sleep(REFUSAL_PAUSE).await;
             drop(timeout(PAUSE, controller.until_active()).await);
         }
@@ -201,6 +201,7 @@ mod tests {
         dispatch::ApiTable,
         listener::{self, ListenerShared, RunningListener},
     };
+    use tokio::sync::watch::Sender;
 
     use super::*;
 
@@ -215,23 +216,39 @@ mod tests {
         listener::start(network.listen((node, 9092).into()).unwrap(), shared).unwrap()
     }
 
-    /// A network, and how many ends were told.
-    fn watching(nodes: &'static [IpAddr]) -> (MemoryNetwork, Arc<AtomicU32>) {
+    fn named(nodes: &[IpAddr]) -> BTreeMap<BrokerId, String> {
+        (2..).zip(nodes).map(|(node_id, node)| (node_id, format!("{node}:9092"))).collect()
+    }
+
+    /// A network, how many ends were told, and who is watched.
+    fn watching(nodes: &[IpAddr]) -> (MemoryNetwork, Arc<AtomicU32>, Sender<BTreeMap<BrokerId, String>>) {
         let (network, ends) = (MemoryNetwork::new(|| Duration::from_millis(1)), Arc::new(AtomicU32::new(0)));
         let counted = ends.clone();
         let ended = move |_| {
             counted.fetch_add(1, Ordering::Relaxed);
             std::future::ready(())
         };
-        let nodes = move || (2..).zip(nodes).map(|(node_id, node)| (node_id, format!("{node}:9092"))).collect();
-        tokio::spawn(watch(network.connector(NEAR), nodes, ended));
-        (network, ends)
+        let all = Sender::new(named(nodes));
+        tokio::spawn(watch(network.connector(NEAR), all.subscribe(), ended));
+        (network, ends, all)
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_node_that_ends_a_moment_after_it_came_is_seen_to() {
+        let (network, ends, all) = watching(&[]);
+        sleep(REFUSAL_PAUSE).await;
+        let _listener = start(&network, FAR);
+        all.send_replace(named(&[FAR]));
+        sleep(REFUSAL_PAUSE).await;
+        network.close(FAR);
+        sleep(HOUR).await;
+        assert_eq!(ends.load(Ordering::Relaxed), 1);
     }
 
     #[tokio::test(start_paused = true)]
     async fn a_node_that_all_others_refuse_believes_none_of_it() {
         for (closed, told) in [(&[FAR][..], 1), (&[FAR, OTHER], 0)] {
-            let (network, ends) = watching(&[FAR, OTHER]);
+            let (network, ends, _all) = watching(&[FAR, OTHER]);
             let _listeners = [FAR, OTHER].map(|node| start(&network, node));
             sleep(PAUSE).await;
             closed.iter().for_each(|node| network.close(*node));
@@ -242,7 +259,7 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn an_end_is_told_once_and_nothing_else_is_taken_for_one() {
-        let (network, ends) = watching(&[FAR]);
+        let (network, ends, _all) = watching(&[FAR]);
         let ends_after = async |time| {
             sleep(time).await;
             ends.swap(0, Ordering::Relaxed)

@@ -7,11 +7,14 @@ use kedge_controller_shell::{
     lookout::{Watched, other_brokers, watch},
     runtime::ControllerHandle,
 };
-use kedge_metadata_state::Authority;
+use kedge_metadata_state::{Authority, BrokerId};
 use kedge_metadata_store::Member;
 use kedge_raft::RaftNode;
 use kedge_replica::ImageCell;
-use tokio::task::JoinHandle;
+use tokio::{
+    sync::watch::{Sender, channel},
+    task::JoinHandle,
+};
 use tracing::debug;
 
 use super::Common;
@@ -30,9 +33,21 @@ pub(super) fn of_voter(
     let patience = settings::millis(config.broker_session_timeout_ms);
     let mut voters = config.controller_quorum_voters.clone();
     voters.remove(&config.node_id);
-    let (config, log, raft, controller) =
-        (config.clone(), raft.metadata_log().clone(), raft.clone(), controller.clone());
-    let brokers = move || other_brokers(&log.image(), config.node_id, &config.inter_broker_listener_name);
+    let (config, log, stopping) = (config.clone(), raft.metadata_log().clone(), raft.clone());
+    let (raft, controller) = (raft.clone(), controller.clone());
+    let (voters, brokers) = (Sender::new(voters), Sender::default());
+    let (watched_voters, watched_brokers) = (voters.subscribe(), brokers.subscribe());
+    let follow = async move {
+        let _voters = voters;
+        loop {
+            let seen = log.high_watermark();
+            tell(&brokers, other_brokers(&log.image(), config.node_id, &config.inter_broker_listener_name));
+            log.wait_for_growth(seen, patience).await;
+            if stopping.stopped().is_some() {
+                return;
+            }
+        }
+    };
     let voter_ended = move |voter: Watched| {
         raft.voter_ended(voter.node_id);
         ready(())
@@ -42,8 +57,9 @@ pub(super) fn of_voter(
         async move { broker.report(&controller, patience, || ready(())).await }
     };
     vec![
-        tokio::spawn(watch(common.security.to_controllers.clone(), move || voters.clone(), voter_ended)),
-        tokio::spawn(watch(common.security.to_brokers.clone(), brokers, broker_ended)),
+        tokio::spawn(watch(common.security.to_controllers.clone(), watched_voters, voter_ended)),
+        tokio::spawn(watch(common.security.to_brokers.clone(), watched_brokers, broker_ended)),
+        tokio::spawn(follow),
     ]
 }
 
@@ -56,11 +72,17 @@ pub(super) fn of_member(
     controller: ControllerHandle,
 ) -> Option<JoinHandle<()>> {
     let (own, patience) = (config.clone(), settings::millis(config.zookeeper_session_timeout_ms));
-    let brokers = move || {
-        let image = image.load().image;
-        match image.dialect.authority {
-            Authority::ZooKeeper => other_brokers(&image, own.node_id, &own.inter_broker_listener_name),
-            Authority::KRaft => BTreeMap::new(),
+    let (brokers, watched) = channel(BTreeMap::new());
+    let follow = async move {
+        let mut images = image.subscribe();
+        images.mark_changed();
+        while images.changed().await.is_ok() {
+            let image = images.borrow_and_update().image.clone();
+            let others = match image.dialect.authority {
+                Authority::ZooKeeper => other_brokers(&image, own.node_id, &own.inter_broker_listener_name),
+                Authority::KRaft => BTreeMap::new(),
+            };
+            tell(&brokers, others);
         }
     };
     let ended = move |broker: Watched| {
@@ -74,5 +96,13 @@ pub(super) fn of_member(
             broker.report(&controller, patience, depose).await;
         }
     };
-    config.kedge_fast_failover_enable.then(|| tokio::spawn(watch(common.security.to_brokers.clone(), brokers, ended)))
+    let watching = watch(common.security.to_brokers.clone(), watched, ended);
+    config.kedge_fast_failover_enable.then(|| tokio::spawn(async { _ = tokio::join!(follow, watching) }))
+}
+
+/// Wakes the lookout if these are other nodes than it watches.
+fn tell(lookout: &Sender<BTreeMap<BrokerId, String>>, nodes: BTreeMap<BrokerId, String>) {
+    if *lookout.borrow() != nodes {
+        lookout.send_replace(nodes);
+    }
 }

@@ -1,6 +1,6 @@
 //! How long a transactional id is not served when its coordinator is killed.
 
-use std::time::{Duration, Instant};
+use std::time::Instant;
 
 use kedge_compat_tests::benchmark::Figure;
 use kedge_protocol::messages::{FindCoordinatorRequest, InitProducerIdRequest};
@@ -20,8 +20,6 @@ fn measure(subject: &Subject) -> Vec<Figure> {
     let mut served = (0..100).map(|number| format!("id-{number}")).map(|id| (coordinator_of(&id, &nodes), id));
     let (coordinator_id, id) = served.find(|(node_id, _)| *node_id != controller_id).unwrap();
     all_in_sync(&nodes[0].bootstrap());
-    // A broker is watched from a second after it has joined.
-    std::thread::sleep(Duration::from_secs(2));
     nodes.remove(coordinator_id as usize - 1).process().kill_hard();
     let began = Instant::now();
     coordinator_of(&id, &nodes);

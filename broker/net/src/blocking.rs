@@ -33,3 +33,8 @@ fn has_more_threads() -> bool {
 pub fn may_take_long<R>(count: usize, f: impl FnOnce() -> R) -> R {
     if count > MANY { may_block(f) } else { f() }
 }
+
+/// The same where counting them all would be such work.
+pub fn may_take_long_over<R>(items: impl Iterator, f: impl FnOnce() -> R) -> R {
+    may_take_long(items.take(MANY + 1).count(), f)
+}

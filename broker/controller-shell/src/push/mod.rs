@@ -23,10 +23,7 @@ use std::{
 use kedge_controller::{Decision, election};
 use kedge_metadata_state::{BrokerId, Image, TopicIdPartition, Touched, image::Endpoint};
 use kedge_metadata_store::Position;
-use kedge_net::{
-    blocking::{may_block, may_take_long},
-    connector::SharedConnector,
-};
+use kedge_net::{blocking::may_take_long, connector::SharedConnector};
 use kedge_protocol::ErrorCode;
 use tokio::{sync::watch, task::JoinHandle};
 use tracing::{debug, info, warn};
@@ -131,10 +128,8 @@ impl CommitListener for BrokerPush {
             controller_epoch,
             inter_broker_listener_name: self.config.inter_broker_listener_name.clone(),
         });
-        let pushes = may_block(|| plan::activation(&pusher, image));
         let mut reigning = Reigning { pusher, image: watch::Sender::new(image.clone()), channels: BTreeMap::new() };
-        reigning.open_and_close(&self.config, &self.events);
-        reigning.post(pushes);
+        reigning.open_and_close(&self.config, &self.events, Some(image));
         self.with_reign(|reign| *reign = Some(reigning));
     }
 
@@ -145,7 +140,7 @@ impl CommitListener for BrokerPush {
             let pushes = may_take_long(many, || plan::change(&reigning.pusher, before, after, touched));
             reigning.image.send_replace(after.clone());
             if !touched.brokers.is_empty() {
-                reigning.open_and_close(&self.config, &self.events);
+                reigning.open_and_close(&self.config, &self.events, None);
             }
             reigning.post(pushes);
         });
@@ -166,8 +161,9 @@ impl CommitListener for BrokerPush {
 }
 
 impl Reigning {
-    /// One channel per broker that is pushed to; a broker that came back, or elsewhere, gets a new one.
-    fn open_and_close(&mut self, config: &PushConfig, events: &PushEvents) {
+    /// One channel per broker that is pushed to; a broker that came back, or elsewhere, gets a new one, which begins with all of
+    /// `first`.
+    fn open_and_close(&mut self, config: &PushConfig, events: &PushEvents, first: Option<&Arc<Image>>) {
         let image = self.image.borrow().clone();
         let mut wanted = BTreeMap::new();
         for broker in plan::targets(&image) {
@@ -200,7 +196,7 @@ impl Reigning {
                 mailbox: mailbox.clone(),
                 events: events.clone(),
             };
-            let task = tokio::spawn(worker.run());
+            let task = tokio::spawn(worker.run(first.cloned()));
             self.channels.insert(broker_id, Channel { broker_epoch, address, mailbox, task });
         }
     }

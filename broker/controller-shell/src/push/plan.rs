@@ -66,12 +66,7 @@ fn is_target(broker: &BrokerRegistration) -> bool {
     broker.is_migrating_zk_broker && !broker.fenced
 }
 
-/// What a new reign sends first: the broker list to everybody, then roles, then all partitions.
-pub fn activation(pusher: &Pusher, image: &Image) -> Pushes {
-    targets(image).map(|broker| (broker.broker_id, resync(pusher, image, broker))).collect()
-}
-
-/// Everything a broker has to know, for one that has been pushed to before or may have been, by whomever.
+/// Everything a broker has to know, for one that has been pushed to before or may have been, by whomever. A new reign begins with it.
 ///
 /// The broker list goes first: a replica does not follow a leader that its broker does not know to be alive.
 pub fn resync(pusher: &Pusher, image: &Image, broker: &BrokerRegistration) -> Vec<PushRequest> {

@@ -4,6 +4,7 @@ use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use kedge_metadata_state::{BrokerId, Image, TopicId, TopicIdPartition};
 use kedge_net::{
+    blocking::may_block,
     client::{ClientError, NodeConnection},
     connector::SharedConnector,
 };
@@ -19,7 +20,7 @@ use tracing::{debug, error, info, warn};
 use super::{
     PushEvent, PushEvents,
     mailbox::{Mail, Mailbox},
-    plan::{PushRequest, Pusher},
+    plan::{self, PushRequest, Pusher},
     versions::Push,
 };
 
@@ -40,9 +41,17 @@ pub(super) struct Worker {
 }
 
 impl Worker {
-    /// Serves the mailbox until it is aborted: when the broker goes or the reign ends.
-    pub(super) async fn run(self) {
+    /// Serves the mailbox until it is aborted: when the broker goes or the reign ends. Before that it tells the broker all of `first`:
+    /// the requests are built here, so that the controller decides meanwhile.
+    pub(super) async fn run(self, first: Option<Arc<Image>>) {
         let mut connection = None;
+        let resync = |image: Arc<Image>| {
+            let broker = image.cluster.brokers.get(&self.broker_id)?;
+            Some(may_block(|| plan::resync(&self.pusher, &image, broker)))
+        };
+        for request in first.and_then(resync).unwrap_or_default() {
+            self.deliver(&mut connection, request).await;
+        }
         loop {
             match self.mailbox.next().await {
                 Mail::Request(request) => self.deliver(&mut connection, request).await,
@@ -50,7 +59,7 @@ impl Worker {
                     let image = self.image.borrow().clone();
                     let Some(broker) = image.cluster.brokers.get(&self.broker_id) else { continue };
                     info!(broker_id = self.broker_id, "[Controller] sending a broker everything it missed");
-                    for request in missed.requests(&self.pusher, &image, broker) {
+                    for request in may_block(|| missed.requests(&self.pusher, &image, broker)) {
                         self.deliver(&mut connection, request).await;
                     }
                 }

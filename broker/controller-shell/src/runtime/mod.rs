@@ -43,7 +43,10 @@ use crate::mutation_quotas::MutationQuotas;
 use gate::{Control, Gate, Kind};
 pub use item::{ControllerError, ControllerHandle};
 use item::{Item, Settled};
-use kedge_net::{blocking::may_take_long, clock::SharedClock};
+use kedge_net::{
+    blocking::{may_take_long, may_take_long_over},
+    clock::SharedClock,
+};
 use timers::Timers;
 
 /// Requests that may wait for the controller; callers beyond wait themselves.
@@ -352,7 +355,8 @@ impl Runtime {
                 random: &mut self.random,
             };
             // A broker that comes or goes has every partition looked at, and the quorum's heartbeats must not wait for that.
-            let units = may_take_long(context.image.topics.by_id.len(), || item.decide(&mut context, &mut ruling.soft));
+            let partitions = context.image.topics.partitions();
+            let units = may_take_long_over(partitions, || item.decide(&mut context, &mut ruling.soft));
             may_take_long(units.len(), || {
                 for record in units.iter().flat_map(|unit| &unit.records) {
                     replay(&mut delta, std::slice::from_ref(record));

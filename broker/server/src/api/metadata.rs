@@ -15,7 +15,7 @@ use kedge_metadata_state::{
     image::{BrokerRegistration, PartitionImage, TopicImage},
 };
 use kedge_net::{
-    blocking::may_take_long,
+    blocking::may_take_long_over,
     context::{Operation, RequestContext, Resource},
     dispatch::Answer,
 };
@@ -57,7 +57,7 @@ pub(crate) async fn handle(
         None if is_same_for_all => {
             let asked = (context.listener_name.clone(), context.api_version, response.controller_id);
             let encoded = broker.all_topics.answer(&image, asked, || {
-                may_take_long(image.topics.by_id.len(), || {
+                may_take_long_over(image.topics.partitions(), || {
                     let mut out = Encoder::new();
                     response.topics = view.all_topics();
                     response.encode(context.api_version, &mut out).map(|()| out.into_bytes())
@@ -68,7 +68,7 @@ pub(crate) async fn handle(
                 Err(error) => Answer::Close(format!("Metadata of all topics: {error}")),
             };
         }
-        None => response.topics = may_take_long(image.topics.by_id.len(), || view.all_topics()),
+        None => response.topics = may_take_long_over(image.topics.partitions(), || view.all_topics()),
         Some(topics) => {
             let mut missing = Vec::new();
             for asked in &topics {

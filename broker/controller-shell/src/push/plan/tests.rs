@@ -290,7 +290,9 @@ fn activation_while_a_deletion_is_queued() {
         Record::Sidecar(SidecarRecord::TopicDeletionQueued { topic_id: doomed }),
     ];
     delta.replay_all(&records).unwrap();
-    insta::assert_snapshot!(render(&activation(&pusher(), &delta.apply().0)));
+    let image = delta.apply().0;
+    let pushes = targets(&image).map(|broker| (broker.broker_id, resync(&pusher(), &image, broker))).collect();
+    insta::assert_snapshot!(render(&pushes));
 }
 
 #[test]

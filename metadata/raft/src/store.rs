@@ -307,6 +307,8 @@ impl MetadataStore for RaftStore {
             if let Some(problem) = self.leadership.stopped() {
                 return Err(CampaignError::Ineligible(problem));
             }
+            // For the end of a resignation, which nothing announces.
+            let pause = Duration::from_millis(if self.leadership.stands_back() { 50 } else { 1_000 });
             if self.can_reign().is_some() {
                 let _settled = self.settled().await.map_err(CampaignError::Unavailable)?;
                 let Some(leader_epoch) = self.can_reign() else { continue };
@@ -319,11 +321,10 @@ impl MetadataStore for RaftStore {
                 std::mem::forget(begun);
                 return Ok(reign);
             }
-            // The pause is for the end of a resignation, which nothing announces.
             tokio::select! {
                 _ = established.changed() => {}
                 _ = metrics.changed() => {}
-                () = tokio::time::sleep(Duration::from_millis(50)) => {}
+                () = tokio::time::sleep(pause) => {}
             }
         }
     }

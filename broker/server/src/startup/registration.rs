@@ -22,6 +22,8 @@ use crate::settings;
 
 /// Pause between two looks at the metadata.
 const LOOK_INTERVAL: Duration = Duration::from_millis(500);
+/// The same once the controller is known.
+const KNOWN_INTERVAL: Duration = Duration::from_secs(10);
 
 /// This process as a controller. The address is the one the other voters know it by.
 pub(super) fn own(config: &KafkaConfig, listener: &ListenerConfig, incarnation_id: Uuid) -> ControllerRegistration {
@@ -61,6 +63,9 @@ pub(super) async fn keep_registered(
         }
         let image = log.image();
         let is_known = image.cluster.controllers.get(&own.controller_id).is_some_and(|known| **known == own);
+        if is_known {
+            ticks.reset_after(KNOWN_INTERVAL);
+        }
         if is_known || image.features.metadata_version.is_none() {
             continue;
         }

@@ -30,6 +30,8 @@ pub enum NodeRequest {
     Try(Ways),
     /// A ZooKeeper-mode broker: learn the voters, register with the quorum, follow a move.
     Arm(ArmOrder),
+    /// An armed broker (Back1): read the tree, since a take-over is to come.
+    ReadAhead,
     /// An armed broker (Back5): take the tree's `/controller` over in its own session.
     TakeOver {
         /// The cluster meant.
@@ -62,7 +64,7 @@ impl NodeRequest {
             NodeRequest::Describe | NodeRequest::Balance(Ask::Traffic) => {
                 &[Operation::ClusterAction, Operation::Describe]
             }
-            NodeRequest::TakeOver { .. } | NodeRequest::Try(_) => &[Operation::ClusterAction],
+            NodeRequest::ReadAhead | NodeRequest::TakeOver { .. } | NodeRequest::Try(_) => &[Operation::ClusterAction],
             NodeRequest::Status
             | NodeRequest::Verify
             | NodeRequest::Census

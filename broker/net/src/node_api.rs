@@ -4,7 +4,7 @@
 //! is how a foreign broker is told from a Kedge: Apache Kafka logs two errors with stack traces for a key that it does not know. What the
 //! documents say is `kedge_migration::node_api`, and also which right on the cluster each of them needs.
 
-use std::{future::Future, io::ErrorKind, time::Duration};
+use std::{convert::Infallible, future::Future, io::ErrorKind, time::Duration};
 
 use bytes::Bytes;
 use kedge_protocol::{
@@ -12,6 +12,7 @@ use kedge_protocol::{
     messages::{ApiVersionsRequest, api_versions_response::ApiVersion},
 };
 use serde::{Serialize, de::DeserializeOwned};
+use tokio::time::sleep;
 
 use crate::{
     client::{ClientError, NodeConnection},
@@ -25,6 +26,9 @@ pub const NODE_API: ApiKey = ApiKey(32_001);
 
 /// The version of this program, as nodes tell each other.
 pub const KEDGE_VERSION: &str = env!("CARGO_PKG_VERSION");
+
+/// Between two questions to a node whose answer is long in coming.
+const SIGN_OF_LIFE_PAUSE: Duration = Duration::from_secs(1);
 
 /// Why a node could not be asked.
 #[derive(Debug, thiserror::Error)]
@@ -114,15 +118,58 @@ pub async fn call<Q: Serialize, A: DeserializeOwned>(
     serde_json::from_slice(&answer.take_rest()).map_err(|problem| foreign(problem.to_string()))
 }
 
+/// Asks for what takes as long as the cluster is large. No clock ends the wait while the node shows on a second connection that it is
+/// there; `silence` does.
+pub async fn call_while_alive<Q: Serialize, A: DeserializeOwned>(
+    connector: &SharedConnector,
+    address: &str,
+    request: &Q,
+    silence: Duration,
+) -> Result<A, NodeCallError> {
+    let is_alive = async {
+        sleep(SIGN_OF_LIFE_PAUSE).await;
+        let mut connection = NodeConnection::connect(connector, address, "kedge", silence).await?;
+        loop {
+            connection.call(0, &ApiVersionsRequest::default(), silence).await?;
+            sleep(SIGN_OF_LIFE_PAUSE).await;
+        }
+    };
+    tokio::select! {
+        biased;
+        answer = call(connector, address, request, Duration::MAX) => answer,
+        Err::<Infallible, _>(source) = is_alive => Err(NodeCallError::Client { address: address.to_owned(), source }),
+    }
+}
+
 #[cfg(test)]
 mod tests {
-    use tokio::net::TcpListener;
+    use tokio::{net::TcpListener, time::Instant};
 
     use super::*;
     use crate::{
-        connector,
+        connector::{self, memory::MemoryNetwork},
         listener::{self, ListenerShared},
     };
+
+    #[tokio::test(start_paused = true)]
+    async fn an_answer_is_waited_for_as_long_as_the_node_is_there() {
+        const SILENCE: Duration = Duration::from_secs(5);
+        let (near, far) = ([10, 0, 0, 1].into(), [10, 0, 0, 2].into());
+        let (network, mut table) = (MemoryNetwork::new(|| Duration::from_millis(1)), ApiTable::new());
+        serve(&mut table, |_, seconds: u64| sleep(Duration::from_secs(seconds)));
+        let incoming = network.listen((far, 9092).into()).unwrap();
+        let _node = listener::start(incoming, ListenerShared::for_test("L", table)).unwrap();
+        let connector = network.connector(near);
+        let ask = || call_while_alive::<_, ()>(&connector, "10.0.0.2:9092", &3_600, SILENCE);
+        ask().await.unwrap();
+        let hangs = async {
+            sleep(SILENCE * 10).await;
+            network.cut(near, far);
+            Instant::now()
+        };
+        let (answer, hung_at) = tokio::join!(ask(), hangs);
+        assert!(answer.is_err() && hung_at.elapsed() <= SILENCE + SIGN_OF_LIFE_PAUSE, "{answer:?}");
+    }
 
     /// Apache's brokers logged two stack traces a second while a quorum was prepared.
     #[tokio::test]

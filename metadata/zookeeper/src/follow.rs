@@ -22,8 +22,9 @@ use crate::{
 const CHANGED_MAX: usize = 250_000;
 
 /// What is told of, each with everything below it: whatever a store reads, but short-lived notices.
-const FOLLOWED: [&str; 19] = [
+const FOLLOWED: [&str; 20] = [
     znodes::BROKER_IDS,
+    znodes::BROKER_SEQUENCE,
     znodes::TOPICS,
     znodes::TOPIC_CONFIGS,
     znodes::BROKER_CONFIGS,

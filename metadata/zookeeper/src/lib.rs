@@ -16,6 +16,7 @@ pub mod client;
 mod consumer_offsets;
 mod executor;
 pub mod follow;
+mod followed;
 mod foreign;
 pub mod member;
 pub mod mirror;

@@ -1,10 +1,6 @@
 //! [`ZooKeeperMirror`]: the tree under a quorum, from the staging read to the last pad (`docs/decisions/0004-the-switch.md`).
 
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    sync::Arc,
-    time::Duration,
-};
+use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use async_trait::async_trait;
 use kedge_metadata_state::{
@@ -20,14 +16,15 @@ use tokio::sync::Mutex;
 
 use crate::{
     executor::{ExecuteError, FenceCheck, execute},
-    follow::{Changes, FollowedConnector},
+    follow::FollowedConnector,
+    followed::Followed,
     foreign::{ForeignWatch, FormerMark},
     member::create_top_level,
     plan::{PlanError, PlanInput, PlanMode, plan, schedule},
     reader::Reader,
     store::{can_hold, now_ms},
     takeover::epoch_of,
-    tree::{self, ReadTree, Tree, read_image},
+    tree::{self, ReadTree, Tree},
     zk::{CreateKind, MultiError, Op, OpResult, Zk, ZkError, ZkEvents},
     znodes,
 };
@@ -57,11 +54,7 @@ impl std::fmt::Debug for ZooKeeperMirror {
 #[derive(Default)]
 struct State {
     session: Option<(Arc<dyn Zk>, ZkEvents)>,
-    /// What changes in the tree that the shadow was read from; none if that is not told.
-    changes: Option<Box<dyn Changes>>,
-    shadow: Tree,
-    /// The shadow as it was decoded last, and the topics that have changed since.
-    decoded: Option<(ReadTree, BTreeSet<String>)>,
+    tree: Followed,
     /// What the shadow stands for, or the image that was mirrored last; none before the first read.
     image: Option<Image>,
     position: i64,
@@ -106,32 +99,9 @@ impl ZooKeeperMirror {
     async fn refresh(&self, state: &mut State) -> Result<(), LoadError> {
         let unavailable = |error: ZkError| LoadError::Unavailable(error.to_string());
         let zk = self.session(state).await.map_err(unavailable)?;
-        let mut reader = Reader { zk: &zk, armed: None };
-        let changed = match &mut state.changes {
-            Some(changes) => changes.take().await,
-            None => None,
-        };
-        let (now, changes) = match (&changed, state.changes.take()) {
-            (Some(changed), changes) => {
-                let paths: Vec<(String, bool)> = changed.iter().map(|path| (path.clone(), false)).collect();
-                let mut tree = state.shadow.clone();
-                zk.sync().await.map_err(unavailable)?;
-                reader.read_paths(&mut tree, &paths).await.map_err(unavailable)?;
-                (tree, changes)
-            }
-            (None, _) => {
-                let changes = self.connector.follow().await;
-                (reader.read_all().await.map_err(unavailable)?, changes)
-            }
-        };
-        // After a read that failed nothing is known of what it was to read.
-        state.changes = changes;
-        let before = std::mem::replace(&mut state.shadow, now);
-        state.foreign.compare(&before, &state.shadow, changed.as_ref(), now_ms());
-        state.decoded = state.decoded.take().zip(changed).map(|((decoded, mut topics), changed)| {
-            topics.extend(changed.iter().filter_map(|path| topic_of(path)).map(str::to_owned));
-            (decoded, topics)
-        });
+        let before = state.tree.shadow.clone();
+        let changed = state.tree.refresh(&zk, &*self.connector).await.map_err(unavailable)?;
+        state.foreign.compare(&before, &state.tree.shadow, changed.as_ref(), now_ms());
         Ok(())
     }
 
@@ -144,7 +114,7 @@ impl ZooKeeperMirror {
     ) -> Result<(), (ExecuteError, bool)> {
         let session = self.session(state).await;
         let zk = session.map_err(|error| (ExecuteError::Unavailable(error.to_string()), false))?;
-        let result = execute(&zk, &fences(claim), planned.clone(), &mut state.shadow).await;
+        let result = execute(&zk, &fences(claim), planned.clone(), &mut state.tree.shadow).await;
         if result.is_err() {
             state.foreign.doubt(&planned);
         }
@@ -159,30 +129,8 @@ fn fences(claim: &Claim) -> [FenceCheck; 2] {
     ]
 }
 
-/// The topic that a znode belongs to.
-fn topic_of(path: &str) -> Option<&str> {
-    let below = |parent: &&str| path.strip_prefix(*parent).and_then(|rest| rest.strip_prefix('/'));
-    [znodes::TOPICS, znodes::TOPIC_CONFIGS].iter().find_map(below).and_then(|rest| rest.split('/').next())
-}
-
-/// Decodes the shadow; of topics only those that have changed since it was decoded last.
-fn read_shadow(state: &mut State) -> ReadTree {
-    let known = state.decoded.take().and_then(|(known, mut topics)| {
-        topics.extend(state.shadow.children(znodes::DELETE_TOPICS));
-        let mut part = Tree::new();
-        let is_wanted = |path: &str| topic_of(path).is_none_or(|topic_name| topics.contains(topic_name));
-        for (path, node) in state.shadow.iter().filter(|(path, _)| is_wanted(path)) {
-            part.insert(path.clone(), node.data.clone(), node.stat);
-        }
-        tree::merged(&known, read_image(&part), &topics)
-    });
-    let read = known.unwrap_or_else(|| read_image(&state.shadow));
-    state.decoded = state.changes.is_some().then(|| (read.clone(), BTreeSet::new()));
-    read
-}
-
 fn decode(state: &mut State) -> Result<TreeListing, LoadError> {
-    let mut read = read_shadow(state);
+    let mut read = state.tree.decode();
     add_topics_without_id(&mut read);
     read.bad.append(&mut read.unusable);
     if !read.bad.is_empty() {
@@ -227,7 +175,7 @@ async fn changed_topics(reader: &mut Reader<'_>, tree: &mut Tree, names: Vec<Str
 
 /// A second look at the topics and their configs alone.
 async fn look_at_topics(state: &mut State, zk: &Arc<dyn Zk>) -> Result<(), ZkError> {
-    let mut shadow = state.shadow.clone();
+    let mut shadow = state.tree.shadow.clone();
     let mut reader = Reader { zk, armed: None };
     let names = reader.list(znodes::TOPICS).await?;
     let changed = changed_topics(&mut reader, &mut shadow, names).await?;
@@ -235,8 +183,8 @@ async fn look_at_topics(state: &mut State, zk: &Arc<dyn Zk>) -> Result<(), ZkErr
     let configs: Vec<(String, bool)> =
         changed.iter().map(|name| (format!("{}/{name}", znodes::TOPIC_CONFIGS), false)).collect();
     reader.read_paths(&mut shadow, &configs).await?;
-    let before = std::mem::replace(&mut state.shadow, shadow);
-    state.foreign.compare(&before, &state.shadow, None, now_ms());
+    let before = std::mem::replace(&mut state.tree.shadow, shadow);
+    state.foreign.compare(&before, &state.tree.shadow, None, now_ms());
     Ok(())
 }
 
@@ -317,7 +265,7 @@ impl Mirror for ZooKeeperMirror {
         zk.multi(barrier.to_vec()).await.map_err(|error| LoadError::Unavailable(error.to_string()))?;
         self.refresh(&mut state).await?;
         // Threads of Apache's CreateTopics and CreatePartitions are not fenced: look once more at what they write, the topics.
-        match state.changes {
+        match state.tree.changes {
             Some(_) => self.refresh(&mut state).await?,
             None => look_at_topics(&mut state, &zk).await.map_err(unavailable)?,
         }
@@ -352,7 +300,7 @@ impl Mirror for ZooKeeperMirror {
             for topic in touched.topics_deleted.values() {
                 let zk = self.session(&mut state).await.map_err(|error| CommitError::Unavailable(error.to_string()))?;
                 let mut reader = Reader { zk: &zk, armed: None };
-                let walked = reader.walk(&mut state.shadow, &znodes::topic_path(&topic.name)).await;
+                let walked = reader.walk(&mut state.tree.shadow, &znodes::topic_path(&topic.name)).await;
                 walked.map_err(|error| CommitError::Unavailable(error.to_string()))?;
             }
             let input = PlanInput {
@@ -360,7 +308,7 @@ impl Mirror for ZooKeeperMirror {
                 after: &after,
                 touched: &touched,
                 records: &records,
-                shadow: &state.shadow,
+                shadow: &state.tree.shadow,
                 controller_epoch: claim.zk_controller_epoch,
                 mode: PlanMode::Mirror,
             };
@@ -375,7 +323,7 @@ impl Mirror for ZooKeeperMirror {
                     continue;
                 }
             };
-            let State { foreign, shadow, .. } = &mut *state;
+            let State { foreign, tree: Followed { shadow, .. }, .. } = &mut *state;
             let since = foreign.former_mark().and_then(|mark| (self.log_since)(mark.metadata_offset + 1));
             foreign.look_at_first_repair(&planned, shadow, &wanted.image, since.as_deref(), now_ms());
             if foreign.has_found() {
@@ -445,11 +393,11 @@ impl Mirror for ZooKeeperMirror {
             .map(|partition| (znodes::state_path(&partition.topic_name, partition.partition_id), false))
             .collect();
         let mut reader = Reader { zk: &zk, armed: None };
-        let read = reader.read_paths(&mut state.shadow, &paths).await;
+        let read = reader.read_paths(&mut state.tree.shadow, &paths).await;
         read.map_err(|error| CommitError::Unavailable(error.to_string()))?;
         let mut lanes = BTreeMap::new();
         for (partition, (path, _)) in partitions.iter().zip(&paths) {
-            let Some(node) = state.shadow.get(path) else { continue };
+            let Some(node) = state.tree.shadow.get(path) else { continue };
             let sets = (node.stat.zk_version..partition.partition_epoch)
                 .map(|zk_version| Op::set(path.clone(), node.data.clone(), Some(zk_version)));
             lanes.insert(path.clone(), sets.collect());
@@ -466,7 +414,7 @@ impl Mirror for ZooKeeperMirror {
     }
     async fn close(&self) {
         let mut state = self.state.lock().await;
-        (state.image, state.changes) = (None, None);
+        (state.image, state.tree.changes) = (None, None);
         if let Some((zk, _)) = state.session.take() {
             zk.close().await;
         }

@@ -15,6 +15,10 @@ use crate::{
 const READS_IN_FLIGHT: usize = 256;
 /// Reads without a watch that go together: paths and data stay far below `jute.maxbuffer`, and the server serves others in between.
 const READS_TOGETHER: usize = 64;
+/// What a controller watches beside topics and notices of changes: the children of these, and those themselves.
+const WATCHED_LISTS: [&str; 4] =
+    [znodes::BROKER_IDS, znodes::DELETE_TOPICS, znodes::ISR_NOTICES, znodes::LOG_DIR_NOTICES];
+const WATCHED_ZNODES: [&str; 3] = [znodes::CONTROLLER, znodes::REASSIGN_PARTITIONS, znodes::PREFERRED_ELECTION];
 
 /// These znodes, with everything below them if asked, in a session of its own.
 ///
@@ -66,14 +70,9 @@ impl Reader<'_> {
     /// The whole tree, watches armed before or by the first read of each path. What is watched is what Kafka's controller
     /// watches; a `state` is watched only while it does not exist. Topics are not watched yet: that takes a request for each.
     pub(crate) async fn read_all(&mut self) -> Result<Tree, ZkError> {
-        self.zk.sync().await?;
         let mut tree = Tree::new();
-        let parents =
-            [znodes::BROKER_IDS, znodes::TOPICS, znodes::DELETE_TOPICS, znodes::ISR_NOTICES, znodes::LOG_DIR_NOTICES];
-        let mut reads: Vec<Wanted> = parents.into_iter().chain(znodes::NOTICES).map(children_watched).collect();
-        reads.extend([znodes::TOPIC_CONFIGS, znodes::BROKER_CONFIGS].map(children));
-        let watched = [znodes::CONTROLLER, znodes::REASSIGN_PARTITIONS, znodes::PREFERRED_ELECTION];
-        reads.extend(watched.into_iter().map(|path| get_watched(path.to_owned())));
+        let topics = self.read_watched(&mut tree).await?;
+        let mut reads: Vec<Wanted> = [znodes::TOPIC_CONFIGS, znodes::BROKER_CONFIGS].map(children).into();
         let unwatched = [
             znodes::CONTROLLER_EPOCH,
             znodes::CLUSTER_ID,
@@ -81,8 +80,23 @@ impl Reader<'_> {
             znodes::FEATURE,
             znodes::MIGRATION,
         ];
-        reads.extend(unwatched.into_iter().map(|path| get(path.to_owned())));
+        reads.extend(unwatched.map(|path| get(path.to_owned())));
         let lists = self.run(&mut tree, reads).await?;
+        self.run(&mut tree, paths_in(&lists).map(get).collect()).await?;
+        self.read_topics_by(get, &mut tree, &topics).await?;
+        self.read_security(&mut tree).await?;
+        Ok(tree)
+    }
+
+    /// The first part of that, which does not grow with the topics: brokers, requests and notices, into the tree in place of what it
+    /// held. Answers with the names of the topics.
+    pub(crate) async fn read_watched(&mut self, tree: &mut Tree) -> Result<Vec<String>, ZkError> {
+        self.zk.sync().await?;
+        let parents = WATCHED_LISTS.into_iter().chain(znodes::NOTICES);
+        parents.clone().for_each(|parent| tree.remove_below(parent));
+        let mut reads: Vec<Wanted> = parents.chain([znodes::TOPICS]).map(children_watched).collect();
+        reads.extend(WATCHED_ZNODES.map(|path| get_watched(path.to_owned())));
+        let lists = self.run(tree, reads).await?;
 
         let mut reads = Vec::new();
         let mut topics = Vec::new();
@@ -96,10 +110,13 @@ impl Reader<'_> {
                 }
             }
         }
-        self.run(&mut tree, reads).await?;
-        self.read_topics_by(get, &mut tree, &topics).await?;
-        self.read_security(&mut tree).await?;
-        Ok(tree)
+        self.run(tree, reads).await?;
+        Ok(topics)
+    }
+
+    /// Whether [`Self::read_watched`] reads a znode that is no notice of a change.
+    pub(crate) fn is_read_with_watches(path: &str) -> bool {
+        WATCHED_ZNODES.contains(&path) || path.rsplit_once('/').is_some_and(|(list, _)| WATCHED_LISTS.contains(&list))
     }
 
     /// ACLs, quotas, SCRAM users and tokens, unwatched: notices tell of their changes.
@@ -172,8 +189,7 @@ impl Reader<'_> {
     /// The children of a path, which have none themselves, unwatched.
     pub(crate) async fn read_children(&mut self, tree: &mut Tree, path: &str) -> Result<(), ZkError> {
         let lists = self.run(&mut Tree::new(), vec![children(path)]).await?;
-        let paths = lists.iter().flat_map(|(parent, names)| names.iter().map(move |name| format!("{parent}/{name}")));
-        self.run(tree, paths.map(get).collect()).await.map(drop)
+        self.run(tree, paths_in(&lists).map(get).collect()).await.map(drop)
     }
 
     /// Everything below a path, unwatched.
@@ -181,10 +197,7 @@ impl Reader<'_> {
         let mut level = vec![path.to_owned()];
         while !level.is_empty() {
             let lists = self.run(tree, level.iter().map(|path| children(path)).collect()).await?;
-            level = lists
-                .iter()
-                .flat_map(|(parent, names)| names.iter().map(move |name| format!("{parent}/{name}")))
-                .collect();
+            level = paths_in(&lists).collect();
             self.run(tree, level.iter().cloned().map(get).collect()).await?;
         }
         Ok(())
@@ -241,6 +254,10 @@ impl Reader<'_> {
         let (Read::Data(path) | Read::Children(path)) = read;
         *watched && self.armed.as_mut().is_some_and(|armed| armed.0.insert(path.clone()))
     }
+}
+
+fn paths_in(lists: &[(String, Vec<String>)]) -> impl Iterator<Item = String> {
+    lists.iter().flat_map(|(parent, names)| names.iter().map(move |name| format!("{parent}/{name}")))
 }
 
 /// A znode whose children were listed exists.

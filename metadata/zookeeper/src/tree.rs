@@ -83,22 +83,27 @@ impl Tree {
 
     /// Every path below one, parents before children.
     pub fn below(&self, path: &str) -> Vec<String> {
-        self.paths_below(path).map(str::to_owned).collect()
+        let prefix = format!("{}/", path.trim_end_matches('/'));
+        let paths = self.nodes.range((Bound::Excluded(prefix.clone()), Bound::Unbounded)).map(|(path, _)| path);
+        paths.take_while(|path| path.starts_with(&prefix)).cloned().collect()
     }
 
     /// Names of the direct children, sorted.
     pub fn children(&self, path: &str) -> Vec<String> {
-        let prefix_len = path.trim_end_matches('/').len() + 1;
-        let names = self.paths_below(path).map(|child| &child[prefix_len..]);
-        names.filter(|name| !name.contains('/')).map(str::to_owned).collect()
-    }
-
-    fn paths_below(&self, path: &str) -> impl Iterator<Item = &str> {
         let prefix = format!("{}/", path.trim_end_matches('/'));
-        self.nodes
-            .range((Bound::Excluded(prefix.clone()), Bound::Unbounded))
-            .map(|(path, _)| path.as_str())
-            .take_while(move |path| path.starts_with(&prefix))
+        let (mut names, mut from) = (Vec::new(), Bound::Excluded(prefix.clone()));
+        'seek: loop {
+            for name in self.nodes.range((from, Bound::Unbounded)).map_while(|(path, _)| path.strip_prefix(&prefix)) {
+                let Some((child, _)) = name.split_once('/') else {
+                    names.push(name.to_owned());
+                    continue;
+                };
+                // '0' follows '/': all that lies below this child is passed over.
+                from = Bound::Included(format!("{prefix}{child}0"));
+                continue 'seek;
+            }
+            return names;
+        }
     }
 
     /// Every znode, by path.
@@ -372,5 +377,21 @@ impl<'a> Reader<'a> {
     fn decode<T>(&mut self, path: &str, decode: fn(&[u8]) -> Result<T, znodes::Problem>) -> Option<T> {
         let node = self.tree.get(path)?;
         self.take(path, decode(&node.data))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn children_are_found_whatever_sorts_between_one_and_its_own() {
+        let mut tree = Tree::new();
+        for path in "/p /p-q /p/a /p/a-1 /p/a-1/x /p/a.b /p/a/x /p/a/x/y /p/a0 /p/a0/x /p/b/orphan /p/c /p0".split(' ')
+        {
+            tree.insert(path, Vec::new(), Stat::default());
+        }
+        assert_eq!(tree.children("/p"), ["a", "a-1", "a.b", "a0", "c"]);
+        assert_eq!(tree.children("/"), ["p", "p-q", "p0"]);
     }
 }

@@ -1,6 +1,6 @@
 //! What it takes to begin to rule a large tree, on the model.
 
-use std::{collections::BTreeMap, sync::Arc};
+use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use kedge_metadata_state::{Record, TopicId, records::MetadataRecord};
 use kedge_metadata_store::{Candidate, MetadataStore, Observations, Observed};
@@ -24,6 +24,10 @@ fn document(number: u8, n_partitions: i32) -> Vec<u8> {
     TopicZnode { topic_id, replicas, adding_replicas: BTreeMap::new(), removing_replicas: BTreeMap::new() }.encode()
 }
 
+fn state(leader_epoch: i32) -> String {
+    format!(r#"{{"controller_epoch":1,"leader":1,"version":1,"leader_epoch":{leader_epoch},"isr":[1]}}"#)
+}
+
 /// Topics as their controller has left them.
 fn large_cluster() -> ModelCluster {
     let cluster = ModelCluster::new(true);
@@ -36,9 +40,8 @@ fn large_cluster() -> ModelCluster {
             Op::create(znodes::partitions_path(&name), ""),
         ];
         for partition_id in 0..N_PARTITIONS {
-            let state = r#"{"controller_epoch":1,"leader":1,"version":1,"leader_epoch":0,"isr":[1]}"#;
             let path = znodes::state_path(&name, partition_id);
-            ops.extend([Op::create(path.trim_end_matches("/state"), ""), Op::create(&path, state)]);
+            ops.extend([Op::create(path.trim_end_matches("/state"), ""), Op::create(&path, state(0))]);
         }
         cluster.outside_write(&ops).expect("written");
     }
@@ -83,4 +86,63 @@ async fn a_topic_that_changes_once_it_is_read_is_told_of_each_time() {
         cluster.outside_write(&widen(N_PARTITIONS + 2)).expect("written");
         assert_eq!(next_partition(&mut observations).await, N_PARTITIONS + 1);
     }
+}
+
+async fn reading_ahead(cluster: &ModelCluster) -> ZooKeeperStore {
+    let store = ZooKeeperStore::open(Arc::new(cluster.connector(1)));
+    store.campaign(Candidate { node_id: 1, at: 1 }).await.expect("nobody rules");
+    store.read_ahead(Arc::new(cluster.connector(1))).await;
+    store
+}
+
+fn registration(broker_id: i32) -> Op {
+    let data = r#"{"version":1,"host":"b","port":9092,"jmx_port":-1,"timestamp":"1"}"#;
+    Op::create_ephemeral(znodes::broker_path(broker_id), data)
+}
+
+#[tokio::test]
+async fn who_has_read_ahead_reads_what_has_changed_and_misses_nothing() {
+    let cluster = large_cluster();
+    let store = reading_ahead(&cluster).await;
+    let config = r#"{"version":1,"config":{"retention.ms":"5"}}"#;
+    let changes = [
+        Op::set(znodes::state_path(&name_of(7), 1), state(9), None),
+        Op::set(format!("{}/{}", znodes::TOPIC_CONFIGS, name_of(8)), config, None),
+        Op::create(znodes::delete_topic_path(&name_of(9)), ""),
+        registration(5),
+    ];
+    cluster.outside_write(&changes).expect("written");
+    // This one is not read again, and would be by whoever reads all.
+    let (unchanged, written) = (znodes::state_path(&name_of(3), 0), "/read-again");
+    cluster.edit_after_read(1, &unchanged, vec![Op::create(written, "")]);
+    let (image, _, mut observations) = store.load().await.expect("loaded");
+    assert!(!cluster.tree().known().contains(written));
+    let (whole, ..) = ZooKeeperStore::open(Arc::new(cluster.connector(2))).load().await.expect("loaded");
+    assert_eq!(image, whole);
+    let wider = Op::set(znodes::topic_path(&name_of(0)), document(0, N_PARTITIONS + 1), None);
+    cluster.outside_write(&[wider]).expect("written");
+    assert_eq!(next_partition(&mut observations).await, N_PARTITIONS);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_broker_that_comes_between_the_watches_and_the_changes_is_told_of() {
+    let cluster = large_cluster();
+    cluster.outside_write(&[registration(4)]).expect("written");
+    let store = reading_ahead(&cluster).await;
+    cluster.edit_after_read(1, &znodes::broker_path(4), vec![registration(5)]);
+    let (_, _, mut observations) = store.load().await.expect("loaded");
+    let told = tokio::time::timeout(Duration::from_secs(60), observations.next()).await;
+    assert!(matches!(&told, Ok(Some(Observed::BrokerUp(up))) if up.broker.broker_id == 5), "{told:?}");
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_state_that_is_missing_is_watched_also_by_who_has_read_ahead() {
+    let cluster = large_cluster();
+    let path = znodes::state_path(&name_of(7), 2);
+    cluster.outside_write(&[Op::delete(&path, None)]).expect("written");
+    let store = reading_ahead(&cluster).await;
+    let (_, _, mut observations) = store.load().await.expect("loaded");
+    cluster.outside_write(&[Op::create(&path, state(0))]).expect("written");
+    let told = tokio::time::timeout(Duration::from_secs(60), observations.next()).await;
+    assert!(matches!(told, Ok(Some(Observed::Batch { own: false, .. }))), "{told:?}");
 }

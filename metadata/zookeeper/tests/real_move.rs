@@ -173,6 +173,7 @@ async fn move_there_and_back(version: ZooKeeperVersion) {
     let mut adopted = next.adopt(3002, KRaftEpoch(6)).await.unwrap();
     assert_eq!(adopted.zk_controller_epoch, claim_of_5.zk_controller_epoch);
     assert_eq!(leader.set_progress(&mut claim_of_5, progress).await, Err(CommitError::Fenced));
+    broker.read_ahead(ensemble.clone()).await;
     next.set_progress(&mut adopted, progress).await.unwrap();
     let highest_stamp = broker.highest_stamp().await.unwrap();
     let reign = broker.take_over(1, highest_stamp + 100).await.unwrap();

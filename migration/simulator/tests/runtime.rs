@@ -54,6 +54,27 @@ async fn forward_back_forward_and_to_the_end() {
     assert_eq!(missed, [&"fwd3-after-begin", &"fwd3-mid-copy", &"fwd5-first-broker-follows"]);
 }
 
+#[tokio::test(start_paused = true)]
+async fn the_successor_reads_before_the_freeze_and_again_what_was_padded() {
+    let world = World::dual().await;
+    world.make_topic(1);
+    tokio::time::sleep(Duration::from_secs(3)).await;
+    world.rollback().await;
+    world.until("prepared").await;
+    let mut hits = world.shared.hits.lock().unwrap().clone();
+    hits.retain(|name| ["the successor reads", "back3-padded"].contains(name));
+    assert_eq!(hits, ["the successor reads", "back3-padded", "the successor reads"]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_finalization_is_answered_however_long_the_tree_takes_to_read() {
+    let world = World::dual().await;
+    tokio::time::sleep(Duration::from_secs(3)).await;
+    *world.shared.next_pass.lock().unwrap() = Some(Duration::from_secs(300));
+    let reply = world.order(Order::Finalize).await;
+    assert!(matches!(reply, NodeReply::Done { .. }), "{reply:?}");
+}
+
 /// F18: at every level that a quorum may be formatted with, the controllers are seen to be ready and the move begins.
 #[tokio::test(start_paused = true)]
 async fn a_move_starts_at_every_metadata_version() {

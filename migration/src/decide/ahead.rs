@@ -25,8 +25,10 @@ const CATCH_UPS_MAX: u8 = 3;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Ahead {
     Nothing,
-    /// The second reader has the whole tree, and will ask only for what changes.
+    /// The second reader and the successor have the whole tree, and will ask only for what changes.
     Read,
+    /// Many znodes were written since, to raise their dataVersions.
+    Outdated,
     /// dataVersions are as high as partition epochs were, if anybody needs that; the mirror may write so often before the freeze.
     Padded {
         catch_ups: u8,
@@ -50,7 +52,7 @@ impl Driver {
             return;
         }
         match self.ahead {
-            Ahead::Nothing => self.send_zk(Work::ReadAhead),
+            Ahead::Nothing | Ahead::Outdated => self.send_zk(Work::ReadAhead { successor: self.facts().successor }),
             Ahead::Read => self.send_zk(Work::Relist { claim }),
             Ahead::Padded { catch_ups } => self.catch_up(catch_ups, Draining),
         }
@@ -62,7 +64,7 @@ impl Driver {
             return;
         }
         match self.ahead {
-            Ahead::Nothing => self.send_zk(Work::ReadAhead),
+            Ahead::Nothing | Ahead::Outdated => self.send_zk(Work::ReadAhead { successor: None }),
             Ahead::Read => self.catch_up(CATCH_UPS_MAX, ClosingDrain),
             Ahead::Padded { catch_ups } => self.catch_up(catch_ups, ClosingDrain),
         }
@@ -80,6 +82,7 @@ impl Driver {
 
     pub(super) fn read_ahead(&mut self, read: Result<(), String>) {
         match read {
+            Ok(()) if self.ahead == Ahead::Outdated => self.ahead = Ahead::Padded { catch_ups: CATCH_UPS_MAX },
             Ok(()) => self.ahead = Ahead::Read,
             Err(reason) => self.retry_later(reason),
         }
@@ -95,6 +98,7 @@ impl Driver {
         let pads = reconcile::pads(self.latest(), &listing.tree);
         if let Some(claim) = self.claim.clone().filter(|_| !pads.is_empty()) {
             self.report(format!("padding {} state znodes before the freeze", pads.len()));
+            self.ahead = Ahead::Outdated;
             self.send_zk(Work::Pad { claim, pads });
         }
     }

@@ -292,7 +292,10 @@ pub enum Work {
         pads: Vec<PartitionPad>,
     },
     /// Lets the second reader read the whole tree: a [`Work::Verify`] soon after it reads only what has changed.
-    ReadAhead,
+    ReadAhead {
+        /// A broker that is to do the same for its reign, beside it. If it does not, the freeze is longer, and that is all.
+        successor: Option<BrokerId>,
+    },
     /// Lets the second reader compare tree and quorum.
     Verify,
     /// Lets a broker's own session take over.

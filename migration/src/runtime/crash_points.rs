@@ -79,7 +79,7 @@ pub fn at_work(state: DriverState, work: &Work, side: Side) -> Option<&'static s
         (Dual, Work::Apply { .. }, After) => "fwd4-mirrored",
         (GoingBack, Work::Commit { .. }, Before) => "back1-before-intent",
         (GoingBack, Work::Commit { .. }, After) => "back1-intent",
-        (ReadingAhead, Work::ReadAhead, After) => "back1-read-ahead",
+        (ReadingAhead, Work::ReadAhead { .. }, After) => "back1-read-ahead",
         (Evening, Work::Relist { .. }, Before) => "back3-drained",
         (Evening, Work::Commit { .. }, After) => "back3-evened",
         (ReadingAhead | Padding, Work::Pad { .. }, Before) => "back3-before-pad",

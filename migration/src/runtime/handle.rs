@@ -20,8 +20,7 @@ use crate::{
     verify::Proof,
 };
 
-/// How long the commit of an order is waited for, and a finalization, which a freeze that is too long ends by itself
-/// ([`crate::decide::Settings::freeze_ms_max`]). After it the outcome is not known.
+/// How long the commit of an order is waited for. After it the outcome is not known.
 const ORDER_PATIENCE: Duration = Duration::from_secs(40);
 
 /// What the runtime is asked.
@@ -91,6 +90,7 @@ impl MigrationHandle {
             | NodeRequest::Census
             | NodeRequest::Try(_)
             | NodeRequest::Arm(_)
+            | NodeRequest::ReadAhead
             | NodeRequest::TakeOver { .. }
             | NodeRequest::Balance(_) => None,
         }
@@ -104,8 +104,10 @@ impl MigrationHandle {
     }
 
     async fn execute(&self, order: Order) -> Option<NodeReply> {
+        // A finalization reads the whole tree first. The driver gives it up if ZooKeeper is silent, or its reign ends.
+        let patience = if order == Order::Finalize { Duration::MAX } else { ORDER_PATIENCE };
         let answered = self.ask(|answer| Command::Order { order, answer });
-        Some(match tokio::time::timeout(ORDER_PATIENCE, answered).await {
+        Some(match tokio::time::timeout(patience, answered).await {
             Ok(answered) => match answered? {
                 Answer::Done(text) => NodeReply::Done { text: text.to_owned() },
                 Answer::Refused(problems) => refused(&problems),

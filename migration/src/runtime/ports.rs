@@ -137,6 +137,8 @@ pub trait FleetPort: Send + Sync {
     /// Who is there: [`crate::node_api::NodeRequest::Describe`] to every address at once; where nobody of ours answers, why,
     /// with the address.
     async fn describe(&self, addresses: BTreeMap<BrokerId, String>) -> BTreeMap<BrokerId, Described>;
+    /// [`crate::node_api::NodeRequest::ReadAhead`] to one of them. Ends when it has read, or does not answer.
+    async fn read_ahead(&self, address: &str);
     /// [`crate::node_api::NodeRequest::TakeOver`] to one of them.
     async fn hand_over(&self, address: &str, cluster_id: &str, highest_stamp: Option<i32>) -> Result<(), ClaimError>;
 }

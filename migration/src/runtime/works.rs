@@ -57,7 +57,7 @@ impl Worker {
                 Reply::Marked(marked.map(|()| claim.migration_zk_version))
             }
             Work::Pad { claim, pads } => Reply::Padded(mirror.pad(&claim, pads).await),
-            Work::ReadAhead => Reply::ReadAhead(self.ports.second_reader.followed_summary().await.map(drop)),
+            Work::ReadAhead { successor } => Reply::ReadAhead(self.read_ahead(successor).await),
             Work::Verify if self.is_equal().await => Reply::Verified(Verdict::Equal, Vec::new()),
             Work::Verify => match self.verify(true).await {
                 Ok(proof) => Reply::Verified(proof.verdict, why(&proof)),
@@ -119,6 +119,17 @@ impl Worker {
     fn reload(&self) -> Option<Loaded> {
         let reign = self.reign().filter(|reign| reign.kraft_epoch == self.kraft_epoch)?;
         Some(Loaded { image: reign.image, at: reign.at })
+    }
+
+    async fn read_ahead(&self, successor: Option<BrokerId>) -> Result<(), String> {
+        let address = successor.zip(self.reign()).and_then(|(id, reign)| fleet::address(&self.ports, &reign.image, id));
+        let by_successor = async {
+            if let Some(address) = address {
+                self.ports.fleet.read_ahead(&address).await;
+            }
+            Ok(())
+        };
+        tokio::try_join!(self.ports.second_reader.followed_summary(), by_successor).map(drop)
     }
 
     /// In a freeze: a proof is only made of what differs.

@@ -25,7 +25,7 @@ use kedge_zookeeper::{
     apart::NO_ACLS_THERE,
     follow::{Changes, Follow as _},
     read_as_it_is,
-    znodes::{ACLS, BROKER_SEQUENCE, is_of_acls},
+    znodes::{ACLS, is_of_acls},
 };
 use tokio::{
     io::{AsyncReadExt as _, AsyncWriteExt as _},
@@ -225,8 +225,7 @@ impl FollowedTree {
     pub async fn read(known: Option<FollowedTree>, place: &Place, patience: Duration) -> Result<Self, String> {
         let (mut tree, changed) = match known {
             Some(FollowedTree { raw, summary, changes: Some(mut changes) }) => {
-                // Nobody is told of that one.
-                let changed = changes.take().await.map(|changed| &changed | &[BROKER_SEQUENCE.to_owned()].into());
+                let changed = changes.take().await;
                 (FollowedTree { raw, summary, changes: Some(changes) }, changed)
             }
             _ => {

@@ -224,20 +224,24 @@ pub(super) fn run(mut args: ServerArgs) -> ExitCode {
 }
 
 fn serve(config: KafkaConfig, log_file: Option<Arc<LogFile>>) -> Result<Ending, ToolError> {
-    let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build()?;
-    let ended = runtime.block_on(async {
+    let threads = startup::Threads::start()?;
+    let ended = threads.serving.block_on(async {
         // Installed before anything is started, so that a signal in between is not lost.
         let stop = StopSignals::install(log_file)?;
-        run_until(config, stop.wait()).await
+        run_until(config, &threads.of_controller(), stop.wait()).await
     });
     if let Ok(ending) = ended {
-        startup::end(runtime, ending);
+        threads.end(ending);
     }
     ended
 }
 
 /// Runs a node until `stop` is done. A node that has not started by then is abandoned: it holds no leadership to hand over.
-async fn run_until(config: KafkaConfig, stop: impl Future<Output = ()>) -> Result<Ending, ToolError> {
+async fn run_until(
+    config: KafkaConfig,
+    threads: &startup::ControllerThreads,
+    stop: impl Future<Output = ()>,
+) -> Result<Ending, ToolError> {
     let has_started = AtomicBool::new(false);
     let (stop_node, stopped) = oneshot::channel();
     // The node waits for this only once it serves.
@@ -247,7 +251,7 @@ async fn run_until(config: KafkaConfig, stop: impl Future<Output = ()>) -> Resul
         // A dropped sender means that the process ends as well.
         let _ = stopped.await;
     };
-    let mut node = pin!(startup::run(config, stopped));
+    let mut node = pin!(startup::run(config, threads, stopped));
     tokio::select! {
         ended = &mut node => return ended.map_err(ToolError::new),
         () = stop => sd_notify::tell(SdState::Stopping),

@@ -89,8 +89,11 @@ pub(super) async fn start(
         listener: Arc::new(migration::FeedListener(feed_sender)),
     });
     let nodes = Arc::new(migration::Nodes::new(config, common));
-    let migration = migration::is_enabled(config)
-        .then(|| migration::start(config, cluster_id, common, &nodes, &raft, &handle, feed));
+    let migration = async {
+        migration::is_enabled(config)
+            .then(|| migration::start(config, cluster_id, common, &nodes, &raft, &handle, feed))
+    };
+    let migration = common.controller_threads.adopt(migration).await;
     let quorum: Arc<dyn Quorum> = Arc::new(RaftQuorum {
         log: raft.metadata_log().clone(),
         cluster_id: cluster_id.to_owned(),

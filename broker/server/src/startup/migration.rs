@@ -43,7 +43,7 @@ use tokio::{
     task::JoinSet,
     time::timeout,
 };
-use tracing::error;
+use tracing::{error, warn};
 
 use super::{Common, description};
 use crate::{metadata_source::observer::records_in, metrics::MigrationView};
@@ -305,6 +305,14 @@ impl FleetPort for Nodes {
         described
     }
 
+    async fn read_ahead(&self, address: &str) {
+        let request = NodeRequest::ReadAhead;
+        let read = node_api::call_while_alive::<_, NodeReply>(&self.to_brokers, address, &request, DESCRIBE_PATIENCE);
+        if let Err(error) = read.await {
+            warn!(%error, "the successor has not read ahead: nobody decides while it reads the tree");
+        }
+    }
+
     async fn hand_over(&self, address: &str, cluster_id: &str, highest_stamp: Option<i32>) -> Result<(), ClaimError> {
         // A broker that is just starting takes connections and serves none; another one may take over at once.
         let described =
@@ -416,7 +424,10 @@ impl ControllerNodeApi {
                 let place = format!("controller {}", self.node_id);
                 NodeReply::refused(&Problem::new(codes::NO_MOVE_HERE, [place]))
             }
-            (None, NodeRequest::Census | NodeRequest::Arm(_) | NodeRequest::TakeOver { .. }) => self.wrong_role(),
+            (
+                None,
+                NodeRequest::Census | NodeRequest::Arm(_) | NodeRequest::ReadAhead | NodeRequest::TakeOver { .. },
+            ) => self.wrong_role(),
         }
     }
 

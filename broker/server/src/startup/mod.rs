@@ -12,6 +12,7 @@ mod node_keys;
 mod registration;
 mod renewal;
 mod security;
+mod threads;
 mod zookeeper;
 
 use std::{
@@ -36,10 +37,11 @@ use kedge_net::{
     request_metrics::RequestMetrics,
 };
 use kedge_protocol::Uuid;
-use tokio::{net::TcpListener, runtime::Runtime, time::timeout};
+use tokio::{net::TcpListener, time::timeout};
 use tracing::{error, info, warn};
 
 pub(crate) use self::renewal::certificate_doubts;
+pub use self::threads::{ControllerThreads, Threads};
 use self::{
     authorizer::RoleAuthorizer, broker::RunningBroker, controller::RunningController, node_keys::ZooKeeperKeys,
     renewal::Certificates, security::Security,
@@ -56,8 +58,6 @@ use crate::{
 const LISTENER_GRACE: Duration = Duration::from_secs(2);
 /// How long a node without a disk may take to stop.
 const STORAGE_LOST_GRACE: Duration = Duration::from_secs(10);
-/// How long the threads of a stopped node may take to end. They have nothing left to do but what they are at.
-const THREADS_GRACE: Duration = Duration::from_secs(10);
 
 /// Why a node does not start.
 #[derive(Debug, thiserror::Error)]
@@ -144,6 +144,7 @@ struct Common {
     /// What this process registers its broker as.
     incarnation_id: Uuid,
     zookeeper: ZooKeeperKeys,
+    controller_threads: ControllerThreads,
 }
 
 /// A running node.
@@ -158,7 +159,7 @@ pub struct Node {
 /// How a node that had started came to its end.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Ending {
-    /// It was told to stop, and did so in order. [`end`] says so.
+    /// It was told to stop, and did so in order. [`Threads::end`] says so.
     Stopped(BrokerId),
     /// It was told to stop before it served.
     Abandoned,
@@ -168,8 +169,12 @@ pub enum Ending {
 }
 
 /// Starts a node, serves until `stop` is done or its disks have failed, then stops it in order.
-pub async fn run(config: KafkaConfig, stop: impl Future<Output = ()>) -> Result<Ending, StartupError> {
-    let node = start(config).await?;
+pub async fn run(
+    config: KafkaConfig,
+    threads: &ControllerThreads,
+    stop: impl Future<Output = ()>,
+) -> Result<Ending, StartupError> {
+    let node = start(config, threads).await?;
     let node_id = node.config.node_id;
     tokio::select! {
         () = stop => {
@@ -193,7 +198,7 @@ pub async fn run(config: KafkaConfig, stop: impl Future<Output = ()>) -> Result<
 }
 
 /// Starts the roles that `process.roles` names.
-pub async fn start(mut config: KafkaConfig) -> Result<Node, StartupError> {
+pub async fn start(mut config: KafkaConfig, threads: &ControllerThreads) -> Result<Node, StartupError> {
     if config.node_id == KafkaConfig::NO_NODE_ID {
         config.node_id = zookeeper::broker_id(&config).await?;
     }
@@ -218,6 +223,7 @@ pub async fn start(mut config: KafkaConfig) -> Result<Node, StartupError> {
         quotas: settings::quotas(&config),
         incarnation_id: random_uuid(),
         zookeeper: ZooKeeperKeys::read(&config)?,
+        controller_threads: threads.clone(),
     };
     let roles = config.process_roles;
     if !config.is_kraft() {
@@ -235,6 +241,7 @@ pub async fn start(mut config: KafkaConfig) -> Result<Node, StartupError> {
     }
     let cluster_id = cluster_id(&config)?;
     let controller = match roles.controller {
+        true if roles.broker => Some(threads.adopt(controller::start(&config, &cluster_id, &common)).await?),
         true => Some(controller::start(&config, &cluster_id, &common).await?),
         false => None,
     };
@@ -292,19 +299,6 @@ impl Node {
             controller.tasks.iter().for_each(|task| task.abort());
             controller.raft.shutdown().await;
         }
-    }
-}
-
-/// Ends the runtime that a node ran on, and says last of all that an orderly stop is complete: scripts wait for that line, and then take
-/// the directories away. Nothing of the node runs any more by then.
-pub fn end(runtime: Runtime, ending: Ending) {
-    match ending {
-        Ending::Stopped(node_id) => {
-            runtime.shutdown_timeout(THREADS_GRACE);
-            info!("[KafkaServer id={node_id}] shut down completed");
-        }
-        // A thread that hangs on a failed disk must not keep the process.
-        Ending::Failed | Ending::Abandoned => runtime.shutdown_background(),
     }
 }
 
@@ -469,31 +463,7 @@ fn directory_id(config: &KafkaConfig) -> Result<Uuid, StartupError> {
 
 #[cfg(test)]
 mod tests {
-    use std::sync::atomic::{AtomicUsize, Ordering};
-
     use super::*;
-    use kedge_net::lines_for_test::LinesForTest;
-
-    /// In a third of all stops a task of the node wrote another line, or still held a file.
-    #[test]
-    fn nothing_of_the_node_runs_once_its_end_is_told() {
-        let lines = LinesForTest::default();
-        let _captured = lines.capture();
-        let runtime = Runtime::new().unwrap();
-        let work = Arc::new(AtomicUsize::new(0));
-        for _ in 0..4 {
-            let work = work.clone();
-            runtime.spawn(async move {
-                loop {
-                    work.fetch_add(1, Ordering::SeqCst);
-                    tokio::task::yield_now().await;
-                }
-            });
-        }
-        end(runtime, Ending::Stopped(7));
-        assert!(lines.text().contains("[KafkaServer id=7] shut down completed"), "{}", lines.text());
-        assert_eq!(Arc::strong_count(&work), 1, "a task is left");
-    }
 
     /// A node without a file whose directories have lost their `meta.properties`, became a new cluster over the old records.
     #[test]

@@ -10,7 +10,7 @@ use kedge_migration::node_api::{MigrationStatus, NodeReply, NodeRequest};
 use kedge_net::{
     client::NodeConnection,
     connector::SharedConnector,
-    node_api::{self, NodeCallError, call},
+    node_api::{self, NodeCallError, call, call_while_alive},
 };
 use kedge_protocol::ErrorCode;
 use tokio::time::Instant;
@@ -20,6 +20,8 @@ use crate::{Peer, ToolError, servers};
 
 /// One question about who is active, or how things stand.
 const ASK_TIMEOUT: Duration = Duration::from_secs(5);
+/// How long a controller may give no sign of life while it reads the tree for a question or an order.
+const SILENCE_MAX: Duration = Duration::from_secs(30);
 /// Between two rounds over all controllers.
 const ROUND_PAUSE: Duration = Duration::from_millis(300);
 
@@ -77,11 +79,11 @@ impl Controllers {
     ///
     /// # Errors
     /// As [`Self::find_active`], or the question failed.
-    pub async fn ask(&self, request: &NodeRequest, call_timeout: Duration) -> Result<NodeReply, ToolError> {
+    pub async fn ask(&self, request: &NodeRequest) -> Result<NodeReply, ToolError> {
         let deadline = Instant::now() + self.patience;
         loop {
             let active = self.find_active().await?;
-            match call(&self.connector, &active.address, request, call_timeout).await {
+            match call_while_alive(&self.connector, &active.address, request, SILENCE_MAX).await {
                 Ok(NodeReply::NotActive { .. }) | Err(NodeCallError::Client { .. }) if Instant::now() < deadline => {}
                 Ok(NodeReply::NotActive { .. }) => {
                     return Err(ToolError::new("the quorum changes its leader again and again"));
@@ -98,11 +100,11 @@ impl Controllers {
     ///
     /// # Errors
     /// As [`Self::find_active`], or the outcome is not known: the order may then be given again.
-    pub async fn order(&self, request: &NodeRequest, call_timeout: Duration) -> Result<NodeReply, ToolError> {
+    pub async fn order(&self, request: &NodeRequest) -> Result<NodeReply, ToolError> {
         let deadline = Instant::now() + self.patience;
         loop {
             let active = self.find_active().await?;
-            match call(&self.connector, &active.address, request, call_timeout).await {
+            match call_while_alive(&self.connector, &active.address, request, SILENCE_MAX).await {
                 Ok(NodeReply::NotActive { .. }) if Instant::now() < deadline => {}
                 Ok(NodeReply::NotActive { .. }) => {
                     return Err(ToolError::new("the quorum changes its leader again and again; nothing was done"));

@@ -23,8 +23,6 @@ use super::{
 };
 use crate::ToolError;
 
-/// A preview reads the tree, a finalization is answered when it is done.
-const ORDER_TIMEOUT: Duration = Duration::from_secs(120);
 /// How long the tree may take to be read.
 const TREE_PATIENCE: Duration = Duration::from_secs(60);
 
@@ -192,7 +190,7 @@ async fn act_at_once(places: &PlaceArgs, order: Order, out: &mut impl Write) -> 
     let controllers = places.controllers()?;
     let cluster_id = controllers.find_active().await?.status.cluster_id;
     let request = NodeRequest::Order { cluster_id, execute: true, order };
-    match controllers.order(&request, ORDER_TIMEOUT).await? {
+    match controllers.order(&request).await? {
         NodeReply::Done { text } => {
             writeln!(out, "{text}")?;
             Ok(0)
@@ -233,7 +231,7 @@ pub(super) async fn ask_preview(
     will_arm: bool,
 ) -> Result<(Vec<String>, Vec<ProblemView>), ToolError> {
     let request = NodeRequest::Order { cluster_id: active.status.cluster_id.clone(), execute: false, order };
-    let (steps, mut problems) = match controllers.ask(&request, ORDER_TIMEOUT).await? {
+    let (steps, mut problems) = match controllers.ask(&request).await? {
         NodeReply::Preview { steps, problems } => (steps, problems),
         NodeReply::Refused { problems } => (Vec::new(), problems),
         reply => return Err(unexpected(&reply)),
@@ -295,7 +293,7 @@ async fn execute(
 ) -> Result<u8, ToolError> {
     let name = order_name(&order);
     let request = NodeRequest::Order { cluster_id: active.status.cluster_id.clone(), execute: true, order };
-    match controllers.order(&request, ORDER_TIMEOUT).await? {
+    match controllers.order(&request).await? {
         NodeReply::Done { text } => write!(out, "{}", view::wrapped(&format!("{name:<10}"), &text))?,
         NodeReply::Refused { problems } => return refused(&problems, out),
         reply => return Err(unexpected(&reply)),

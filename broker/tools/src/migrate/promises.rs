@@ -74,6 +74,7 @@ fn documents() -> Vec<(&'static str, Value)> {
         NodeRequest::Describe,
         NodeRequest::Try(Default::default()),
         NodeRequest::Arm(ArmOrder { cluster_id: String::new(), voters: BTreeMap::new() }),
+        NodeRequest::ReadAhead,
         NodeRequest::TakeOver { cluster_id, highest_stamp: Some(1) },
         NodeRequest::Status,
         NodeRequest::Census,

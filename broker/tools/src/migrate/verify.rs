@@ -1,6 +1,6 @@
 //! `kedge migrate verify`: tree and quorum compared by the second reader, with the proof.
 
-use std::{io::Write, path::PathBuf, time::Duration};
+use std::{io::Write, path::PathBuf};
 
 use clap::Args;
 use kedge_migration::{
@@ -12,8 +12,6 @@ use serde_json::Value;
 use super::{PlaceArgs, controllers::unexpected, view};
 use crate::ToolError;
 
-/// The second reader reads the whole tree, more than once if metadata moves under it.
-const VERIFY_TIMEOUT: Duration = Duration::from_secs(300);
 /// Differences shown; the JSON has more.
 const DIFFERENCES_SHOWN: usize = 20;
 
@@ -30,7 +28,7 @@ pub struct VerifyArgs {
 /// Lets the active controller compare, and shows what came out.
 pub(super) async fn run(args: &VerifyArgs, out: &mut impl Write) -> Result<u8, ToolError> {
     let controllers = args.places.controllers()?;
-    match controllers.ask(&NodeRequest::Verify, VERIFY_TIMEOUT).await? {
+    match controllers.ask(&NodeRequest::Verify).await? {
         NodeReply::Verified { proof } => show(&proof, args.json.as_ref(), out),
         NodeReply::Refused { problems } => not_comparable(&problems, out),
         reply => Err(unexpected(&reply)),

@@ -5,12 +5,14 @@
 //! after `resign`" rest on. When a session ends the task opens another, reads everything again and tells every stream a
 //! [`Observed::Reset`].
 //!
+//! - `ahead.rs`: the tree, read before the reign.
 //! - `claim.rs`: an attempt at `/controller`.
 //! - `observe.rs`: watches that fired, into absolute records and events.
 //! - `commit.rs`: units, into fenced multis.
 //!
 //! A lost connection is waited out within the session ([`Patient`]); only the session's end is the end of a reign.
 
+mod ahead;
 mod claim;
 mod commit;
 mod observe;
@@ -41,6 +43,8 @@ use tokio::{
 use self::claim::{Claim, claim};
 use crate::{
     executor::FenceCheck,
+    follow::Follow,
+    followed::Followed,
     notices::Handled,
     patient::Patient,
     plan,
@@ -71,13 +75,13 @@ pub struct ZooKeeperStore {
     commands: mpsc::Sender<Command>,
 }
 
-#[derive(Debug)]
 enum Command {
     Load(oneshot::Sender<Result<Loaded, LoadError>>),
     Campaign(Candidate, oneshot::Sender<Result<Reign, CampaignError>>),
     Commit(FenceKey, Vec<Unit>, oneshot::Sender<Result<Vec<Outcome>, CommitError>>),
     Resign(FenceKey, oneshot::Sender<()>),
     HighestStamp(oneshot::Sender<Result<i32, LoadError>>),
+    ReadAhead(Arc<dyn Follow>, oneshot::Sender<()>),
     TakeOver(BrokerId, i32, oneshot::Sender<Result<Reign, ClaimError>>),
 }
 
@@ -111,6 +115,11 @@ impl ZooKeeperStore {
             Ok(highest_stamp) => highest_stamp,
             Err(_) => Err(no_session()),
         }
+    }
+
+    /// Reads the tree for a load that is to come, which then reads only what has changed. Of no use where the ensemble cannot tell that.
+    pub async fn read_ahead(&self, ensemble: Arc<dyn Follow>) {
+        self.ask(|reply| Command::ReadAhead(ensemble, reply)).await;
     }
 
     async fn ask<T>(&self, command: impl FnOnce(oneshot::Sender<T>) -> Command) -> T {
@@ -227,6 +236,8 @@ struct Actor {
     armed: Armed,
     /// Topics that were read and are not watched yet.
     unwatched: Vec<String>,
+    /// What was read for the next load, and until when it is kept.
+    ahead: Option<(Instant, Followed)>,
     shadow: Tree,
     image: Image,
     /// The shadow and the image hold what was read; false before the first load and after a session's end.
@@ -253,6 +264,7 @@ impl Actor {
             connecting: None,
             armed: Armed::default(),
             unwatched: Vec::new(),
+            ahead: None,
             shadow: Tree::new(),
             image: Image::empty(Dialect::ZOOKEEPER),
             loaded: false,
@@ -272,6 +284,7 @@ impl Actor {
                 self.connecting = Some(tokio::spawn(open_session(self.connector.clone())));
             }
             let load_ends = self.loads.front().map(|(until, _)| *until);
+            let ahead_ends = self.ahead.as_ref().map(|(until, _)| *until);
             let unsettled =
                 self.zk.is_some() && (!self.campaigns.is_empty() || (!self.loaded && !self.streams.is_empty()));
             tokio::select! {
@@ -283,6 +296,7 @@ impl Actor {
                 event = next_event(&mut self.events) => self.handle_events(event).await,
                 () = tokio::time::sleep(RETRY_PAUSE), if unsettled => self.settle().await,
                 () = std::future::ready(()), if self.loaded && !self.unwatched.is_empty() => self.watch_topics().await,
+                () = sleep_until(ahead_ends.unwrap_or_else(Instant::now)), if ahead_ends.is_some() => self.ahead = None,
                 () = sleep_until(load_ends.unwrap_or_else(Instant::now)), if load_ends.is_some() => {
                     let late = self.loads.pop_front();
                     let _ = late.map(|(_, reply)| reply.send(Err(no_session())));
@@ -317,6 +331,10 @@ impl Actor {
             }
             Command::HighestStamp(reply) => {
                 let _ = reply.send(self.highest_stamp().await);
+            }
+            Command::ReadAhead(ensemble, reply) => {
+                self.read_ahead(&*ensemble).await;
+                let _ = reply.send(());
             }
             Command::TakeOver(broker_id, highest_stamp, reply) => {
                 let _ = reply.send(self.take_over(broker_id, highest_stamp).await);
@@ -410,6 +428,7 @@ impl Actor {
         self.zk = None;
         self.impatient_zk = None;
         self.events = None;
+        self.ahead = None;
         self.armed.clear();
         self.loaded = false;
     }
@@ -489,9 +508,14 @@ impl Actor {
         // The second pass reads what the first one wrote.
         for _ in 0..2 {
             let zk = self.zk.clone().ok_or(LoadError::Unavailable("no session".to_owned()))?;
-            let mut reader = Reader { zk: &zk, armed: Some(&mut self.armed) };
-            self.shadow = reader.read_all().await.map_err(unavailable)?;
-            let tree_read = tree::read_image(&self.shadow);
+            let tree_read = match self.read_on(&zk).await.map_err(unavailable)? {
+                Some(tree_read) => tree_read,
+                None => {
+                    let mut reader = Reader { zk: &zk, armed: Some(&mut self.armed) };
+                    self.shadow = reader.read_all().await.map_err(unavailable)?;
+                    tree::read_image(&self.shadow)
+                }
+            };
             let names = tree_read.topics_without_id.clone();
             read = Some(tree_read);
             if names.is_empty() || self.reign.is_none() || !self.give_topic_ids(&names).await {

@@ -38,8 +38,8 @@ impl World {
                 Reply::Marked(marked.map(|()| claim.migration_zk_version))
             }
             Work::Pad { claim, pads } => Reply::Padded(self.runtime.block_on(mirror.pad(&claim, pads))),
-            Work::ReadAhead if !self.is_up => Reply::ReadAhead(Err("ZooKeeper is down".to_owned())),
-            Work::ReadAhead => Reply::ReadAhead(Ok(())),
+            Work::ReadAhead { .. } if !self.is_up => Reply::ReadAhead(Err("ZooKeeper is down".to_owned())),
+            Work::ReadAhead { .. } => Reply::ReadAhead(Ok(())),
             Work::Verify if !self.is_up => Reply::Verified(Verdict::NotComparable, Vec::new()),
             Work::Verify => {
                 let tree = verify::summarize(&self.tree());

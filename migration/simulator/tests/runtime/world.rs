@@ -56,6 +56,8 @@ pub(super) struct Shared {
     /// A broker that nobody reaches.
     pub(super) silent_broker: Mutex<Option<BrokerId>>,
     pub(super) is_silent_broker_foreign: AtomicBool,
+    /// What the next pass of the second reader takes.
+    pub(super) next_pass: Mutex<Option<Duration>>,
 }
 
 impl Shared {
@@ -166,6 +168,11 @@ impl FleetPort for Brokers {
         addresses.into_iter().map(|(id, address)| (id, answer(id, address))).collect()
     }
 
+    async fn read_ahead(&self, _: &str) {
+        assert!(!self.0.is_frozen.load(Ordering::SeqCst));
+        self.0.hits.lock().unwrap().push("the successor reads");
+    }
+
     async fn hand_over(&self, address: &str, _: &str, highest_stamp: Option<i32>) -> Result<(), ClaimError> {
         assert!(
             highest_stamp.is_none_or(|highest_stamp| highest_stamp >= read_image(&self.0.raw_tree()).highest_stamp)
@@ -217,6 +224,10 @@ impl SecondReader for Reader {
         if !self.0.zookeeper.is_available() {
             tokio::time::sleep(TREE_PATIENCE).await;
             return Err("ZooKeeper does not answer".to_owned());
+        }
+        let pass = self.0.next_pass.lock().unwrap().take();
+        if let Some(pass) = pass {
+            tokio::time::sleep(pass).await;
         }
         Ok(verify::summarize(&self.0.tree()))
     }
@@ -283,6 +294,7 @@ impl World {
             brokers_follow: AtomicBool::new(true),
             is_frozen: AtomicBool::new(false),
             hits: Mutex::default(),
+            next_pass: Mutex::default(),
             silent_broker: Mutex::default(),
             is_silent_broker_foreign: AtomicBool::default(),
         });

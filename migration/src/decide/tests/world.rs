@@ -315,8 +315,8 @@ impl World {
                 Reply::Marked(Ok(zk_version + 1))
             }
             Work::Pad { .. } => Reply::Padded(Ok(())),
-            Work::ReadAhead if self.zookeeper_is_down => Reply::ReadAhead(Err(down())),
-            Work::ReadAhead => Reply::ReadAhead(Ok(())),
+            Work::ReadAhead { .. } if self.zookeeper_is_down => Reply::ReadAhead(Err(down())),
+            Work::ReadAhead { .. } => Reply::ReadAhead(Ok(())),
             Work::Verify => {
                 let why = (self.verdict == Verdict::Different).then(|| "partitions a-0".to_owned());
                 Reply::Verified(self.verdict, why.into_iter().collect())
@@ -391,7 +391,8 @@ fn show(work: &Work) -> String {
         Work::HandOver { successor, .. } => format!("hand over to {successor}"),
         Work::Relist { .. } => "relist".to_owned(),
         Work::Adopt { .. } => "adopt the claim".to_owned(),
-        Work::ReadAhead => "read ahead".to_owned(),
+        Work::ReadAhead { successor: None } => "read ahead".to_owned(),
+        Work::ReadAhead { successor: Some(successor) } => format!("read ahead, and let {successor}"),
         Work::Stage | Work::Inspect | Work::Confirm | Work::Reload | Work::Verify => format!("{work:?}").to_lowercase(),
     }
 }

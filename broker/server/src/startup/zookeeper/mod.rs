@@ -459,7 +459,7 @@ pub(super) async fn broker_id(config: &KafkaConfig) -> Result<BrokerId, StartupE
 /// Starts the node.
 pub(super) async fn start(config: &Arc<KafkaConfig>, common: &Common) -> Result<RunningBroker, StartupError> {
     let mut found = Found::gather(config, common).await?;
-    let ruling = found.rule(config, common);
+    let ruling = common.controller_threads.adopt(async { found.rule(config, common) }).await;
     let mut sockets = Vec::new();
     for listener in settings::broker_listeners(config) {
         sockets.push((listener, bind(listener, config).await?));
@@ -484,6 +484,7 @@ pub(super) async fn start(config: &Arc<KafkaConfig>, common: &Common) -> Result<
         arming: found.arming.clone(),
         quorum: found.quorum.clone(),
         store: ruling.store.clone(),
+        ensemble: Arc::new(common.zookeeper.tree()),
         tree: ruling.link.tree(),
         image: found.image.clone(),
         balance: balance::start(config, &ruling.controller, common),

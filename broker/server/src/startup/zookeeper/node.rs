@@ -16,6 +16,7 @@ use kedge_migration::{
 use kedge_net::{dispatch::ApiTable, listener::Census};
 use kedge_replica::{ImageCell, LinkCell, ReplicaManager};
 use kedge_survey::ways;
+use kedge_zookeeper::follow::Follow;
 use tokio::sync::watch;
 use tracing::{info, warn};
 
@@ -37,6 +38,7 @@ pub(super) struct NodeServices {
     pub(super) arming: Arc<Arming>,
     pub(super) quorum: watch::Sender<Option<QuorumSide>>,
     pub(super) store: Arc<RulingStore>,
+    pub(super) ensemble: Arc<dyn Follow>,
     pub(super) tree: watch::Receiver<TreeView>,
     pub(super) image: Arc<ImageCell>,
     pub(super) balance: BalanceHandle,
@@ -68,6 +70,10 @@ impl NodeServices {
                 NodeReply::Tried { closed: ways::closed(&self.arming.connector, "controller", &voters).await }
             }
             NodeRequest::Arm(order) => self.arm(order),
+            NodeRequest::ReadAhead => {
+                self.store.read_ahead(self.ensemble.clone()).await;
+                NodeReply::Done { text: "read".to_owned() }
+            }
             NodeRequest::TakeOver { cluster_id, highest_stamp } => self.take_over(&cluster_id, highest_stamp).await,
             NodeRequest::Balance(Ask::Traffic) => NodeReply::Balance(balance::traffic(&self.replicas)),
             NodeRequest::Balance(ask) => match self.balance.ask(ask).await {

@@ -19,6 +19,7 @@ use kedge_migration::switch;
 use kedge_replica::{ImageCell, LinkCell};
 use kedge_zookeeper::{
     ZooKeeperStore,
+    follow::Follow,
     zk::{Zk, ZkConnector, ZkError, ZkEvents},
     znodes,
 };
@@ -180,6 +181,11 @@ impl RulingStore {
             Authority::ZooKeeper => broker_epoch.value != BrokerEpoch::UNKNOWN_VALUE,
             Authority::KRaft => !switch::rules(self.image.load().image.features.zk_migration_state),
         }
+    }
+
+    /// Back1: the tree is read for a reign that is to come.
+    pub(super) async fn read_ahead(&self, ensemble: Arc<dyn Follow>) {
+        self.store.read_ahead(ensemble).await;
     }
 
     /// Back5: this session replaces the quorum's claim; the runtime begins to rule. The stamps are read unless the highest is known.

@@ -1,0 +1,61 @@
+//! The successor of a rollback reads the tree while the quorum still decides, so that its reign begins with what has changed since.
+
+use std::{sync::Arc, time::Duration};
+
+use tokio::time::Instant;
+
+use super::Actor;
+use crate::{
+    follow::Follow,
+    followed::Followed,
+    reader::Reader,
+    tree::ReadTree,
+    zk::{Zk, ZkError},
+};
+
+/// How long what was read waits for a reign: the rollback may have been given up, or have chosen another broker.
+const KEPT: Duration = Duration::from_secs(600);
+
+impl Actor {
+    /// Whatever fails here is left to the load.
+    pub(super) async fn read_ahead(&mut self, ensemble: &dyn Follow) {
+        let Some(zk) = self.impatient_zk.clone() else { return };
+        let mut tree = self.ahead.take().map_or_else(Followed::default, |(_, tree)| tree);
+        match tree.refresh(&zk, ensemble).await {
+            Ok(_) if tree.changes.is_some() => {
+                tree.decode();
+                self.ahead = Some((Instant::now() + KEPT, tree));
+            }
+            Ok(_) => {}
+            Err(error) => tracing::warn!(%error, "the ZooKeeper tree could not be read ahead"),
+        }
+    }
+
+    /// Reads what [`Reader::read_all`] does, with the same watches, by what was read ahead. None if that is of no use.
+    pub(super) async fn read_on(&mut self, zk: &Arc<dyn Zk>) -> Result<Option<ReadTree>, ZkError> {
+        let Some((_, mut tree)) = self.ahead.take() else { return Ok(None) };
+        // Watches first: what they do not tell of is among the changes.
+        Reader { zk, armed: Some(&mut self.armed) }.read_watched(&mut tree.shadow).await?;
+        let watched = tree.shadow.clone();
+        let Some(changed) = tree.read_changes(zk).await? else { return Ok(None) };
+        // A broker or a request that has come since would be known, and never be watched or told of.
+        for path in changed.iter().filter(|path| Reader::is_read_with_watches(path)) {
+            match watched.get(path) {
+                Some(node) => tree.shadow.insert(path, node.data.clone(), node.stat),
+                None => tree.shadow.remove(path),
+            }
+        }
+        let read = tree.decode();
+        // A `state` that is missing needs a watch of its own.
+        let mut partitions = read.image.topics.by_id.values().flat_map(|topic| topic.partitions.values());
+        if !read.topics_without_id.is_empty() || partitions.any(|partition| partition.partition_epoch < 0) {
+            return Ok(None);
+        }
+        tracing::info!(
+            changed = changed.len(),
+            "the ZooKeeper tree was read ahead: only changed znodes are read again"
+        );
+        self.shadow = tree.shadow;
+        Ok(Some(read))
+    }
+}

@@ -11,7 +11,7 @@ use bytes::Bytes;
 use kedge_protocol::{
     ApiKey, Message,
     messages::{
-        ApiVersionsRequest, ProduceRequest,
+        ProduceRequest,
         produce_request::{PartitionProduceData, TopicProduceData},
     },
     wire::{Encoder, Records},
@@ -27,6 +27,7 @@ use crate::{
     context::{Operation, Principal},
     dispatch::ApiTable,
     lines_for_test::LinesForTest,
+    node_api::own_identity,
     quotas::Payer,
     request_metrics::{RequestMetrics, SentBytes},
 };
@@ -102,8 +103,8 @@ async fn a_small_request_and_its_answer_are_one_write_and_one_read_each() {
         let size = far.read(&mut packet).await.unwrap();
         near.write_all(&packet[..size]).await.unwrap();
     });
-    let (mut client, request) = (Stream::Plain(client), ApiVersionsRequest::default());
-    let answer = tokio::time::timeout(Duration::from_secs(20), call_on(&mut client, 0, &request)).await;
+    let (mut client, request) = (Stream::Plain(client), own_identity());
+    let answer = tokio::time::timeout(Duration::from_secs(20), call_on(&mut client, 3, &request)).await;
     assert_eq!(answer.unwrap().unwrap().error_code, 0);
 }
 

@@ -490,7 +490,8 @@ async fn send_file(socket: &mut TcpStream, range: FileRange, idle: Duration) -> 
     Ok(position - range.position)
 }
 
-/// Whether a byte of a file can be read without the disk; yes where the file system does not say.
+/// Whether a byte of a file can be read without the disk; yes where the file system does not say. Asking makes the kernel begin to read,
+/// so it is also yes if the disk is done before the call returns.
 fn is_in_memory(file: BorrowedFd<'_>, position: u64) -> bool {
     let mut byte = [0];
     let read = rustix::io::preadv2(file, &mut [IoSliceMut::new(&mut byte)], position, ReadWriteFlags::NOWAIT);
@@ -541,9 +542,12 @@ mod tests {
         file.write_all(&[7; 1 << 20]).unwrap();
         assert!(is_in_memory(file.as_fd(), 0));
         file.sync_all().unwrap();
-        rustix::fs::fadvise(&file, 0, None, Advice::DontNeed).unwrap();
+        let is_missed = |_| {
+            rustix::fs::fadvise(&file, 0, None, Advice::DontNeed).unwrap();
+            !is_in_memory(file.as_fd(), 0)
+        };
         let has_disk = rustix::fs::fstatfs(&file).unwrap().f_type as i64 != TMPFS;
-        assert_eq!(is_in_memory(file.as_fd(), 0), !has_disk);
+        assert_eq!((0..10_000).any(is_missed), has_disk);
         file.rewind().unwrap();
         file.read_exact(&mut [0; 10]).unwrap();
         assert!(is_in_memory(file.as_fd(), 0));

@@ -2,7 +2,7 @@
 
 use std::{
     collections::{BTreeMap, VecDeque},
-    sync::{Mutex, MutexGuard, PoisonError},
+    sync::{Arc, Mutex, MutexGuard, PoisonError},
 };
 
 use kedge_metadata_state::{Image, TopicId, TopicIdPartition, image::BrokerRegistration};
@@ -13,7 +13,7 @@ use kedge_protocol::messages::{
 };
 use tokio::sync::Notify;
 
-use super::plan::{self, LEADER_DURING_DELETE, PushRequest, Pusher};
+use super::plan::{LEADER_DURING_DELETE, PushRequest, Pusher, Resync};
 
 /// Requests that may wait for a broker.
 pub const QUEUED_REQUESTS_MAX: usize = 256;
@@ -152,8 +152,8 @@ impl Missed {
     }
 
     /// Everything the broker has to know now: what it missed goes first, so that a topic made anew under the same name stays.
-    pub fn requests(self, pusher: &Pusher, image: &Image, broker: &BrokerRegistration) -> Vec<PushRequest> {
-        let mut requests = plan::resync(pusher, image, broker);
+    pub fn requests(self, pusher: &Arc<Pusher>, image: &Arc<Image>, broker: &BrokerRegistration) -> Vec<PushRequest> {
+        let mut requests = Resync::new(pusher.clone(), image.clone()).requests(broker.broker_id);
         let is_replica = |at: &TopicIdPartition| {
             let partition = image.topics.partition(&at.topic_id, at.partition_id);
             partition.is_some_and(|partition| partition.replicas.contains(&broker.broker_id))

@@ -28,7 +28,11 @@ use kedge_protocol::ErrorCode;
 use tokio::{sync::watch, task::JoinHandle};
 use tracing::{debug, info, warn};
 
-use self::{mailbox::Mailbox, plan::Pusher, worker::Worker};
+use self::{
+    mailbox::Mailbox,
+    plan::{Pusher, Resync},
+    worker::Worker,
+};
 use crate::runtime::{CommitListener, ControllerHandle};
 
 /// What a broker's answers tell the controller.
@@ -128,8 +132,9 @@ impl CommitListener for BrokerPush {
             controller_epoch,
             inter_broker_listener_name: self.config.inter_broker_listener_name.clone(),
         });
+        let first = Arc::new(Resync::new(pusher.clone(), image.clone()));
         let mut reigning = Reigning { pusher, image: watch::Sender::new(image.clone()), channels: BTreeMap::new() };
-        reigning.open_and_close(&self.config, &self.events, Some(image));
+        reigning.open_and_close(&self.config, &self.events, Some(&first));
         self.with_reign(|reign| *reign = Some(reigning));
     }
 
@@ -161,9 +166,9 @@ impl CommitListener for BrokerPush {
 }
 
 impl Reigning {
-    /// One channel per broker that is pushed to; a broker that came back, or elsewhere, gets a new one, which begins with all of
+    /// One channel per broker that is pushed to; a broker that came back, or elsewhere, gets a new one, which begins with
     /// `first`.
-    fn open_and_close(&mut self, config: &PushConfig, events: &PushEvents, first: Option<&Arc<Image>>) {
+    fn open_and_close(&mut self, config: &PushConfig, events: &PushEvents, first: Option<&Arc<Resync>>) {
         let image = self.image.borrow().clone();
         let mut wanted = BTreeMap::new();
         for broker in plan::targets(&image) {

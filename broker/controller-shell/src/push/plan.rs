@@ -1,25 +1,31 @@
 //! From a change of the image to requests per broker: Kafka's `ControllerBrokerRequestBatch`, as a function. Pure.
 //!
 //! Per broker the order is LeaderAndIsr, UpdateMetadata, StopReplica. Everything sent is an absolute upsert, so whatever a broker
-//! missed is made good by [`resync`]. Each broker is sent the newest version that it serves.
+//! missed is made good by a [`Resync`]. Each broker is sent the newest version that it serves.
 //!
 //! Differences from Kafka: the controller epoch of every partition is the present one (the image does not keep the epoch of the
 //! decision; receivers only log it), and StopReplica for a reassigned replica follows the LeaderAndIsr of the same change instead
 //! of waiting for a batch of its own.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::{Arc, OnceLock},
+};
 
 use kedge_metadata_state::{
     BrokerId, Image, PartitionId, TopicId, TopicIdPartition, Touched,
     image::{BrokerRegistration, PartitionImage, TopicImage},
 };
-use kedge_protocol::messages::{
-    LeaderAndIsrRequest, StopReplicaRequest, UpdateMetadataRequest,
-    leader_and_isr_request::{LeaderAndIsrLiveLeader, LeaderAndIsrPartitionState, LeaderAndIsrTopicState},
-    stop_replica_request::{StopReplicaPartitionState, StopReplicaTopicState},
-    update_metadata_request::{
-        UpdateMetadataBroker, UpdateMetadataEndpoint, UpdateMetadataPartitionState, UpdateMetadataTopicState,
+use kedge_protocol::{
+    messages::{
+        LeaderAndIsrRequest, StopReplicaRequest, UpdateMetadataRequest,
+        leader_and_isr_request::{LeaderAndIsrLiveLeader, LeaderAndIsrPartitionState, LeaderAndIsrTopicState},
+        stop_replica_request::{StopReplicaPartitionState, StopReplicaTopicState},
+        update_metadata_request::{
+            UpdateMetadataBroker, UpdateMetadataEndpoint, UpdateMetadataPartitionState, UpdateMetadataTopicState,
+        },
     },
+    wire::LazyArray,
 };
 
 /// UpdateMetadata's leader of a partition whose topic is being deleted (`LeaderAndIsr.LeaderDuringDelete`).
@@ -66,15 +72,38 @@ fn is_target(broker: &BrokerRegistration) -> bool {
     broker.is_migrating_zk_broker && !broker.fenced
 }
 
-/// Everything a broker has to know, for one that has been pushed to before or may have been, by whomever. A new reign begins with it.
-///
-/// The broker list goes first: a replica does not follow a leader that its broker does not know to be alive.
-pub fn resync(pusher: &Pusher, image: &Image, broker: &BrokerRegistration) -> Vec<PushRequest> {
-    let mut requests = vec![update_metadata(pusher, image, broker, Vec::new())];
-    requests.extend(own_replicas(pusher, image, broker));
-    requests.push(update_metadata(pusher, image, broker, all_partitions(pusher, image)));
-    requests.extend(outstanding_deletions(pusher, image, broker));
-    requests
+/// Partitions as an UpdateMetadata tells of them. They are the same for every broker, and held once for all.
+type Told = LazyArray<UpdateMetadataTopicState>;
+
+/// Everything that brokers have to know of an image, for those that have been pushed to before or may have been, by whomever. A new
+/// reign begins with it.
+#[derive(Debug)]
+pub struct Resync {
+    pusher: Arc<Pusher>,
+    image: Arc<Image>,
+    /// Made for the first broker that is asked for.
+    told: OnceLock<Told>,
+}
+
+impl Resync {
+    /// Does no work yet.
+    pub fn new(pusher: Arc<Pusher>, image: Arc<Image>) -> Resync {
+        Resync { pusher, image, told: OnceLock::new() }
+    }
+
+    /// Nothing for a broker that the image lacks.
+    ///
+    /// The broker list goes first: a replica does not follow a leader that its broker does not know to be alive.
+    pub fn requests(&self, broker_id: BrokerId) -> Vec<PushRequest> {
+        let Resync { pusher, image, told } = self;
+        let Some(broker) = image.cluster.brokers.get(&broker_id) else { return Vec::new() };
+        let mut requests = vec![update_metadata(pusher, image, broker, Told::default())];
+        requests.extend(own_replicas(pusher, image, broker));
+        let told = told.get_or_init(|| all_partitions(pusher, image));
+        requests.push(update_metadata(pusher, image, broker, told.clone()));
+        requests.extend(outstanding_deletions(pusher, image, broker));
+        requests
+    }
 }
 
 /// What a broker that has just come is sent: all partitions, then its roles (`KafkaController.onBrokerStartup`).
@@ -88,14 +117,15 @@ pub fn arrival(pusher: &Pusher, image: &Image, broker: &BrokerRegistration) -> V
 /// What a change of the image sends to whom.
 pub fn change(pusher: &Pusher, before: &Image, after: &Image, touched: &Touched) -> Pushes {
     let changes = Changes::between(before, after, touched);
-    let is_told_of_brokers = brokers_differ(before, after, touched);
+    let told =
+        Some(changes.told(pusher, after)).filter(|told| !told.is_empty() || brokers_differ(before, after, touched));
     let mut pushes = Pushes::new();
     for broker in targets(after) {
         let known = before.cluster.brokers.get(&broker.broker_id).filter(|known| is_target(known));
         let requests = if known.is_none_or(|known| known.broker_epoch != broker.broker_epoch) {
             arrival(pusher, after, broker)
         } else {
-            changes.for_broker(pusher, after, broker, is_told_of_brokers)
+            changes.for_broker(pusher, after, broker, told.clone())
         };
         if !requests.is_empty() {
             pushes.insert(broker.broker_id, requests);
@@ -149,26 +179,36 @@ impl<'a> Changes<'a> {
         Changes { partitions: partitions.collect(), deleted }
     }
 
+    fn told(&self, pusher: &Pusher, image: &Image) -> Told {
+        let mut told = PartitionStates::default();
+        for topic in &self.deleted {
+            for (partition_id, partition) in &topic.partitions {
+                told.mark_deleted(topic, *partition_id, partition, pusher);
+            }
+        }
+        for changed in &self.partitions {
+            told.tell(image, changed.topic, changed.at.partition_id, changed.after, pusher);
+        }
+        told.into_topics()
+    }
+
     fn for_broker(
         &self,
         pusher: &Pusher,
         image: &Image,
         broker: &BrokerRegistration,
-        is_told_of_brokers: bool,
+        told: Option<Told>,
     ) -> Vec<PushRequest> {
         let mut roles = RoleStates::default();
-        let mut told = PartitionStates::default();
         let mut stops = Stops::default();
         for topic in &self.deleted {
             for (partition_id, partition) in &topic.partitions {
-                told.mark_deleted(topic, *partition_id, partition, pusher);
                 if partition.replicas.contains(&broker.broker_id) {
                     stops.stop_then_delete(topic, *partition_id, EPOCH_DURING_DELETE);
                 }
             }
         }
         for changed in &self.partitions {
-            told.tell(image, changed.topic, changed.at.partition_id, changed.after, pusher);
             match changed.role_of(broker) {
                 Role::Take { is_new } => {
                     roles.take(changed.topic, changed.at.partition_id, changed.after, is_new, pusher)
@@ -182,9 +222,7 @@ impl<'a> Changes<'a> {
         }
         let mut requests = Vec::new();
         requests.extend(roles.request(pusher, image, broker));
-        if is_told_of_brokers || !told.is_empty() {
-            requests.push(update_metadata(pusher, image, broker, told.into_topics()));
-        }
+        requests.extend(told.map(|told| update_metadata(pusher, image, broker, told)));
         requests.extend(stops.requests(pusher, broker));
         requests
     }
@@ -354,22 +392,18 @@ impl PartitionStates {
         self.topics.entry((topic.name.clone(), topic.topic_id)).or_default()
     }
 
-    fn is_empty(&self) -> bool {
-        self.topics.is_empty()
-    }
-
-    fn into_topics(self) -> Vec<UpdateMetadataTopicState> {
+    fn into_topics(self) -> Told {
         let topic = |((topic_name, topic_id), partition_states): (_, Vec<_>)| UpdateMetadataTopicState {
             topic_name,
             topic_id,
             partition_states: partition_states.into(),
         };
-        self.topics.into_iter().map(topic).collect()
+        Told::shared(self.topics.into_iter().map(topic).collect())
     }
 }
 
 /// Every partition of an image, those of topics that are going away with their mark.
-fn all_partitions(pusher: &Pusher, image: &Image) -> Vec<UpdateMetadataTopicState> {
+fn all_partitions(pusher: &Pusher, image: &Image) -> Told {
     let mut told = PartitionStates::default();
     for (topic, partition_id, partition) in partitions(image) {
         if image.sidecar.topic_deletions.contains(&topic.topic_id) {
@@ -382,12 +416,7 @@ fn all_partitions(pusher: &Pusher, image: &Image) -> Vec<UpdateMetadataTopicStat
 }
 
 /// The broker list, and these partitions.
-fn update_metadata(
-    pusher: &Pusher,
-    image: &Image,
-    broker: &BrokerRegistration,
-    topic_states: Vec<UpdateMetadataTopicState>,
-) -> PushRequest {
+fn update_metadata(pusher: &Pusher, image: &Image, broker: &BrokerRegistration, topic_states: Told) -> PushRequest {
     let alive = image.cluster.brokers.values().filter(|broker| !broker.fenced);
     let live_brokers = alive.map(|broker| UpdateMetadataBroker {
         id: broker.broker_id,
@@ -408,7 +437,7 @@ fn update_metadata(
         controller_id: pusher.controller_id,
         controller_epoch: pusher.controller_epoch,
         broker_epoch: broker.broker_epoch,
-        topic_states: topic_states.into(),
+        topic_states,
         live_brokers: live_brokers.collect(),
         ..Default::default()
     })

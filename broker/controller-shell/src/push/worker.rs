@@ -20,7 +20,7 @@ use tracing::{debug, error, info, warn};
 use super::{
     PushEvent, PushEvents,
     mailbox::{Mail, Mailbox},
-    plan::{self, PushRequest, Pusher},
+    plan::{PushRequest, Pusher, Resync},
     versions::Push,
 };
 
@@ -43,13 +43,9 @@ pub(super) struct Worker {
 impl Worker {
     /// Serves the mailbox until it is aborted: when the broker goes or the reign ends. Before that it tells the broker all of `first`:
     /// the requests are built here, so that the controller decides meanwhile.
-    pub(super) async fn run(self, first: Option<Arc<Image>>) {
+    pub(super) async fn run(self, first: Option<Arc<Resync>>) {
         let mut connection = None;
-        let resync = |image: Arc<Image>| {
-            let broker = image.cluster.brokers.get(&self.broker_id)?;
-            Some(may_block(|| plan::resync(&self.pusher, &image, broker)))
-        };
-        for request in first.and_then(resync).unwrap_or_default() {
+        for request in first.map(|first| may_block(|| first.requests(self.broker_id))).unwrap_or_default() {
             self.deliver(&mut connection, request).await;
         }
         loop {

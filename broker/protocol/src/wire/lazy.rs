@@ -5,6 +5,7 @@ use super::{Body, Decoder};
 use bytes::Bytes;
 use std::borrow::Cow;
 use std::fmt;
+use std::sync::Arc;
 
 /// An array of structs: a `Vec` when we made it, a checked slice of the frame when it was decoded. A schema asks for it with
 /// `lazy`. Looping over a decoded one holds one element at a time and cannot fail: every element was read once before.
@@ -14,6 +15,7 @@ pub struct LazyArray<T>(Repr<T>);
 #[derive(Clone)]
 enum Repr<T> {
     Owned(Vec<T>),
+    Shared(Arc<Vec<T>>),
     Frame(FrameArray),
 }
 
@@ -31,10 +33,16 @@ impl<T: Body> LazyArray<T> {
         LazyArray(Repr::Frame(FrameArray { bytes, count, version }))
     }
 
+    /// For elements that go into many messages: a clone copies none of them.
+    pub fn shared(elements: Vec<T>) -> Self {
+        LazyArray(Repr::Shared(Arc::new(elements)))
+    }
+
     /// How many elements there are.
     pub fn len(&self) -> usize {
         match &self.0 {
             Repr::Owned(elements) => elements.len(),
+            Repr::Shared(elements) => elements.len(),
             Repr::Frame(frame) => frame.count as usize,
         }
     }
@@ -48,6 +56,7 @@ impl<T: Body> LazyArray<T> {
     pub fn iter(&self) -> Iter<'_, T> {
         match &self.0 {
             Repr::Owned(elements) => Iter::Owned(elements.iter()),
+            Repr::Shared(elements) => Iter::Owned(elements.iter()),
             Repr::Frame(frame) => Iter::Frame(FrameIter::new(frame.clone())),
         }
     }
@@ -56,6 +65,7 @@ impl<T: Body> LazyArray<T> {
     pub fn into_vec(self) -> Vec<T> {
         match self.0 {
             Repr::Owned(elements) => elements,
+            Repr::Shared(elements) => Arc::unwrap_or_clone(elements),
             Repr::Frame(frame) => FrameIter::new(frame).collect_all(),
         }
     }
@@ -151,7 +161,7 @@ impl<T: Body> IntoIterator for LazyArray<T> {
 
     fn into_iter(self) -> IntoIter<T> {
         match self.0 {
-            Repr::Owned(elements) => IntoIter::Owned(elements.into_iter()),
+            Repr::Owned(_) | Repr::Shared(_) => IntoIter::Owned(self.into_vec().into_iter()),
             Repr::Frame(frame) => IntoIter::Frame(FrameIter::new(frame)),
         }
     }

@@ -290,9 +290,29 @@ fn activation_while_a_deletion_is_queued() {
         Record::Sidecar(SidecarRecord::TopicDeletionQueued { topic_id: doomed }),
     ];
     delta.replay_all(&records).unwrap();
-    let image = delta.apply().0;
-    let pushes = targets(&image).map(|broker| (broker.broker_id, resync(&pusher(), &image, broker))).collect();
-    insta::assert_snapshot!(render(&pushes));
+    insta::assert_snapshot!(render(&resync(delta.apply().0)));
+}
+
+fn resync(image: Image) -> Pushes {
+    let resync = Resync::new(Arc::new(pusher()), Arc::new(image));
+    targets(&resync.image).map(|broker| (broker.broker_id, resync.requests(broker.broker_id))).collect()
+}
+
+/// With a copy for each, a controller's memory grows with brokers times partitions.
+#[test]
+fn what_all_brokers_are_told_is_held_once() {
+    let before = two_brokers();
+    let mut delta = Delta::new(&before);
+    delta.replay_all(&[partition(1, &[1, 2], &[1, 2])]).unwrap();
+    let (after, touched) = delta.apply();
+    for pushes in [super::change(&pusher(), &before, &after, &touched), resync(after)] {
+        let told = pushes.values().flatten().filter_map(|request| match request {
+            PushRequest::UpdateMetadata(request) => request.topic_states.iter().next(),
+            _ => None,
+        });
+        let places: Vec<_> = told.map(|topic| std::ptr::from_ref(&*topic)).collect();
+        assert_eq!(places, [places[0]; 2]);
+    }
 }
 
 #[test]

@@ -446,9 +446,9 @@ impl Partition {
         let proposes = leader.propose_shrink(self.log().log_end_offset(), now_ms, self.context.lag_max_ms);
         // Who neither caught up nor belongs to the ISR stops holding the high watermark back with time alone.
         let moved = self.advance_high_watermark(leader, min_insync_replicas);
-        let isr = leader.isr().to_vec();
+        let isr = proposes.then(|| leader.isr().to_vec());
         drop(state);
-        if proposes {
+        if let Some(isr) = isr {
             info!(partition = self.name(), ?isr, "proposes to shrink the ISR");
             self.context.isr_queue.push(self.id);
         }

@@ -191,18 +191,18 @@ impl Elections {
                 if !stands_back && raft.trigger().heartbeat().await.is_err() {
                     return;
                 }
-                now + heartbeat
+                (leadership.voter_ids.len() > 1).then(|| now + heartbeat)
             } else {
                 let stands = self.clock().stands(now, term);
                 if stands && !stands_back && !newcomer.is_restrained() && raft.trigger().elect().await.is_err() {
                     return;
                 }
-                self.clock().due(term)
+                Some(self.clock().due(term))
             };
             tokio::select! {
                 changed = metrics.changed() => if changed.is_err() { return },
                 () = self.is_sooner.notified() => {}
-                () = tokio::time::sleep_until(next) => {}
+                () = tokio::time::sleep_until(next.unwrap_or(now)), if next.is_some() => {}
             }
         }
     }

@@ -349,14 +349,12 @@ impl RaftNode {
     /// this process.
     pub async fn failed(&self) -> String {
         let leadership = &self.inner.leadership;
-        let mut metrics = leadership.metrics.clone();
-        let problem = loop {
-            if let Err(problem) = &metrics.borrow_and_update().running_state {
-                break problem.to_string();
-            }
-            if metrics.changed().await.is_err() {
-                break "its task has ended".to_owned();
-            }
+        // These do not change with each entry, and end with openraft's task.
+        let mut roles = self.inner.raft.server_metrics();
+        while roles.changed().await.is_ok() {}
+        let problem = match &leadership.metrics.borrow().running_state {
+            Err(problem) => problem.to_string(),
+            Ok(()) => "its task has ended".to_owned(),
         };
         if leadership.shutting_down.load(Ordering::Relaxed) {
             std::future::pending::<()>().await;

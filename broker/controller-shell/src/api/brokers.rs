@@ -3,6 +3,7 @@
 use kedge_controller::{ApiResult, Context, Decision, brokers, controllers};
 use kedge_metadata_state::image::{ControllerRegistration, Endpoint};
 use kedge_net::{
+    blocking::may_take_long_over,
     context::{Operation, RequestContext, Resource},
     dispatch::Answer,
 };
@@ -81,7 +82,11 @@ pub(crate) async fn broker_heartbeat(
             if soft.is_frozen {
                 return Decision::unchanged(acknowledge(context, soft, &asked));
             }
-            brokers::heartbeat(context, &mut soft.liveness, &asked)
+            let image = context.image;
+            let asks_nothing = !asked.want_fence && !asked.want_shut_down && asked.offline_directories.is_empty();
+            let is_routine = asks_nothing && image.cluster.is_active(asked.broker_id);
+            let mut decide = || brokers::heartbeat(context, &mut soft.liveness, &asked);
+            if is_routine { decide() } else { may_take_long_over(image.topics.partitions(), decide) }
         })
         .await;
     match flatten(decided) {

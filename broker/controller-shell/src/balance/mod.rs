@@ -18,7 +18,7 @@ use kedge_balance::{
     report::{self, Activity, Ask, PlanView, Status, Told, Wait},
 };
 use kedge_controller::{
-    ApiError, Decision, Election,
+    ApiError, Election,
     election::{ElectLeadersRequest, elect_leaders},
     reassignment::{AlterPartitionReassignmentsRequest, ReassignableTopic, alter_partition_reassignments},
 };
@@ -173,7 +173,7 @@ impl Reign {
 
     /// The image as the controller has it. An error while it decides nothing: the cluster moves, or the reign is over.
     async fn image(&self) -> Result<Image, ControllerError> {
-        self.config.controller.decide(|context, _| Decision::unchanged(context.image.clone())).await
+        self.config.controller.image().await
     }
 
     async fn on_beat(&mut self) {

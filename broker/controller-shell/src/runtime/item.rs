@@ -5,8 +5,11 @@ use std::sync::{
     atomic::{AtomicU64, Ordering},
 };
 
-use kedge_controller::{Context, Decision, DecisionUnit};
-use kedge_metadata_state::Record;
+use kedge_controller::{Context, Decision, DecisionUnit, Subject};
+use kedge_metadata_state::{
+    Image, Record,
+    records::{MetadataRecord, NoOpRecord},
+};
 use kedge_metadata_store::CommitReply;
 use kedge_protocol::ErrorCode;
 use tokio::sync::{mpsc, oneshot, watch};
@@ -69,6 +72,8 @@ pub(super) trait Item: Send {
     fn decide(&mut self, context: &mut Context<'_>, soft: &mut SoftState) -> Vec<DecisionUnit>;
     /// Which gate it has to pass.
     fn kind(&self) -> Kind;
+    /// It is decided at once in a cluster of any size, so no thread has to be set free for it.
+    fn is_brief(&self) -> bool;
     /// Counts a conflict and says how many there were before it.
     fn conflicts(&mut self) -> u8;
     /// What it decided was a part of what is due.
@@ -79,12 +84,23 @@ pub(super) trait Item: Send {
 
 struct Request<T, F> {
     kind: Kind,
+    is_brief: bool,
     decide: F,
     response: Option<T>,
     is_unfinished: fn(&T) -> bool,
     conflicts: u8,
     /// None for what the node asks of itself.
     answer: Option<oneshot::Sender<Result<T, ControllerError>>>,
+}
+
+impl<T, F: FnMut(&mut Context<'_>, &mut SoftState) -> Decision<T>> Request<T, F> {
+    fn new(kind: Kind, decide: F) -> Self {
+        Request { kind, is_brief: false, decide, response: None, is_unfinished: |_| false, conflicts: 0, answer: None }
+    }
+
+    fn brief(kind: Kind, decide: F) -> Self {
+        Request { is_brief: true, ..Request::new(kind, decide) }
+    }
 }
 
 impl<T, F> Item for Request<T, F>
@@ -100,6 +116,10 @@ where
 
     fn kind(&self) -> Kind {
         self.kind
+    }
+
+    fn is_brief(&self) -> bool {
+        self.is_brief
     }
 
     fn conflicts(&mut self) -> u8 {
@@ -133,7 +153,16 @@ where
     T: Send + 'static,
     F: FnMut(&mut Context<'_>, &mut SoftState) -> Decision<T> + Send + 'static,
 {
-    Box::new(Request { kind, decide, response: None, is_unfinished: |_| false, conflicts: 0, answer: None })
+    Box::new(Request::new(kind, decide))
+}
+
+/// Lets followers of a still log see that it is alive (KIP-835). Kafka writes one every interval, busy or not; a log that moves
+/// shows it by that.
+pub(super) fn no_op() -> Box<dyn Item> {
+    Box::new(Request::brief(Kind::Membership, |_, _| {
+        let records = vec![Record::Metadata(MetadataRecord::NoOp(NoOpRecord::default()))];
+        Decision { units: vec![DecisionUnit { subject: Subject::Cluster, records }], response: () }
+    }))
 }
 
 /// The same in passes: as long as it responds true it is decided again, each time on what the pass before left.
@@ -141,7 +170,7 @@ pub(super) fn scan<F>(kind: Kind, decide: F) -> Box<dyn Item>
 where
     F: FnMut(&mut Context<'_>, &mut SoftState) -> Decision<bool> + Send + 'static,
 {
-    Box::new(Request { kind, decide, response: None, is_unfinished: |more: &bool| *more, conflicts: 0, answer: None })
+    Box::new(Request { is_unfinished: |more: &bool| *more, ..Request::new(kind, decide) })
 }
 
 /// The way to a node's controller.
@@ -192,36 +221,40 @@ impl ControllerHandle {
         T: Send + 'static,
         F: FnMut(&mut Context<'_>, &mut SoftState) -> Decision<T> + Send + 'static,
     {
-        self.decide_as(Kind::Content, decide).await
+        self.ask(Request::new(Kind::Content, decide)).await
     }
 
-    /// The same for what says who belongs to the cluster; it is decided in PRE_MIGRATION, too.
+    /// The image that would be decided upon now.
+    pub async fn image(&self) -> Result<Image, ControllerError> {
+        self.ask(Request::brief(Kind::Content, |context, _| Decision::unchanged(context.image.clone()))).await
+    }
+
+    /// As [`Self::decide`] for what says who belongs to the cluster; it is decided in PRE_MIGRATION, too.
     pub async fn decide_membership<T, F>(&self, decide: F) -> Result<T, ControllerError>
     where
         T: Send + 'static,
         F: FnMut(&mut Context<'_>, &mut SoftState) -> Decision<T> + Send + 'static,
     {
-        self.decide_as(Kind::Membership, decide).await
+        self.ask(Request::new(Kind::Membership, decide)).await
     }
 
     /// The same for a heartbeat, which is answered even while the controller is frozen: the closure looks at
-    /// [`SoftState::is_frozen`] and then decides nothing.
+    /// [`SoftState::is_frozen`] and then decides nothing. It sets its thread free itself, if it looks at partitions.
     pub async fn decide_heartbeat<T, F>(&self, decide: F) -> Result<T, ControllerError>
     where
         T: Send + 'static,
         F: FnMut(&mut Context<'_>, &mut SoftState) -> Decision<T> + Send + 'static,
     {
-        self.decide_as(Kind::Heartbeat, decide).await
+        self.ask(Request::brief(Kind::Heartbeat, decide)).await
     }
 
-    async fn decide_as<T, F>(&self, kind: Kind, decide: F) -> Result<T, ControllerError>
+    async fn ask<T, F>(&self, request: Request<T, F>) -> Result<T, ControllerError>
     where
         T: Send + 'static,
         F: FnMut(&mut Context<'_>, &mut SoftState) -> Decision<T> + Send + 'static,
     {
         let (answer, answered) = oneshot::channel();
-        let is_unfinished = |_: &T| false;
-        let item = Request { kind, decide, response: None, is_unfinished, conflicts: 0, answer: Some(answer) };
+        let item = Request { answer: Some(answer), ..request };
         self.queue.send(Box::new(item)).await.map_err(|_| ControllerError::NotController)?;
         answered.await.map_err(|_| ControllerError::Unknown)?
     }

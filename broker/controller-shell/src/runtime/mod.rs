@@ -77,6 +77,18 @@ pub struct SoftState {
     pub is_frozen: bool,
 }
 
+impl SoftState {
+    fn new(liveness: Liveness) -> SoftState {
+        SoftState {
+            liveness,
+            presumed_dead: PresumedDead::default(),
+            deletions: TopicDeletions::default(),
+            mutations: MutationQuotas::default(),
+            is_frozen: false,
+        }
+    }
+}
+
 /// Hears of every image the controller committed, in order: what pushes to ZooKeeper-mode brokers, feeds the move and metrics.
 /// Called from the controller's own task; must not block.
 pub trait CommitListener: Send + Sync {
@@ -212,13 +224,7 @@ impl Runtime {
         let session_timeout_ms = self.config.settings.broker_session_timeout_ms;
         let liveness = Liveness::activate(&image, session_timeout_ms, self.config.clock.now_ms(), position.0)
             .without_former_self(&image, &self.config.settings);
-        let soft = SoftState {
-            liveness,
-            presumed_dead: PresumedDead::default(),
-            deletions: TopicDeletions::default(),
-            mutations: Default::default(),
-            is_frozen: false,
-        };
+        let soft = SoftState::new(liveness);
         // A move may have arrived while nobody ruled, and an old tool may have asked for one.
         let (again, scans) = (Vec::new(), vec![look_after_moves()]);
         let mut ruling = Ruling { reign, image, position, observations, soft, again, scans, failed_commit: None };
@@ -275,7 +281,9 @@ impl Runtime {
                         Some(item) => items.push(item),
                     },
                     () = std::future::ready(()), if !ruling.scans.is_empty() => {}
-                    due = timers.due(ruling.image.dialect.authority, ruling.position) => items.extend(due),
+                    () = timers.wait(ruling.image.dialect.authority, ruling.position) => {
+                        items.extend(timers.due(&ruling.image, &ruling.soft, self.config.clock.now_ms()));
+                    }
                 }
             }
             while items.len() < COMMIT_REQUESTS_MAX {
@@ -355,7 +363,7 @@ impl Runtime {
                 random: &mut self.random,
             };
             // A broker that comes or goes has every partition looked at, and the quorum's heartbeats must not wait for that.
-            let partitions = context.image.topics.partitions();
+            let partitions = (!item.is_brief()).then(|| context.image.topics.partitions()).into_iter().flatten();
             let units = may_take_long_over(partitions, || item.decide(&mut context, &mut ruling.soft));
             may_take_long(units.len(), || {
                 for record in units.iter().flat_map(|unit| &unit.records) {

@@ -3,15 +3,13 @@
 
 use std::time::Duration;
 
-use kedge_controller::{Decision, DecisionUnit, Subject, brokers, delegation_tokens, election, rebalance};
-use kedge_metadata_state::{
-    Authority, Record,
-    records::{MetadataRecord, NoOpRecord},
-};
+use kedge_controller::{brokers, delegation_tokens, election, rebalance};
+use kedge_metadata_state::{Authority, Image, TimestampMs};
 use kedge_metadata_store::Position;
 use tokio::time::{Instant, Interval, MissedTickBehavior, interval_at, sleep_until};
 
 use super::{
+    SoftState,
     gate::Kind,
     heartbeats_count,
     item::{self, Item},
@@ -19,6 +17,8 @@ use super::{
 
 /// How often it looks.
 const BEAT: Duration = Duration::from_millis(500);
+/// A NoOp record that is due so soon after a beat is written with it: one wake-up, not two.
+const EARLY_NO_OP: Duration = Duration::from_millis(50);
 /// The first balance of a reign comes early: brokers have just come back.
 const FIRST_REBALANCE: Duration = Duration::from_secs(5);
 /// How often a quorum's controller looks for leaderless partitions that may be led uncleanly (Kafka's internal key
@@ -76,30 +76,41 @@ impl Timers {
         }
     }
 
-    /// Waits for the next beat, or for the end of the log's patience at `position`; what is due then. Cancel-safe.
-    pub(super) async fn due(&mut self, authority: Authority, position: Position) -> Vec<Box<dyn Item>> {
+    /// Waits for the next beat, or for the end of the log's patience at `position`. Cancel-safe.
+    pub(super) async fn wait(&mut self, authority: Authority, position: Position) {
         let idle_ends = self.idle.ends_at(position).filter(|_| heartbeats_count(authority));
         tokio::select! {
             biased;
             _ = self.beat.tick() => {}
-            () = sleep_until(idle_ends.unwrap_or_else(Instant::now)), if idle_ends.is_some() => {
+            () = sleep_until(idle_ends.unwrap_or_else(Instant::now)), if idle_ends.is_some() => self.beat.reset(),
+        }
+    }
+
+    /// What is to be done after that. Nothing that may take long is among it without a reason.
+    pub(super) fn due(&mut self, image: &Image, soft: &SoftState, now_ms: TimestampMs) -> Vec<Box<dyn Item>> {
+        let mut items: Vec<Box<dyn Item>> = Vec::new();
+        if heartbeats_count(image.dialect.authority) {
+            if self.idle.max_interval.is_some_and(|max| self.idle.since.elapsed() + EARLY_NO_OP >= max) {
                 // From now on, also if it is not admitted.
                 self.idle.since = Instant::now();
-                return vec![item::internal(Kind::Membership, |_, _| Decision { units: vec![no_op()], response: () })];
+                items.push(item::no_op());
             }
-        }
-        let mut items: Vec<Box<dyn Item>> = Vec::new();
-        if heartbeats_count(authority) {
-            items.push(item::scan(Kind::Membership, |context, soft| {
-                brokers::fence_one_stale_broker(context, &mut soft.liveness).map(|fenced| fenced.is_some())
-            }));
+            if soft.liveness.stale_broker(image, now_ms).is_some() {
+                items.push(item::scan(Kind::Membership, |context, soft| {
+                    brokers::fence_one_stale_broker(context, &mut soft.liveness).map(|fenced| fenced.is_some())
+                }));
+            }
             if Instant::now() >= self.next_unclean_election {
                 self.next_unclean_election = Instant::now() + UNCLEAN_ELECTION_INTERVAL;
                 items.push(item::scan(Kind::Content, |context, _| election::elect_unclean_leaders(context)));
             }
         } else {
-            items.push(item::internal(Kind::Content, |context, soft| soft.deletions.finish(context)));
-            items.push(item::internal(Kind::Membership, |context, soft| soft.presumed_dead.recall_one(context)));
+            if !image.sidecar.topic_deletions.is_empty() {
+                items.push(item::internal(Kind::Content, |context, soft| soft.deletions.finish(context)));
+            }
+            if soft.presumed_dead.due(now_ms).is_some() {
+                items.push(item::internal(Kind::Membership, |context, soft| soft.presumed_dead.recall_one(context)));
+            }
         }
         if let Some(interval) = self.token_check_interval.filter(|_| Instant::now() >= self.next_token_check) {
             self.next_token_check = Instant::now() + interval;
@@ -113,11 +124,35 @@ impl Timers {
     }
 }
 
-/// Lets followers of a still log see that it is alive (KIP-835). Kafka writes one every interval, busy or not; a log that moves
-/// shows it by that.
-fn no_op() -> DecisionUnit {
-    DecisionUnit {
-        subject: Subject::Cluster,
-        records: vec![Record::Metadata(MetadataRecord::NoOp(NoOpRecord::default()))],
+#[cfg(test)]
+mod tests {
+    use kedge_controller::liveness::Liveness;
+    use kedge_metadata_state::{Dialect, MetadataVersion};
+
+    use super::*;
+
+    /// How often in a minute an idle controller wakes, and how many records it writes; each takes the disk 3 ms.
+    async fn idle_minute(dialect: Dialect) -> (usize, i64) {
+        let image = Image::empty(dialect);
+        let soft = SoftState::new(Liveness::activate(&image, 9_000, 0, 0));
+        let mut timers = Timers::new(Duration::from_secs(300), Duration::from_millis(500), None);
+        timers.next_rebalance += Duration::from_secs(300);
+        let (began, mut wakes, mut position) = (Instant::now(), 0, Position(0));
+        while began.elapsed() < Duration::from_secs(60) {
+            timers.wait(image.dialect.authority, position).await;
+            wakes += 1;
+            for item in timers.due(&image, &soft, 0) {
+                assert!(item.is_brief());
+                tokio::time::sleep(Duration::from_millis(3)).await;
+                position.0 += 1;
+            }
+        }
+        (wakes, position.0)
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn an_idle_controller_wakes_once_a_beat_and_sets_no_thread_free() {
+        assert_eq!(idle_minute(Dialect::kraft(MetadataVersion::LATEST)).await, (120, 120));
+        assert_eq!(idle_minute(Dialect::ZOOKEEPER).await, (120, 0));
     }
 }

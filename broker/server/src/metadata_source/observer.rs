@@ -28,8 +28,9 @@ use super::event::{QuorumLeader, SnapshotId, SourceEvent, replay_what_fits};
 
 /// What Kafka's observers ask for at most in one fetch.
 const FETCH_MAX_BYTES: i32 = 8 * 1024 * 1024;
-/// How long the leader may hold a fetch back while nothing is new.
-const FETCH_MAX_WAIT_MS: i32 = 500;
+/// How long the leader may hold a fetch back while nothing is new: longer than between two NoOp records by default, or each of them
+/// would cost an empty answer as well.
+const FETCH_MAX_WAIT_MS: i32 = 600;
 
 /// What to do after an answer.
 #[derive(Debug)]

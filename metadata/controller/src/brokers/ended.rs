@@ -17,10 +17,14 @@ impl PresumedDead {
         self.0.retain(|id, (known, _)| *id != broker_id || known.broker_epoch > broker_epoch);
     }
 
-    /// Takes one broker back whose session has outlasted the doubt: it lives.
+    /// A broker whose session has outlasted the doubt: it lives.
+    pub fn due(&self, now_ms: TimestampMs) -> Option<BrokerId> {
+        self.0.iter().find(|(_, (_, until_ms))| *until_ms <= now_ms).map(|(broker_id, _)| *broker_id)
+    }
+
+    /// Takes one such broker back.
     pub fn recall_one(&mut self, context: &mut Context<'_>) -> Decision<()> {
-        let due = self.0.iter().find(|(_, (_, until_ms))| *until_ms <= context.now_ms).map(|(broker_id, _)| *broker_id);
-        match due.and_then(|broker_id| self.0.remove(&broker_id)) {
+        match self.due(context.now_ms).and_then(|broker_id| self.0.remove(&broker_id)) {
             Some((registration, _)) => broker_up(context, &registration),
             None => Decision::unchanged(()),
         }

@@ -22,6 +22,8 @@ pub(crate) struct Segment {
     /// Base offset and position of some batches, ascending, the first one always.
     index: Vec<(i64, u64)>,
     indexed_at: u64,
+    /// The same of the last batch, which is what observers that keep up ask for.
+    last: Option<(i64, u64)>,
 }
 
 /// Name of the segment that starts at an offset.
@@ -34,7 +36,15 @@ impl Segment {
     pub(crate) fn create(dir: &Path, base_offset: i64) -> io::Result<Segment> {
         let path = segment_path(dir, base_offset);
         let file = File::options().read(true).write(true).create(true).truncate(true).open(&path)?;
-        Ok(Segment { base_offset, path, file: Arc::new(file), size_bytes: 0, index: Vec::new(), indexed_at: 0 })
+        Ok(Segment {
+            base_offset,
+            path,
+            file: Arc::new(file),
+            size_bytes: 0,
+            index: Vec::new(),
+            indexed_at: 0,
+            last: None,
+        })
     }
 
     /// Opens a segment and walks it; `accept` sees every whole batch with a valid CRC. The walk ends before the first bad
@@ -53,6 +63,7 @@ impl Segment {
             size_bytes: 0,
             index: Vec::new(),
             indexed_at: 0,
+            last: None,
         };
         let mut rest = content.as_slice();
         while let Some(header) = whole_batch(rest) {
@@ -80,6 +91,7 @@ impl Segment {
             self.index.push((header.base_offset, self.size_bytes));
             self.indexed_at = self.size_bytes;
         }
+        self.last = Some((header.base_offset, self.size_bytes));
         self.size_bytes += header.size_bytes() as u64;
     }
 
@@ -93,7 +105,8 @@ impl Segment {
     /// Position of the batch that holds `offset`, or of the first after it; the segment's end if there is none.
     pub(crate) fn position_of(&self, offset: i64) -> io::Result<u64> {
         let at = self.index.partition_point(|(base_offset, _)| *base_offset <= offset);
-        let mut position = at.checked_sub(1).map_or(0, |at| self.index[at].1);
+        let last = self.last.filter(|(base_offset, _)| *base_offset <= offset);
+        let mut position = last.or_else(|| Some(self.index[at.checked_sub(1)?])).map_or(0, |(_, position)| position);
         while position < self.size_bytes {
             let header = self.header_at(position)?;
             if header.last_offset() >= offset {
@@ -113,7 +126,7 @@ impl Segment {
     pub(crate) fn truncate_to(&mut self, offset: i64) -> io::Result<()> {
         let position = self.position_of(offset)?;
         self.file.set_len(position)?;
-        self.size_bytes = position;
+        (self.size_bytes, self.last) = (position, None);
         self.index.retain(|(_, indexed)| *indexed < position);
         self.indexed_at = self.index.last().map_or(0, |(_, indexed)| *indexed);
         Ok(())
@@ -130,4 +143,27 @@ pub(crate) fn read_header(file: &File, position: u64) -> io::Result<BatchHeader>
 fn whole_batch(bytes: &[u8]) -> Option<BatchHeader> {
     let header = BatchHeader::parse(bytes).ok()?;
     validate_crc(bytes.get(..header.size_bytes())?).ok()
+}
+
+#[cfg(test)]
+mod tests {
+    use kedge_protocol::batch::BatchBuilder;
+
+    use super::*;
+
+    #[test]
+    fn the_last_batch_is_found_without_a_look_at_those_before_it() {
+        let dir = tempfile::tempdir().unwrap();
+        let mut segment = Segment::create(dir.path(), 0).unwrap();
+        for offset in 0..4 {
+            let mut batch = BatchBuilder::new(offset);
+            batch.append(0, None, None, &[]);
+            let batch = batch.build();
+            segment.append(&BatchHeader::parse(&batch).unwrap(), &batch).unwrap();
+        }
+        let batch_bytes = segment.size_bytes / 4;
+        assert_eq!([1, 3, 4].map(|offset| segment.position_of(offset).unwrap() / batch_bytes), [1, 3, 4]);
+        segment.file.write_all_at(&[0xff; HEADER_SIZE_BYTES], 0).unwrap();
+        assert_eq!(segment.position_of(3).unwrap(), 3 * batch_bytes);
+    }
 }

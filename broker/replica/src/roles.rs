@@ -101,7 +101,7 @@ impl ReplicaManager {
             }
         }
         self.apply_configs(old, new, touched);
-        let mut ids: BTreeSet<TopicIdPartition> = touched.partitions.iter().copied().collect();
+        let mut ids = self.own_among(new, touched.partitions.iter().copied());
         if is_switch {
             ids.extend(self.online().iter().map(|partition| partition.id()));
         }
@@ -120,15 +120,26 @@ impl ReplicaManager {
         if !self.logs.future_logs().is_empty() {
             self.directory_moves.look_again();
         }
-        if (is_switch || !touched.brokers.is_empty()) && self.online().iter().any(|it| it.lacks_a_follower()) {
-            // Who may join an ISR is decided anew with the next fetch.
-            self.fetch_sessions().look_at_all();
-        }
-        if !touched.brokers.is_empty() {
-            for partition in self.online() {
-                partition.brokers_changed();
+        if is_switch || !touched.brokers.is_empty() {
+            let online = self.online();
+            if online.iter().any(|partition| partition.lacks_a_follower()) {
+                // Who may join an ISR is decided anew with the next fetch.
+                self.fetch_sessions().look_at_all();
+            }
+            if !touched.brokers.is_empty() {
+                online.iter().for_each(|partition| partition.brokers_changed());
             }
         }
+    }
+
+    /// Those that this broker has, or is to have: few of a large cluster's.
+    fn own_among(&self, image: &Image, ids: impl Iterator<Item = TopicIdPartition>) -> BTreeSet<TopicIdPartition> {
+        let hosted = self.hosted.read().unwrap_or_else(PoisonError::into_inner);
+        let is_given = |id: &TopicIdPartition| {
+            let state = image.topics.partition(&id.topic_id, id.partition_id);
+            state.is_some_and(|state| state.replicas.contains(&self.config.broker_id))
+        };
+        ids.filter(|id| hosted.contains_key(id) || is_given(id)).collect()
     }
 
     /// Lets the logs that [`Self::host`] is about to make, and those that lack their topic's id, wait for the disk together.

@@ -8,7 +8,7 @@ use kedge_metadata_state::{
 
 use crate::{
     ApiError, ApiResult, Context, Decision, DecisionUnit, Election, Settings, Subject,
-    cluster_view::is_deletion_queued,
+    cluster_view::{is_deletion_queued, is_directory_online},
     configs, limits,
     partition_change::{BrokerChange, PartitionChange, elect_new, is_new},
 };
@@ -205,14 +205,27 @@ pub(crate) fn repair_leadership(image: &Image, settings: &Settings) -> Vec<Decis
             let record = elect_new(image, at, partition, None);
             units.extend(record.map(|record| partition_unit(at, record)));
         } else {
-            let election = online_election(image, settings, &topic.name);
-            let change = PartitionChange::new(image, at, partition)
-                .election(election)
-                .retain_isr(|member| image.cluster.is_active(member));
-            units.extend(change.build().map(|record| partition_unit(at, record)));
+            let repair = || {
+                let election = online_election(image, settings, &topic.name);
+                let change = PartitionChange::new(image, at, partition).election(election);
+                change.retain_isr(|member| image.cluster.is_active(member)).build()
+            };
+            match is_in_order(image, partition) {
+                true => debug_assert_eq!(repair(), None),
+                false => units.extend(repair().map(|record| partition_unit(at, record))),
+            }
         }
     }
     units
+}
+
+/// As nearly all partitions are; that takes far less to tell than to decide on them.
+fn is_in_order(image: &Image, partition: &PartitionImage) -> bool {
+    let leader = image.cluster.brokers.get(&partition.leader).zip(partition.directory(partition.leader));
+    leader.is_some_and(|(registration, directory)| is_directory_online(registration, &directory))
+        && !partition.is_moving()
+        && partition.isr.contains(&partition.leader)
+        && partition.isr.iter().all(|member| image.cluster.is_active(*member))
 }
 
 /// Whether a change must be followed by [`elect_unclean_leaders`] at once: a ZooKeeper controller elects when a config comes to allow

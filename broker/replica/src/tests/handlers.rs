@@ -318,6 +318,19 @@ async fn a_followers_session_costs_what_has_changed() {
     assert_eq!((Following::told(&response), codes(&response)), (vec![(9, false)], vec![6]));
 }
 
+#[tokio::test]
+async fn where_every_replica_is_in_sync_a_change_of_brokers_costs_a_session_nothing() {
+    let mut following = Following::begin().await;
+    let in_sync = |partition_id| MetadataRecord::Partition(state(id(partition_id), 1, 5, &[1, 2, 3], 11)).into();
+    following.fixture.broker.learn((0..100).map(in_sync));
+    following.fetch(by_id(TOPIC, &[]), 0).await;
+    following.looks();
+    following.fixture.broker.learn([registered(4, 24, 0, false)]);
+    following.fixture.broker.switch_to(|image| image.dialect = kedge_metadata_state::Dialect::ZOOKEEPER);
+    following.fetch(by_id(TOPIC, &[]), 0).await;
+    assert_eq!(following.looks(), 0);
+}
+
 #[tokio::test(start_paused = true)]
 async fn a_follower_hears_of_the_high_watermark_at_the_end_of_its_wait() {
     let mut following = Following::begin().await;

@@ -26,6 +26,11 @@ pub fn large_walk(name: &str, n_topics: usize, longest: Duration) {
     let mut load = Load::start(&site, &bootstrap, "load", 1, 100);
     load.wait_for_more(300, PATIENCE);
 
+    let before = n_requests(&subject);
+    let preview = subject.command("start", &[]);
+    let n_requests = n_requests(&subject) - before;
+    assert!(preview.stdout.contains("start would") && n_requests < n_topics, "{n_requests} requests for {preview:?}");
+
     let mut gaps = Vec::new();
     for (round, (order, arrived)) in [("start", "dual"), ("rollback", "prepared"), ("start", "dual")].iter().enumerate()
     {
@@ -47,4 +52,10 @@ pub fn large_walk(name: &str, n_topics: usize, longest: Duration) {
     assert_eq!(load.stop_and_judge(PATIENCE).faults, []);
     assert!(gaps.iter().all(|gap| *gap <= longest), "without a controller: {gaps:?}");
     subject.cluster.stop();
+}
+
+/// What ZooKeeper has been asked so far.
+fn n_requests(subject: &Move) -> usize {
+    let told = subject.cluster.zookeeper.as_ref().unwrap().four_letter_word(0, "srvr").unwrap();
+    told.lines().find_map(|line| line.strip_prefix("Received: ")).unwrap().parse().unwrap()
 }

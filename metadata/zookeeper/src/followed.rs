@@ -27,20 +27,34 @@ impl Followed {
         zk: &Arc<dyn Zk>,
         ensemble: &dyn Follow,
     ) -> Result<Option<BTreeSet<String>>, ZkError> {
-        let changed = self.read_changes(zk).await?;
+        let changed = self.read_changes(zk, |_| true).await?;
         if changed.is_none() {
-            let changes = ensemble.follow().await;
-            self.shadow = Reader { zk, armed: None }.read_all().await?;
-            (self.changes, self.decoded) = (changes, None);
+            self.read_all(zk, ensemble.follow().await).await?;
         }
         Ok(changed)
     }
 
-    /// The same if it is known what has changed; else nothing is read.
-    pub(crate) async fn read_changes(&mut self, zk: &Arc<dyn Zk>) -> Result<Option<BTreeSet<String>>, ZkError> {
+    /// Reads everything; `changes` hears of what changes already.
+    pub(crate) async fn read_all(
+        &mut self,
+        zk: &Arc<dyn Zk>,
+        changes: Option<Box<dyn Changes>>,
+    ) -> Result<(), ZkError> {
+        self.shadow = Reader { zk, armed: None }.read_all().await?;
+        (self.changes, self.decoded) = (changes, None);
+        Ok(())
+    }
+
+    /// Reads the wanted paths that have changed, and answers with them. If that is not known, nothing is read.
+    pub(crate) async fn read_changes(
+        &mut self,
+        zk: &Arc<dyn Zk>,
+        is_wanted: fn(&str) -> bool,
+    ) -> Result<Option<BTreeSet<String>>, ZkError> {
         // After a read that failed nothing is known of what it was to read.
         let Some(mut changes) = self.changes.take() else { return Ok(None) };
-        let Some(changed) = changes.take().await else { return Ok(None) };
+        let Some(mut changed) = changes.take().await else { return Ok(None) };
+        changed.retain(|path| is_wanted(path));
         let paths: Vec<(String, bool)> = changed.iter().map(|path| (path.clone(), false)).collect();
         let mut tree = self.shadow.clone();
         zk.sync().await?;
@@ -56,12 +70,7 @@ impl Followed {
     pub(crate) fn decode(&mut self) -> ReadTree {
         let known = self.decoded.take().and_then(|(known, mut topics)| {
             topics.extend(self.shadow.children(znodes::DELETE_TOPICS));
-            let mut part = Tree::new();
-            let is_wanted = |path: &str| topic_of(path).is_none_or(|topic_name| topics.contains(topic_name));
-            for (path, node) in self.shadow.iter().filter(|(path, _)| is_wanted(path)) {
-                part.insert(path.clone(), node.data.clone(), node.stat);
-            }
-            tree::merged(&known, read_image(&part), &topics)
+            tree::merged(&known, read_image(&self.shadow.with_topics(&topics)), &topics)
         });
         let read = known.unwrap_or_else(|| read_image(&self.shadow));
         self.decoded = self.changes.is_some().then(|| (read.clone(), BTreeSet::new()));
@@ -73,4 +82,28 @@ impl Followed {
 fn topic_of(path: &str) -> Option<&str> {
     let below = |parent: &&str| path.strip_prefix(*parent).and_then(|rest| rest.strip_prefix('/'));
     [znodes::TOPICS, znodes::TOPIC_CONFIGS].iter().find_map(below).and_then(|rest| rest.split('/').next())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::ops::Stat;
+
+    #[test]
+    fn a_tree_with_some_topics_has_all_that_belongs_to_no_other() {
+        // `t1.x` sorts between `t1` and its partitions, `t10` right behind them.
+        let names: Vec<String> = (0..300).flat_map(|number| [format!("t{number}"), format!("t{number}.x")]).collect();
+        let of_topic = |name: &String| {
+            [znodes::topic_path(name), znodes::state_path(name, 0), format!("{}/{name}", znodes::TOPIC_CONFIGS)]
+        };
+        let mut tree = Tree::new();
+        for path in names.iter().flat_map(of_topic).chain(znodes::TOP_LEVEL.map(str::to_owned)) {
+            tree.insert(path, Vec::new(), Stat::default());
+        }
+        for name in names.into_iter().chain(["absent".to_owned()]) {
+            let part = tree.with_topics(&BTreeSet::from([name.clone()]));
+            let wanted = tree.iter().filter(|(path, _)| topic_of(path).is_none_or(|topic| topic == name));
+            assert!(part.iter().eq(wanted), "{name}");
+        }
+    }
 }

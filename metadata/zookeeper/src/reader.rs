@@ -20,7 +20,8 @@ const WATCHED_LISTS: [&str; 4] =
     [znodes::BROKER_IDS, znodes::DELETE_TOPICS, znodes::ISR_NOTICES, znodes::LOG_DIR_NOTICES];
 const WATCHED_ZNODES: [&str; 3] = [znodes::CONTROLLER, znodes::REASSIGN_PARTITIONS, znodes::PREFERRED_ELECTION];
 
-/// These znodes, with everything below them if asked, in a session of its own.
+/// These znodes, with everything below them if asked, in a session of its own. Of a partition only `state` is asked for: Kafka keeps
+/// nothing else there, and partitions are nearly all of a large tree.
 ///
 /// # Errors
 /// ZooKeeper does not answer, or does not let whoever asks read.
@@ -33,7 +34,7 @@ pub async fn read_as_it_is(connector: &dyn ZkConnector, paths: &[String], is_dee
     let mut read = reader.read_paths(&mut tree, &wanted).await;
     for path in paths.iter().filter(|_| is_deep) {
         if read.is_ok() {
-            read = reader.walk(&mut tree, path).await;
+            read = reader.walk_down_to(is_partition, &mut tree, path).await;
         }
     }
     zk.close().await;
@@ -194,11 +195,24 @@ impl Reader<'_> {
 
     /// Everything below a path, unwatched.
     pub(crate) async fn walk(&mut self, tree: &mut Tree, path: &str) -> Result<(), ZkError> {
+        self.walk_down_to(|_| false, tree, path).await
+    }
+
+    /// The same, but of a znode that `has_only_state` that alone is read.
+    async fn walk_down_to(
+        &mut self,
+        has_only_state: fn(&str) -> bool,
+        tree: &mut Tree,
+        path: &str,
+    ) -> Result<(), ZkError> {
         let mut level = vec![path.to_owned()];
         while !level.is_empty() {
             let lists = self.run(tree, level.iter().map(|path| children(path)).collect()).await?;
-            level = paths_in(&lists).collect();
-            self.run(tree, level.iter().cloned().map(get).collect()).await?;
+            let known: Vec<String>;
+            (known, level) = paths_in(&lists).partition(|path| has_only_state(path));
+            known.iter().for_each(|path| tree_parent(tree, path));
+            let states = known.into_iter().map(|path| path + "/state");
+            self.run(tree, level.iter().cloned().chain(states).map(get).collect()).await?;
         }
         Ok(())
     }
@@ -258,6 +272,11 @@ impl Reader<'_> {
 
 fn paths_in(lists: &[(String, Vec<String>)]) -> impl Iterator<Item = String> {
     lists.iter().flat_map(|(parent, names)| names.iter().map(move |name| format!("{parent}/{name}")))
+}
+
+fn is_partition(path: &str) -> bool {
+    let below = path.strip_prefix(znodes::TOPICS).unwrap_or_default();
+    matches!(below.split('/').collect::<Vec<_>>()[..], ["", _, "partitions", _])
 }
 
 /// A znode whose children were listed exists.

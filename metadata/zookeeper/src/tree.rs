@@ -106,6 +106,21 @@ impl Tree {
         }
     }
 
+    /// The tree as if these were its only topics, without a look at the others.
+    pub(crate) fn with_topics(&self, topic_names: &BTreeSet<String>) -> Tree {
+        // '0' follows '/': from `path/` to `path0` is all that lies below `path`.
+        let below = |path: &str| format!("{path}/")..format!("{path}0");
+        let [topics, configs] = [znodes::TOPICS, znodes::TOPIC_CONFIGS].map(below);
+        let others = self.nodes.range(..topics.start).chain(self.nodes.range(topics.end..configs.start));
+        let paths = topic_names
+            .iter()
+            .flat_map(|name| [znodes::TOPICS, znodes::TOPIC_CONFIGS].map(|it| format!("{it}/{name}")));
+        let named =
+            paths.flat_map(|path| self.nodes.get_key_value(&path).into_iter().chain(self.nodes.range(below(&path))));
+        let nodes = others.chain(self.nodes.range(configs.end..)).chain(named);
+        Tree { nodes: nodes.map(|(path, node)| (path.clone(), node.clone())).collect() }
+    }
+
     /// Every znode, by path.
     pub fn iter(&self) -> impl Iterator<Item = (&String, &ZNode)> {
         self.nodes.iter()

@@ -7,6 +7,7 @@ use kedge_metadata_store::{Candidate, MetadataStore, Observations, Observed};
 use kedge_zookeeper::{
     ZooKeeperStore,
     model_client::ModelCluster,
+    read_as_it_is,
     zk::Op,
     znodes::{self, TopicZnode},
 };
@@ -30,7 +31,10 @@ fn state(leader_epoch: i32) -> String {
 
 /// Topics as their controller has left them.
 fn large_cluster() -> ModelCluster {
-    let cluster = ModelCluster::new(true);
+    fill(ModelCluster::new(true))
+}
+
+fn fill(cluster: ModelCluster) -> ModelCluster {
     cluster.outside_write(&znodes::TOP_LEVEL.map(|path| Op::create(path, ""))).expect("an empty tree");
     for number in 0..N_TOPICS {
         let name = name_of(number);
@@ -70,6 +74,18 @@ async fn a_tree_is_loaded_with_fewer_requests_than_it_has_topics() {
     let n_requests = cluster.n_requests() - before;
     assert!(n_requests < usize::from(N_TOPICS), "{n_requests}");
     assert_eq!(image.topics.by_id.len(), usize::from(N_TOPICS));
+}
+
+#[tokio::test]
+async fn a_survey_asks_for_nothing_of_a_partition_but_its_state() {
+    let cluster = large_cluster();
+    let (state, written) = (znodes::state_path(&name_of(3), 0), "/asked-for");
+    cluster.edit_after_read(1, state.trim_end_matches("/state"), vec![Op::create(written, "")]);
+    let tree = read_as_it_is(&cluster.connector(1), &["/brokers".to_owned()], true).await.expect("read");
+    let known = cluster.tree().known();
+    assert!(!known.contains(written));
+    assert_eq!(tree.below("/brokers"), known.below("/brokers"));
+    assert_eq!(tree.get(&state), known.get(&state));
 }
 
 /// An old tool adds partitions by writing to the topic, and tells nobody.
@@ -122,6 +138,14 @@ async fn who_has_read_ahead_reads_what_has_changed_and_misses_nothing() {
     let wider = Op::set(znodes::topic_path(&name_of(0)), document(0, N_PARTITIONS + 1), None);
     cluster.outside_write(&[wider]).expect("written");
     assert_eq!(next_partition(&mut observations).await, N_PARTITIONS);
+}
+
+#[tokio::test]
+async fn nothing_is_read_ahead_of_a_server_that_tells_of_no_changes() {
+    let (cluster, written) = (fill(ModelCluster::new(false)), "/read-in-vain");
+    cluster.edit_after_read(1, &znodes::state_path(&name_of(3), 0), vec![Op::create(written, "")]);
+    reading_ahead(&cluster).await;
+    assert!(!cluster.tree().known().contains(written));
 }
 
 #[tokio::test(start_paused = true)]

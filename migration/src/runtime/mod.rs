@@ -270,12 +270,13 @@ impl MigrationRuntime {
         let actions = self.driver.handle(event, now);
         let after = self.driver.state();
         self.board().follow(&self.driver, before, now);
-        if before != after && matches!(after, DriverState::Dual | DriverState::Prepared | DriverState::Standby) {
-            self.worker.ports.second_reader.forget();
-        }
         let freezes = matches!(actions.first(), Some(Action::Freeze));
         for action in actions {
             self.act(action).await;
+        }
+        // After the thaw: it takes time to free a large tree.
+        if before != after && matches!(after, DriverState::Dual | DriverState::Prepared | DriverState::Standby) {
+            self.worker.ports.second_reader.forget();
         }
         if let Some(name) = crash_points::at_change(before, after, freezes) {
             (self.worker.ports.crash)(name);

@@ -7,13 +7,18 @@ use kedge_tree_reader::{RawNode, RawTree, Summary, summarize};
 
 /// A tree of these znodes, as the reader finds it.
 pub fn summary(nodes: &[(&str, &str)]) -> Summary {
+    summarize(&raw(nodes))
+}
+
+/// The same before it is decoded.
+pub fn raw(nodes: &[(&str, &str)]) -> RawTree {
     let node = |data: &str| RawNode {
         data: (!data.is_empty()).then(|| data.as_bytes().to_vec()),
         zk_version: 3,
         czxid: 42,
         ephemeral_owner: 0,
     };
-    summarize(&RawTree { nodes: nodes.iter().map(|(path, data)| ((*path).to_owned(), node(data))).collect() })
+    RawTree { nodes: nodes.iter().map(|(path, data)| ((*path).to_owned(), node(data))).collect() }
 }
 
 /// A Kedge broker of this version that serves from ZooKeeper and is not armed.

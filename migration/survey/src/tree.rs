@@ -1,10 +1,10 @@
 //! The tree as the second reader sees it, in the words of preflight and verify.
 
+mod followed;
 mod place;
 
 use std::{
     collections::{BTreeMap, BTreeSet},
-    sync::Arc,
     time::Duration,
 };
 
@@ -16,14 +16,13 @@ use kedge_migration::{
     readiness::{BrokerFindings, Findings, MigrationZnode, QuorumFindings, RESERVED_BROKER_MAX_ID, UncarriedCounts},
     verify,
 };
-use kedge_net::{blocking::may_block, node_api::KEDGE_VERSION};
+use kedge_net::node_api::KEDGE_VERSION;
 use kedge_security::ListenerKeys;
 use kedge_tree_reader::{MigrationSummary, RawNode, RawTree, ReadOptions, Summary, TopicSummary, summarize};
 pub use kedge_zookeeper::Ensemble;
 use kedge_zookeeper::{
     Access, ExistingTree,
     apart::NO_ACLS_THERE,
-    follow::{Changes, Follow as _},
     read_as_it_is,
     znodes::{ACLS, is_of_acls},
 };
@@ -33,7 +32,10 @@ use tokio::{
     time::{Instant, timeout},
 };
 
-pub use self::place::{Place, acl_ensemble};
+pub use self::{
+    followed::FollowedTree,
+    place::{Place, acl_ensemble},
+};
 use crate::{brokers::address_of, security};
 
 /// Limit of a single call to ZooKeeper.
@@ -63,14 +65,19 @@ const ROOTS: [&str; 16] = [
 ];
 /// Offsets that old consumers keep in ZooKeeper, a znode for each group and partition.
 const CONSUMERS: &str = "/consumers";
-/// Parents of what belongs to one topic.
-const TOPICS: &str = "/brokers/topics";
-const TOPIC_CONFIGS: &str = "/config/topics";
-const DELETE_TOPICS: &str = "/admin/delete_topics";
 /// A znode for each live broker.
 const BROKER_IDS: &str = "/brokers/ids";
 /// `/config/brokers` name of the default for all brokers.
 const DEFAULT_ENTITY: &str = "<default>";
+
+/// Which client library reads. The decoder is another than the store's either way.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Client {
+    /// The second reader's own, as a proof needs: a request for each znode.
+    Own,
+    /// The store's, which asks for many znodes in a request. What it fails at is left to the other.
+    Store,
+}
 
 /// The ensemble at `connect` (`host:port,…/chroot`), for somebody who has the keys of a node or of a client.
 ///
@@ -125,25 +132,26 @@ pub async fn broker_addresses(ensemble: &Ensemble, patience: Duration) -> Result
 
 async fn read_roots(place: &Place, roots: &[&str], patience: Duration) -> Result<Summary, String> {
     let mut tree = RawTree::default();
-    read_place(place, roots, &mut tree, None, patience).await?;
+    read_place(place, Client::Own, roots, &mut tree, None, patience).await?;
     Ok(summarize(&tree))
 }
 
 /// As [`read_raw`], with ACLs from where they are in force.
 async fn read_place(
     place: &Place,
+    client: Client,
     roots: &[&str],
     tree: &mut RawTree,
     changed: Option<&BTreeSet<String>>,
     patience: Duration,
 ) -> Result<(), String> {
-    let Some(apart) = &place.acls else { return read_raw(&place.tree, roots, tree, changed, patience).await };
+    let Some(apart) = &place.acls else { return read_raw(&place.tree, client, roots, tree, changed, patience).await };
     let (there, here) = std::mem::take(&mut tree.nodes).into_iter().partition(|(path, _)| is_of_acls(path));
     for (ensemble, nodes, has_acls) in [(apart, there, true), (&place.tree, here, false)] {
         let roots: Vec<&str> = roots.iter().copied().filter(|root| is_of_acls(root) == has_acls).collect();
         let changed = changed.map(|all| all.iter().filter(|path| is_of_acls(path) == has_acls).cloned().collect());
         let mut part = RawTree { nodes };
-        read_raw(ensemble, &roots, &mut part, changed.as_ref(), patience).await?;
+        read_raw(ensemble, client, &roots, &mut part, changed.as_ref(), patience).await?;
         tree.nodes.append(&mut part.nodes);
     }
     match tree.nodes.contains_key(ACLS[0]) {
@@ -156,14 +164,19 @@ async fn read_place(
 /// it is answered: every call has a limit of its own. After one that failed there is another as long as `patience` lasts.
 async fn read_raw(
     ensemble: &Ensemble,
+    client: Client,
     roots: &[&str],
     tree: &mut RawTree,
     changed: Option<&BTreeSet<String>>,
     patience: Duration,
 ) -> Result<(), String> {
     let connect = &zookeeper_connect(&ensemble.connect).map_err(|problem| problem.to_string())?;
-    if ensemble.access.is_secured() {
-        return read_as_the_store_does(ensemble, roots, tree, changed, patience).await;
+    // The second reader's library knows neither TLS nor SASL.
+    if client == Client::Store || ensemble.access.is_secured() {
+        let read = read_as_the_store_does(ensemble, roots, tree, changed, patience).await;
+        if read.is_ok() || ensemble.access.is_secured() {
+            return read;
+        }
     }
     let roots = roots.iter().copied().map(str::to_owned).collect();
     let mut options = ReadOptions { connect: connect.clone(), call_timeout: CALL_TIMEOUT.min(patience), roots };
@@ -182,7 +195,6 @@ async fn read_raw(
     }
 }
 
-/// The other client library knows neither TLS nor SASL. The decoder is another than the store's all the same.
 async fn read_as_the_store_does(
     ensemble: &Ensemble,
     roots: &[&str],
@@ -208,72 +220,6 @@ async fn read_as_the_store_does(
         (path.clone(), RawNode { data, zk_version, czxid, ephemeral_owner })
     }));
     Ok(())
-}
-
-/// A tree that is read whole once, and from then on only where it has changed.
-pub struct FollowedTree {
-    raw: RawTree,
-    summary: verify::TreeSummary,
-    changes: Option<Box<dyn Changes>>,
-}
-
-impl FollowedTree {
-    /// Brings it up to date; `None` reads it for the first time.
-    ///
-    /// # Errors
-    /// Why the last pass failed.
-    pub async fn read(known: Option<FollowedTree>, place: &Place, patience: Duration) -> Result<Self, String> {
-        let (mut tree, changed) = match known {
-            Some(FollowedTree { raw, summary, changes: Some(mut changes) }) => {
-                let changed = changes.take().await;
-                (FollowedTree { raw, summary, changes: Some(changes) }, changed)
-            }
-            _ => {
-                let (raw, summary) = (RawTree::default(), verify::TreeSummary::default());
-                (FollowedTree { raw, summary, changes: None }, None)
-            }
-        };
-        if changed.is_none() {
-            tree.changes = place.sessions(Arc::new(place.tree.clone())).follow().await;
-        }
-        read_place(place, &ROOTS, &mut tree.raw, changed.as_ref(), patience).await?;
-        may_block(|| match &changed {
-            Some(changed) if tree.summary.unreadable.is_empty() => tree.summarize_anew(changed),
-            _ => tree.summary = tree_summary(&summarize(&tree.raw)),
-        });
-        Ok(tree)
-    }
-
-    /// Topics that have not changed say what they said.
-    fn summarize_anew(&mut self, changed: &BTreeSet<String>) {
-        let named = |path: &str, parents: &[&str]| {
-            let below = |parent: &&str| path.strip_prefix(*parent).and_then(|rest| rest.strip_prefix('/'));
-            parents.iter().find_map(below).and_then(|rest| rest.split('/').next()).map(str::to_owned)
-        };
-        let topics: BTreeSet<String> =
-            changed.iter().filter_map(|path| named(path, &[TOPICS, TOPIC_CONFIGS, DELETE_TOPICS])).collect();
-        let is_wanted = |path: &str| named(path, &[TOPICS, TOPIC_CONFIGS]).is_none_or(|name| topics.contains(&name));
-        let part = self.raw.nodes.iter().filter(|(path, _)| is_wanted(path));
-        let part = RawTree { nodes: part.map(|(path, node)| (path.clone(), node.clone())).collect() };
-        let (anew, known) = (tree_summary(&summarize(&part)), std::mem::take(&mut self.summary));
-        self.summary = verify::TreeSummary { topics: known.topics, topic_configs: known.topic_configs, ..anew.clone() };
-        for name in &topics {
-            self.summary.topics.remove(name);
-            self.summary.topic_configs.remove(name);
-        }
-        self.summary.topics.extend(anew.topics);
-        self.summary.topic_configs.extend(anew.topic_configs);
-    }
-
-    /// All that it says.
-    pub fn whole(&self) -> Summary {
-        may_block(|| summarize(&self.raw))
-    }
-
-    /// What it says, as verify compares it.
-    pub fn summary(&self) -> verify::TreeSummary {
-        self.summary.clone()
-    }
 }
 
 /// Whether any server answers as ZooKeeper does: an operator should not wait for a tree that nobody serves. One that speaks TLS alone

@@ -52,7 +52,7 @@ use crate::{metadata_source::observer::records_in, metrics::MigrationView};
 const DESCRIBE_PATIENCE: Duration = Duration::from_secs(2);
 /// How long ZooKeeper may take to let this node in, when that is tried.
 const SESSION_PATIENCE: Duration = Duration::from_secs(10);
-/// How long a take-over may last: a connection, a read of every `state` znode, a multi. Nobody decides meanwhile.
+/// How long a take-over may last: a connection and a multi. Nobody decides meanwhile.
 const TAKE_OVER_PATIENCE: Duration = Duration::from_secs(10);
 /// Most of the log that is looked through for what a former leader may have written: some seconds of a busy cluster.
 const LOG_SINCE_MAX_BYTES: usize = 4 * 1024 * 1024;
@@ -319,7 +319,12 @@ impl FleetPort for Nodes {
             node_api::call::<_, NodeReply>(&self.to_brokers, address, &NodeRequest::Describe, DESCRIBE_PATIENCE);
         described.await.map_err(|error| ClaimError::Unavailable(error.to_string()))?;
         let request = NodeRequest::TakeOver { cluster_id: cluster_id.to_owned(), highest_stamp };
-        match node_api::call(&self.to_brokers, address, &request, TAKE_OVER_PATIENCE).await {
+        let answer = match highest_stamp {
+            Some(_) => node_api::call(&self.to_brokers, address, &request, TAKE_OVER_PATIENCE).await,
+            // The broker reads every `state` znode for it first.
+            None => node_api::call_while_alive(&self.to_brokers, address, &request, TAKE_OVER_PATIENCE).await,
+        };
+        match answer {
             Ok(NodeReply::Done { .. }) => Ok(()),
             Ok(NodeReply::Refused { problems }) => {
                 let reasons = problems.into_iter().flat_map(|problem| problem.places).collect::<Vec<_>>().join("; ");
@@ -336,17 +341,10 @@ struct TreeReader {
     nodes: Arc<Nodes>,
     /// The second reader finds passwords as they stand in the tree.
     encoder: Arc<PasswordEncoder>,
-    followed: Mutex<Option<FollowedTree>>,
+    followed: Mutex<FollowedTree>,
 }
 
 impl TreeReader {
-    /// Reads what has changed since the last time, and looks at the tree.
-    async fn follow<T>(&self, place: &Place, look: fn(&FollowedTree) -> T) -> Result<T, String> {
-        let mut followed = self.followed.lock().await;
-        let tree = FollowedTree::read(followed.take(), place, TREE_PATIENCE).await?;
-        Ok(look(followed.insert(tree)))
-    }
-
     fn decoded(&self, mut summary: TreeSummary) -> TreeSummary {
         let values = summary.broker_configs.values_mut().flat_map(BTreeMap::values_mut);
         for value in values.filter(|value| is_encoded(value)) {
@@ -366,7 +364,7 @@ impl SecondReader for TreeReader {
         brokers: BTreeMap<BrokerId, Option<NodeDescription>>,
         quorum: QuorumFindings,
     ) -> Result<Findings, String> {
-        let summary = self.follow(&self.nodes.place, FollowedTree::whole).await?;
+        let summary = self.followed.lock().await.survey(&self.nodes.place, TREE_PATIENCE).await?;
         let mut findings = tree::findings(&summary, &brokers, Some(quorum));
         let of_brokers = summary.configs.iter().filter(|(entity, _)| entity.starts_with("brokers/"));
         let encoded = of_brokers.flat_map(|(_, config)| config.values()).filter(|value| is_encoded(value));
@@ -379,13 +377,13 @@ impl SecondReader for TreeReader {
     }
 
     async fn followed_summary(&self) -> Result<TreeSummary, String> {
-        Ok(self.decoded(self.follow(self.nodes.agreed_place()?, FollowedTree::summary).await?))
+        Ok(self.decoded(self.followed.lock().await.for_proof(self.nodes.agreed_place()?, TREE_PATIENCE).await?))
     }
 
     fn forget(&self) {
         // One that is being read is forgotten after the next attempt.
         if let Ok(mut followed) = self.followed.try_lock() {
-            *followed = None;
+            *followed = FollowedTree::default();
         }
     }
 }
@@ -488,7 +486,11 @@ impl ControllerNodeApi {
 
 #[cfg(test)]
 mod tests {
-    use kedge_net::connector;
+    use kedge_net::{
+        connector::{self, memory::MemoryNetwork},
+        dispatch::ApiTable,
+        listener::{self, ListenerShared},
+    };
     use kedge_protocol::Uuid;
     use tokio::{net::TcpListener, time::Instant};
 
@@ -516,6 +518,22 @@ mod tests {
         };
         let voters = [voter(3000, 500_000), voter(3001, 499_000), voter(3002, 320_000), voter(3003, -1)];
         assert_eq!(silent(&voters), BTreeSet::from([3002, 3003]));
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_successor_that_has_to_read_every_state_is_waited_for() {
+        let (network, mut table) = (MemoryNetwork::new(|| Duration::from_millis(1)), ApiTable::new());
+        node_api::serve(&mut table, async |_, request: NodeRequest| {
+            if matches!(request, NodeRequest::TakeOver { .. }) {
+                tokio::time::sleep(TAKE_OVER_PATIENCE * 10).await;
+            }
+            NodeReply::Done { text: String::new() }
+        });
+        let incoming = network.listen(([10, 0, 0, 2], 9092).into()).expect("free");
+        let _broker = listener::start(incoming, ListenerShared::for_test("L", table)).expect("it serves");
+        let nodes = Nodes { to_brokers: network.connector([10, 0, 0, 1].into()), ..nodes() };
+        nodes.hand_over("10.0.0.2:9092", "cluster", None).await.expect("it is alive");
+        nodes.hand_over("10.0.0.2:9092", "cluster", Some(1)).await.expect_err("it has next to nothing to do");
     }
 
     /// A successor that was killed and is just starting kept the cluster without a controller for half a minute.

@@ -21,13 +21,18 @@ impl Actor {
     pub(super) async fn read_ahead(&mut self, ensemble: &dyn Follow) {
         let Some(zk) = self.impatient_zk.clone() else { return };
         let mut tree = self.ahead.take().map_or_else(Followed::default, |(_, tree)| tree);
-        match tree.refresh(&zk, ensemble).await {
-            Ok(_) if tree.changes.is_some() => {
-                tree.decode();
-                self.ahead = Some((Instant::now() + KEPT, tree));
+        let read = async {
+            if tree.read_changes(&zk, |_| true).await?.is_none() {
+                // Where nobody tells of changes the load has to read everything anyway.
+                let Some(changes) = ensemble.follow().await else { return Ok(()) };
+                tree.read_all(&zk, Some(changes)).await?;
             }
-            Ok(_) => {}
-            Err(error) => tracing::warn!(%error, "the ZooKeeper tree could not be read ahead"),
+            tree.decode();
+            self.ahead = Some((Instant::now() + KEPT, tree));
+            Ok::<_, ZkError>(())
+        };
+        if let Err(error) = read.await {
+            tracing::warn!(%error, "the ZooKeeper tree could not be read ahead");
         }
     }
 
@@ -36,15 +41,9 @@ impl Actor {
         let Some((_, mut tree)) = self.ahead.take() else { return Ok(None) };
         // Watches first: what they do not tell of is among the changes.
         Reader { zk, armed: Some(&mut self.armed) }.read_watched(&mut tree.shadow).await?;
-        let watched = tree.shadow.clone();
-        let Some(changed) = tree.read_changes(zk).await? else { return Ok(None) };
         // A broker or a request that has come since would be known, and never be watched or told of.
-        for path in changed.iter().filter(|path| Reader::is_read_with_watches(path)) {
-            match watched.get(path) {
-                Some(node) => tree.shadow.insert(path, node.data.clone(), node.stat),
-                None => tree.shadow.remove(path),
-            }
-        }
+        let unwatched = |path: &str| !Reader::is_read_with_watches(path);
+        let Some(changed) = tree.read_changes(zk, unwatched).await? else { return Ok(None) };
         let read = tree.decode();
         // A `state` that is missing needs a watch of its own.
         let mut partitions = read.image.topics.by_id.values().flat_map(|topic| topic.partitions.values());

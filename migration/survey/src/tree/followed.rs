@@ -1,0 +1,141 @@
+//! A tree that is read whole once, and from then on only where it has changed.
+
+use std::{collections::BTreeSet, sync::Arc, time::Duration};
+
+use kedge_migration::verify::TreeSummary;
+use kedge_net::blocking::may_block;
+use kedge_tree_reader::{RawTree, Summary, summarize};
+use kedge_zookeeper::follow::{Changes, Follow as _};
+
+use super::{Client, Place, ROOTS, read_place, tree_summary};
+
+/// Parents of what belongs to one topic.
+const TOPICS: &str = "/brokers/topics";
+const TOPIC_CONFIGS: &str = "/config/topics";
+const DELETE_TOPICS: &str = "/admin/delete_topics";
+
+/// See the module.
+#[derive(Default)]
+pub struct FollowedTree {
+    raw: RawTree,
+    changes: Option<Box<dyn Changes>>,
+    /// None unless all was read for a proof.
+    proved: Option<TreeSummary>,
+}
+
+impl FollowedTree {
+    /// All that the tree says now, for the findings before a start.
+    ///
+    /// # Errors
+    /// Why the last pass failed.
+    pub async fn survey(&mut self, place: &Place, patience: Duration) -> Result<Summary, String> {
+        self.proved = None;
+        self.read(place, Client::Store, patience).await?;
+        Ok(may_block(|| summarize(&self.raw)))
+    }
+
+    /// What it says now, as verify compares it. Nothing of it comes from a survey.
+    ///
+    /// # Errors
+    /// Why the last pass failed.
+    pub async fn for_proof(&mut self, place: &Place, patience: Duration) -> Result<TreeSummary, String> {
+        let known = self.proved.take();
+        if known.is_none() {
+            self.changes = None;
+        }
+        let changed = self.read(place, Client::Own, patience).await?;
+        Ok(may_block(|| {
+            let summary = match (known, changed) {
+                (Some(known), Some(changed)) if known.unreadable.is_empty() => {
+                    summarize_anew(&self.raw, known, &changed)
+                }
+                _ => tree_summary(&summarize(&self.raw)),
+            };
+            self.proved.insert(summary).clone()
+        }))
+    }
+
+    /// Answers with the paths that it read, or none if that was everything.
+    async fn read(
+        &mut self,
+        place: &Place,
+        client: Client,
+        patience: Duration,
+    ) -> Result<Option<BTreeSet<String>>, String> {
+        // After a read that failed, or was given up, nothing is known of what it was to read.
+        let mut changes = self.changes.take();
+        let changed = match &mut changes {
+            Some(changes) => changes.take().await,
+            None => None,
+        };
+        if changed.is_none() {
+            changes = place.sessions(Arc::new(place.tree.clone())).follow().await;
+        }
+        // Servers that tell of no changes are down, or too old to take many reads in a request.
+        let client = if changes.is_some() { client } else { Client::Own };
+        read_place(place, client, &ROOTS, &mut self.raw, changed.as_ref(), patience).await?;
+        self.changes = changes;
+        Ok(changed)
+    }
+}
+
+/// Topics that have not changed say what they said.
+fn summarize_anew(raw: &RawTree, known: TreeSummary, changed: &BTreeSet<String>) -> TreeSummary {
+    let topics: BTreeSet<&str> = changed.iter().filter_map(|path| topic_of(path)).collect();
+    // '0' follows '/': from `path/` to `path0` is all that lies below `path`.
+    let below = |path: &str| format!("{path}/")..format!("{path}0");
+    let [of_topics, of_configs] = [TOPICS, TOPIC_CONFIGS].map(below);
+    let others = raw.nodes.range(..of_topics.start).chain(raw.nodes.range(of_topics.end..of_configs.start));
+    let paths = topics.iter().flat_map(|name| [TOPICS, TOPIC_CONFIGS].map(|parent| format!("{parent}/{name}")));
+    let of_changed =
+        paths.flat_map(|path| raw.nodes.get_key_value(&path).into_iter().chain(raw.nodes.range(below(&path))));
+    let part = others.chain(raw.nodes.range(of_configs.end..)).chain(of_changed);
+    let part = RawTree { nodes: part.map(|(path, node)| (path.clone(), node.clone())).collect() };
+    let anew = tree_summary(&summarize(&part));
+    let mut summary = TreeSummary { topics: known.topics, topic_configs: known.topic_configs, ..anew.clone() };
+    for name in topics {
+        summary.topics.remove(name);
+        summary.topic_configs.remove(name);
+    }
+    summary.topics.extend(anew.topics);
+    summary.topic_configs.extend(anew.topic_configs);
+    summary
+}
+
+fn topic_of(path: &str) -> Option<&str> {
+    let below = |parent: &&str| path.strip_prefix(*parent)?.strip_prefix('/');
+    [TOPICS, TOPIC_CONFIGS, DELETE_TOPICS].iter().find_map(below)?.split('/').next()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::sample::raw;
+
+    #[test]
+    fn what_is_summarized_anew_says_what_the_whole_tree_does() {
+        let tree = |version: i32, names: &[&str]| {
+            let config = format!(r#"{{"config":{{"retention.ms":"{version}"}}}}"#);
+            let state = format!(r#"{{"controller_epoch":1,"leader":1,"leader_epoch":{version},"isr":[1]}}"#);
+            let mut znodes = vec![
+                ("/config/brokers/1".to_owned(), config.clone()),
+                ("/latest_producer_id_block".to_owned(), format!(r#"{{"block_end":"{version}"}}"#)),
+            ];
+            for name in names {
+                znodes.extend([
+                    (format!("{TOPICS}/{name}"), format!(r#"{{"partitions":{{"0":[1]}},"topic_id":"{name}"}}"#)),
+                    (format!("{TOPICS}/{name}/partitions/0/state"), state.clone()),
+                    (format!("{TOPIC_CONFIGS}/{name}"), config.clone()),
+                ]);
+            }
+            raw(&znodes.iter().map(|(path, data)| (path.as_str(), data.as_str())).collect::<Vec<_>>())
+        };
+        // `t.x` sorts between `t` and its partitions, `t0` right behind them.
+        let (before, mut after) = (tree(1, &["gone", "t", "t.x", "t0"]), tree(1, &["t.x", "t0"]));
+        after.nodes.append(&mut tree(2, &["new", "t"]).nodes);
+        let paths = before.nodes.keys().chain(after.nodes.keys());
+        let changed = paths.filter(|path| before.nodes.get(*path) != after.nodes.get(*path)).cloned().collect();
+        let whole = |raw| tree_summary(&summarize(raw));
+        assert_eq!(summarize_anew(&after, whole(&before), &changed), whole(&after));
+    }
+}

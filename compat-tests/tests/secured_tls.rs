@@ -22,6 +22,7 @@ fn clients_and_nodes_are_known_by_their_certificates() {
     let provided = |config: KafkaConfig| {
         with_all(config, &credentials.stores_of("node"))
             .with("listener.security.protocol.map", "CONTROLLER:SSL,SSL:SSL")
+            .with("inter.broker.listener.name", "SSL")
             .with("ssl.client.auth", "required")
             .with("authorizer.class.name", STANDARD_AUTHORIZER)
             .with("super.users", "User:CN=node,O=Acme")
@@ -35,9 +36,9 @@ fn clients_and_nodes_are_known_by_their_certificates() {
     for node_id in [1, 2] {
         let config = provided(KafkaConfig::kraft_broker(&site, node_id, &voters).unwrap());
         let listener = format!("SSL://127.0.0.1:{}", site.next_port());
-        all.push(Kedge::spawn(&site, config.with("listeners", listener).with("inter.broker.listener.name", "SSL")));
+        all.push(Kedge::spawn(&site, config.with("listeners", listener)));
     }
-    let nodes = started(all);
+    let mut nodes = started(all);
     let bootstrap = nodes[1].config.bootstrap();
 
     let tool = |line: &str| credentials.tool(&bootstrap, Login::Certificate("node"), line);
@@ -70,6 +71,9 @@ fn clients_and_nodes_are_known_by_their_certificates() {
     tool(&format!("configs --alter --broker 1 --add-config {key}.location={store},{key}.password={STORE_PASSWORD}-2"));
     eventually(SOON, "the next certificate", || (days() > 27.0).then_some(())).unwrap();
     tool("topics --list");
+    // The controller has kept a connection to each broker, and need not wait for the end of a session.
+    nodes[2].kill();
+    nodes[0].process.wait_for_log_line(&["a broker refuses connections", "broker_id=2"], SOON).unwrap();
     for node in &nodes {
         assert!(!std::fs::read_to_string(node.process.log()).unwrap().contains(STORE_PASSWORD));
     }

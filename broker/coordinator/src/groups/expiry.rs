@@ -59,7 +59,7 @@ impl Group {
         }
     }
 
-    /// Just loaded: members are given a session to show up in, and a group that is too large now joins again.
+    /// Just loaded: members are given a session to show up in, and a group that is too large now, or has no leader, joins again.
     pub(super) fn loaded(&mut self, turn: &mut Turn<'_>) {
         if let Some(group) = &mut self.consumer {
             self.state = group.state();
@@ -71,6 +71,8 @@ impl Group {
         self.subscribed_topics = self.compute_subscribed_topics();
         if self.members.len() > turn.settings.max_size {
             self.rebalance(&format!("Freshly-loaded group {} is over capacity", self.group_id), turn);
+        } else if self.leader.is_none() && !self.members.is_empty() {
+            self.rebalance(&format!("Freshly-loaded group {} has no leader", self.group_id), turn);
         }
     }
 

@@ -122,6 +122,8 @@ impl Group {
     }
 
     /// The group is classic again, with its members in the epoch of their targets. Returns the records that say so.
+    ///
+    /// They name no leader. By that a coordinator that loads them knows that nobody has shared out what a leaver held.
     pub(in super::super) fn downgrade(&mut self, turn: &mut Turn<'_>) -> Vec<KeyedRecord> {
         let group = self.consumer.take().expect("the caller has looked");
         let mut records = group.tombstones();
@@ -147,7 +149,7 @@ impl Group {
             self.members.insert(member_id.clone(), Member { assignment, joined_at, ..Member::new(member_id, request) });
         }
         self.protocol_name = self.elect_protocol();
-        (self.generation_id, self.leader) = (group.assignment_epoch.max(1), self.members.keys().next().cloned());
+        self.generation_id = group.assignment_epoch.max(1);
         self.transition(GroupState::Stable, turn.wall_ms);
         self.members.values_mut().for_each(|member| member.renew_session(turn.now_ms));
         self.subscribed_topics = self.compute_subscribed_topics();

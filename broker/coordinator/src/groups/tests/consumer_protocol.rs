@@ -223,6 +223,15 @@ impl World {
         Core::with_groups(settings(), loader.finish(), self.now_ms)
     }
 
+    fn change_coordinator(&mut self, is_compacted: bool) {
+        (self.core, self.writes) = (self.loaded(is_compacted), VecDeque::new());
+        for index in 0..CLIENTS {
+            if self.clients[index].is_waiting {
+                self.hear(index, None);
+            }
+        }
+    }
+
     /// Starts a client, or stops it: in order, or by a crash.
     fn toggle(&mut self, index: usize, choice: bool) {
         let (name, client) = (self.name(), &mut self.clients[index]);
@@ -272,14 +281,7 @@ fn no_partition_is_read_by_two_and_each_finds_its_reader() {
             world.loses_answers = random().is_multiple_of(20);
             match random() % 200 {
                 0..=3 => world.toggle(if seed % 2 == 0 { index } else { 2 + index % 3 }, choice),
-                4 => {
-                    (world.core, world.writes) = (world.loaded(choice), VecDeque::new());
-                    (0..CLIENTS)
-                        .filter(|index| world.clients[*index].is_waiting)
-                        .collect::<Vec<_>>()
-                        .into_iter()
-                        .for_each(|index| world.hear(index, None));
-                }
+                4 => world.change_coordinator(choice),
                 // Only the coordinator's assignors look at the topic again by themselves.
                 5 if was_consumer => (world.count, world.topics) = (world.count + 1, topics(world.count + 1)),
                 6..=8 => world.end_writes(Err(if choice {
@@ -292,7 +294,14 @@ fn no_partition_is_read_by_two_and_each_finds_its_reader() {
                 _ => world.step(index),
             }
             world.settle();
-            changes_count += usize::from(was_consumer && !world.is_consumer());
+            let is_downgraded = was_consumer && !world.is_consumer();
+            changes_count += usize::from(is_downgraded);
+            // Nobody has heard of it yet, and nothing else will make the group join again.
+            if is_downgraded && seed % 3 == 0 {
+                world.end_writes(Ok(0));
+                world.change_coordinator(choice);
+                break;
+            }
         }
         world.loses_answers = false;
         for round in 0..150 * CLIENTS {

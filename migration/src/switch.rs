@@ -144,7 +144,7 @@ pub fn problems(broker_id: BrokerId, before: &Image, after: &Image) -> Vec<Probl
             }
             ConfigResourceType::ClientMetrics | ConfigResourceType::Group => false,
         };
-        applies && !after.configs.by_resource.contains_key(resource)
+        applies && !after.configs.by_resource.contains_key(*resource)
     });
     let configs = configs.map(|(resource, _)| format!("{:?} {:?}", resource.resource_type, resource.resource_name));
     let mut problems = vec![

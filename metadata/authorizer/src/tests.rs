@@ -5,6 +5,7 @@ use kedge_metadata_state::{
     Uuid,
     acl::{Operation, PatternType, Permission, ResourceType},
     records::AccessControlEntryRecord,
+    split_mix,
 };
 use proptest::prelude::*;
 
@@ -110,6 +111,36 @@ fn decide_for_any_slowly(
         && (allowed.contains(&"*")
             || allowed.iter().any(|name| !denied.contains(name) && is_free(name))
             || allowed_prefixes.iter().any(|name| is_free(name)))
+}
+
+#[test]
+fn among_thousands_no_acl_that_comes_or_goes_is_missed() {
+    let (policy, mut random) = (Policy::new("", false).unwrap(), 1);
+    let asker = Asker { principal_type: "User", name: "a", address: "::1".parse().unwrap() };
+    let (mut by_id, mut index) = (ById::new(), Acls::default());
+    for _ in 0..2_000 {
+        let numbers: Vec<u64> = (0..20).map(|_| split_mix::next(&mut random) % 5_000).collect();
+        for number in &numbers {
+            let acl = AccessControlEntryRecord {
+                id: Uuid::from_u128((*number).into()),
+                resource_type: ResourceType::Topic.code(),
+                resource_name: number.to_string(),
+                pattern_type: PatternType::Literal.code(),
+                principal: "User:a".to_owned(),
+                host: "*".to_owned(),
+                operation: Operation::Read.code(),
+                permission_type: Permission::Allow.code(),
+            };
+            if by_id.remove(&acl.id).is_none() {
+                by_id.insert(acl.id, acl);
+            }
+        }
+        index.update(&by_id);
+        for number in numbers {
+            let decision = index.decide(&policy, asker, Operation::Read, ResourceType::Topic, &number.to_string());
+            assert_eq!(decision.is_allowed, by_id.contains_key(&Uuid::from_u128(number.into())), "{number}");
+        }
+    }
 }
 
 proptest! {

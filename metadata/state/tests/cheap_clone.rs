@@ -4,7 +4,10 @@ mod common;
 
 use std::sync::Arc;
 
-use kedge_metadata_state::{Delta, Dialect, Image, MetadataVersion};
+use kedge_metadata_state::{
+    Delta, Dialect, Image, MetadataVersion,
+    diff::{DiffScope, diff},
+};
 use kedge_protocol::metadata_records::{MetadataRecord, PartitionChangeRecord, PartitionRecord, TopicRecord};
 
 #[test]
@@ -39,6 +42,18 @@ fn a_change_copies_the_topic_it_is_in_and_shares_the_rest() {
         }
     }
     assert!(next.topics.by_name.ptr_eq(&image.topics.by_name));
+}
+
+/// The mirror writes what this finds, and nothing else until its next look at the whole tree.
+#[test]
+fn a_difference_is_found_wherever_it_lies_between_shared_parts() {
+    let image = image_of(1_000, 1);
+    for topic_id in image.topics.by_id.keys().copied() {
+        let change = PartitionChangeRecord { topic_id, partition_id: 0, leader: 2, ..Default::default() };
+        let mut delta = Delta::new(&image);
+        delta.replay(&MetadataRecord::PartitionChange(change).into()).expect("the partition exists");
+        assert_eq!(diff(&image, delta.image(), DiffScope::Shared).len(), 1, "{topic_id}");
+    }
 }
 
 fn image_of(topics: u128, partitions: i32) -> Image {

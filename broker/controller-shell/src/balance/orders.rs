@@ -102,7 +102,7 @@ pub(super) async fn start(controller: &ControllerHandle, image: &Image, drain: V
         return alter(controller, vec![on], "spreading is on: kedge balance status shows what it does".to_owned())
             .await;
     }
-    if let Some(unknown) = drain.iter().find(|id| !image.cluster.brokers.contains_key(id)) {
+    if let Some(unknown) = drain.iter().find(|id| !image.cluster.brokers.contains_key(*id)) {
         return Told::Refused(format!("broker {unknown} is not registered"));
     }
     let mut changes: Vec<_> = drain.iter().map(|id| change(id, CORDONED_LOG_DIRS, Some("*"))).collect();

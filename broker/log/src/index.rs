@@ -95,11 +95,14 @@ struct Inner<E> {
     last: Option<E>,
     block: Option<(u32, Vec<E>)>,
     dirty: bool,
+    /// The file may go on behind its entries.
+    has_tail: bool,
 }
 
 impl<E: IndexEntry> Index<E> {
     pub(crate) fn new(file: LogFile) -> Index<E> {
-        let inner = Inner { written: None, pending: Vec::new(), last: None, block: None, dirty: false };
+        let inner =
+            Inner { written: None, pending: Vec::new(), last: None, block: None, dirty: false, has_tail: false };
         Index { file, inner: Mutex::new(inner) }
     }
 
@@ -130,6 +133,7 @@ impl<E: IndexEntry> Index<E> {
         }
         inner.last = if count == 0 { None } else { self.read_block(count - 1, 1)?.first().copied() };
         inner.written = Some(count);
+        inner.has_tail = size_bytes != u64::from(count) * E::SIZE_BYTES as u64;
         Ok(())
     }
 
@@ -191,10 +195,11 @@ impl<E: IndexEntry> Index<E> {
         let mut inner = self.lock()?;
         self.write_pending(&mut inner)?;
         let size_bytes = u64::from(inner.count()) * E::SIZE_BYTES as u64;
-        if self.file.size_on_disk()? != size_bytes {
+        if inner.has_tail && self.file.size_on_disk()? != size_bytes {
             self.file.set_len(size_bytes)?;
             inner.dirty = true;
         }
+        inner.has_tail = false;
         if sync && inner.dirty {
             self.file.sync()?;
             inner.dirty = false;
@@ -294,7 +299,7 @@ impl<E: IndexEntry> Index<E> {
 
     fn forget(&self, dirty: bool) {
         let mut inner = self.inner.lock().unwrap_or_else(PoisonError::into_inner);
-        *inner = Inner { written: Some(0), pending: Vec::new(), last: None, block: None, dirty };
+        *inner = Inner { written: Some(0), pending: Vec::new(), last: None, block: None, dirty, has_tail: dirty };
     }
 
     /// Frees the cached block; called when the segment has not been used for a while.

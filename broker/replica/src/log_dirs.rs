@@ -120,11 +120,12 @@ impl ReplicaManager {
 
     /// A partition that is on its way and can be copied; the one that `failed` comes last.
     fn next_move(&self, failed: Option<TopicIdPartition>) -> Option<(Arc<Partition>, Arc<PartitionLog>)> {
-        let found = self.logs.future_logs().into_iter().filter_map(|(topic_partition, future)| {
+        let found = self.logs.future_logs().filter_map(|(topic_partition, future)| {
             let id = TopicIdPartition { topic_id: future.topic_id()?, partition_id: topic_partition.partition };
             Some((self.find(id).ok()?, future))
         });
-        found.min_by_key(|(partition, _)| failed == Some(partition.id()))
+        // One of the first two has not.
+        found.take(2).min_by_key(|(partition, _)| failed == Some(partition.id()))
     }
 
     /// Tells the controller where a replica is about to be. An error is one to wait for.

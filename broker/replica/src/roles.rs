@@ -117,7 +117,7 @@ impl ReplicaManager {
         if !self.hosted.read().unwrap_or_else(PoisonError::into_inner).is_empty() {
             self.has_hosted.store(true, Ordering::Release);
         }
-        if !self.logs.future_logs().is_empty() {
+        if self.logs.future_logs().next().is_some() {
             self.directory_moves.look_again();
         }
         if is_switch || !touched.brokers.is_empty() {
@@ -135,11 +135,14 @@ impl ReplicaManager {
     /// Those that this broker has, or is to have: few of a large cluster's.
     fn own_among(&self, image: &Image, ids: impl Iterator<Item = TopicIdPartition>) -> BTreeSet<TopicIdPartition> {
         let hosted = self.hosted.read().unwrap_or_else(PoisonError::into_inner);
-        let is_given = |id: &TopicIdPartition| {
-            let state = image.topics.partition(&id.topic_id, id.partition_id);
-            state.is_some_and(|state| state.replicas.contains(&self.config.broker_id))
-        };
-        ids.filter(|id| hosted.contains_key(id) || is_given(id)).collect()
+        ids.filter(|id| hosted.contains_key(id) || self.given(image, *id).is_some()).collect()
+    }
+
+    /// A partition with its topic, if this broker is to have a replica of it.
+    fn given<'a>(&self, image: &'a Image, id: TopicIdPartition) -> Option<(&'a TopicImage, &'a PartitionImage)> {
+        let topic = image.topics.by_id.get(&id.topic_id)?;
+        let state = topic.partitions.get(&id.partition_id)?;
+        state.replicas.contains(&self.config.broker_id).then_some((topic, state))
     }
 
     /// Lets the logs that [`Self::host`] is about to make, and those that lack their topic's id, wait for the disk together.
@@ -149,10 +152,9 @@ impl ReplicaManager {
         }
         let online = self.logs.online_directories();
         let wanted = |id: &TopicIdPartition| {
-            let topic = image.topics.by_id.get(&id.topic_id)?;
-            let state = topic.partitions.get(&id.partition_id)?;
-            let has_id = || self.find(*id).is_ok_and(|partition| partition.log().topic_id().is_some());
-            if !state.replicas.contains(&self.config.broker_id) || has_id() || self.directory_moves.is_wanted(*id) {
+            let (topic, state) = self.given(image, *id)?;
+            let has_id = self.find(*id).is_ok_and(|partition| partition.log().topic_id().is_some());
+            if has_id || self.directory_moves.is_wanted(*id) {
                 return None;
             }
             let topic_partition = TopicPartition::new(topic.name.as_str(), id.partition_id);
@@ -164,15 +166,9 @@ impl ReplicaManager {
     }
 
     fn apply_partition(&self, image: &Image, id: TopicIdPartition, order: EpochOrder) {
-        let topic = image.topics.by_id.get(&id.topic_id);
-        let partition = topic.and_then(|topic| Some((topic, topic.partitions.get(&id.partition_id)?)));
-        match partition {
-            Some((topic, state)) if state.replicas.contains(&self.config.broker_id) => {
-                if let Some(partition) = self.host(image, topic, id, state) {
-                    partition.apply(state, order, &*self.fetchers);
-                }
-            }
-            _ => self.remove(id),
+        let Some((topic, state)) = self.given(image, id) else { return self.remove(id) };
+        if let Some(partition) = self.host(image, topic, id, state) {
+            partition.apply(state, order, &*self.fetchers);
         }
     }
 

@@ -10,6 +10,9 @@ use crate::cleaner::{CleanableRange, Cleaned, CleanerMemory};
 use crate::error::{LogError, Result};
 use crate::names::TopicPartition;
 
+/// A look at all logs lines up another one for every so many that there are: what a cleaning costs does not grow with their number.
+const LOOKS_PER_CLEANING: usize = 100;
+
 /// What `/metrics` shows of the cleaner.
 #[derive(Debug, Clone, Default, PartialEq)]
 pub struct CleanerGauges {
@@ -32,6 +35,8 @@ pub(super) struct Cleaning {
 struct State {
     in_progress: BTreeSet<TopicPartition>,
     uncleanable: BTreeSet<TopicPartition>,
+    /// Those that were due at the last look, each with its directory; the next one last.
+    lined_up: Vec<(TopicPartition, usize)>,
     is_stopped: bool,
     max_dirty_ratio: f64,
     last_run_ms: Option<i64>,
@@ -89,6 +94,12 @@ struct Candidate {
     range: CleanableRange,
 }
 
+impl Candidate {
+    fn is_due(&self) -> bool {
+        self.range.is_due(self.placed.log.config().min_cleanable_dirty_ratio)
+    }
+}
+
 impl LogManager {
     /// Cleans the compacted log with the largest share of dirty bytes that is due; several threads may call it at once. None if no log
     /// is due. Otherwise the partition, and what [`crate::PartitionLog::clean`] says.
@@ -116,7 +127,15 @@ impl LogManager {
                 let is_current = || log.disruptions() == disruptions;
                 let is_hosted = |partition: &TopicPartition| self.get(partition).is_some();
                 let cleaned_to = cleaned.cleaned_to;
-                dir.set_cleaned_offset(self.file_system(), &topic_partition, cleaned_to, is_current, is_hosted)?;
+                let may_wait = self.cleaning.state().lined_up.iter().any(|(_, dir)| *dir == placed.dir);
+                dir.set_cleaned_offset(
+                    self.file_system(),
+                    &topic_partition,
+                    cleaned_to,
+                    may_wait,
+                    is_current,
+                    is_hosted,
+                )?;
             }
             Ok(cleaned)
         });
@@ -135,43 +154,58 @@ impl LogManager {
     }
 
     fn claim_filthiest(&self) -> std::result::Result<Option<(Claim<'_>, Candidate)>, FailedLog> {
-        let compacted: Vec<(TopicPartition, Placed)> = {
-            let logs = self.logs.read().unwrap_or_else(PoisonError::into_inner);
-            // What moves to another log directory waits: a copy that missed a tombstone would keep what it deleted.
-            let futures = self.futures();
-            let may_be_cleaned = |(topic_partition, placed): &(&TopicPartition, &Placed)| {
-                placed.log.config().cleanup_compact && !futures.contains_key(topic_partition)
-            };
-            let compacted = logs.iter().filter(may_be_cleaned);
-            compacted.map(|(topic_partition, placed)| (topic_partition.clone(), placed.clone())).collect()
-        };
-        let mut candidates = Vec::new();
-        for (topic_partition, placed) in compacted {
-            if self.cleaning.state().uncleanable.contains(&topic_partition) {
-                continue;
-            }
-            let cleaned_to = self.dirs[placed.dir].cleaned_offset(&topic_partition);
-            match placed.log.cleanable_range(cleaned_to) {
-                Ok(range) => candidates.push(Candidate { topic_partition, placed, cleaned_to, range }),
-                Err(error) => {
-                    self.leave_alone(&topic_partition, &error);
-                    return Err((topic_partition, error));
+        let mut has_looked = false;
+        loop {
+            let Some((topic_partition, _)) = self.cleaning.state().lined_up.pop() else {
+                if std::mem::replace(&mut has_looked, true) {
+                    return Ok(None);
                 }
+                self.line_up()?;
+                continue;
+            };
+            let Some(candidate) = self.candidate(&topic_partition)?.filter(Candidate::is_due) else { continue };
+            let mut state = self.cleaning.state();
+            if !state.is_stopped && state.in_progress.insert(topic_partition.clone()) {
+                return Ok(Some((Claim { cleaning: &self.cleaning, topic_partition }, candidate)));
             }
         }
+    }
+
+    fn line_up(&self) -> std::result::Result<(), FailedLog> {
+        let mut candidates = Vec::new();
+        for placed in self.logs_where(|log| log.config().cleanup_compact) {
+            candidates.extend(self.candidate(placed.log.topic_partition())?);
+        }
         candidates.sort_by(|one, other| other.range.dirty_ratio().total_cmp(&one.range.dirty_ratio()));
+        let most = 1 + self.counts().iter().sum::<usize>() / LOOKS_PER_CLEANING;
 
         let mut state = self.cleaning.state();
         state.last_run_ms = Some(self.clock.now_ms());
         candidates.retain(|candidate| !state.in_progress.contains(&candidate.topic_partition));
         state.max_dirty_ratio = candidates.first().map_or(0.0, |candidate| candidate.range.dirty_ratio());
-        let is_due = |candidate: &Candidate| {
-            candidate.range.is_due(candidate.placed.log.config().min_cleanable_dirty_ratio) && !state.is_stopped
+        let due = candidates.into_iter().filter(Candidate::is_due).take(most);
+        state.lined_up = due.map(|candidate| (candidate.topic_partition, candidate.placed.dir)).collect();
+        state.lined_up.reverse();
+        Ok(())
+    }
+
+    fn candidate(&self, topic_partition: &TopicPartition) -> std::result::Result<Option<Candidate>, FailedLog> {
+        // What moves to another log directory waits: a copy that missed a tombstone would keep what it deleted.
+        let may_be_cleaned = |placed: &Placed| {
+            placed.log.config().cleanup_compact
+                && self.future_log(topic_partition).is_none()
+                && !self.cleaning.state().uncleanable.contains(topic_partition)
         };
-        let Some(filthiest) = candidates.into_iter().find(is_due) else { return Ok(None) };
-        state.in_progress.insert(filthiest.topic_partition.clone());
-        let claim = Claim { cleaning: &self.cleaning, topic_partition: filthiest.topic_partition.clone() };
-        Ok(Some((claim, filthiest)))
+        let Some(placed) = self.placed(topic_partition).filter(may_be_cleaned) else { return Ok(None) };
+        let (cleaned_to, topic_partition) =
+            (self.dirs[placed.dir].cleaned_offset(topic_partition), topic_partition.clone());
+        match placed.log.cleanable_range(cleaned_to) {
+            Ok(range) => Ok(Some(Candidate { topic_partition, placed, cleaned_to, range })),
+            Err(error) => {
+                self.leave_alone(&topic_partition, &error);
+                Err((topic_partition, error))
+            }
+        }
     }
 
     /// What the cleaner was like when it last looked for a log.

@@ -4,6 +4,7 @@
 //! next start finds out which has more ([`super::rivals`]), where Apache Kafka asks the operator.
 
 use std::collections::BTreeMap;
+use std::ops::Bound;
 use std::path::Path;
 use std::sync::{Arc, PoisonError};
 
@@ -19,15 +20,22 @@ impl LogManager {
         self.futures.read().unwrap_or_else(PoisonError::into_inner).clone()
     }
 
-    /// The partitions that are on their way, with their future logs.
-    pub fn future_logs(&self) -> Vec<(TopicPartition, Arc<PartitionLog>)> {
-        self.futures().into_iter().map(|(topic_partition, placed)| (topic_partition, placed.log)).collect()
+    /// The partitions that are on their way, with their future logs, each found when it is asked for.
+    pub fn future_logs(&self) -> impl Iterator<Item = (TopicPartition, Arc<PartitionLog>)> {
+        let first_from = |bound: Bound<&TopicPartition>| {
+            let futures = self.futures.read().unwrap_or_else(PoisonError::into_inner);
+            futures.range((bound, Bound::Unbounded)).next().map(|(name, placed)| (name.clone(), placed.log.clone()))
+        };
+        std::iter::successors(first_from(Bound::Unbounded), move |(name, _)| first_from(Bound::Excluded(name)))
+    }
+
+    fn future(&self, topic_partition: &TopicPartition) -> Option<Placed> {
+        self.futures.read().unwrap_or_else(PoisonError::into_inner).get(topic_partition).cloned()
     }
 
     /// The future log of a partition that is on its way.
     pub fn future_log(&self, topic_partition: &TopicPartition) -> Option<Arc<PartitionLog>> {
-        let futures = self.futures.read().unwrap_or_else(PoisonError::into_inner);
-        futures.get(topic_partition).map(|placed| placed.log.clone())
+        self.future(topic_partition).map(|placed| placed.log)
     }
 
     /// The id of the log directory at an absolute path, and whether it can be used.
@@ -39,8 +47,7 @@ impl LogManager {
 
     /// The log directory that a partition is on its way to.
     pub fn future_directory_id_of(&self, topic_partition: &TopicPartition) -> Option<Uuid> {
-        let futures = self.futures.read().unwrap_or_else(PoisonError::into_inner);
-        futures.get(topic_partition).map(|placed| self.dirs[placed.dir].directory_id)
+        self.future(topic_partition).map(|placed| self.dirs[placed.dir].directory_id)
     }
 
     /// One that was found at the start. Of two, one will do: both are copies.
@@ -57,7 +64,7 @@ impl LogManager {
         topic_id: Uuid,
         directory_id: Option<Uuid>,
     ) -> Result<()> {
-        let Some(future) = self.futures().remove(topic_partition) else { return Ok(()) };
+        let Some(future) = self.future(topic_partition) else { return Ok(()) };
         if future.log.topic_id().is_some_and(|found| found != topic_id) {
             return self.delete_future(topic_partition);
         }
@@ -108,8 +115,7 @@ impl LogManager {
     /// either.
     pub fn promote_future(&self, topic_partition: &TopicPartition) -> Result<Option<Arc<PartitionLog>>> {
         let _changes = self.lock_changes();
-        let (Some(present), Some(future)) = (self.placed(topic_partition), self.futures().remove(topic_partition))
-        else {
+        let (Some(present), Some(future)) = (self.placed(topic_partition), self.future(topic_partition)) else {
             return Ok(None);
         };
         if !future.log.replaces(&present.log)? {
@@ -119,7 +125,7 @@ impl LogManager {
         if let Some(cleaned_to) = self.dirs[present.dir].cleaned_offset(topic_partition) {
             let dir = &self.dirs[future.dir];
             let is_hosted = |partition: &TopicPartition| self.get(partition).is_some();
-            dir.set_cleaned_offset(self.file_system(), topic_partition, cleaned_to, || true, is_hosted)?;
+            dir.set_cleaned_offset(self.file_system(), topic_partition, cleaned_to, false, || true, is_hosted)?;
         }
         if let Err(problem) = self.discard(&present) {
             tracing::error!("{topic_partition} has moved, but what it left stays until the next start: {problem}");

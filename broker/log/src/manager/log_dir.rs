@@ -113,11 +113,14 @@ impl LogDir {
 
     /// Notes in `cleaner-offset-checkpoint` how far a partition was cleaned, if that `is_current`: a truncation either is seen there or
     /// lowers what is written here. Entries of partitions that are not hosted any more go.
+    ///
+    /// An offset that rises and `may_wait` gets into the file with the next one: if it is lost, the log is cleaned again.
     pub(super) fn set_cleaned_offset(
         &self,
         file_system: &dyn FileSystem,
         topic_partition: &TopicPartition,
         cleaned_offset: i64,
+        may_wait: bool,
         is_current: impl FnOnce() -> bool,
         is_hosted: impl Fn(&TopicPartition) -> bool,
     ) -> Result<()> {
@@ -125,8 +128,11 @@ impl LogDir {
         if !is_current() {
             return Ok(());
         }
-        written.retain(|partition, _| is_hosted(partition));
-        written.insert(topic_partition.clone(), cleaned_offset);
+        let before = written.insert(topic_partition.clone(), cleaned_offset);
+        if may_wait && before <= Some(cleaned_offset) {
+            return Ok(());
+        }
+        written.retain(|partition, _| partition == topic_partition || is_hosted(partition));
         write_offset_checkpoint(file_system, &self.cleaned_offsets.path, &written)
     }
 
@@ -148,7 +154,7 @@ impl LogDir {
 /// An offset checkpoint that is lowered before a log is cut, and so has to be known.
 pub(super) struct KnownCheckpoint {
     path: PathBuf,
-    /// What the file says now.
+    /// What the file says now; of cleaned offsets also those that wait to be written.
     written: Mutex<BTreeMap<TopicPartition, i64>>,
 }
 

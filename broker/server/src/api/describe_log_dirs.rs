@@ -54,7 +54,7 @@ fn describe(replicas: &ReplicaManager, asked: Option<Vec<DescribableLogDirTopic>
         topics.into_iter().flat_map(of_topic).collect()
     });
     let present = replicas.logs().partitions().into_iter().map(|(key, log)| (key, log, false));
-    let future = replicas.logs().future_logs().into_iter().map(|(key, log)| (key, log, true));
+    let future = replicas.logs().future_logs().map(|(key, log)| (key, log, true));
     let is_asked = |key: &TopicPartition| asked.as_ref().is_none_or(|asked| asked.contains(key));
     let logs: Vec<HeldLog> = present.chain(future).filter(|(key, ..)| is_asked(key)).collect();
     replicas.logs().dirs().iter().map(|dir| describe_dir(replicas, dir, &logs)).collect()

@@ -71,6 +71,8 @@ pub(crate) struct AdminClient {
     controller: Option<i32>,
     /// By key type and key.
     coordinators: HashMap<(i8, String), i32>,
+    /// By topic and partition.
+    leaders: HashMap<String, HashMap<i32, i32>>,
     peers: HashMap<String, Peer>,
     /// Addresses whose failure was told.
     told: Vec<String>,
@@ -90,6 +92,7 @@ impl AdminClient {
             brokers: BTreeMap::new(),
             controller: None,
             coordinators: HashMap::new(),
+            leaders: HashMap::new(),
             peers: HashMap::new(),
             told: Vec::new(),
             is_wait_told: false,
@@ -330,10 +333,15 @@ impl AdminClient {
 
     /// −1 while there is none.
     async fn leader_of(&mut self, topic: &str, partition: i32) -> Result<i32, ToolError> {
-        let topic = self.metadata(Some(&[topic.to_owned()])).await?.topics.into_iter().next().unwrap_or_default();
-        let found = topic.partitions.iter().find(|it| it.partition_index == partition);
-        let code = if topic.error_code == 0 { ErrorCode::UNKNOWN_TOPIC_OR_PARTITION.0 } else { topic.error_code };
-        found.map(|partition| partition.leader_id).ok_or_else(|| exception(code, None))
+        let known = self.leaders.get(topic).and_then(|leaders| leaders.get(&partition));
+        if let Some(id) = known.filter(|id| self.brokers.contains_key(id)) {
+            return Ok(*id);
+        }
+        let found = self.metadata(Some(&[topic.to_owned()])).await?.topics.into_iter().next().unwrap_or_default();
+        let leaders = self.leaders.entry(topic.to_owned()).or_default();
+        *leaders = found.partitions.iter().map(|it| (it.partition_index, it.leader_id)).collect();
+        let code = if found.error_code == 0 { ErrorCode::UNKNOWN_TOPIC_OR_PARTITION.0 } else { found.error_code };
+        leaders.get(&partition).copied().ok_or_else(|| exception(code, None))
     }
 
     async fn coordinator_of(&mut self, key_type: i8, key: &str, give_up_at: Instant) -> Result<Option<i32>, ToolError> {
@@ -373,7 +381,8 @@ impl AdminClient {
 
     fn forget(&mut self, target: Target<'_>) {
         match target {
-            Target::Any | Target::LeaderOf(..) => {}
+            Target::Any => {}
+            Target::LeaderOf(topic, _) => drop(self.leaders.remove(topic)),
             Target::CoordinatorOf(group) => drop(self.coordinators.remove(&(GROUP, group.to_owned()))),
             Target::CoordinatorOfTransaction(id) => drop(self.coordinators.remove(&(TRANSACTION, id.to_owned()))),
             Target::Controller | Target::Broker(_) => {

@@ -4,7 +4,10 @@
 //! prints both in the order of a Java hash table. Eligible leader replicas, which came with Kafka 4, are not asked for: they are empty
 //! where Apache's tool would ask, and `N/A` elsewhere.
 
-use std::{collections::BTreeMap, io::Write};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    io::Write,
+};
 
 use clap::Args;
 use kedge_protocol::{
@@ -376,10 +379,10 @@ async fn alter(args: &TopicsArgs, client: &mut AdminClient, text: &mut String) -
     let metadata = client.metadata(None).await?;
     let topics = args.topics(&metadata.topics)?;
     let count = args.partitions.unwrap_or_default();
+    let sizes: BTreeMap<_, _> =
+        metadata.topics.iter().map(|topic| (topic.name.as_ref(), topic.partitions.len())).collect();
     let change = |name: &String| {
-        let present = metadata.topics.iter().find(|topic| topic.name.as_ref() == Some(name));
-        let present = present.map_or(0, |topic| topic.partitions.len());
-        let added = assignment.iter().skip(present);
+        let added = assignment.iter().skip(sizes.get(&Some(name)).copied().unwrap_or(0));
         let added = added.map(|ids| CreatePartitionsAssignment { broker_ids: ids.clone() }).collect();
         let assignments = (!assignment.is_empty()).then_some(added);
         CreatePartitionsTopic { name: name.clone(), count, assignments }
@@ -445,7 +448,7 @@ async fn describe(args: &TopicsArgs, client: &mut AdminClient, text: &mut String
             found
         }
         None => {
-            let names = args.topics(&metadata.topics)?;
+            let names = BTreeSet::from_iter(args.topics(&metadata.topics)?);
             let is_named = |topic: &MetadataResponseTopic| topic.name.as_ref().is_some_and(|name| names.contains(name));
             metadata.topics.iter().filter(|topic| is_named(topic)).cloned().collect()
         }

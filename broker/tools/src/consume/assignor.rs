@@ -1,6 +1,6 @@
 //! The range assignor (Kafka's `RangeAssignor`): who of a group reads which partitions. Pure.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// Partitions by topic.
 pub(super) type Assignment = BTreeMap<String, Vec<i32>>;
@@ -12,9 +12,11 @@ pub(super) fn assign(
 ) -> BTreeMap<String, Assignment> {
     let mut by_member: BTreeMap<String, Assignment> =
         subscriptions.keys().map(|member| (member.clone(), Assignment::new())).collect();
+    let subscriptions: Vec<_> =
+        subscriptions.iter().map(|(member, topics)| (member, BTreeSet::from_iter(topics))).collect();
     for (topic, count) in partitions_count {
         let readers: Vec<&String> =
-            subscriptions.iter().filter(|(_, topics)| topics.contains(topic)).map(|(member, _)| member).collect();
+            subscriptions.iter().filter(|(_, topics)| topics.contains(topic)).map(|(member, _)| *member).collect();
         if readers.is_empty() {
             continue;
         }

@@ -365,19 +365,16 @@ impl<'a, W: Write> Consumer<'a, W> {
             self.positions.lose_broker(broker);
             return Ok(None);
         }
-        let asked_at = |at: &TopicPartition| {
-            let topic = request.topics.iter().find(|topic| topic.topic == at.0)?;
-            topic
-                .partitions
-                .iter()
-                .find(|partition| partition.partition == at.1)
-                .map(|partition| partition.fetch_offset)
-        };
+        let asked = request.topics.iter().flat_map(|topic| {
+            topic.partitions.iter().map(|it| ((topic.topic.as_str(), it.partition), it.fetch_offset))
+        });
+        let asked: BTreeMap<_, _> = asked.collect();
         for topic in answer.responses {
             for partition in topic.partitions {
                 let at = (topic.topic.clone(), partition.partition_index);
                 // An answer to what was asked before the group gave out its partitions anew is of no use.
-                let is_current = self.positions.get(&at).is_some_and(|next| asked_at(&at) == Some(next));
+                let is_current =
+                    self.positions.get(&at).is_some_and(|next| asked.get(&(at.0.as_str(), at.1)) == Some(&next));
                 if is_current && let Some(ended) = self.take_partition(&at, &partition)? {
                     return Ok(Some(ended));
                 }

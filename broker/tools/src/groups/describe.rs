@@ -1,6 +1,6 @@
 //! The tables of `--describe`. Pure. As Apache's, a table begins with an empty line, and its last row has no line end.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use super::{Offsets, TopicPartition};
 
@@ -53,13 +53,13 @@ impl GroupView {
 
     pub(super) fn offsets_text(&self) -> String {
         let mut rows: Vec<[String; 9]> = Vec::new();
-        let mut owned: Vec<&TopicPartition> = Vec::new();
+        let mut owned: BTreeSet<&TopicPartition> = BTreeSet::new();
         let mut members: Vec<&MemberView> =
             self.members.iter().filter(|member| !member.partitions.is_empty()).collect();
         members.sort_by_key(|member| (std::cmp::Reverse(member.partitions.len()), &member.member));
         for member in members {
             for partition in &member.partitions {
-                owned.push(partition);
+                owned.insert(partition);
                 rows.push(self.row(partition, [&member.member, &member.host, &member.client]));
             }
         }

@@ -57,6 +57,7 @@ pub(super) async fn run(args: &GroupsArgs, goal: Goal, client: &mut AdminClient)
     let mut text = String::new();
     let by_file = args.from_file.as_deref().map(|file| parse_plan(&read_text(file)?, &args.group)).transpose()?;
     let mut planned: Vec<(String, Offsets)> = Vec::new();
+    let mut of_topics = None;
     for group in args.groups(client).await? {
         let state = described(client, &group).await?.group_state;
         if !matches!(state.as_str(), "Empty" | "Dead") {
@@ -72,9 +73,10 @@ pub(super) async fn run(args: &GroupsArgs, goal: Goal, client: &mut AdminClient)
         if by_file.is_some() && named.is_empty() {
             text.push_str(&format!("\nError: No reset plan for group {group} found\n"));
         }
-        let partitions = match args.all_topics || by_file.is_some() {
-            true => named.keys().cloned().collect(),
-            false => partitions(&args.topic, &client.metadata(None).await?)?,
+        let partitions = match &of_topics {
+            _ if args.all_topics || by_file.is_some() => named.keys().cloned().collect(),
+            Some(known) => Clone::clone(known),
+            None => of_topics.insert(partitions(&args.topic, &client.metadata(None).await?)?).clone(),
         };
         let starts = log_offsets(client, &partitions, EARLIEST).await?;
         let ends = log_offsets(client, &partitions, LATEST).await?;

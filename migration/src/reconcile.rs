@@ -333,15 +333,22 @@ impl MirrorQueue {
 /// Partitions of both images whose partition epoch is not the dataVersion of their `state`: a broker that has seen the
 /// higher number would drop what the other authority sends.
 pub fn uneven_partitions(raft: &Image, tree: &Image) -> Vec<(TopicId, PartitionId)> {
-    let both = raft.topics.by_id.values().flat_map(|topic| {
-        topic.partitions.iter().map(move |(partition_id, partition)| (topic.topic_id, *partition_id, partition))
-    });
-    both.filter(|(topic_id, partition_id, partition)| {
-        let state = tree.topics.partition(topic_id, *partition_id);
-        state.is_some_and(|state| state.partition_epoch != partition.partition_epoch)
+    let uneven =
+        in_both(raft, tree).filter(|(.., partition, state)| state.partition_epoch != partition.partition_epoch);
+    uneven.map(|(topic, partition_id, ..)| (topic.topic_id, partition_id)).collect()
+}
+
+/// Each partition of the quorum that the tree has too, as the one and as the other has it.
+fn in_both<'a>(
+    raft: &'a Image,
+    tree: &'a Image,
+) -> impl Iterator<Item = (&'a TopicImage, PartitionId, &'a PartitionImage, &'a PartitionImage)> {
+    let topics =
+        raft.topics.by_id.values().filter_map(|topic| Some((&**topic, tree.topics.by_id.get(&topic.topic_id)?)));
+    topics.flat_map(|(topic, in_tree)| {
+        let partitions = topic.partitions.iter();
+        partitions.filter_map(move |(id, partition)| Some((topic, *id, &**partition, &**in_tree.partitions.get(id)?)))
     })
-    .map(|(topic_id, partition_id, _)| (topic_id, partition_id))
-    .collect()
 }
 
 /// What is committed before the last drain of a rollback: one leader-epoch bump for every uneven partition, so that the
@@ -371,23 +378,16 @@ pub fn evening(raft: &Image, uneven: &[(TopicId, PartitionId)]) -> Vec<Vec<Recor
 
 /// The `state` znodes whose dataVersion must rise to the partition epoch. One that is still to be written rises by that.
 pub fn pads(raft: &Image, tree: &Image) -> Vec<PartitionPad> {
-    let mut pads = Vec::new();
-    for topic in raft.topics.by_id.values() {
-        for (partition_id, partition) in &topic.partitions {
-            let state = tree.topics.partition(&topic.topic_id, *partition_id);
-            let is_lower = |state: &Arc<PartitionImage>| {
-                state.partition_epoch < partition.partition_epoch && is_same_but_local(state, partition)
-            };
-            if state.is_some_and(is_lower) {
-                pads.push(PartitionPad {
-                    topic_name: topic.name.clone(),
-                    partition_id: *partition_id,
-                    partition_epoch: partition.partition_epoch,
-                });
-            }
-        }
-    }
-    pads
+    let lower = in_both(raft, tree).filter(|(.., partition, state)| {
+        state.partition_epoch < partition.partition_epoch && is_same_but_local(state, partition)
+    });
+    lower
+        .map(|(topic, partition_id, partition, _)| PartitionPad {
+            topic_name: topic.name.clone(),
+            partition_id,
+            partition_epoch: partition.partition_epoch,
+        })
+        .collect()
 }
 
 /// Every broker that some partition is assigned to.

@@ -16,7 +16,7 @@ use std::{
 
 use kedge_metadata_state::{
     Image,
-    image::{ConfigResourceType, PartitionImage},
+    image::{ConfigResourceType, PartitionImage, topics::is_same_list},
     record::shown_config_value,
 };
 use serde::{Deserialize, Serialize};
@@ -64,7 +64,7 @@ pub struct TopicSummary {
 }
 
 /// What both authorities hold of a partition.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, Eq, Serialize, Deserialize)]
 pub struct PartitionSummary {
     /// Assigned brokers, in order.
     pub replicas: Vec<i32>,
@@ -80,6 +80,19 @@ pub struct PartitionSummary {
     pub leader_epoch: i32,
     /// 0 recovered, 1 recovering.
     pub leader_recovery_state: i8,
+}
+
+impl PartialEq for PartitionSummary {
+    fn eq(&self, other: &PartitionSummary) -> bool {
+        let Self { replicas, adding_replicas, removing_replicas, isr, leader, leader_epoch, leader_recovery_state } =
+            self;
+        is_same_list(replicas, &other.replicas)
+            && is_same_list(adding_replicas, &other.adding_replicas)
+            && is_same_list(removing_replicas, &other.removing_replicas)
+            && is_same_list(isr, &other.isr)
+            && (*leader, *leader_epoch, *leader_recovery_state)
+                == (other.leader, other.leader_epoch, other.leader_recovery_state)
+    }
 }
 
 impl PartitionSummary {

@@ -1,7 +1,7 @@
 //! `controller_mutation_rate`: how many partitions a client may create and delete in a second (KIP-599). Whoever has not overdrawn may
 //! overdraw once; then its topics are refused, or, in versions that do not know that error, made while it rests.
 
-use std::collections::HashMap;
+use std::collections::{BTreeMap, BTreeSet, HashMap};
 
 use kedge_controller::{ApiError, Context, Decision, DecisionUnit, Subject};
 use kedge_metadata_state::{ErrorCode, Record, TopicId, image::SecurityImage, records::MetadataRecord};
@@ -57,20 +57,25 @@ impl Mutator {
         *known_limit = limit;
         // A strict client that was served does not rest for what it was allowed to overdraw.
         let mut is_to_rest = !self.is_strict;
+        let topic_of_unit =
+            |unit: &DecisionUnit| if let Subject::Topic(topic_id) = unit.subject { Some(topic_id) } else { None };
+        let sizes =
+            decision.units.iter().filter_map(|unit| topic_of_unit(unit).map(|id| (id, changed(context, id, unit))));
+        let (sizes, mut refused): (BTreeMap<_, _>, _) = (sizes.collect(), BTreeSet::new());
         for result in &mut decision.response {
-            let Some(topic_id) = topic_of(result) else { continue };
-            let Some(place) = decision.units.iter().position(|unit| unit.subject == Subject::Topic(topic_id)) else {
+            let Some((topic_id, size)) = topic_of(result).and_then(|topic_id| sizes.get_key_value(&topic_id)) else {
                 continue;
             };
             if self.is_strict && bucket.throttle_ms(windows, limit, now_ms) > 0 {
                 is_to_rest = true;
-                decision.units.remove(place);
+                refused.insert(topic_id);
                 let why = "The throttling quota has been exceeded.";
                 refuse(result, ApiError::new(ErrorCode::THROTTLING_QUOTA_EXCEEDED, why));
             } else {
-                bucket.take(windows, limit, changed(context, topic_id, &decision.units[place]) as f64, now_ms);
+                bucket.take(windows, limit, *size as f64, now_ms);
             }
         }
+        decision.units.retain(|unit| topic_of_unit(unit).is_none_or(|topic_id| !refused.contains(&topic_id)));
         let throttle_ms = if is_to_rest { bucket.throttle_ms(windows, limit, now_ms) } else { 0 };
         i32::try_from(throttle_ms).unwrap_or(i32::MAX)
     }

@@ -7,7 +7,7 @@ use kedge_controller::{
     deletion::{self, TopicSelector},
 };
 use kedge_controller_shell::runtime::{self, CommitListener, ControllerConfig, ControllerHandle};
-use kedge_metadata_state::{BrokerId, Image, TopicId, Touched, image::Endpoint};
+use kedge_metadata_state::{BrokerId, Image, TopicId, TopicIdPartition, Touched, image::Endpoint};
 use kedge_metadata_store::{Member, Position, Registration};
 use kedge_net::clock::SystemClock;
 use kedge_zookeeper::{
@@ -166,7 +166,7 @@ async fn a_deletion_survives_a_failover() {
     controller.until("it is still queued", |image| image.sidecar.topic_deletions.len() == 1).await;
     let topic_id = controller.image.borrow().as_ref().expect("it rules").topics.get("doomed").expect("there").topic_id;
     let acknowledge = move |context: &mut kedge_controller::Context<'_>, soft: &mut runtime::SoftState| {
-        soft.deletions.acknowledged(context, topic_id, 0, 1)
+        soft.deletions.acknowledged(context, 1, &[TopicIdPartition { topic_id, partition_id: 0 }])
     };
     let mut acknowledged = controller.handle.decide(acknowledge).await;
     while acknowledged.is_err() {

@@ -62,6 +62,11 @@ impl AclFilter {
         }
     }
 
+    /// The name that whatever it finds has.
+    fn only_name(&self) -> Option<&str> {
+        self.resource_name.as_deref().filter(|_| self.pattern_type != MATCH)
+    }
+
     fn check(&self) -> ApiResult<()> {
         let is_resource = self.resource_type == ANY || ResourceType::from_code(self.resource_type).is_some();
         let is_pattern =
@@ -80,8 +85,15 @@ impl AclFilter {
 
 /// DescribeAcls (key 29): what fits the filter, in the order of their patterns.
 pub fn describe_acls<'a>(image: &'a Image, filter: &AclFilter) -> ApiResult<Vec<&'a AccessControlEntryRecord>> {
+    find(image.security.acls.values(), filter)
+}
+
+fn find<'a>(
+    among: impl Iterator<Item = &'a AccessControlEntryRecord>,
+    filter: &AclFilter,
+) -> ApiResult<Vec<&'a AccessControlEntryRecord>> {
     filter.check()?;
-    let mut found: Vec<_> = image.security.acls.values().filter(|acl| filter.matches(acl)).collect();
+    let mut found: Vec<_> = among.filter(|acl| filter.matches(acl)).collect();
     found.sort_by_key(|acl| acl_content(acl));
     Ok(found)
 }
@@ -112,7 +124,17 @@ pub fn delete_acls(
     context: &mut Context<'_>,
     filters: &[AclFilter],
 ) -> Decision<Vec<ApiResult<Vec<AccessControlEntryRecord>>>> {
-    let found: Vec<ApiResult<Vec<_>>> = filters.iter().map(|filter| describe_acls(context.image, filter)).collect();
+    // Tools name each ACL by a filter of its own.
+    let mut by_name: BTreeMap<_, Vec<_>> =
+        filters.iter().filter_map(|filter| Some((filter.only_name()?, Vec::new()))).collect();
+    for acl in context.image.security.acls.values() {
+        by_name.get_mut(acl.resource_name.as_str()).into_iter().for_each(|acls| acls.push(acl));
+    }
+    let found = filters.iter().map(|filter| match filter.only_name() {
+        Some(name) => find(by_name[name].iter().copied(), filter),
+        None => describe_acls(context.image, filter),
+    });
+    let found: Vec<ApiResult<Vec<_>>> = found.collect();
     let mut deleted = BTreeSet::new();
     let once = found.iter().flatten().flatten().filter(|acl| deleted.insert(acl.id));
     let records = once.map(|acl| (pattern(acl), RemoveAccessControlEntryRecord { id: acl.id }.into())).collect();

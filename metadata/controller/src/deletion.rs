@@ -4,8 +4,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use kedge_metadata_state::{
-    BrokerId, ErrorCode, Image, PartitionId, Record, SidecarRecord, TopicId, records::MetadataRecord,
-    records::RemoveTopicRecord,
+    BrokerId, ErrorCode, Image, PartitionId, Record, SidecarRecord, TopicId, TopicIdPartition, records::MetadataRecord,
+    records::RemoveTopicRecord, sidecar::SidecarImage,
 };
 
 use crate::{ApiError, ApiResult, Context, Decision, DecisionUnit, Subject, cluster_view::is_deletion_queued};
@@ -79,17 +79,18 @@ fn deletion_unit(image: &Image, topic_id: TopicId) -> Option<DecisionUnit> {
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct TopicDeletions {
     outstanding: BTreeMap<TopicId, BTreeSet<(PartitionId, BrokerId)>>,
+    /// As of the last change: what is queued there is tracked.
+    followed: SidecarImage,
 }
 
 impl TopicDeletions {
     /// Takes up queued deletions that are not tracked yet and drops those that are over; call it at activation and after
     /// every change of the image.
     pub fn follow(&mut self, image: &Image) {
-        let queued = &image.sidecar.topic_deletions;
-        self.outstanding.retain(|topic_id, _| queued.contains(topic_id));
-        for topic_id in queued {
-            self.outstanding.entry(*topic_id).or_insert_with(|| replicas_of(image, topic_id));
-        }
+        let (queued, over) = image.sidecar.deletions_since(&self.followed);
+        over.iter().for_each(|topic_id| _ = self.outstanding.remove(topic_id));
+        self.outstanding.extend(queued.into_iter().map(|topic_id| (topic_id, replicas_of(image, &topic_id))));
+        self.followed = image.sidecar.clone();
     }
 
     /// The replicas a broker still has to delete: what StopReplica with the delete flag is sent for, again whenever the
@@ -104,16 +105,17 @@ impl TopicDeletions {
             .collect()
     }
 
-    /// A broker has deleted a replica. Once it was the last, the topic is forgotten.
+    /// A broker has deleted replicas. Once they were the last of a topic, it is forgotten.
     pub fn acknowledged(
         &mut self,
         context: &mut Context<'_>,
-        topic_id: TopicId,
-        partition_id: PartitionId,
         broker_id: BrokerId,
+        deleted: &[TopicIdPartition],
     ) -> Decision<()> {
-        if let Some(replicas) = self.outstanding.get_mut(&topic_id) {
-            replicas.remove(&(partition_id, broker_id));
+        for at in deleted {
+            if let Some(replicas) = self.outstanding.get_mut(&at.topic_id) {
+                replicas.remove(&(at.partition_id, broker_id));
+            }
         }
         self.finish(context)
     }

@@ -7,7 +7,7 @@ use kedge_metadata_state::{BrokerId, ErrorCode, PartitionId, TopicId, TopicIdPar
 use crate::{
     ApiError, ApiResult, Context, Decision,
     cluster_view::{is_directory_online, registration_of_epoch},
-    election::{online_election, partition_unit},
+    election::partition_unit,
     limits,
     partition_change::{BrokerChange, PartitionChange},
 };
@@ -63,7 +63,7 @@ pub fn assign_replicas_to_dirs(
             let mut change = PartitionChange::new(image, at, partition).directory(request.broker_id, *directory);
             if !is_directory_online(registration, directory) {
                 let leaving = BrokerChange { leaving: Some(request.broker_id), arriving: None };
-                change = change.election(online_election(image, context.settings, &topic.name)).brokers(leaving);
+                change = change.election_of_topic(context.settings, &topic.name).brokers(leaving);
             }
             // Named twice, the last word counts, as it would in two requests.
             units.insert(at, change.build().map(|record| partition_unit(at, record)));

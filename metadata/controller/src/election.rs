@@ -1,14 +1,16 @@
 //! Leader elections: ElectLeaders, and what happens to partitions when brokers come and go.
 
+use std::collections::BTreeSet;
+
 use kedge_metadata_state::{
     Authority, BrokerId, ErrorCode, Image, PartitionId, TopicIdPartition, Touched,
     image::{ConfigResource, PartitionImage, TopicImage},
-    records::MetadataRecord,
+    records::{MetadataRecord, PartitionChangeRecord},
 };
 
 use crate::{
     ApiError, ApiResult, Context, Decision, DecisionUnit, Election, Settings, Subject,
-    cluster_view::{is_deletion_queued, is_directory_online},
+    cluster_view::is_deletion_queued,
     configs, limits,
     partition_change::{BrokerChange, PartitionChange, elect_new, is_new},
 };
@@ -39,11 +41,12 @@ pub struct ElectLeadersResult {
 pub fn elect_leaders(context: &mut Context<'_>, request: &ElectLeadersRequest) -> Decision<Vec<ElectLeadersResult>> {
     let image = context.image;
     let mut decision = Decision::unchanged(Vec::new());
+    let mut elected = BTreeSet::new();
     let mut one = |topic_name: &str, partition_id, list_all: bool| {
-        let result = elect_leader(image, topic_name, partition_id, request.election).map(|unit| {
+        let result = elect_leader(image, topic_name, partition_id, request.election).map(|(at, record)| {
             // A partition named twice is elected once.
-            if !decision.units.contains(&unit) {
-                decision.units.push(unit);
+            if elected.insert(at) {
+                decision.units.push(partition_unit(at, record));
             }
         });
         let is_needed = !matches!(&result, Err(error) if error.error_code == ErrorCode::ELECTION_NOT_NEEDED);
@@ -72,7 +75,7 @@ fn elect_leader(
     topic_name: &str,
     partition_id: PartitionId,
     election: Election,
-) -> ApiResult<DecisionUnit> {
+) -> ApiResult<(TopicIdPartition, PartitionChangeRecord)> {
     let topic = image.topics.get(topic_name).ok_or_else(|| {
         ApiError::new(ErrorCode::UNKNOWN_TOPIC_OR_PARTITION, format!("there is no topic {topic_name}"))
     })?;
@@ -97,7 +100,7 @@ fn elect_leader(
     }
     let at = TopicIdPartition { topic_id: topic.topic_id, partition_id };
     match PartitionChange::new(image, at, partition).election(election).build() {
-        Some(record) => Ok(partition_unit(at, record)),
+        Some(record) => Ok((at, record)),
         None => Err(ApiError::new(not_available, format!("{topic_name}-{partition_id}: {why}"))),
     }
 }
@@ -108,15 +111,6 @@ pub(crate) fn has_preferred_leader(partition: &PartitionImage) -> bool {
 
 pub(crate) fn partition_unit(at: TopicIdPartition, record: impl Into<MetadataRecord>) -> DecisionUnit {
     DecisionUnit::new(Subject::Partition(at), [record])
-}
-
-/// The election a partition falls back to when its leader is lost: unclean only where the topic allows it.
-pub(crate) fn online_election(image: &Image, settings: &Settings, topic_name: &str) -> Election {
-    if configs::is_unclean_leader_election_enabled(image, settings, topic_name) {
-        Election::Unclean
-    } else {
-        Election::Online
-    }
 }
 
 /// Takes a broker out of one ISR and moves the leadership if it has it. The last member of an ISR stays in it, without a leader.
@@ -130,8 +124,7 @@ pub(crate) fn leave_isr(
         return None;
     }
     let brokers = BrokerChange { leaving: Some(broker_id), arriving: None };
-    let election = online_election(image, settings, &topic.name);
-    let change = PartitionChange::new(image, at, partition).election(election).brokers(brokers);
+    let change = PartitionChange::new(image, at, partition).election_of_topic(settings, &topic.name).brokers(brokers);
     change.build().map(|record| partition_unit(at, record))
 }
 
@@ -171,9 +164,8 @@ pub(crate) fn revisit_leaderless(image: &Image, settings: &Settings, arriving: O
             let record = elect_new(image, at, partition, arriving);
             units.extend(record.map(|record| partition_unit(at, record)));
         } else if partition.leader == PartitionImage::NO_LEADER {
-            let election = online_election(image, settings, &topic.name);
-            let change = PartitionChange::new(image, at, partition).election(election).brokers(brokers);
-            units.extend(change.build().map(|record| partition_unit(at, record)));
+            let change = PartitionChange::new(image, at, partition).election_of_topic(settings, &topic.name);
+            units.extend(change.brokers(brokers).build().map(|record| partition_unit(at, record)));
         }
     }
     units
@@ -205,27 +197,12 @@ pub(crate) fn repair_leadership(image: &Image, settings: &Settings) -> Vec<Decis
             let record = elect_new(image, at, partition, None);
             units.extend(record.map(|record| partition_unit(at, record)));
         } else {
-            let repair = || {
-                let election = online_election(image, settings, &topic.name);
-                let change = PartitionChange::new(image, at, partition).election(election);
-                change.retain_isr(|member| image.cluster.is_active(member)).build()
-            };
-            match is_in_order(image, partition) {
-                true => debug_assert_eq!(repair(), None),
-                false => units.extend(repair().map(|record| partition_unit(at, record))),
-            }
+            let change = PartitionChange::new(image, at, partition).election_of_topic(settings, &topic.name);
+            let record = change.retain_isr(|member| image.cluster.is_active(member)).build();
+            units.extend(record.map(|record| partition_unit(at, record)));
         }
     }
     units
-}
-
-/// As nearly all partitions are; that takes far less to tell than to decide on them.
-fn is_in_order(image: &Image, partition: &PartitionImage) -> bool {
-    let leader = image.cluster.brokers.get(&partition.leader).zip(partition.directory(partition.leader));
-    leader.is_some_and(|(registration, directory)| is_directory_online(registration, &directory))
-        && !partition.is_moving()
-        && partition.isr.contains(&partition.leader)
-        && partition.isr.iter().all(|member| image.cluster.is_active(*member))
 }
 
 /// Whether a change must be followed by [`elect_unclean_leaders`] at once: a ZooKeeper controller elects when a config comes to allow

@@ -1,13 +1,22 @@
 //! One partition's next state: leader, ISR and reassignment, as one PartitionChangeRecord (Kafka's
 //! `PartitionChangeBuilder`).
 
+use std::borrow::Cow;
+
 use kedge_metadata_state::{
     BrokerId, Image, TopicIdPartition, Uuid,
-    image::{LeaderRecoveryState, PartitionImage, topics::NO_LEADER_CHANGE},
+    image::{
+        LeaderRecoveryState, PartitionImage,
+        topics::{NO_LEADER_CHANGE, is_same_list},
+    },
     records::{PartitionChangeRecord, PartitionRecord},
 };
 
-use crate::cluster_view::{default_directory, is_directory_online};
+use crate::{
+    Settings,
+    cluster_view::{default_directory, is_directory_online},
+    configs::is_unclean_leader_election_enabled,
+};
 
 /// How a leader is chosen.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -30,26 +39,28 @@ pub(crate) struct BrokerChange {
     pub(crate) arriving: Option<BrokerId>,
 }
 
-/// A change of one partition in the making.
+/// A change of one partition in the making. Scans make one for every partition, so one that changes nothing allocates nothing.
 pub(crate) struct PartitionChange<'a> {
     image: &'a Image,
     at: TopicIdPartition,
     partition: &'a PartitionImage,
     election: Election,
+    /// Whose configs say whether the election may be unclean.
+    topic: Option<(&'a Settings, &'a str)>,
     brokers: BrokerChange,
     /// Made by the controller, not asked for by the leader.
     controller_made: bool,
-    target: TargetReplicas,
+    target: TargetReplicas<'a>,
     target_recovery_state: LeaderRecoveryState,
 }
 
 /// Replicas as the change leaves them.
-struct TargetReplicas {
-    replicas: Vec<BrokerId>,
-    directories: Vec<Uuid>,
-    removing_replicas: Vec<BrokerId>,
-    adding_replicas: Vec<BrokerId>,
-    isr: Vec<BrokerId>,
+struct TargetReplicas<'a> {
+    replicas: Cow<'a, [BrokerId]>,
+    directories: Cow<'a, [Uuid]>,
+    removing_replicas: Cow<'a, [BrokerId]>,
+    adding_replicas: Cow<'a, [BrokerId]>,
+    isr: Cow<'a, [BrokerId]>,
 }
 
 impl<'a> PartitionChange<'a> {
@@ -59,14 +70,15 @@ impl<'a> PartitionChange<'a> {
             at,
             partition,
             election: Election::Online,
+            topic: None,
             brokers: BrokerChange::default(),
             controller_made: true,
             target: TargetReplicas {
-                replicas: partition.replicas.clone(),
-                directories: partition.directories.clone(),
-                removing_replicas: partition.removing_replicas.clone(),
-                adding_replicas: partition.adding_replicas.clone(),
-                isr: partition.isr.clone(),
+                replicas: Cow::Borrowed(&partition.replicas),
+                directories: Cow::Borrowed(&partition.directories),
+                removing_replicas: Cow::Borrowed(&partition.removing_replicas),
+                adding_replicas: Cow::Borrowed(&partition.adding_replicas),
+                isr: Cow::Borrowed(&partition.isr),
             },
             target_recovery_state: partition.leader_recovery_state,
         }
@@ -77,30 +89,37 @@ impl<'a> PartitionChange<'a> {
         self
     }
 
+    /// The election that a partition falls back to when its leader is lost: unclean only where the topic allows it.
+    pub(crate) fn election_of_topic(mut self, settings: &'a Settings, topic_name: &'a str) -> Self {
+        self.topic = Some((settings, topic_name));
+        self
+    }
+
     /// Takes a leaving broker out of the ISR and out of the election, and lets an arriving one in.
     pub(crate) fn brokers(mut self, brokers: BrokerChange) -> Self {
-        self.target.isr.retain(|member| Some(*member) != brokers.leaving);
         self.brokers = brokers;
-        self
+        self.retain_isr(|member| Some(member) != brokers.leaving)
     }
 
     /// Drops ISR members that fail the test.
     pub(crate) fn retain_isr(mut self, keep: impl Fn(BrokerId) -> bool) -> Self {
-        self.target.isr.retain(|member| keep(*member));
+        if !self.target.isr.iter().copied().all(&keep) {
+            self.target.isr.to_mut().retain(|member| keep(*member));
+        }
         self
     }
 
     /// What the partition's leader asks for.
     pub(crate) fn asked_by_leader(mut self, isr: Vec<BrokerId>, recovery_state: LeaderRecoveryState) -> Self {
         self.controller_made = false;
-        self.target.isr = isr;
+        self.target.isr = isr.into();
         self.target_recovery_state = recovery_state;
         self
     }
 
     /// Puts one replica into a log directory.
     pub(crate) fn directory(mut self, broker_id: BrokerId, directory: Uuid) -> Self {
-        for (replica, slot) in self.target.replicas.iter().zip(&mut self.target.directories) {
+        for (replica, slot) in self.target.replicas.iter().zip(self.target.directories.to_mut()) {
             if *replica == broker_id {
                 *slot = directory;
             }
@@ -121,10 +140,10 @@ impl<'a> PartitionChange<'a> {
         };
         self.target = TargetReplicas {
             directories: replicas_meanwhile.iter().map(directory).collect(),
-            adding_replicas: without(replicas, &origin),
-            isr: self.target.isr.into_iter().filter(|member| replicas_meanwhile.contains(member)).collect(),
-            replicas: replicas_meanwhile,
-            removing_replicas,
+            adding_replicas: without(replicas, &origin).into(),
+            isr: self.target.isr.iter().copied().filter(|member| replicas_meanwhile.contains(member)).collect(),
+            replicas: replicas_meanwhile.into(),
+            removing_replicas: removing_replicas.into(),
         };
         self
     }
@@ -148,7 +167,7 @@ impl<'a> PartitionChange<'a> {
             recovery_state = LeaderRecoveryState::Recovering;
         } else if !self.target.isr.is_empty() && self.target.isr != self.partition.isr {
             // An ISR is never written empty: its last member stays, so that it is known who may lead again.
-            record.isr = Some(self.target.isr.clone());
+            record.isr = Some(self.target.isr.to_vec());
         }
         if record.leader == NO_LEADER_CHANGE && self.must_bump_leader_epoch(&record) {
             record.leader = self.partition.leader;
@@ -173,7 +192,8 @@ impl<'a> PartitionChange<'a> {
         if let Some(leader) = clean {
             return (leader, false);
         }
-        if self.election == Election::Unclean
+        let is_allowed = |(settings, name)| is_unclean_leader_election_enabled(self.image, settings, name);
+        if (self.election == Election::Unclean || self.topic.is_some_and(is_allowed))
             && let Some(leader) = replicas().find(|replica| self.is_acceptable(*replica))
         {
             return (leader, true);
@@ -192,7 +212,7 @@ impl<'a> PartitionChange<'a> {
         let Some(registration) = self.image.cluster.brokers.get(&broker_id) else {
             return true;
         };
-        let placed = self.target.replicas.iter().zip(&self.target.directories);
+        let placed = self.target.replicas.iter().zip(self.target.directories.iter());
         placed.filter(|(replica, _)| **replica == broker_id).all(|(_, at)| is_directory_online(registration, at))
     }
 
@@ -210,8 +230,8 @@ impl<'a> PartitionChange<'a> {
         let dialect = &self.image.dialect;
         let replica_lost = partition.replicas.iter().any(|replica| !target.replicas.contains(replica));
         let reassigned = target.replicas != partition.replicas
-            || target.adding_replicas != partition.adding_replicas
-            || target.removing_replicas != partition.removing_replicas;
+            || !is_same_list(&target.adding_replicas, &partition.adding_replicas)
+            || !is_same_list(&target.removing_replicas, &partition.removing_replicas);
         let isr_shrinks =
             record.isr.as_ref().is_some_and(|isr| partition.isr.iter().any(|member| !isr.contains(member)));
         replica_lost
@@ -220,7 +240,7 @@ impl<'a> PartitionChange<'a> {
     }
 }
 
-impl TargetReplicas {
+impl TargetReplicas<'_> {
     /// A reassignment is over when the whole target is in the ISR: the replicas to remove leave replicas and ISR.
     fn complete_reassignment(&mut self) {
         let removing = &self.removing_replicas;
@@ -231,15 +251,15 @@ impl TargetReplicas {
             return;
         }
         let placed = self.replicas.iter().copied().zip(self.directories.iter().copied());
-        (self.replicas, self.directories) = placed.filter(|(replica, _)| stays(replica)).unzip();
-        self.isr.retain(stays);
-        self.removing_replicas.clear();
-        self.adding_replicas.clear();
+        let (replicas, directories): (Vec<_>, Vec<_>) = placed.filter(|(replica, _)| stays(replica)).unzip();
+        self.isr.to_mut().retain(stays);
+        (self.replicas, self.directories) = (replicas.into(), directories.into());
+        (self.removing_replicas, self.adding_replicas) = Default::default();
     }
 }
 
-fn changed<T: PartialEq>(target: Vec<T>, present: &[T]) -> Option<Vec<T>> {
-    (target != present).then_some(target)
+fn changed<T: Clone + PartialEq>(target: Cow<'_, [T]>, present: &[T]) -> Option<Vec<T>> {
+    (!is_same_list(&target, present)).then(|| target.into_owned())
 }
 
 /// A partition that the tree names but nobody has decided on yet: its `state` znode is missing (Kafka's NewPartition).

@@ -1,6 +1,6 @@
 //! Topic names: what is allowed, and which names collide (Kafka's `Topic`).
 
-use kedge_metadata_state::{ErrorCode, Image};
+use kedge_metadata_state::ErrorCode;
 
 use crate::{ApiError, ApiResult, limits};
 
@@ -27,30 +27,43 @@ pub(crate) fn validate(topic_name: &str) -> ApiResult<()> {
     }
 }
 
-/// The two names are different, but the same once `.` is read as `_`, which is what metric names do.
-pub(crate) fn collide(one: &str, other: &str) -> bool {
-    let unified = |byte: u8| if byte == b'.' { b'_' } else { byte };
-    one != other && one.len() == other.len() && one.bytes().map(unified).eq(other.bytes().map(unified))
-}
-
-/// An existing topic whose name differs only by `.` and `_`.
-pub(crate) fn colliding<'a>(image: &'a Image, topic_name: &str) -> Option<&'a str> {
-    if !topic_name.contains(['.', '_']) {
-        return None;
+/// Another name that is the same once `.` is read as `_`, which is what metric names do. `first_from` gives the first of the
+/// names that is not below its argument: only spellings that some name begins with are followed.
+pub(crate) fn colliding<'a>(topic_name: &str, first_from: impl Fn(&str) -> Option<&'a str>) -> Option<&'a str> {
+    let mut pieces = topic_name.split(['.', '_']);
+    let mut spellings = vec![pieces.next()?.to_owned()];
+    for piece in pieces {
+        let longer = spellings.iter().flat_map(|start| ['.', '_'].map(|sign| format!("{start}{sign}{piece}")));
+        spellings = longer.filter(|start| first_from(start).is_some_and(|name| name.starts_with(start))).collect();
     }
-    image.topics.by_name.keys().map(String::as_str).find(|other| collide(other, topic_name))
+    let mut others = spellings.iter().filter(|spelling| *spelling != topic_name);
+    others.find_map(|spelling| first_from(spelling).filter(|name| name == spelling))
 }
 
 #[cfg(test)]
 mod tests {
+    use std::{cell::Cell, collections::BTreeSet};
+
     use super::*;
 
     #[test]
     fn names_collide_by_dot_and_underscore_only() {
-        assert!(collide("a.b", "a_b"));
-        assert!(collide("a._b", "a_.b"));
-        assert!(!collide("a.b", "a.b"));
-        assert!(!collide("a-b", "a_b"));
+        let many = (0..10_000).map(|number| format!("a.t{number}"));
+        let names: BTreeSet<String> = many.chain(["a.b", "a_.b", "a_b_c-d", "e_"].map(str::to_owned)).collect();
+        let looks = Cell::new(0);
+        let first_from = |start: &str| {
+            looks.set(looks.get() + 1);
+            names.range(start.to_owned()..).next().map(String::as_str)
+        };
+        for (name, other) in
+            [("a_b", "a.b"), ("a._b", "a_.b"), ("a.b.c-d", "a_b_c-d"), ("e.", "e_"), ("a_t999", "a.t999")]
+        {
+            assert_eq!(colliding(name, first_from), Some(other));
+        }
+        for name in ["a.b", "a-b", "a.b.c", "a_t", "e", &"._".repeat(100)] {
+            assert_eq!(colliding(name, first_from), None, "{name}");
+        }
+        assert!(looks.get() < 100, "{looks:?}");
     }
 
     #[test]

@@ -1,6 +1,9 @@
 //! CreateTopics.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    ops::Bound::{Included, Unbounded},
+};
 
 use kedge_metadata_state::{
     BrokerId, ErrorCode, PartitionId, TopicId,
@@ -72,23 +75,28 @@ pub fn create_topics(context: &mut Context<'_>, request: &CreateTopicsRequest) -
     let mut decision = Decision::unchanged(Vec::new());
     let mut budget = limits::PARTITIONS_PER_REQUEST_MAX;
     let mut answered = BTreeSet::new();
-    let mut accepted: Vec<&str> = Vec::new();
+    let mut accepted: BTreeSet<&str> = BTreeSet::new();
+    let is_provisional = floor(context.image) < Release::TOPIC_IDS;
     for topic in &request.topics {
         if !answered.insert(topic.name.as_str()) {
             continue;
         }
         let result = if by_name[topic.name.as_str()] > 1 {
             Err(ApiError::new(ErrorCode::INVALID_REQUEST, "the request names this topic twice"))
-        } else if accepted.iter().any(|other| topic_name::collide(other, &topic.name)) {
+        } else if topic_name::colliding(&topic.name, |start| {
+            accepted.range::<str, _>((Included(start), Unbounded)).next().copied()
+        })
+        .is_some()
+        {
             Err(ApiError::new(
                 ErrorCode::INVALID_TOPIC_EXCEPTION,
                 "the name differs only by '.' and '_' from another one of the same request",
             ))
         } else {
-            create_topic(context, topic, &mut budget)
+            create_topic(context, topic, is_provisional, &mut budget)
         };
         let result = result.map(|(created, unit)| {
-            accepted.push(&topic.name);
+            accepted.insert(&topic.name);
             if !request.validate_only {
                 decision.units.push(unit);
             }
@@ -102,12 +110,13 @@ pub fn create_topics(context: &mut Context<'_>, request: &CreateTopicsRequest) -
 fn create_topic(
     context: &mut Context<'_>,
     topic: &CreatableTopic,
+    is_provisional: bool,
     budget: &mut usize,
 ) -> ApiResult<(CreatedTopic, DecisionUnit)> {
     validate_name(context, &topic.name)?;
     let configs = validate_configs(topic)?;
     let topic_id = random::uuid(context.random);
-    let topic_id = if floor(context.image) < Release::TOPIC_IDS { provisional(topic_id) } else { topic_id };
+    let topic_id = if is_provisional { provisional(topic_id) } else { topic_id };
     let partitions = if topic.assignments.is_empty() {
         place_partitions(context, topic, topic_id, budget)?
     } else {
@@ -148,7 +157,10 @@ fn validate_name(context: &Context<'_>, name: &str) -> ApiResult<()> {
     if context.image.topics.by_name.contains_key(name) {
         return Err(ApiError::new(ErrorCode::TOPIC_ALREADY_EXISTS, format!("Topic '{name}' already exists.")));
     }
-    match topic_name::colliding(context.image, name) {
+    let first_from = |start: &str| {
+        context.image.topics.by_name.range::<_, str>((Included(start), Unbounded)).next().map(|(name, _)| name.as_str())
+    };
+    match topic_name::colliding(name, first_from) {
         Some(other) => Err(ApiError::new(
             ErrorCode::INVALID_TOPIC_EXCEPTION,
             // Apache's words, which the tutorial quotes.

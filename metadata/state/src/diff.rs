@@ -23,7 +23,7 @@ use crate::{
     image::{
         ConfigMap, ConfigResource, ConfigResourceType, Image, PartitionImage, TopicImage,
         security::acl_content,
-        topics::DIRECTORY_MIGRATING,
+        topics::{DIRECTORY_MIGRATING, is_same_list},
         writer::{
             config_record, feature_level_record, metadata_version_record, producer_ids_record, write_config,
             write_topic, zk_migration_state_record,
@@ -73,8 +73,8 @@ pub fn diff_holdable(from: &Image, to: &Image, scope: DiffScope, can_hold: &dyn 
 pub fn is_same_but_local(left: &PartitionImage, right: &PartitionImage) -> bool {
     left.replicas == right.replicas
         && left.isr == right.isr
-        && left.removing_replicas == right.removing_replicas
-        && left.adding_replicas == right.adding_replicas
+        && is_same_list(&left.removing_replicas, &right.removing_replicas)
+        && is_same_list(&left.adding_replicas, &right.adding_replicas)
         && left.leader == right.leader
         && left.leader_recovery_state == right.leader_recovery_state
         && left.leader_epoch == right.leader_epoch
@@ -138,8 +138,8 @@ impl Plan<'_> {
 
     /// All removals come before the first creation, because a name may move to another topic id. Returns the names whose
     /// topic configs a removal takes along.
-    fn topics(&mut self, from: &Image, to: &Image) -> Vec<String> {
-        let mut removed_names = Vec::new();
+    fn topics(&mut self, from: &Image, to: &Image) -> BTreeSet<String> {
+        let mut removed_names = BTreeSet::new();
         let mut created = Vec::new();
         let mut changed = Vec::new();
         for item in from.topics.by_id.diff(&to.topics.by_id) {
@@ -156,7 +156,7 @@ impl Plan<'_> {
                 if !self.push(MetadataRecord::RemoveTopic(RemoveTopicRecord { topic_id: topic.topic_id })) {
                     continue;
                 }
-                removed_names.push(topic.name.clone());
+                removed_names.insert(topic.name.clone());
             }
             created.extend(wanted);
         }
@@ -217,7 +217,7 @@ impl Plan<'_> {
         }
     }
 
-    fn configs(&mut self, from: &Image, to: &Image, removed_names: &[String]) {
+    fn configs(&mut self, from: &Image, to: &Image, removed_names: &BTreeSet<String>) {
         let mut before = from.configs.by_resource.clone();
         for resource_name in removed_names.iter().cloned() {
             before.remove(&ConfigResource { resource_type: ConfigResourceType::Topic, resource_name });

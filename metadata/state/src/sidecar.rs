@@ -5,6 +5,7 @@
 
 use std::{fmt, sync::Arc};
 
+use imbl::ordset::DiffItem;
 use serde::{Deserialize, Serialize};
 
 use crate::{BrokerId, PartitionId, TimestampMs, TopicId};
@@ -175,6 +176,20 @@ pub struct SidecarImage {
     pub reassignment_requests: Arc<Vec<ReassignmentRequest>>,
     /// The move, once one has been ordered or prepared.
     pub migration: Option<MigrationFacts>,
+}
+
+impl SidecarImage {
+    /// The topics whose deletion was queued since `before`, and those whose deletion is over, without a look at the others.
+    pub fn deletions_since(&self, before: &SidecarImage) -> (Vec<TopicId>, Vec<TopicId>) {
+        let (mut queued, mut over) = (Vec::new(), Vec::new());
+        for item in before.topic_deletions.diff(&self.topic_deletions) {
+            match item {
+                DiffItem::Add(topic_id) => queued.push(*topic_id),
+                DiffItem::Remove(topic_id) => over.push(*topic_id),
+            }
+        }
+        (queued, over)
+    }
 }
 
 mod uuid_text {

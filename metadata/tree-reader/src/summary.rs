@@ -1,6 +1,6 @@
 //! What a raw tree says, in neutral types: numbers, names and lists, no type of the product's.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use serde::Serialize;
 
@@ -28,7 +28,7 @@ pub struct Summary {
     /// Last producer id handed out.
     pub last_producer_id: Option<i64>,
     /// Names under `/admin/delete_topics`.
-    pub deletions: Vec<String>,
+    pub deletions: BTreeSet<String>,
     /// Partitions that `/admin/reassign_partitions` asks to move.
     pub reassignment_requests: Vec<(String, i32)>,
     /// Every ACL entry.

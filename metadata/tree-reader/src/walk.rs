@@ -60,7 +60,7 @@ fn read_znode(parts: &[&str], node: &RawNode, data: &[u8], summary: &mut Summary
             let end = text_field(data, "block_end")?;
             summary.last_producer_id = Some(end.parse().map_err(|_| "block_end is not a number")?);
         }
-        ["admin", "delete_topics", name] => summary.deletions.push((*name).to_owned()),
+        ["admin", "delete_topics", name] => _ = summary.deletions.insert((*name).to_owned()),
         ["admin", "reassign_partitions"] if !data.is_empty() => {
             summary.reassignment_requests = reassignment_requests(data)?;
         }

@@ -144,7 +144,7 @@ impl ForeignWatch {
         now_ms: TimestampMs,
     ) {
         let Some(mark) = self.former_mark.take() else { return };
-        let touched = since.map(|records| Touched::by(records, image));
+        let mut touched = since.map(|records| Touched::by(records, image));
         // A topic that is replaced is deleted first: the last operation says whether the log has the znode.
         let last: BTreeMap<&str, &Op> = plan.stages.iter().flatten().flatten().map(|op| (op.path(), op)).collect();
         let mut foreign = Vec::new();
@@ -152,7 +152,7 @@ impl ForeignWatch {
             let node = shadow.get(path);
             let is_no_mirror_s =
                 node.is_some_and(|node| node.stat.mzxid > mark.mzxid && is_no_mirror_s(path, &node.data));
-            let is_untouched = touched.as_ref().is_some_and(|touched| touched.spares(path, shadow));
+            let is_untouched = touched.as_mut().is_some_and(|touched| touched.spares(path, shadow));
             if !is_no_mirror_s && !is_untouched {
                 continue;
             }
@@ -221,6 +221,8 @@ struct Touched<'a> {
     subjects: BTreeSet<Subject>,
     /// An ACL is gone, and its pattern with it.
     has_removed_acls: bool,
+    /// The ids in the tree's documents, by name: one is decoded once, not for each of its partitions.
+    in_tree: BTreeMap<String, Option<TopicId>>,
 }
 
 impl Touched<'_> {
@@ -232,6 +234,7 @@ impl Touched<'_> {
             has_removed_topics: false,
             subjects: BTreeSet::new(),
             has_removed_acls: false,
+            in_tree: BTreeMap::new(),
         };
         for record in records {
             let Record::Metadata(record) = record else { continue };
@@ -255,7 +258,7 @@ impl Touched<'_> {
     }
 
     /// The log has not changed what this znode stands for. Where that cannot be told it says no.
-    fn spares(&self, path: &str, shadow: &Tree) -> bool {
+    fn spares(&mut self, path: &str, shadow: &Tree) -> bool {
         let name_below = |parent: &str| path.strip_prefix(parent).and_then(|rest| rest.strip_prefix('/'));
         let topic = name_below(znodes::TOPICS).and_then(|rest| rest.split('/').next());
         let Some(topic_name) = topic.or_else(|| name_below(znodes::TOPIC_CONFIGS)) else {
@@ -266,8 +269,8 @@ impl Touched<'_> {
             };
         };
         let in_log = self.image.topics.by_name.get(topic_name);
-        let document = shadow.get(&znodes::topic_path(topic_name)).and_then(|node| TopicZnode::decode(&node.data).ok());
-        let in_tree = document.and_then(|document| document.topic_id);
+        let decode = || TopicZnode::decode(&shadow.get(&znodes::topic_path(topic_name))?.data).ok()?.topic_id;
+        let in_tree = *self.in_tree.entry(topic_name.to_owned()).or_insert_with(decode);
         let is_touched = in_log.into_iter().chain(&in_tree).any(|topic_id| self.topic_ids.contains(topic_id));
         !is_touched && !self.configs.contains(path) && (in_log.is_some() || !self.has_removed_topics)
     }

@@ -73,6 +73,12 @@ pub struct Plan {
 }
 
 impl Plan {
+    /// Whether it applies as a whole or not at all.
+    pub(crate) fn is_atomic(&self, creates_in_multi: bool) -> bool {
+        let multis = || self.stages.iter().flatten();
+        multis().count() <= 1 && (creates_in_multi || !multis().flatten().any(|op| matches!(op, Op::Create { .. })))
+    }
+
     /// The same operations in one stage: for a plan whose operations are about a znode each.
     pub(crate) fn in_any_order(self) -> Plan {
         let lanes = self.stages.into_iter().flatten().flatten().map(|op| (op.path().to_owned(), vec![op])).collect();
@@ -158,7 +164,13 @@ impl<'a> Planner<'a> {
         let name = &topic.name;
         let shadow = self.input.shadow;
         // A topic of the same name that goes in the same plan leaves nothing behind.
-        let replaces = self.input.touched.topics_deleted.values().any(|deleted| deleted.name == *name);
+        let replaces = self
+            .input
+            .before
+            .topics
+            .by_name
+            .get(name)
+            .is_some_and(|former| self.input.touched.topics_deleted.contains_key(former));
         let topic_path = znodes::topic_path(name);
         if shadow.contains(&topic_path) && !replaces {
             return Err(PlanError::Stale { path: topic_path });
@@ -272,13 +284,14 @@ impl<'a> Planner<'a> {
                 }
             }
             None => {
-                let partition_path = znodes::partition_path(&topic.name, partition_id);
-                for path in [znodes::partitions_path(&topic.name), partition_path] {
-                    // Several new partitions of a topic share its lane, and `partitions` is created once.
-                    let is_planned = self.topic_lane(&topic.name).iter().any(|op| op.path() == path);
-                    if !shadow.contains(&path) && !is_planned {
-                        ops.push(Op::create(path, Vec::new()));
-                    }
+                // Several new partitions of a topic share its lane, and `partitions` is created once, before them.
+                let parent = znodes::partitions_path(&topic.name);
+                if !shadow.contains(&parent) && !self.topic_lane(&topic.name).iter().any(|op| op.path() == parent) {
+                    ops.push(Op::create(parent, Vec::new()));
+                }
+                let path = znodes::partition_path(&topic.name, partition_id);
+                if !shadow.contains(&path) {
+                    ops.push(Op::create(path, Vec::new()));
                 }
                 if writes > 0 {
                     ops.push(Op::create(state_path.clone(), state.encode()));
@@ -395,15 +408,15 @@ impl<'a> Planner<'a> {
 
     /// `/admin/delete_topics/<T>` stands for a queued deletion. A topic that is removed takes it along in its own lane.
     fn queue_deletions(&mut self) {
-        let (before, after) = (&self.input.before.sidecar.topic_deletions, &self.input.after.sidecar.topic_deletions);
-        for topic_id in after.iter().filter(|topic_id| !before.contains(topic_id)) {
+        let (queued, over) = self.input.after.sidecar.deletions_since(&self.input.before.sidecar);
+        for topic_id in &queued {
             let Some(topic) = self.input.after.topics.by_id.get(topic_id) else { continue };
             let path = znodes::delete_topic_path(&topic.name);
             if !self.input.shadow.contains(&path) {
                 self.topic_lane(&topic.name).push(Op::create(path, Vec::new()));
             }
         }
-        for topic_id in before.iter().filter(|topic_id| !after.contains(topic_id)) {
+        for topic_id in &over {
             let Some(topic) = self.input.after.topics.by_id.get(topic_id) else { continue };
             let path = znodes::delete_topic_path(&topic.name);
             let is_gone_already = self.topic_lane(&topic.name).iter().any(|op| op.path() == path);

@@ -78,6 +78,16 @@ pub(crate) fn reread(known: &SecurityImage, tree: &Tree, subjects: &BTreeSet<Sub
     now
 }
 
+/// [`reread`] for who looks at these subjects alone: without a walk over what is known, unless one of them cannot be read.
+pub(crate) fn reread_alone(known: &SecurityImage, tree: &Tree, subjects: &BTreeSet<Subject>) -> SecurityImage {
+    let mut found = SecurityImage::default();
+    let is_read = |subject: &Subject| {
+        let node = subject.path().and_then(|path| tree.get(&path));
+        node.is_none_or(|node| subject.decode(&node.data, &mut found).is_ok())
+    };
+    if subjects.iter().all(is_read) { found } else { reread(known, tree, subjects) }
+}
+
 /// What differs between two images, as far as the tree has a place for it.
 pub(crate) fn changed(before: &SecurityImage, after: &SecurityImage) -> BTreeSet<Subject> {
     fn differing<'a, K: Ord, V: PartialEq>(before: &'a OrdMap<K, V>, after: &'a OrdMap<K, V>) -> Vec<(&'a K, &'a V)> {

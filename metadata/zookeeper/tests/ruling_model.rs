@@ -9,8 +9,8 @@ use kedge_metadata_state::{
     Record, SidecarRecord, TopicId,
     image::BrokerRegistration,
     records::{
-        BrokerRegistrationChangeRecord, MetadataRecord, PartitionChangeRecord, PartitionRecord, RemoveTopicRecord,
-        TopicRecord, UnregisterBrokerRecord,
+        BrokerRegistrationChangeRecord, ConfigRecord, MetadataRecord, PartitionChangeRecord, PartitionRecord,
+        RemoveTopicRecord, TopicRecord, UnregisterBrokerRecord,
     },
     sidecar::ReassignmentRequest,
 };
@@ -28,7 +28,11 @@ use kedge_zookeeper::{
 const TOPIC_ID: TopicId = TopicId::from_bytes([7; 16]);
 
 fn cluster() -> ModelCluster {
-    let cluster = ModelCluster::new(true);
+    cluster_of(true)
+}
+
+fn cluster_of(creates_in_multi: bool) -> ModelCluster {
+    let cluster = ModelCluster::new(creates_in_multi);
     cluster.outside_write(&znodes::TOP_LEVEL.map(|path| Op::create(path, Vec::new()))).expect("an empty tree");
     cluster
 }
@@ -45,9 +49,13 @@ fn unit(records: Vec<Record>) -> Vec<Unit> {
 }
 
 fn orders() -> Vec<Record> {
+    topic("orders", TOPIC_ID)
+}
+
+fn topic(name: &str, topic_id: TopicId) -> Vec<Record> {
     let partition = PartitionRecord {
         partition_id: 0,
-        topic_id: TOPIC_ID,
+        topic_id,
         replicas: vec![1],
         isr: vec![1],
         leader: 1,
@@ -56,7 +64,7 @@ fn orders() -> Vec<Record> {
         directories: vec![TopicId::ZERO],
         ..PartitionRecord::default()
     };
-    let topic = TopicRecord { name: "orders".to_owned(), topic_id: TOPIC_ID };
+    let topic = TopicRecord { name: name.to_owned(), topic_id };
     vec![MetadataRecord::Topic(topic).into(), MetadataRecord::Partition(partition).into()]
 }
 
@@ -269,6 +277,71 @@ async fn an_id_wiped_between_two_reigns_is_the_old_one_again() {
     let id_of = |name: &str| image.topics.get(name).map(|topic| topic.topic_id);
     assert_eq!(id_of("orders"), Some(TOPIC_ID));
     assert!(id_of("again").is_some_and(|topic_id| topic_id != TopicId::from_bytes([8; 16])));
+}
+
+/// The units that create the topics `t1` and on, configure them, queue their deletion, and end it.
+fn lives_of_topics(count: u128) -> [Vec<Unit>; 4] {
+    let each = |records: fn(String, TopicId) -> Vec<Record>| {
+        (1..=count).flat_map(|number| unit(records(format!("t{number}"), TopicId::from_u128(1_000 + number)))).collect()
+    };
+    [
+        each(|name, topic_id| topic(&name, topic_id)),
+        each(|resource_name, _| {
+            let (name, value) = ("retention.ms".to_owned(), Some("7".to_owned()));
+            vec![MetadataRecord::Config(ConfigRecord { resource_type: 2, resource_name, name, value }).into()]
+        }),
+        each(|_, topic_id| vec![Record::Sidecar(SidecarRecord::TopicDeletionQueued { topic_id })]),
+        each(|_, topic_id| {
+            let finished = Record::Sidecar(SidecarRecord::TopicDeletionFinished { topic_id });
+            vec![MetadataRecord::RemoveTopic(RemoveTopicRecord { topic_id }).into(), finished]
+        }),
+    ]
+}
+
+/// Elections wait meanwhile, and each write waits for the disks of the ensemble.
+#[tokio::test]
+async fn small_topics_come_change_and_go_many_in_a_request() {
+    let cluster = cluster();
+    let (store, reign, _observations) = ruling(&cluster).await;
+    for (units, root) in
+        lives_of_topics(320).into_iter().zip([znodes::TOPICS, znodes::CONFIG_CHANGES, znodes::DELETE_TOPICS, ""])
+    {
+        let before = cluster.n_requests();
+        let outcomes = store.commit(Fence::Reign(&reign), units).await.expect("committed");
+        assert!(outcomes.iter().all(|outcome| matches!(outcome, Outcome::Committed(_))), "{outcomes:?}");
+        assert!(cluster.n_requests() - before < 80, "{root}: {}", cluster.n_requests() - before);
+        assert!(root.is_empty() || cluster.tree().known().children(root).len() == 320, "{root}");
+    }
+    let tree = cluster.tree().known();
+    assert!([znodes::TOPICS, znodes::TOPIC_CONFIGS, znodes::DELETE_TOPICS].iter().all(|it| tree.below(it).is_empty()));
+}
+
+#[tokio::test]
+async fn topics_that_go_together_have_each_their_own_outcome() {
+    let faults = |path_prefix: String| {
+        [WriteFault::LoseReply { path_prefix: path_prefix.clone() }, WriteFault::LoseRequest { path_prefix }]
+    };
+    for (creates_in_multi, fault) in
+        [true, false].into_iter().flat_map(|it| faults("/brokers/topics/t3".to_owned()).map(|fault| (it, fault)))
+    {
+        let cluster = cluster_of(creates_in_multi);
+        let (store, reign, _observations) = ruling(&cluster).await;
+        let committed = async |units| -> Vec<bool> {
+            let outcomes = store.commit(Fence::Reign(&reign), units).await.expect("settled");
+            outcomes.iter().map(|outcome| matches!(outcome, Outcome::Committed(_))).collect()
+        };
+        let [create, configure, queue, finish] = lives_of_topics(3);
+        assert_eq!(committed(create).await, [true; 3]);
+        let other = r#"{"version":1,"config":{"retention.ms":"8"}}"#;
+        cluster.outside_write(&[Op::set("/config/topics/t2", other, None)]).expect("without a notice");
+        assert_eq!(committed(configure).await, [true, false, true]);
+        assert_eq!(data_at(&cluster, "/config/topics/t2").as_deref(), Some(other));
+        assert_eq!(committed(queue).await, [true; 3]);
+        cluster.outside_write(&[Op::create("/brokers/topics/t1/partitions/0/unknown", "")]).expect("written");
+        cluster.fail_write(1, fault);
+        assert_eq!(committed(finish).await, [true; 3]);
+        assert_eq!(cluster.tree().known().below(znodes::TOPICS), [""; 0]);
+    }
 }
 
 #[tokio::test]

@@ -171,6 +171,7 @@ async fn read_raw(
     patience: Duration,
 ) -> Result<(), String> {
     let connect = &zookeeper_connect(&ensemble.connect).map_err(|problem| problem.to_string())?;
+    let deadline = Instant::now() + patience;
     // The second reader's library knows neither TLS nor SASL.
     if client == Client::Store || ensemble.access.is_secured() {
         let read = read_as_the_store_does(ensemble, roots, tree, changed, patience).await;
@@ -180,7 +181,6 @@ async fn read_raw(
     }
     let roots = roots.iter().copied().map(str::to_owned).collect();
     let mut options = ReadOptions { connect: connect.clone(), call_timeout: CALL_TIMEOUT.min(patience), roots };
-    let deadline = Instant::now() + patience;
     loop {
         let pass = match changed {
             Some(changed) => kedge_tree_reader::read_changed(&options, tree, changed).await,
@@ -282,7 +282,7 @@ pub fn tree_summary(summary: &Summary) -> verify::TreeSummary {
 
 /// Topics that are not queued for deletion.
 fn topics(summary: &Summary) -> impl Iterator<Item = (&String, &TopicSummary)> {
-    summary.topics.iter().filter(|(name, _)| !summary.deletions.contains(name))
+    summary.topics.iter().filter(|(name, _)| !summary.deletions.contains(*name))
 }
 
 fn topic_summary(topic: &TopicSummary) -> verify::TopicSummary {

@@ -20,7 +20,7 @@ use std::{
     time::Duration,
 };
 
-use kedge_controller::{Decision, election};
+use kedge_controller::election;
 use kedge_metadata_state::{BrokerId, Image, TopicIdPartition, Touched, image::Endpoint};
 use kedge_metadata_store::Position;
 use kedge_net::{blocking::may_take_long, connector::SharedConnector};
@@ -239,14 +239,8 @@ impl DeletionFeedback {
             PushEvent::ReplicasDeleted { broker_id, replicas } => {
                 let Some(controller) = self.controller.get().cloned() else { return };
                 tokio::spawn(async move {
-                    let decided = controller.decide(move |context, soft| {
-                        let mut decision = Decision::unchanged(());
-                        for at in &replicas {
-                            // Each finishes whatever is over by then, so the last one says it all.
-                            decision = soft.deletions.acknowledged(context, at.topic_id, at.partition_id, broker_id);
-                        }
-                        decision
-                    });
+                    let decided = controller
+                        .decide(move |context, soft| soft.deletions.acknowledged(context, broker_id, &replicas));
                     if let Err(error) = decided.await {
                         // The next reign asks again.
                         debug!(broker_id, %error, "an acknowledged deletion was not taken");

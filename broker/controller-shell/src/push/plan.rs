@@ -14,7 +14,7 @@ use std::{
 
 use kedge_metadata_state::{
     BrokerId, Image, PartitionId, TopicId, TopicIdPartition, Touched,
-    image::{BrokerRegistration, PartitionImage, TopicImage},
+    image::{BrokerRegistration, PartitionImage, TopicImage, topics::is_same_list},
 };
 use kedge_protocol::{
     messages::{
@@ -161,8 +161,8 @@ struct Changes<'a> {
 impl<'a> Changes<'a> {
     fn between(before: &'a Image, after: &'a Image, touched: &'a Touched) -> Changes<'a> {
         let queued = &after.sidecar.topic_deletions;
-        let newly_queued = queued.iter().filter(|topic_id| !before.sidecar.topic_deletions.contains(topic_id));
-        let newly_queued = newly_queued.filter_map(|topic_id| after.topics.by_id.get(topic_id));
+        let newly_queued = after.sidecar.deletions_since(&before.sidecar).0;
+        let newly_queued = newly_queued.iter().filter_map(|topic_id| after.topics.by_id.get(topic_id));
         // What was queued has been told, and acknowledged, before it was forgotten.
         let forgotten = touched.topics_deleted.iter();
         let forgotten = forgotten.filter(|(topic_id, _)| !before.sidecar.topic_deletions.contains(*topic_id));
@@ -260,8 +260,8 @@ impl Changed<'_> {
         // An ISR that a leader changed itself (AlterPartition) bumps no leader epoch: everybody is told, no role changes.
         let role_changes = before.leader_epoch != self.after.leader_epoch
             || before.replicas != self.after.replicas
-            || before.adding_replicas != self.after.adding_replicas
-            || before.removing_replicas != self.after.removing_replicas;
+            || !is_same_list(&before.adding_replicas, &self.after.adding_replicas)
+            || !is_same_list(&before.removing_replicas, &self.after.removing_replicas);
         if role_changes { Role::Take { is_new: !was_replica } } else { Role::Unchanged }
     }
 }

@@ -18,7 +18,7 @@ use kedge_controller::{
     topics::{CreateTopicsRequest, create_topics},
 };
 use kedge_metadata_state::{
-    Delta, Image, Record,
+    Delta, Image, Record, TopicIdPartition,
     image::{ConfigResource, ConfigResourceType, LeaderRecoveryState, PartitionImage},
     records::MetadataRecord,
 };
@@ -175,7 +175,9 @@ impl Watched {
         }
         for (topic_id, partition_id) in self.deletions.outstanding_on(broker_id) {
             let mut deletions = self.deletions.clone();
-            self.check(|context, _| deletions.acknowledged(context, topic_id, partition_id, broker_id));
+            self.check(|context, _| {
+                deletions.acknowledged(context, broker_id, &[TopicIdPartition { topic_id, partition_id }])
+            });
             self.deletions = deletions;
             self.deletions.follow(&self.cluster.image);
         }

@@ -7,7 +7,7 @@ use kedge_controller::{
     election::elect_new_partitions,
     partitions::{CreatePartitionsRequest, CreatePartitionsTopic, create_partitions},
 };
-use kedge_metadata_state::ErrorCode;
+use kedge_metadata_state::{ErrorCode, TopicIdPartition};
 
 use crate::cluster::{Cluster, endpoint};
 
@@ -109,15 +109,18 @@ fn a_topic_is_deleted_when_every_replica_says_so() {
     let decision = cluster.quietly(|context, _| create_partitions(context, &widen));
     assert_eq!(decision.response[0].result.as_ref().unwrap_err().error_code, ErrorCode::INVALID_TOPIC_EXCEPTION);
     for (partition_id, broker_id) in [(0, 1), (0, 2), (1, 2)] {
-        let decision = cluster.quietly(|context, _| deletions.acknowledged(context, topic_id, partition_id, broker_id));
+        let decision = cluster.quietly(|context, _| {
+            deletions.acknowledged(context, broker_id, &[TopicIdPartition { topic_id, partition_id }])
+        });
         assert!(decision.is_empty());
         deletions.follow(&cluster.image);
     }
     assert_eq!(deletions.outstanding_on(1), [(topic_id, 1)]);
-    cluster.run("the last acknowledgement", |context, _| deletions.acknowledged(context, topic_id, 1, 1));
+    let last = [TopicIdPartition { topic_id, partition_id: 1 }];
+    cluster.run("the last acknowledgement", |context, _| deletions.acknowledged(context, 1, &last));
     deletions.follow(&cluster.image);
     assert_eq!(deletions, TopicDeletions::default());
-    cluster.run("an acknowledgement too many", |context, _| deletions.acknowledged(context, topic_id, 1, 1));
+    cluster.run("an acknowledgement too many", |context, _| deletions.acknowledged(context, 1, &last));
     assert!(cluster.image.topics.get("t").is_none());
     insta::assert_snapshot!(cluster.transcript);
 }

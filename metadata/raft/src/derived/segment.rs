@@ -104,9 +104,9 @@ impl Segment {
 
     /// Position of the batch that holds `offset`, or of the first after it; the segment's end if there is none.
     pub(crate) fn position_of(&self, offset: i64) -> io::Result<u64> {
-        let at = self.index.partition_point(|(base_offset, _)| *base_offset <= offset);
-        let last = self.last.filter(|(base_offset, _)| *base_offset <= offset);
-        let mut position = last.or_else(|| Some(self.index[at.checked_sub(1)?])).map_or(0, |(_, position)| position);
+        let is_before = |(base_offset, _): &(i64, u64)| *base_offset <= offset;
+        let indexed = || self.index[..self.index.partition_point(is_before)].last().copied();
+        let mut position = self.last.filter(is_before).or_else(indexed).map_or(0, |(_, position)| position);
         while position < self.size_bytes {
             let header = self.header_at(position)?;
             if header.last_offset() >= offset {

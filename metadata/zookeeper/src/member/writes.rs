@@ -132,7 +132,7 @@ fn security_change(record: &Record, known: &SecurityImage) -> Result<Subject, Ou
 }
 
 fn security_ops(known: &SecurityImage, subjects: &BTreeSet<Subject>, changes: &[&Record], present: &Tree) -> Multi {
-    let security = security::reread(known, present, subjects);
+    let security = security::reread_alone(known, present, subjects);
     let base = Image { security, ..Image::empty(Dialect::ZOOKEEPER) };
     let mut delta = Delta::new(&base);
     for change in changes {

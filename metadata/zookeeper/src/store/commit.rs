@@ -1,4 +1,5 @@
-//! Units into fenced multis; what became of each. Elections go many at once, everything else one after the other.
+//! Units into fenced multis; what became of each. Elections go many at once, small topics as many as a multi holds, everything else
+//! one after the other.
 
 use std::collections::BTreeSet;
 
@@ -9,10 +10,13 @@ use kedge_metadata_state::{
 };
 use kedge_metadata_store::{CommitError, Held, Outcome, Position, Unit};
 
-use super::{Actor, FenceKey, can_hold, fence_of};
+use super::{
+    Actor, FenceKey, can_hold, fence_of,
+    runs::{count_elections, count_small_topics, election},
+};
 use crate::{
     executor::{ExecuteError, execute},
-    plan::{PlanError, PlanInput, PlanMode, plan},
+    plan::{Plan, PlanError, PlanInput, PlanMode, plan},
     reader::Reader,
     security, znodes,
 };
@@ -29,12 +33,8 @@ impl Actor {
             return Err(CommitError::Unavailable("nothing has been read yet".to_owned()));
         }
         let mut outcomes = Vec::with_capacity(units.len());
-        while let Some(unit) = units.get(outcomes.len()) {
-            let elections = &units[outcomes.len()..][..count_elections(&units[outcomes.len()..])];
-            let committed = match elections.len() {
-                0 | 1 => self.commit_unit(key, unit).await.map(|outcome| vec![outcome]),
-                _ => self.commit_elections(key, elections).await,
-            };
+        while outcomes.len() < units.len() {
+            let committed = self.commit_run(key, &units[outcomes.len()..]).await;
             match committed {
                 Ok(more) => outcomes.extend(more),
                 Err(UnitError::Fenced) => {
@@ -96,14 +96,18 @@ impl Actor {
         Err(UnitError::Unavailable("the tree changes faster than it can be read".to_owned()))
     }
 
-    /// Units of one operation each, on as many znodes: planned as one, written in any order.
-    async fn commit_elections(&mut self, key: FenceKey, units: &[Unit]) -> Result<Vec<Outcome>, UnitError> {
-        let applied = self.apply_elections(key, units).await?;
+    /// The units at the head that go together, at least one. Those that do not apply so are tried alone.
+    async fn commit_run(&mut self, key: FenceKey, units: &[Unit]) -> Result<Vec<Outcome>, UnitError> {
+        let applied = match (count_elections(units), count_small_topics(&self.image, units)) {
+            (count @ 2.., _) => self.apply_elections(key, &units[..count]).await?,
+            (_, count @ 2..) => vec![self.apply_at_once(key, &units[..count]).await?; count],
+            _ => vec![false],
+        };
         let records_applied = units.iter().zip(&applied).filter(|(_, applied)| **applied);
         let records: Vec<Record> = records_applied.flat_map(|(unit, _)| unit.records.clone()).collect();
         let applied_any = !records.is_empty();
         let position = if applied_any { self.publish(records, true) } else { Position(self.position) };
-        let mut outcomes = Vec::with_capacity(units.len());
+        let mut outcomes = Vec::with_capacity(applied.len());
         for (unit, applied) in units.iter().zip(applied) {
             outcomes.push(match applied {
                 true => Outcome::Committed(position),
@@ -116,14 +120,11 @@ impl Actor {
         Ok(outcomes)
     }
 
-    /// Which of them applied. What somebody else has written meanwhile fails its multi, and with it some neighbours.
-    async fn apply_elections(&mut self, key: FenceKey, units: &[Unit]) -> Result<Vec<bool>, UnitError> {
-        let none = vec![false; units.len()];
+    /// Units planned as one, and the image that they lead to.
+    fn plan_together(&self, key: FenceKey, units: &[Unit]) -> Option<(Plan, Image)> {
         let records: Vec<Record> = units.iter().flat_map(|unit| unit.records.iter().cloned()).collect();
         let mut delta = Delta::new(&self.image);
-        if delta.replay_all(&records).is_err() {
-            return Ok(none);
-        }
+        delta.replay_all(&records).ok()?;
         let (after, touched) = delta.apply();
         let input = PlanInput {
             before: &self.image,
@@ -134,7 +135,27 @@ impl Actor {
             controller_epoch: key.0,
             mode: PlanMode::Authority,
         };
-        let Ok(planned) = plan(input) else { return Ok(none) };
+        Some((plan(input).ok()?, after))
+    }
+
+    /// Whether they applied, all or none: in one multi. A znode that is not known fails the deletion of its topic.
+    async fn apply_at_once(&mut self, key: FenceKey, units: &[Unit]) -> Result<bool, UnitError> {
+        let zk = self.zk.clone().ok_or(UnitError::Fenced)?;
+        let planned = self.plan_together(key, units).map(|(planned, _)| planned);
+        let Some(planned) = planned.filter(|planned| planned.is_atomic(zk.creates_in_multi())) else {
+            return Ok(false);
+        };
+        match execute(&zk, &[fence_of(key)], planned, &mut self.shadow).await {
+            Ok(()) => Ok(true),
+            Err((ExecuteError::Stale(_), _)) => Ok(false),
+            Err((error, applied_any)) => Err(unit_error(error, applied_any)),
+        }
+    }
+
+    /// Which of them applied: an operation each, written in any order. What somebody else has written meanwhile fails its multi, and
+    /// with it some neighbours.
+    async fn apply_elections(&mut self, key: FenceKey, units: &[Unit]) -> Result<Vec<bool>, UnitError> {
+        let Some((planned, after)) = self.plan_together(key, units) else { return Ok(vec![false; units.len()]) };
         let zk = self.zk.clone().ok_or(UnitError::Fenced)?;
         match execute(&zk, &[fence_of(key)], planned.in_any_order(), &mut self.shadow).await {
             Ok(()) => return Ok(vec![true; units.len()]),
@@ -196,24 +217,6 @@ fn unit_error(error: ExecuteError, applied_any: bool) -> UnitError {
             UnitError::Unknown(cause)
         }
     }
-}
-
-/// The partition whose leader or ISR a unit changes, if that is all it does.
-fn election(unit: &Unit) -> Option<TopicIdPartition> {
-    match unit.records.as_slice() {
-        [Record::Metadata(MetadataRecord::PartitionChange(change))]
-            if change.replicas.is_none() && change.adding_replicas.is_none() && change.removing_replicas.is_none() =>
-        {
-            Some(TopicIdPartition { topic_id: change.topic_id, partition_id: change.partition_id })
-        }
-        _ => None,
-    }
-}
-
-/// How many units at the head change one partition each, and no two the same.
-fn count_elections(units: &[Unit]) -> usize {
-    let mut partitions = BTreeSet::new();
-    units.iter().map_while(election).take_while(|partition| partitions.insert(*partition)).count()
 }
 
 /// What a unit was about, as it stands: absolute records.

@@ -16,6 +16,7 @@ mod ahead;
 mod claim;
 mod commit;
 mod observe;
+mod runs;
 
 use std::{
     collections::VecDeque,

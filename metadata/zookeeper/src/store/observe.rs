@@ -329,11 +329,10 @@ impl Actor {
     /// Names under `/admin/delete_topics` that no commit of ours put there, of topics that are known.
     async fn deletions_requested(&mut self) -> Result<(), ZkError> {
         let (mut reader, shadow) = self.reader()?;
-        let names = reader.list(znodes::DELETE_TOPICS).await?;
-        for gone in shadow.children(znodes::DELETE_TOPICS).into_iter().filter(|name| !names.contains(name)) {
-            shadow.remove(&znodes::delete_topic_path(&gone));
-        }
-        let paths: Vec<(String, bool)> = names.iter().map(|name| (znodes::delete_topic_path(name), false)).collect();
+        let names: BTreeSet<String> = reader.list(znodes::DELETE_TOPICS).await?.into_iter().collect();
+        let known: BTreeSet<String> = shadow.children(znodes::DELETE_TOPICS).into_iter().collect();
+        known.difference(&names).for_each(|gone| shadow.remove(&znodes::delete_topic_path(gone)));
+        let paths: Vec<_> = names.difference(&known).map(|name| (znodes::delete_topic_path(name), false)).collect();
         reader.read_paths(shadow, &paths).await?;
         // One that is not known yet is told when it is; one that does not exist is dropped below.
         let is_new = |name: &String| {

@@ -10,7 +10,7 @@ use kedge_controller::{
     topics::{CreatableTopic, CreateTopicsRequest, create_topics},
 };
 use kedge_metadata_state::{
-    Delta, PartitionId,
+    Delta, PartitionId, TopicIdPartition,
     image::{ConfigResource, ConfigResourceType, PartitionImage, TopicImage},
     sidecar::ReassignmentRequest,
 };
@@ -78,7 +78,9 @@ impl World {
         deletions.follow(&self.tree());
         for broker_id in BROKERS {
             for (topic_id, partition_id) in deletions.outstanding_on(broker_id) {
-                self.decide(|context| deletions.acknowledged(context, topic_id, partition_id, broker_id))?;
+                self.decide(|context| {
+                    deletions.acknowledged(context, broker_id, &[TopicIdPartition { topic_id, partition_id }])
+                })?;
             }
         }
         Ok(())

@@ -1,5 +1,7 @@
 //! (Incremental)AlterConfigs on a broker that does not rule: decided by the same rules as on the controller, written by itself.
 
+use std::collections::BTreeMap;
+
 use bytes::Bytes;
 use kedge_controller::{
     ApiError, ApiResult, Context, Decision, SplitMix64, Subject,
@@ -119,7 +121,8 @@ impl ZooKeeperLink {
             next_offset: 0,
             random: &mut random,
         });
-        let subjects: Vec<Subject> = decision.units.iter().map(|unit| unit.subject.clone()).collect();
+        let places: BTreeMap<Subject, usize> =
+            decision.units.iter().map(|unit| unit.subject.clone()).zip(0..).collect();
         let units: Vec<Unit> =
             decision.units.into_iter().map(|unit| Unit { records: unit.records, at: now_ms }).collect();
         let written = if units.is_empty() { Ok(Vec::new()) } else { self.config.member.write(units.clone()).await };
@@ -127,7 +130,7 @@ impl ZooKeeperLink {
             self.hear_of(&image, &units).await;
         }
         let answered = decision.response.into_iter().map(|decided| {
-            let place = subjects.iter().position(|it| *it == Subject::Config(decided.resource.clone()));
+            let place = places.get(&Subject::Config(decided.resource.clone())).copied();
             let result = decided.result.and_then(|()| match (place, &written) {
                 (None, _) => Ok(()),
                 (Some(place), Ok(outcomes)) => written_result(outcomes.get(place)),

@@ -299,7 +299,10 @@ pub(super) fn update_metadata(
 }
 
 fn forget_topic(upserts: &mut Upserts, roles: &mut Roles, topic_id: TopicId) {
-    roles.retain(|at, _| at.topic_id != topic_id);
+    let at = |partition_id| TopicIdPartition { topic_id, partition_id };
+    while let Some((&at, _)) = roles.range(at(i32::MIN)..=at(i32::MAX)).next() {
+        roles.remove(&at);
+    }
     remove_topic(upserts, topic_id);
 }
 

@@ -10,6 +10,7 @@ mod large;
 mod large_move;
 mod latency;
 mod log_ins;
+mod many_topics;
 mod migration;
 mod old_consumer;
 mod produce;
@@ -35,6 +36,7 @@ pub(crate) const ALL: &[Case] = &[
     coordinator::CASE,
     streams::CASE,
     topics::CASE,
+    many_topics::CASE,
     restart::CASE,
     large::CASE,
     failover::CASE,

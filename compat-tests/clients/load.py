@@ -51,9 +51,11 @@ class Connections:
 
     def __init__(self):
         self.by_client = {}
+        self.heard_at = {}
 
     def heard(self, text):
         statistics = json.loads(text)
+        self.heard_at[statistics["name"]] = time.monotonic()
         brokers = statistics["brokers"].values()
         self.by_client[statistics["name"]] = (
             sum(broker.get("connects", 0) for broker in brokers),
@@ -158,8 +160,13 @@ def consume(bootstrap, topics, group, n_members):
         member.start()
     while not stopping.wait(0.5):
         pass
+    silent_s = {name: round(time.monotonic() - at) for name, at in connections.heard_at.copy().items()}
     for member in members:
-        member.join()
+        member.join(30)
+        if member.is_alive():
+            # Statistics come whatever a broker does: without them the library itself hangs (confluentinc/librdkafka#2508).
+            print("a member does not close; seconds without statistics at SIGTERM:", silent_s, file=sys.stderr, flush=True)
+            member.join()
 
 
 def watermarks(consumer, partition):

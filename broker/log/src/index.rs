@@ -297,9 +297,16 @@ impl<E: IndexEntry> Index<E> {
         Ok(())
     }
 
-    fn forget(&self, dirty: bool) {
+    fn forget(&self, is_in_file: bool) {
         let mut inner = self.inner.lock().unwrap_or_else(PoisonError::into_inner);
-        *inner = Inner { written: Some(0), pending: Vec::new(), last: None, block: None, dirty, has_tail: dirty };
+        *inner = Inner {
+            written: Some(0),
+            pending: Vec::new(),
+            last: None,
+            block: None,
+            dirty: is_in_file,
+            has_tail: is_in_file,
+        };
     }
 
     /// Frees the cached block; called when the segment has not been used for a while.

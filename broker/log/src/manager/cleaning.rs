@@ -154,14 +154,9 @@ impl LogManager {
     }
 
     fn claim_filthiest(&self) -> std::result::Result<Option<(Claim<'_>, Candidate)>, FailedLog> {
-        let mut has_looked = false;
         loop {
             let Some((topic_partition, _)) = self.cleaning.state().lined_up.pop() else {
-                if std::mem::replace(&mut has_looked, true) {
-                    return Ok(None);
-                }
-                self.line_up()?;
-                continue;
+                if self.line_up()? { continue } else { return Ok(None) }
             };
             let Some(candidate) = self.candidate(&topic_partition)?.filter(Candidate::is_due) else { continue };
             let mut state = self.cleaning.state();
@@ -171,7 +166,8 @@ impl LogManager {
         }
     }
 
-    fn line_up(&self) -> std::result::Result<(), FailedLog> {
+    /// Whether any log is due.
+    fn line_up(&self) -> std::result::Result<bool, FailedLog> {
         let mut candidates = Vec::new();
         for placed in self.logs_where(|log| log.config().cleanup_compact) {
             candidates.extend(self.candidate(placed.log.topic_partition())?);
@@ -186,7 +182,7 @@ impl LogManager {
         let due = candidates.into_iter().filter(Candidate::is_due).take(most);
         state.lined_up = due.map(|candidate| (candidate.topic_partition, candidate.placed.dir)).collect();
         state.lined_up.reverse();
-        Ok(())
+        Ok(!state.lined_up.is_empty() && !state.is_stopped)
     }
 
     fn candidate(&self, topic_partition: &TopicPartition) -> std::result::Result<Option<Candidate>, FailedLog> {

@@ -114,7 +114,7 @@ impl LogDir {
     /// Notes in `cleaner-offset-checkpoint` how far a partition was cleaned, if that `is_current`: a truncation either is seen there or
     /// lowers what is written here. Entries of partitions that are not hosted any more go.
     ///
-    /// An offset that rises and `may_wait` gets into the file with the next one: if it is lost, the log is cleaned again.
+    /// An offset that rises and `may_wait` gets into the file with the next one, or at the stop: if it is lost, the log is cleaned again.
     pub(super) fn set_cleaned_offset(
         &self,
         file_system: &dyn FileSystem,
@@ -128,12 +128,27 @@ impl LogDir {
         if !is_current() {
             return Ok(());
         }
-        let before = written.insert(topic_partition.clone(), cleaned_offset);
-        if may_wait && before <= Some(cleaned_offset) {
+        if may_wait && written.get(topic_partition) <= Some(&cleaned_offset) {
+            written.insert(topic_partition.clone(), cleaned_offset);
             return Ok(());
         }
-        written.retain(|partition, _| partition == topic_partition || is_hosted(partition));
-        write_offset_checkpoint(file_system, &self.cleaned_offsets.path, &written)
+        // If it fails the file still has the others, for whoever comes under their name.
+        let mut offsets = written.clone();
+        offsets.retain(|partition, _| is_hosted(partition));
+        offsets.insert(topic_partition.clone(), cleaned_offset);
+        write_offset_checkpoint(file_system, &self.cleaned_offsets.path, &offsets)?;
+        *written = offsets;
+        Ok(())
+    }
+
+    /// Writes the cleaned offsets that may have waited.
+    pub(super) fn write_cleaned_offsets(&self, file_system: &dyn FileSystem) -> Result<()> {
+        let written = self.cleaned_offsets.written();
+        if written.is_empty() {
+            Ok(())
+        } else {
+            write_offset_checkpoint(file_system, &self.cleaned_offsets.path, &written)
+        }
     }
 
     /// Makes sure that recovery points, log starts and cleaned offsets on disk claim no more than `end_offset` for partitions that were

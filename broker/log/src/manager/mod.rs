@@ -545,9 +545,12 @@ impl LogManager {
             self.dirs[dir].set_offline();
             failures.push(error);
         }
-        for checkpoint in
-            [Self::checkpoint_high_watermarks, Self::checkpoint_recovery_points, Self::checkpoint_log_start_offsets]
-        {
+        for checkpoint in [
+            Self::checkpoint_high_watermarks,
+            Self::checkpoint_recovery_points,
+            Self::checkpoint_log_start_offsets,
+            Self::checkpoint_cleaned_offsets,
+        ] {
             for (path, error) in checkpoint(self) {
                 self.dirs.iter().filter(|dir| dir.path == path).for_each(|dir| dir.set_offline());
                 failures.push(error);

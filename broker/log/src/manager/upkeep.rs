@@ -113,6 +113,10 @@ impl LogManager {
         })
     }
 
+    pub(super) fn checkpoint_cleaned_offsets(&self) -> Vec<(PathBuf, LogError)> {
+        self.in_every_dir(|_, dir| dir.write_cleaned_offsets(self.file_system()))
+    }
+
     fn offsets_in(&self, dir: usize, offset: impl Fn(&PartitionLog) -> Option<i64>) -> BTreeMap<TopicPartition, i64> {
         self.look_in(dir, |logs| logs.filter_map(|(key, log)| Some((key.clone(), offset(log)?))).collect())
     }

@@ -26,6 +26,18 @@ fn append_stable(manager: &LogManager, partition: i32, batches: usize) {
 }
 
 #[test]
+fn among_many_logs_a_cleaned_offset_waits_for_the_next_or_for_the_stop() {
+    let bench = Bench::new();
+    let manager = compacted(&bench);
+    (3..100).for_each(|partition| drop(manager.create_partition(&orders(partition), None, None).unwrap()));
+    let checkpoint = || std::fs::read_to_string(bench.path("d1/cleaner-offset-checkpoint")).ok();
+    manager.clean_filthiest(CleanerMemory::default(), &|_| Duration::ZERO).unwrap().1.unwrap();
+    assert_eq!(checkpoint(), None);
+    assert!(manager.shutdown_clean(-1).is_empty());
+    assert_eq!(checkpoint().as_deref(), Some("0\n1\norders 0 80\n"));
+}
+
+#[test]
 fn the_filthiest_log_is_cleaned_first_and_one_that_cannot_be_is_left_alone() {
     let bench = Bench::new();
     let manager = compacted(&bench);

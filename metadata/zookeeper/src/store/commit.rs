@@ -67,16 +67,7 @@ impl Actor {
                 return Ok(Outcome::Conflict { now: present_content(&self.image, &touched) });
             }
             self.list_deleted_topics(&touched).await?;
-            let input = PlanInput {
-                before: &self.image,
-                after: &after,
-                touched: &touched,
-                records: &unit.records,
-                shadow: &self.shadow,
-                controller_epoch: key.0,
-                mode: PlanMode::Authority,
-            };
-            let planned = match plan(input) {
+            let planned = match self.plan(key, &unit.records, &after, &touched) {
                 Ok(planned) => planned,
                 Err(PlanError::TooLarge { .. }) => return Ok(Outcome::TooLarge),
                 Err(PlanError::Stale { .. }) => {
@@ -109,6 +100,7 @@ impl Actor {
         let position = if applied_any { self.publish(records, true) } else { Position(self.position) };
         let mut outcomes = Vec::with_capacity(applied.len());
         for (unit, applied) in units.iter().zip(applied) {
+            let applied_any = applied_any || !outcomes.is_empty();
             outcomes.push(match applied {
                 true => Outcome::Committed(position),
                 false => self.commit_unit(key, unit).await.map_err(|error| match error {
@@ -126,16 +118,12 @@ impl Actor {
         let mut delta = Delta::new(&self.image);
         delta.replay_all(&records).ok()?;
         let (after, touched) = delta.apply();
-        let input = PlanInput {
-            before: &self.image,
-            after: &after,
-            touched: &touched,
-            records: &records,
-            shadow: &self.shadow,
-            controller_epoch: key.0,
-            mode: PlanMode::Authority,
-        };
-        Some((plan(input).ok()?, after))
+        Some((self.plan(key, &records, &after, &touched).ok()?, after))
+    }
+
+    fn plan(&self, key: FenceKey, records: &[Record], after: &Image, touched: &Touched) -> Result<Plan, PlanError> {
+        let (before, shadow) = (&self.image, &self.shadow);
+        plan(PlanInput { before, after, touched, records, shadow, controller_epoch: key.0, mode: PlanMode::Authority })
     }
 
     /// Whether they applied, all or none: in one multi. A znode that is not known fails the deletion of its topic.

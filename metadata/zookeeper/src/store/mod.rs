@@ -8,7 +8,7 @@
 //! - `ahead.rs`: the tree, read before the reign.
 //! - `claim.rs`: an attempt at `/controller`.
 //! - `observe.rs`: watches that fired, into absolute records and events.
-//! - `commit.rs`: units, into fenced multis.
+//! - `commit.rs`: units, into fenced multis; `runs.rs`: which of them go together.
 //!
 //! A lost connection is waited out within the session ([`Patient`]); only the session's end is the end of a reign.
 

@@ -1,6 +1,7 @@
 //! Kedge and Apache Kafka side by side: each case on one, then on the other, round after round. `cargo xtask bench` runs it.
 
 mod cases;
+mod changes;
 #[path = "../../tests/common/mod.rs"]
 mod common;
 mod connection;

@@ -6,7 +6,9 @@ use kedge_protocol::messages::{
     DescribeQuorumRequest,
     describe_quorum_request::{PartitionData, TopicData},
 };
-use kedge_real_parts::{KafkaConfig, KafkaNode, ManagedProcess, TEST_CLUSTER_ID, TestSite, eventually};
+use kedge_real_parts::{
+    KafkaConfig, KafkaNode, ManagedProcess, TEST_CLUSTER_ID, TestSite, ZooKeeperEnsemble, ZooKeeperVersion, eventually,
+};
 use rustix::process::{Pid, Signal, kill_process};
 
 use crate::{
@@ -46,6 +48,13 @@ impl System {
     pub(crate) fn start_one(self, site: &TestSite) -> Node {
         let config = KafkaConfig::kraft_combined(site, 1).unwrap();
         self.start(site, vec![config]).remove(0)
+    }
+
+    /// One broker, on a ZooKeeper server of its own.
+    pub(crate) fn start_one_on_zookeeper(self, site: &TestSite) -> (ZooKeeperEnsemble, Node) {
+        let zookeeper = ZooKeeperEnsemble::start(site, 1, ZooKeeperVersion::V3_9_5).unwrap();
+        let config = KafkaConfig::zookeeper_broker(site, 1, &zookeeper.connect_string("/bench")).unwrap();
+        (zookeeper, self.start(site, vec![config]).remove(0))
     }
 
     fn spawn(self, site: &TestSite, config: KafkaConfig) -> Node {

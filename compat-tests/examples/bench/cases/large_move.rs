@@ -7,25 +7,20 @@ use std::{
 };
 
 use kedge_compat_tests::benchmark::{Figure, grouped};
-use kedge_protocol::messages::{
-    CreateTopicsRequest, IncrementalAlterConfigsRequest,
-    create_topics_request::CreatableTopic,
-    incremental_alter_configs_request::{AlterConfigsResource, AlterableConfig},
-};
 use kedge_real_parts::Properties;
 
 use super::{Case, Measure, Subject};
 use crate::{
+    changes::{set_retention, validate_topic},
     common::{
         Kedge,
         cluster::Shape,
         load::{Library, Load},
         migration::Move,
         node_calls::{self, ASK_PATIENCE},
-        wire,
     },
     nodes::wait_for_controller,
-    partitions::{CREATE_TOPICS_VERSION, PATIENCE, Producer, Topics, now_ms, poll, seconds},
+    partitions::{PATIENCE, Producer, Topics, now_ms, poll, seconds},
 };
 
 pub(crate) const CASE: Case = Case { name: "large-move", rounds: 1, measure: Measure::Alone(measure) };
@@ -39,8 +34,6 @@ const WARM_UP: usize = 1_000;
 const STEADY_RECORDS: usize = 400;
 /// Between two changes of a config.
 const PAUSE: Duration = Duration::from_millis(20);
-const INCREMENTAL_ALTER_CONFIGS_VERSION: i16 = 1;
-const TOPIC_RESOURCE: i8 = 2;
 
 /// An order, the state that it leads to, and whom brokers follow there.
 type Way = (&'static str, &'static str, &'static str);
@@ -122,31 +115,16 @@ fn wait_for_end_of(moving: &Move, (_, state, authority): Way) {
 /// their retries. On ZooKeeper any broker does the first, and only the controller the second.
 fn longest_freeze(brokers: &[String], topic: &str, until: &Receiver<()>) -> Duration {
     let mut brokers = brokers.iter().cycle();
+    let names = [topic.to_owned()];
     let mut longest = Duration::ZERO;
     while until.try_recv() == Err(TryRecvError::Empty) {
         let began = Instant::now();
-        poll("a change of a config", || change_config(brokers.next().expect("there are brokers"), topic));
-        poll("a decision", || validate_topic(brokers.next().expect("there are brokers")));
+        poll("a change of a config", || {
+            set_retention(brokers.next().expect("there are brokers"), &names, now_ms(), ASK_PATIENCE)
+        });
+        poll("a decision", || validate_topic(brokers.next().expect("there are brokers"), "next", ASK_PATIENCE));
         longest = longest.max(began.elapsed());
         std::thread::sleep(PAUSE);
     }
     longest
-}
-
-fn change_config(broker: &str, topic: &str) -> Result<(), String> {
-    let config =
-        AlterableConfig { name: "retention.ms".to_owned(), config_operation: 0, value: Some(now_ms().to_string()) };
-    let resource =
-        AlterConfigsResource { resource_type: TOPIC_RESOURCE, resource_name: topic.to_owned(), configs: vec![config] };
-    let request = IncrementalAlterConfigsRequest { resources: vec![resource], validate_only: false };
-    let answer = wire::call(broker, INCREMENTAL_ALTER_CONFIGS_VERSION, &request, ASK_PATIENCE)?;
-    if answer.responses[0].error_code == 0 { Ok(()) } else { Err(format!("{answer:?}")) }
-}
-
-fn validate_topic(broker: &str) -> Result<(), String> {
-    let topic =
-        CreatableTopic { name: "next".to_owned(), num_partitions: 1, replication_factor: 1, ..Default::default() };
-    let request = CreateTopicsRequest { topics: vec![topic], timeout_ms: 1_000, validate_only: true };
-    let answer = wire::call(broker, CREATE_TOPICS_VERSION, &request, ASK_PATIENCE)?;
-    if answer.topics[0].error_code == 0 { Ok(()) } else { Err(format!("{answer:?}")) }
 }

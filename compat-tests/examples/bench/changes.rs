@@ -1,0 +1,39 @@
+//! What cases ask of a controller beside creating topics. The error is the first refusal.
+
+use std::time::Duration;
+
+use kedge_protocol::messages::{
+    CreateTopicsRequest, IncrementalAlterConfigsRequest,
+    create_topics_request::CreatableTopic,
+    incremental_alter_configs_request::{AlterConfigsResource, AlterableConfig},
+};
+
+use crate::{common::wire, partitions::CREATE_TOPICS_VERSION};
+
+const INCREMENTAL_ALTER_CONFIGS_VERSION: i16 = 1;
+const TOPIC_RESOURCE: i8 = 2;
+
+/// Sets `retention.ms` of these topics, in one request.
+pub(crate) fn set_retention(node: &str, names: &[String], retention_ms: u64, patience: Duration) -> Result<(), String> {
+    let config =
+        AlterableConfig { name: "retention.ms".to_owned(), config_operation: 0, value: Some(retention_ms.to_string()) };
+    let resource = |name: &String| AlterConfigsResource {
+        resource_type: TOPIC_RESOURCE,
+        resource_name: name.clone(),
+        configs: vec![config.clone()],
+    };
+    let request =
+        IncrementalAlterConfigsRequest { resources: names.iter().map(resource).collect(), validate_only: false };
+    let answer = wire::call(node, INCREMENTAL_ALTER_CONFIGS_VERSION, &request, patience)?;
+    assert_eq!(answer.responses.len(), names.len());
+    answer.responses.iter().find(|it| it.error_code != 0).map_or(Ok(()), |refusal| Err(format!("{refusal:?}")))
+}
+
+/// Asks whether a topic of that name could be created.
+pub(crate) fn validate_topic(node: &str, name: &str, patience: Duration) -> Result<(), String> {
+    let topic =
+        CreatableTopic { name: name.to_owned(), num_partitions: 1, replication_factor: 1, ..Default::default() };
+    let request = CreateTopicsRequest { topics: vec![topic], timeout_ms: 1_000, validate_only: true };
+    let answer = wire::call(node, CREATE_TOPICS_VERSION, &request, patience)?;
+    if answer.topics[0].error_code == 0 { Ok(()) } else { Err(format!("{answer:?}")) }
+}

@@ -272,7 +272,7 @@ impl World {
 #[test]
 fn no_partition_is_read_by_two_and_each_finds_its_reader() {
     let mut changes_count = 0;
-    for seed in 0..300 {
+    for seed in 0..400 {
         let (mut world, mut random) = (World::new(), seeded(seed));
         println!("seed {seed}");
         for _ in 0..1_500 {
@@ -295,13 +295,13 @@ fn no_partition_is_read_by_two_and_each_finds_its_reader() {
             }
             world.settle();
             let is_downgraded = was_consumer && !world.is_consumer();
-            changes_count += usize::from(is_downgraded);
             // Nobody has heard of it yet, and nothing else will make the group join again.
-            if is_downgraded && seed % 3 == 0 {
+            if is_downgraded && seed >= 300 {
                 world.end_writes(Ok(0));
                 world.change_coordinator(choice);
                 break;
             }
+            changes_count += usize::from(is_downgraded);
         }
         world.loses_answers = false;
         for round in 0..150 * CLIENTS {

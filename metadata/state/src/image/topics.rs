@@ -138,7 +138,7 @@ impl LeaderRecoveryState {
     }
 }
 
-/// `==` for a partition's lists, most of which are empty. The C library's `memcmp` takes a hundred times as long for those, on
+/// `==` for a partition's lists, most of which are empty. The C library's `memcmp` is slow for those, on
 /// processors with masked loads: an empty `Vec` points at no page.
 pub fn is_same_list<T: PartialEq>(left: &[T], right: &[T]) -> bool {
     left.iter().eq(right)

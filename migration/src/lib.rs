@@ -7,11 +7,9 @@
 //! - [`readiness`]: preflight. [`codes`]: every `KM` code.
 //! - [`reconcile`]: copy, mirror and repair, as one difference.
 //! - [`verify`]: tree and quorum compared by a second reader. [`rollback`]: what the way back needs and loses.
-//! - [`switch`]: whether a running broker may change its metadata source. [`node_api`]: what nodes and tools ask each other.
-//! - [`admission`]: where and when a starting broker registers.
+//! - [`switch`]: where a broker boots, and what a change of its metadata source would break. [`node_api`]: what nodes and tools ask each other.
 //! - [`runtime`]: the driver's shell on the active controller.
 
-pub mod admission;
 pub mod codes;
 pub mod decide;
 pub mod files;

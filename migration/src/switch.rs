@@ -1,38 +1,17 @@
-//! Whether a running broker may change its metadata source: what must hold between its own image and the new one. Pure.
+//! Which metadata source a broker boots on ([`boot`]), and what a change of source would break ([`problems`]). Pure.
 //!
-//! The new source is inert until the image's state allows it ([`may_follow_log`]), and a switch that would harm what the
-//! broker stores stops with a code ([`problems`]); the broker then goes on with the source it has.
+//! `kedge_metadata_store::membership` says when a change is due. If it has problems, the broker keeps the source that it has.
 
 use kedge_metadata_state::{
     BrokerId, Image,
     image::{ConfigResourceType, ZkMigrationState},
 };
-use kedge_metadata_store::planted::{PlantedBug, has_bug};
+use kedge_metadata_store::{
+    membership::is_log_authoritative,
+    planted::{PlantedBug, has_bug},
+};
 
 use crate::{codes, readiness::Problem};
-
-/// What a broker knows of the log it observes.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct ObservedLog {
-    /// ZkMigrationState of the log's image.
-    pub zk_migration_state: ZkMigrationState,
-    /// A metadata transaction is open.
-    pub is_in_transaction: bool,
-    /// Everything up to the high watermark was replayed.
-    pub is_caught_up: bool,
-}
-
-/// A quorum without user metadata must never be followed: every replica would be renamed `-stray`. The copy has to be
-/// complete, and seen as a whole.
-pub fn may_follow_log(log: ObservedLog) -> bool {
-    let is_copied = rules(log.zk_migration_state) || has_bug(PlantedBug::SwitchDoesNotWait);
-    is_copied && !log.is_in_transaction && log.is_caught_up
-}
-
-/// The quorum rules the cluster, by the word of its log.
-pub fn rules(zk_migration_state: ZkMigrationState) -> bool {
-    matches!(zk_migration_state, ZkMigrationState::Migration | ZkMigrationState::PostMigration)
-}
 
 /// Who rules the tree, when it can be read.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -72,7 +51,7 @@ pub enum Boot {
 /// The boot rule (`docs/decisions/0005-the-boot-rule.md`): properties choose the mode of a new node, evidence that of one that has moved. Never a
 /// guess: a broker that follows the wrong authority loses what the other one acknowledges.
 pub fn boot(evidence: BootEvidence) -> Boot {
-    let log_rules = evidence.log.is_some_and(rules);
+    let log_rules = evidence.log.is_some_and(is_log_authoritative);
     if evidence.followed_log && has_bug(PlantedBug::BootTrustsItsFile) {
         return Boot::Log;
     }
@@ -175,17 +154,6 @@ mod tests {
         let (before, after) = (image(Dialect::ZOOKEEPER, before), image(Dialect::ZOOKEEPER, after));
         let problems: Vec<String> = problems(2, &before, &after).iter().map(ToString::to_string).collect();
         assert_eq!(problems, expected);
-    }
-
-    #[test]
-    fn a_log_without_user_metadata_is_never_followed() {
-        use ZkMigrationState as Z;
-        let log = |zk_migration_state, is_in_transaction, is_caught_up| {
-            may_follow_log(ObservedLog { zk_migration_state, is_in_transaction, is_caught_up })
-        };
-        assert!(log(Z::Migration, false, true) && log(Z::PostMigration, false, true));
-        assert!(!log(Z::PreMigration, false, true) && !log(Z::None, false, true));
-        assert!(!log(Z::Migration, true, true) && !log(Z::Migration, false, false));
     }
 
     #[test]

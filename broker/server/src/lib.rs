@@ -12,6 +12,7 @@ pub mod controller_link;
 pub mod descriptors;
 pub mod lifecycle;
 pub mod logging;
+pub mod membership;
 pub mod metadata_publisher;
 pub mod metadata_source;
 pub mod metrics;

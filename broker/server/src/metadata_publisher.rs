@@ -11,7 +11,7 @@ use kedge_coordinator::{
     internal_topics::{GROUP_METADATA_TOPIC, TRANSACTION_STATE_TOPIC},
     transactions::TransactionCoordinator,
 };
-use kedge_metadata_state::{Authority, BrokerId, Delta, Image, Touched, Uuid};
+use kedge_metadata_state::{BrokerId, Delta, Image, Touched};
 use kedge_net::{
     blocking::{may_block, may_take_long},
     quotas::Quotas,
@@ -21,6 +21,7 @@ use tokio::sync::watch;
 use tracing::error;
 
 use crate::authorizer::AclAuthorizer;
+use crate::membership::SharedMembership;
 use crate::metadata_source::{MetadataSource, SourceEvent, event::replay_what_fits};
 
 /// Who hears of metadata.
@@ -28,8 +29,8 @@ use crate::metadata_source::{MetadataSource, SourceEvent, event::replay_what_fit
 pub struct Publisher {
     /// This broker.
     pub broker_id: BrokerId,
-    /// What this process registers as.
-    pub incarnation_id: Uuid,
+    /// Decides from which image on this process has roles.
+    pub membership: SharedMembership,
     /// The image every handler reads.
     pub image: Arc<ImageCell>,
     /// Partitions of this broker.
@@ -107,11 +108,7 @@ impl Publisher {
 
     fn take_first_roles(&self) {
         let image = self.image.load().image;
-        // A ZooKeeper controller's list of live brokers reaches the image only in a request for this process.
-        let is_registered = image.cluster.brokers.get(&self.broker_id).is_some_and(|registration| {
-            image.dialect.authority == Authority::ZooKeeper || registration.incarnation_id == self.incarnation_id
-        });
-        if !is_registered {
+        if !self.membership.update(|membership| membership.on_image(&image)) {
             return;
         }
         let nothing = Image::empty(image.dialect);

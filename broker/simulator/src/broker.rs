@@ -10,12 +10,13 @@ use kedge_metadata_state::{
     image::{BrokerRegistration, Endpoint},
     metadata_version::METADATA_VERSION_FEATURE,
 };
-use kedge_metadata_store::Registration;
+use kedge_metadata_store::{Registration, membership::Membership};
 use kedge_replica::{ImageCell, LinkCell, Linked, Published, ReplicaManager, SourceStamp};
 use kedge_server::{
     api::broker_apis,
     controller_link::kraft::KRaftLink,
     lifecycle::{BrokerState, Lifecycle},
+    membership::SharedMembership,
     metadata_publisher::Publisher,
     services::Broker,
     settings,
@@ -134,7 +135,7 @@ async fn live(services: Arc<Broker>, site: Arc<Site>, agreed: Agreed, own: Regis
     let (is_loaded, mut loaded) = watch::channel(false);
     let publisher = Publisher {
         broker_id: services.broker_id,
-        incarnation_id: own.broker.incarnation_id,
+        membership: SharedMembership::new(Membership::in_kraft_mode(services.broker_id, own.broker.incarnation_id)),
         image: services.image.clone(),
         replicas: services.replicas.clone(),
         groups: services.groups.clone(),

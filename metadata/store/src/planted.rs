@@ -16,6 +16,10 @@ pub enum PlantedBug {
     BootTrustsItsFile,
     /// After an unclean stop, a broker registers in ZooKeeper without waiting to be removed from its ISRs.
     RestartGoesUnnoticed,
+    /// A new process takes roles from a log that shows only the previous process's registration.
+    LogGivesOldRoles,
+    /// A new process takes the previous process's roles from the log when it changes back to ZooKeeper.
+    RollbackKeepsOldRoles,
     /// A starting broker keeps trying to register with the store that it booted on.
     StartIgnoresSwitch,
     /// A leader takes the end of its log for the high watermark.

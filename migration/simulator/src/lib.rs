@@ -1,7 +1,8 @@
 //! A cluster that moves from ZooKeeper to KRaft, back, again and to the end: on one thread, from one seed, with an
 //! injected clock, and with everything going wrong that can.
 //!
-//! Production code under test: the driver and the switch with its boot rule (`kedge-migration`), the controller
+//! Production code under test: the driver and the boot rule (`kedge-migration`), the brokers' state machine
+//! (`kedge_metadata_store::membership`), the controller
 //! (`kedge-controller`), the mirror and the plan of `kedge-zookeeper`, the entries of `kedge-raft`, records, image and diff of
 //! `kedge-metadata-state`. Models: the quorum ([`quorum`], and as a store [`quorum_store`]), the ZooKeeper ensemble
 //! (`kedge_zookeeper::model_client`), brokers and operator ([`world`]). Both stores' models pass the contract suite. [`check`]
@@ -16,4 +17,4 @@ pub mod random;
 pub mod world;
 
 pub use kedge_metadata_store::planted::PlantedBug;
-pub use world::{Failure, run};
+pub use world::{Failure, run, run_with_restart};

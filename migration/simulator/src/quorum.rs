@@ -106,7 +106,7 @@ impl Quorum {
 
     /// The quorum rules the cluster.
     pub fn rules(&self) -> bool {
-        kedge_migration::switch::rules(self.state())
+        kedge_metadata_store::membership::is_log_authoritative(self.state())
     }
 
     /// Commits an entry that fits.

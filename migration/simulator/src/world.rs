@@ -18,6 +18,7 @@ use kedge_metadata_state::{
 use kedge_metadata_store::{
     Candidate, ClaimError, CommitReply, ControllerZnode, Fence, KRaftEpoch, LoadError, MetadataStore, Mirror, Outcome,
     Reign, Unit,
+    membership::Step,
     planted::{PlantedBug, with_bug},
 };
 use kedge_migration::{
@@ -90,6 +91,7 @@ struct Seen {
 }
 
 struct World {
+    seed: u64,
     random: Random,
     now: i64,
     runtime: tokio::runtime::Runtime,
@@ -109,6 +111,7 @@ struct World {
     producer_ids_given: i64,
     highest_controller_epoch: i32,
     topics_made: usize,
+    works_done: usize,
     zombie_blocks: usize,
     trace: Vec<String>,
 }
@@ -116,11 +119,30 @@ struct World {
 /// Runs a seed to its end, in code that has this bug if one is named.
 pub fn run(seed: u64, bug: Option<PlantedBug>) -> Result<Vec<String>, Box<Failure>> {
     with_bug(bug, || {
-        let mut world = World::new(seed);
-        match world.live() {
-            Ok(()) => Ok(world.trace),
-            Err(problem) => Err(Box::new(Failure { seed, problem, trace: world.trace })),
-        }
+        World::new(seed).run(|world| {
+            (0..CHAOS_STEPS).try_for_each(|_| world.step(true))?;
+            world.calm();
+            Ok(())
+        })
+    })
+}
+
+/// Runs a migration, a rollback and a second migration with one fault: these brokers lose power and start again at once, after
+/// the driver has done this many pieces of work. If it has fewer to do, nobody restarts.
+pub fn run_with_restart(
+    broker_ids: &[BrokerId],
+    after_works: usize,
+    bug: Option<PlantedBug>,
+) -> Result<Vec<String>, Box<Failure>> {
+    with_bug(bug, || {
+        World::new(0).run(|world| {
+            world.run_until(|world| world.works_done == after_works || world.goals.is_empty())?;
+            if world.works_done < after_works {
+                return Ok(());
+            }
+            broker_ids.iter().for_each(|broker_id| world.kill_broker(*broker_id));
+            broker_ids.iter().try_for_each(|broker_id| world.refresh_broker(*broker_id))
+        })
     })
 }
 
@@ -144,6 +166,7 @@ impl World {
             ..controller::Settings::for_cluster(CLUSTER_ID, CONTROLLERS[0])
         };
         World {
+            seed,
             random: Random::new(seed),
             now: 0,
             runtime: tokio::runtime::Builder::new_current_thread().enable_time().build().expect("a runtime"),
@@ -165,33 +188,47 @@ impl World {
             producer_ids_given: 0,
             highest_controller_epoch: 0,
             topics_made: 0,
+            works_done: 0,
             zombie_blocks: 0,
             trace: Vec::new(),
         }
     }
 
-    fn live(&mut self) -> Checked {
+    fn run(mut self, faults: impl FnOnce(&mut World) -> Checked) -> Result<Vec<String>, Box<Failure>> {
+        match self.live(faults) {
+            Ok(()) => Ok(self.trace),
+            Err(problem) => Err(Box::new(Failure { seed: self.seed, problem, trace: self.trace })),
+        }
+    }
+
+    fn live(&mut self, faults: impl FnOnce(&mut World) -> Checked) -> Checked {
         for controller_id in CONTROLLERS {
             self.boot_controller(controller_id);
         }
         self.begin_reign(CONTROLLERS[0])?;
-        while self.brokers.values().any(|broker| broker.process.is_none()) {
-            self.refresh_broker()?;
-        }
+        BROKERS.into_iter().try_for_each(|broker_id| self.refresh_broker(broker_id))?;
         for _ in 0..4 {
             self.create_topic()?;
         }
-        for _ in 0..CHAOS_STEPS {
-            self.step(true)?;
-        }
-        self.calm();
+        faults(self)?;
+        self.run_until(|world| {
+            let all_serve = world.brokers.values().all(|broker| broker.step() == Some(Step::Serve));
+            world.goals.is_empty() && world.is_at_rest() && all_serve
+        })?;
+        self.check_end()
+    }
+
+    /// Takes steps without new faults.
+    fn run_until(&mut self, is_done: impl Fn(&World) -> bool) -> Checked {
         for _ in 0..CALM_STEPS {
-            self.step(false)?;
-            if self.goals.is_empty() && self.is_at_rest() {
-                return self.check_end();
+            if is_done(self) {
+                return Ok(());
             }
+            self.step(false)?;
         }
-        Err(format!("does not come to its end: {:?}, goals left {:?}", self.leader().driver.status(), self.goals))
+        let brokers: Vec<_> = self.brokers.values().map(Broker::step).collect();
+        let status = self.leader().driver.status();
+        Err(format!("does not come to its end: {status:?}, brokers {brokers:?}, goals left {:?}", self.goals))
     }
 
     fn step(&mut self, is_chaos: bool) -> Checked {
@@ -199,7 +236,10 @@ impl World {
             0..=8 => self.work()?,
             9..=11 => self.tick()?,
             12 | 13 if is_chaos => self.edit()?,
-            12..=15 => self.refresh_broker()?,
+            12..=15 => {
+                let broker_id = self.random.one_of(&BROKERS);
+                self.refresh_broker(broker_id)?;
+            }
             16 | 17 => self.operate(),
             _ => self.befall()?,
         }

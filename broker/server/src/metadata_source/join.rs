@@ -8,23 +8,32 @@ use std::{sync::Arc, time::Duration};
 
 use kedge_controller_shell::crash_points;
 use kedge_metadata_state::Authority;
-use kedge_metadata_store::Registration;
+use kedge_metadata_store::{
+    Registration,
+    membership::{Membership, QuorumStep},
+};
 use kedge_protocol::ErrorCode;
 use kedge_replica::{
     LinkCell,
     link::{ControllerLink, Heartbeat, LinkError},
 };
-use tokio::{sync::watch, time::sleep};
+use tokio::{
+    sync::watch,
+    time::{sleep, timeout},
+};
 use tracing::{debug, info, warn};
 
 use super::switch::{QuorumSide, SwitchProgress};
+use crate::membership::SharedMembership;
 
 /// Pause before a refused or unanswered registration is tried again.
 const REGISTER_BACKOFF: Duration = Duration::from_millis(500);
 
 /// What keeps a broker registered with the quorum.
 pub struct Joiner {
-    /// The broker's link, whose authority says what is to be declared.
+    /// Says what the quorum has to be told.
+    pub membership: SharedMembership,
+    /// Receives the broker epoch.
     pub link: Arc<LinkCell>,
     /// The quorum, once armed.
     pub quorum: watch::Receiver<Option<QuorumSide>>,
@@ -37,73 +46,75 @@ pub struct Joiner {
 }
 
 impl Joiner {
-    /// Registers, amends and sends heartbeats until it is aborted. `declared`: a registration already made by this process, as
-    /// migrating or not.
-    pub async fn run(mut self, mut declared: Option<bool>) {
+    /// Registers, amends and sends heartbeats until it is aborted.
+    pub async fn run(mut self) {
         loop {
             let quorum = self.quorum.wait_for(Option::is_some).await.map(|quorum| quorum.clone());
             let Ok(Some(QuorumSide { link: quorum, .. })) = quorum else { return };
             let mut armed = self.quorum.clone();
             tokio::select! {
-                () = self.keep_registered(&*quorum, declared) => return,
+                () = self.keep_registered(&*quorum) => return,
                 // Armed for another quorum.
                 changed = armed.changed() => if changed.is_err() { return },
             }
-            declared = None;
+            self.membership.update(Membership::on_unknown_to_quorum);
         }
     }
 
-    async fn keep_registered(&self, quorum: &dyn ControllerLink, mut declared: Option<bool>) {
-        let mut links = self.link.subscribe();
+    async fn keep_registered(&self, quorum: &dyn ControllerLink) {
         loop {
-            let authority = links.borrow_and_update().broker_epoch.authority;
-            let is_migrating = authority == Authority::ZooKeeper;
-            let mut pause = self.heartbeat_interval;
-            if declared != Some(is_migrating) {
-                let mut registration = self.registration.clone();
-                registration.broker.is_migrating_zk_broker = is_migrating;
-                match quorum.register(registration).await {
-                    Ok(broker_epoch) => {
-                        declared = Some(is_migrating);
-                        self.link.registered(Authority::KRaft, broker_epoch);
-                        info!(broker_epoch, is_migrating, "[BrokerLifecycleManager] registered with the quorum");
-                        crash_points::hit(match is_migrating {
-                            true => crash_points::BROKER_REGISTERED,
-                            false => crash_points::BROKER_AMENDED,
-                        });
-                        pause = Duration::ZERO;
-                    }
-                    // The quorum is not there yet, or the log this broker has seen is ahead of its leader.
-                    Err(error) => {
-                        debug!(%error, is_migrating, "the quorum does not take the registration yet");
-                        pause = REGISTER_BACKOFF;
-                    }
+            let step = self.membership.get().quorum_step();
+            let pause = match step {
+                QuorumStep::Register(source) => {
+                    self.register(quorum, source).await;
+                    REGISTER_BACKOFF
                 }
-            } else if is_migrating {
-                let heartbeat = Heartbeat {
-                    current_metadata_offset: self.progress.observed_offset(),
-                    want_fence: false,
-                    want_shut_down: false,
-                    offline_log_dirs: Vec::new(),
-                };
-                match quorum.heartbeat(heartbeat).await {
-                    Ok(_) => {}
-                    Err(LinkError::Refused(
-                        error @ (ErrorCode::STALE_BROKER_EPOCH | ErrorCode::BROKER_ID_NOT_REGISTERED),
-                    )) => {
-                        warn!(error = error.name(), "the quorum has forgotten this broker");
-                        // Its controllers may have been formatted anew: what was read of their log counts for nothing.
-                        self.progress.read_anew();
-                        declared = None;
-                        pause = REGISTER_BACKOFF;
-                    }
-                    Err(error) => debug!(%error, "heartbeat to the quorum failed"),
+                QuorumStep::Heartbeat(Authority::ZooKeeper) => {
+                    self.heartbeat(quorum).await;
+                    self.heartbeat_interval
                 }
+                QuorumStep::Wait | QuorumStep::Heartbeat(Authority::KRaft) => Duration::MAX,
+            };
+            let _ = timeout(pause, self.membership.until(|membership| membership.quorum_step() != step)).await;
+        }
+    }
+
+    async fn register(&self, quorum: &dyn ControllerLink, source: Authority) {
+        let is_migrating = source == Authority::ZooKeeper;
+        let mut registration = self.registration.clone();
+        registration.broker.is_migrating_zk_broker = is_migrating;
+        match quorum.register(registration).await {
+            Ok(broker_epoch) => {
+                self.link.registered(Authority::KRaft, broker_epoch);
+                self.membership.update(|membership| membership.on_registered_with_quorum(source));
+                info!(broker_epoch, is_migrating, "[BrokerLifecycleManager] registered with the quorum");
+                crash_points::hit(match is_migrating {
+                    true => crash_points::BROKER_REGISTERED,
+                    false => crash_points::BROKER_AMENDED,
+                });
             }
-            tokio::select! {
-                () = sleep(pause) => {}
-                changed = links.changed() => if changed.is_err() { return },
+            // The quorum is not there yet, or the log this broker has seen is ahead of its leader.
+            Err(error) => debug!(%error, is_migrating, "the quorum does not take the registration yet"),
+        }
+    }
+
+    async fn heartbeat(&self, quorum: &dyn ControllerLink) {
+        let heartbeat = Heartbeat {
+            current_metadata_offset: self.progress.observed_offset(),
+            want_fence: false,
+            want_shut_down: false,
+            offline_log_dirs: Vec::new(),
+        };
+        match quorum.heartbeat(heartbeat).await {
+            Ok(_) => {}
+            Err(LinkError::Refused(error @ (ErrorCode::STALE_BROKER_EPOCH | ErrorCode::BROKER_ID_NOT_REGISTERED))) => {
+                warn!(error = error.name(), "the quorum has forgotten this broker");
+                // Its controllers may have been formatted anew: what was read of their log counts for nothing.
+                self.progress.read_anew();
+                self.membership.update(Membership::on_unknown_to_quorum);
+                sleep(REGISTER_BACKOFF).await;
             }
+            Err(error) => debug!(%error, "heartbeat to the quorum failed"),
         }
     }
 }
@@ -115,6 +126,7 @@ mod tests {
     use async_trait::async_trait;
     use bytes::Bytes;
     use kedge_metadata_state::{BrokerEpoch, BrokerId, Uuid, image::BrokerRegistration};
+    use kedge_metadata_store::membership::Process;
     use kedge_net::context::RequestContext;
     use kedge_replica::{
         Linked,
@@ -174,7 +186,11 @@ mod tests {
         let (old, new) = (Arc::new(Forgetful::default()), Arc::new(Forgetful::default()));
         let side = |link: &Arc<Forgetful>| Some(QuorumSide { observe: Arc::new(observe), link: link.clone() });
         let armed = watch::Sender::new(side(&old));
+        let process = Process { broker_id: 1, incarnation_id: Uuid::ONE, was_clean: true, controller_grace_ms: 0 };
+        let mut membership = Membership::new(process, Authority::ZooKeeper);
+        membership.on_registered_in_zookeeper();
         let joiner = Joiner {
+            membership: SharedMembership::new(membership),
             link: Arc::new(LinkCell::new(Linked { link: Arc::new(NoLink), broker_epoch })),
             quorum: armed.subscribe(),
             registration: Registration {
@@ -195,7 +211,7 @@ mod tests {
             progress,
             heartbeat_interval: Duration::from_secs(2),
         };
-        let joining = tokio::spawn(joiner.run(None));
+        let joining = tokio::spawn(joiner.run());
         sleep(Duration::from_secs(5)).await;
         assert_eq!(old.0.lock().unwrap()[..5], ["register", "alive at 500", "alive at 500", "register", "alive at -1"]);
         // Armed for another one, it leaves the first.

@@ -1,14 +1,11 @@
 //! The source of a broker that may change its authority while it serves: ZooKeeper's pushes, or the quorum's log (Fwd5, Back6).
 //!
 //! The publisher follows one [`SwitchingSource`] for as long as the process lives. While pushes rule, the log is observed into an image
-//! of its own and nothing of it is applied; once [`SwitchRules`] allow it the whole image is handed on as one event, the link is
+//! of its own and nothing of it is applied; once the switch is due the whole image is handed on as one event, the link is
 //! exchanged, and the log's events follow. Nothing is torn down: connections, partitions and coordinators stay, and equal leader epochs
 //! change nothing in them.
 //!
-//! ```text
-//!  ZooKeeper ──log: MIGRATION, caught up; no broker rules the tree──▶ KRaft
-//!            ◀──a broker rules the tree; log: not MIGRATION or later──
-//! ```
+//! `kedge_metadata_store::membership` decides when a switch is due.
 
 mod witness;
 
@@ -36,6 +33,7 @@ use super::{
     event::replay_what_fits,
     rpc::{RpcInlet, RpcSource},
 };
+use crate::membership::SharedMembership;
 
 /// What this broker's session last said of the tree.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -55,8 +53,6 @@ impl TreeView {
 
 /// Whether the source may change, as `kedge_migration::switch` has it.
 pub trait SwitchRules: Send + Sync {
-    /// The log, replayed to its end, may be followed.
-    fn may_follow_log(&self, zk_migration_state: ZkMigrationState) -> bool;
     /// What a change from one image to the other would break on this broker: code and text.
     fn problems(&self, before: &Image, after: &Image) -> Vec<String>;
 }
@@ -95,8 +91,8 @@ pub struct SwitchParts {
     pub image: Arc<ImageCell>,
     /// Where its link is.
     pub link: Arc<LinkCell>,
-    /// Whether this process has taken its first roles.
-    pub has_roles: watch::Receiver<bool>,
+    /// Decides when to switch, and is told of each switch.
+    pub membership: SharedMembership,
     /// Where pushes come in.
     pub inlet: RpcInlet,
     /// ZooKeeper.
@@ -369,9 +365,7 @@ impl SwitchingSource {
     async fn follow_log_if_due(&mut self) {
         let Following::ZooKeeper { observed: Some(observed), .. } = &self.following else { return };
         let state = observed.image.features.zk_migration_state;
-        let is_due =
-            observed.is_caught_up && self.parts.rules.may_follow_log(state) && !self.tree.borrow().is_ruled_by_broker();
-        if !is_due {
+        if !observed.is_caught_up || !self.is_switch_due(state) {
             return;
         }
         let before = self.parts.image.load().image;
@@ -401,7 +395,7 @@ impl SwitchingSource {
         let metadata_offset = stamp.metadata_offset;
         let log = FollowedLog { reading, zk_migration_state: state, metadata_offset, is_caught_up: true };
         self.following = Following::Log { source, log };
-        self.switched();
+        self.switched(Authority::KRaft);
         crash_points::hit(crash_points::BROKER_ON_LOG);
         if state == ZkMigrationState::PostMigration {
             self.close_tree().await;
@@ -414,9 +408,7 @@ impl SwitchingSource {
         if log.zk_migration_state == ZkMigrationState::PostMigration {
             return self.close_tree().await;
         }
-        // A broker that rules the tree while the log says MIGRATION took what was not given back: the log stands.
-        let is_given_back = log.is_caught_up && !self.parts.rules.may_follow_log(log.zk_migration_state);
-        if !is_given_back || !self.tree.borrow().is_ruled_by_broker() {
+        if !log.is_caught_up || !self.is_switch_due(log.zk_migration_state) {
             return;
         }
         let Following::Log { source, .. } = std::mem::replace(&mut self.following, Following::Nothing) else {
@@ -434,12 +426,7 @@ impl SwitchingSource {
                 SourceEvent::CaughtUp { .. } | SourceEvent::OtherLog { .. } | SourceEvent::Unreadable { .. } => {}
             }
         }
-        let mut base = delta.apply().0;
-        base.dialect = Dialect::ZOOKEEPER;
-        if !*self.parts.has_roles.borrow() {
-            // The log's roles are those of the previous process. Start as any ZooKeeper-mode broker does.
-            base = Image { security: base.security, ..Image::empty(Dialect::ZOOKEEPER) };
-        }
+        let base = self.parts.membership.get().image_after_rollback(delta.apply().0);
         let pushes = RpcSource::start_again(&self.parts.inlet, &base);
         let stamp = pushes.stamp();
         info!("[MetadataSource] following the pushes of the ZooKeeper controller");
@@ -450,7 +437,7 @@ impl SwitchingSource {
         self.parts.link.registered(Authority::ZooKeeper, self.parts.tree.link().1);
         let observed = self.parts.observe();
         self.following = Following::ZooKeeper { pushes, observed };
-        self.switched();
+        self.switched(Authority::ZooKeeper);
         crash_points::hit(crash_points::BROKER_ON_TREE);
         self.parts.tree.follow_again().await;
     }
@@ -460,7 +447,13 @@ impl SwitchingSource {
         self.queued.push_back(SourceEvent::CaughtUp { stamp });
     }
 
-    fn switched(&self) {
+    fn is_switch_due(&self, state: ZkMigrationState) -> bool {
+        self.parts.membership.get().is_switch_due(state, self.tree.borrow().is_ruled_by_broker())
+    }
+
+    /// Called after the link was exchanged, so that the registration which follows stores its broker epoch with the new link.
+    fn switched(&self, source: Authority) {
+        self.parts.membership.update(|membership| membership.on_switched(source));
         self.parts.progress.set_blocked(Vec::new());
         self.parts.progress.switches.fetch_add(1, Ordering::AcqRel);
     }

@@ -11,7 +11,7 @@ use kedge_metadata_state::{
     image::{BrokerRegistration, Endpoint},
     metadata_version::supported_features,
 };
-use kedge_metadata_store::Registration;
+use kedge_metadata_store::{Registration, membership::Membership};
 use kedge_migration::{
     codes,
     node_api::{MetadataAuthority, NodeDescription, NodeReply, NodeRequest, OldClient},
@@ -35,6 +35,7 @@ use crate::{
     api,
     controller_link::kraft::KRaftLink,
     lifecycle::{BrokerState, Lifecycle},
+    membership::SharedMembership,
     metadata_publisher::Publisher,
     metadata_source::{
         MetadataSource,
@@ -92,7 +93,8 @@ pub(super) async fn start(
     }
     let services = services(config, cluster_id, common, Arc::new(logs), image, link);
     let (is_loaded, mut loaded) = watch::channel(false);
-    let publisher = follow(&services, common, Box::new(source), is_loaded);
+    let membership = SharedMembership::new(Membership::in_kraft_mode(config.node_id, common.incarnation_id));
+    let publisher = follow(&services, common, Box::new(source), membership, is_loaded);
     let registration_timeout = settings::millis(config.initial_broker_registration_timeout_ms);
     let lifecycle = lifecycle(config, &services, registration_timeout);
     let own = registration(config, common, &sockets, directories);
@@ -153,11 +155,12 @@ pub(super) fn follow(
     services: &Broker,
     common: &Common,
     source: Box<dyn MetadataSource>,
+    membership: SharedMembership,
     is_loaded: watch::Sender<bool>,
 ) -> JoinHandle<()> {
     let publisher = Publisher {
         broker_id: services.broker_id,
-        incarnation_id: common.incarnation_id,
+        membership,
         image: services.image.clone(),
         replicas: services.replicas.clone(),
         groups: services.groups.clone(),

@@ -2,15 +2,15 @@
 
 use kedge_controller::brokers::{HeartbeatRequest, RegisterBrokerRequest, heartbeat, register_broker};
 use kedge_metadata_state::{
-    Authority, TopicIdPartition, Uuid,
+    Authority, Dialect, TopicIdPartition, Uuid,
     image::{BrokerRegistration, Endpoint},
     metadata_version::METADATA_VERSION_FEATURE,
 };
-use kedge_metadata_store::{IsrMemberships, LeaderAndIsr, Registration};
-use kedge_migration::{
-    admission::{Admission, Restart, Step},
-    switch::{self, Boot, BootEvidence, ObservedLog, TreeRule},
+use kedge_metadata_store::{
+    IsrMemberships, LeaderAndIsr, Registration,
+    membership::{self, Membership, QuorumStep, Step},
 };
+use kedge_migration::switch::{self, Boot, BootEvidence, TreeRule};
 
 use super::*;
 
@@ -22,27 +22,46 @@ pub(super) struct Broker {
     processes: u8,
     /// Partitions whose log lost its tail in a crash, and whose ISR it has not left since.
     truncated: BTreeSet<TopicIdPartition>,
+    /// The session of an earlier process has not expired yet.
+    has_old_znode: bool,
     pub(super) process: Option<Process>,
 }
 
 /// A process that has found its source.
 pub(super) struct Process {
     incarnation_id: Uuid,
-    follows_log: bool,
-    admission: Admission,
-    /// What it takes for the cluster while it follows the tree's controller.
+    booted_on: Authority,
+    membership: Membership,
+    /// Its epoch in the quorum, once registered there.
+    broker_epoch: i64,
+    /// What it takes for the cluster.
     image: Image,
 }
 
 impl Broker {
+    pub(super) fn step(&self) -> Option<Step> {
+        self.process.as_ref().map(|process| process.membership.step())
+    }
+
     /// Its process has got through its first registration.
     pub(super) fn is_registered(&self) -> bool {
-        self.process.as_ref().is_some_and(|process| matches!(process.admission.step(), Step::Registered(_)))
+        matches!(self.step(), Some(Step::AwaitRoles | Step::Serve))
+    }
+
+    fn follows(&self, source: Authority) -> bool {
+        self.process.as_ref().is_some_and(|process| process.membership.source() == source)
     }
 }
 
-fn source(follows_log: bool) -> Authority {
-    if follows_log { Authority::KRaft } else { Authority::ZooKeeper }
+fn listener(broker_id: BrokerId) -> Endpoint {
+    Endpoint { listener_name: "PLAINTEXT".to_owned(), host: format!("b{broker_id}"), port: 9092, security_protocol: 0 }
+}
+
+/// A replica with a shortened log must not be in this position: it could lead, though another one has more records.
+fn is_in_sync_with_others(image: &Image, at: &TopicIdPartition, broker_id: BrokerId) -> bool {
+    let partition = image.topics.partition(&at.topic_id, at.partition_id);
+    let is_in_sync = partition.is_some_and(|it| it.leader >= 0 && it.isr.len() > 1 && it.isr.contains(&broker_id));
+    is_in_sync && !image.sidecar.topic_deletions.contains(&at.topic_id)
 }
 
 impl World {
@@ -56,7 +75,8 @@ impl World {
                 is_alive: registration.is_some_and(|registration| !registration.fenced),
                 has_read_log: broker.process.is_some(),
                 has_ephemeral: self.is_up && tree.contains(&znodes::broker_path(broker_id)),
-                follows_log: broker.process.as_ref().is_some_and(|process| process.follows_log),
+                lacks_zookeeper_registration: broker.has_old_znode && broker.process.is_some(),
+                follows_log: broker.follows(Authority::KRaft),
                 unreachable: broker.process.is_none().then(|| "it is down".to_owned()),
                 ..BrokerStatus::default()
             }
@@ -75,33 +95,41 @@ impl World {
         dead.map(|(broker_id, _)| *broker_id).collect()
     }
 
-    /// It loses power: its process, its session and the tails of its logs are gone.
+    /// It loses power: its process and the tails of its logs are gone, and its znode goes later.
     pub(super) fn kill_broker(&mut self, broker_id: BrokerId) {
         self.note(format!("broker {broker_id} dies"));
+        let has_znode = self.raw_tree().contains(&znodes::broker_path(broker_id));
         let truncated = self.ruling_image().topics.partitions().map(|(at, _, _)| at).collect();
         let broker = self.brokers.get_mut(&broker_id).expect("there are three");
         broker.process = None;
         broker.truncated = truncated;
-        let tree = self.raw_tree();
-        let controller = self.controller_znode();
-        let rules = controller.controller_id == Some(broker_id) && controller.kraft_controller_epoch < 0;
-        let ephemerals =
-            [znodes::broker_path(broker_id)].into_iter().chain(rules.then(|| znodes::CONTROLLER.to_owned()));
-        for path in ephemerals.filter(|path| tree.contains(path)) {
-            self.zookeeper.outside_write(&[Op::delete(path, None)]).expect("it is there");
+        broker.has_old_znode = has_znode;
+        if self.zookeeper_rules() && self.controller_znode().controller_id == Some(broker_id) {
+            self.zookeeper.outside_write(&[Op::delete(znodes::CONTROLLER, None)]).expect("it is there");
+        }
+        self.maybe_expire_old_session(broker_id);
+    }
+
+    fn maybe_expire_old_session(&mut self, broker_id: BrokerId) {
+        let broker = self.brokers.get_mut(&broker_id).expect("there are three");
+        if broker.has_old_znode && self.random.one_in(2) {
+            broker.has_old_znode = false;
+            self.zookeeper.outside_write(&[Op::delete(znodes::broker_path(broker_id), None)]).expect("it is there");
+            self.note(format!("the old session of broker {broker_id} expires"));
         }
     }
 
-    /// Some broker starts if it is down; if not, it looks who rules, changes its source if it has to, and says that it is alive.
-    pub(super) fn refresh_broker(&mut self) -> Checked {
-        let broker_id = self.random.one_of(&BROKERS);
+    /// A broker starts if it is down, and does what its state machine asks for. Then the controller reacts.
+    pub(super) fn refresh_broker(&mut self, broker_id: BrokerId) -> Checked {
+        self.maybe_expire_old_session(broker_id);
         if self.brokers[&broker_id].process.is_none() {
             self.boot_broker(broker_id)?;
-        } else {
-            self.change_source(broker_id)?;
         }
         if self.brokers[&broker_id].process.is_some() {
-            self.keep_sessions(broker_id)?;
+            self.follow_source(broker_id)?;
+            self.take_roles(broker_id)?;
+            self.talk_to_zookeeper(broker_id);
+            self.talk_to_quorum(broker_id)?;
         }
         self.revisit_tree()?;
         self.look_after_moves()?;
@@ -134,54 +162,65 @@ impl World {
         if follows_log != log.rules() {
             return Err(format!("broker {broker_id} boots where nobody rules: {boot:?} by {evidence:?}"));
         }
-        let image = if follows_log { log.image } else { self.tree() };
+        let booted_on = if follows_log { Authority::KRaft } else { Authority::ZooKeeper };
+        let image = if follows_log { log.image } else { Image::empty(Dialect::ZOOKEEPER) };
         let broker = self.brokers.get_mut(&broker_id).expect("there are three");
         broker.processes += 1;
         broker.followed_log = follows_log;
         let incarnation_id = Uuid::from_bytes([broker.processes; 16]);
-        let restart = Restart { broker_id, was_clean: false, controller_grace_ms: 36_000 };
-        let admission = Admission::new(restart, source(follows_log));
-        broker.process = Some(Process { incarnation_id, follows_log, admission, image });
+        let process = membership::Process { broker_id, incarnation_id, was_clean: false, controller_grace_ms: 36_000 };
+        let membership = Membership::new(process, booted_on);
+        broker.process = Some(Process { incarnation_id, booted_on, membership, broker_epoch: -1, image });
         Ok(())
     }
 
-    fn change_source(&mut self, broker_id: BrokerId) -> Checked {
+    /// Reads the log to its end, and changes the metadata source if that is due.
+    fn follow_source(&mut self, broker_id: BrokerId) -> Checked {
         let log = self.log();
-        let observed = ObservedLog {
-            zk_migration_state: log.state(),
-            is_in_transaction: log.is_in_transaction(),
-            is_caught_up: true,
-        };
-        if self.is_up && self.controller_znode().controller_id.is_none() {
-            self.write_controller(broker_id);
-        }
-        let (is_given_back, tree) = (self.is_up && self.zookeeper_rules(), self.tree());
+        let is_controller_a_broker = self.is_up && self.zookeeper_rules();
         let broker = self.brokers.get_mut(&broker_id).expect("there are three");
         let process = broker.process.as_mut().expect("it runs");
-        if !process.follows_log && switch::may_follow_log(observed) {
-            let ended = if log.rules() { &log.image_at_copy_end } else { &log.image };
-            if let Some(problem) = switch::problems(broker_id, &process.image, ended).first() {
-                return Err(format!("broker {broker_id} cannot switch: {problem}"));
+        let is_due = process.membership.is_switch_due(log.state(), is_controller_a_broker);
+        let source = match (process.membership.source(), is_due) {
+            (Authority::ZooKeeper, false) => return Ok(()),
+            (Authority::KRaft, false) => {
+                process.image = log.image;
+                return Ok(());
             }
-            (broker.followed_log, process.follows_log) = (true, true);
-            self.note(format!("broker {broker_id} follows the log"));
-        } else if process.follows_log && is_given_back {
-            process.image = tree;
-            (broker.followed_log, process.follows_log) = (false, false);
-            self.note(format!("broker {broker_id} follows the ZooKeeper controller"));
-        }
+            (Authority::ZooKeeper, true) => {
+                let ended = if log.rules() { &log.image_at_copy_end } else { &log.image };
+                if let Some(problem) = switch::problems(broker_id, &process.image, ended).first() {
+                    return Err(format!("broker {broker_id} cannot switch: {problem}"));
+                }
+                process.image = log.image;
+                Authority::KRaft
+            }
+            (Authority::KRaft, true) => {
+                process.image = process.membership.image_after_rollback(log.image);
+                Authority::ZooKeeper
+            }
+        };
+        broker.followed_log = source == Authority::KRaft;
+        process.membership.on_switched(source);
+        self.note(format!("broker {broker_id} follows {source:?}"));
         Ok(())
+    }
+
+    /// Whatever the controller thinks, a broker acts on its own image.
+    fn take_roles(&mut self, broker_id: BrokerId) -> Checked {
+        let broker = self.brokers.get_mut(&broker_id).expect("there are three");
+        let Process { membership, image, booted_on, .. } = broker.process.as_mut().expect("it runs");
+        let has_roles = membership.on_image(image);
+        match broker.truncated.iter().find(|at| has_roles && is_in_sync_with_others(image, at, broker_id)) {
+            None => Ok(()),
+            Some(at) => Err(format!("broker {broker_id} booted on {booted_on:?} and inherits a role in {at:?}")),
+        }
     }
 
     /// A registered broker can be elected wherever it is in the ISR.
     pub(super) fn check_inherited_roles(&mut self, ruling: &Image) -> Checked {
         for (broker_id, broker) in &mut self.brokers {
-            broker.truncated.retain(|at| {
-                let partition = ruling.topics.partition(&at.topic_id, at.partition_id);
-                let is_in_sync =
-                    partition.is_some_and(|it| it.leader >= 0 && it.isr.len() > 1 && it.isr.contains(broker_id));
-                is_in_sync && !ruling.sidecar.topic_deletions.contains(&at.topic_id)
-            });
+            broker.truncated.retain(|at| is_in_sync_with_others(ruling, at, *broker_id));
             if let Some(at) = broker.truncated.first().filter(|_| broker.is_registered()) {
                 return Err(format!("broker {broker_id} counts as in sync with a truncated log of {at:?}"));
             }
@@ -193,18 +232,30 @@ impl World {
         self.brokers.get_mut(&broker_id).and_then(|broker| broker.process.as_mut()).expect("it runs")
     }
 
-    /// Tells a starting process what it can learn now, and returns its next step.
-    fn admit(&mut self, broker_id: BrokerId) -> Step {
-        let is_readable = self.is_up && self.controller_znode().kraft_controller_epoch < 0;
-        let isrs = (is_readable && !self.brokers[&broker_id].is_registered()).then(|| self.isr_memberships(broker_id));
-        let now = self.now;
-        let process = self.process(broker_id);
-        process.admission.on_source(source(process.follows_log));
-        if let Some(isrs) = isrs {
-            process.admission.on_session_expired();
-            process.admission.on_isrs(&isrs, now);
+    /// Waits for its removal from the ISRs, creates its znode, or becomes the controller.
+    fn talk_to_zookeeper(&mut self, broker_id: BrokerId) {
+        if !self.is_up || self.log().state() == ZkMigrationState::PostMigration {
+            return;
         }
-        process.admission.step()
+        let controller = self.controller_znode();
+        let is_id_free = !self.brokers[&broker_id].has_old_znode;
+        let mut membership = self.process(broker_id).membership.clone();
+        if is_id_free {
+            membership.on_session_expired();
+        }
+        if membership.step() == Step::AwaitIsrRemoval && controller.kraft_controller_epoch < 0 {
+            membership.on_isrs(&self.isr_memberships(broker_id), self.now);
+        }
+        if is_id_free && (membership.step() == Step::Register(Authority::ZooKeeper) || membership.needs_znode()) {
+            self.create_znode(broker_id);
+            membership.on_registered_in_zookeeper();
+        }
+        let process = self.process(broker_id);
+        let may_campaign = membership.may_campaign(process.image.features.zk_migration_state);
+        process.membership = membership;
+        if may_campaign && controller.controller_id.is_none() {
+            self.write_controller(broker_id);
+        }
     }
 
     fn isr_memberships(&self, broker_id: BrokerId) -> IsrMemberships {
@@ -228,69 +279,66 @@ impl World {
         }
     }
 
-    /// Its ephemeral, as long as ZooKeeper counts; its registration with the quorum, and a heartbeat.
-    fn keep_sessions(&mut self, broker_id: BrokerId) -> Checked {
-        let log = self.log();
-        let step = self.admit(broker_id);
-        let may_register = |store| step == Step::Register(store) || matches!(step, Step::Registered(_));
-        let process = self.process(broker_id);
-        let incarnation_id = process.incarnation_id;
-        let is_migrating_zk_broker = !process.follows_log && step != Step::Register(Authority::KRaft);
-        let listener = Endpoint {
-            listener_name: "PLAINTEXT".to_owned(),
-            host: format!("b{broker_id}"),
-            port: 9092,
-            security_protocol: 0,
+    fn create_znode(&mut self, broker_id: BrokerId) {
+        let broker = BrokerRegistration {
+            broker_id,
+            broker_epoch: -1,
+            incarnation_id: self.process(broker_id).incarnation_id,
+            listeners: vec![listener(broker_id)],
+            features: BTreeMap::new(),
+            rack: None,
+            fenced: false,
+            in_controlled_shutdown: false,
+            is_migrating_zk_broker: false,
+            directories: Vec::new(),
         };
-        let path = znodes::broker_path(broker_id);
-        let has_zookeeper = self.is_up && log.state() != ZkMigrationState::PostMigration;
-        if has_zookeeper && may_register(Authority::ZooKeeper) && !self.raw_tree().contains(&path) {
-            let broker = BrokerRegistration {
-                broker_id,
-                broker_epoch: -1,
-                incarnation_id,
-                listeners: vec![listener.clone()],
-                features: BTreeMap::new(),
-                rack: None,
-                fenced: false,
-                in_controlled_shutdown: false,
-                is_migrating_zk_broker,
-                directories: Vec::new(),
-            };
-            let data = znodes::encode_broker(&Registration { broker, jmx_port: -1 }, self.now);
-            self.zookeeper.outside_write(&[Op::create_ephemeral(path, data)]).expect("it was not there");
-            self.process(broker_id).admission.on_registered();
-        } else if !may_register(Authority::KRaft) {
-            return Ok(());
-        }
-        let leader = log.leader;
-        let known = log.image.cluster.brokers.get(&broker_id);
-        let is_known = known.is_some_and(|known| {
-            (known.incarnation_id, known.is_migrating_zk_broker) == (incarnation_id, is_migrating_zk_broker)
-        });
-        if let Some(known) = known.filter(|_| is_known) {
-            self.process(broker_id).admission.on_registered();
-            let request = HeartbeatRequest {
-                broker_id,
-                broker_epoch: known.broker_epoch,
-                current_metadata_offset: log.visible_offset,
-                want_fence: false,
-                want_shut_down: false,
-                offline_directories: Vec::new(),
-            };
-            return self.decide_in_quorum(leader, |context, liveness| heartbeat(context, liveness, &request)).map(drop);
-        }
+        let data = znodes::encode_broker(&Registration { broker, jmx_port: -1 }, self.now);
+        let create = Op::create_ephemeral(znodes::broker_path(broker_id), data);
+        self.zookeeper.outside_write(&[create]).expect("it was not there");
+    }
+
+    /// Sends a registration or a heartbeat.
+    fn talk_to_quorum(&mut self, broker_id: BrokerId) -> Checked {
+        let log = self.log();
+        let process = self.process(broker_id);
+        let source = match (process.membership.step(), process.membership.quorum_step()) {
+            (Step::Register(source @ Authority::KRaft), _) | (_, QuorumStep::Register(source)) => source,
+            (_, QuorumStep::Wait) => return Ok(()),
+            (_, QuorumStep::Heartbeat(_)) => {
+                let request = HeartbeatRequest {
+                    broker_id,
+                    broker_epoch: process.broker_epoch,
+                    current_metadata_offset: log.visible_offset,
+                    want_fence: false,
+                    want_shut_down: false,
+                    offline_directories: Vec::new(),
+                };
+                return match self
+                    .decide_in_quorum(log.leader, |context, liveness| heartbeat(context, liveness, &request))?
+                {
+                    Some(Err(error)) => Err(format!("the heartbeat of broker {broker_id} is refused: {error}")),
+                    _ => Ok(()),
+                };
+            }
+        };
         let request = RegisterBrokerRequest {
             broker_id,
             cluster_id: CLUSTER_ID.to_owned(),
-            incarnation_id,
-            listeners: vec![listener],
+            incarnation_id: process.incarnation_id,
+            listeners: vec![listener(broker_id)],
             features: [(METADATA_VERSION_FEATURE.to_owned(), (17, 21))].into(),
             rack: None,
-            is_migrating_zk_broker,
+            is_migrating_zk_broker: source == Authority::ZooKeeper,
             directories: vec![Uuid::from_bytes([100 + broker_id as u8; 16])],
         };
-        self.decide_in_quorum(leader, |context, liveness| register_broker(context, liveness, &request)).map(drop)
+        let response =
+            self.decide_in_quorum(log.leader, |context, liveness| register_broker(context, liveness, &request))?;
+        if let Some(Ok(broker_epoch)) = response {
+            let process = self.process(broker_id);
+            process.broker_epoch = broker_epoch;
+            process.membership.on_registered_with_quorum(source);
+        }
+        Ok(())
     }
 
     /// A broker's claim: the epoch first, then what stands in the way, then its own znode.
@@ -310,9 +358,12 @@ impl World {
     /// A ZooKeeper controller tells every broker that listens to it.
     pub(super) fn push_to_brokers(&mut self) {
         let image = self.tree();
-        let processes = self.brokers.values_mut().filter_map(|broker| broker.process.as_mut());
-        for process in processes.filter(|process| !process.follows_log) {
-            process.image = image.clone();
+        for broker_id in image.cluster.brokers.keys() {
+            let broker = &self.brokers[broker_id];
+            // A request for the previous process has its broker epoch, and is refused.
+            if broker.follows(Authority::ZooKeeper) && !broker.has_old_znode {
+                self.process(*broker_id).image = image.clone();
+            }
         }
     }
 }

@@ -160,6 +160,7 @@ impl World {
         let kind = kind.split([' ', '{']).next().unwrap_or_default().to_owned();
         self.note(format!("controller {controller_id} does {kind}"));
         let reply = self.perform(controller_id, work)?;
+        self.works_done += 1;
         let reign_is_over = matches!(reply, Reply::Commit(CommitReply::Refused | CommitReply::Unknown));
         self.tell(controller_id, Event::Reply { ticket, reply });
         if reign_is_over {

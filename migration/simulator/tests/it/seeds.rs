@@ -1,6 +1,6 @@
 //! Two hundred seeds, and bugs that are there on purpose.
 
-use kedge_simulator::{PlantedBug, run};
+use kedge_simulator::{Failure, PlantedBug, run, run_with_restart};
 
 const SEEDS: u64 = 200;
 
@@ -87,4 +87,35 @@ fn a_bug_in_the_switch_is_found() {
 fn a_bug_in_a_broker_s_start_is_found() {
     is_found(PlantedBug::RestartGoesUnnoticed, "in sync with a truncated log");
     is_found(PlantedBug::StartIgnoresSwitch, "does not come to its end");
+}
+
+/// One run for each place between two steps of the driver.
+fn restarts(broker_ids: &[i32], bug: Option<PlantedBug>) -> impl Iterator<Item = Result<Vec<String>, Box<Failure>>> {
+    let undisturbed = run_with_restart(&[], usize::MAX, None).expect("ends well");
+    let works = undisturbed.iter().filter(|line| line.contains(" does ")).count();
+    assert!(works > 30, "{undisturbed:#?}");
+    (0..=works).map(move |after_works| run_with_restart(broker_ids, after_works, bug))
+}
+
+#[test]
+fn brokers_can_restart_between_any_two_steps() {
+    for broker_ids in [&[1][..], &[1, 2, 3]] {
+        for (after_works, result) in restarts(broker_ids, None).enumerate() {
+            if let Err(failure) = result {
+                panic!("{}\n{broker_ids:?} after {after_works} works: {}", failure.trace.join("\n"), failure.problem);
+            }
+        }
+    }
+}
+
+#[test]
+fn an_inherited_role_is_found_in_a_migration_and_in_a_rollback() {
+    let cases = [
+        (PlantedBug::LogGivesOldRoles, "booted on ZooKeeper and inherits a role"),
+        (PlantedBug::RollbackKeepsOldRoles, "booted on KRaft and inherits a role"),
+    ];
+    for (bug, symptom) in cases {
+        let mut failures = restarts(&[1], Some(bug)).filter_map(Result::err);
+        assert!(failures.any(|failure| failure.problem.contains(symptom)), "{bug:?} was not found");
+    }
 }

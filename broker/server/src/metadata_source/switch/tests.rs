@@ -2,9 +2,12 @@
 
 use kedge_metadata_state::{
     BrokerId, Record, TopicId, Uuid,
-    records::{MetadataRecord, PartitionRecord, TopicRecord, ZkMigrationStateRecord},
+    records::{MetadataRecord, PartitionRecord, RegisterBrokerRecord, TopicRecord, ZkMigrationStateRecord},
 };
-use kedge_metadata_store::ControllerZnode;
+use kedge_metadata_store::{
+    ControllerZnode,
+    membership::{Membership, Process},
+};
 use kedge_protocol::{ErrorCode, messages::UpdateMetadataRequest};
 use kedge_replica::{Published, link::NoLink};
 use tokio::{
@@ -68,10 +71,6 @@ impl TreeSide for FakeTree {
 struct FakeRules;
 
 impl SwitchRules for FakeRules {
-    fn may_follow_log(&self, zk_migration_state: ZkMigrationState) -> bool {
-        matches!(zk_migration_state, ZkMigrationState::Migration | ZkMigrationState::PostMigration)
-    }
-
     fn problems(&self, before: &Image, after: &Image) -> Vec<String> {
         let lost = before.topics.by_name.keys().filter(|name| !after.topics.by_name.contains_key(*name));
         lost.map(|name| format!("KM504 {name}")).collect()
@@ -105,6 +104,20 @@ fn state(state: ZkMigrationState) -> Record {
 
 fn broker_rules(controller_id: Option<BrokerId>, kraft_controller_epoch: i32) -> TreeView {
     TreeView { controller: ControllerZnode { controller_id, kraft_controller_epoch }, is_current: true }
+}
+
+fn new_process() -> SharedMembership {
+    let process = Process { broker_id: OWN_ID, incarnation_id: Uuid::ONE, was_clean: true, controller_grace_ms: 0 };
+    SharedMembership::new(Membership::new(process, Authority::ZooKeeper))
+}
+
+fn serving_process() -> SharedMembership {
+    let membership = new_process();
+    let registration = MetadataRecord::RegisterBroker(RegisterBrokerRecord { broker_id: OWN_ID, ..Default::default() });
+    let mut delta = Delta::new(&Image::empty(Dialect::ZOOKEEPER));
+    delta.replay(&registration.into()).unwrap();
+    assert!(membership.update(|membership| membership.on_image(&delta.apply().0)));
+    membership
 }
 
 /// A broker under ZooKeeper that knows `orders`, and whose quorum's log the test writes.
@@ -157,7 +170,7 @@ impl Bench {
         let parts = SwitchParts {
             image: image.clone(),
             link: link.clone(),
-            has_roles: watch::channel(true).1,
+            membership: serving_process(),
             inlet: inlet.clone(),
             tree: tree.clone(),
             quorum: quorum.subscribe(),
@@ -327,7 +340,7 @@ async fn the_way_back_needs_the_log_and_the_tree_to_agree() {
 #[tokio::test(start_paused = true)]
 async fn a_process_without_roles_takes_none_from_the_log_into_a_rollback() {
     let mut bench = Bench::new();
-    bench.source.parts.has_roles = watch::channel(false).1;
+    bench.source.parts.membership = new_process();
     bench.move_forward().await;
     bench.tree.view.send_replace(broker_rules(Some(2), -1));
     bench.write(20, vec![state(ZkMigrationState::PreMigration)]).await;

@@ -1,75 +1,84 @@
-//! Runs [`Admission`]: the first registration of a broker whose metadata source may change while it starts.
+//! Carries out the steps of a broker's [`Membership`] up to its first registration, while its metadata source may change.
 
-use std::time::Duration;
+use std::{sync::Arc, time::Duration};
 
 use kedge_metadata_state::Authority;
-use kedge_metadata_store::Registration;
-use kedge_migration::admission::{Admission, Restart, Step};
-use kedge_replica::link::ControllerLink;
+use kedge_metadata_store::{
+    Registration,
+    membership::{Membership, Step},
+};
+use kedge_replica::{LinkCell, link::ControllerLink};
 use kedge_zookeeper::ZooKeeperMember;
-use tokio::time::{Instant, sleep};
-use tracing::warn;
+use tokio::{
+    sync::watch,
+    time::{Instant, sleep},
+};
+use tracing::{info, warn};
 
-use super::{SILENCE, session::RulingStore};
+use super::{SILENCE, TREE_BACKOFF};
 use crate::{
-    controller_link::zookeeper::registration_error,
+    controller_link::zookeeper::{ZooKeeperLink, registration_error},
     lifecycle::{Lifecycle, LifecycleError},
+    membership::SharedMembership,
+    metadata_source::switch::QuorumSide,
 };
 
 /// Pause between two reads of the ISRs. It is also how long the controller gets before the first warning.
 const POLL_INTERVAL: Duration = Duration::from_millis(250);
 
-/// What the first registration needs.
-pub(super) struct FirstRegistration<'a> {
+/// What the steps need.
+pub(super) struct Admission<'a> {
+    pub(super) membership: &'a SharedMembership,
     pub(super) lifecycle: &'a Lifecycle,
     pub(super) member: &'a ZooKeeperMember,
-    pub(super) store: &'a RulingStore,
+    pub(super) zookeeper: &'a ZooKeeperLink,
+    pub(super) quorum: watch::Receiver<Option<QuorumSide>>,
     pub(super) registration: &'a Registration,
 }
 
-impl FirstRegistration<'_> {
-    /// Returns the store that accepted this process.
-    pub(super) async fn run(&self, restart: Restart) -> Result<Authority, LifecycleError> {
-        let mut links = self.lifecycle.link.subscribe();
-        let mut admission = Admission::new(restart, self.lifecycle.link.load().broker_epoch.authority);
+impl Admission<'_> {
+    /// Returns when a store has accepted this process. A step is abandoned as soon as it is no longer the next one.
+    pub(super) async fn run(&self) -> Result<(), LifecycleError> {
         loop {
-            let linked = self.lifecycle.link.load();
-            let source = linked.broker_epoch.authority;
-            admission.on_source(source);
+            let step = self.membership.get().step();
+            if matches!(step, Step::AwaitRoles | Step::Serve) {
+                return Ok(());
+            }
             tokio::select! {
                 biased;
-                registered = self.run_steps(&mut admission, &*linked.link) => return registered,
-                _ = links.wait_for(|linked| linked.broker_epoch.authority != source) => {}
+                () = self.membership.until(|membership| membership.step() != step) => {}
+                result = self.carry_out(step) => result?,
             }
         }
     }
 
-    async fn run_steps(
-        &self,
-        admission: &mut Admission,
-        link: &dyn ControllerLink,
-    ) -> Result<Authority, LifecycleError> {
-        loop {
-            match admission.step() {
-                Step::AwaitSessionExpiry => {
-                    let check = || async {
-                        self.member.check_id_is_free(self.registration.clone()).await.map_err(registration_error)
-                    };
-                    self.lifecycle.retry_registration(check).await?;
-                    admission.on_session_expired();
-                }
-                Step::AwaitIsrRemoval => self.await_isr_removal(admission).await,
-                Step::Register(store) => {
-                    self.lifecycle.register_with(store, link, self.registration).await?;
-                    admission.on_registered();
-                }
-                Step::Registered(store) => return Ok(store),
+    async fn carry_out(&self, step: Step) -> Result<(), LifecycleError> {
+        match step {
+            Step::AwaitSessionExpiry => {
+                let check = || async {
+                    self.member.check_id_is_free(self.registration.clone()).await.map_err(registration_error)
+                };
+                self.lifecycle.retry_registration(check).await?;
+                self.membership.update(Membership::on_session_expired);
             }
+            Step::AwaitIsrRemoval => self.await_isr_removal().await,
+            Step::Register(Authority::ZooKeeper) => {
+                self.lifecycle.register_with(Authority::ZooKeeper, self.zookeeper, self.registration).await?;
+                self.membership.update(Membership::on_registered_in_zookeeper);
+            }
+            Step::Register(Authority::KRaft) => {
+                let quorum = self.quorum.borrow().clone().expect("a broker that follows the log knows the voters");
+                self.lifecycle.register_with(Authority::KRaft, &*quorum.link, self.registration).await?;
+                self.membership.update(|membership| membership.on_registered_with_quorum(Authority::KRaft));
+            }
+            // The metadata publisher carries these out.
+            Step::AwaitRoles | Step::Serve => {}
         }
+        Ok(())
     }
 
     /// Has no time limit: a restart would only lead back here.
-    async fn await_isr_removal(&self, admission: &mut Admission) {
+    async fn await_isr_removal(&self) {
         let started = Instant::now();
         let mut next_warning = started + POLL_INTERVAL;
         let mut earlier = None;
@@ -77,8 +86,9 @@ impl FirstRegistration<'_> {
             let read = self.member.isr_memberships(self.registration.broker.broker_id, earlier.as_ref()).await;
             let reason = match &read {
                 Ok(Some(isrs)) => {
-                    let Some(pending) = admission.on_isrs(isrs, started.elapsed().as_millis() as i64) else { return };
-                    self.store.allow_campaign_before_registration();
+                    let now_ms = started.elapsed().as_millis() as i64;
+                    let pending = self.membership.update(|membership| membership.on_isrs(isrs, now_ms));
+                    let Some(pending) = pending else { return };
                     format!("it is still in the ISR of {}-{}", pending.topic_name, pending.partition_id)
                 }
                 Ok(None) => "a migration or rollback is in progress".to_owned(),
@@ -93,5 +103,27 @@ impl FirstRegistration<'_> {
             earlier = read.ok().flatten();
             sleep(POLL_INTERVAL).await;
         }
+    }
+}
+
+/// Creates the znode of a process that registered with the quorum first.
+pub(super) async fn create_znode_when_needed(
+    membership: SharedMembership,
+    zookeeper: Arc<ZooKeeperLink>,
+    link: Arc<LinkCell>,
+    registration: Registration,
+) {
+    loop {
+        membership.until(Membership::needs_znode).await;
+        match zookeeper.register(registration.clone()).await {
+            Ok(broker_epoch) => {
+                link.registered(Authority::ZooKeeper, broker_epoch);
+                membership.update(Membership::on_registered_in_zookeeper);
+                info!(broker_epoch, "registered in ZooKeeper beside the quorum");
+                return;
+            }
+            Err(error) => warn!(%error, "the broker cannot be registered in ZooKeeper yet"),
+        }
+        sleep(TREE_BACKOFF).await;
     }
 }

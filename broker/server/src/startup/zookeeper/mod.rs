@@ -24,10 +24,13 @@ use kedge_controller_shell::{
 use kedge_log::{LogManager, MetaProperties, OsFileSystem};
 use kedge_metadata_state::{
     Authority, BrokerEpoch, BrokerId, Dialect, Image, MetadataVersion,
-    image::{ConfigResource, SecurityImage, ZkMigrationState},
+    image::{ConfigResource, SecurityImage},
 };
-use kedge_metadata_store::{EntityConfigs, Member, MemberError, Registration};
-use kedge_migration::{admission::Restart, switch};
+use kedge_metadata_store::{
+    EntityConfigs, Member, MemberError,
+    membership::{Membership, Process},
+};
+use kedge_migration::switch;
 use kedge_net::{connector::SharedConnector, random::random_seed};
 use kedge_protocol::Uuid;
 use kedge_replica::{
@@ -36,10 +39,10 @@ use kedge_replica::{
 };
 use kedge_zookeeper::{Ensemble, ZooKeeperMember, ZooKeeperStore, zk::ZkConnector};
 use tokio::{sync::watch, task::JoinHandle, time::timeout};
-use tracing::{info, warn};
+use tracing::warn;
 
 use self::{
-    admission::FirstRegistration,
+    admission::{Admission, create_znode_when_needed},
     cluster::OnDisk,
     former::NotedSessions,
     node::NodeServices,
@@ -60,6 +63,7 @@ use crate::{
         kraft::KRaftLink,
         zookeeper::{ZooKeeperLink, ZooKeeperLinkConfig},
     },
+    membership::SharedMembership,
     metadata_source::{
         MetadataSource,
         join::Joiner,
@@ -99,10 +103,6 @@ struct Rules {
 }
 
 impl SwitchRules for Rules {
-    fn may_follow_log(&self, zk_migration_state: ZkMigrationState) -> bool {
-        switch::rules(zk_migration_state)
-    }
-
     fn problems(&self, before: &Image, after: &Image) -> Vec<String> {
         switch::problems(self.broker_id, before, after).iter().map(ToString::to_string).collect()
     }
@@ -215,7 +215,9 @@ struct Found {
     predecessor: Option<Predecessor>,
     arming: Arc<Arming>,
     quorum: watch::Sender<Option<QuorumSide>>,
+    /// The metadata source at boot.
     authority: Authority,
+    membership: SharedMembership,
     /// The log that the node boots from, read to its end.
     log: Option<LogWitness>,
     link: Arc<LinkCell>,
@@ -315,6 +317,12 @@ impl Found {
         }
         let image = Arc::new(ImageCell::new(Published { image: Arc::new(first), stamp }));
         let quorum = watch::Sender::new(quorum);
+        let process = Process {
+            broker_id: config.node_id,
+            incarnation_id: common.incarnation_id,
+            was_clean: logs.dirs().iter().all(|dir| dir.clean_shutdown),
+            controller_grace_ms: 2 * i64::from(config.zookeeper_session_timeout_ms),
+        };
         Ok(Found {
             sessions,
             member,
@@ -325,6 +333,7 @@ impl Found {
             arming,
             quorum,
             authority,
+            membership: SharedMembership::new(Membership::new(process, authority)),
             log,
             link,
             image,
@@ -346,7 +355,7 @@ impl Found {
         let image = self.image.clone();
         let known_ids = move |name: &str| image.load().image.topics.by_name.get(name).copied();
         let store = ZooKeeperStore::open_knowing(self.sessions.clone(), Arc::new(known_ids));
-        let store = Arc::new(RulingStore::new(store, self.image.clone(), self.link.clone()));
+        let store = Arc::new(RulingStore::new(store, self.image.clone(), self.membership.clone()));
         let controller_settings = settings::controller_settings(config, &self.cluster_id);
         let controller = controller_runtime::start(ControllerConfig {
             store: store.clone(),
@@ -403,7 +412,7 @@ impl Found {
         let (files, cluster_id) = (self.files.clone(), self.cluster_id.clone());
         let (is_loaded, loaded) = watch::channel(false);
         let parts = SwitchParts {
-            has_roles: loaded.clone(),
+            membership: self.membership.clone(),
             image: self.image.clone(),
             link: self.link.clone(),
             inlet: inlet.clone(),
@@ -421,7 +430,7 @@ impl Found {
             }
         };
         self.log = None;
-        let publisher = follow(services, common, Box::new(source), is_loaded);
+        let publisher = follow(services, common, Box::new(source), self.membership.clone(), is_loaded);
         tree.follow_again().await;
         let peers = Peers {
             broker_id,
@@ -510,36 +519,29 @@ pub(super) async fn start(config: &Arc<KafkaConfig>, common: &Common) -> Result<
         table.hold_until(loaded.clone(), SERVED_FIRST);
         listeners.push(serve(socket, listener, table, config, common)?);
     }
-    let restart = Restart {
-        broker_id: config.node_id,
-        was_clean: found.logs.dirs().iter().all(|dir| dir.clean_shutdown),
-        controller_grace_ms: 2 * i64::from(config.zookeeper_session_timeout_ms),
-    };
-    let first = FirstRegistration {
-        lifecycle: &lifecycle,
-        member: &found.member,
-        store: &ruling.store,
-        registration: &declared,
-    };
-    let is_with_quorum = first.run(restart).await? == Authority::KRaft;
-
-    // From here on the process stays registered with both stores, so the start finishes whichever of them is its source.
-    let mut tasks = vec![peers];
-    if is_with_quorum {
-        let registering = register_in_tree(ruling.link, found.link.clone(), declared.clone());
-        tasks.push(tokio::spawn(found.sessions.clone().until_closed(registering)));
-    }
-    let addresses: Vec<String> = declared.listeners().iter().map(|endpoint| endpoint.address()).collect();
+    let znode =
+        create_znode_when_needed(found.membership.clone(), ruling.link.clone(), found.link.clone(), declared.clone());
     let joiner = Joiner {
+        membership: found.membership.clone(),
         link: found.link.clone(),
         quorum: found.quorum.subscribe(),
-        registration: declared,
+        registration: declared.clone(),
         progress,
         heartbeat_interval: lifecycle.heartbeat_interval,
     };
-    tasks.push(tokio::spawn(joiner.run(is_with_quorum.then_some(false))));
+    let mut tasks = vec![peers, tokio::spawn(found.sessions.clone().until_closed(znode)), tokio::spawn(joiner.run())];
+    let admission = Admission {
+        membership: &found.membership,
+        lifecycle: &lifecycle,
+        member: &found.member,
+        zookeeper: &ruling.link,
+        quorum: found.quorum.subscribe(),
+        registration: &declared,
+    };
+    admission.run().await?;
+    let addresses: Vec<String> = declared.listeners().iter().map(|endpoint| endpoint.address()).collect();
     let first_metadata = async { drop(loaded.wait_for(|loaded| *loaded).await) };
-    complain_until(first_metadata, || match found.link.load().broker_epoch.authority {
+    complain_until(first_metadata, || match found.membership.get().source() {
         Authority::ZooKeeper => {
             warn!("no metadata yet: the cluster's controller must reach this broker at {}", addresses.join(", "));
         }
@@ -561,22 +563,6 @@ async fn complain_until(done: impl Future<Output = ()>, complain: impl Fn()) {
     tokio::pin!(done);
     while timeout(SILENCE, done.as_mut()).await.is_err() {
         complain();
-    }
-}
-
-/// A node that has moved keeps its ephemeral until the move is final: the way back needs it. It may be taken while this is still
-/// trying, and then waits for the epoch.
-async fn register_in_tree(link: Arc<ZooKeeperLink>, cell: Arc<LinkCell>, registration: Registration) {
-    loop {
-        match link.register(registration.clone()).await {
-            Ok(broker_epoch) => {
-                cell.registered(Authority::ZooKeeper, broker_epoch);
-                info!(broker_epoch, "registered in ZooKeeper beside the quorum");
-                return;
-            }
-            Err(error) => warn!(%error, "the broker cannot be registered in ZooKeeper yet"),
-        }
-        tokio::time::sleep(TREE_BACKOFF).await;
     }
 }
 

@@ -10,13 +10,12 @@ use std::{
 
 use async_trait::async_trait;
 use kedge_controller_shell::crash_points;
-use kedge_metadata_state::{Authority, BrokerEpoch, BrokerId, Record};
+use kedge_metadata_state::{BrokerId, Record};
 use kedge_metadata_store::{
     CampaignError, Candidate, ClaimError, CommitError, Fence, Held, LoadError, MetadataStore, Observations, Outcome,
-    Position, Reign, Takeover, Unit,
+    Position, Reign, Takeover, Unit, membership::Membership,
 };
-use kedge_migration::switch;
-use kedge_replica::{ImageCell, LinkCell};
+use kedge_replica::ImageCell;
 use kedge_zookeeper::{
     ZooKeeperStore,
     follow::Follow,
@@ -26,7 +25,7 @@ use kedge_zookeeper::{
 use tokio::{sync::watch, time::sleep};
 use tracing::{error, info};
 
-use crate::metadata_source::switch::TreeView;
+use crate::{membership::SharedMembership, metadata_source::switch::TreeView};
 
 /// Pause before a tree that is not this node's is looked at again.
 const FOREIGN_TREE_PAUSE: Duration = Duration::from_secs(1);
@@ -133,35 +132,20 @@ impl ZkConnector for Sessions {
     }
 }
 
-/// The store of a broker that may rule the tree. It does not campaign before it is known that no other
-/// broker has its id. Nor while a quorum rules by the log's own word: somebody may have deleted the quorum's `/controller`.
+/// The store of a broker that may rule the tree. It campaigns only while [`Membership::may_campaign`] allows it.
 pub(super) struct RulingStore {
     store: ZooKeeperStore,
     image: Arc<ImageCell>,
-    link: Arc<LinkCell>,
+    membership: SharedMembership,
     /// What the broker's own session says of `/controller`, once it is known who tells.
     tree: OnceLock<watch::Receiver<TreeView>>,
     /// A reign that [`RulingStore::take_over`] won, for the runtime to take up.
     taken: watch::Sender<Option<Arc<Mutex<Option<Reign>>>>>,
-    /// No process is registered under this broker's id, and this one needs a controller before it can register.
-    may_campaign_unregistered: watch::Sender<bool>,
 }
 
 impl RulingStore {
-    pub(super) fn new(store: ZooKeeperStore, image: Arc<ImageCell>, link: Arc<LinkCell>) -> RulingStore {
-        RulingStore {
-            store,
-            image,
-            link,
-            tree: OnceLock::new(),
-            taken: watch::Sender::new(None),
-            may_campaign_unregistered: watch::Sender::new(false),
-        }
-    }
-
-    /// After an unclean stop of all brokers, each waits for a controller, so one of them has to become it.
-    pub(super) fn allow_campaign_before_registration(&self) {
-        self.may_campaign_unregistered.send_replace(true);
+    pub(super) fn new(store: ZooKeeperStore, image: Arc<ImageCell>, membership: SharedMembership) -> RulingStore {
+        RulingStore { store, image, membership, tree: OnceLock::new(), taken: watch::Sender::new(None) }
     }
 
     /// Campaigns that meet a quorum's claim wait for a change of `/controller` from here on.
@@ -189,14 +173,8 @@ impl RulingStore {
         }
     }
 
-    fn may_campaign(&self) -> bool {
-        let broker_epoch = self.link.load().broker_epoch;
-        match broker_epoch.authority {
-            Authority::ZooKeeper => {
-                broker_epoch.value != BrokerEpoch::UNKNOWN_VALUE || *self.may_campaign_unregistered.borrow()
-            }
-            Authority::KRaft => !switch::rules(self.image.load().image.features.zk_migration_state),
-        }
+    fn may_campaign(&self, membership: &Membership) -> bool {
+        membership.may_campaign(self.image.load().image.features.zk_migration_state)
     }
 
     /// Back1: the tree is read for a reign that is to come.
@@ -234,17 +212,15 @@ impl MetadataStore for RulingStore {
     }
 
     async fn campaign(&self, candidate: Candidate) -> Result<Reign, CampaignError> {
-        let (mut images, mut links) = (self.image.subscribe(), self.link.subscribe());
+        let mut images = self.image.subscribe();
         let mut taken = self.taken.subscribe();
-        let mut allowed = self.may_campaign_unregistered.subscribe();
         loop {
             taken.borrow_and_update();
             if let Some(reign) = self.take_reign() {
                 return Ok(reign);
             }
             images.borrow_and_update();
-            links.borrow_and_update();
-            let may_campaign = self.may_campaign();
+            let may_campaign = self.may_campaign(&self.membership.get());
             let campaign = async {
                 match may_campaign {
                     true => self.campaign_without_quorum(&candidate).await,
@@ -254,12 +230,9 @@ impl MetadataStore for RulingStore {
             let gate_moved = async {
                 loop {
                     tokio::select! {
+                        biased;
+                        () = self.membership.until(|now| self.may_campaign(now) != may_campaign) => return,
                         _ = images.changed() => {}
-                        _ = links.changed() => {}
-                        _ = allowed.changed() => {}
-                    }
-                    if self.may_campaign() != may_campaign {
-                        return;
                     }
                 }
             };
@@ -286,26 +259,26 @@ impl MetadataStore for RulingStore {
 
 #[cfg(test)]
 mod tests {
-    use kedge_metadata_state::{Dialect, Image};
-    use kedge_metadata_store::{ControllerZnode, Member as _};
+    use kedge_metadata_state::{Authority, Dialect, Image, Uuid};
+    use kedge_metadata_store::{ControllerZnode, Member as _, membership::Process};
     use kedge_net::lines_for_test::LinesForTest;
-    use kedge_replica::{Linked, Published, SourceStamp, link::NoLink};
+    use kedge_replica::{Published, SourceStamp};
     use kedge_zookeeper::{ZooKeeperMember, model_client::ModelCluster, zk::Op};
     use tokio::task::JoinHandle;
 
     use super::*;
 
-    /// A broker on a tree of its own that nothing has written to but Kafka's top level; its epoch there is `broker_epoch`.
-    fn store_on(cluster: &ModelCluster, broker_epoch: i64) -> Arc<RulingStore> {
+    /// An unregistered broker on a tree of its own that has only Kafka's top level.
+    fn store_on(cluster: &ModelCluster) -> Arc<RulingStore> {
         for path in znodes::TOP_LEVEL {
             let _ = cluster.outside_write(&[Op::create(path, "")]);
         }
-        let broker_epoch = BrokerEpoch { authority: Authority::ZooKeeper, value: broker_epoch };
-        let link = Arc::new(LinkCell::new(Linked { link: Arc::new(NoLink), broker_epoch }));
+        let process = Process { broker_id: 1, incarnation_id: Uuid::ONE, was_clean: true, controller_grace_ms: 0 };
+        let membership = SharedMembership::new(Membership::new(process, Authority::ZooKeeper));
         let stamp = SourceStamp { authority: Authority::ZooKeeper, controller_epoch: -1, metadata_offset: -1 };
         let image = Arc::new(Image::empty(Dialect::ZOOKEEPER));
         let image = Arc::new(ImageCell::new(Published { image, stamp }));
-        Arc::new(RulingStore::new(ZooKeeperStore::open(Arc::new(cluster.connector(1))), image, link))
+        Arc::new(RulingStore::new(ZooKeeperStore::open(Arc::new(cluster.connector(1))), image, membership))
     }
 
     fn campaign(store: &Arc<RulingStore>) -> JoinHandle<Result<Reign, CampaignError>> {
@@ -358,11 +331,11 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn a_broker_does_not_campaign_before_it_is_registered() {
         let cluster = ModelCluster::new(true);
-        let store = store_on(&cluster, BrokerEpoch::UNKNOWN_VALUE);
+        let store = store_on(&cluster);
         let campaign = campaign(&store);
         tokio::time::sleep(Duration::from_secs(60)).await;
         assert!(!campaign.is_finished());
-        store.link.registered(Authority::ZooKeeper, 7);
+        store.membership.update(Membership::on_registered_in_zookeeper);
         let reign = tokio::time::timeout(Duration::from_secs(5), campaign).await.expect("in time").expect("no panic");
         assert_eq!(reign.expect("nobody else wants it").controller_epoch, 1);
     }
@@ -371,7 +344,8 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn a_campaign_that_meets_a_quorum_waits_for_a_change_of_the_tree() {
         let cluster = ModelCluster::new(true);
-        let store = store_on(&cluster, 7);
+        let store = store_on(&cluster);
+        store.membership.update(Membership::on_registered_in_zookeeper);
         let claim = [
             Op::create(znodes::CONTROLLER_EPOCH, znodes::encode_controller_epoch(1)),
             Op::create(znodes::CONTROLLER, znodes::encode_controller(3000, 0, 4)),

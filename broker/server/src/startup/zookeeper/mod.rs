@@ -297,6 +297,10 @@ impl Found {
             true => Authority::KRaft,
             false => boot::decide(config, &*member, &disk, followed_log, log.as_mut()).await?,
         };
+        if followed_log != (authority == Authority::KRaft) {
+            // The source changed while this broker was down. The next start may have only one of the two stores to ask.
+            files.remember_authority(&cluster_id, authority);
+        }
         sessions.belong_to(&cluster_id, !followed_log).await;
         let (dialect, link): (Dialect, Arc<dyn ControllerLink>) = match (authority, &quorum) {
             (Authority::KRaft, Some(quorum)) => {

@@ -7,8 +7,11 @@ use kedge_metadata_state::{
 };
 
 use crate::{
-    Context, Decision, DecisionUnit, Subject, cluster_view::after, deletion::withdraw_deletions,
-    election::repair_leadership, features,
+    Context, Decision, DecisionUnit, Subject,
+    cluster_view::after,
+    deletion::withdraw_deletions,
+    election::{leave_isrs, repair_leadership},
+    features,
 };
 
 /// What the log looks like to the controller that takes over. Meaningless under ZooKeeper.
@@ -50,6 +53,22 @@ fn may_still_prepare(context: &Context<'_>) -> bool {
         && image.cluster.brokers.is_empty()
         && image.topics.by_id.is_empty()
         && image.configs.by_resource.is_empty()
+}
+
+/// Removes one fenced broker from the ISRs that the copy from ZooKeeper gave it. Returns true if there may be another.
+///
+/// Before the copy, fencing changes no partition, and ZooKeeper's longer session can keep the same broker a leader there.
+pub fn remove_fenced_broker_from_copy(context: &mut Context<'_>) -> Decision<bool> {
+    let image = context.image;
+    if image.features.zk_migration_state != ZkMigrationState::Migration {
+        return Decision::unchanged(false);
+    }
+    let fenced = image.cluster.brokers.values().filter(|broker| broker.fenced);
+    let mut changes = fenced.map(|broker| leave_isrs(image, context.settings, broker.broker_id));
+    match changes.find(|units| !units.is_empty()) {
+        Some(units) => Decision { units, response: true },
+        None => Decision::unchanged(false),
+    }
 }
 
 /// Brings a tree that was read whole into order: deletions that must not be are withdrawn, leaders and ISRs are made to

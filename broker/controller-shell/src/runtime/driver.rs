@@ -6,7 +6,7 @@ use kedge_metadata_store::{CommitError, CommitReply, Fence, Outcome, Unit};
 use tokio::sync::oneshot;
 use tracing::info;
 
-use super::{Ruling, Runtime, gate::Control, look_after_moves, replay};
+use super::{Ruling, Runtime, catch_up_scans, gate::Control, replay};
 use crate::crash_points;
 
 /// A commit that ended the reign.
@@ -60,7 +60,7 @@ impl Runtime {
             let now_ms = self.config.clock.now_ms();
             ruling.soft.liveness = Liveness::activate(&ruling.image, session_timeout_ms, now_ms, ruling.position.0);
             // What was committed meanwhile was not looked at.
-            ruling.scans.push(look_after_moves());
+            ruling.scans.extend(catch_up_scans());
         }
     }
 

@@ -226,7 +226,7 @@ impl Runtime {
             .without_former_self(&image, &self.config.settings);
         let soft = SoftState::new(liveness);
         // A move may have arrived while nobody ruled, and an old tool may have asked for one.
-        let (again, scans) = (Vec::new(), vec![look_after_moves()]);
+        let (again, scans) = (Vec::new(), catch_up_scans());
         let mut ruling = Ruling { reign, image, position, observations, soft, again, scans, failed_commit: None };
         ruling.soft.deletions.follow(&ruling.image);
         self.config.listener.activated(ruling.reign.controller_epoch, &ruling.image, ruling.position);
@@ -535,6 +535,14 @@ fn replay(delta: &mut Delta, records: &[Record]) {
         error!(%error, "[Controller] a decided record does not fit the metadata image");
         panic!("a decided record does not fit the metadata image: {error}");
     }
+}
+
+/// What may have become due while no controller made decisions.
+fn catch_up_scans() -> Vec<Box<dyn Item>> {
+    vec![
+        item::scan(Kind::Content, |context, _| activation::remove_fenced_broker_from_copy(context)),
+        look_after_moves(),
+    ]
 }
 
 fn look_after_moves() -> Box<dyn Item> {

@@ -294,6 +294,23 @@ async fn a_frozen_controller_acknowledges_heartbeats_and_does_nothing_else() {
     assert!(world.log.state.lock().unwrap().image.cluster.brokers[&1].fenced, "{:?}", world.log.entries());
 }
 
+#[tokio::test(start_paused = true)]
+async fn a_broker_that_was_fenced_before_the_copy_does_not_lead_after_it() {
+    for (is_alive, leader) in [(true, 1), (false, -1)] {
+        let world = world(ZkMigrationState::PreMigration).await;
+        let epoch = world.register(1, 1).await.expect("decided").expect("registered");
+        if is_alive {
+            assert!(!world.heartbeat(1, epoch).await.expect("known").is_fenced);
+        }
+        let state = ZkMigrationStateRecord { zk_migration_state: ZkMigrationState::Migration as i8 };
+        assert!(world.handle.freeze(1).await);
+        world.handle.commit_batches(1, vec![vec![MetadataRecord::ZkMigrationState(state).into()]]).await;
+        assert!(world.handle.thaw(1).await);
+        tokio::time::sleep(Duration::from_secs(1)).await;
+        assert_eq!(world.log.state.lock().unwrap().image.topics.partitions().next().unwrap().2.leader, leader);
+    }
+}
+
 /// KIP-835: a log that nobody writes to moves every 500 ms, one that moves is left alone.
 #[tokio::test(start_paused = true)]
 async fn a_still_log_gets_no_op_records_and_a_busy_one_none() {

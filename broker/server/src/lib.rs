@@ -10,6 +10,7 @@ pub mod bootstrap;
 pub mod cli;
 pub mod controller_link;
 pub mod descriptors;
+mod isr_peers;
 pub mod lifecycle;
 pub mod logging;
 pub mod membership;

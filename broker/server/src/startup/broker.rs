@@ -18,6 +18,7 @@ use kedge_migration::{
     readiness::Problem,
 };
 use kedge_net::{
+    connector::SharedConnector,
     dispatch::ApiTable,
     listener::{Census, RunningListener},
     random::random_uuid,
@@ -34,6 +35,7 @@ use super::{
 use crate::{
     api,
     controller_link::kraft::KRaftLink,
+    isr_peers::IsrPeers,
     lifecycle::{BrokerState, Lifecycle},
     membership::SharedMembership,
     metadata_publisher::Publisher,
@@ -45,16 +47,35 @@ use crate::{
     settings,
 };
 
+/// How long a controller may take to act on an expired session.
+const EXPIRY_DELAY: Duration = Duration::from_secs(3);
+
 /// A running broker.
 pub(super) struct RunningBroker {
     pub(super) services: Arc<Broker>,
     pub(super) lifecycle: Arc<Lifecycle>,
+    /// Connects to other brokers.
+    pub(super) connector: SharedConnector,
     pub(super) listeners: Vec<RunningListener>,
     pub(super) stop: watch::Sender<bool>,
     pub(super) heartbeats: JoinHandle<()>,
     pub(super) publisher: JoinHandle<()>,
     /// Of a node without `process.roles`.
     pub(super) zookeeper: Option<ZooKeeperParts>,
+}
+
+impl RunningBroker {
+    /// Waits until no dead broker can be left as the last member of an ISR: at most until its session has expired.
+    pub(super) async fn await_isr_peers(&self) {
+        let Broker { broker_id, config, image, .. } = &*self.services;
+        let session_timeout_ms = match image.load().stamp.authority {
+            Authority::ZooKeeper => config.zookeeper_session_timeout_ms,
+            Authority::KRaft => config.broker_session_timeout_ms,
+        };
+        let listener_name = &config.inter_broker_listener_name;
+        let peers = IsrPeers { broker_id: *broker_id, image, connector: &self.connector, listener_name };
+        peers.await_alive_or_removed(settings::millis(session_timeout_ms) + EXPIRY_DELAY).await;
+    }
 }
 
 pub(super) async fn start(
@@ -112,7 +133,8 @@ pub(super) async fn start(
     }
     lifecycle.unfence().await;
     let (stop, heartbeats) = stay_alive(&lifecycle);
-    Ok(RunningBroker { services, lifecycle, listeners, stop, heartbeats, publisher, zookeeper: None })
+    let connector = common.security.to_brokers.clone();
+    Ok(RunningBroker { services, lifecycle, connector, listeners, stop, heartbeats, publisher, zookeeper: None })
 }
 
 /// What handlers are given, whatever the broker follows.

@@ -202,6 +202,9 @@ pub async fn run(
     tokio::select! {
         () = stop => {
             info!("[KafkaServer id={node_id}] shutting down");
+            if let Some(broker) = node.broker.as_ref().filter(|_| node.config.controlled_shutdown_enable) {
+                broker.await_isr_peers().await;
+            }
             node.shut_down().await;
             Ok(Ending::Stopped(node_id))
         }

@@ -559,7 +559,8 @@ pub(super) async fn start(config: &Arc<KafkaConfig>, common: &Common) -> Result<
     let (stop, heartbeats) = stay_alive(&lifecycle);
     let controller = ruling.controller.clone();
     let zookeeper = Some(ZooKeeperParts { controller, sessions: found.sessions, tasks });
-    Ok(RunningBroker { services, lifecycle, listeners, stop, heartbeats, publisher, zookeeper })
+    let connector = common.security.to_brokers.clone();
+    Ok(RunningBroker { services, lifecycle, connector, listeners, stop, heartbeats, publisher, zookeeper })
 }
 
 /// Says what it waits for as long as it does: a pod whose name leads nowhere would be silent for ever.

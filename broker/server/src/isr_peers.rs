@@ -1,0 +1,156 @@
+//! Before a controlled shutdown, a broker makes sure that the other members of its ISRs are alive.
+//!
+//! Until its session expires, a broker that has lost power still counts as in sync. If the others left the ISR in that time, it
+//! would be the last member, and would lead again with a shortened log.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    time::Duration,
+};
+
+use kedge_metadata_state::{BrokerId, Image};
+use kedge_net::{
+    client::{ClientError, NodeConnection},
+    connector::SharedConnector,
+};
+use kedge_protocol::messages::MetadataRequest;
+use kedge_replica::ImageCell;
+use tokio::{
+    task::JoinSet,
+    time::{Instant, sleep},
+};
+use tracing::warn;
+
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(5);
+const RETRY_INTERVAL: Duration = Duration::from_millis(250);
+/// A shorter wait is not worth a line in the log.
+const WARN_AFTER: Duration = Duration::from_secs(1);
+
+/// The brokers that share an ISR with this one.
+pub(crate) struct IsrPeers<'a> {
+    pub(crate) broker_id: BrokerId,
+    pub(crate) image: &'a ImageCell,
+    pub(crate) connector: &'a SharedConnector,
+    pub(crate) listener_name: &'a str,
+}
+
+impl IsrPeers<'_> {
+    /// Returns when each of them has answered or was removed by the controller, and after `limit` at the latest.
+    pub(crate) async fn await_alive_or_removed(&self, limit: Duration) {
+        let started = Instant::now();
+        let mut silent = self.addresses(&self.image.load().image);
+        let mut requests = JoinSet::new();
+        for (broker_id, address) in silent.clone() {
+            requests.spawn(ask_until_answered(self.connector.clone(), broker_id, address));
+        }
+        let mut has_warned = false;
+        while !silent.is_empty() && started.elapsed() < limit {
+            if !has_warned && started.elapsed() >= WARN_AFTER {
+                let brokers = silent.keys();
+                warn!("the shutdown waits up to {limit:?} for brokers {brokers:?} to answer or to leave the ISR");
+                has_warned = true;
+            }
+            tokio::select! {
+                Some(Ok(broker_id)) = requests.join_next() => drop(silent.remove(&broker_id)),
+                () = sleep(RETRY_INTERVAL) => {
+                    let remaining = self.addresses(&self.image.load().image);
+                    silent.retain(|broker_id, _| remaining.contains_key(broker_id));
+                }
+            }
+        }
+    }
+
+    /// Leaves out the brokers that the controller already knows to be down.
+    fn addresses(&self, image: &Image) -> BTreeMap<BrokerId, String> {
+        let isrs = image.topics.partitions().map(|(_, _, partition)| &partition.isr);
+        let members: BTreeSet<BrokerId> = isrs.filter(|isr| isr.contains(&self.broker_id)).flatten().copied().collect();
+        let others = members.into_iter().filter(|member| *member != self.broker_id && image.cluster.is_active(*member));
+        let address = |member| Some(image.cluster.brokers.get(&member)?.listener(self.listener_name)?.address());
+        others.filter_map(|member| Some((member, address(member)?))).collect()
+    }
+}
+
+async fn ask_until_answered(connector: SharedConnector, broker_id: BrokerId, address: String) -> BrokerId {
+    while ask(&connector, &address).await.is_err() {
+        sleep(RETRY_INTERVAL).await;
+    }
+    broker_id
+}
+
+/// Metadata rather than ApiVersions: a restarted broker does not answer it before a controller knows of the restart.
+async fn ask(connector: &SharedConnector, address: &str) -> Result<(), ClientError> {
+    let no_topics = MetadataRequest { topics: Some(Default::default()), ..Default::default() };
+    let mut connection = NodeConnection::connect(connector, address, "kedge", REQUEST_TIMEOUT).await?;
+    connection.call_newest(1..=12, &no_topics, REQUEST_TIMEOUT).await.map(drop)
+}
+
+#[cfg(test)]
+mod tests {
+    use std::sync::Arc;
+
+    use kedge_metadata_state::{
+        Authority, Delta, Dialect, Record, Uuid,
+        image::{BrokerRegistration, Endpoint},
+        records::{MetadataRecord, PartitionRecord, RegisterBrokerRecord, TopicRecord},
+    };
+    use kedge_net::{
+        connector::memory::MemoryNetwork,
+        dispatch::ApiTable,
+        listener::{self, ListenerShared},
+    };
+    use kedge_protocol::messages::MetadataResponse;
+    use kedge_replica::{Published, SourceStamp};
+
+    use super::*;
+
+    fn cluster(isr: &[BrokerId]) -> Published {
+        let topic_id = Uuid::from_bytes([7; 16]);
+        let partition = PartitionRecord {
+            topic_id,
+            partition_id: 0,
+            replicas: vec![1, 2, 3],
+            isr: isr.to_vec(),
+            ..Default::default()
+        };
+        let mut records: Vec<MetadataRecord> =
+            vec![TopicRecord { name: "t".to_owned(), topic_id }.into(), partition.into()];
+        for broker_id in 1..=3 {
+            let record = RegisterBrokerRecord { broker_id, fenced: false, ..Default::default() };
+            let host = format!("10.0.0.{broker_id}");
+            let listeners = vec![Endpoint { listener_name: "L".to_owned(), host, port: 9092, security_protocol: 0 }];
+            records
+                .push(BrokerRegistration { listeners, ..BrokerRegistration::from_record(&record) }.to_record().into());
+        }
+        let mut delta = Delta::new(&Image::empty(Dialect::ZOOKEEPER));
+        records.into_iter().for_each(|record| delta.replay(&Record::Metadata(record)).unwrap());
+        let stamp = SourceStamp { authority: Authority::ZooKeeper, controller_epoch: 1, metadata_offset: -1 };
+        Published { image: Arc::new(delta.apply().0), stamp }
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_shutdown_waits_only_while_a_silent_broker_shares_an_isr() {
+        let network = MemoryNetwork::new(|| Duration::from_millis(1));
+        let mut table = ApiTable::new();
+        table.serve(0..=12, async |_, _: MetadataRequest| MetadataResponse::default().into());
+        let incoming = network.listen(([10, 0, 0, 2], 9092).into()).unwrap();
+        let _broker_2 = listener::start(incoming, ListenerShared::for_test("L", table)).unwrap();
+        let connector = network.connector([10, 0, 0, 1].into());
+        // Broker 3 is down. The ISR at first, the ISR after 9 s, and the seconds that broker 1 waits.
+        let cases: [(&[BrokerId], &[BrokerId], u64); 4] =
+            [(&[1, 2], &[1, 2], 0), (&[2, 3], &[2, 3], 0), (&[1, 2, 3], &[1, 2], 9), (&[1, 3], &[1, 3], 12)];
+        for (first, later, seconds) in cases {
+            let image = ImageCell::new(cluster(first));
+            let peers = IsrPeers { broker_id: 1, image: &image, connector: &connector, listener_name: "L" };
+            let started = Instant::now();
+            let broker = async {
+                peers.await_alive_or_removed(Duration::from_secs(12)).await;
+                assert_eq!(started.elapsed().as_secs(), seconds, "{first:?}, then {later:?}");
+            };
+            let controller = async {
+                sleep(Duration::from_secs(9)).await;
+                image.store(cluster(later));
+            };
+            tokio::join!(broker, controller);
+        }
+    }
+}

@@ -40,6 +40,15 @@ pub enum NodeRequest {
         #[serde(default)]
         highest_stamp: Option<i32>,
     },
+    /// A controller: where a broker that cannot register yet listens. A rollback may need it to take over.
+    Announce {
+        /// The broker's cluster.
+        cluster_id: String,
+        /// The broker.
+        broker_id: BrokerId,
+        /// `host:port` by listener name.
+        addresses: BTreeMap<String, String>,
+    },
     /// A controller: the state of the move.
     Status,
     /// The active controller: what stands in the way of an order, or carry it out.
@@ -64,7 +73,10 @@ impl NodeRequest {
             NodeRequest::Describe | NodeRequest::Balance(Ask::Traffic) => {
                 &[Operation::ClusterAction, Operation::Describe]
             }
-            NodeRequest::ReadAhead | NodeRequest::TakeOver { .. } | NodeRequest::Try(_) => &[Operation::ClusterAction],
+            NodeRequest::ReadAhead
+            | NodeRequest::TakeOver { .. }
+            | NodeRequest::Announce { .. }
+            | NodeRequest::Try(_) => &[Operation::ClusterAction],
             NodeRequest::Status
             | NodeRequest::Verify
             | NodeRequest::Census

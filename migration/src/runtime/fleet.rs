@@ -17,7 +17,10 @@ use crate::{
 
 /// `host:port` of a broker that is registered with the quorum.
 pub(super) fn address(ports: &Ports, image: &Image, broker_id: BrokerId) -> Option<String> {
-    address_among(ports, &image.cluster.brokers.get(&broker_id)?.listeners)
+    let registered =
+        Endpoint::for_nodes(&image.cluster.brokers.get(&broker_id)?.listeners, ports.fleet.listener_name())?;
+    let announced = ports.fleet.announced_address(broker_id, &registered.listener_name);
+    Some(announced.unwrap_or_else(|| registered.address()))
 }
 
 fn address_among(ports: &Ports, listeners: &[Endpoint]) -> Option<String> {

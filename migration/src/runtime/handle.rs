@@ -90,6 +90,7 @@ impl MigrationHandle {
             | NodeRequest::Census
             | NodeRequest::Try(_)
             | NodeRequest::Arm(_)
+            | NodeRequest::Announce { .. }
             | NodeRequest::ReadAhead
             | NodeRequest::TakeOver { .. }
             | NodeRequest::Balance(_) => None,

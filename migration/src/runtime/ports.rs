@@ -132,6 +132,8 @@ pub type Described = Result<NodeDescription, Silence>;
 pub trait FleetPort: Send + Sync {
     /// The listener of brokers that this node has the keys for; empty if it was told none.
     fn listener_name(&self) -> &str;
+    /// A listener's address from a recent [`crate::node_api::NodeRequest::Announce`] of this broker.
+    fn announced_address(&self, broker_id: BrokerId, listener_name: &str) -> Option<String>;
     /// Adds to the brokers' files those of the controllers, and the ways that any node finds closed.
     async fn meet(&self, brokers: BTreeMap<BrokerId, String>, voters: BTreeMap<BrokerId, String>, files: &mut Files);
     /// Who is there: [`crate::node_api::NodeRequest::Describe`] to every address at once; where nobody of ours answers, why,

@@ -26,6 +26,7 @@ use kedge_migration::{
         self, IdleNode, MigrationConfig, MigrationHandle,
         ports::{Described, Feed, FeedSender, FleetPort, Ports, QuorumPort, SecondReader},
     },
+    state::Word,
     verify::TreeSummary,
 };
 use kedge_net::{blocking::may_block, connector::SharedConnector, node_api};
@@ -45,7 +46,7 @@ use tokio::{
 };
 use tracing::{error, warn};
 
-use super::{Common, description};
+use super::{Common, announcements::Announcements, description};
 use crate::{metadata_source::observer::records_in, metrics::MigrationView};
 
 /// How long a broker is waited for when it is asked who it is.
@@ -209,6 +210,7 @@ pub(super) struct Nodes {
     place: Place,
     /// Where the brokers that answered last look for ACLs.
     acl_places: watch::Sender<BTreeMap<BrokerId, Option<String>>>,
+    announcements: Announcements,
 }
 
 impl Nodes {
@@ -219,6 +221,7 @@ impl Nodes {
             to_controllers: common.security.to_controllers.clone(),
             place: common.zookeeper.place.clone(),
             acl_places: watch::Sender::default(),
+            announcements: Announcements::default(),
         }
     }
 
@@ -276,6 +279,10 @@ async fn describe_all(connector: &SharedConnector, nodes: BTreeMap<BrokerId, Str
 impl FleetPort for Nodes {
     fn listener_name(&self) -> &str {
         &self.listener_name
+    }
+
+    fn announced_address(&self, broker_id: BrokerId, listener_name: &str) -> Option<String> {
+        self.announcements.address(broker_id, listener_name)
     }
 
     async fn meet(
@@ -409,6 +416,16 @@ impl ControllerNodeApi {
             (_, NodeRequest::Try(asked)) => {
                 NodeReply::Tried { closed: self.nodes.try_ways(&asked, &self.voters).await }
             }
+            (_, NodeRequest::Announce { cluster_id, broker_id, addresses }) => {
+                let status = self.status();
+                let is_known = cluster_id == self.cluster_id && status.brokers.contains_key(&broker_id);
+                // At any other time the broker can register, and a second process with its id must not hide it.
+                if !is_known || status.state != Word::RollingBack {
+                    return NodeReply::Done { text: "ignored".to_owned() };
+                }
+                self.nodes.announcements.insert(broker_id, addresses);
+                NodeReply::Done { text: "recorded".to_owned() }
+            }
             (_, NodeRequest::Balance(ask)) => match self.balance.ask(ask).await {
                 Some(told) => NodeReply::Balance(told),
                 None => NodeReply::NotActive { leader: self.status().leader },
@@ -522,6 +539,7 @@ mod tests {
             to_controllers: connector::plain(),
             place: tree::ensemble("zk", &Default::default(), "").expect("no keys are needed").into(),
             acl_places: watch::Sender::default(),
+            announcements: Announcements::default(),
         }
     }
 

@@ -2,6 +2,7 @@
 //! [`crate::cli`] name a concrete metadata store.
 
 mod admin;
+mod announcements;
 mod authorizer;
 mod balance;
 mod broker;

@@ -27,7 +27,7 @@ use kedge_metadata_state::{
     image::{ConfigResource, SecurityImage},
 };
 use kedge_metadata_store::{
-    EntityConfigs, Member, MemberError,
+    EntityConfigs, Member, MemberError, Registration,
     membership::{Membership, Process},
 };
 use kedge_migration::switch;
@@ -50,7 +50,9 @@ use self::{
     source_file::SourceFiles,
 };
 use super::{
-    Common, StartupError, balance, bind,
+    Common, StartupError,
+    announcements::Announcer,
+    balance, bind,
     broker::{RunningBroker, follow, lifecycle, open_logs, registration, services, stay_alive},
     lookouts, node_keys, serve,
 };
@@ -450,6 +452,41 @@ impl Found {
         let peers = tokio::spawn(peers.run(loaded, is_ready));
         Following { inlet, progress, publisher, peers, loaded: ready }
     }
+
+    /// Starts the tasks that keep both stores informed of this process. Each acts when the state machine allows it.
+    fn stay_registered(
+        &self,
+        ruling: &Ruling,
+        registration: &Registration,
+        progress: Arc<SwitchProgress>,
+        heartbeat_interval: Duration,
+    ) -> Vec<JoinHandle<()>> {
+        let znode = create_znode_when_needed(
+            self.membership.clone(),
+            ruling.link.clone(),
+            self.link.clone(),
+            registration.clone(),
+        );
+        let joiner = Joiner {
+            membership: self.membership.clone(),
+            link: self.link.clone(),
+            quorum: self.quorum.subscribe(),
+            registration: registration.clone(),
+            progress,
+            heartbeat_interval,
+        };
+        let announcer = Announcer {
+            cluster_id: self.cluster_id.clone(),
+            registration: registration.clone(),
+            connector: self.arming.connector.clone(),
+            voters: boot::voters(&self.arming.config, &self.files),
+        };
+        vec![
+            tokio::spawn(self.sessions.clone().until_closed(znode)),
+            tokio::spawn(joiner.run()),
+            tokio::spawn(announcer.run(self.membership.clone())),
+        ]
+    }
 }
 
 /// Who may do what, before anybody asks: the controller's first push is judged by it. A broker that cannot read it does not go on.
@@ -523,17 +560,8 @@ pub(super) async fn start(config: &Arc<KafkaConfig>, common: &Common) -> Result<
         table.hold_until(loaded.clone(), SERVED_FIRST);
         listeners.push(serve(socket, listener, table, config, common)?);
     }
-    let znode =
-        create_znode_when_needed(found.membership.clone(), ruling.link.clone(), found.link.clone(), declared.clone());
-    let joiner = Joiner {
-        membership: found.membership.clone(),
-        link: found.link.clone(),
-        quorum: found.quorum.subscribe(),
-        registration: declared.clone(),
-        progress,
-        heartbeat_interval: lifecycle.heartbeat_interval,
-    };
-    let mut tasks = vec![peers, tokio::spawn(found.sessions.clone().until_closed(znode)), tokio::spawn(joiner.run())];
+    let mut tasks = found.stay_registered(&ruling, &declared, progress, lifecycle.heartbeat_interval);
+    tasks.push(peers);
     let admission = Admission {
         membership: &found.membership,
         lifecycle: &lifecycle,

@@ -86,7 +86,7 @@ impl NodeServices {
                 Some(told) => NodeReply::Balance(told),
                 None => NodeReply::NotActive { leader: self.ruling_broker(listener_name) },
             },
-            NodeRequest::Status | NodeRequest::Order { .. } | NodeRequest::Verify => {
+            NodeRequest::Status | NodeRequest::Order { .. } | NodeRequest::Verify | NodeRequest::Announce { .. } => {
                 NodeReply::NotActive { leader: None }
             }
         }

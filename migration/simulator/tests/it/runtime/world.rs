@@ -133,6 +133,10 @@ impl FleetPort for Brokers {
         "PLAINTEXT"
     }
 
+    fn announced_address(&self, _: BrokerId, _: &str) -> Option<String> {
+        None
+    }
+
     async fn meet(&self, _: BTreeMap<BrokerId, String>, _: BTreeMap<BrokerId, String>, _: &mut Files) {}
 
     async fn describe(&self, addresses: BTreeMap<BrokerId, String>) -> BTreeMap<BrokerId, Described> {

@@ -17,14 +17,14 @@ use kedge_protocol::messages::MetadataRequest;
 use kedge_replica::ImageCell;
 use tokio::{
     task::JoinSet,
-    time::{Instant, sleep},
+    time::{Instant, sleep, timeout},
 };
 use tracing::warn;
 
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(5);
 const RETRY_INTERVAL: Duration = Duration::from_millis(250);
-/// A shorter wait is not worth a line in the log.
-const WARN_AFTER: Duration = Duration::from_secs(1);
+/// Healthy brokers answer within this time.
+const SHORT_WAIT: Duration = Duration::from_secs(1);
 
 /// The brokers that share an ISR with this one.
 pub(crate) struct IsrPeers<'a> {
@@ -35,8 +35,19 @@ pub(crate) struct IsrPeers<'a> {
 }
 
 impl IsrPeers<'_> {
-    /// Returns when each of them has answered or was removed by the controller, and after `limit` at the latest.
-    pub(crate) async fn await_alive_or_removed(&self, limit: Duration) {
+    /// Waits until each of them has answered or was removed by the controller. Returns false if that takes longer than `limit`.
+    pub(crate) async fn await_alive_or_removed(&self, limit: Duration) -> bool {
+        let rounds = async {
+            // After a wait, the first answers are out of date.
+            if self.ask_all().await > SHORT_WAIT {
+                self.ask_all().await;
+            }
+        };
+        timeout(limit, rounds).await.is_ok()
+    }
+
+    /// Returns how long it took.
+    async fn ask_all(&self) -> Duration {
         let started = Instant::now();
         let mut silent = self.addresses(&self.image.load().image);
         let mut requests = JoinSet::new();
@@ -44,10 +55,9 @@ impl IsrPeers<'_> {
             requests.spawn(ask_until_answered(self.connector.clone(), broker_id, address));
         }
         let mut has_warned = false;
-        while !silent.is_empty() && started.elapsed() < limit {
-            if !has_warned && started.elapsed() >= WARN_AFTER {
-                let brokers = silent.keys();
-                warn!("the shutdown waits up to {limit:?} for brokers {brokers:?} to answer or to leave the ISR");
+        while !silent.is_empty() {
+            if !has_warned && started.elapsed() > SHORT_WAIT {
+                warn!("the shutdown waits for brokers {:?} to answer or to leave the ISR", silent.keys());
                 has_warned = true;
             }
             tokio::select! {
@@ -58,6 +68,7 @@ impl IsrPeers<'_> {
                 }
             }
         }
+        started.elapsed()
     }
 
     /// Leaves out the brokers that the controller already knows to be down.
@@ -143,7 +154,7 @@ mod tests {
             let peers = IsrPeers { broker_id: 1, image: &image, connector: &connector, listener_name: "L" };
             let started = Instant::now();
             let broker = async {
-                peers.await_alive_or_removed(Duration::from_secs(12)).await;
+                assert_eq!(peers.await_alive_or_removed(Duration::from_secs(12)).await, seconds < 12);
                 assert_eq!(started.elapsed().as_secs(), seconds, "{first:?}, then {later:?}");
             };
             let controller = async {

@@ -65,8 +65,8 @@ pub(super) struct RunningBroker {
 }
 
 impl RunningBroker {
-    /// Waits until no dead broker can be left as the last member of an ISR: at most until its session has expired.
-    pub(super) async fn await_isr_peers(&self) {
+    /// Waits until no dead broker can be left as the last member of an ISR. Returns false if a session was not enough.
+    pub(super) async fn await_isr_peers(&self) -> bool {
         let Broker { broker_id, config, image, .. } = &*self.services;
         let session_timeout_ms = match image.load().stamp.authority {
             Authority::ZooKeeper => config.zookeeper_session_timeout_ms,
@@ -74,7 +74,7 @@ impl RunningBroker {
         };
         let listener_name = &config.inter_broker_listener_name;
         let peers = IsrPeers { broker_id: *broker_id, image, connector: &self.connector, listener_name };
-        peers.await_alive_or_removed(settings::millis(session_timeout_ms) + EXPIRY_DELAY).await;
+        peers.await_alive_or_removed(settings::millis(session_timeout_ms) + EXPIRY_DELAY).await
     }
 }
 

@@ -200,13 +200,14 @@ pub async fn run(
 ) -> Result<Ending, StartupError> {
     let node = start(config, threads).await?;
     let node_id = node.config.node_id;
+    let ready_to_stop = async {
+        stop.await;
+        info!("[KafkaServer id={node_id}] shutting down");
+        node.prepare_shutdown().await
+    };
     tokio::select! {
-        () = stop => {
-            info!("[KafkaServer id={node_id}] shutting down");
-            if let Some(broker) = node.broker.as_ref().filter(|_| node.config.controlled_shutdown_enable) {
-                broker.await_isr_peers().await;
-            }
-            node.shut_down().await;
+        is_controlled = ready_to_stop => {
+            node.stop_roles(is_controlled).await;
             Ok(Ending::Stopped(node_id))
         }
         problem = node.metadata_log_failed() => {
@@ -305,11 +306,28 @@ impl Node {
 
     /// Brokers first hand leaderships over, then stop serving; the controller goes last.
     pub async fn shut_down(self) {
+        let is_controlled = self.config.controlled_shutdown_enable;
+        self.stop_roles(is_controlled).await;
+    }
+
+    /// Returns whether to ask for a controlled shutdown. The node still serves meanwhile.
+    async fn prepare_shutdown(&self) -> bool {
+        let Some(broker) = self.broker.as_ref().filter(|_| self.config.controlled_shutdown_enable) else {
+            return false;
+        };
+        let is_safe = broker.await_isr_peers().await;
+        if !is_safe {
+            warn!("stopping without a controlled shutdown, which could make a dead broker the leader");
+        }
+        is_safe
+    }
+
+    async fn stop_roles(self, is_controlled: bool) {
         if let Some(broker) = self.broker {
             // Nobody listening means the heartbeats have ended already.
             let _ = broker.stop.send(true);
             let _ = broker.heartbeats.await;
-            if self.config.controlled_shutdown_enable {
+            if is_controlled {
                 broker.lifecycle.shut_down(settings::controlled_shutdown_patience(&self.config)).await;
             }
             for listener in broker.listeners {

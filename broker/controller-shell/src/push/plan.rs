@@ -98,7 +98,7 @@ impl Resync {
         let Resync { pusher, image, told } = self;
         let Some(broker) = image.cluster.brokers.get(&broker_id) else { return Vec::new() };
         let mut requests = vec![update_metadata(pusher, image, broker, Told::default())];
-        requests.extend(own_replicas(pusher, image, broker));
+        requests.extend(own_replicas(pusher, image, image, broker));
         let told = told.get_or_init(|| all_partitions(pusher, image));
         requests.push(update_metadata(pusher, image, broker, told.clone()));
         requests.extend(outstanding_deletions(pusher, image, broker));
@@ -107,9 +107,9 @@ impl Resync {
 }
 
 /// What a broker that has just come is sent: all partitions, then its roles (`KafkaController.onBrokerStartup`).
-pub fn arrival(pusher: &Pusher, image: &Image, broker: &BrokerRegistration) -> Vec<PushRequest> {
+fn arrival(pusher: &Pusher, before: &Image, image: &Image, broker: &BrokerRegistration) -> Vec<PushRequest> {
     let mut requests = vec![update_metadata(pusher, image, broker, all_partitions(pusher, image))];
-    requests.extend(own_replicas(pusher, image, broker));
+    requests.extend(own_replicas(pusher, before, image, broker));
     requests.extend(outstanding_deletions(pusher, image, broker));
     requests
 }
@@ -123,7 +123,7 @@ pub fn change(pusher: &Pusher, before: &Image, after: &Image, touched: &Touched)
     for broker in targets(after) {
         let known = before.cluster.brokers.get(&broker.broker_id).filter(|known| is_target(known));
         let requests = if known.is_none_or(|known| known.broker_epoch != broker.broker_epoch) {
-            arrival(pusher, after, broker)
+            arrival(pusher, before, after, broker)
         } else {
             changes.for_broker(pusher, after, broker, told.clone())
         };
@@ -262,7 +262,8 @@ impl Changed<'_> {
             || before.replicas != self.after.replicas
             || !is_same_list(&before.adding_replicas, &self.after.adding_replicas)
             || !is_same_list(&before.removing_replicas, &self.after.removing_replicas);
-        if role_changes { Role::Take { is_new: !was_replica } } else { Role::Unchanged }
+        let is_new = !was_replica || is_first_election(self.before, self.after);
+        if role_changes { Role::Take { is_new } } else { Role::Unchanged }
     }
 }
 
@@ -327,12 +328,18 @@ impl RoleStates {
     }
 }
 
-fn own_replicas(pusher: &Pusher, image: &Image, broker: &BrokerRegistration) -> Option<PushRequest> {
+/// Whether a partition gets its first leader. A broker may then replace a log that a deleted topic of the same name left behind.
+fn is_first_election(before: Option<&PartitionImage>, after: &PartitionImage) -> bool {
+    before.is_none_or(|before| before.partition_epoch < 0) && after.partition_epoch == 0
+}
+
+fn own_replicas(pusher: &Pusher, before: &Image, image: &Image, broker: &BrokerRegistration) -> Option<PushRequest> {
     let mut roles = RoleStates::default();
     for (topic, partition_id, partition) in partitions(image) {
         let is_deleted = image.sidecar.topic_deletions.contains(&topic.topic_id);
         if partition.replicas.contains(&broker.broker_id) && !is_deleted {
-            roles.take(topic, partition_id, partition, false, pusher);
+            let known = before.topics.partition(&topic.topic_id, partition_id).map(AsRef::as_ref);
+            roles.take(topic, partition_id, partition, is_first_election(known, partition), pusher);
         }
     }
     roles.request(pusher, image, broker)

@@ -348,3 +348,27 @@ fn brokers_that_follow_the_log_are_not_pushed_to() {
     let pushes = super::change(&pusher(), &before, &after, &touched);
     assert_eq!(pushes.keys().copied().collect::<Vec<_>>(), [1]);
 }
+
+#[test]
+fn a_partition_is_new_when_it_gets_its_first_leader() {
+    let state = |leader, epoch| -> Record {
+        let isr = if leader < 0 { Vec::new() } else { vec![leader] };
+        let record = PartitionRecord {
+            topic_id: ORDERS,
+            partition_id: 0,
+            replicas: vec![2],
+            isr,
+            leader,
+            leader_epoch: epoch,
+            partition_epoch: epoch,
+            ..Default::default()
+        };
+        MetadataRecord::Partition(record).into()
+    };
+    let arrives = planned(&image(&[topic(), state(-1, -1)]), &[broker(2, 102), state(2, 0)]);
+    assert!(arrives.contains("new true"), "{arrives}");
+    let is_elected = planned(&image(&[broker(2, 102), topic(), state(-1, -1)]), &[state(2, 0)]);
+    assert!(is_elected.contains("new true"), "{is_elected}");
+    let returns = planned(&image(&[topic(), state(2, 0)]), &[broker(2, 102)]);
+    assert!(returns.contains("new false"), "{returns}");
+}

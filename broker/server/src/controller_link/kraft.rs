@@ -18,7 +18,7 @@ use kedge_protocol::{
     header::{self, RequestHeader},
     messages::{
         AllocateProducerIdsRequest, AlterPartitionRequest, AssignReplicasToDirsRequest, BrokerHeartbeatRequest,
-        BrokerRegistrationRequest, DescribeQuorumRequest, EnvelopeRequest,
+        BrokerRegistrationRequest, DescribeQuorumRequest, EnvelopeRequest, EnvelopeResponse,
         alter_partition_request::{BrokerState, PartitionData, TopicData},
         alter_partition_response,
         assign_replicas_to_dirs_request::{self, DirectoryData},
@@ -212,13 +212,7 @@ impl ControllerLink for KRaftLink {
         let request = envelope(context, &body)?;
         let (spoken, patience) = (versions::ENVELOPE, self.request_timeout);
         let answer = self.forwarding.call(spoken, patience, |_| request.clone(), |response| response.error_code);
-        let response = answer.await?;
-        let data =
-            response.response_data.ok_or_else(|| LinkError::Unknown("an envelope without a response".to_owned()))?;
-        let mut input = Decoder::new(data);
-        header::decode_response_header(context.api_key, context.api_version, &mut input)
-            .map_err(|error| LinkError::Unknown(format!("response header in an envelope: {error}")))?;
-        Ok(input.take_rest())
+        unwrap_envelope(context, answer.await?)
     }
 
     async fn create_internal_topics(&self, context: &RequestContext, body: Bytes) -> Result<Bytes, LinkError> {
@@ -370,6 +364,15 @@ pub(super) fn envelope(context: &RequestContext, body: &Bytes) -> Result<Envelop
         request_principal: Some(request_principal.into_bytes()),
         client_host_address,
     })
+}
+
+/// The body of the response inside a successful Envelope response.
+pub(super) fn unwrap_envelope(context: &RequestContext, response: EnvelopeResponse) -> Result<Bytes, LinkError> {
+    let data = response.response_data.ok_or_else(|| LinkError::Unknown("an envelope without a response".to_owned()))?;
+    let mut input = Decoder::new(data);
+    header::decode_response_header(context.api_key, context.api_version, &mut input)
+        .map_err(|error| LinkError::Unknown(format!("response header in an envelope: {error}")))?;
+    Ok(input.take_rest())
 }
 
 #[cfg(test)]

@@ -13,13 +13,13 @@ use kedge_net::{
     context::RequestContext,
     node_api::{self, NODE_API},
 };
-use kedge_protocol::{ApiKey, ErrorCode, header, messages::EnvelopeRequest, wire::Decoder};
+use kedge_protocol::{ApiKey, ErrorCode, messages::EnvelopeRequest};
 use kedge_replica::link::LinkError;
 use tokio::time::{Instant, sleep};
 use tracing::debug;
 
 use super::{ELECTED_PATIENCE, ZooKeeperLink, find_controller};
-use crate::controller_link::kraft::envelope;
+use crate::controller_link::kraft::{envelope, unwrap_envelope};
 
 /// Pause between attempts while a controller is being elected.
 const RETRY_BACKOFF: Duration = Duration::from_millis(100);
@@ -65,16 +65,12 @@ impl ZooKeeperLink {
         }
         let response = connection.call(0, request, config.request_timeout).await;
         let response = response.map_err(|error| LinkError::Unknown(format!("controller {controller_id}: {error}")))?;
-        let mut input = match (ErrorCode(response.error_code), response.response_data) {
-            (ErrorCode::NONE, Some(data)) => Decoder::new(data),
-            (ErrorCode::NONE, None) => return Err(LinkError::Unknown("an envelope without a response".to_owned())),
-            (ErrorCode::NOT_CONTROLLER, _) => return Err(LinkError::NotController),
+        match ErrorCode(response.error_code) {
+            ErrorCode::NONE => unwrap_envelope(context, response),
+            ErrorCode::NOT_CONTROLLER => Err(LinkError::NotController),
             // This refuses the broker. The client itself may well be authorized.
-            (ErrorCode::CLUSTER_AUTHORIZATION_FAILED, _) => return Err(NOT_FORWARDED),
-            (error, _) => return Err(LinkError::Refused(error)),
-        };
-        header::decode_response_header(context.api_key, context.api_version, &mut input)
-            .map_err(|error| LinkError::Unknown(format!("response header in an envelope: {error}")))?;
-        Ok(input.take_rest())
+            ErrorCode::CLUSTER_AUTHORIZATION_FAILED => Err(NOT_FORWARDED),
+            error => Err(LinkError::Refused(error)),
+        }
     }
 }

@@ -1,6 +1,7 @@
 //! Which topics a pattern names (Kafka's `TopicFilter`): Java's regular expressions, each for a whole name, separated by commas.
 
-use fancy_regex::{Regex, escape};
+use fancy_regex::Regex;
+use kedge_security::java_regex;
 
 use super::ToolError;
 
@@ -20,9 +21,7 @@ impl TopicFilter {
     pub(super) fn parse(pattern: &str) -> Result<TopicFilter, ToolError> {
         let alternatives = commas_as_bars(pattern).replace(' ', "");
         let alternatives = alternatives.trim().trim_matches(['"', '\'']);
-        let text = translated(alternatives);
-        // By itself first: its brackets must not close ours.
-        let whole = Regex::new(&text).and_then(|_| Regex::new(&format!(r"\A(?:{text})\z")));
+        let whole = java_regex::compile_whole(alternatives);
         whole.map(TopicFilter).map_err(|error| ToolError(format!("{alternatives} is an invalid regex.\n{error}")))
     }
 
@@ -40,31 +39,6 @@ fn commas_as_bars(pattern: &str) -> String {
         if c == ',' && !in_braces { '|' } else { c }
     };
     pattern.chars().map(bar).collect()
-}
-
-/// Java's escapes that the library has not, or has for something else.
-fn translated(pattern: &str) -> String {
-    let mut text = String::new();
-    let mut rest = pattern;
-    while let Some((before, escaped)) = rest.split_once('\\') {
-        text.push_str(before);
-        rest = if let Some(quoted) = escaped.strip_prefix('Q') {
-            let (quoted, after) = quoted.split_once(r"\E").unwrap_or((quoted, ""));
-            text.push_str(&escape(quoted));
-            after
-        } else if let Some(after) = escaped.strip_prefix("p{XDigit}") {
-            text.push_str("[0-9A-Fa-f]");
-            after
-        } else if let Some(after) = escaped.strip_prefix('h') {
-            text.push_str(r"\s");
-            after
-        } else {
-            let length = escaped.chars().next().map_or(0, char::len_utf8);
-            text.extend(["\\", &escaped[..length]]);
-            &escaped[length..]
-        };
-    }
-    text + rest
 }
 
 #[cfg(test)]
@@ -105,6 +79,7 @@ mod tests {
             (r"(a|b)\1", "aa", "ab"),
             ("(?i)PAY", "pay", "may"),
             ("(?iu:PAY)s", "pays", "payS"),
+            (r"a[\w-.]b", "a-b", "ab"),
             ("[a-c&&[^b]]", "a", "b"),
             (r"my\_topic\-\u0061", "my_topic-a", "my_topic-b"),
         ] {

@@ -24,6 +24,7 @@ use tokio::{sync::watch, time::timeout};
 
 use crate::{
     context::{Operation, RequestContext, Resource},
+    decode_budget,
     misled::is_elsewhere,
     quotas::Bill,
     refusals::NAME_MAX,
@@ -332,7 +333,8 @@ where
     F: Fn(RequestContext, R) -> Fut + Send + Sync + 'static,
     Fut: Future<Output = Answer<R::Response>> + Send + 'static,
 {
-    Box::new(move |context, mut input| {
+    Box::new(move |context, input| {
+        let mut input = decode_budget::for_request(R::KEY, input);
         let size_bytes = input.remaining();
         let request = match R::decode(context.api_version, &mut input) {
             Ok(request) => request,

@@ -10,6 +10,7 @@ pub mod clock;
 pub mod connection;
 pub mod connector;
 pub mod context;
+pub mod decode_budget;
 pub mod dispatch;
 mod handshake;
 pub mod identity_provider;

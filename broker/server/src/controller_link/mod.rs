@@ -8,9 +8,9 @@ pub mod zookeeper;
 use std::time::Duration;
 
 use bytes::Bytes;
-use kedge_net::context::RequestContext;
+use kedge_net::{context::RequestContext, decode_budget};
 use kedge_protocol::{
-    ErrorCode, Message,
+    ApiKey, ErrorCode, Message,
     messages::{CreateTopicsRequest, CreateTopicsResponse},
     wire::{Decoder, Encoder},
 };
@@ -26,7 +26,8 @@ async fn create_topics(
     body: Bytes,
 ) -> Result<Bytes, LinkError> {
     let unreadable = |error: &dyn std::fmt::Display| LinkError::Unknown(format!("CreateTopics: {error}"));
-    let request = CreateTopicsRequest::decode(context.api_version, &mut Decoder::new(body));
+    let mut input = decode_budget::for_request(ApiKey::CREATE_TOPICS, Decoder::new(body));
+    let request = CreateTopicsRequest::decode(context.api_version, &mut input);
     let request = request.map_err(|error| unreadable(&error))?;
     // Who does not rule says so of every topic.
     let code = |response: &CreateTopicsResponse| {

@@ -166,3 +166,20 @@ async fn a_broker_checks_thread_counts_before_it_forwards() {
         }
     }
 }
+
+#[tokio::test]
+async fn admin_requests_with_many_short_names_are_served_up_to_one_mebibyte() {
+    let node = TestNode::start(kraft()).await;
+    let resource = |number: i32| incremental_alter_configs_request::AlterConfigsResource {
+        resource_type: 2,
+        resource_name: number.to_string(),
+        configs: Vec::new(),
+    };
+    let forwarded =
+        IncrementalAlterConfigsRequest { resources: (0..5_000).map(resource).collect(), validate_only: true };
+    assert_eq!(node.ask(1, &forwarded).await.expect("served").responses.len(), 5_000);
+
+    let describe = |count| DescribeGroupsRequest { groups: vec!["g".to_owned(); count], ..Default::default() };
+    assert!(node.ask(5, &describe(5_000)).await.is_some());
+    assert!(node.ask(5, &describe(530_000)).await.is_none());
+}

@@ -10,7 +10,7 @@ use kedge_controller::{
 use kedge_controller_shell::api::configs::{changes, resource};
 use kedge_metadata_state::{Delta, Image};
 use kedge_metadata_store::{CommitError, Outcome, Unit};
-use kedge_net::context::RequestContext;
+use kedge_net::{context::RequestContext, decode_budget};
 use kedge_protocol::{
     ApiKey, ErrorCode, Message,
     messages::{
@@ -34,7 +34,7 @@ struct Answered {
 impl ZooKeeperLink {
     /// Decides and writes a config change; the encoded response.
     pub(super) async fn alter_configs(&self, context: &RequestContext, body: Bytes) -> Result<Bytes, LinkError> {
-        let mut input = Decoder::new(body);
+        let mut input = decode_budget::for_request(context.api_key, Decoder::new(body));
         let unreadable = |error: &dyn std::fmt::Display| LinkError::Unknown(format!("{}: {error}", context.api_key));
         let mut out = Encoder::new();
         let encoded = if context.api_key == ApiKey::ALTER_CONFIGS {

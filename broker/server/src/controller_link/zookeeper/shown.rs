@@ -8,7 +8,7 @@ use kedge_metadata_state::{
     image::{ConfigMap, ConfigResource, ConfigResourceType, TopicImage},
     records::UserScramCredentialRecord,
 };
-use kedge_net::context::RequestContext;
+use kedge_net::{context::RequestContext, decode_budget};
 use kedge_protocol::{
     ApiKey, Message,
     messages::{
@@ -42,7 +42,8 @@ pub(super) struct Shown {
 impl Named {
     /// What a request names.
     pub(super) fn by(context: &RequestContext, request: &Bytes) -> Result<Named, DecodeError> {
-        let (api_version, input) = (context.api_version, &mut Decoder::new(request.clone()));
+        let api_version = context.api_version;
+        let input = &mut decode_budget::for_request(context.api_key, Decoder::new(request.clone()));
         let mut named = Named::default();
         match context.api_key {
             ApiKey::CREATE_TOPICS => {

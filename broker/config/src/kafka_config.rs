@@ -348,6 +348,14 @@ kafka_config! {
         group_consumer_session_timeout_ms: i32 = "group.consumer.session.timeout.ms", "45000", at_least(1), ReadOnly;
         /// How often it is told to speak.
         group_consumer_heartbeat_interval_ms: i32 = "group.consumer.heartbeat.interval.ms", "5000", at_least(1), ReadOnly;
+        /// Lowest `consumer.session.timeout.ms` that a group may be given.
+        group_consumer_min_session_timeout_ms: i32 = "group.consumer.min.session.timeout.ms", "45000", at_least(1), ReadOnly;
+        /// Highest `consumer.session.timeout.ms` that a group may be given.
+        group_consumer_max_session_timeout_ms: i32 = "group.consumer.max.session.timeout.ms", "60000", at_least(1), ReadOnly;
+        /// Lowest `consumer.heartbeat.interval.ms` that a group may be given.
+        group_consumer_min_heartbeat_interval_ms: i32 = "group.consumer.min.heartbeat.interval.ms", "5000", at_least(1), ReadOnly;
+        /// Highest `consumer.heartbeat.interval.ms` that a group may be given.
+        group_consumer_max_heartbeat_interval_ms: i32 = "group.consumer.max.heartbeat.interval.ms", "15000", at_least(1), ReadOnly;
         /// Which way a group with members may change its protocol.
         group_consumer_migration_policy: MigrationPolicy = "group.consumer.migration.policy", "bidirectional", ANY, ReadOnly;
 

@@ -391,10 +391,7 @@ const FAMILIES: &[(&str, Effect)] = &[
     ("config.providers.", Honoured),
     ("remote.log.", TIERED),
     ("log.local.retention.", TIERED),
-    (
-        "group.consumer.",
-        NoEffect("groups have no settings of their own, and the assignor is uniform unless members ask for range"),
-    ),
+    ("group.consumer.", NoEffect("the assignor is uniform unless members ask for range")),
     ("group.share.", Later("share groups are not served")),
     ("authorizer.zookeeper.connection.timeout.ms", NoEffect("a node waits for its ACLs as long as it takes")),
     ("authorizer.zookeeper.max.in.flight.requests", NoEffect("one bound of Kedge's own holds")),

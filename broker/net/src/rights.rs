@@ -34,9 +34,9 @@ const RIGHTS: &[(ApiKey, &[Right])] = &[
     (ApiKey::CREATE_TOPICS, &[(Create, Cluster), (Create, Topic), (DescribeConfigs, Topic)]),
     (ApiKey::DELETE_TOPICS, &[(Delete, Cluster), (Delete, Topic), (Describe, Topic)]),
     (ApiKey::CREATE_PARTITIONS, &[(Alter, Topic)]),
-    (ApiKey::DESCRIBE_CONFIGS, &[(DescribeConfigs, Topic), (DescribeConfigs, Cluster)]),
-    (ApiKey::ALTER_CONFIGS, &[(AlterConfigs, Topic), (AlterConfigs, Cluster)]),
-    (ApiKey::INCREMENTAL_ALTER_CONFIGS, &[(AlterConfigs, Topic), (AlterConfigs, Cluster)]),
+    (ApiKey::DESCRIBE_CONFIGS, &[(DescribeConfigs, Topic), (DescribeConfigs, Cluster), (DescribeConfigs, Group)]),
+    (ApiKey::ALTER_CONFIGS, &[(AlterConfigs, Topic), (AlterConfigs, Cluster), (AlterConfigs, Group)]),
+    (ApiKey::INCREMENTAL_ALTER_CONFIGS, &[(AlterConfigs, Topic), (AlterConfigs, Cluster), (AlterConfigs, Group)]),
     // Groups.
     (ApiKey::FIND_COORDINATOR, &[(Describe, Group), (Describe, TransactionalId), (ClusterAction, Cluster)]),
     (ApiKey::JOIN_GROUP, &[(Read, Group)]),

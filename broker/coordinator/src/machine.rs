@@ -122,7 +122,7 @@ pub trait Machine: Sized + Send + 'static {
     /// replica has what it loaded: its successor will then not know less.
     const GIVES_ORDERS: bool;
     /// What `server.properties` says to it.
-    type Settings: Send + Sync;
+    type Settings: Clone + Send + Sync;
     /// What is read from the log.
     type Loaded: Loaded;
     /// An answer to a parked request.

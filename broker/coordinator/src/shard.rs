@@ -36,7 +36,8 @@ const LOAD_RETRY: Duration = Duration::from_millis(100);
 pub(crate) struct ShardContext<M: Machine> {
     pub(crate) log: Arc<dyn InternalLog>,
     pub(crate) clock: SharedClock,
-    pub(crate) settings: M::Settings,
+    /// What a machine starts with.
+    pub(crate) settings: Mutex<M::Settings>,
     /// How long an append may take.
     pub(crate) append_timeout: Duration,
     /// Between two calls of [`Machine::expire`].
@@ -59,6 +60,10 @@ pub(crate) struct Tenure {
 }
 
 impl<M: Machine> ShardContext<M> {
+    pub(crate) fn settings(&self) -> MutexGuard<'_, M::Settings> {
+        self.settings.lock().expect("no panic while settings are read or replaced")
+    }
+
     fn now_ms(&self) -> i64 {
         self.anchor.0 + self.anchor.1.elapsed().as_millis() as i64
     }
@@ -257,7 +262,8 @@ impl<M: Machine> Shard<M> {
         let mut state = self.lock();
         let State::Loading(events) = &mut *state else { return false };
         let events = std::mem::take(events);
-        let machine = M::start(&self.context.settings, loader, self.context.now_ms(), self.context.clock.now_ms());
+        let settings = self.context.settings().clone();
+        let machine = M::start(&settings, loader, self.context.now_ms(), self.context.clock.now_ms());
         info!(
             partition = self.id.partition_id,
             leader_epoch = self.leader_epoch,

@@ -54,6 +54,11 @@ impl<M: Machine> Shards<M> {
         self.directory.lock().expect("no panic while coordinators come and go")
     }
 
+    /// The settings of the machines that start from now on.
+    pub(crate) fn settings(&self) -> MutexGuard<'_, M::Settings> {
+        self.context.settings()
+    }
+
     pub(crate) fn elected(&self, partition: i32, leader_epoch: i32) {
         let mut directory = self.directory();
         let before = directory.elected.insert(partition, leader_epoch);

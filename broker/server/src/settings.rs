@@ -12,6 +12,7 @@ use kedge_config::{KafkaConfig, ListenerConfig};
 use kedge_controller::{
     Settings,
     delegation_tokens::{TokenKey, TokenLifetimes},
+    group_configs::GroupConfigSettings,
 };
 use kedge_controller_shell::token_keys::IndexedTokenKey;
 use kedge_log::LogManagerConfig;
@@ -53,6 +54,14 @@ pub fn controller_settings(config: &KafkaConfig, cluster_id: &str) -> Settings {
         token_key: token_key(config),
         controller_quota_window_num: config.controller_quota_window_num,
         controller_quota_window_size_seconds: config.controller_quota_window_size_seconds,
+        group_configs: GroupConfigSettings {
+            session_timeout_ms: config.group_consumer_session_timeout_ms,
+            session_timeout_range_ms: config.group_consumer_min_session_timeout_ms
+                ..=config.group_consumer_max_session_timeout_ms,
+            heartbeat_interval_ms: config.group_consumer_heartbeat_interval_ms,
+            heartbeat_interval_range_ms: config.group_consumer_min_heartbeat_interval_ms
+                ..=config.group_consumer_max_heartbeat_interval_ms,
+        },
         static_configs: config.static_configs.clone(),
     }
 }

@@ -1,4 +1,4 @@
-//! `kedge configs`: Kafka 3.9's `kafka-configs.sh` for topics, brokers, users, clients and addresses.
+//! `kedge configs`: Kafka 3.9's `kafka-configs.sh` for topics, brokers, users, clients and addresses, and Kafka 4's for groups.
 //!
 //! Unlike there, a broker's config is changed by IncrementalAlterConfigs, as Apache 4 does it: two operators at once do not undo
 //! each other's change. No error repeats a password. Loggers and client metrics are refused by name: no broker of Kedge has them.
@@ -30,6 +30,7 @@ use super::{
     Connection, ToolError,
     admin::{ANY_VERSION, AdminClient, Target, is_not_controller, refusal},
     block_on, first_conflict,
+    groups::list::listed,
     key_values::KeyValues,
     usage,
 };
@@ -39,10 +40,11 @@ const TOOL: &str = "configs";
 pub(crate) const TOPIC_RESOURCE: i8 = 2;
 /// A broker, or with an empty name the default of all brokers.
 pub(crate) const BROKER_RESOURCE: i8 = 4;
+const GROUP_RESOURCE: i8 = 32;
 /// Source code of what was set on a topic.
 pub(crate) const TOPIC_CONFIG_SOURCE: i8 = 1;
 /// Names of the sources, by their number on the wire.
-const SOURCES: [&str; 8] = [
+const SOURCES: [&str; 9] = [
     "UNKNOWN",
     "DYNAMIC_TOPIC_CONFIG",
     "DYNAMIC_BROKER_CONFIG",
@@ -51,6 +53,7 @@ const SOURCES: [&str; 8] = [
     "DEFAULT_CONFIG",
     "DYNAMIC_BROKER_LOGGER_CONFIG",
     "DYNAMIC_CLIENT_METRICS_CONFIG",
+    "DYNAMIC_GROUP_CONFIG",
 ];
 /// Operations of IncrementalAlterConfigs.
 const SET: i8 = 0;
@@ -73,7 +76,7 @@ pub struct ConfigsArgs {
     /// Shows every config, not only those set while brokers run.
     #[arg(long)]
     all: bool,
-    /// topics, brokers, users, clients or ips; users and clients together for the clients of a user.
+    /// topics, brokers, groups, users, clients or ips; users and clients together for the clients of a user.
     #[arg(long, value_name = "TYPE")]
     entity_type: Vec<String>,
     #[command(flatten)]
@@ -87,6 +90,9 @@ pub struct ConfigsArgs {
     /// Short for --entity-type brokers --entity-default.
     #[arg(long)]
     broker_defaults: bool,
+    /// Short for --entity-type groups --entity-name GROUP.
+    #[arg(long, value_name = "GROUP", allow_hyphen_values = true)]
+    group: Option<String>,
     /// Configs to set: k1=v1,k2=[v1,v2],k3=v3.
     #[arg(long, value_name = "CONFIGS")]
     add_config: Option<String>,
@@ -162,6 +168,8 @@ enum Entity {
     Broker(i32),
     BrokerDefault,
     EveryBroker,
+    Group(String),
+    EveryGroup,
 }
 
 impl Entity {
@@ -169,14 +177,15 @@ impl Entity {
         match self {
             Entity::Topic(_) | Entity::EveryTopic => TOPIC_RESOURCE,
             Entity::Broker(_) | Entity::BrokerDefault | Entity::EveryBroker => BROKER_RESOURCE,
+            Entity::Group(_) | Entity::EveryGroup => GROUP_RESOURCE,
         }
     }
 
     fn resource_name(&self) -> String {
         match self {
-            Entity::Topic(name) => name.clone(),
+            Entity::Topic(name) | Entity::Group(name) => name.clone(),
             Entity::Broker(id) => id.to_string(),
-            Entity::EveryTopic | Entity::BrokerDefault | Entity::EveryBroker => String::new(),
+            Entity::EveryTopic | Entity::BrokerDefault | Entity::EveryBroker | Entity::EveryGroup => String::new(),
         }
     }
 
@@ -191,6 +200,7 @@ impl Entity {
             Entity::Topic(_) | Entity::EveryTopic => 1,
             Entity::Broker(_) => 2,
             Entity::BrokerDefault | Entity::EveryBroker => 3,
+            Entity::Group(_) | Entity::EveryGroup => 8,
         }
     }
 }
@@ -289,6 +299,9 @@ impl ConfigsArgs {
             (None, Some(Entity::EveryTopic)) => {
                 Err(ToolError::new("an entity name must be specified with --alter of topics"))
             }
+            (None, Some(Entity::EveryGroup)) => {
+                Err(ToolError::new("an entity name must be specified with --alter of groups"))
+            }
             (None, None | Some(Entity::EveryBroker)) => Err(ToolError::new(nameless)),
             (None, Some(entity)) => Ok(Action::Alter(entity, self.changes()?)),
         }
@@ -299,7 +312,7 @@ impl ConfigsArgs {
         let long: Option<Vec<Kind>> = self.entity_type.iter().map(|name| Kind::of(name)).collect();
         let long = long.filter(|kinds| !kinds.is_empty());
         let short = self.clients.entities();
-        let is_other = self.topic.is_some() || self.broker.is_some() || self.broker_defaults;
+        let is_other = !self.short_types().is_empty();
         let is_long = !self.entity_type.is_empty() || !self.entity_names.0.is_empty();
         if !short.is_empty() && is_long {
             let text = "--entity-{type,name,default} should not be used in conjunction with specific entity flags";
@@ -322,25 +335,36 @@ impl ConfigsArgs {
         }
     }
 
+    /// The entity types named by short flags, other than users, clients and addresses.
+    fn short_types(&self) -> Vec<&'static str> {
+        let flags = [
+            ("topics", self.topic.is_some()),
+            ("brokers", self.broker.is_some() || self.broker_defaults),
+            ("groups", self.group.is_some()),
+            ("broker-loggers", self.broker_logger.is_some()),
+        ];
+        flags.into_iter().filter_map(|(name, is_given)| is_given.then_some(name)).collect()
+    }
+
     fn entity(&self) -> Result<Entity, ToolError> {
         let long_form = !self.entity_type.is_empty() || !self.entity_names.0.is_empty();
-        let absent_type = self.broker_logger.is_some().then_some("broker-loggers");
-        let short_form = self.topic.is_some() || self.broker.is_some() || self.broker_defaults || absent_type.is_some();
-        if long_form && short_form {
+        let short_types = self.short_types();
+        if long_form && !short_types.is_empty() {
             let text = "--entity-{type,name,default} should not be used in conjunction with specific entity flags";
             return Err(ToolError::new(text));
         }
-        let short_type = absent_type.unwrap_or(if self.topic.is_some() { "topics" } else { "brokers" });
-        let kind = match self.entity_type.as_slice() {
-            [] if short_form => short_type,
-            [] => return Err(ToolError::new("At least one entity type must be specified")),
-            [kind] => kind.as_str(),
+        let kind = match (self.entity_type.as_slice(), short_types.as_slice()) {
+            ([], []) => return Err(ToolError::new("At least one entity type must be specified")),
+            ([], [kind]) => *kind,
+            ([kind], _) => kind.as_str(),
             _ => return Err(ToolError::new("Only 'users' and 'clients' entity types may be specified together")),
         };
-        let name = self.entity_names.0.first().or(self.topic.as_ref()).or(self.broker.as_ref());
+        let name = self.entity_names.0.first().or(self.topic.as_ref()).or(self.broker.as_ref()).or(self.group.as_ref());
         match (kind, name.map(String::as_str)) {
             ("topics", Some("") | None) => Ok(Entity::EveryTopic),
             ("topics", Some(name)) => Ok(Entity::Topic(name.to_owned())),
+            ("groups", Some("") | None) => Ok(Entity::EveryGroup),
+            ("groups", Some(name)) => Ok(Entity::Group(name.to_owned())),
             ("brokers", None) if !self.broker_defaults => Ok(Entity::EveryBroker),
             ("brokers", Some("") | None) => Ok(Entity::BrokerDefault),
             ("brokers", Some(id)) => id.parse().map(Entity::Broker).map_err(|_| {
@@ -348,10 +372,10 @@ impl ConfigsArgs {
                 ToolError(format!("{text} {id}"))
             }),
             (kind, _) if ABSENT_TYPES.contains(&kind) => Err(ToolError(format!(
-                "Entity type {kind} is not served: this tool has topics, brokers, users, clients and ips"
+                "Entity type {kind} is not served: this tool has topics, brokers, groups, users, clients and ips"
             ))),
             (kind, _) => Err(ToolError(format!(
-                "Invalid entity type {kind}, the entity type must be one of topics, brokers, users, clients, ips with a --bootstrap-server argument"
+                "Invalid entity type {kind}, the entity type must be one of topics, brokers, groups, users, clients, ips with a --bootstrap-server argument"
             ))),
         }
     }
@@ -422,6 +446,7 @@ async fn describe(client: &mut AdminClient, entity: &Entity, all: bool) -> Resul
             ids.sort_unstable();
             ids.into_iter().map(Entity::Broker).chain([Entity::BrokerDefault]).collect()
         }
+        Entity::EveryGroup => listed(client).await?.into_iter().map(|group| Entity::Group(group.name)).collect(),
         one => vec![one.clone()],
     };
     let mut text = String::new();
@@ -437,7 +462,8 @@ fn describe_entity(entity: &Entity, configs: &[DescribeConfigsResourceResult], a
     let mut text = match entity {
         Entity::Topic(name) => format!("{which} configs for topic {name} are:\n"),
         Entity::Broker(id) => format!("{which} configs for broker {id} are:\n"),
-        Entity::EveryTopic | Entity::BrokerDefault | Entity::EveryBroker => {
+        Entity::Group(name) => format!("{which} configs for group {name} are:\n"),
+        Entity::EveryTopic | Entity::BrokerDefault | Entity::EveryBroker | Entity::EveryGroup => {
             "Default configs for brokers in the cluster are:\n".to_owned()
         }
     };
@@ -501,6 +527,7 @@ async fn alter(client: &mut AdminClient, entity: &Entity, changes: &Changes) -> 
     Ok(match entity {
         Entity::Topic(name) => format!("Completed updating config for topic {name}.\n"),
         Entity::Broker(id) => format!("Completed updating config for broker {id}.\n"),
+        Entity::Group(name) => format!("Completed updating config for group {name}.\n"),
         _ => "Completed updating default config for brokers in the cluster.\n".to_owned(),
     })
 }

@@ -30,7 +30,7 @@ use reset::Goal;
 
 mod delete_offsets;
 mod describe;
-mod list;
+pub(crate) mod list;
 mod list_offsets;
 mod reset;
 mod times;

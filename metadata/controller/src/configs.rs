@@ -11,6 +11,7 @@ use kedge_metadata_state::{
 use crate::{
     ApiError, ApiResult, Context, Decision, DecisionUnit, Settings, Subject,
     config_schema::{self, ConfigKey, ConfigType, TOPIC_CONFIGS, broker_config, list_parts, topic_config},
+    group_configs::{self, GROUP_CONFIGS},
     limits, topic_name, zookeeper_limits,
 };
 
@@ -173,13 +174,18 @@ fn alter_resource(
             });
         }
     }
+    let value = |name: &str| match values.get(name) {
+        Some(changed) => changed.as_deref(),
+        None => present(name),
+    };
     if resource.resource_type == ConfigResourceType::Topic {
-        let value = |name: &str| match values.get(name) {
-            Some(changed) => changed.as_deref(),
-            None => present(name),
-        };
         config_schema::validate_topic_configs_together(&value)
             .map_err(|why| ApiError::new(ErrorCode::INVALID_CONFIG, why))?;
+    } else if resource.resource_type == ConfigResourceType::Group {
+        if values.values().any(Option::is_some) {
+            group_configs::check_enabled(image)?;
+        }
+        group_configs::validate(&context.settings.group_configs, &value)?;
     }
     if zookeeper_limits::apply_to(image) && values.values().any(Option::is_some) {
         zookeeper_limits::check_name(&resource.resource_name)?;
@@ -251,8 +257,9 @@ fn check_resource(image: &Image, resource: &ConfigResource) -> ApiResult<()> {
             }
             Err(ApiError::new(ErrorCode::BROKER_ID_NOT_REGISTERED, format!("node {node_id} is not registered")))
         }
-        ConfigResourceType::ClientMetrics | ConfigResourceType::Group => {
-            Err(ApiError::new(ErrorCode::INVALID_REQUEST, "client-metrics and group configs are not supported"))
+        ConfigResourceType::Group => group_configs::check_resource(image, name),
+        ConfigResourceType::ClientMetrics => {
+            Err(ApiError::new(ErrorCode::INVALID_REQUEST, "client-metrics configs are not supported"))
         }
     }
 }
@@ -293,6 +300,10 @@ fn new_value(resource: &ConfigResource, present: Option<&str>, change: &ConfigCh
     }
     if is_topic {
         config_schema::validate_topic_config(&change.name, &value).map_err(invalid)?;
+    } else if resource.resource_type == ConfigResourceType::Group {
+        if !GROUP_CONFIGS.contains(&change.name.as_str()) {
+            return Err(invalid(format!("Unknown group config name: {}", change.name)));
+        }
     } else {
         let is_of_all = resource.resource_name.is_empty();
         config_schema::validate_broker_config(&change.name, &value, is_of_all).map_err(invalid_broker_config)?;
@@ -314,6 +325,8 @@ pub enum ConfigSource {
     StaticBroker = 4,
     /// Kafka's default.
     Default = 5,
+    /// The group's own override.
+    DynamicGroup = 8,
 }
 
 /// A config with the value that holds.

@@ -3,13 +3,13 @@
 use kedge_metadata_state::{
     BrokerId, ErrorCode,
     image::ZkMigrationState,
-    metadata_version::{METADATA_VERSION_FEATURE, supported_features},
+    metadata_version::{GROUP_VERSION_FEATURE, METADATA_VERSION_FEATURE, supported_features},
     records::{
         BeginTransactionRecord, EndTransactionRecord, FeatureLevelRecord, MetadataRecord, ZkMigrationStateRecord,
     },
 };
 
-use crate::{ApiError, ApiResult, Context, Decision, DecisionUnit, Subject};
+use crate::{ApiError, ApiResult, Context, Decision, DecisionUnit, Subject, group_configs};
 
 /// Which way a level may go (Kafka's `FeatureUpdate.UpgradeType`).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -117,6 +117,13 @@ fn check_update(context: &Context<'_>, voters: &[BrokerId], update: &FeatureUpda
     }
     if matches!(image.features.zk_migration_state, ZkMigrationState::PreMigration | ZkMigrationState::Migration) {
         return Err("a move from ZooKeeper is under way".to_owned());
+    }
+    // Level 0 admits Apache Kafka 3.9, which does not know group configs.
+    if update.feature == GROUP_VERSION_FEATURE && new_level < present {
+        let mut groups = group_configs::configured_groups(image);
+        if let Some(first) = groups.next() {
+            return Err(format!("delete the configs of {} group(s) first, such as {first:.255}", groups.count() + 1));
+        }
     }
     Ok(())
 }

@@ -34,6 +34,7 @@ pub mod deletion;
 pub mod directories;
 pub mod election;
 pub mod features;
+pub mod group_configs;
 pub mod isr;
 pub mod kafka_definitions;
 pub mod limits;

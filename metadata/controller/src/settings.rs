@@ -4,7 +4,10 @@ use std::{collections::BTreeMap, sync::Arc};
 
 use kedge_metadata_state::{BrokerId, MetadataVersion, TimestampMs, Uuid, records::UserScramCredentialRecord};
 
-use crate::delegation_tokens::{TokenKey, TokenLifetimes};
+use crate::{
+    delegation_tokens::{TokenKey, TokenLifetimes},
+    group_configs::GroupConfigSettings,
+};
 
 /// The properties that decisions depend on. Defaults are Kafka 3.9's.
 #[derive(Clone, Debug)]
@@ -44,6 +47,8 @@ pub struct Settings {
     pub token_lifetimes: TokenLifetimes,
     /// `delegation.token.secret.key`. Without it there are no delegation tokens.
     pub token_key: Option<Arc<dyn TokenKey>>,
+    /// Defaults and bounds of group configs.
+    pub group_configs: GroupConfigSettings,
     /// The node's properties as written in its file, for configs that fall back to them (`min.insync.replicas`,
     /// `unclean.leader.election.enable`, `log.*`).
     pub static_configs: BTreeMap<String, String>,
@@ -70,6 +75,7 @@ impl Settings {
             has_password_encoder_secret: false,
             token_lifetimes: TokenLifetimes::default(),
             token_key: None,
+            group_configs: GroupConfigSettings::default(),
             static_configs: BTreeMap::new(),
         }
     }

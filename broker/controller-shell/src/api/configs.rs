@@ -23,16 +23,17 @@ pub fn resource(context: &RequestContext, code: i8, name: &str) -> Result<Config
     let resource_type = ConfigResourceType::from_code(code).ok_or_else(none_here)?;
     let (guarded, refusal) = match resource_type {
         ConfigResourceType::Topic => (Resource::Topic(name), ErrorCode::TOPIC_AUTHORIZATION_FAILED),
+        ConfigResourceType::Group => (Resource::Group(name), ErrorCode::GROUP_AUTHORIZATION_FAILED),
         _ => (Resource::Cluster, ErrorCode::CLUSTER_AUTHORIZATION_FAILED),
     };
     if !context.authorize(Operation::AlterConfigs, guarded) {
         return Err(refusal.into());
     }
     match resource_type {
-        ConfigResourceType::Topic | ConfigResourceType::Broker => {
+        ConfigResourceType::Topic | ConfigResourceType::Broker | ConfigResourceType::Group => {
             Ok(ConfigResource { resource_type, resource_name: name.to_owned() })
         }
-        _ => Err(none_here()),
+        ConfigResourceType::ClientMetrics => Err(none_here()),
     }
 }
 

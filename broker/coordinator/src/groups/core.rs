@@ -4,6 +4,7 @@
 use std::{
     collections::{BTreeMap, BTreeSet},
     convert::Infallible,
+    sync::Arc,
 };
 
 use bytes::Bytes;
@@ -47,6 +48,17 @@ pub struct Settings {
     pub consumer: ConsumerSettings,
     /// Who may have to read its records. No key: the shard tells.
     pub floor: Release,
+    /// Replaces `consumer` for the groups that have configs.
+    pub group_overrides: GroupOverrides,
+}
+
+/// Settings by group id.
+pub type GroupOverrides = Arc<BTreeMap<String, ConsumerSettings>>;
+
+impl Settings {
+    pub(super) fn for_group(&self, group_id: &str) -> ConsumerSettings {
+        self.group_overrides.get(group_id).copied().unwrap_or(self.consumer)
+    }
 }
 
 /// What becomes true once records are in the log.
@@ -188,6 +200,11 @@ impl Core {
             core.turn(group_id, now_ms, |group, turn| group.loaded(turn));
         }
         core
+    }
+
+    /// New timeouts apply to each member from its next heartbeat on.
+    pub(super) fn set_group_overrides(&mut self, overrides: GroupOverrides) {
+        self.settings.group_overrides = overrides;
     }
 
     /// A group and its turn; afterwards its deadline is indexed anew and a vacant group is forgotten.

@@ -18,10 +18,14 @@ mod sync;
 #[cfg(test)]
 mod tests;
 
-use std::{collections::BTreeSet, sync::Arc, time::Duration};
+use std::{
+    collections::BTreeSet,
+    sync::{Arc, Mutex},
+    time::Duration,
+};
 
 use kedge_config::KafkaConfig;
-use kedge_metadata_state::{Image, Touched, floor::Release};
+use kedge_metadata_state::{Image, Touched, floor::Release, image::ConfigResourceType};
 use kedge_net::clock::SharedClock;
 use kedge_protocol::ErrorCode;
 use kedge_replica::ReplicaManager;
@@ -30,8 +34,8 @@ use tokio::time::Instant;
 use self::{
     consumer::{Beat, BeatReply, ConsumerSettings, Refusal},
     core::{
-        CommitRequest, Core, GroupDescription, GroupListing, JoinReply, JoinRequest, Reply, Settings, SyncReply,
-        SyncRequest,
+        CommitRequest, Core, GroupDescription, GroupListing, GroupOverrides, JoinReply, JoinRequest, Reply, Settings,
+        SyncReply, SyncRequest,
     },
     group::{Group, TopicPartition},
 };
@@ -71,7 +75,7 @@ impl GroupCoordinator {
         let positive = |value: i64| Duration::from_millis(value.max(1) as u64);
         let context = ShardContext {
             log,
-            settings: Settings {
+            settings: Mutex::new(Settings {
                 min_session_timeout_ms: config.group_min_session_timeout_ms,
                 max_session_timeout_ms: config.group_max_session_timeout_ms,
                 initial_rebalance_delay_ms: i64::from(config.group_initial_rebalance_delay_ms),
@@ -79,6 +83,7 @@ impl GroupCoordinator {
                 offset_metadata_max_bytes: usize::try_from(config.offset_metadata_max_bytes).unwrap_or(0),
                 offsets_retention_ms: i64::from(config.offsets_retention_minutes) * 60_000,
                 floor: Release::CURRENT,
+                group_overrides: Arc::default(),
                 consumer: ConsumerSettings {
                     session_timeout_ms: config.group_consumer_session_timeout_ms,
                     heartbeat_interval_ms: config.group_consumer_heartbeat_interval_ms,
@@ -86,7 +91,7 @@ impl GroupCoordinator {
                     may_upgrade: config.group_consumer_migration_policy.upgrades,
                     may_downgrade: config.group_consumer_migration_policy.downgrades,
                 },
-            },
+            }),
             append_timeout: positive(i64::from(config.offsets_commit_timeout_ms)),
             expiry_interval: positive(config.offsets_retention_check_interval_ms),
             load_bytes: usize::try_from(config.offsets_load_buffer_size).unwrap_or(1),
@@ -113,6 +118,9 @@ impl GroupCoordinator {
 
     /// The image has changed: `__consumer_offsets` may be there now, or another topic gone.
     pub fn on_metadata(&self, image: &Image, touched: &Touched) {
+        if touched.image_replaced || touched.configs.iter().any(|it| it.resource_type == ConfigResourceType::Group) {
+            self.apply_group_configs(image);
+        }
         let topic = image.topics.get(GROUP_METADATA_TOPIC);
         self.shards.topic_is(topic.map(|topic| (topic.topic_id, topic.partitions.len() as i32)));
         let gone = touched.topics_deleted.values().map(|topic| topic.name.clone());
@@ -123,6 +131,18 @@ impl GroupCoordinator {
                 let gone = gone.clone();
                 shard.tell(move |core, now_ms| core.delete_topics(now_ms, &gone));
             }
+        }
+    }
+
+    fn apply_group_configs(&self, image: &Image) {
+        let defaults = self.shards.settings().consumer;
+        let groups = image.configs.by_resource.iter().filter(|(it, _)| it.resource_type == ConfigResourceType::Group);
+        let overrides = groups.map(|(group, configs)| (group.resource_name.clone(), defaults.with_configs(configs)));
+        let overrides: GroupOverrides = Arc::new(overrides.collect());
+        self.shards.settings().group_overrides = overrides.clone();
+        for shard in self.shards.all() {
+            let overrides = overrides.clone();
+            shard.tell(move |core, _| core.set_group_overrides(overrides));
         }
     }
 

@@ -12,7 +12,10 @@ mod tests;
 mod transaction;
 mod verification;
 
-use std::{sync::Arc, time::Duration};
+use std::{
+    sync::{Arc, Mutex},
+    time::Duration,
+};
 
 use kedge_config::KafkaConfig;
 use kedge_metadata_state::Image;
@@ -71,11 +74,11 @@ impl TransactionCoordinator {
         let sender = markers.clone();
         let context = ShardContext {
             log: replicas,
-            settings: Settings {
+            settings: Mutex::new(Settings {
                 max_timeout_ms: config.transaction_max_timeout_ms,
                 id_expiration_ms: config.transactional_id_expiration_ms.into(),
                 grace_ms: config.transaction_abort_timed_out_transaction_cleanup_interval_ms.into(),
-            },
+            }),
             append_timeout: markers.patience,
             expiry_interval: positive(config.transaction_remove_expired_transaction_cleanup_interval_ms),
             load_bytes: usize::try_from(config.transaction_state_log_load_buffer_size).unwrap_or(1),

@@ -1,4 +1,4 @@
-//! DescribeConfigs (key 32), versions 0–4: topics and brokers, on the listeners of brokers and of controllers.
+//! DescribeConfigs (key 32), versions 0–4: topics, brokers and groups, on the listeners of brokers and of controllers.
 //!
 //! - v1: source and synonyms. v3: type (documentation is never sent).
 //! - A topic's value falls back to this broker's dynamic configs, the cluster default, the properties file, Kafka's default. Synonyms
@@ -12,6 +12,7 @@ use kedge_controller::{
     Settings,
     config_schema::{self, ConfigKey, ConfigType, TOPIC_CONFIGS},
     configs::{self, ConfigSource},
+    group_configs::{self, GROUP_CONFIGS},
 };
 use kedge_metadata_state::{Image, image::ConfigResourceType};
 use kedge_net::{
@@ -169,6 +170,15 @@ fn describe(
             });
             Ok(effective.collect())
         }
+        Some(ConfigResourceType::Group) => {
+            if !context.authorize(Operation::DescribeConfigs, Resource::Group(name)) {
+                return Err((ErrorCode::GROUP_AUTHORIZATION_FAILED, "not authorized".to_owned()));
+            }
+            group_configs::check_resource(image, name)
+                .map_err(|error| (error.error_code, error.message.unwrap_or_default()))?;
+            let keys = GROUP_CONFIGS.into_iter().filter(|key| is_asked(key));
+            Ok(keys.map(|key| group_config(node, image, name, key)).collect())
+        }
         Some(_) if !context.authorize(Operation::DescribeConfigs, Resource::Cluster) => {
             Err((ErrorCode::CLUSTER_AUTHORIZATION_FAILED, "not authorized".to_owned()))
         }
@@ -176,6 +186,21 @@ fn describe(
         Some(_) | None => {
             Err((ErrorCode::INVALID_REQUEST, format!("resource type {} has no configs here", asked.resource_type)))
         }
+    }
+}
+
+fn group_config(node: &KafkaConfig, image: &Image, group_id: &str, key: &str) -> Described {
+    let mut synonyms = broker_synonyms(node, image, &format!("group.{key}"));
+    if let Some(value) = image.configs.get(ConfigResourceType::Group, group_id).and_then(|configs| configs.get(key)) {
+        synonyms.insert(0, synonym(key, value, ConfigSource::DynamicGroup));
+    }
+    Described {
+        name: key.to_owned(),
+        value: synonyms.first().and_then(|nearest| nearest.value.clone()),
+        synonyms,
+        type_code: type_code(ConfigType::Int),
+        is_sensitive: false,
+        read_only: false,
     }
 }
 

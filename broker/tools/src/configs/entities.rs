@@ -16,7 +16,7 @@ impl Args for EntityNames {
             .value_name("NAME")
             .action(ArgAction::Append)
             .allow_hyphen_values(true)
-            .help("A topic, a broker's id, a user, a client id or an address; one for each --entity-type");
+            .help("A topic, a broker's id, a group, a user, a client id or an address; one for each --entity-type");
         // A flag that keeps its place: clap counts places of values only.
         let default = Arg::new(DEFAULT)
             .long("entity-default")

@@ -59,6 +59,12 @@ fn entities_are_named_in_either_form() {
     assert_eq!(entity("--entity-type brokers --entity-default"), Entity::BrokerDefault);
     assert_eq!(entity("--broker-defaults"), Entity::BrokerDefault);
     assert_eq!(entity("--broker 3"), Entity::Broker(3));
+    assert_eq!(entity("--group g"), Entity::Group("g".to_owned()));
+    assert_eq!(entity("--entity-type groups --entity-name g"), Entity::Group("g".to_owned()));
+    assert_eq!(entity("--entity-type groups"), Entity::EveryGroup);
+    for line in ["--entity-type groups", "--group g --topic t", "--group g --user ann"] {
+        assert!(action(&format!("--alter --add-config a=b {line}")).is_err(), "{line}");
+    }
 }
 
 #[test]

@@ -19,8 +19,8 @@ const STATES: [&str; 7] =
 
 /// A group of the list. What its broker was too old to tell is `Unknown`.
 #[derive(Debug)]
-pub(super) struct Listed {
-    pub(super) name: String,
+pub(crate) struct Listed {
+    pub(crate) name: String,
     pub(super) group_type: &'static str,
     pub(super) state: &'static str,
 }
@@ -82,7 +82,7 @@ fn values(text: &str, what: &str, known: &[&'static str]) -> Result<Vec<&'static
 }
 
 /// Every group, in the order of names.
-pub(super) async fn listed(client: &mut AdminClient) -> Result<Vec<Listed>, ToolError> {
+pub(crate) async fn listed(client: &mut AdminClient) -> Result<Vec<Listed>, ToolError> {
     client.metadata(Some(&[])).await?;
     let brokers: Vec<i32> = client.brokers().keys().copied().collect();
     let mut groups = BTreeMap::new();

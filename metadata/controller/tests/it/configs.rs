@@ -4,6 +4,7 @@ use kedge_controller::configs::{
     AlterConfigsResult, ConfigChange, ConfigOperation, ResourceChanges, alter_configs, effective_topic_config,
     incremental_alter_configs,
 };
+use kedge_controller::features::{FeatureUpdate, UpgradeType, update_features};
 use kedge_controller::{Decision, limits};
 use kedge_metadata_state::{
     ErrorCode,
@@ -235,4 +236,67 @@ fn a_password_that_goes_to_zookeeper_needs_the_secret_to_encode_it() {
             assert_eq!(decision.response[0].result.is_ok(), has_secret || !needs_secret);
         }
     }
+}
+
+const SESSION: &str = "consumer.session.timeout.ms";
+const HEARTBEAT: &str = "consumer.heartbeat.interval.ms";
+
+fn alter_group(cluster: &mut Cluster, group_id: &str, change: ConfigChange) -> Result<(), ErrorCode> {
+    let mut decision = alter(cluster, "group", resource(ConfigResourceType::Group, group_id), vec![change]);
+    decision.response.remove(0).result.map_err(|error| error.error_code)
+}
+
+fn set_group_version(cluster: &mut Cluster, feature_level: i16) -> Result<(), String> {
+    let upgrade_type = Some(if feature_level == 0 { UpgradeType::SafeDowngrade } else { UpgradeType::Upgrade });
+    let updates = [FeatureUpdate { feature: "group.version".to_owned(), feature_level, upgrade_type }];
+    let mut decision = cluster.quietly(|context, _| update_features(context, &[0], &updates, false));
+    decision.response.remove(0).map_err(|error| error.to_string())
+}
+
+#[test]
+fn group_configs_are_validated_against_the_controllers_bounds() {
+    let mut cluster = Cluster::kraft();
+    set_group_version(&mut cluster, 1).unwrap();
+    for invalid in [
+        set(SESSION, "44999"),
+        set(SESSION, "60001"),
+        set(SESSION, "long"),
+        set(HEARTBEAT, "4999"),
+        set(HEARTBEAT, "15001"),
+        set("retention.ms", "1"),
+        change(ConfigOperation::Append, SESSION, "50000"),
+    ] {
+        assert_eq!(alter_group(&mut cluster, "g", invalid.clone()), Err(ErrorCode::INVALID_CONFIG), "{invalid:?}");
+    }
+    assert_eq!(alter_group(&mut cluster, "", set(SESSION, "50000")), Err(ErrorCode::INVALID_REQUEST));
+
+    // The session timeout must exceed the interval, whether it is the group's own or the default.
+    cluster.settings.group_configs.heartbeat_interval_range_ms = 1..=50_000;
+    assert_eq!(alter_group(&mut cluster, "g", set(HEARTBEAT, "45000")), Err(ErrorCode::INVALID_CONFIG));
+    assert_eq!(alter_group(&mut cluster, "g", set(SESSION, "60000")), Ok(()));
+    assert_eq!(alter_group(&mut cluster, "g", set(HEARTBEAT, "45000")), Ok(()));
+    assert_eq!(alter_group(&mut cluster, "g", delete(SESSION)), Err(ErrorCode::INVALID_CONFIG));
+    let replacement = [(resource(ConfigResourceType::Group, "g"), Vec::new())];
+    cluster.quietly(|context, _| alter_configs(context, &replacement, false));
+    assert!(cluster.image.configs.by_resource.is_empty());
+}
+
+#[test]
+fn group_configs_exist_only_at_group_version_1() {
+    let set_session = |cluster: &mut Cluster| alter_group(cluster, "g", set(SESSION, "50000"));
+    assert_eq!(set_session(&mut Cluster::zookeeper()), Err(ErrorCode::INVALID_REQUEST));
+    let mut cluster = Cluster::kraft();
+    assert_eq!(set_session(&mut cluster), Err(ErrorCode::INVALID_REQUEST));
+    set_group_version(&mut cluster, 1).unwrap();
+    cluster.image.features.zk_migration_state = ZkMigrationState::Migration;
+    assert_eq!(set_session(&mut cluster), Err(ErrorCode::INVALID_REQUEST));
+    cluster.image.features.zk_migration_state = ZkMigrationState::PostMigration;
+    assert_eq!(set_session(&mut cluster), Ok(()));
+    assert!(set_group_version(&mut cluster, 0).unwrap_err().contains("1 group(s) first, such as g"));
+
+    // An older controller lowers the feature without that check.
+    cluster.image.features.finalized_levels.clear();
+    assert_eq!(set_session(&mut cluster), Err(ErrorCode::INVALID_REQUEST));
+    assert_eq!(alter_group(&mut cluster, "g", delete(SESSION)), Ok(()));
+    assert!(cluster.image.configs.by_resource.is_empty());
 }

@@ -85,7 +85,7 @@ impl ConsumerGroup {
     /// Members are given a session to show up in.
     pub(in super::super) fn loaded(&mut self, turn: &Turn<'_>) {
         for member in self.members.values_mut() {
-            member.heard_of(turn.now_ms, &turn.settings.consumer);
+            member.heard_of(turn.now_ms, &turn.settings.for_group(&self.group_id));
             if member.holding.progress == Progress::Unrevoked {
                 member.must_act(turn.now_ms);
             }

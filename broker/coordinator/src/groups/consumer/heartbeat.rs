@@ -117,7 +117,9 @@ impl Group {
 
 impl ConsumerGroup {
     fn beat(&mut self, beat: Beat<'_>, turn: &mut Turn<'_>) -> Result<BeatReply, Refusal> {
-        let (request, now_ms, settings) = (beat.request, turn.now_ms, turn.settings.consumer);
+        let request = beat.request;
+        let now_ms = turn.now_ms;
+        let settings = turn.settings.for_group(&self.group_id);
         let (member_id, epoch) = (request.member_id.as_str(), request.member_epoch);
         let is_whole = is_whole(&request);
         let owned: Option<Partitions> = request.topic_partitions.map(|topics| {

@@ -18,6 +18,7 @@ mod topic_regex;
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use kedge_metadata_state::image::ConfigMap;
 use kedge_protocol::{ErrorCode, Uuid, group_records::ConsumerGroupMemberMetadataValue};
 
 pub use self::{
@@ -51,6 +52,18 @@ pub struct ConsumerSettings {
     pub may_upgrade: bool,
     /// It becomes classic again when the last such member has gone.
     pub may_downgrade: bool,
+}
+
+impl ConsumerSettings {
+    /// These settings with a group's configs, which the controller has validated.
+    pub(super) fn with_configs(self, configs: &ConfigMap) -> ConsumerSettings {
+        let number = |name: &str| configs.get(name)?.trim().parse().ok();
+        ConsumerSettings {
+            session_timeout_ms: number("consumer.session.timeout.ms").unwrap_or(self.session_timeout_ms),
+            heartbeat_interval_ms: number("consumer.heartbeat.interval.ms").unwrap_or(self.heartbeat_interval_ms),
+            ..self
+        }
+    }
 }
 
 /// How far a member has come towards its target, with the numbers that records have.

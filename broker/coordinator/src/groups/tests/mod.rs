@@ -25,6 +25,7 @@ fn settings() -> Settings {
         offset_metadata_max_bytes: 16,
         offsets_retention_ms: 7 * 24 * 3_600_000,
         floor: Release::CURRENT,
+        group_overrides: Default::default(),
         consumer: ConsumerSettings {
             session_timeout_ms: 45_000,
             heartbeat_interval_ms: 5_000,

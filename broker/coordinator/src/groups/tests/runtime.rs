@@ -14,20 +14,22 @@ use bytes::Bytes;
 use kedge_config::KafkaConfig;
 use kedge_log::ManualClock;
 use kedge_metadata_state::{
-    Dialect, Image, TopicIdPartition, Touched, Uuid,
+    Delta, Dialect, Image, TopicIdPartition, Touched, Uuid,
     floor::Release,
     image::{PartitionImage, TopicImage},
-    records::PartitionRecord,
+    records::{ConfigRecord, MetadataRecord, PartitionRecord},
 };
 use kedge_protocol::{
     ErrorCode,
     batch::{BatchIter, patch},
+    messages::ConsumerGroupHeartbeatRequest,
 };
 use tokio::sync::Semaphore;
 
 use super::{
     super::{
         GroupCoordinator,
+        consumer::{Beat, BeatReply, Refusal},
         core::{CommitRequest, JoinRequest, SyncRequest},
         partition_of,
     },
@@ -463,4 +465,57 @@ async fn a_clock_that_is_set_right_expires_no_offsets() {
     assert_eq!(groups.leave("g", &[("a".to_owned(), None)]), Ok(vec![ErrorCode::NONE]));
     tokio::time::sleep(Duration::from_secs(3_600)).await;
     assert_eq!(committed(&groups), Ok(Some(5)));
+}
+
+fn consumer_join(group_id: &str) -> ConsumerGroupHeartbeatRequest {
+    ConsumerGroupHeartbeatRequest {
+        group_id: group_id.to_owned(),
+        member_id: "m".to_owned(),
+        rebalance_timeout_ms: 300_000,
+        subscribed_topic_names: Some(Vec::new()),
+        topic_partitions: Some(Vec::new()),
+        ..Default::default()
+    }
+}
+
+async fn beat(groups: &GroupCoordinator, request: ConsumerGroupHeartbeatRequest) -> Result<BeatReply, Refusal> {
+    let topics = &image(&[]).topics;
+    groups
+        .beat(Beat { request, client_id: String::new(), client_host: String::new(), topics, may_see: &|_| true })
+        .await
+}
+
+#[tokio::test(start_paused = true)]
+async fn group_configs_apply_to_heartbeats_and_to_loaded_members() {
+    for is_reloaded in [false, true] {
+        let groups = coordinator(&MemoryLog::new());
+        groups.elected(0, 1);
+        loaded(&groups).await;
+        let mut delta = Delta::new(&image(&[(GROUP_METADATA_TOPIC, TOPIC)]));
+        for (name, value) in [("consumer.session.timeout.ms", "60000"), ("consumer.heartbeat.interval.ms", " 7000")] {
+            let record = ConfigRecord {
+                resource_type: 32,
+                resource_name: "slow".to_owned(),
+                name: name.to_owned(),
+                value: Some(value.to_owned()),
+            };
+            delta.replay(&MetadataRecord::from(record).into()).unwrap();
+        }
+        let (configured, touched) = delta.apply();
+        groups.on_metadata(&configured, &touched);
+        assert_eq!(beat(&groups, consumer_join("slow")).await.unwrap().heartbeat_interval_ms, 7_000);
+        assert_eq!(beat(&groups, consumer_join("other")).await.unwrap().heartbeat_interval_ms, 5_000);
+        if is_reloaded {
+            groups.resigned(0);
+            groups.elected(0, 2);
+        }
+        let members = || ["slow", "other"].map(|id| groups.describe(id).unwrap().unwrap().members.len());
+        tokio::time::sleep(Duration::from_secs(59)).await;
+        assert_eq!(members(), [1, 0]);
+        tokio::time::sleep(Duration::from_secs(2)).await;
+        assert_eq!(members(), [0, 0]);
+
+        groups.on_metadata(&image(&[(GROUP_METADATA_TOPIC, TOPIC)]), &touched);
+        assert_eq!(beat(&groups, consumer_join("slow")).await.unwrap().heartbeat_interval_ms, 5_000);
+    }
 }

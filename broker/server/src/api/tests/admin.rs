@@ -46,6 +46,38 @@ async fn unregister_broker_and_describe_quorum_are_there_under_a_quorum_alone() 
 }
 
 #[tokio::test]
+async fn a_group_config_is_set_and_described_with_its_source() {
+    let node = TestNode::start(kraft()).await;
+    let config = alter_configs_request::AlterableConfig {
+        name: "consumer.session.timeout.ms".to_owned(),
+        value: Some("50000".to_owned()),
+    };
+    let resource = alter_configs_request::AlterConfigsResource {
+        resource_type: 32,
+        resource_name: "g".to_owned(),
+        configs: vec![config],
+    };
+    let altered = node.ask(2, &AlterConfigsRequest { resources: vec![resource], validate_only: false }).await.unwrap();
+    assert_eq!(altered.responses[0].error_code, 0);
+
+    let resource = describe_configs_request::DescribeConfigsResource {
+        resource_type: 32,
+        resource_name: "g".to_owned(),
+        configuration_keys: None,
+    };
+    let describe = DescribeConfigsRequest { resources: vec![resource].into(), ..Default::default() };
+    let described = node.ask(4, &describe).await.unwrap();
+    let configs =
+        described.results[0].configs.iter().map(|it| (it.name.as_str(), it.value.as_deref(), it.config_source));
+    assert_eq!(
+        configs.collect::<Vec<_>>(),
+        [("consumer.heartbeat.interval.ms", Some("5000"), 5), ("consumer.session.timeout.ms", Some("50000"), 8)]
+    );
+    let refused = TestNode::start(Dialect::ZOOKEEPER).await.ask(4, &describe).await.unwrap();
+    assert_eq!(ErrorCode(refused.results[0].error_code), ErrorCode::INVALID_REQUEST);
+}
+
+#[tokio::test]
 async fn elect_leaders_answers_per_partition_and_names_nothing_that_needs_none() {
     let node = TestNode::start(kraft()).await;
     let elect = |election_type, partitions: Option<&[i32]>| {

@@ -46,6 +46,7 @@ impl Authorizer for Judge {
 /// ConfigResource.Type.
 const TOPIC: i8 = 2;
 const BROKER: i8 = 4;
+const GROUP: i8 = 32;
 
 /// A request that can be written in any version, and the error codes of its answer.
 struct Sample {
@@ -275,7 +276,7 @@ fn administration() -> Vec<(ApiKey, Sample)> {
     };
     vec![
         one(DescribeConfigsRequest {
-            resources: vec![described(TOPIC, "orders"), described(BROKER, "1")].into(),
+            resources: vec![described(TOPIC, "orders"), described(BROKER, "1"), described(GROUP, "g")].into(),
             ..Default::default()
         }),
         one(AlterReplicaLogDirsRequest {
@@ -311,11 +312,11 @@ fn administration() -> Vec<(ApiKey, Sample)> {
             ..Default::default()
         }),
         one(AlterConfigsRequest {
-            resources: vec![altered(TOPIC, "orders"), altered(BROKER, "1")],
+            resources: vec![altered(TOPIC, "orders"), altered(BROKER, "1"), altered(GROUP, "g")],
             ..Default::default()
         }),
         one(IncrementalAlterConfigsRequest {
-            resources: vec![changed(TOPIC, "orders"), changed(BROKER, "1")],
+            resources: vec![changed(TOPIC, "orders"), changed(BROKER, "1"), changed(GROUP, "g")],
             ..Default::default()
         }),
         one(ElectLeadersRequest::default()),

@@ -8,15 +8,15 @@ use std::{
 };
 
 use bytes::Bytes;
-use kedge_metadata_state::floor::Release;
-use kedge_protocol::ErrorCode;
+use kedge_metadata_state::{floor::Release, image::TopicsImage};
+use kedge_protocol::{ErrorCode, messages::ConsumerGroupHeartbeatRequest};
 
 pub use super::calls::{
     CommitRequest, GroupDescription, GroupListing, JoinReply, JoinRequest, JoinedMember, MemberDescription, Reply,
     SyncReply, SyncRequest,
 };
 use super::{
-    consumer::{Beat, ConsumerSettings, events::unwritten},
+    consumer::{Beat, ConsumerGroup, ConsumerSettings, events::unwritten},
     group::{CommittedOffset, Group, GroupState, TopicPartition},
     records::{LoadedGroups, Loader},
 };
@@ -302,6 +302,19 @@ impl Core {
     ) -> ErrorCode {
         self.turn(group_id, now_ms, |group, turn| group.heartbeat(generation_id, member_id, group_instance_id, turn))
             .unwrap_or(ErrorCode::UNKNOWN_MEMBER_ID)
+    }
+
+    /// The regular expressions whose matches [`Core::beat`] needs for this request.
+    pub(super) fn patterns_to_match(
+        &mut self,
+        now_ms: i64,
+        request: &ConsumerGroupHeartbeatRequest,
+        topics: &TopicsImage,
+    ) -> Vec<String> {
+        match self.groups.get_mut(&request.group_id).and_then(|group| group.consumer.as_mut()) {
+            Some(group) => group.patterns_to_match(now_ms, request, topics),
+            None => ConsumerGroup::default().patterns_to_match(now_ms, request, topics),
+        }
     }
 
     /// ConsumerGroupHeartbeat, checked already. The answer comes as an effect, once the log has what it rests on.

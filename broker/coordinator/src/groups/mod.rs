@@ -12,6 +12,7 @@ mod expiry;
 pub mod group;
 mod join;
 mod offsets;
+mod patterns;
 pub mod records;
 mod static_members;
 mod sync;
@@ -29,7 +30,7 @@ use kedge_metadata_state::{Image, Touched, floor::Release, image::ConfigResource
 use kedge_net::clock::SharedClock;
 use kedge_protocol::ErrorCode;
 use kedge_replica::ReplicaManager;
-use tokio::time::Instant;
+use tokio::{sync::Semaphore, time::Instant};
 
 use self::{
     consumer::{Beat, BeatReply, ConsumerSettings, Refusal},
@@ -53,6 +54,8 @@ pub struct GroupCoordinator {
     shards: Shards<Core>,
     /// `offsets.topic.num.partitions`, until the topic exists.
     default_partitions_count: i32,
+    /// One permit, held while a regular expression is compiled or matched.
+    pattern_work: Semaphore,
 }
 
 /// What ListGroups shows.
@@ -102,6 +105,7 @@ impl GroupCoordinator {
         Arc::new(GroupCoordinator {
             shards: Shards::new(context),
             default_partitions_count: config.offsets_topic_num_partitions,
+            pattern_work: Semaphore::new(1),
         })
     }
 

@@ -60,12 +60,16 @@ async fn beat(
     if !request.subscribed_topic_names.iter().flatten().all(may_name) {
         return Err(ErrorCode::TOPIC_AUTHORIZATION_FAILED.into());
     }
+    let may_see = |name: &str| context.would_authorize(Operation::Describe, Resource::Topic(name));
+    let image = broker.image.load().image;
+    let matched = broker.groups.match_patterns(&request, &image.topics, &may_see).await?;
     let answer = broker.groups.beat(Beat {
         request,
         client_id: context.client_id.as_deref().unwrap_or_default().to_owned(),
         client_host: format!("/{}", context.client_address),
+        // Loaded again: matching may have taken a while.
         topics: &broker.image.load().image.topics,
-        may_see: &|name| context.would_authorize(Operation::Describe, Resource::Topic(name)),
+        matched,
     });
     answer.await
 }

@@ -8,14 +8,13 @@ use super::{
         core::{Reply, STRING_BYTES_MAX, Turn},
         group::{Group, GroupState},
     },
-    Assignor, ConsumerGroup, ConsumerMember, Holding, Partitions, Progress,
+    Assignor, ConsumerGroup, ConsumerMember, Holding, MatchedPatterns, Partitions, Progress,
     classic::sorted,
     records::Key,
-    topic_regex::TopicRegex,
 };
 use crate::machine::WaiterId;
 
-const JOIN_EPOCH: i32 = 0;
+pub(super) const JOIN_EPOCH: i32 = 0;
 const LEAVE_EPOCH: i32 = -1;
 /// Of a static member that stops, and whose successor is to get its partitions.
 const PAUSE_EPOCH: i32 = -2;
@@ -32,8 +31,8 @@ pub struct Beat<'a> {
     pub client_host: String,
     /// The cluster's.
     pub topics: &'a TopicsImage,
-    /// Whether the sender may know of a topic.
-    pub may_see: &'a dyn Fn(&str) -> bool,
+    /// From [`GroupCoordinator::match_patterns`](crate::groups::GroupCoordinator::match_patterns).
+    pub matched: MatchedPatterns,
 }
 
 /// What a member is told.
@@ -95,8 +94,7 @@ impl Beat<'_> {
                 Some("the assignors are uniform and range".to_owned()),
             ));
         }
-        let compiled = request.subscribed_topic_regex.as_deref().map(TopicRegex::new).transpose();
-        compiled.map(drop).map_err(|why| Refusal(ErrorCode::INVALID_REGULAR_EXPRESSION, Some(why)))
+        Ok(())
     }
 }
 
@@ -117,6 +115,7 @@ impl Group {
 
 impl ConsumerGroup {
     fn beat(&mut self, beat: Beat<'_>, turn: &mut Turn<'_>) -> Result<BeatReply, Refusal> {
+        let all_matched = self.check_matched(&beat);
         let request = beat.request;
         let now_ms = turn.now_ms;
         let settings = turn.settings.for_group(&self.group_id);
@@ -127,6 +126,7 @@ impl ConsumerGroup {
             partitions.collect()
         });
         if epoch == JOIN_EPOCH {
+            all_matched?;
             self.admit(member_id, request.instance_id.as_deref(), false, settings.max_size)?;
         } else {
             let holding = &self.identify(member_id, request.instance_id.as_deref())?.holding;
@@ -139,6 +139,7 @@ impl ConsumerGroup {
             } else if epoch != holding.epoch && !asks_again {
                 return Err(ErrorCode::FENCED_MEMBER_EPOCH.into());
             }
+            all_matched?;
         }
 
         let known = self.members.get(member_id);
@@ -160,7 +161,7 @@ impl ConsumerGroup {
         if assigned_before.is_none() {
             turn.log(format!("Member {member_id} joins group {} using the consumer protocol", self.group_id));
         }
-        let is_changed = self.update(member_id, metadata) | self.match_patterns(now_ms, beat.topics, beat.may_see);
+        let is_changed = self.update(member_id, metadata) | self.update_matches(beat.matched);
         self.refresh(now_ms, beat.topics, is_changed);
         self.reconcile(member_id, owned.as_ref());
 

@@ -14,18 +14,19 @@ pub(super) mod events;
 mod heartbeat;
 pub(super) mod records;
 mod subscriptions;
-mod topic_regex;
+pub(super) mod topic_regex;
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use kedge_metadata_state::image::ConfigMap;
 use kedge_protocol::{ErrorCode, Uuid, group_records::ConsumerGroupMemberMetadataValue};
 
+use self::records::Key;
 pub use self::{
     assignors::Assignor,
     heartbeat::{Beat, BeatReply, Refusal},
+    subscriptions::{MatchedPatterns, Matches},
 };
-use self::{records::Key, subscriptions::Matches};
 use super::group::GroupState;
 use crate::machine::KeyedRecord;
 
@@ -161,7 +162,9 @@ pub struct ConsumerGroup {
     /// Every name that is subscribed, by a member or by its pattern; none when that has to be found out anew.
     pub(super) subscribed: Option<BTreeSet<String>>,
     /// By regular expression.
-    matches: BTreeMap<String, Matches>,
+    matches: MatchedPatterns,
+    /// When `matches` is next checked for being out of date.
+    match_at_ms: i64,
     /// When the cluster's topics are looked at again.
     look_at_ms: i64,
     /// What the present event has changed.

@@ -3,13 +3,15 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use kedge_metadata_state::image::TopicsImage;
-use kedge_protocol::{Uuid, group_records::ConsumerGroupMemberMetadataValue};
+use kedge_protocol::{
+    ErrorCode, Uuid, group_records::ConsumerGroupMemberMetadataValue, messages::ConsumerGroupHeartbeatRequest,
+};
 
 use super::{
     Assignor, ConsumerGroup, ConsumerMember,
     assignors::{Candidate, Subscription},
+    heartbeat::{Beat, JOIN_EPOCH},
     records::Key,
-    topic_regex::TopicRegex,
 };
 
 /// How often a group looks for new topics and partitions, however many members beat.
@@ -19,11 +21,27 @@ const MATCHES_LAST_MS: i64 = 600_000;
 
 /// The topics that a regular expression stands for.
 #[derive(Clone, Debug, PartialEq)]
-pub(super) struct Matches {
+pub struct Matches {
     names: BTreeSet<String>,
     /// The names that there were; the same map as long as they stay.
     among: TopicsImage,
     until_ms: i64,
+}
+
+/// Matches by regular expression.
+pub type MatchedPatterns = BTreeMap<String, Matches>;
+
+impl Matches {
+    /// The result of a search in `topics` that began at `started_ms`.
+    pub(in super::super) fn new(names: BTreeSet<String>, topics: &TopicsImage, started_ms: i64) -> Matches {
+        let mut among = TopicsImage::default();
+        among.by_name = topics.by_name.clone();
+        Matches { names, among, until_ms: started_ms + MATCHES_LAST_MS }
+    }
+}
+
+fn pattern_in(request: &ConsumerGroupHeartbeatRequest) -> Option<&String> {
+    request.subscribed_topic_regex.as_ref().filter(|pattern| !pattern.is_empty())
 }
 
 fn pattern_of(member: &ConsumerMember) -> Option<&String> {
@@ -56,29 +74,54 @@ impl ConsumerGroup {
         self.members.values().filter_map(pattern_of).any(|pattern| !self.matches.contains_key(pattern))
     }
 
-    /// Finds the topics of patterns that are new, or out of date; whether some pattern has others than before.
-    pub(super) fn match_patterns(&mut self, now_ms: i64, topics: &TopicsImage, may_see: &dyn Fn(&str) -> bool) -> bool {
-        if self.subscribed.is_some() && now_ms < self.look_at_ms {
+    /// The patterns that are new or out of date, and are to be matched before this heartbeat is handled.
+    pub(in super::super) fn patterns_to_match(
+        &mut self,
+        now_ms: i64,
+        request: &ConsumerGroupHeartbeatRequest,
+        topics: &TopicsImage,
+    ) -> Vec<String> {
+        let is_member = request.member_epoch > JOIN_EPOCH && self.members.contains_key(&request.member_id);
+        let is_due = now_ms >= self.match_at_ms || pattern_in(request).is_some() || self.lacks_matches();
+        if !(is_due && (is_member || request.member_epoch == JOIN_EPOCH)) {
+            return Vec::new();
+        }
+        self.match_at_ms = now_ms + LOOK_INTERVAL_MS;
+        let is_current = |known: &Matches| now_ms < known.until_ms && known.among.by_name.ptr_eq(&topics.by_name);
+        let patterns: BTreeSet<&String> =
+            self.members.values().filter_map(pattern_of).chain(pattern_in(request)).collect();
+        patterns.into_iter().filter(|pattern| !self.matches.get(*pattern).is_some_and(is_current)).cloned().collect()
+    }
+
+    /// The group may have changed or been loaded again since its patterns were matched. Assigning without a pattern's topics would revoke
+    /// their partitions, so the client has to retry.
+    pub(super) fn check_matched(&self, beat: &Beat<'_>) -> Result<(), ErrorCode> {
+        let mut patterns = self.members.values().filter_map(pattern_of).chain(pattern_in(&beat.request));
+        match patterns.all(|pattern| self.matches.contains_key(pattern) || beat.matched.contains_key(pattern)) {
+            true => Ok(()),
+            false => Err(ErrorCode::COORDINATOR_LOAD_IN_PROGRESS),
+        }
+    }
+
+    /// Stores new matches and drops unused ones; whether some pattern has other topics than before.
+    pub(super) fn update_matches(&mut self, matched: MatchedPatterns) -> bool {
+        if self.subscribed.is_some() && matched.is_empty() {
             return false;
         }
         let patterns: BTreeSet<&String> = self.members.values().filter_map(pattern_of).collect();
         self.matches.retain(|pattern, _| patterns.contains(pattern));
         let mut differ = false;
-        for pattern in patterns {
-            let known = self.matches.get(pattern);
-            if known.is_some_and(|known| now_ms < known.until_ms && known.among.by_name.ptr_eq(&topics.by_name)) {
+        for (pattern, matches) in matched {
+            let known = self.matches.get(&pattern);
+            // A search that began later may have finished first.
+            if !patterns.contains(&pattern) || known.is_some_and(|known| known.until_ms > matches.until_ms) {
                 continue;
             }
-            let mut regex = TopicRegex::new(pattern);
-            let is_match = |name: &&String| regex.as_mut().is_ok_and(|regex| regex.matches(name)) && may_see(name);
-            let names: BTreeSet<String> = topics.by_name.keys().filter(is_match).cloned().collect();
-            if known.is_none_or(|known| known.names != names) {
+            if known.is_none_or(|known| known.names != matches.names) {
                 differ |= known.is_some();
                 self.subscribed = None;
             }
-            let mut among = TopicsImage::default();
-            among.by_name = topics.by_name.clone();
-            self.matches.insert(pattern.clone(), Matches { names, among, until_ms: now_ms + MATCHES_LAST_MS });
+            self.matches.insert(pattern, matches);
         }
         differ
     }

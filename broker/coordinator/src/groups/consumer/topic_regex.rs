@@ -1,6 +1,6 @@
 //! The regular expression of a subscription: RE2/J's syntax, matched against whole topic names, which are ASCII.
 //!
-//! The coordinator's other groups wait while topics are matched, so the work for each character is bounded. A small expression runs as a
+//! The work for each character is bounded. A small expression runs as a
 //! lazy DFA, which at worst visits each of its NFA states. A large one, such as a list of names, is accepted only if its full DFA is small.
 
 use regex_automata::{
@@ -18,14 +18,14 @@ const LAZY_STATES_MAX: usize = 2_048;
 const TOO_LARGE: &str = "the regular expression needs more than 1 MiB";
 
 /// A compiled expression.
-pub(super) enum TopicRegex {
+pub(crate) enum TopicRegex {
     Lazy(Box<hybrid::dfa::DFA>, Box<hybrid::dfa::Cache>),
     Full(Box<dense::DFA<Vec<u32>>>),
 }
 
 impl TopicRegex {
     /// The error is one line for the client.
-    pub(super) fn new(pattern: &str) -> Result<TopicRegex, String> {
+    pub(crate) fn new(pattern: &str) -> Result<TopicRegex, String> {
         let pattern = translate(pattern);
         let ascii = syntax::Config::new().unicode(false).utf8(false).octal(true);
         let limit = Some(MEMORY_BYTES_MAX);
@@ -51,7 +51,7 @@ impl TopicRegex {
     }
 
     /// Whether the whole name matches.
-    pub(super) fn matches(&mut self, name: &str) -> bool {
+    pub(crate) fn matches(&mut self, name: &str) -> bool {
         let input = Input::new(name).anchored(Anchored::Yes);
         // A search cannot fail: there are no quit bytes, and the lazy DFA may clear its cache any number of times.
         let found = match self {

@@ -21,7 +21,7 @@ use kedge_protocol::{
 
 use super::{
     super::{
-        consumer::{Beat, ConsumerSettings, Refusal},
+        consumer::{Beat, ConsumerSettings, Matches, Refusal},
         core::{Core, Effect, JoinRequest, Reply, Settings, SyncRequest, Then},
         group::GroupState,
         records::Loader,
@@ -97,7 +97,10 @@ impl World {
             ..Default::default()
         };
         let (client_id, client_host) = Default::default();
-        let beat = Beat { request, client_id, client_host, topics: &self.topics, may_see: &|_| true };
+        let patterns = self.core.patterns_to_match(self.now_ms, &request, &self.topics);
+        let matches = Matches::new(["t".to_owned()].into(), &self.topics, self.now_ms);
+        let matched = patterns.into_iter().map(|pattern| (pattern, matches.clone())).collect();
+        let beat = Beat { request, client_id, client_host, topics: &self.topics, matched };
         beat.check().unwrap();
         self.core.beat(self.now_ms, beat, WaiterId(index as u64));
     }

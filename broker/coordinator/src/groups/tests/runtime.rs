@@ -481,7 +481,13 @@ fn consumer_join(group_id: &str) -> ConsumerGroupHeartbeatRequest {
 async fn beat(groups: &GroupCoordinator, request: ConsumerGroupHeartbeatRequest) -> Result<BeatReply, Refusal> {
     let topics = &image(&[]).topics;
     groups
-        .beat(Beat { request, client_id: String::new(), client_host: String::new(), topics, may_see: &|_| true })
+        .beat(Beat {
+            request,
+            client_id: String::new(),
+            client_host: String::new(),
+            topics,
+            matched: Default::default(),
+        })
         .await
 }
 
@@ -518,4 +524,42 @@ async fn group_configs_apply_to_heartbeats_and_to_loaded_members() {
         groups.on_metadata(&image(&[(GROUP_METADATA_TOPIC, TOPIC)]), &touched);
         assert_eq!(beat(&groups, consumer_join("slow")).await.unwrap().heartbeat_interval_ms, 5_000);
     }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_shard_serves_other_groups_while_a_pattern_is_matched() {
+    let groups = coordinator(&MemoryLog::new());
+    groups.elected(0, 1);
+    loaded(&groups).await;
+    let join = |pattern: &str| ConsumerGroupHeartbeatRequest {
+        subscribed_topic_regex: Some(pattern.to_owned()),
+        ..consumer_join("g")
+    };
+    let may_see = |name: &str| {
+        let (sender, receiver) = std::sync::mpsc::channel();
+        let groups = groups.clone();
+        std::thread::spawn(move || sender.send(groups.heartbeat("other", 1, "m", None)));
+        assert_eq!(receiver.recv_timeout(Duration::from_secs(60)), Ok(ErrorCode::UNKNOWN_MEMBER_ID));
+        name != "a-secret"
+    };
+    let assigned = async |request: ConsumerGroupHeartbeatRequest, names: &[&str]| {
+        let with_ids: Vec<_> = names.iter().copied().zip((1..).map(Uuid::from_u128)).collect();
+        let topics = &image(&with_ids).topics;
+        let matched = groups.match_patterns(&request, topics, &may_see).await?;
+        let beat = Beat { request, client_id: String::new(), client_host: String::new(), topics, matched };
+        groups.beat(beat).await.map(|reply| reply.assignment.unwrap().len())
+    };
+    assert_eq!(assigned(join("("), &[]).await.unwrap_err().0, ErrorCode::INVALID_REGULAR_EXPRESSION);
+    assert_eq!(assigned(join("a.*"), &["a1", "a-secret", "b"]).await, Ok(1));
+
+    tokio::time::sleep(Duration::from_secs(5)).await;
+    let next = |member_epoch| ConsumerGroupHeartbeatRequest { member_epoch, ..consumer_join("g") };
+    assert_eq!(assigned(next(1), &["a1", "a2"]).await, Ok(2));
+
+    // The shard is loaded again between the matching and the heartbeat: the member keeps its partitions.
+    groups.resigned(0);
+    groups.elected(0, 2);
+    loaded(&groups).await;
+    assert_eq!(beat(&groups, next(2)).await, Err(ErrorCode::COORDINATOR_LOAD_IN_PROGRESS.into()));
+    assert_eq!(assigned(next(2), &["a1", "a2"]).await, Ok(2));
 }

@@ -19,7 +19,7 @@ use kedge_protocol::{
 };
 
 pub(crate) use self::words::principal_parts;
-use self::words::{Entry, Pattern, operation, operations_text, principal};
+use self::words::{Entry, Pattern, operation, operations_text, principal, supported_operations};
 use super::{
     ANY_VERSION, Connection, ToolError,
     admin::{AdminClient, Target, is_not_controller, java_class},
@@ -440,10 +440,8 @@ impl AclsArgs {
         }
         for (pattern, entries) in &rules {
             let Some(resource_type) = ResourceType::from_code(pattern.resource_type) else { continue };
-            let is_there = |entry: &Entry| {
-                entry.operation == Operation::All || resource_type.operations().contains(&entry.operation)
-            };
-            if !entries.iter().all(is_there) {
+            let supported = supported_operations(resource_type);
+            if !entries.iter().all(|entry| supported.contains(&entry.operation)) {
                 let (name, valid) = (resource_type.constant_name(), operations_text(resource_type));
                 return Err(usage(TOOL, format!("ResourceType {name} only supports operations {valid}")));
             }

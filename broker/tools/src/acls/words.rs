@@ -83,8 +83,17 @@ pub(super) fn operation(text: &str) -> Result<Operation, ToolError> {
     operation.ok_or_else(|| ToolError(format!("{text} is no operation; those of kedge acls --help are")))
 }
 
-/// The operations that a resource has, and All.
+/// The operations that a resource has, and All. Kafka 4 adds those for group configs.
+pub(super) fn supported_operations(resource_type: ResourceType) -> Vec<Operation> {
+    let added: &[Operation] = match resource_type {
+        ResourceType::Group => &[Operation::DescribeConfigs, Operation::AlterConfigs],
+        _ => &[],
+    };
+    [resource_type.operations(), added, &[Operation::All]].concat()
+}
+
+/// The names of [`supported_operations`].
 pub(super) fn operations_text(resource_type: ResourceType) -> String {
-    let names = resource_type.operations().iter().chain([&Operation::All]).map(|operation| operation.name());
+    let names = supported_operations(resource_type).into_iter().map(|operation| operation.name());
     names.collect::<Vec<_>>().join(", ")
 }

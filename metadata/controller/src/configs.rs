@@ -380,7 +380,8 @@ fn inherited(image: &Image, settings: &Settings, key: &ConfigKey) -> (String, Co
 pub fn dynamic_default(image: &Image, broker_id: BrokerId, key: &ConfigKey) -> Option<(String, ConfigSource)> {
     let dynamic = |resource_name: &str| {
         let configs = image.configs.get(ConfigResourceType::Broker, resource_name)?;
-        first_synonym(key, |name| configs.get(name).map(String::as_str))
+        // Old tools store read-only keys such as `log.retention.hours` in ZooKeeper. Kafka ignores them.
+        first_synonym(key, |name| configs.get(name).filter(|_| broker_config(name).is_some()).map(String::as_str))
     };
     let own = dynamic(&broker_id.to_string()).map(|value| (value, ConfigSource::DynamicBroker));
     own.or_else(|| Some((dynamic("")?, ConfigSource::DynamicDefaultBroker)))

@@ -121,8 +121,10 @@ fn broker_synonyms(node: &KafkaConfig, image: &Image, name: &str) -> Vec<Describ
     let mut add = |source: ConfigSource, value: &dyn Fn(&str) -> Option<String>| {
         found.extend(names.iter().filter_map(|name| Some(synonym(name, &value(name)?, source))));
     };
-    add(ConfigSource::DynamicBroker, &|name| own?.get(name).cloned());
-    add(ConfigSource::DynamicDefaultBroker, &|name| of_all?.get(name).cloned());
+    // A read-only synonym that an old tool has stored in ZooKeeper has no effect.
+    let applies = |name: &str| of_topics.is_none() || config_schema::broker_config(name).is_some();
+    add(ConfigSource::DynamicBroker, &|name| own?.get(name).filter(|_| applies(name)).cloned());
+    add(ConfigSource::DynamicDefaultBroker, &|name| of_all?.get(name).filter(|_| applies(name)).cloned());
     add(ConfigSource::StaticBroker, &in_file);
     // Tiered storage's broker keys have no row of their own.
     let default = |name: &str| key_spec(name).map_or(of_topics.map(|key| key.default), |spec| spec.default);
@@ -242,6 +244,7 @@ fn broker_configs(
     shown.extend(default_resource.into_iter().filter(|config| !known.contains(&config.name)));
     for config in &mut shown {
         config.synonyms = broker_synonyms(node, image, &config.name);
+        config.value = config.synonyms.first().and_then(|nearest| nearest.value.clone());
     }
     let known: BTreeSet<String> = shown.iter().map(|config| config.name.clone()).collect();
     let from_file = node.effective().filter(|entry| is_asked(entry.spec.name) && !known.contains(entry.spec.name));

@@ -55,6 +55,17 @@ fn alter(
 }
 
 #[test]
+fn read_only_keys_among_dynamic_broker_configs_are_ignored() {
+    let mut cluster = cluster();
+    cluster.settings.static_configs.insert("log.retention.ms".to_owned(), "-1".to_owned());
+    let stored = ["log.retention.hours", "log.retention.minutes", "log.roll.hours"]
+        .map(|name| (name.to_owned(), "1".to_owned()));
+    cluster.image.configs.by_resource.insert(broker(""), std::sync::Arc::new(stored.into_iter().collect()));
+    let value = |name| effective_topic_config(&cluster.image, &cluster.settings, "t", name).unwrap().value;
+    assert_eq!([value("retention.ms"), value("segment.ms")], ["-1", "604800000"]);
+}
+
+#[test]
 fn set_delete_append_subtract() {
     use ConfigOperation::{Append, Subtract};
     let mut cluster = cluster();

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 
 use kedge_config::{Effect, effect, key_spec};
 use kedge_controller::{
-    config_schema::{ConfigKey, TOPIC_CONFIGS, is_of_store},
+    config_schema::{self, ConfigKey, TOPIC_CONFIGS, is_of_store},
     configs,
 };
 use kedge_log::LogConfig;
@@ -115,7 +115,8 @@ fn is_applied(name: &str) -> bool {
     LOOKED_UP.contains(&name)
         || is_of_store(name)
         || does_the_cleaner_know()
-        || TOPIC_CONFIGS.iter().find(gives).is_some_and(does_a_log_know)
+        || (config_schema::broker_config(name).is_some()
+            && TOPIC_CONFIGS.iter().find(gives).is_some_and(does_a_log_know))
 }
 
 #[cfg(test)]

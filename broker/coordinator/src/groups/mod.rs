@@ -26,7 +26,7 @@ use std::{
 };
 
 use kedge_config::KafkaConfig;
-use kedge_metadata_state::{Image, Touched, floor::Release, image::ConfigResourceType};
+use kedge_metadata_state::{Authority, Image, Touched, floor::Release, image::ConfigResourceType};
 use kedge_net::clock::SharedClock;
 use kedge_protocol::ErrorCode;
 use kedge_replica::ReplicaManager;
@@ -127,8 +127,13 @@ impl GroupCoordinator {
         }
         let topic = image.topics.get(GROUP_METADATA_TOPIC);
         self.shards.topic_is(topic.map(|topic| (topic.topic_id, topic.partitions.len() as i32)));
-        let gone = touched.topics_deleted.values().map(|topic| topic.name.clone());
-        let gone: BTreeSet<String> = gone.filter(|name| !image.topics.by_name.contains_key(name)).collect();
+        // In KRaft's records a new id means a new topic. On ZooKeeper, or across a change of source, the same topic can get a new id.
+        let has_stable_ids = image.dialect.authority == Authority::KRaft && !touched.image_replaced;
+        let gone = touched.topics_deleted.values().filter(|topic| match image.topics.by_name.get(&topic.name) {
+            Some(topic_id) => has_stable_ids && *topic_id != topic.topic_id,
+            None => true,
+        });
+        let gone: BTreeSet<String> = gone.map(|topic| topic.name.clone()).collect();
         if !gone.is_empty() {
             let gone = Arc::new(gone);
             for shard in self.shards.all() {

@@ -14,7 +14,7 @@ use bytes::Bytes;
 use kedge_config::KafkaConfig;
 use kedge_log::ManualClock;
 use kedge_metadata_state::{
-    Delta, Dialect, Image, TopicIdPartition, Touched, Uuid,
+    Delta, Dialect, Image, MetadataVersion, TopicIdPartition, Touched, Uuid,
     floor::Release,
     image::{PartitionImage, TopicImage},
     records::{ConfigRecord, MetadataRecord, PartitionRecord},
@@ -412,6 +412,23 @@ async fn offsets_of_a_deleted_topic_are_gone_after_a_reload_too() {
     groups.elected(0, 1);
     loaded(&groups).await;
     assert_eq!(committed(&groups), Ok(None));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_topic_recreated_within_one_kraft_delta_loses_its_offsets() {
+    let kraft = Dialect::kraft(MetadataVersion::LATEST);
+    for (dialect, image_replaced, expected) in
+        [(kraft, false, None), (kraft, true, Some(1)), (Dialect::ZOOKEEPER, false, Some(1))]
+    {
+        let groups = coordinator(&MemoryLog::new());
+        groups.elected(0, 0);
+        loaded(&groups).await;
+        assert_eq!(groups.commit(commit(1)).await, [ErrorCode::NONE]);
+        let topics_deleted = image(&[("t", Uuid::from_u128(9))]).topics.by_id;
+        let after = Image { dialect, ..image(&[(GROUP_METADATA_TOPIC, TOPIC), ("t", Uuid::from_u128(10))]) };
+        groups.on_metadata(&after, &Touched { topics_deleted, image_replaced, ..Default::default() });
+        assert_eq!(committed(&groups), Ok(expected));
+    }
 }
 
 #[tokio::test(start_paused = true)]

@@ -40,7 +40,8 @@ pub(crate) fn versioned<M: Message>(version: i16, message: &M) -> Bytes {
 
 /// Reads what [`versioned`] writes.
 pub(crate) fn parse_versioned<M: Message>(value: Bytes) -> Result<M, DecodeError> {
-    let mut input = Decoder::new(value);
+    // The default budget is too small for a large group with short names.
+    let mut input = Decoder::for_response(value);
     let version = input.i16();
     input.check()?;
     M::decode(version, &mut input)

@@ -218,3 +218,13 @@ fn values_are_of_the_versions_that_the_floor_reads() {
     });
     assert_eq!(versions, [[1, 1], [3, 2], [3, 2], [3, 3]]);
 }
+
+#[test]
+fn a_large_group_with_short_names_is_decoded() {
+    use kedge_protocol::group_records::GroupMetadataValue;
+
+    use crate::machine::{parse_versioned, versioned};
+
+    let group = GroupMetadataValue { members: vec![Default::default(); 2_000], ..Default::default() };
+    assert_eq!(parse_versioned::<GroupMetadataValue>(versioned(3, &group)).unwrap().members.len(), 2_000);
+}

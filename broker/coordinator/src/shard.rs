@@ -13,12 +13,15 @@ use futures_util::{StreamExt, future::BoxFuture, stream::FuturesUnordered};
 use kedge_metadata_state::TopicIdPartition;
 use kedge_metadata_store::planted::{PlantedBug, has_bug};
 use kedge_net::{blocking::elsewhere, clock::SharedClock};
-use kedge_protocol::{ErrorCode, batch::BatchBuilder};
+use kedge_protocol::{
+    ErrorCode,
+    batch::{BatchBuilder, BatchError, BatchIter},
+};
 use tokio::{
     sync::{Notify, oneshot},
-    time::{Instant, sleep, sleep_until},
+    time::{Instant, sleep, sleep_until, timeout},
 };
-use tracing::{info, warn};
+use tracing::{error, info, warn};
 
 use crate::{
     log::{Guarded, InternalLog},
@@ -31,6 +34,8 @@ const BATCH_TARGET_BYTES: usize = 64 * 1024;
 const PARKED_MAX: usize = 100_000;
 /// Pause before a failed read of the log is tried again.
 const LOAD_RETRY: Duration = Duration::from_millis(100);
+/// Pause before a corrupt batch is read and reported again.
+const CORRUPT_RETRY: Duration = Duration::from_secs(30);
 
 /// What every shard shares.
 pub(crate) struct ShardContext<M: Machine> {
@@ -235,18 +240,31 @@ impl<M: Machine> Shard<M> {
             let (context, id) = (self.context.clone(), self.id);
             let step = elsewhere(move || {
                 let read = context.log.read(id, loader.next_offset(), context.load_bytes);
-                let step = read.map(|batches| (batches.is_empty(), loader.load(&batches)));
+                let step =
+                    read.map(|batches| check_batches(&batches).map(|()| (batches.is_empty(), loader.load(&batches))));
                 (loader, step)
             });
             let (taken_back, result) = step.await.expect("loading does not panic");
             loader = taken_back;
             match result {
-                Ok((true, _)) => return Some(loader),
-                Ok((false, _)) if has_bug(PlantedBug::GroupsAreReadInPart) => return Some(loader),
-                Ok((false, skipped)) => {
+                Ok(Ok((true, _))) => return Some(loader),
+                Ok(Ok((false, _))) if has_bug(PlantedBug::GroupsAreReadInPart) => return Some(loader),
+                Ok(Ok((false, skipped))) => {
                     for error in skipped {
                         warn!(partition = self.id.partition_id, %error, "[{}] skipped while loading {}", M::NAME, M::TOPIC);
                     }
+                }
+                Ok(Err(error)) => {
+                    error!(
+                        partition = self.id.partition_id,
+                        from_offset = loader.next_offset(),
+                        %error,
+                        "[{}] this replica of {} is corrupt and is not served: move the partition's leadership to another broker",
+                        M::NAME,
+                        M::TOPIC
+                    );
+                    // Closing the shard ends the wait.
+                    let _ = timeout(CORRUPT_RETRY, self.changed.notified()).await;
                 }
                 Err(error) => {
                     warn!(partition = self.id.partition_id, %error, "[{}] cannot read {}, trying again", M::NAME, M::TOPIC);
@@ -398,6 +416,15 @@ impl<M: Machine> State<M> {
             State::Closed => Err(ErrorCode::NOT_COORDINATOR),
         }
     }
+}
+
+/// Checks framing and CRCs. Loading past a corrupt batch could serve a wrong offset or abort a committed transaction.
+fn check_batches(batches: &[u8]) -> Result<(), BatchError> {
+    BatchIter::of_any_format(batches).enumerate().try_for_each(|(index, batch)| match batch {
+        // The next read begins with it.
+        Err(BatchError::Incomplete { .. }) if index > 0 => Ok(()),
+        batch => batch?.validate_crc(),
+    })
 }
 
 /// Writes of one framing as a batch.

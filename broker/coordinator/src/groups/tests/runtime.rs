@@ -449,6 +449,23 @@ async fn a_topic_deleted_while_loading_takes_its_offsets_with_it() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_partition_with_a_corrupt_batch_is_not_served() {
+    let log = MemoryLog::new();
+    let groups = coordinator(&log);
+    groups.elected(0, 0);
+    loaded(&groups).await;
+    assert_eq!(groups.commit(commit(1)).await, [ErrorCode::NONE]);
+    // The second flip repairs the batch.
+    for (leader_epoch, expected) in [(1, Err(ErrorCode::COORDINATOR_LOAD_IN_PROGRESS)), (2, Ok(Some(1)))] {
+        groups.resigned(0);
+        *log.batches.lock().unwrap().last_mut().unwrap() ^= 2;
+        groups.elected(0, leader_epoch);
+        tokio::time::sleep(Duration::from_secs(1)).await;
+        assert_eq!(committed(&groups), expected);
+    }
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_deleted_group_is_gone_after_a_reload_too() {
     let log = MemoryLog::new();
     let groups = coordinator(&log);

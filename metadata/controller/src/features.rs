@@ -80,10 +80,10 @@ fn present(context: &Context<'_>, update: &FeatureUpdate) -> i16 {
 /// As Kafka's `FeatureControlManager`. The error says what is in the way.
 fn check_update(context: &Context<'_>, voters: &[BrokerId], update: &FeatureUpdate) -> Result<(), String> {
     let (image, new_level) = (context.image, update.feature_level);
-    // Kafka 4's tool includes this feature in `upgrade --release-version 3.9`.
+    // Kafka 4's tool includes this feature in `upgrade --release-version 3.9`. Apache Kafka 3.9 reports success and stores level 1 while
+    // its quorum stays static. Here that record would keep out every broker that does not list the feature.
     if update.feature == "kraft.version" {
-        let advice =
-            "To change only the metadata version, use --feature metadata.version=LEVEL instead of --release-version";
+        let advice = "For release 3.9-IV0, run: kafka-features.sh --bootstrap-server HOST:PORT upgrade --feature metadata.version=21";
         return match new_level {
             0 => Ok(()),
             _ => Err(format!("Kedge supports only a static quorum, which is level 0. {advice}")),

@@ -167,7 +167,7 @@ fn metadata_version_moves_when_every_node_supports_it() {
     assert!(decision.is_empty());
     assert_eq!(decision.response.iter().map(Result::is_ok).collect::<Vec<_>>(), [true, false, false]);
     assert_eq!(decision.response[1].as_ref().unwrap_err().error_code, ErrorCode::INVALID_UPDATE_VERSION);
-    assert!(decision.response[1].as_ref().unwrap_err().to_string().contains("use --feature metadata.version="));
+    assert!(decision.response[1].as_ref().unwrap_err().to_string().contains("upgrade --feature metadata.version=21"));
 }
 
 #[test]

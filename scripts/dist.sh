@@ -25,7 +25,22 @@ mkdir -p "$tree/bin" "$tree/config/kraft" "$tree/logs" "$tree/systemd"
 # A running kedge keeps its file: the new one takes the name in one step.
 install -m 755 "$KEDGE_BIN" "$tree/bin/kedge.new"
 mv "$tree/bin/kedge.new" "$tree/bin/kedge"
+# Over an Apache Kafka installation, its launcher is kept for its other scripts.
+if grep -qs KAFKA_HEAP_OPTS "$tree/bin/kafka-run-class.sh"; then
+    mv "$tree/bin/kafka-run-class.sh" "$tree/bin/kafka-run-class.apache.sh"
+fi
 install -m 755 "$here"/scripts/dist/bin/*.sh "$tree/bin/"
+# Scripts that need Apache Kafka. Existing ones are kept.
+for name in connect-{distributed,mirror-maker,plugin-path,standalone} trogdor zookeeper-{security-migration,server-start,server-stop,shell} \
+    kafka-{client-metrics,e2e-latency,groups,jmx,metadata-shell,mirror-maker,replica-verification,streams-application-reset} \
+    kafka-{consumer,producer}-perf-test kafka-verifiable-{consumer,producer}; do
+    [ ! -e "$tree/bin/$name.sh" ] || continue
+    cat >"$tree/bin/$name.sh" <<SCRIPT
+#!/bin/sh
+exec "\$(dirname "\$(readlink -f "\$0")")/apache-tool.sh" $name.sh "\$@"
+SCRIPT
+    chmod 755 "$tree/bin/$name.sh"
+done
 # Man pages and completions of bash, zsh and fish, laid out as /usr/share.
 "$tree/bin/kedge" share-files "$tree/share"
 install -m 644 "$here"/scripts/dist/systemd/*.service "$tree/systemd/"

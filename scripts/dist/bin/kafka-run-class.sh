@@ -1,5 +1,16 @@
 #!/bin/sh
-# Apache's way to call a tool by its Java class, for the tools that are here: kafka-run-class.sh kafka.tools.GetOffsetShell FLAGS
+# Apache's way to call a tool by its Java class: kafka-run-class.sh [-daemon] [-name NAME] [-loggc] kafka.tools.GetOffsetShell FLAGS
+# A class for which Kedge has no command runs on Apache Kafka's jars. All of Apache's own scripts call this one.
+bin=$(dirname "$(readlink -f "$0")")
+flags=
+while :; do
+    case ${1:-} in
+        -daemon | -loggc) flags="$flags $1" ;;
+        -name) flags="$flags $1 ${2:?-name needs a value}"; shift ;;
+        *) break ;;
+    esac
+    shift
+done
 class=${1:-}
 [ $# = 0 ] || shift
 case "${class##*.}" in
@@ -20,8 +31,17 @@ case "${class##*.}" in
     MetadataQuorumCommand) tool=metadata-quorum ;;
     StorageTool) tool=storage ;;
     DumpLogSegments) tool=dump-log ;;
+    AclCommand) tool=acls ;;
+    DelegationTokenCommand) tool=delegation-tokens ;;
     Kafka) tool=server ;;
     "") echo "USAGE: $0 classname [opts]" >&2; exit 1 ;;
-    *) echo "Error: Could not find or load main class $class: there is no JVM, and no command of kedge stands for it" >&2; exit 1 ;;
+    *) tool= ;;
 esac
-exec "$(dirname "$(readlink -f "$0")")/kedge" "$tool" "$@"
+# shellcheck disable=SC2086 # The flags are a list of words.
+if [ -n "$tool" ] && [ -z "$flags" ]; then
+    exec "$bin/kedge" "$tool" "$@"
+elif [ "$tool" = server ]; then
+    exec "$bin/kedge" start-node "$(dirname "$bin")" $flags "$@"
+else
+    exec "$bin/apache-tool.sh" kafka-run-class.sh $flags "$class" "$@"
+fi

@@ -9,9 +9,11 @@ use std::{
 use kedge_real_parts::{KedgeProcess, TestSite, skipped};
 
 /// Files that an operator looks for, as `dpkg-deb -c` shows them.
-const FILES: [&str; 9] = [
+const FILES: [&str; 11] = [
     "./usr/bin/kedge",
     "./usr/lib/kedge/bin/kafka-topics.sh",
+    "./usr/lib/kedge/bin/apache-tool.sh",
+    "./usr/lib/kedge/bin/zookeeper-shell.sh",
     "./usr/lib/systemd/system/kedge.service",
     "./etc/kedge/server.properties",
     "./usr/share/kedge/config/kraft/server.properties",

@@ -1,3 +1,4 @@
-//! Integration tests of `xtask`.
+//! Integration tests of `xtask` and of the packaging scripts.
 
+mod dist_scripts;
 mod tidy;

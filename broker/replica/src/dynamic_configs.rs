@@ -27,6 +27,9 @@ const LOOKED_UP: [&str; 3] = ["min.insync.replicas", "unclean.leader.election.en
 const CLEANUP_KEYS: [&str; 5] =
     ["cleanup.policy", "retention.ms", "retention.bytes", "min.compaction.lag.ms", "delete.retention.ms"];
 
+/// Retention keys that only a tool writing to ZooKeeper can have stored, with their units in milliseconds.
+const READ_ONLY_RETENTION: [(&str, i64); 2] = [("log.retention.minutes", 60_000), ("log.retention.hours", 3_600_000)];
+
 /// Rates of the replication throttles: of leaders, of followers, and between log directories. They are no keys of a properties file.
 pub(super) const RATES: [&str; 3] = [
     "leader.replication.throttled.rate",
@@ -55,6 +58,10 @@ pub(super) fn log_config(
     let overrides = topic_name.and_then(|name| image.configs.topic(name));
     let overrides = overrides.into_iter().flat_map(|configs| configs.iter());
     let mut config = in_file.clone();
+    if let Some(stored_ms) = read_only_retention_ms(image, broker_id) {
+        let is_unlimited = stored_ms < 0 || config.retention_ms < 0;
+        config.retention_ms = if is_unlimited { -1 } else { config.retention_ms.max(stored_ms) };
+    }
     let mut invalid = BTreeSet::new();
     let mut set = |key: &str, value: &str| match config.set(key, value) {
         Ok(_) => {
@@ -72,6 +79,14 @@ pub(super) fn log_config(
         return LogConfig { retention_ms: -1, retention_bytes: -1, cleanup_compact: false, ..config };
     }
     config
+}
+
+/// Kafka ignores these keys, and earlier versions of Kedge obeyed them. The longer of the two results deletes nothing that either kept.
+fn read_only_retention_ms(image: &Image, broker_id: BrokerId) -> Option<i64> {
+    READ_ONLY_RETENTION.iter().find_map(|(name, unit_ms)| {
+        let count: i64 = broker_config(image, broker_id, name)?.trim().parse().ok()?;
+        Some(count.saturating_mul(*unit_ms))
+    })
 }
 
 /// A line for each broker config that was set between the two images and has no effect on a running broker of this version.
@@ -97,6 +112,9 @@ fn reason(name: &str) -> Option<&'static str> {
         || name.starts_with("kedge.balance.")
     {
         return None;
+    }
+    if READ_ONLY_RETENTION.iter().any(|(key, _)| *key == name) {
+        return Some("Kafka ignores it, and here it can only lengthen the retention; set log.retention.ms instead");
     }
     let Some(effect) = effect(name) else { return Some("Kafka defines no such config, and no plugin runs here") };
     match effect {
@@ -167,6 +185,19 @@ mod tests {
             value: Some(value.to_owned()),
         })
         .into()
+    }
+
+    #[test]
+    fn a_stored_read_only_retention_never_shortens_the_one_in_the_file() {
+        const HOUR_MS: i64 = 3_600_000;
+        for (retention_ms, hours, expected) in
+            [(-1, "1", -1), (2 * HOUR_MS, "1", 2 * HOUR_MS), (5, "1", HOUR_MS), (5, "-1", -1)]
+        {
+            let image =
+                Image::from_records(Dialect::ZOOKEEPER, &[record(4, "", "log.retention.hours", hours)]).unwrap();
+            let in_file = LogConfig { retention_ms, ..LogConfig::default() };
+            assert_eq!(log_config(&in_file, 1, &image, None).retention_ms, expected);
+        }
     }
 
     #[test]

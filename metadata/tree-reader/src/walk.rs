@@ -50,6 +50,8 @@ fn read_znode(parts: &[&str], node: &RawNode, data: &[u8], summary: &mut Summary
             let topic = summary.topics.entry((*name).to_owned()).or_default();
             topic.partitions.entry(index).or_default().state = Some(state);
         }
+        // Only a parent: Kafka never reads its data.
+        ["config", "users", _, "clients"] => {}
         ["config", kind @ ("topics" | "brokers" | "users" | "clients" | "ips"), rest @ ..] if !rest.is_empty() => {
             let config = config(data)?;
             if !config.is_empty() {
@@ -184,10 +186,16 @@ fn state(data: &[u8], zk_version: i32) -> Result<StateSummary, String> {
     })
 }
 
-/// A body that is missing or no JSON reads as no config, as Kafka has it.
+/// No data, or nothing but a version, means no config. Unlike in Kafka, malformed data is an error: a copy would lose its overrides.
 fn config(data: &[u8]) -> Result<BTreeMap<String, String>, String> {
-    let Ok(json) = document(data) else { return Ok(Default::default()) };
-    let Some(entries) = json.get("config").and_then(Value::as_object) else { return Ok(Default::default()) };
+    if data.is_empty() {
+        return Ok(BTreeMap::new());
+    }
+    let json = document(data)?;
+    if json.as_object().into_iter().flatten().all(|(key, value)| key == "version" || value.is_null()) {
+        return Ok(BTreeMap::new());
+    }
+    let entries = json.get("config").and_then(Value::as_object).ok_or("config is missing or not an object")?;
     let entry = |(key, value): (&String, &Value)| match value {
         Value::String(value) => Ok((key.clone(), value.clone())),
         _ => Err(format!("{key} is not a string")),
@@ -417,6 +425,20 @@ mod tests {
             zk_version: 7,
         };
         assert_eq!(written.migration, content);
+    }
+
+    #[test]
+    fn an_undecodable_config_is_reported_and_an_empty_one_is_not() {
+        let bad_znodes = |path, data| summarize(&tree(&[(path, data)])).bad.len();
+        for path in ["/config/topics/t", "/config/brokers/<default>", "/config/users/u/clients/c"] {
+            for data in [r#"{"config":{"a":"1"}"#, r#"{"a":"1"}"#, r#"{"config":"a=1"}"#] {
+                assert_eq!(bad_znodes(path, data), 1, "{path} {data}");
+            }
+            for data in ["", "{}", r#"{"version":1}"#, r#"{"version":1,"config":null}"#] {
+                assert_eq!(bad_znodes(path, data), 0, "{path} {data}");
+            }
+        }
+        assert_eq!(bad_znodes("/config/users/u/clients", "never read"), 0);
     }
 
     #[test]

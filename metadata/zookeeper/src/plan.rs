@@ -21,7 +21,7 @@ use kedge_metadata_store::planted::{PlantedBug, has_bug};
 use crate::{
     ops::{CreateKind, Op},
     security,
-    tree::Tree,
+    tree::{self, Tree},
     znodes::{self, Assignment, ProducerIdBlockZnode, StateZnode, TopicZnode},
 };
 
@@ -120,6 +120,11 @@ pub fn plan(input: PlanInput<'_>) -> Result<Plan, PlanError> {
     planner.change_configs()?;
     if input.touched.security {
         let (before, after) = (&input.before.security, &input.after.security);
+        if input.mode == PlanMode::Authority
+            && let Some(bad) = security::first_undecodable(input.shadow, &security::changed(before, after))
+        {
+            return Err(PlanError::Stale { path: bad.place });
+        }
         *planner.lane("security") = security::plan(before, after, input.shadow);
     }
     if input.touched.producer_ids {
@@ -361,6 +366,12 @@ impl<'a> Planner<'a> {
                 continue;
             }
             let path = format!("/config/{entity}");
+            // The whole znode is written from the image, which lacks the overrides of a znode that could not be decoded.
+            if self.input.mode == PlanMode::Authority
+                && tree::read_config(self.input.shadow, resource) != Ok(config_of(self.input.before, resource))
+            {
+                return Err(PlanError::Stale { path });
+            }
             let config = config_of(self.input.after, resource);
             let ops = match self.input.shadow.get(&path) {
                 Some(node) if znodes::decode_config(&node.data).as_ref() == Ok(&config) => continue,

@@ -38,6 +38,15 @@ pub(crate) fn hides_acls(bad: &BadContent) -> bool {
     matches!(Subject::at(&bad.place), Ok(Some(Subject::Acls { .. })))
 }
 
+/// The first znode of these subjects that cannot be decoded. A write replaces the whole znode, so it would drop the unknown entries.
+pub(crate) fn first_undecodable(tree: &Tree, subjects: &BTreeSet<Subject>) -> Option<BadContent> {
+    subjects.iter().find_map(|subject| {
+        let place = subject.path()?;
+        let problem = subject.decode(&tree.get(&place)?.data, &mut SecurityImage::default()).err()?;
+        Some(BadContent { place, problem })
+    })
+}
+
 /// Where subjects are, each with what it hangs below.
 pub(crate) fn paths(subjects: &BTreeSet<Subject>) -> BTreeSet<String> {
     let mut paths = BTreeSet::new();

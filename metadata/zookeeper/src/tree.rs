@@ -132,9 +132,10 @@ impl Tree {
 pub struct ReadTree {
     /// Everything that could be read.
     pub image: Image,
-    /// Every znode that could not.
+    /// Znodes that could not, and that a controller cannot work without.
     pub bad: Vec<BadContent>,
-    /// Quotas, users and tokens that could not: brokers go without them, as Kafka's do, and a copy would lose them.
+    /// Configs, ACLs, quotas, users and tokens that could not. A copy would lose them. A controller can work without them, because
+    /// brokers read these znodes themselves.
     pub unusable: Vec<BadContent>,
     /// Topics that no controller has given an id yet. They are not in the image.
     pub topics_without_id: Vec<String>,
@@ -148,6 +149,7 @@ pub struct ReadTree {
 pub fn read_image(tree: &Tree) -> ReadTree {
     let mut image = Image::empty(Dialect::ZOOKEEPER);
     let mut reader = Reader { tree, bad: Vec::new() };
+    let mut unusable = Vec::new();
     let mut topics_without_id = Vec::new();
     let mut uncarried = UncarriedCounts::default();
 
@@ -179,14 +181,13 @@ pub fn read_image(tree: &Tree) -> ReadTree {
         for name in tree.children(parent) {
             let path = format!("{parent}/{name}");
             let resource = znodes::config_resource(&format!("{kind}/{name}")).expect("both kinds have resources");
+            let config = read_config(tree, &resource).unwrap_or_else(|problem| {
+                unusable.push(BadContent { place: path, problem });
+                without_unclean_elections(BTreeMap::new())
+            });
             // An orphan of a crashed creation says nothing about a topic that is not there.
-            if kind == "topics" && image.topics.get(&name).is_none() {
-                reader.take(&path, znodes::decode_config(reader.data(&path)));
-                continue;
-            }
-            if let Some(config) = reader.take(&path, read_config(tree, &resource))
-                && !config.is_empty()
-            {
+            let is_orphan = kind == "topics" && image.topics.get(&name).is_none();
+            if !is_orphan && !config.is_empty() {
                 image.configs.by_resource.insert(resource, Arc::new(config.into_iter().collect()));
             }
         }
@@ -209,8 +210,7 @@ pub fn read_image(tree: &Tree) -> ReadTree {
     image.sidecar.reassignment_requests = Arc::new(read_requests(tree));
     let (security, bad) = security::read(tree);
     image.security = security;
-    let (bad, unusable) = bad.into_iter().partition::<Vec<_>, _>(security::hides_acls);
-    reader.bad.extend(bad);
+    unusable.extend(bad);
     count_uncarried(&image, &mut uncarried);
     ReadTree { image, bad: reader.bad, unusable, topics_without_id, uncarried, highest_stamp: highest_stamp(tree) }
 }
@@ -218,7 +218,8 @@ pub fn read_image(tree: &Tree) -> ReadTree {
 /// What was decoded before with these topics decoded anew, if that says as much as decoding everything. `part` was read from a tree
 /// without the other topics.
 pub fn merged(known: &ReadTree, part: ReadTree, topic_names: &BTreeSet<String>) -> Option<ReadTree> {
-    let is_plain = |read: &ReadTree| read.bad.is_empty() && read.topics_without_id.is_empty();
+    let is_plain =
+        |read: &ReadTree| read.bad.is_empty() && read.unusable.is_empty() && read.topics_without_id.is_empty();
     if !is_plain(known) || !is_plain(&part) {
         return None;
     }
@@ -295,6 +296,13 @@ pub fn read_requests(tree: &Tree) -> Vec<ReassignmentRequest> {
 pub fn read_config(tree: &Tree, resource: &ConfigResource) -> Result<BTreeMap<String, String>, znodes::Problem> {
     let path = znodes::config_path(resource).ok_or("ZooKeeper has no place for it")?;
     tree.get(&path).map_or(Ok(BTreeMap::new()), |node| znodes::decode_config(&node.data))
+}
+
+/// The overrides that a controller assumes while a config znode cannot be decoded. The znode may forbid unclean elections, which
+/// lose records, so a default must not allow them. The result is never written or copied.
+pub(crate) fn without_unclean_elections(mut last_known: BTreeMap<String, String>) -> BTreeMap<String, String> {
+    last_known.insert("unclean.leader.election.enable".to_owned(), "false".to_owned());
+    last_known
 }
 
 /// A topic with its partitions; none while it has no id. A partition without a `state` has partition epoch −1, leader
@@ -380,11 +388,7 @@ struct Reader<'a> {
     bad: Vec<BadContent>,
 }
 
-impl<'a> Reader<'a> {
-    fn data(&self, path: &str) -> &'a [u8] {
-        self.tree.get(path).map(|node| node.data.as_slice()).unwrap_or_default()
-    }
-
+impl Reader<'_> {
     fn take<T>(&mut self, path: &str, result: Result<T, znodes::Problem>) -> Option<T> {
         result.map_err(|problem| self.bad.push(BadContent { place: path.to_owned(), problem })).ok()
     }

@@ -312,10 +312,18 @@ pub fn encode_config<'a>(config: impl IntoIterator<Item = (&'a String, &'a Strin
     format!(r#"{{"version":1,"config":{{{}}}}}"#, entries.join(",")).into_bytes()
 }
 
-/// An entity's overrides; no data, no JSON and no `config` all mean none, a value that is not a string is an error.
+/// An entity's overrides. A znode without data, or with nothing but a version, has none.
+///
+/// Kafka also reads malformed data as "no overrides", and may then delete records by the broker's defaults. Here it is an error.
 pub fn decode_config(data: &[u8]) -> Result<BTreeMap<String, String>, Problem> {
-    let Ok(document) = object(data) else { return Ok(BTreeMap::new()) };
-    let Some(Value::Object(config)) = document.get("config") else { return Ok(BTreeMap::new()) };
+    if data.is_empty() {
+        return Ok(BTreeMap::new());
+    }
+    let document = object(data)?;
+    if document.iter().all(|(key, value)| key == "version" || value.is_null()) {
+        return Ok(BTreeMap::new());
+    }
+    let config = document.get("config").and_then(Value::as_object).ok_or("config is missing or not an object")?;
     let entry = |(key, value): (&String, &Value)| match value {
         Value::String(value) => Ok((key.clone(), value.clone())),
         _ => Err(format!("the value of {key:?} is not a string; Apache brokers cannot read the whole entity")),

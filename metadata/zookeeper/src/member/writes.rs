@@ -87,6 +87,10 @@ impl Actor {
                 // A quorum rules, or nobody does: not ours to write now.
                 _ => return Err(CommitError::Fenced),
             }
+            if let Some(bad) = security::first_undecodable(&present, &subjects) {
+                tracing::error!(%bad, "a znode that cannot be decoded is not overwritten");
+                return Ok(Outcome::Conflict { now: Vec::new() });
+            }
             let mut ops = Vec::new();
             for (resource, changes) in &changes {
                 match config_ops(&present, resource, changes) {

@@ -528,7 +528,7 @@ impl Actor {
             return Err(LoadError::Bad(read.bad));
         }
         for BadContent { place, problem } in &read.unusable {
-            tracing::error!(place, problem, "what cannot be read is not in force");
+            tracing::error!(place, problem, "the controller continues without a znode that cannot be decoded");
         }
         self.image = read.image;
         self.loaded = true;

@@ -186,15 +186,13 @@ impl Actor {
         if is_topic && !self.shadow.contains(&znodes::topic_path(&resource.resource_name)) {
             return;
         }
-        let found = match tree::read_config(&self.shadow, resource) {
-            Ok(found) => found,
-            Err(problem) => {
-                tracing::warn!(resource = resource.resource_name, problem, "configs changed into something unreadable");
-                return;
-            }
-        };
         let empty = Default::default();
         let known = self.image.configs.by_resource.get(resource).map_or(&empty, |known| &**known);
+        let found = tree::read_config(&self.shadow, resource).unwrap_or_else(|problem| {
+            let path = znodes::config_path(resource);
+            tracing::error!(path, problem, "configs cannot be decoded; repair the znode before changing them");
+            tree::without_unclean_elections(known.iter().map(|(key, value)| (key.clone(), value.clone())).collect())
+        });
         let record = |name: &String, value: Option<String>| {
             let (resource_type, resource_name) = (resource.resource_type as i8, resource.resource_name.clone());
             Record::from(MetadataRecord::Config(ConfigRecord {

@@ -6,4 +6,5 @@ mod move_model;
 mod plan;
 mod ruling_model;
 mod security_model;
+mod undecodable_znodes;
 mod znodes;

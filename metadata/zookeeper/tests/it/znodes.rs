@@ -202,10 +202,10 @@ fn every_bad_znode_is_collected() {
         tree.insert(path, data.as_bytes().to_vec(), Stat::default());
     }
     let read = read_image(&tree);
-    // Without its quota a user is served all the same; without a list of ACLs nobody is.
+    // Configs, ACLs, quotas and tokens block a copy, but not a controller.
     let all = read.bad.iter().chain(&read.unusable);
     let shown: Vec<String> = all.map(|bad| format!("{}: {}", bad.place, bad.problem)).collect();
-    assert_eq!(read.unusable.len(), 6, "{:?}", read.unusable);
+    assert_eq!(read.unusable.len(), 9, "{:?}", read.unusable);
     insta::assert_snapshot!(shown.join("\n"));
     assert!(read.image.topics.get("wide").is_some(), "what is good is read all the same");
 }

@@ -242,7 +242,7 @@ impl Member for ZooKeeperMember {
         let mut records = Vec::new();
         for (path, _) in found.iter() {
             let Some(resource) = path.strip_prefix("/config/").and_then(znodes::config_resource) else { continue };
-            match configs::read_strictly(&found, &resource) {
+            match tree::read_config(&found, &resource) {
                 Ok(config) => {
                     records.extend(config.into_iter().map(|(key, value)| config_record(&resource, &key, Some(value))))
                 }

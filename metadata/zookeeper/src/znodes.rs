@@ -331,11 +331,6 @@ pub fn decode_config(data: &[u8]) -> Result<BTreeMap<String, String>, Problem> {
     config.iter().map(entry).collect()
 }
 
-/// Whether [`decode_config`] finds no overrides only because it cannot parse the data.
-pub(crate) fn is_damaged_config(data: &[u8]) -> bool {
-    !data.is_empty() && object(data).is_err()
-}
-
 /// A config change notice, version 2 (0.9 and later).
 pub fn encode_config_change(entity: &str) -> Vec<u8> {
     format!(r#"{{"version":2,"entity_path":{}}}"#, text(entity)).into_bytes()

@@ -1,6 +1,6 @@
 //! How a broker reads the dynamic configs of topics and brokers.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
 use kedge_metadata_state::image::{ConfigResource, ConfigResourceType};
 use kedge_metadata_store::{EntityConfigs, Notice};
@@ -12,18 +12,6 @@ use crate::{
     zk::ZkError,
     znodes,
 };
-
-/// Kafka takes a znode that is not JSON for "no overrides", and may then delete records by the broker's defaults.
-pub(super) fn read_strictly(
-    found: &Tree,
-    resource: &ConfigResource,
-) -> Result<BTreeMap<String, String>, znodes::Problem> {
-    let node = znodes::config_path(resource).and_then(|path| found.get(&path));
-    if node.is_some_and(|node| znodes::is_damaged_config(&node.data)) {
-        return Err("it is not a JSON object".to_owned());
-    }
-    tree::read_config(found, resource)
-}
 
 impl Actor {
     /// See [`kedge_metadata_store::Member::configs`].
@@ -56,7 +44,7 @@ impl Actor {
         found: &Tree,
     ) -> Vec<EntityConfigs> {
         self.config_reads += 1;
-        let decode = |resource: ConfigResource| match read_strictly(found, &resource) {
+        let decode = |resource: ConfigResource| match tree::read_config(found, &resource) {
             Ok(overrides) => Some(EntityConfigs { resource, overrides, read_number: self.config_reads }),
             Err(problem) => {
                 tracing::error!(path = znodes::config_path(&resource), problem, "configs cannot be decoded");

@@ -154,7 +154,7 @@ fn config_ops(present: &Tree, resource: &ConfigResource, changes: &[&ConfigRecor
         return Err(Outcome::Conflict { now: Vec::new() });
     }
     // Starting from an empty map would drop every other override.
-    let mut config = super::configs::read_strictly(present, resource).map_err(|problem| {
+    let mut config = tree::read_config(present, resource).map_err(|problem| {
         tracing::error!(path, problem, "configs that cannot be decoded are not overwritten");
         Outcome::Conflict { now: Vec::new() }
     })?;

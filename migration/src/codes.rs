@@ -160,6 +160,9 @@ codes! {
     SETTINGS_DIFFER 418 Warn, "settings that would change with the migration",
         "After the migration these settings come from the active controller's file, not from a broker's. New topics could get fewer replicas, for example.",
         "Copy the brokers' values to every controller and restart it, unless the change is intended.";
+    NODES_UNCHECKED 419 Warn, "nodes that did not answer the security checks",
+        "The checks of settings and connections cover only nodes that answer. An unchecked controller could later become active without an authorizer, for example.",
+        "Start these nodes or make them reachable from the active controller, then run preflight again. To migrate without one, compare its file with the others before it returns.";
     CONTROL_LOST 501 Block, "another KRaft controller holds /controller",
         "A later leader of this quorum, which ends this one in a moment, or another quorum on the same tree.",
         "If it lasts: find the other quorum and stop it.";

@@ -52,9 +52,30 @@ pub struct Files {
     pub closed_to_brokers: BTreeMap<BrokerId, Vec<ClosedWay>>,
     /// The same for each controller.
     pub closed_to_controllers: BTreeMap<BrokerId, Vec<ClosedWay>>,
+    /// Nodes that were asked and did not answer, each with what is unchecked.
+    pub unchecked: Vec<String>,
 }
 
 impl Files {
+    /// Records which of the nodes that were asked have not answered.
+    pub(crate) fn record_unchecked(
+        &mut self,
+        brokers: &BTreeMap<BrokerId, String>,
+        voters: &BTreeMap<BrokerId, String>,
+    ) {
+        // A broker that does not report its settings blocks the migration with a code of its own.
+        for id in brokers.keys().filter(|id| !self.closed_to_brokers.contains_key(id)) {
+            self.unchecked.push(format!("broker {id} (connections)"));
+        }
+        for id in voters.keys() {
+            if !self.controllers.contains_key(id) {
+                self.unchecked.push(format!("controller {id} (settings and connections)"));
+            } else if !self.closed_to_controllers.contains_key(id) {
+                self.unchecked.push(format!("controller {id} (connections)"));
+            }
+        }
+    }
+
     fn all(&self) -> impl Iterator<Item = (String, &FileSecurity)> {
         let brokers = self.brokers.iter().map(|(id, files)| (format!("broker {id}"), files));
         brokers.chain(self.controllers.iter().map(|(id, files)| (format!("controller {id}"), files)))
@@ -107,6 +128,7 @@ pub(crate) fn check(files: &Files, problems: &mut Vec<Problem>) {
     let places: Vec<String> = secrets.chain(passwords).collect();
     problems.push(Problem::new(codes::SECRETS_DIFFER, places));
     problems.push(Problem::new(codes::SETTINGS_DIFFER, changed_settings(files)));
+    problems.push(Problem::new(codes::NODES_UNCHECKED, files.unchecked.iter().cloned()));
 }
 
 /// Any broker may be the controller before the migration and any voter after it, so every difference is a possible change.

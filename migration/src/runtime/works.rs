@@ -105,15 +105,25 @@ impl Worker {
     pub(super) async fn findings(&self) -> Result<Findings, LoadError> {
         let over = || LoadError::Unavailable("this controller is not active any more".to_owned());
         let image = self.reign().ok_or_else(over)?.image;
-        let in_tree = self.ports.mirror.inspect().await.map(|control| control.brokers).unwrap_or_default();
+        let inspected = self.ports.mirror.inspect().await;
+        let in_tree = inspected.as_ref().map(|control| control.brokers.clone()).unwrap_or_default();
         let mut brokers = fleet::addresses(&self.ports, &image, &in_tree);
         let described = self.ports.fleet.describe(brokers.clone()).await;
         let described = described.into_iter().map(|(broker_id, answer)| (broker_id, answer.ok())).collect();
         let quorum = fleet::quorum_findings(&self.ports, &image, &self.cluster_id);
         let found = self.ports.second_reader.findings(described, quorum).await;
         let mut findings = found.map_err(LoadError::Unavailable)?;
+        // Without the list of brokers their connections cannot be checked. Undecodable znodes may be the cause: they block the
+        // migration too, and tell the operator more.
+        if let Err(reason) = inspected
+            && findings.bad_znodes.is_empty()
+        {
+            return Err(LoadError::Unavailable(reason));
+        }
         brokers.retain(|broker_id, _| in_tree.contains_key(broker_id));
-        self.ports.fleet.meet(brokers, self.ports.quorum.voters(), &mut findings.files).await;
+        let voters = self.ports.quorum.voters();
+        self.ports.fleet.meet(brokers.clone(), voters.clone(), &mut findings.files).await;
+        findings.files.record_unchecked(&brokers, &voters);
         Ok(findings)
     }
 

@@ -8,7 +8,7 @@ use std::{sync::atomic::Ordering, time::Duration};
 use kedge_metadata_state::MetadataVersion;
 use kedge_migration::{
     decide::Order,
-    node_api::{NodeReply, NodeRequest},
+    node_api::{NodeReply, NodeRequest, ProblemView},
     rollback::RollbackOrder,
     runtime,
     state::Word,
@@ -396,4 +396,39 @@ async fn orders_are_previewed_and_checked() {
     world.until("dual").await;
     let reply = world.leader().answer(NodeRequest::Verify).await.unwrap();
     assert!(matches!(reply, NodeReply::Verified { .. }), "{reply:?}");
+}
+
+async fn problems_of_start(world: &World) -> Vec<ProblemView> {
+    let order = Order::Start { without_brokers: [].into() };
+    let request = NodeRequest::Order { cluster_id: CLUSTER.to_owned(), execute: false, order };
+    let reply = world.leader().answer(request).await.unwrap();
+    let NodeReply::Preview { problems, .. } = reply else { panic!("{reply:?}") };
+    problems
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_unanswered_check_warns_and_does_not_block_the_migration() {
+    let world = World::new().await;
+    world.until("prepared").await;
+    tokio::time::sleep(Duration::from_secs(3)).await;
+    for (node_id, place) in [(2, "broker 2 (connections)"), (101, "controller 101 (settings and connections)")] {
+        *world.shared.silent_in_checks.lock().unwrap() = Some(node_id);
+        let problems = problems_of_start(&world).await;
+        let [problem] = &problems[..] else { panic!("{problems:?}") };
+        assert_eq!((problem.code.as_str(), problem.is_blocking), ("KM419", false));
+        assert_eq!(problem.places, [place]);
+    }
+    world.start().await;
+    world.until("dual").await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_unanswered_listing_of_brokers_blocks_the_start() {
+    let world = World::new().await;
+    world.until("prepared").await;
+    tokio::time::sleep(Duration::from_secs(3)).await;
+    // The second reader has a session of its own, and still answers.
+    world.shared.zookeeper.set_available(false);
+    let problems = problems_of_start(&world).await;
+    assert!(problems.iter().any(|problem| problem.is_blocking), "{problems:?}");
 }

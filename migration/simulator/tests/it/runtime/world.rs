@@ -49,6 +49,8 @@ const TREE_PATIENCE: Duration = Duration::from_secs(20);
 pub(super) struct Shared {
     quorum: Mutex<Quorum>,
     pub(super) zookeeper: ModelCluster,
+    /// A node that does not answer the settings and connection checks.
+    pub(super) silent_in_checks: Mutex<Option<BrokerId>>,
     /// The brokers change their source whenever they may.
     pub(super) brokers_follow: AtomicBool,
     pub(super) is_frozen: AtomicBool,
@@ -137,7 +139,15 @@ impl FleetPort for Brokers {
         None
     }
 
-    async fn meet(&self, _: BTreeMap<BrokerId, String>, _: BTreeMap<BrokerId, String>, _: &mut Files) {}
+    async fn meet(&self, brokers: BTreeMap<BrokerId, String>, voters: BTreeMap<BrokerId, String>, files: &mut Files) {
+        let silent = *self.0.silent_in_checks.lock().unwrap();
+        let answers = |id: &BrokerId| Some(*id) != silent;
+        files.closed_to_brokers = brokers.into_keys().filter(answers).map(|id| (id, Vec::new())).collect();
+        for id in voters.into_keys().filter(answers) {
+            files.controllers.insert(id, Default::default());
+            files.closed_to_controllers.insert(id, Vec::new());
+        }
+    }
 
     async fn describe(&self, addresses: BTreeMap<BrokerId, String>) -> BTreeMap<BrokerId, Described> {
         let follows = self.0.quorum().rules() && self.0.brokers_follow.load(Ordering::SeqCst);
@@ -301,6 +311,7 @@ impl World {
             brokers_follow: AtomicBool::new(true),
             is_frozen: AtomicBool::new(false),
             hits: Mutex::default(),
+            silent_in_checks: Mutex::default(),
             next_pass: Mutex::default(),
             silent_broker: Mutex::default(),
             is_silent_broker_foreign: AtomicBool::default(),

@@ -135,8 +135,9 @@ pub(super) async fn start(args: &StartArgs, out: &mut impl Write) -> Result<u8, 
     // The quorum would find it too, but only once the brokers are armed and the order is a fact.
     let (_, mut problems) = ask_preview(&controllers, &active, order.clone(), will_arm).await?;
     // Not everybody runs preflight first, and nothing later would show this.
-    if let Some(changed) = problems.iter().find(|problem| problem.code == codes::SETTINGS_DIFFER.to_string()) {
-        write!(out, "{}", view::problems(std::slice::from_ref(changed)))?;
+    let warnings = [codes::SETTINGS_DIFFER, codes::NODES_UNCHECKED].map(|code| code.to_string());
+    for warning in problems.iter().filter(|problem| warnings.contains(&problem.code)) {
+        write!(out, "{}", view::problems(std::slice::from_ref(warning)))?;
     }
     // Whether it fits the state the order itself is answered: one that was given before is no fault.
     problems.retain(|problem| problem.is_blocking && problem.code != codes::WRONG_STATE.to_string());

@@ -169,7 +169,7 @@ async fn tried_by_nodes(places: &Places, active: &Active, findings: &Findings) -
     let order = Order::Start { without_brokers: findings.without_brokers.clone() };
     let (_, mut problems) = order::ask_preview(&places.find_controllers()?, active, order, true).await?;
     let is_theirs = |code: codes::Code| {
-        (codes::PASSWORDS_UNREADABLE..=codes::SETTINGS_DIFFER).contains(&code)
+        (codes::PASSWORDS_UNREADABLE..=codes::NODES_UNCHECKED).contains(&code)
             || [codes::NOT_COMPARABLE, codes::NOT_AUTHORIZED].contains(&code)
     };
     problems.retain(|problem| codes::find(&problem.code).is_some_and(|row| is_theirs(row.code)));
@@ -294,6 +294,7 @@ fn is_looked_at(code: codes::Code, is_quorum_checked: bool) -> bool {
         codes::WAY_CLOSED,
         codes::ZNODES_OPEN,
         codes::SETTINGS_DIFFER,
+        codes::NODES_UNCHECKED,
     ];
     let is_about_the_quorum = of_controllers.contains(&code) || (300..400).contains(&code.0);
     code.0 < 500 && code != codes::BROKER_NOT_ARMED && (is_quorum_checked || !is_about_the_quorum)

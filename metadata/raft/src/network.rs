@@ -16,7 +16,7 @@ use openraft::{
         VoteResponse,
     },
 };
-use tokio::time::Instant;
+use tokio::{task::JoinSet, time::Instant};
 
 use crate::{
     Clock,
@@ -59,6 +59,21 @@ impl Network {
         self.check_quorum.lock().expect("no panic while locked")
     }
 
+    fn note_append_answer(&self, voter_id: i32, answer: &Answer<AppendEntriesResponse<u64>>) {
+        if !matches!(answer.body, AppendEntriesResponse::HigherVote(_)) {
+            self.check_quorum().answered(voter_id, answer.sends_probes, Instant::now());
+        }
+    }
+
+    /// During a long transfer, these answers are the leader's only contact with the voter, so each gets a whole fetch timeout.
+    async fn send_pulse(self, voter_id: i32, request: Bytes) {
+        // A failure is reported by the request that it accompanies.
+        let answer = self.transport.call(voter_id, RaftRpc::Pulse, request, self.timeouts.silence).await;
+        if let Ok(Ok(answer)) = answer.map(rpc::read_answer) {
+            self.note_append_answer(voter_id, &answer);
+        }
+    }
+
     /// Shows whichever voter leads that it can be reached (see [`crate::check_quorum`]). Ends with the node.
     pub(crate) async fn probe_leaders(self, raft: Raft) {
         let mut metrics = raft.server_metrics();
@@ -92,7 +107,7 @@ impl RaftNetworkFactory<TypeConfig> for Network {
     type Network = Connection;
 
     async fn new_client(&mut self, target: u64, _node: &openraft::EmptyNode) -> Connection {
-        Connection { network: self.clone(), target: kafka_node_id(target) }
+        Connection { network: self.clone(), target: kafka_node_id(target), pulses: Mutex::default() }
     }
 }
 
@@ -100,6 +115,8 @@ impl RaftNetworkFactory<TypeConfig> for Network {
 pub(crate) struct Connection {
     network: Network,
     target: i32,
+    /// Pulses that wait for their answer.
+    pulses: Mutex<JoinSet<()>>,
 }
 
 type Failure<E> = RPCError<u64, openraft::EmptyNode, RaftError<u64, E>>;
@@ -140,12 +157,6 @@ impl Connection {
         Ok(())
     }
 
-    fn note_append_answer(&self, answer: &Answer<AppendEntriesResponse<u64>>) {
-        if !matches!(answer.body, AppendEntriesResponse::HigherVote(_)) {
-            self.network.check_quorum().answered(self.target, answer.sends_probes, Instant::now());
-        }
-    }
-
     /// Lets the voter hear its leader for as long as something else is on its way to it. Never ends.
     async fn pulse<T>(&self, vote: Vote) -> T {
         let heartbeat = self.network.timeouts.heartbeat;
@@ -156,11 +167,11 @@ impl Connection {
             }
             let beat = AppendEntriesRequest { vote, prev_log_id: None, entries: Vec::new(), leader_commit: None };
             let beat = rpc::append_request(&self.address(), &beat);
-            // A failure is reported by the request that it accompanies.
-            let answer = self.network.transport.call(self.target, RaftRpc::Pulse, beat, heartbeat).await;
-            if let Ok(Ok(answer)) = answer.map(rpc::read_answer) {
-                self.note_append_answer(&answer);
-            }
+            // A separate task, so that a slow pulse does not delay the next one. It also outlives the request, because a
+            // cancelled call closes its connection, and opening another one takes several round trips.
+            let mut pulses = self.pulses.lock().expect("no panic while locked");
+            while pulses.try_join_next().is_some() {}
+            pulses.spawn(self.network.clone().send_pulse(self.target, beat));
         }
     }
 }
@@ -182,7 +193,7 @@ impl RaftNetwork<TypeConfig> for Connection {
             answer = self.call(RaftRpc::Append, bytes, patience) => answer?,
             never = self.pulse(request.vote) => never,
         };
-        self.note_append_answer(&answer);
+        self.network.note_append_answer(self.target, &answer);
         Ok(answer.body)
     }
 
@@ -228,12 +239,15 @@ impl RaftNetwork<TypeConfig> for Connection {
 
 #[cfg(test)]
 mod tests {
+    use std::sync::atomic::{AtomicBool, Ordering};
+
+    use tokio::sync::Notify;
+
     use super::*;
     use crate::elections::ElectionClock;
 
-    #[test]
-    fn a_dead_voter_is_news_once() {
-        let network = Network {
+    fn network() -> Network {
+        Network {
             cluster_id: "cluster".to_owned(),
             node_id: 1,
             transport: crate::in_process::InProcessNetwork::new(1).transport(1),
@@ -248,10 +262,60 @@ mod tests {
                 Timeouts::default(),
                 tokio::time::Instant::now(),
             )),
-        };
+        }
+    }
+
+    #[test]
+    fn a_dead_voter_is_news_once() {
+        let network = network();
         let answers = [true, false, false, false, true, true, false];
         let news = answers.map(|has_answered| network.is_news(2, has_answered));
         assert_eq!(news, [false, true, false, false, true, false, true]);
         assert!(network.is_news(3, false), "each voter by itself");
+    }
+
+    const HEARTBEAT: Duration = Duration::from_millis(10);
+    const DEADLINE: Duration = Duration::from_secs(20);
+
+    /// An append never ends, nor does the first pulse. The other pulses take three heartbeat intervals.
+    #[derive(Default)]
+    struct SlowLink {
+        has_lost_a_pulse: AtomicBool,
+        pulse_sent: Notify,
+    }
+
+    #[async_trait::async_trait]
+    impl RaftTransport for SlowLink {
+        async fn call(&self, target: i32, rpc: RaftRpc, _: Bytes, timeout: Duration) -> Result<Bytes, TransportError> {
+            let mut round_trip = Duration::MAX;
+            if rpc == RaftRpc::Pulse && self.has_lost_a_pulse.swap(true, Ordering::Relaxed) {
+                round_trip = HEARTBEAT * 3;
+                self.pulse_sent.notify_one();
+            }
+            tokio::time::sleep(round_trip.min(timeout)).await;
+            if round_trip > timeout {
+                return Err(TransportError::TimedOut { target, timeout });
+            }
+            Ok(rpc::answered(&AppendEntriesResponse::<u64>::Success))
+        }
+    }
+
+    #[tokio::test]
+    async fn a_slow_answer_to_a_pulse_counts_as_contact() {
+        let link = Arc::new(SlowLink::default());
+        let timeouts = Timeouts { heartbeat: HEARTBEAT, silence: DEADLINE * 2, ..Timeouts::default() };
+        let mut network = Network { transport: link.clone(), timeouts, ..network() };
+        let mut connection = network.new_client(2, &openraft::EmptyNode {}).await;
+        let vote = Vote::new_committed(1, 1);
+        let request = AppendEntriesRequest { vote, prev_log_id: None, entries: Vec::new(), leader_commit: None };
+        let start = Instant::now();
+        tokio::select! {
+            _ = connection.append_entries(request, RPCOption::new(DEADLINE)) => panic!("a lost pulse held up the next"),
+            () = link.pulse_sent.notified() => {}
+        }
+        while !network.check_quorum().reaches(2, start) {
+            assert!(start.elapsed() < DEADLINE, "the answer was not counted");
+            tokio::time::sleep(HEARTBEAT).await;
+        }
     }
 }

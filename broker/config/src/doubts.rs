@@ -72,7 +72,8 @@ pub(super) fn of_value(key: &str, value: &str) -> Option<String> {
     if quoted('"') || quoted('\'') {
         return Some("the quotes are part of the value".to_owned());
     }
-    if is_template(value) {
+    // In a mapping rule, `${name}` refers to a named group.
+    if is_template(value) && !(key.ends_with(".rules") && value.contains("(?<")) {
         return Some("a template that was not filled in is part of the value".to_owned());
     }
     match key {
@@ -158,6 +159,7 @@ mod tests {
         let right = "log.dirs=/a, /b c/d\nlog.dirs=./data\nbroker.rack=eu-west-1a\nlisteners=PLAINTEXT://:9092\nbroker.rack=a#1\nbroker.rack=100%\n\
                      listeners=PLAINTEXT://[fe80::1%eth0]:1,A://[fe80::1%eth1]:2\nsasl.kerberos.principal.to.local.rules=RULE:[1:$1@$0](.*@A)s/@.*$//\n\
                      ssl.principal.mapping.rules=RULE:^CN=(.*?),OU=ServiceUsers.*$/$1/\nzookeeper.connect=h:1,\\\n  i:2/kafka\n\
+                     ssl.principal.mapping.rules=RULE:CN=(?<user>.*)/${user}/\n\
                      sasl.jaas.config=x required username=\"a\" password=\"b # c\";\nssl.keystore.password=\"a\"\nmy.key=\"a\"\n";
         for entry in Properties::parse(right).unwrap().entries() {
             assert_eq!(of_entry(entry), None, "{}", entry.key);

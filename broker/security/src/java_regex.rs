@@ -35,6 +35,7 @@ fn compile_translated(pattern: &str, translated: &str) -> Result<Regex, String> 
 }
 
 /// Java's `replaceAll` for the first `times` matches. It finds an empty match at the end of a longer one too.
+/// None where Java throws an exception, which fails the authentication.
 pub(crate) fn replace(pattern: &Regex, replacement: &str, text: &str, mut times: usize) -> Option<String> {
     let mut replaced = String::new();
     let (mut copied, mut from) = (0, 0);
@@ -43,7 +44,7 @@ pub(crate) fn replace(pattern: &Regex, replacement: &str, text: &str, mut times:
         let Some(found) = pattern.captures_from_pos(text, from).ok()? else { break };
         let whole = found.get(0)?;
         replaced.push_str(&text[copied..whole.start()]);
-        expand(&found, replacement, &mut replaced);
+        expand(pattern, &found, replacement, &mut replaced)?;
         copied = whole.end();
         from = match whole.range().is_empty() {
             true => whole.end() + text[whole.end()..].chars().next().map_or(1, char::len_utf8),
@@ -54,12 +55,18 @@ pub(crate) fn replace(pattern: &Regex, replacement: &str, text: &str, mut times:
     Some(replaced)
 }
 
-/// `$n` takes as many digits as there is a group for; without such a group it is text.
-fn expand(found: &Captures<'_, str>, replacement: &str, into: &mut String) {
+/// `$n` takes as many digits as there is a group for; if the pattern has only other groups, it is text. `${name}` is a named group.
+fn expand(pattern: &Regex, found: &Captures<'_, str>, replacement: &str, into: &mut String) -> Option<()> {
     let mut rest = replacement.chars();
     while let Some(c) = rest.next() {
         match c {
             '\\' => into.extend(rest.next()),
+            '$' if rest.as_str().starts_with('{') => {
+                let (name, after) = rest.as_str()[1..].split_once('}')?;
+                let group = pattern.capture_names().position(|known| known == Some(name))?;
+                into.push_str(found.get(group).map_or("", |group| group.as_str()));
+                rest = after.chars();
+            }
             '$' => {
                 let digits = rest.as_str().bytes().take_while(u8::is_ascii_digit).count();
                 let number =
@@ -70,10 +77,12 @@ fn expand(found: &Captures<'_, str>, replacement: &str, into: &mut String) {
                         into.push_str(found.get(group).map_or("", |group| group.as_str()));
                         rest = rest.as_str()[length..].chars();
                     }
-                    None => into.push('$'),
+                    None if digits > 0 && found.len() > 1 => into.push('$'),
+                    None => return None,
                 }
             }
             c => into.push(c),
         }
     }
+    Some(())
 }

@@ -117,14 +117,14 @@ impl PrincipalRules {
 
     /// The name of the first rule that applies; None refuses the connection.
     pub(super) fn apply(&self, name: &str) -> Option<String> {
-        self.0.iter().find_map(|rule| match rule {
-            None => Some(name.to_owned()),
-            Some(Rule { whole, pattern, replacement, case }) => {
-                // A pattern that gives up on a name has not matched it.
-                whole.is_match(name).ok()?.then_some(())?;
-                Some(case(&java_regex::replace(pattern, replacement, name, usize::MAX)?))
+        for rule in &self.0 {
+            let Some(Rule { whole, pattern, replacement, case }) = rule else { return Some(name.to_owned()) };
+            // After an error, a later rule must not give the client another name.
+            if whole.is_match(name).ok()? {
+                return java_regex::replace(pattern, replacement, name, usize::MAX).map(|mapped| case(&mapped));
             }
-        })
+        }
+        None
     }
 }
 
@@ -207,6 +207,13 @@ mod tests {
         ("RULE:x*/-/", "xx", Some("--")),
         ("RULE:(a)|b/$1-/", "b", Some("-")),
         ("RULE:CN=(.*)/$1/L", "CN=ÄB", Some("äb")),
+        ("RULE:CN=(?<user>[^,]*),OU=(.*)/${user}@$2/", "CN=a,OU=b", Some("a@b")),
+        ("RULE:(?<user>a)|b/${user}-/", "b", Some("-")),
+        ("RULE:CN=(.*)/${user}/,DEFAULT", "CN=a", None),
+        ("RULE:CN=(.*)/${1}/,DEFAULT", "CN=a", None),
+        ("RULE:CN=(.*)/$user/,DEFAULT", "CN=a", None),
+        ("RULE:CN=(.*)/$$1/,DEFAULT", "CN=a", None),
+        ("RULE:CN=.*/$1/,DEFAULT", "CN=a", None),
     ];
 
     #[test]

@@ -40,11 +40,17 @@ impl LocalNames {
         if parts.len() > 3 || realm.contains(['/', '@']) {
             return None;
         }
-        let name = self.rules.iter().find_map(|rule| match rule {
-            None => (self.default_realm.as_deref() == Some(realm)).then(|| parts[1].to_owned()),
-            Some(rule) => rule.apply(&parts),
-        });
-        name.filter(|name| !name.contains(['/', '@']))
+        for rule in &self.rules {
+            match rule {
+                None if self.default_realm.as_deref() == Some(realm) => return Some(parts[1].to_owned()),
+                // After an error, a later rule must not give the client another name.
+                Some(rule) if rule.matches(&parts)? => {
+                    return rule.apply(&parts).filter(|name| !name.contains(['/', '@']));
+                }
+                _ => {}
+            }
+        }
+        None
     }
 }
 
@@ -69,11 +75,17 @@ impl Rule {
         })
     }
 
-    fn apply(&self, parts: &[&str]) -> Option<String> {
-        let mut name = formatted(&self.format, parts).filter(|_| parts.len() == self.n_parts + 1)?;
-        if let Some(filter) = &self.filter {
-            filter.is_match(name.as_str()).ok()?.then_some(())?;
+    /// None if the pattern cannot be evaluated.
+    fn matches(&self, parts: &[&str]) -> Option<bool> {
+        match &self.filter {
+            _ if parts.len() != self.n_parts + 1 => Some(false),
+            Some(filter) => filter.is_match(formatted(&self.format, parts)?.as_str()).ok(),
+            None => Some(true),
         }
+    }
+
+    fn apply(&self, parts: &[&str]) -> Option<String> {
+        let mut name = formatted(&self.format, parts)?;
         if let Some((from, to, times)) = &self.substitution {
             name = java_regex::replace(from, to, &name, *times)?;
         }

@@ -19,6 +19,8 @@ fn the_first_rule_that_applies_names_the_user() {
         ("RULE:[1:$1@$0](.*@OTHER)s/@.*//,DEFAULT", "ann@OTHERS", None),
         ("RULE:[1:$1@$0](.*@OTHER)s/@.*//,DEFAULT", "ann/host@OTHER", None),
         ("RULE:[2:$2-$1]/U", "app/host@OTHER", Some("HOST-APP")),
+        ("RULE:[1:$1]s/(?<first>.).*/${first}/", "ann@ACME", Some("a")),
+        ("RULE:[1:$1]s/(.).*/${first}/,DEFAULT", "ann@ACME", None),
         ("RULE:[1:$1]s/n/N/", "ann@ACME", Some("aNn")),
         ("RULE:[1:$1]s/(N)/$1-/g/L", "ANN@ACME", Some("an-n-")),
         ("RULE:[1:$1@$0],DEFAULT", "ann@ACME", None),

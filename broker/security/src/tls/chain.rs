@@ -1,7 +1,7 @@
 //! Certificate path validation (RFC 5280, section 6) with the rules of Java's PKIX validator and `EndEntityChecker`.
 //!
 //! webpki applies the rules of browsers, and cannot be configured otherwise: it ignores `keyUsage`, and refuses version 1 certificates
-//! and others that private CAs issue. It is still used for name constraints.
+//! and others that private CAs issue.
 
 use std::{sync::Arc, time::Duration};
 
@@ -10,14 +10,11 @@ use rustls::{
     pki_types::{CertificateDer, SignatureVerificationAlgorithm, UnixTime},
 };
 use x509_parser::{
-    certificate::X509Certificate,
-    extensions::ParsedExtension,
-    oid_registry::{OID_X509_EXT_CERT_TYPE, OID_X509_EXT_NAME_CONSTRAINTS},
-    prelude::FromDer,
+    certificate::X509Certificate, extensions::ParsedExtension, oid_registry::OID_X509_EXT_CERT_TYPE, prelude::FromDer,
     x509::X509Version,
 };
 
-use super::{explain::End, signature};
+use super::{explain::End, name_constraints, policies, signature};
 
 /// Bounds the work that a peer can cause, and with it the length of a path.
 const SIGNATURE_CHECKS_MAX: usize = 32;
@@ -47,6 +44,10 @@ pub(super) enum Refusal {
     KeyType,
     #[error("it violates the nameConstraints of an issuer, or they cannot be checked for this chain")]
     NameConstraints,
+    #[error("its chain has no certificate policy that satisfies its policyConstraints and policyMappings")]
+    Policy,
+    #[error("a certificate in its chain has neither a subject nor a critical subjectAltName")]
+    EmptySubject,
 }
 
 impl From<Refusal> for Error {
@@ -59,7 +60,7 @@ impl From<Refusal> for Error {
 #[derive(Debug)]
 pub(super) struct Anchor {
     subject: Vec<u8>,
-    pub(super) der: CertificateDer<'static>,
+    der: CertificateDer<'static>,
 }
 
 impl Anchor {
@@ -77,8 +78,8 @@ pub(super) struct Validator<'a> {
     pub(super) algorithms: &'a [&'static dyn SignatureVerificationAlgorithm],
     pub(super) allows_sha1: bool,
     pub(super) now: UnixTime,
-    /// Whether the peer's certificate satisfies all name constraints on the path through these intermediates.
-    pub(super) names_are_permitted: &'a dyn Fn(&[CertificateDer<'_>]) -> bool,
+    /// The DNS name that the peer must have, if that is verified.
+    pub(super) host: Option<&'a str>,
 }
 
 impl Validator<'_> {
@@ -108,7 +109,10 @@ impl Validator<'_> {
         let mut errors = Vec::new();
         for anchor in self.anchors.iter().filter(|anchor| anchor.subject == issuer_name) {
             let anchor = parse(&anchor.der)?;
-            match self.check_signature(last, &anchor, signature_checks).and_then(|()| self.check_names(path, &anchor)) {
+            match self
+                .check_signature(last, &anchor, signature_checks)
+                .and_then(|()| self.check_constraints(path, &anchor))
+            {
                 Ok(()) => return Ok(()),
                 Err(error) => errors.push(error),
             }
@@ -146,17 +150,11 @@ impl Validator<'_> {
         signature::verify_certificate(certificate, issuer.public_key(), self.algorithms, self.allows_sha1)
     }
 
-    fn check_names(&self, path: &[&X509Certificate<'_>], anchor: &X509Certificate<'_>) -> Result<(), Error> {
-        let constrains = |issuer: &X509Certificate<'_>| {
-            issuer.extensions().iter().any(|extension| extension.oid == OID_X509_EXT_NAME_CONSTRAINTS)
-        };
-        // Java ignores an anchor's constraints, so they must not exclude a certificate just because webpki cannot read it.
-        let anchor_constrains = constrains(anchor) && path[0].version() != X509Version::V1;
-        if !anchor_constrains && !path[1..].iter().copied().any(constrains) {
-            return Ok(());
+    fn check_constraints(&self, path: &[&X509Certificate<'_>], anchor: &X509Certificate<'_>) -> Result<(), Error> {
+        if !name_constraints::are_satisfied(path, anchor, self.host) {
+            return Err(Refusal::NameConstraints.into());
         }
-        let intermediates: Vec<_> = path[1..].iter().map(|issuer| CertificateDer::from(issuer.as_raw())).collect();
-        if (self.names_are_permitted)(&intermediates) { Ok(()) } else { Err(Refusal::NameConstraints.into()) }
+        if policies::are_satisfied(path) { Ok(()) } else { Err(Refusal::Policy.into()) }
     }
 }
 
@@ -167,7 +165,7 @@ pub(super) fn parse<'a>(der: &'a CertificateDer<'_>) -> Result<X509Certificate<'
     }
 }
 
-fn is_self_issued(certificate: &X509Certificate<'_>) -> bool {
+pub(super) fn is_self_issued(certificate: &X509Certificate<'_>) -> bool {
     certificate.subject().as_raw() == certificate.issuer().as_raw()
 }
 
@@ -182,6 +180,10 @@ fn check_certificate(certificate: &X509Certificate<'_>, now: UnixTime) -> Result
         && (certificate.version() == X509Version::V3 || certificate.extensions().is_empty());
     if !is_well_formed {
         return Err(CertificateError::BadEncoding.into());
+    }
+    let has_critical_names = matches!(certificate.subject_alternative_name(), Ok(Some(names)) if names.critical);
+    if certificate.subject().iter_attributes().next().is_none() && !has_critical_names {
+        return Err(Refusal::EmptySubject.into());
     }
     let time = |seconds: i64| UnixTime::since_unix_epoch(Duration::from_secs(seconds.max(0).unsigned_abs()));
     let not_after = time(certificate.validity().not_after.timestamp());
@@ -210,13 +212,13 @@ fn may_be_critical(extension: &ParsedExtension<'_>) -> bool {
         | ParsedExtension::ExtendedKeyUsage(_)
         | ParsedExtension::SubjectAlternativeName(_)
         | ParsedExtension::NameConstraints(_)
+        | ParsedExtension::PolicyConstraints(_)
         | ParsedExtension::PolicyMappings(_)
         | ParsedExtension::InhibitAnyPolicy(_) => true,
         // Kafka asks for no particular policy. Java refuses qualifiers in a critical extension.
         ParsedExtension::CertificatePolicies(policies) => {
             policies.iter().all(|policy| policy.policy_qualifiers.is_none())
         }
-        ParsedExtension::PolicyConstraints(constraints) => constraints.require_explicit_policy.is_none(),
         _ => false,
     }
 }

@@ -9,9 +9,11 @@ mod explain;
 pub mod for_test;
 mod jks;
 pub mod kernel;
+mod name_constraints;
 mod own;
 mod pem;
 mod pkcs12;
+mod policies;
 mod principal;
 mod signature;
 mod stores;
@@ -148,9 +150,7 @@ impl Material {
                     "it must be set where ssl.client.auth is: any public authority could name a client otherwise";
                 return Err(TlsError::new(TRUST_STORE, problem));
             }
-            (asked, Some(trusted)) => {
-                Arc::new(ClientVerifier::new(self.trust(trusted), asked == ClientAuth::Required, &self.provider))
-            }
+            (asked, Some(trusted)) => Arc::new(ClientVerifier::new(self.trust(trusted), asked == ClientAuth::Required)),
         };
         let config = ServerConfig::builder_with_provider(self.provider.clone()).with_protocol_versions(&self.versions);
         let config = config.map_err(|error| TlsError::new("ssl.enabled.protocols", error.to_string()))?;

@@ -1,6 +1,6 @@
 //! What is wrong, or soon will be, with a node's own certificate.
 
-use rustls::pki_types::{CertificateDer, ServerName, UnixTime};
+use rustls::pki_types::{CertificateDer, UnixTime};
 use x509_parser::{certificate::X509Certificate, extensions::GeneralName, prelude::FromDer, x509::X509Version};
 
 use super::{explain::day, principal::java_name, verify};
@@ -44,14 +44,6 @@ impl OwnCertificate {
             alternative_count,
             is_version_1: certificate.version() == X509Version::V1,
         })
-    }
-
-    /// Whether it names a server. An IP address counts only as an alternative name.
-    pub(super) fn is_for(&self, name: &ServerName<'_>) -> bool {
-        match name {
-            ServerName::DnsName(host) => self.hosts.iter().any(|named| verify::is_host(named, host.as_ref())),
-            address => self.hosts[..self.alternative_count].iter().any(|named| *named == address.to_str()),
-        }
     }
 
     /// Sentences for an operator. `host` is what clients are told to connect to.

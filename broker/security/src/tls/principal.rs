@@ -5,8 +5,8 @@ use std::fmt::Write as _;
 use fancy_regex::Regex;
 use x509_parser::{
     der_parser::asn1_rs::{Any, Tag, ToDer},
-    oid_registry::Oid,
-    x509::X509Name,
+    oid_registry::{OID_X509_COMMON_NAME, Oid},
+    x509::{AttributeTypeAndValue, X509Name},
 };
 
 use crate::java_regex::{self, Case};
@@ -37,6 +37,19 @@ pub(super) fn java_name(name: &X509Name<'_>) -> String {
     let mut relative: Vec<String> = relative.collect();
     relative.reverse();
     relative.join(",")
+}
+
+/// Whether RFC 2253 has a name for an attribute.
+pub(super) fn has_keyword(oid: &Oid<'_>) -> bool {
+    let oid = oid.to_id_string();
+    NAMES.iter().any(|(known, _)| *known == oid)
+}
+
+/// The common name that comes first in [`java_name`].
+pub(super) fn most_specific_common_name<'a>(name: &'a X509Name<'a>) -> Option<&'a AttributeTypeAndValue<'a>> {
+    name.iter_rdn()
+        .filter_map(|relative| relative.iter().find(|attribute| *attribute.attr_type() == OID_X509_COMMON_NAME))
+        .last()
 }
 
 fn shown(oid: &Oid<'_>, value: &Any<'_>) -> String {

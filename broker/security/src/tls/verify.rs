@@ -3,18 +3,16 @@
 //! As in Java, a certificate that is itself in the trust store is accepted, any other needs a valid `chain`, and a server's name may be
 //! in the subject.
 
-use std::sync::Arc;
-
 use rustls::{
-    CertificateError, DigitallySignedStruct, DistinguishedName, Error, RootCertStore, SignatureScheme,
+    CertificateError, DigitallySignedStruct, DistinguishedName, Error, SignatureScheme,
     client::{
         danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier},
-        verify_server_cert_signed_by_trust_anchor, verify_server_name,
+        verify_server_name,
     },
     crypto::{CryptoProvider, WebPkiSupportedAlgorithms, verify_tls13_signature_with_raw_key},
-    pki_types::{CertificateDer, ServerName, SubjectPublicKeyInfoDer, UnixTime},
+    pki_types::{CertificateDer, IpAddr, ServerName, SubjectPublicKeyInfoDer, UnixTime},
     server::{
-        ParsedCertificate, WebPkiClientVerifier,
+        ParsedCertificate,
         danger::{ClientCertVerified, ClientCertVerifier},
     },
 };
@@ -23,7 +21,7 @@ use x509_parser::{certificate::X509Certificate, extensions::GeneralName, prelude
 use super::{
     chain::{self, Anchor, Validator},
     explain::End,
-    own::OwnCertificate,
+    principal::most_specific_common_name,
     signature,
 };
 
@@ -34,8 +32,6 @@ pub(super) struct Trust {
     certificates: Vec<CertificateDer<'static>>,
     /// Those that may sign others.
     anchors: Vec<Anchor>,
-    /// The anchors again, for webpki.
-    roots: Arc<RootCertStore>,
     algorithms: WebPkiSupportedAlgorithms,
     allows_sha1: bool,
 }
@@ -43,10 +39,8 @@ pub(super) struct Trust {
 impl Trust {
     pub(super) fn new(certificates: Vec<CertificateDer<'static>>, provider: &CryptoProvider) -> Trust {
         let anchors: Vec<Anchor> = certificates.iter().filter_map(Anchor::new).collect();
-        let mut roots = RootCertStore::empty();
-        roots.add_parsable_certificates(anchors.iter().map(|anchor| anchor.der.clone()));
         let algorithms = provider.signature_verification_algorithms;
-        Trust { certificates, anchors, roots: Arc::new(roots), algorithms, allows_sha1: true }
+        Trust { certificates, anchors, algorithms, allows_sha1: true }
     }
 
     /// The CAs of the operating system. Java does not accept SHA-1 from public CAs either.
@@ -60,7 +54,7 @@ impl Trust {
         end_entity: &CertificateDer<'_>,
         intermediates: &[CertificateDer<'_>],
         now: UnixTime,
-        names_are_permitted: &dyn Fn(&[CertificateDer<'_>]) -> bool,
+        host: Option<&str>,
     ) -> Result<(), Error> {
         if self.certificates.iter().any(|trusted| trusted == end_entity) {
             return Ok(());
@@ -70,7 +64,7 @@ impl Trust {
             algorithms: self.algorithms.all,
             allows_sha1: self.allows_sha1,
             now,
-            names_are_permitted,
+            host,
         };
         validator.validate(peer, end_entity, intermediates)
     }
@@ -119,13 +113,11 @@ impl ServerCertVerifier for ServerVerifier {
         _ocsp_response: &[u8],
         now: UnixTime,
     ) -> Result<ServerCertVerified, Error> {
-        let trust = &self.trust;
-        trust.verify(End::Server, end_entity, intermediates, now, &|path| {
-            ParsedCertificate::try_from(end_entity).is_ok_and(|parsed| {
-                verify_server_cert_signed_by_trust_anchor(&parsed, &trust.roots, path, now, trust.algorithms.all)
-                    .is_ok()
-            })
-        })?;
+        let host = match server_name {
+            ServerName::DnsName(host) if self.checks_name => Some(host.as_ref()),
+            _ => None,
+        };
+        self.trust.verify(End::Server, end_entity, intermediates, now, host)?;
         if self.checks_name {
             verify_name(end_entity, server_name)?;
         }
@@ -159,7 +151,7 @@ impl ServerCertVerifier for ServerVerifier {
 fn verify_name(certificate: &CertificateDer<'_>, name: &ServerName<'_>) -> Result<(), Error> {
     let Ok(readable) = ParsedCertificate::try_from(certificate) else {
         // webpki reads neither version 1 nor critical policies.
-        let is_named = OwnCertificate::read(certificate).is_some_and(|names| names.is_for(name));
+        let is_named = has_name(&chain::parse(certificate)?, name);
         return if is_named { Ok(()) } else { Err(CertificateError::NotValidForName.into()) };
     };
     let Err(refused) = verify_server_name(&readable, name) else { return Ok(()) };
@@ -172,6 +164,19 @@ fn verify_name(certificate: &CertificateDer<'_>, name: &ServerName<'_>) -> Resul
     }
 }
 
+/// An IP address counts only as an alternative name of that type.
+fn has_name(certificate: &X509Certificate<'_>, name: &ServerName<'_>) -> bool {
+    let alternatives = certificate.subject_alternative_name().ok().flatten();
+    let common = common_name(certificate).map(GeneralName::DNSName);
+    let mut names = alternatives.iter().flat_map(|names| &names.value.general_names).chain(&common);
+    names.any(|own| match (own, name) {
+        (GeneralName::DNSName(pattern), ServerName::DnsName(host)) => is_host(pattern, host.as_ref()),
+        (GeneralName::IPAddress(own), ServerName::IpAddress(IpAddr::V4(address))) => *own == address.as_ref(),
+        (GeneralName::IPAddress(own), ServerName::IpAddress(IpAddr::V6(address))) => *own == address.as_ref(),
+        _ => false,
+    })
+}
+
 /// The host that a certificate's subject names, if no alternative name does.
 pub(super) fn common_name<'a>(certificate: &'a X509Certificate<'_>) -> Option<&'a str> {
     let alternatives = certificate.subject_alternative_name().ok()?;
@@ -180,8 +185,7 @@ pub(super) fn common_name<'a>(certificate: &'a X509Certificate<'_>) -> Option<&'
     if names_host {
         return None;
     }
-    // The last one stands first in Java's text.
-    certificate.subject().iter_common_name().last()?.as_str().ok()
+    most_specific_common_name(certificate.subject())?.as_str().ok()
 }
 
 /// Whether a name of a certificate, perhaps with a `*` for its first part, stands for a host.
@@ -199,20 +203,17 @@ pub(super) struct ClientVerifier {
     is_required: bool,
     /// Clients choose a certificate by them.
     subjects: Vec<DistinguishedName>,
-    /// Checks name constraints. None if the trust store has no CA.
-    webpki: Option<Arc<dyn ClientCertVerifier>>,
 }
 
 impl ClientVerifier {
     /// `is_required` refuses whoever shows none.
-    pub(super) fn new(trust: Trust, is_required: bool, provider: &Arc<CryptoProvider>) -> ClientVerifier {
+    pub(super) fn new(trust: Trust, is_required: bool) -> ClientVerifier {
         let subject = |der: &CertificateDer<'_>| {
             let (_, certificate) = X509Certificate::from_der(der).ok()?;
             Some(DistinguishedName::from(certificate.subject().as_raw().to_vec()))
         };
-        let webpki = WebPkiClientVerifier::builder_with_provider(trust.roots.clone(), provider.clone()).build();
         let subjects = trust.certificates.iter().filter_map(subject).collect();
-        ClientVerifier { webpki: webpki.ok(), subjects, is_required, trust }
+        ClientVerifier { subjects, is_required, trust }
     }
 }
 
@@ -231,9 +232,7 @@ impl ClientCertVerifier for ClientVerifier {
         intermediates: &[CertificateDer<'_>],
         now: UnixTime,
     ) -> Result<ClientCertVerified, Error> {
-        self.trust.verify(End::Client, end_entity, intermediates, now, &|path| {
-            self.webpki.as_ref().is_some_and(|webpki| webpki.verify_client_cert(end_entity, path, now).is_ok())
-        })?;
+        self.trust.verify(End::Client, end_entity, intermediates, now, None)?;
         Ok(ClientCertVerified::assertion())
     }
 

@@ -1,6 +1,11 @@
 //! Which certificate chains are accepted, in both versions of TLS.
 
+mod constraints;
+mod mutations;
+
 use std::{fs, path::PathBuf};
+
+use rustls::server::danger::ClientCertVerifier;
 
 use super::*;
 
@@ -50,6 +55,13 @@ impl Pki {
         store
     }
 
+    /// The listener's verifier, and the chain in a key store.
+    fn verifier_and_chain(&self, store: &Path) -> (ClientVerifier, Vec<CertificateDer<'static>>) {
+        let material = Material::read(&stores(Some(store), &self.root, ""), End::Server).unwrap();
+        let verifier = ClientVerifier::new(material.trust(material.trusted.as_ref().unwrap()), true);
+        (verifier, material.identity.unwrap().cert.clone())
+    }
+
     async fn check(&self, store: &Path, refusal: Option<&str>, case: &str) {
         for version in ["TLSv1.2", "TLSv1.3"] {
             let client = stores(Some(store), &self.root, &format!("ssl.enabled.protocols={version}"));
@@ -93,7 +105,7 @@ async fn restrictions_in_a_chain_are_enforced() {
         (&["", ""], "may not sign"),
         (&[&format!("{CA},pathlen:0"), CA, ""], "pathlen"),
         (&[&format!("{CA} nameConstraints=permitted;DNS:a.test"), "subjectAltName=DNS:b.test"], "nameConstraints"),
-        (&[&format!("{CA} policyConstraints=critical,requireExplicitPolicy:0"), CLIENT], "critical extension"),
+        (&[&format!("{CA} policyConstraints=critical,requireExplicitPolicy:0"), CLIENT], "policyConstraints"),
     ] {
         pki.check(&pki.chain(chain), Some(refusal), &chain.join(" > ")).await;
     }
@@ -115,13 +127,10 @@ async fn every_signature_of_a_chain_is_verified() {
 
 #[test]
 fn every_validity_period_of_a_chain_is_checked() {
-    use rustls::server::danger::ClientCertVerifier;
     let pki = Pki::new();
     pki.issue("issuer", "root", EC, CA, "-days 2");
     let store = pki.issue("client", "issuer", EC, "", "-days 9");
-    let material = Material::read(&stores(Some(&store), &pki.root, ""), End::Server).unwrap();
-    let verifier = ClientVerifier::new(material.trust(material.trusted.as_ref().unwrap()), true, &material.provider);
-    let chain = &material.identity.as_ref().unwrap().cert;
+    let (verifier, chain) = pki.verifier_and_chain(&store);
     let is_valid_in = |days: i64| {
         let seconds = UnixTime::now().as_secs().saturating_add_signed(days * 86_400);
         let time = UnixTime::since_unix_epoch(std::time::Duration::from_secs(seconds));

@@ -1,6 +1,9 @@
 //! Selects the algorithm for the signature of a certificate or of a TLS 1.2 handshake. aws-lc does the verification.
 
-use aws_lc_rs::signature::{RSA_PKCS1_2048_8192_SHA1_FOR_LEGACY_USE_ONLY, UnparsedPublicKey};
+use aws_lc_rs::signature::{
+    RSA_PKCS1_2048_8192_SHA1_FOR_LEGACY_USE_ONLY, RSA_PSS_2048_8192_SHA256, RSA_PSS_2048_8192_SHA384,
+    RSA_PSS_2048_8192_SHA512, RsaParameters, RsaPssSaltLength, UnparsedPublicKey, VerificationAlgorithm,
+};
 use rustls::{
     CertificateError, Error,
     pki_types::{SignatureVerificationAlgorithm, alg_id},
@@ -8,9 +11,12 @@ use rustls::{
 use x509_parser::{
     asn1_rs::{Any, FromDer},
     certificate::X509Certificate,
-    oid_registry::OID_PKCS1_SHA1WITHRSA,
+    oid_registry::{
+        OID_NIST_HASH_SHA256, OID_NIST_HASH_SHA384, OID_NIST_HASH_SHA512, OID_PKCS1_RSASSAPSS, OID_PKCS1_SHA1WITHRSA,
+    },
     public_key::PublicKey,
-    x509::SubjectPublicKeyInfo,
+    signature_algorithm::RsaSsaPssParams,
+    x509::{AlgorithmIdentifier, SubjectPublicKeyInfo},
 };
 
 use super::chain::Refusal;
@@ -62,6 +68,10 @@ pub(super) fn verify_certificate(
         let key = UnparsedPublicKey::new(&RSA_PKCS1_2048_8192_SHA1_FOR_LEGACY_USE_ONLY, &key.subject_public_key.data);
         return key.verify(message, signature).map_err(|_| CertificateError::BadSignature.into());
     }
+    if let Some(parameters) = pss_parameters(&certificate.signature_algorithm) {
+        // Given the whole key info, aws-lc checks the type of the key and any restrictions of an RSA-PSS key.
+        return parameters.verify_sig(key.raw, message, signature).map_err(|_| CertificateError::BadSignature.into());
+    }
     let named = element(certificate.as_raw(), 1).ok_or(CertificateError::BadEncoding)?;
     let mut candidates =
         algorithms.iter().copied().filter(|known| known.signature_alg_id().as_ref() == named).peekable();
@@ -71,13 +81,35 @@ pub(super) fn verify_certificate(
     verify(candidates, key, message, signature)
 }
 
+/// RSA-PSS with the salt length that the certificate states. rustls supports only the digest's length, and OpenSSL 3.0 uses the maximum.
+fn pss_parameters(algorithm: &AlgorithmIdentifier<'_>) -> Option<RsaParameters> {
+    const MGF1: &str = "1.2.840.113549.1.1.8";
+    if algorithm.algorithm != OID_PKCS1_RSASSAPSS {
+        return None;
+    }
+    let stated = RsaSsaPssParams::try_from(algorithm.parameters()?).ok()?;
+    let mask = stated.mask_gen_algorithm().ok()?;
+    if mask.mgf.to_id_string() != MGF1 || mask.hash != *stated.hash_algorithm_oid() || stated.trailer_field() != 1 {
+        return None;
+    }
+    let supported = [
+        (OID_NIST_HASH_SHA256, RSA_PSS_2048_8192_SHA256),
+        (OID_NIST_HASH_SHA384, RSA_PSS_2048_8192_SHA384),
+        (OID_NIST_HASH_SHA512, RSA_PSS_2048_8192_SHA512),
+    ];
+    let (_, parameters) = supported.into_iter().find(|(digest, _)| *digest == mask.hash)?;
+    Some(parameters.with_pss_salt_length(RsaPssSaltLength::Custom(stated.salt_length().try_into().ok()?)))
+}
+
 fn algorithm_name(oid: &str) -> String {
     match oid {
         "1.2.840.113549.1.1.4" => "MD5",
         "1.2.840.113549.1.1.5" => "RSA with SHA-1",
         "1.2.840.10045.4.1" => "ECDSA with SHA-1",
         "1.2.840.113549.1.1.14" | "1.2.840.10045.4.3.1" => "SHA-224",
-        "1.2.840.113549.1.1.10" => "a variant of RSA-PSS (the salt must be as long as the SHA-2 digest)",
+        "1.2.840.113549.1.1.10" => {
+            "a variant of RSA-PSS (digest and MGF1 must use the same one of SHA-256, SHA-384 and SHA-512)"
+        }
         "1.2.840.10040.4.3" | "2.16.840.1.101.3.4.3.2" => "DSA",
         "1.3.101.113" => "Ed448",
         other => return format!("the algorithm {other:.100}"),

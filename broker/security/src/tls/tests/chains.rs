@@ -160,6 +160,7 @@ fn a_certificate_is_useless_without_its_key() {
 async fn signature_algorithms_are_accepted_or_named() {
     let pki = Pki::new();
     pki.issue("rsa", "root", "rsa:2048", CA, "");
+    pki.issue("pss", "root", "rsa-pss -pkeyopt rsa_keygen_bits:2048", CA, "");
     pki.issue("short", "root", "rsa:1024", CA, "");
     pki.issue("edwards", "root", "ed25519", CA, "");
     for (issuer, flags, refusal) in [
@@ -168,7 +169,10 @@ async fn signature_algorithms_are_accepted_or_named() {
         ("root", "-sha384", None),
         ("edwards", "", None),
         ("rsa", "-sigopt rsa_padding_mode:pss -sigopt rsa_pss_saltlen:digest", None),
-        ("rsa", "-sigopt rsa_padding_mode:pss -sigopt rsa_pss_saltlen:max", Some("RSA-PSS")),
+        ("rsa", "-sigopt rsa_padding_mode:pss -sigopt rsa_pss_saltlen:max", None),
+        ("rsa", "-sha512 -sigopt rsa_padding_mode:pss -sigopt rsa_pss_saltlen:20", None),
+        ("pss", "-sha384", None),
+        ("rsa", "-sigopt rsa_padding_mode:pss -sigopt rsa_mgf1_md:sha1", Some("RSA-PSS")),
         ("rsa", "-md5", Some("MD5")),
         ("root", "-sha1", Some("ECDSA with SHA-1")),
         ("short", "", Some("RSA key of 1024 bits")),

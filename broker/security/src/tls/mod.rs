@@ -94,7 +94,7 @@ fn allowed(
             return Err(TlsError::new(SUITES, format!("none of them is supported; these are: {all}")));
         }
     }
-    let enabled = keys.get(VERSIONS).unwrap_or("TLSv1.2,TLSv1.3");
+    let enabled = keys.get(VERSIONS).filter(|versions| !versions.is_empty()).unwrap_or("TLSv1.2,TLSv1.3");
     let is_old_client = end == End::Client && keys.get("ssl.protocol") == Some("TLSv1.2");
     let mut versions = vec![&TLS13, &TLS12];
     versions.retain(|version| {

@@ -259,3 +259,8 @@ fn a_certificate_is_judged_before_clients_do() {
     let common = authority.sign("common", "/CN=broker", "");
     insta::assert_snapshot!([doubts(&good, "kafka", 2), doubts(&common, "broker", 40)].join("\n"));
 }
+
+#[test]
+fn an_empty_list_of_protocols_means_the_default() {
+    assert_eq!(allowed(&keys("ssl.enabled.protocols="), End::Server).unwrap().1, [&TLS13, &TLS12]);
+}

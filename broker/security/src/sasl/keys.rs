@@ -61,6 +61,19 @@ pub fn chosen_mechanism(keys: &ListenerKeys, key: &str) -> Result<Mechanism, Str
     mechanism(key, keys.get(key).unwrap_or(KERBEROS).trim())
 }
 
+/// The mechanism with which a node logs in to other nodes. `must_be_enabled` is for a listener that all brokers configure alike.
+///
+/// # Errors
+/// It is not supported, is not enabled, or needs a Java class.
+pub fn login_mechanism(keys: &ListenerKeys, key: &str, must_be_enabled: bool) -> Result<Mechanism, String> {
+    let mechanism = chosen_mechanism(keys, key)?;
+    if must_be_enabled && !enabled_mechanisms(keys)?.contains(&mechanism) {
+        return Err(format!("{key} is {mechanism}, which is not among its sasl.enabled.mechanisms"));
+    }
+    refuse_login_classes(keys, mechanism)?;
+    Ok(mechanism)
+}
+
 fn mechanism(key: &str, name: &str) -> Result<Mechanism, String> {
     match Mechanism::from_name(name) {
         Some(Mechanism::Gssapi) if cfg!(not(feature = "kerberos")) => {
@@ -175,7 +188,26 @@ pub fn login_source(mechanism: Mechanism, modules: &[LoginModule], keys: &Listen
 /// # Errors
 /// One is named.
 pub fn refuse_callbacks(keys: &ListenerKeys, mechanism: Mechanism) -> Result<(), String> {
-    for key in ["sasl.server.callback.handler.class", "sasl.login.class", "sasl.login.callback.handler.class"] {
+    refuse_classes(keys, mechanism, &["sasl.server.callback.handler.class", "sasl.oauthbearer.jwt.validator.class"])?;
+    refuse_login_classes(keys, mechanism)
+}
+
+/// The part of [`refuse_callbacks`] that also applies to a listener to which the node only connects.
+fn refuse_login_classes(keys: &ListenerKeys, mechanism: Mechanism) -> Result<(), String> {
+    // Malformed text is reported by `server_modules`.
+    if let Some(Ok(module)) = keys.of_mechanism(mechanism.name(), JAAS).map(|text| jaas::parse_property(text.reveal()))
+        && ![PLAIN_MODULE, SCRAM_MODULE, BEARER_MODULE].contains(&&*module.class)
+        && !module.class.ends_with(".Krb5LoginModule")
+    {
+        return Err(format!(
+            "{JAAS} for {mechanism} names a login module that is not Kafka's own: a Java class cannot be run"
+        ));
+    }
+    refuse_classes(keys, mechanism, &["sasl.login.class", "sasl.login.callback.handler.class"])
+}
+
+fn refuse_classes(keys: &ListenerKeys, mechanism: Mechanism, class_keys: &[&str]) -> Result<(), String> {
+    for key in class_keys.iter().filter(|key| mechanism == Mechanism::OauthBearer || !key.contains("oauthbearer")) {
         let class = keys.most_specific(mechanism.name(), key);
         let is_known = |class: &str| {
             class.strip_prefix("org.apache.kafka.common.security.").is_some_and(|name| is_built_in(mechanism, name))
@@ -196,7 +228,16 @@ fn is_built_in(mechanism: Mechanism, class: &str) -> bool {
         "plain.internals.PlainServerCallbackHandler" => mechanism == Mechanism::Plain,
         "scram.internals.ScramServerCallbackHandler" => matches!(mechanism, Mechanism::Scram(_)),
         "kerberos.KerberosLogin" | "authenticator.SaslServerCallbackHandler" => mechanism == Mechanism::Gssapi,
-        _ => mechanism == Mechanism::OauthBearer && class.starts_with("oauthbearer."),
+        "oauthbearer.OAuthBearerLoginCallbackHandler"
+        | "oauthbearer.OAuthBearerValidatorCallbackHandler"
+        | "oauthbearer.secured.OAuthBearerLoginCallbackHandler"
+        | "oauthbearer.secured.OAuthBearerValidatorCallbackHandler"
+        | "oauthbearer.internals.OAuthBearerRefreshingLogin"
+        | "oauthbearer.internals.unsecured.OAuthBearerUnsecuredLoginCallbackHandler"
+        | "oauthbearer.internals.unsecured.OAuthBearerUnsecuredValidatorCallbackHandler"
+        | "oauthbearer.BrokerJwtValidator"
+        | "oauthbearer.DefaultJwtValidator" => mechanism == Mechanism::OauthBearer,
+        _ => false,
     }
 }
 
@@ -366,5 +407,24 @@ mod tests {
         let keys = keys(&[("sasl.server.callback.handler.class", class)]);
         assert_eq!(refuse_callbacks(&keys, Mechanism::Plain), Ok(()));
         assert!(refuse_callbacks(&keys, Mechanism::OauthBearer).is_err());
+    }
+
+    #[test]
+    fn custom_classes_are_refused_wherever_they_are_named() {
+        let package = "org.apache.kafka.common.security.oauthbearer";
+        for (key, built_in, custom) in [
+            ("sasl.server.callback.handler.class", BEARER_VALIDATOR, "AcmeValidator"),
+            ("sasl.oauthbearer.jwt.validator.class", "DefaultJwtValidator", "AcmeValidator"),
+            (
+                "listener.name.clients.oauthbearer.sasl.jaas.config",
+                "OAuthBearerLoginModule required;",
+                "Acme required;",
+            ),
+        ] {
+            let check =
+                |class| refuse_callbacks(&keys(&[(key, &format!("{package}.{class}"))]), Mechanism::OauthBearer);
+            assert_eq!(check(built_in), Ok(()));
+            assert!(check(custom).is_err(), "{key}");
+        }
     }
 }

@@ -5,7 +5,7 @@ use std::{collections::BTreeSet, fmt::Write as _, io::Write, path::Path, process
 use kedge_config::{ConfigError, JudgedLine, KafkaConfig, Properties, SecurityProtocol, Verdict, judge_lines};
 use kedge_security::{
     sasl::{Mechanism, kerberos::Acceptor, keys},
-    tls::{ServerTls, TlsError},
+    tls::{ClientTls, ServerTls, TlsError},
 };
 use kedge_tools::ToolError;
 use kedge_zookeeper::Access;
@@ -81,6 +81,7 @@ fn report(
     let loaded = loaded.and_then(|(config, warnings)| {
         let doubts = certificate_doubts(&config)?;
         check_logins(&config)?;
+        check_outgoing(&config)?;
         check_zookeeper_tls(&config)?;
         Ok((doubts, config, warnings))
     });
@@ -146,11 +147,8 @@ fn certificate_doubts(config: &KafkaConfig) -> Result<Vec<String>, ConfigError> 
         };
         let keys = config.listener_keys(&listener.name);
         let is_between_nodes = listener.name == config.inter_broker_listener_name;
-        let tls = ServerTls::new(&keys, is_sasl, is_between_nodes).map_err(|TlsError { key, problem }| {
-            let own = format!("listener.name.{}.{key}", listener.name.to_lowercase());
-            let key = if keys.own(key).is_some() { own } else { key.to_owned() };
-            ConfigError::new(key, format!("listener {}: {problem}", listener.name))
-        })?;
+        let tls = ServerTls::new(&keys, is_sasl, is_between_nodes)
+            .map_err(|error| tls_refusal(config, &listener.name, error))?;
         doubts.extend(startup::certificate_doubts(config, &listener.name, &tls));
     }
     Ok(doubts)
@@ -182,6 +180,33 @@ fn check_logins(config: &KafkaConfig) -> Result<(), ConfigError> {
         }
     }
     Ok(())
+}
+
+/// Reads the settings with which the node connects to brokers and controllers, whose listeners it need not have itself.
+fn check_outgoing(config: &KafkaConfig) -> Result<(), ConfigError> {
+    let brokers = &config.inter_broker_listener_name;
+    let controllers = config.controller_listener_names.first().map(|name| (name, "sasl.mechanism.controller.protocol"));
+    for (listener, mechanism_key) in [(brokers, "sasl.mechanism.inter.broker.protocol")].into_iter().chain(controllers)
+    {
+        let protocol = config.listener_security_protocol_map.get(listener);
+        let own = config.listener_keys(listener);
+        if matches!(protocol, Some(SecurityProtocol::Ssl | SecurityProtocol::SaslSsl)) {
+            ClientTls::new(&own).map_err(|error| tls_refusal(config, listener, error))?;
+        }
+        if matches!(protocol, Some(SecurityProtocol::SaslPlaintext | SecurityProtocol::SaslSsl)) {
+            let must_be_enabled = listener == brokers && config.listeners.iter().any(|own| own.name == *listener);
+            keys::login_mechanism(&own, mechanism_key, must_be_enabled)
+                .map_err(|problem| ConfigError::new(format!("listener {listener}"), problem))?;
+        }
+    }
+    Ok(())
+}
+
+/// Names the key as it is written in the file.
+fn tls_refusal(config: &KafkaConfig, listener: &str, TlsError { key, problem }: TlsError) -> ConfigError {
+    let prefixed = format!("listener.name.{}.{key}", listener.to_lowercase());
+    let key = if config.listener_keys(listener).own(key).is_some() { prefixed } else { key.to_owned() };
+    ConfigError::new(key, format!("listener {listener}: {problem}"))
 }
 
 fn check_zookeeper_tls(config: &KafkaConfig) -> Result<(), ConfigError> {
@@ -285,5 +310,24 @@ mod tests {
         let file = "zookeeper.connect=zk:2181\nzookeeper.ssl.client.enable=true\nzookeeper.ssl.crl.enable=true";
         let (_, problem) = report(&Properties::parse(file).unwrap(), &[], "", || "h".to_owned(), Detail::Changed);
         assert_eq!(problem.unwrap().key, "zookeeper.ssl.crl.enable");
+    }
+
+    #[test]
+    fn settings_for_connections_to_other_nodes_are_checked() {
+        let broker = "process.roles=broker\nnode.id=2\ncontroller.quorum.voters=1@c:1\ncontroller.listener.names=C\n\
+            listeners=B://:2\ninter.broker.listener.name=B\nlistener.security.protocol.map=B:SASL_PLAINTEXT,C:SASL_SSL\n\
+            sasl.enabled.mechanisms=PLAIN\nsasl.mechanism.inter.broker.protocol=PLAIN\nsasl.mechanism.controller.protocol=PLAIN";
+        let problem = |line: &str| {
+            let properties = Properties::parse(&format!("{broker}\n{line}")).unwrap();
+            report(&properties, &[], "", || "h".to_owned(), Detail::Changed).1
+        };
+        assert_eq!(problem(""), None);
+        for (line, key) in [
+            ("ssl.truststore.location=/no/such/file", "ssl.truststore.location"),
+            ("listener.name.c.plain.sasl.login.callback.handler.class=com.example.Vault", "listener C"),
+            ("sasl.mechanism.inter.broker.protocol=SCRAM-SHA-256", "listener B"),
+        ] {
+            assert_eq!(problem(line).unwrap().key, key);
+        }
     }
 }

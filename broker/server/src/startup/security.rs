@@ -176,13 +176,8 @@ impl Reader<'_> {
         if !has_sasl(protocol) {
             return Ok(below);
         }
-        let mechanism = keys::chosen_mechanism(&keys, mechanism_key).map_err(refused)?;
         let is_own = mechanism_key == BETWEEN_BROKERS && self.config.listeners.iter().any(|own| own.name == *listener);
-        if is_own && !keys::enabled_mechanisms(&keys).map_err(refused)?.contains(&mechanism) {
-            return Err(refused(format!(
-                "{mechanism_key} is {mechanism}, which is not among its sasl.enabled.mechanisms"
-            )));
-        }
+        let mechanism = keys::login_mechanism(&keys, mechanism_key, is_own).map_err(refused)?;
         let voters = self.config.controller_quorum_voters.len();
         if mechanism_key == TO_CONTROLLERS
             && self.config.process_roles.controller

@@ -108,12 +108,20 @@ fn is_template(value: &str) -> bool {
 
 fn of_super_user(principal: &str) -> Option<String> {
     let (principal_type, name) = principal.split_once(':')?;
-    if name.contains("User:") {
+    if name.contains("User:") || (name.contains(',') && !name.contains('=')) {
         Some(format!("{principal:?} is one principal: separate several with semicolons"))
     } else if principal_type != "User" {
         Some(format!("{principal:?} matches no client: the type of every client's principal is User"))
     } else if name.starts_with(' ') {
         Some(format!("in {principal:?} the blank after the colon is part of the name"))
+    } else if name.starts_with(['"', '\'']) {
+        Some(format!("in {principal:?} the quotes are part of the name"))
+    } else if name == "*" {
+        Some(format!("{principal:?} is not a wildcard here: list each super user"))
+    } else if name.replace("\\,", "").contains(", ") {
+        Some(format!(
+            "{principal:?} matches no certificate: write the subject without spaces after its commas, and a comma inside a value as \\\\,"
+        ))
     } else {
         None
     }
@@ -127,11 +135,13 @@ fn of_directory(directory: &str) -> Option<String> {
     Some(format!("{directory:?} is one directory: several are separated by commas, not by {:?}", &second[..1]))
 }
 
+/// A key without case and separators.
+pub(super) fn letters(key: &str) -> String {
+    key.chars().filter(char::is_ascii_alphanumeric).map(|letter| letter.to_ascii_lowercase()).collect()
+}
+
 /// The key that somebody meant who wrote an unknown one in another case, or with other signs between its words.
 pub(super) fn meant(unknown: &str) -> Option<&'static str> {
-    let letters = |key: &str| -> String {
-        key.chars().filter(char::is_ascii_alphanumeric).map(|letter| letter.to_ascii_lowercase()).collect()
-    };
     let wanted = letters(unknown);
     keys().map(|spec| spec.name).find(|name| letters(name) == wanted)
 }

@@ -71,7 +71,8 @@ impl KafkaConfig {
             given.map(|(key, value)| (trim(key).to_owned(), trim(value).to_owned())).collect();
         let lines = judge_lines(properties, overrides);
         for (entry, line) in properties.entries().iter().zip(&lines) {
-            if let (Some(problem), Verdict::Refused(_)) = (verdict::swallowed_secret(entry), &line.verdict) {
+            let swallowed = verdict::swallowed_secret(entry).or_else(|| verdict::swallowed_restriction(entry, &values));
+            if let (Some(problem), Verdict::Refused(_)) = (swallowed, &line.verdict) {
                 return Err(ConfigError::new(&line.key, problem));
             }
         }

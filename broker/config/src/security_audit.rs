@@ -9,11 +9,13 @@ use kedge_security::sasl::Mechanism;
 
 use super::{
     Effect, SecurityProtocol,
+    doubts::letters,
     key_spec::list,
-    keys::{effect, secures_listeners, split_scope},
+    keys::{UNLISTED_KEYS, effect, keys, secures_listeners, split_scope},
     read::{Values, derive},
 };
 
+const AUTHORIZER: &str = "authorizer.class.name";
 const CLIENT_AUTH: &str = "ssl.client.auth";
 const JAAS: &str = "sasl.jaas.config";
 const MECHANISMS: &str = "sasl.enabled.mechanisms";
@@ -37,6 +39,15 @@ const RESTRICTIONS: [&str; 14] = [
     "ssl.truststore.location",
 ];
 
+/// Keys that turn on a protection for the whole node.
+const NODE_RESTRICTIONS: [&str; 3] = [AUTHORIZER, "zookeeper.set.acl", "zookeeper.ssl.client.enable"];
+
+/// Whether ignoring a key, with or without a listener prefix, could leave the node more open than intended.
+pub(super) fn is_restriction(name: &str) -> bool {
+    let key = split_scope(name).map_or(name, |(_, key)| key);
+    NODE_RESTRICTIONS.contains(&key) || RESTRICTIONS.iter().any(|prefix| key.starts_with(prefix))
+}
+
 /// Why a security key does not do all that it says.
 #[derive(Debug, PartialEq, Eq)]
 pub(super) enum Finding {
@@ -44,7 +55,7 @@ pub(super) enum Finding {
     Unused(String),
     /// Nothing reads it, which is probably a mistake.
     Ignored(String),
-    /// It is in force on some listeners only.
+    /// It is in force only on some listeners, or only in part.
     Partial(String),
     /// The node must not start.
     Refused(String),
@@ -56,7 +67,8 @@ struct Listener {
     name: String,
     protocol: SecurityProtocol,
     accepts: bool,
-    connects: bool,
+    /// The key that selects the node's own SASL mechanism, if it connects to this listener.
+    login_key: Option<&'static str>,
     /// The SASL mechanisms in use, in lower case.
     mechanisms: Vec<String>,
 }
@@ -64,6 +76,10 @@ struct Listener {
 impl Listener {
     fn prefixed(&self, key: &str) -> String {
         format!("listener.name.{}.{key}", self.name)
+    }
+
+    fn has_sasl(&self) -> bool {
+        matches!(self.protocol, SecurityProtocol::SaslPlaintext | SecurityProtocol::SaslSsl)
     }
 
     /// Whether the listener has any use for a key.
@@ -74,11 +90,16 @@ impl Listener {
             PRINCIPAL_BUILDER => self.accepts,
             CLIENT_AUTH | "ssl.allow.dn.changes" | "ssl.allow.san.changes" => has_tls && self.accepts,
             "ssl.principal.mapping.rules" => self.protocol == SecurityProtocol::Ssl && self.accepts,
-            "ssl.protocol" | "ssl.endpoint.identification.algorithm" => has_tls && self.connects,
+            "ssl.protocol" | "ssl.endpoint.identification.algorithm" => has_tls && self.login_key.is_some(),
+            MECHANISMS | "connections.max.reauth.ms" => self.has_sasl() && self.accepts,
+            "sasl.oauthbearer.token.endpoint.url" => uses("oauthbearer") && self.login_key.is_some(),
+            "sasl.kerberos.principal.to.local.rules" => uses("gssapi") && self.accepts,
+            _ if key.starts_with("sasl.mechanism.") => self.has_sasl() && self.login_key == Some(key),
+            _ if key.starts_with("sasl.server.") => self.has_sasl() && self.accepts,
             _ if key.starts_with("ssl.") => has_tls,
-            _ if key.starts_with("sasl.oauthbearer.") => uses("oauthbearer"),
+            _ if key.starts_with("sasl.oauthbearer.") => uses("oauthbearer") && self.accepts,
             _ if key.starts_with("sasl.kerberos.") => uses("gssapi"),
-            _ => matches!(self.protocol, SecurityProtocol::SaslPlaintext | SecurityProtocol::SaslSsl),
+            _ => self.has_sasl(),
         }
     }
 
@@ -119,6 +140,17 @@ fn replaces_java_tls(key: &str, value: &str) -> bool {
     !value.is_empty() && !built_in.iter().any(|name| name.eq_ignore_ascii_case(value))
 }
 
+/// Protocol versions before TLS 1.2 are never used.
+fn of_protocols(key: &str, value: &str) -> Option<Finding> {
+    if !["ssl.enabled.protocols", "ssl.protocol"].contains(&key) {
+        return None;
+    }
+    let mut old = list(value);
+    old.retain(|version| ["SSLv3", "TLSv1", "TLSv1.1"].contains(&version.as_str()));
+    (!old.is_empty())
+        .then(|| Finding::Partial(format!("only TLSv1.2 and TLSv1.3 are supported, not {}", old.join(", "))))
+}
+
 /// A name without the differences that come from case and from the spelling of environment variables.
 fn normalized(name: &str) -> String {
     name.to_lowercase().replace(['_', '-'], ".")
@@ -148,10 +180,10 @@ impl SecurityAudit {
                 name: name.to_lowercase(),
                 protocol: *protocol,
                 accepts: node.listeners.iter().any(|own| own.name == *name),
-                connects: login_key.is_some(),
+                login_key,
                 mechanisms: Vec::new(),
             };
-            if listener.needs(MECHANISMS) {
+            if listener.has_sasl() {
                 for key in listener.accepts.then_some(MECHANISMS).into_iter().chain(login_key) {
                     let names = values.get(&listener.prefixed(key)).or(values.get(key)).unwrap_or("GSSAPI");
                     listener.mechanisms.extend(list(&names.to_lowercase()));
@@ -160,7 +192,7 @@ impl SecurityAudit {
             listeners.push(listener);
         }
         let cluster_listeners = listeners.iter().map(|listener| listener.name.clone()).collect();
-        listeners.retain(|listener| listener.accepts || listener.connects);
+        listeners.retain(|listener| listener.accepts || listener.login_key.is_some());
         Some(SecurityAudit { values, listeners, cluster_listeners })
     }
 
@@ -176,19 +208,55 @@ impl SecurityAudit {
                 "Java code cannot be run, so its checks of certificates would not apply".to_owned(),
             ));
         }
+        if scoped.is_none() && matches!(effect(name), None | Some(Effect::Later(_))) {
+            return self.of_misspelled(name, value);
+        }
         if !matches!(effect(name)?, Effect::Honoured | Effect::Refused(_)) {
             return None;
         }
         match scoped {
             None if !secures_listeners(key) => self.of_node_key(key, value),
             None if key == CLIENT_AUTH && value != "none" => self.of_client_auth(is_read()),
-            _ if is_read() => None,
+            _ if is_read() => of_protocols(key, value),
             None if key == JAAS => {
                 Some(Finding::Ignored("it needs the prefix listener.name.LISTENER.MECHANISM.".to_owned()))
             }
             None => Some(Finding::Unused("no listener of this node reads it".to_owned())),
             Some((scope, key)) => Some(self.of_unread(name, scope, key, value)),
         }
+    }
+
+    /// An unknown key that differs from a restriction only in case, separators or the form of its listener prefix.
+    fn of_misspelled(&self, name: &str, value: &str) -> Option<Finding> {
+        if ["", "none", "false"].iter().any(|off| value.eq_ignore_ascii_case(off)) {
+            return None;
+        }
+        let spelling = letters(name);
+        let known = keys().map(|spec| spec.name).chain(UNLISTED_KEYS.iter().map(|(key, _)| *key));
+        let (prefix, key) = known
+            .filter(|key| is_restriction(key))
+            .find_map(|key| Some((spelling.strip_suffix(&letters(key))?, key)))?;
+        let is_meant = |listener: &&Listener| {
+            let form = prefix.strip_suffix(&letters(&listener.name));
+            prefix.is_empty()
+                || matches!(form, Some("listener" | "listeners" | "listenername" | "listenernames" | "listenersname"))
+        };
+        let mut meant = self.listeners.iter().filter(is_meant);
+        // If a correctly spelled key is set too, the operator has already decided.
+        let correct = if NODE_RESTRICTIONS.contains(&key) {
+            let applies =
+                meant.next().is_some() && (key == AUTHORIZER || self.values.non_empty("zookeeper.connect").is_some());
+            (applies && self.values.get(key).is_none()).then(|| key.to_owned())?
+        } else if prefix.is_empty() {
+            let is_missed = meant.any(|listener| listener.needs(key) && self.in_force(listener, key).is_empty());
+            (is_missed && self.values.get(key).is_none()).then(|| key.to_owned())?
+        } else {
+            let listener = meant.find(|listener| listener.needs(key))?;
+            let is_decided =
+                self.in_force(listener, key).iter().any(|read| read != key || self.values.get(key) == Some(value));
+            (!is_decided).then(|| listener.prefixed(key))?
+        };
+        Some(Finding::Refused(format!("Kafka does not read this spelling; write {correct}, or remove the key")))
     }
 
     /// The names from which a listener takes a key.
@@ -258,7 +326,7 @@ impl SecurityAudit {
             .iter()
             .filter(|names| names.contains(&correct))
             .all(|names| names.iter().find_map(|name| self.values.get(name)) == Some(value));
-        let restricts = RESTRICTIONS.iter().any(|prefix| key.starts_with(prefix)) && !["", "none"].contains(&value);
+        let restricts = is_restriction(key) && !["", "none"].contains(&value);
         let why = format!("Kafka does not read this spelling; write {correct}, or remove the key");
         if restricts && !holds_anyway { Finding::Refused(why) } else { Finding::Ignored(why) }
     }
@@ -271,8 +339,11 @@ impl SecurityAudit {
         let is_true = |key: &str| self.values.get(key).is_some_and(|value| value.eq_ignore_ascii_case("true"));
         let is_for_tls = key.contains("zookeeper.ssl.");
         let why = match key {
-            "super.users" | "allow.everyone.if.no.acl.found" if lacks("authorizer.class.name") && !value.is_empty() => {
+            "super.users" | "allow.everyone.if.no.acl.found" if lacks(AUTHORIZER) && !value.is_empty() => {
                 "authorizer.class.name is not set, so every client may do everything"
+            }
+            "delegation.token.master.key" if self.values.get("delegation.token.secret.key").is_some() => {
+                return Some(Finding::Unused("delegation.token.secret.key is set".to_owned()));
             }
             _ if (is_for_tls || key == "zookeeper.set.acl") && lacks("zookeeper.connect") => {
                 return Some(Finding::Unused("zookeeper.connect is not set".to_owned()));

@@ -10,7 +10,7 @@ use super::{
     old_spellings,
     properties::trim,
     providers::{self, Sources},
-    security_audit::{Finding, SecurityAudit},
+    security_audit::{Finding, SecurityAudit, is_restriction},
     warning::elsewhere,
 };
 
@@ -90,6 +90,7 @@ pub fn judge_lines(properties: &Properties, overrides: &[(String, String)]) -> V
         let repeated = given[place + 1..].iter().rfind(|(_, later, _)| later == key);
         let swallowed = properties.entries().get(place).and_then(swallowed_secret);
         let is_hidden = is_sensitive(key) || swallowed.is_some() || is_piece_of_jaas(key, value);
+        let swallowed = swallowed.or_else(|| swallowed_restriction(properties.entries().get(place)?, &context.values));
         let verdict = match repeated {
             Some((Some(line), ..)) => Verdict::NotUsed { why: format!("line {line} gives the key again") },
             Some((None, ..)) => Verdict::NotUsed { why: "an --override gives the key".to_owned() },
@@ -120,6 +121,16 @@ pub fn judge_lines(properties: &Properties, overrides: &[(String, String)]) -> V
 pub(super) fn swallowed_secret(entry: &Entry) -> Option<String> {
     let next = entry.joined.iter().find(|next| effect(next).is_some() && is_sensitive(next))?;
     (!is_sensitive(trim(&entry.key))).then(|| doubts::swallowed(next))
+}
+
+/// Why a line is refused that has taken in a security setting which no other line gives.
+pub(super) fn swallowed_restriction(entry: &Entry, values: &BTreeMap<String, String>) -> Option<String> {
+    // Login modules have `ssl.*` options of their own.
+    if entry.key.contains("jaas.config") {
+        return None;
+    }
+    let lost = entry.joined.iter().find(|next| is_restriction(next) && !values.contains_key(*next))?;
+    Some(doubts::swallowed(lost))
 }
 
 /// A JAAS text over several lines falls apart into unknown keys where backslashes are missing.

@@ -96,10 +96,69 @@ fn keys_that_nothing_reads_are_not_honoured() {
 
 #[test]
 fn values_that_do_less_than_they_say_get_a_warning() {
-    check("honoured", true, &["ssl.client.auth=required"]);
-    for users in ["User:a,User:b", "User:a User:b", "user:a", "User: a"] {
+    check("honoured", true, &["ssl.client.auth=required", "ssl.enabled.protocols=TLSv1.2,TLSv1.1"]);
+    for users in
+        ["User:a,User:b", "User:a User:b", "user:a", "User: a", "User:a,b", "User:*", "User:CN=a, O=b", "User:'a'"]
+    {
         let case = format!("authorizer.class.name=kafka.security.authorizer.AclAuthorizer\nsuper.users={users}");
         check("honoured", true, &[&case]);
     }
     check("accepted without effect", true, &["group.coordinator.rebalance.protocols=classic,consumer"]);
+}
+
+#[test]
+fn a_misspelled_or_swallowed_restriction_stops_the_node() {
+    check(
+        "refused",
+        false,
+        &[
+            "ssl_client_auth=required",
+            "@tls.SSL.CLIENT.AUTH=required",
+            "listeners.name.tls.ssl.client.auth=required",
+            "ssl.client.auth=none\nlistener.tls.ssl.client.auth=required",
+            "authorizer.classname=kafka.security.authorizer.AclAuthorizer",
+            "@tls.authorizer.class.name=kafka.security.authorizer.AclAuthorizer",
+            "zookeeper.setAcl=true",
+            "broker.rack=a\\\nauthorizer.class.name=kafka.security.authorizer.AclAuthorizer",
+            "broker.rack=a\\\n@tls.ssl.client.auth=required",
+        ],
+    );
+    check(
+        "unknown",
+        true,
+        &[
+            "ssl_client_auth=none",
+            "ssl.client.auth=required\nssl_client_auth=required",
+            "ssl.client.auth=required\nlistener.tls.ssl.client.auth=required",
+            "listener.other.ssl.client.auth=required",
+            "confluent.metrics.reporter.ssl.truststore.location=/a",
+        ],
+    );
+}
+
+#[test]
+fn sasl_keys_are_honoured_only_for_the_end_that_reads_them() {
+    let connects_only =
+        "listeners=PLAINTEXT://:1\ncontroller.listener.names=SASL_SSL\nsasl.mechanism.controller.protocol=OAUTHBEARER";
+    check(
+        "honoured",
+        false,
+        &[
+            connects_only,
+            &format!("{connects_only}\nsasl.oauthbearer.token.endpoint.url=file:/a"),
+            "inter.broker.listener.name=SASL_SSL\nsasl.mechanism.inter.broker.protocol=SCRAM-SHA-256",
+        ],
+    );
+    check(
+        "not used",
+        false,
+        &[
+            "sasl.mechanism.inter.broker.protocol=PLAIN",
+            "sasl.mechanism.controller.protocol=PLAIN",
+            "sasl.oauthbearer.token.endpoint.url=file:/a",
+            &format!("{connects_only}\nconnections.max.reauth.ms=1"),
+            &format!("{connects_only}\nsasl.oauthbearer.expected.issuer=a"),
+            "delegation.token.secret.key=a\ndelegation.token.master.key=b",
+        ],
+    );
 }

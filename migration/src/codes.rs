@@ -58,7 +58,7 @@ macro_rules! codes {
 codes! {
     BAD_ZNODES 101 Block, "znodes that cannot be read",
         "The copy would have to guess what they mean; Kafka's own migration stops its controller at the first.",
-        "Repair or delete every znode listed, then run preflight again.";
+        "Repair every znode listed, then run preflight again.";
     EMPTY_MIGRATION 102 Block, "/migration exists without content",
         "zookeeper-security-migration was run without a path check and created it empty (KAFKA-19480).",
         "Delete /migration.";

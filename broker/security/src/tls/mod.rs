@@ -6,6 +6,7 @@
 
 mod chain;
 mod explain;
+pub mod for_fuzzing;
 pub mod for_test;
 mod jks;
 pub mod kernel;

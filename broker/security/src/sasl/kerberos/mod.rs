@@ -203,5 +203,13 @@ impl Initiating {
     }
 }
 
+/// Applies `sasl.kerberos.principal.to.local.rules` without a Kerberos library, for the fuzz target. None if no rule matches.
+///
+/// # Errors
+/// The rules are malformed.
+pub fn map_principal(rules: &str, default_realm: &str, principal: &str) -> Result<Option<String>, String> {
+    Ok(LocalNames::parse(rules, Some(default_realm.to_owned()))?.of(principal))
+}
+
 #[cfg(test)]
 mod tests;

@@ -33,7 +33,7 @@ pub(crate) fn run(root: &Path, example: &str, arguments: &[OsString]) -> Result<
     succeed(run.env("KEDGE_BIN", kedge))
 }
 
-fn succeed(command: &mut Command) -> Result<(), String> {
+pub(crate) fn succeed(command: &mut Command) -> Result<(), String> {
     match command.status() {
         Ok(status) if status.success() => Ok(()),
         Ok(status) => Err(format!("{} ended with {status}", command.get_program().display())),

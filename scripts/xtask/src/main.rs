@@ -1,7 +1,8 @@
-//! Kedge's automation, one program: `cargo xtask codegen [--check]`, `tidy`, `bench` and `compat`.
+//! Kedge's automation, one program: `cargo xtask codegen [--check]`, `tidy`, `fuzz`, `bench` and `compat`.
 
 mod codegen;
 mod examples;
+mod fuzz;
 mod tidy;
 
 use std::ffi::OsString;
@@ -31,6 +32,8 @@ enum Task {
         #[arg(long)]
         root: Option<PathBuf>,
     },
+    /// Fuzz the parsers with libFuzzer
+    Fuzz(fuzz::Options),
     /// Measure Kedge and Apache Kafka side by side; `cargo xtask bench --help` says how
     #[command(disable_help_flag = true)]
     Bench {
@@ -52,6 +55,7 @@ fn main() -> ExitCode {
         Task::Codegen { check } => codegen::run(check),
         Task::Bench { arguments } => examples::run(&repository(), "bench", &arguments),
         Task::Compat { arguments } => examples::run(&repository(), "compat", &arguments),
+        Task::Fuzz(options) => fuzz::run(&repository(), &options),
         Task::Tidy { root } => tidy::run(&root.unwrap_or_else(repository)),
     };
     match result {

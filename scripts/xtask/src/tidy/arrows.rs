@@ -104,6 +104,7 @@ const ARROWS: &[(&str, &[&str])] = &[
     ),
     ("kedge-compat-tests", &[AUTHORIZER, STATE, PROTOCOL, SECURITY, CONFIG, NET]),
     ("kedge-codec-differential", &[PROTOCOL]),
+    ("kedge-fuzz", &[PROTOCOL, LOG, CONFIG, SECURITY, STATE, ZOOKEEPER, RAFT]),
     (REAL_PARTS, &[]),
     ("xtask", &[SCHEMA]),
     ("kedge-manifests", &[]),

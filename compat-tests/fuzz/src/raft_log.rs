@@ -105,3 +105,19 @@ pub(crate) fn seeds() -> Vec<Vec<u8>> {
     }
     entries.into_iter().map(|entry| block_on(seed(entry))).collect()
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_index_without_a_successor_is_refused() {
+        for (index, is_accepted) in [(u64::MAX - 1, true), (u64::MAX, false)] {
+            let blank_entry = [&[2][..], &1u64.to_be_bytes(), &index.to_be_bytes(), &[0; 5], SEPARATOR].concat();
+            assert_eq!(run(&blank_entry), is_accepted);
+            let json = format!(r#"{{"purged":{{"leader_id":1,"index":{index}}}}}"#);
+            let hard_state = [&[1][..], &(json.len() as u32).to_be_bytes(), json.as_bytes(), SEPARATOR].concat();
+            assert_eq!(run(&hard_state), is_accepted);
+        }
+    }
+}

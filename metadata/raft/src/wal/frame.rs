@@ -124,7 +124,15 @@ fn read_body(mut body: Reader) -> Result<WalRecord, CodecError> {
         kind => return Err(CodecError::new("record kind", format!("{kind} is not known"))),
     };
     body.end("record")?;
+    if let WalRecord::State(HardState { purged: Some(purged), .. }) = &record {
+        check_index("purged index", purged.index)?;
+    }
     Ok(record)
+}
+
+/// Recovery and openraft both compute the index that follows.
+fn check_index(what: &'static str, index: u64) -> Result<(), CodecError> {
+    if index == u64::MAX { Err(CodecError::new(what, format!("{index} is out of range"))) } else { Ok(()) }
 }
 
 /// Appends a Raft entry, as segments and append RPCs carry it.
@@ -155,6 +163,7 @@ pub(crate) fn put_entry(out: &mut Vec<u8>, entry: &Entry) {
 pub(crate) fn read_entry(reader: &mut Reader) -> Result<Entry, CodecError> {
     let term = reader.u64("entry term")?;
     let index = reader.u64("entry index")?;
+    check_index("entry index", index)?;
     let log_id: RaftLogId<u64> = log_id(term, index);
     let kind = reader.u8("entry kind")?;
     let body = reader.bytes("entry body")?;

@@ -145,3 +145,16 @@ pub(crate) fn seeds() -> Vec<Vec<u8>> {
         .map(|(path, data)| [path.as_bytes(), b"\n", data].concat())
         .collect()
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_producer_id_block_without_a_next_id_is_refused() {
+        for (block_end, is_accepted) in [(i64::MAX - 1, true), (i64::MAX, false)] {
+            let data = ProducerIdBlockZnode { broker_id: 1, block_start: 0, block_end }.encode();
+            assert_eq!(run(&[znodes::PRODUCER_ID_BLOCK.as_bytes(), b"\n", &data].concat()), is_accepted);
+        }
+    }
+}

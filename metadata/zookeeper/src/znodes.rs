@@ -444,11 +444,15 @@ impl ProducerIdBlockZnode {
             let digits = string(&document, key)?;
             digits.parse().map_err(|_| format!("{key} {digits:?} is not a number"))
         };
-        Ok(Some(ProducerIdBlockZnode {
+        let block = ProducerIdBlockZnode {
             broker_id: int(&document, "broker")?,
             block_start: bound("block_start")?,
             block_end: bound("block_end")?,
-        }))
+        };
+        if block.block_end == i64::MAX {
+            return Err(format!("block_end {} leaves no next producer id", block.block_end));
+        }
+        Ok(Some(block))
     }
 }
 

@@ -56,6 +56,7 @@ fn records(bytes: &[u8]) -> Result<Vec<Record>, BatchError> {
     let mut records = Vec::new();
     for batch in BatchIter::of_any_format(bytes) {
         let batch = batch?;
+        assert!(batch.header.next_offset() > batch.header.base_offset);
         batch.validate_crc()?;
         for record in batch.unpack(UNPACKED_BYTES_MAX)?.records() {
             let record = record?;
@@ -128,4 +129,28 @@ pub(crate) fn seeds() -> Vec<Vec<u8>> {
         }
     }
     seeds
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_wrapper_with_falling_inner_offsets_is_refused() {
+        let high = (i64::MAX / 4 * 3).to_be_bytes();
+        let mut messages = to_legacy(&sample(BatchBuilder::new(0), Compression::None), 0);
+        messages[..LENGTH_AT].copy_from_slice(&high);
+        let mut wrapper = with_checksums(&compressed(&messages, Compression::Gzip).unwrap());
+        wrapper[..LENGTH_AT].copy_from_slice(&high);
+        assert!(matches!(records(&wrapper), Err(BatchError::InvalidRecord { .. })));
+    }
+
+    #[test]
+    fn a_batch_without_a_next_offset_is_refused() {
+        const LAST_OFFSET_DELTA_AT: usize = 23;
+        let mut batch = sample(BatchBuilder::new(0), Compression::None);
+        batch[..LENGTH_AT].copy_from_slice(&(i64::MAX - i64::from(i32::MAX)).to_be_bytes());
+        batch[LAST_OFFSET_DELTA_AT..][..4].copy_from_slice(&i32::MAX.to_be_bytes());
+        assert!(matches!(records(&batch), Err(BatchError::InvalidField { field: "baseOffset", .. })));
+    }
 }

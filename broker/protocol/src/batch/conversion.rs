@@ -80,7 +80,7 @@ pub(super) fn unpack(message: &BatchView<'_>, limit_bytes: usize) -> Result<Unpa
     let first = offsets.next().ok_or(malformed("a compressed message holds none"))??;
     let span = offsets.last().transpose()?.map_or(0, |last| last - first);
     // In v1 inner offsets are relative, in v0 they are not: either way the last is the wrapper's.
-    let base_offset = Some(wrapper.base_offset - span).filter(|base_offset| *base_offset >= 0);
+    let base_offset = wrapper.base_offset.checked_sub(span).filter(|base_offset| *base_offset >= 0);
     let base_offset = base_offset.ok_or(malformed("its messages begin below offset 0"))?;
     // Apache's followers refuse a batch without a leader epoch.
     let mut batch = BatchBuilder::new(base_offset).partition_leader_epoch(0).timestamp_type(wrapper.timestamp_type());

@@ -195,7 +195,7 @@ impl BatchHeader {
         if self.batch_length < length_min as i32 {
             return Err(BatchError::InvalidLength { batch_length: self.batch_length });
         }
-        if self.base_offset < 0 || self.base_offset > i64::MAX - i64::from(i32::MAX) {
+        if self.base_offset < 0 || self.base_offset >= i64::MAX - i64::from(i32::MAX) {
             return invalid("baseOffset", self.base_offset);
         }
         if self.last_offset_delta < 0 {

@@ -1,5 +1,5 @@
 //! Bugs that are there on purpose, for the simulation to find: a checker that finds nothing proves nothing. Off unless a test
-//! asks for one in its thread, and not compiled into a release.
+//! asks for one in its thread, and not compiled into a release. Pure.
 
 use std::cell::Cell;
 

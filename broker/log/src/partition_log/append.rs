@@ -281,6 +281,7 @@ impl PartitionLog {
                 active.sync(true)?;
             }
             self.write_producer_snapshot(appender, base_offset, false)?;
+            self.create_roll_marker(&active)?;
         }
         let segment = Arc::new(Segment::create(&self.cache, &self.directory, base_offset)?);
         if is_empty {

@@ -8,6 +8,7 @@ use std::sync::{Arc, Mutex, RwLock};
 use kedge_protocol::Uuid;
 
 use super::append::write_snapshot;
+use super::roll_markers::RollMarker;
 use super::{Appender, LeaderEpochs, PartitionLog, transaction_marker};
 use crate::checkpoint::{LEADER_EPOCH_CHECKPOINT, PARTITION_METADATA, read_leader_epochs, read_partition_metadata};
 use crate::config::{LogConfig, TopicConfig};
@@ -99,6 +100,7 @@ struct Loader {
     segments: BTreeMap<i64, Arc<Segment>>,
     snapshots: BTreeSet<i64>,
     outdated_snapshots: BTreeSet<i64>,
+    roll_markers: BTreeSet<RollMarker>,
     /// As of the log end, if the log was verified up to there.
     producers: Option<ProducerState>,
     epochs: LeaderEpochCache,
@@ -115,6 +117,7 @@ impl Loader {
             segments: BTreeMap::new(),
             snapshots: BTreeSet::new(),
             outdated_snapshots: BTreeSet::new(),
+            roll_markers: BTreeSet::new(),
             producers: None,
             epochs: LeaderEpochCache::default(),
             epochs_dirty: false,
@@ -124,6 +127,9 @@ impl Loader {
 
     fn load(mut self) -> Result<(PartitionLog, LoadReport)> {
         let mut names = self.names()?;
+        self.roll_markers = names.iter().filter_map(|name| RollMarker::parse(name)).collect();
+        // Markers stay until recovery is durable, because this start may be interrupted too.
+        names.retain(|name| RollMarker::parse(name).is_none());
         if names.iter().any(|name| [".deleted", ".tmp", ".cleaned", ".swap"].iter().any(|end| name.ends_with(end))) {
             self.finish_interrupted_swaps(names)?;
             names = self.names()?;
@@ -378,7 +384,14 @@ impl Loader {
             segment.add_aborted(aborted)?;
             self.report.segments_scanned += 1;
             self.report.bytes_truncated += truncated;
-            cut = truncated > 0;
+            let has_lost_end = self.roll_markers.iter().any(|marker| marker.proves_loss_in(&segment));
+            if has_lost_end {
+                tracing::warn!(
+                    "{} lost unsynced records: the log ends at {expected_offset}",
+                    segment.log.path().display()
+                );
+            }
+            cut = truncated > 0 || has_lost_end;
         }
         self.producers = Some(producers);
         Ok(())
@@ -508,6 +521,7 @@ impl Loader {
             cut_short: AtomicBool::new(false),
             disruptions: AtomicU64::new(0),
             directory_dirty: AtomicBool::new(true),
+            roll_markers: Mutex::new(self.roll_markers),
             epochs: RwLock::new(LeaderEpochs { cache: self.epochs, dirty: self.epochs_dirty }),
             appender: Mutex::new(Appender {
                 verifications: Default::default(),
@@ -520,8 +534,8 @@ impl Loader {
         if log.flush_due_ms().is_some() {
             log.await_flush();
         }
-        if self.report.bytes_truncated > 0 || self.report.segments_removed > 0 {
-            // The cut is on disk before anything is appended over it.
+        if self.report.bytes_truncated > 0 || self.report.segments_removed > 0 || !log.roll_markers().is_empty() {
+            // The cut is on disk, and the markers are gone, before anything is appended.
             log.sync_segments(true)?;
             log.write_leader_epochs()?;
         }

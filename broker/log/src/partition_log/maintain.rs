@@ -49,6 +49,11 @@ impl PartitionLog {
     /// leader epochs. A failed sync takes the log offline.
     pub fn sync_records(&self) -> Result<()> {
         let _flush = self.flush_lock();
+        self.sync_records_locked()
+    }
+
+    /// [`PartitionLog::sync_records`] for a caller that holds the flush lock.
+    pub(super) fn sync_records_locked(&self) -> Result<()> {
         self.check_online()?;
         let is_directory_dirty = self.directory_dirty.swap(false, Ordering::AcqRel);
         let synced = if is_directory_dirty { self.sync_directory() } else { Ok(()) };
@@ -92,11 +97,13 @@ impl PartitionLog {
     /// Syncs every segment that has unsynced bytes; the active one's indexes only if `with_active_indexes`, since recovery makes
     /// them anew.
     pub(super) fn sync_segments(&self, with_active_indexes: bool) -> Result<()> {
+        // A roll during the sync keeps its marker.
+        let covered = self.roll_markers().clone();
         let segments = self.segments();
         for (index, segment) in segments.iter().enumerate() {
             segment.sync(with_active_indexes || index + 1 < segments.len())?;
         }
-        Ok(())
+        self.remove_roll_markers(|marker| covered.contains(marker))
     }
 
     pub(super) fn sync_directory(&self) -> Result<()> {
@@ -208,9 +215,11 @@ impl PartitionLog {
         self.shrink_offsets(end_offset)?;
         let kept = segments.partition_point(|segment| segment.base_offset <= end_offset);
         self.replace_segments(segments[..kept].to_vec());
-        for segment in &segments[kept..] {
+        // Newest first, so that a crash leaves no gap.
+        for segment in segments[kept..].iter().rev() {
             self.remove_segment_files(segment, &mut appender.snapshots, 0)?;
         }
+        self.remove_roll_markers_of(&segments[kept - 1])?;
         segments[kept - 1].truncate_to(end_offset)?;
         let mut epochs = self.epochs.write().unwrap_or_else(PoisonError::into_inner);
         epochs.cache.truncate_from_end(end_offset);
@@ -391,6 +400,9 @@ impl PartitionLog {
     /// All that [`PartitionLog::write_out`] wrote is durable, and nothing was appended since.
     pub(crate) fn written_out(&self) {
         self.recovery_point.fetch_max(self.log_end_offset(), Ordering::AcqRel);
+        if let Err(problem) = self.remove_roll_markers(|_| true) {
+            tracing::warn!("{problem}; the next start removes it");
+        }
     }
 
     /// Gives the partition's descriptors and cached index blocks back; the next use opens them again.
@@ -422,6 +434,7 @@ impl PartitionLog {
         snapshots.remove(&segment.base_offset);
         segment.release();
         self.set_aside(segment.base_offset, &SEGMENT_FILES, delay_ms)?;
+        self.remove_roll_markers_of(segment)?;
         self.set_aside(segment.base_offset, &[FileKind::ProducerSnapshot], delay_ms)
     }
 

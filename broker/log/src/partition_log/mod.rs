@@ -11,6 +11,7 @@ mod maintain;
 mod read;
 mod read_committed;
 mod replace;
+mod roll_markers;
 
 use std::collections::BTreeSet;
 use std::path::PathBuf;
@@ -60,6 +61,8 @@ pub struct PartitionLog {
     disruptions: AtomicU64,
     /// Files were created, renamed or removed since the directory was synced.
     directory_dirty: AtomicBool,
+    /// The markers in the directory. Never held during a file operation.
+    roll_markers: Mutex<BTreeSet<roll_markers::RollMarker>>,
     epochs: RwLock<LeaderEpochs>,
     appender: Mutex<Appender>,
     /// Held by whoever syncs, renames or removes the files of sealed segments; always taken before the append lock.

@@ -60,6 +60,10 @@ impl PartitionLog {
             return Ok(false);
         }
         let Ok(config) = self.config() else { return Ok(false) };
+        if !self.roll_markers().is_empty() {
+            // This removes the markers. Recovery would otherwise take the smaller segment for one that lost its end.
+            self.sync_records_locked()?;
+        }
         if let Err(error) = self.to_swap(cleaned) {
             // A start would finish a whole swap, whatever became of the log meanwhile.
             self.or_offline(self.rename_files(cleaned, SWAP, CLEANED, SEGMENT_FILES))?;

@@ -4,6 +4,7 @@ mod cleaner;
 mod concurrent;
 mod crash;
 mod manager;
+mod rolls;
 #[path = "../support/mod.rs"]
 mod support;
 mod work;

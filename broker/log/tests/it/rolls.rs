@@ -1,0 +1,133 @@
+//! Recovery soon after a roll: a segment that lost its end ends the log, and a legitimate gap does not.
+
+use std::{fs, path::PathBuf, sync::Arc};
+
+use kedge_log::{CleanerMemory, FileCache, LogConfig, ManualClock, PartitionLog};
+
+use crate::support::{FaultFileSystem, batch, fast_directory, open_log};
+
+struct Fixture {
+    directory: tempfile::TempDir,
+    file_system: Arc<FaultFileSystem>,
+    cache: Arc<FileCache>,
+}
+
+fn batch_bytes() -> u64 {
+    batch(1, 1, 10, None).len() as u64
+}
+
+/// Appends one batch at each offset. All have the same key.
+fn append(log: &PartitionLog, offsets: &[i64]) {
+    for offset in offsets {
+        let mut bytes = batch(1, 1, 10, None).to_vec();
+        kedge_protocol::batch::patch(&mut bytes, *offset, 0);
+        log.append_as_follower(&bytes.into()).unwrap();
+    }
+}
+
+impl Fixture {
+    /// An unsynced log with two batches in each segment.
+    fn with(offsets: &[i64]) -> (Fixture, PartitionLog) {
+        let file_system = FaultFileSystem::new();
+        let cache = FileCache::new(file_system.clone(), Arc::new(ManualClock::new(1_000)), 64);
+        let fixture = Fixture { directory: fast_directory(), file_system, cache };
+        let log = fixture.recover();
+        append(&log, offsets);
+        (fixture, log)
+    }
+
+    fn recover(&self) -> PartitionLog {
+        let config = LogConfig { segment_bytes: 2 * batch_bytes() as u32, cleanup_compact: true, ..Default::default() };
+        open_log(&self.cache, self.directory.path(), &config, false, 0)
+    }
+
+    fn shorten(&self, base_offset: i64, batches: u64) {
+        let path = self.directory.path().join(format!("{base_offset:020}.log"));
+        fs::File::options().write(true).open(path).unwrap().set_len(batches * batch_bytes()).unwrap();
+    }
+
+    /// The files that Apache Kafka removes when it loads the directory.
+    fn temporary_files(&self) -> Vec<PathBuf> {
+        let paths = fs::read_dir(self.directory.path()).unwrap().map(|entry| entry.unwrap().path());
+        paths.filter(|path| path.extension().is_some_and(|extension| extension == "deleted")).collect()
+    }
+}
+
+#[test]
+fn the_log_ends_where_a_rolled_segment_lost_whole_batches() {
+    for (base_offset, batches, log_end_offset) in [(0, 0, 0), (0, 1, 1), (2, 0, 2), (2, 1, 3)] {
+        let (fixture, _) = Fixture::with(&[0, 1, 2, 3, 9]);
+        fixture.shorten(base_offset, batches);
+        let log = fixture.recover();
+        assert_eq!(log.log_end_offset(), log_end_offset);
+
+        // The segment may now roll at a smaller size.
+        log.roll().unwrap();
+        append(&log, &[20]);
+        assert_eq!(fixture.recover().log_end_offset(), 21);
+    }
+}
+
+#[test]
+fn a_roll_does_not_sync_and_a_flush_leaves_only_kafkas_files() {
+    let (fixture, log) = Fixture::with(&[0, 1, 2, 3, 4]);
+    assert_eq!(fixture.file_system.take_waits(), 0);
+    log.flush().unwrap();
+    assert!(fixture.temporary_files().is_empty());
+}
+
+#[test]
+fn a_follower_of_a_compacted_topic_keeps_its_gaps() {
+    let (fixture, _) = Fixture::with(&[0, 3, 10, 14, 20]);
+    assert_eq!(fixture.recover().segment_base_offsets(), [0, 10, 20]);
+}
+
+#[test]
+fn compaction_before_the_flush_is_not_taken_for_a_loss() {
+    let (fixture, log) = Fixture::with(&[0, 1, 2, 3, 4]);
+    log.set_high_watermark(5);
+    let memory = CleanerMemory { dedupe_buffer_bytes: 4_096, io_buffer_bytes: 4_096, load_factor: 0.9 };
+    let cleaned = log.clean(None, memory, &|_| true).unwrap().unwrap();
+    assert!(cleaned.bytes_after < cleaned.bytes_before);
+    assert_eq!(fixture.recover().log_end_offset(), 5);
+}
+
+#[test]
+fn compaction_by_apache_kafka_is_not_taken_for_a_loss() {
+    let (fixture, _) = Fixture::with(&[0, 1, 2]);
+    fixture.temporary_files().iter().for_each(|path| fs::remove_file(path).unwrap());
+    fixture.shorten(0, 1);
+    assert_eq!(fixture.recover().log_end_offset(), 3);
+}
+
+#[test]
+fn truncation_before_the_flush_is_not_taken_for_a_loss() {
+    for is_full in [false, true] {
+        let (fixture, log) = Fixture::with(&[0, 1, 2, 3, 4]);
+        if is_full {
+            log.truncate_fully_and_start_at(0).unwrap();
+        } else {
+            log.truncate_to(0).unwrap();
+        }
+        for offset in 0..4 {
+            append(&log, &[offset]);
+            log.roll().unwrap();
+        }
+        assert_eq!(fixture.recover().log_end_offset(), 4);
+    }
+}
+
+#[test]
+fn a_crash_during_a_truncation_leaves_no_gap() {
+    for changes in 0.. {
+        let (fixture, log) = Fixture::with(&[0, 1, 2, 3, 4, 5, 6]);
+        fixture.file_system.die_after(changes);
+        let truncated = log.truncate_to(1);
+        fixture.file_system.never_fail();
+        let log = fixture.recover();
+        assert_eq!(log.size_bytes(), log.log_end_offset() as u64 * batch_bytes(), "after {changes} changes");
+        if truncated.is_ok() {
+            break;
+        }
+    }
+}

@@ -182,7 +182,14 @@ impl<E: IndexEntry> Index<E> {
         }
         let mut bytes = Vec::with_capacity(inner.pending.len() * E::SIZE_BYTES);
         inner.pending.iter().for_each(|entry| entry.encode(&mut bytes));
-        self.file.write_all_at(&[&bytes], u64::from(written) * E::SIZE_BYTES as u64)?;
+        let position = u64::from(written) * E::SIZE_BYTES as u64;
+        if let Err(error) = self.file.write_all_at(&[&bytes], position) {
+            // After a restart, a part of a rebuilt index would pass for the whole.
+            if let Err(problem) = self.file.set_len(position) {
+                tracing::warn!("{problem}");
+            }
+            return Err(error);
+        }
         inner.written = Some(written + inner.pending.len() as u32);
         inner.pending.clear();
         inner.block = None;
@@ -286,6 +293,16 @@ impl<E: IndexEntry> Index<E> {
         self.file.create()?;
         self.forget(true);
         Ok(())
+    }
+
+    /// Replaces all entries at once. Those that do not increase are skipped.
+    pub(crate) fn replace(&self, mut entries: Vec<E>) -> Result<()> {
+        entries.dedup_by(|next, last| !last.precedes(next));
+        self.file.create()?;
+        let mut inner = self.inner.lock().unwrap_or_else(PoisonError::into_inner);
+        let last = entries.last().copied();
+        *inner = Inner { written: Some(0), pending: entries, last, block: None, dirty: true, has_tail: true };
+        if inner.pending.len() >= PENDING_ENTRIES_MAX { self.write_pending(&mut inner) } else { Ok(()) }
     }
 
     /// Empties the index; a file that is not there is not made.

@@ -462,21 +462,43 @@ impl Segment {
         Ok(())
     }
 
-    /// Makes both indexes anew from the batch headers, without touching the log.
+    /// Rebuilds both indexes from the batch headers, without touching the log.
+    ///
+    /// Nothing changes until all headers are read. Retention would delete the segment too early by the timestamps of only a part.
     pub(crate) fn rebuild_indexes(&self, config: &LogConfig) -> Result<()> {
-        self.offset_index.reset()?;
-        self.time_index.reset()?;
         let path = self.log.path();
         let file = self.log.get()?;
-        self.state().max_timestamp = Some((-1, -1));
         let mut scanner = BatchScanner::new(&*file, &path, 0, self.size_bytes());
         let mut builder = IndexBuilder::default();
+        let mut offsets = Vec::new();
+        let mut times = Vec::new();
+        let mut newest: Option<TimeEntry> = None;
         while let Some((position, header)) = scanner.next()? {
-            builder.add(self, &header, position, config)?;
+            let Some(relative_offset) = self.relative(header.last_offset()) else {
+                let source = BatchError::InvalidField { field: "baseOffset", value: header.base_offset };
+                return Err(LogError::Corrupt { path, position, source });
+            };
+            if header.max_timestamp > newest.map_or(-1, |entry| entry.timestamp_ms) {
+                newest = Some(TimeEntry { timestamp_ms: header.max_timestamp, relative_offset });
+            }
+            if builder.starts_interval(position, config) {
+                let position = u32::try_from(position).expect("a segment is smaller than 2 GiB");
+                offsets.push(OffsetEntry { relative_offset, position });
+                times.extend(newest);
+            }
         }
-        self.add_time_entry()?;
+        times.extend(newest);
+        let found =
+            newest.map_or((-1, -1), |entry| (entry.timestamp_ms, self.base_offset + i64::from(entry.relative_offset)));
+        {
+            // An append during the scan may have brought a later timestamp.
+            let mut state = self.state();
+            state.max_timestamp = state.max_timestamp.filter(|known| known.0 > found.0).or(Some(found));
+        }
+        let replaced = self.offset_index.replace(offsets).and_then(|()| self.time_index.replace(times));
+        let replaced = replaced.and_then(|()| self.add_time_entry());
         self.indexes_synced.store(false, Ordering::Release);
-        Ok(())
+        replaced
     }
 
     /// Cuts everything from the first batch that ends at or after `record_offset`.
@@ -593,10 +615,18 @@ impl IndexBuilder {
                 state.max_timestamp = Some((header.max_timestamp, header.last_offset()));
             }
         }
-        if position - self.last_entry_position > u64::from(config.index_interval_bytes) {
+        if self.starts_interval(position, config) {
             segment.add_index_entries(header.last_offset(), position)?;
-            self.last_entry_position = position;
         }
         Ok(())
+    }
+
+    /// Whether the batch at `position` gets index entries. If so, the next interval is measured from it.
+    fn starts_interval(&mut self, position: u64, config: &LogConfig) -> bool {
+        let is_due = position - self.last_entry_position > u64::from(config.index_interval_bytes);
+        if is_due {
+            self.last_entry_position = position;
+        }
+        is_due
     }
 }

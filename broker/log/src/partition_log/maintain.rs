@@ -133,14 +133,20 @@ impl PartitionLog {
                 break;
             }
             let by_start = next.is_some_and(|next| next.base_offset <= log_start_offset);
-            let by_time = config.cleanup_delete
-                && config.retention_ms >= 0
-                && now_ms - segment.retention_timestamp(&self.cache)? > config.retention_ms;
             let by_size = config.cleanup_delete
                 && config.retention_bytes >= 0
                 && excess_bytes >= i128::from(segment.size_bytes());
-            if !(by_start || by_time || by_size) {
-                break;
+            if !(by_start || by_size) {
+                if !config.cleanup_delete || config.retention_ms < 0 {
+                    break;
+                }
+                match segment.retention_timestamp(&self.cache) {
+                    Ok(timestamp_ms) if now_ms - timestamp_ms > config.retention_ms => {}
+                    Ok(_) => break,
+                    // The segments before a damaged one still go. The next pass reports the damage.
+                    Err(LogError::Corrupt { .. }) if expired > 0 => break,
+                    Err(error) => return Err(error),
+                }
             }
             excess_bytes -= i128::from(segment.size_bytes());
             expired = index + 1;

@@ -3,6 +3,7 @@
 mod cleaner;
 mod concurrent;
 mod crash;
+mod indexes;
 mod manager;
 mod rolls;
 #[path = "../support/mod.rs"]

@@ -150,7 +150,10 @@ impl FileSystem for OsFileSystem {
         let mut names = Vec::new();
         for entry in fs::read_dir(path)? {
             let entry = entry?;
-            names.push((entry.file_name().to_string_lossy().into_owned(), entry.file_type()?.is_dir()));
+            let file_type = entry.file_type()?;
+            // Like Kafka, follow links: operators move a partition to another disk that way.
+            let is_directory = file_type.is_dir() || (file_type.is_symlink() && entry.path().is_dir());
+            names.push((entry.file_name().to_string_lossy().into_owned(), is_directory));
         }
         names.sort();
         Ok(names)

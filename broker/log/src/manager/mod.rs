@@ -211,6 +211,7 @@ impl LogManager {
                     tracing::warn!("leaving {} alone: no replica of this broker", path.display());
                 }
                 Some(DirectoryKind::Foreign) => {}
+                None if path.is_symlink() => tracing::warn!("ignoring the link {}: not a partition", path.display()),
                 None => return Err(LogError::NotAPartition { path }),
             }
         }

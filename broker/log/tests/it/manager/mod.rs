@@ -465,3 +465,23 @@ fn a_segment_that_cannot_be_examined_does_not_count_as_removed() {
     std::os::unix::fs::symlink(&path, &path).unwrap();
     assert!(log.truncate_to(0).unwrap_err().is_storage());
 }
+
+#[test]
+fn a_linked_partition_directory_is_loaded_with_its_checkpoints() {
+    let bench = Bench::new();
+    {
+        let (manager, _) = bench.open(&["a"]);
+        let log = manager.create_with_defaults(&orders(0), Some(TOPIC_ID), None).unwrap();
+        append(&manager, 0, 3, 0, None);
+        log.set_high_watermark(3);
+        log.advance_log_start_offset(2).unwrap();
+        assert!(manager.shutdown_clean(-1).is_empty());
+    }
+    std::fs::rename(bench.path("a/orders-0"), bench.path("moved")).unwrap();
+    for link in ["a/orders-0", "a/unrelated"] {
+        std::os::unix::fs::symlink(bench.path("moved"), bench.path(link)).unwrap();
+    }
+    let (manager, _) = bench.open(&["a"]);
+    let log = manager.create_with_defaults(&orders(0), Some(TOPIC_ID), None).unwrap();
+    assert_eq!((log.log_start_offset(), log.high_watermark()), (2, 3));
+}

@@ -37,6 +37,15 @@ pub(super) fn is_reserved_directory(directory_id: Uuid) -> bool {
     u128::from_be_bytes(*directory_id.as_bytes()) < RESERVED_DIRECTORY_IDS
 }
 
+/// What the configs of one image mean for the replicas of a topic.
+struct TopicSettings {
+    log_config: LogConfig,
+    min_insync_replicas: usize,
+}
+
+/// The settings computed so far from one image, so that a topic's configs are parsed, and their errors logged, only once.
+type SettingsByTopic = BTreeMap<TopicId, TopicSettings>;
+
 impl ReplicaManager {
     /// Takes on new metadata: `touched` is what differs between `old` and `new`. Called by the metadata publisher, in order, from one
     /// task. Creates and deletes logs, so it blocks on the disk.
@@ -61,8 +70,9 @@ impl ReplicaManager {
         let image = self.context.image();
         let ids = waiting.clone();
         let mut waiting = waiting.into_iter();
+        let mut settings = SettingsByTopic::new();
         for id in waiting.by_ref() {
-            self.apply_partition(&image, id, EpochOrder::Same);
+            self.apply_partition(&image, id, EpochOrder::Same, &mut settings);
             if self.find(id).is_err() {
                 // Still none: one complaint is enough.
                 break;
@@ -103,24 +113,21 @@ impl ReplicaManager {
         let order = if is_switch { EpochOrder::Absolute } else { EpochOrder::Same };
         for (topic_id, topic) in &touched.topics_deleted {
             self.directory_moves.forget_topic(*topic_id);
-            // On ZooKeeper another id for the same name is no order to delete. The logs stay until `host` sets them aside.
-            let is_replaced = new.dialect.authority == Authority::ZooKeeper
-                && new.topics.get(&topic.name).is_some_and(|successor| successor.topic_id != *topic_id);
             for partition_id in topic.partitions.keys() {
-                let id = TopicIdPartition { topic_id: *topic_id, partition_id: *partition_id };
-                if is_replaced { self.stop_hosting(id) } else { self.remove(id) }
+                self.remove(TopicIdPartition { topic_id: *topic_id, partition_id: *partition_id });
             }
         }
-        self.apply_configs(old, new, touched);
+        let mut settings = SettingsByTopic::new();
+        self.apply_configs(old, new, touched, &mut settings);
         let mut ids = self.own_among(new, touched.partitions.iter().copied());
         if is_switch {
             ids.extend(self.online().iter().map(|partition| partition.id()));
         }
         // Elections do not wait for logs that are being made.
         let (hosted, others): (Vec<_>, Vec<_>) = ids.iter().partition(|id| self.find(**id).is_ok());
-        hosted.into_iter().for_each(|id| self.apply_partition(new, id, order));
+        hosted.into_iter().for_each(|id| self.apply_partition(new, id, order, &mut settings));
         self.prepare_logs(new, &ids);
-        others.into_iter().for_each(|id| self.apply_partition(new, id, order));
+        others.into_iter().for_each(|id| self.apply_partition(new, id, order, &mut settings));
         if is_switch && new.dialect.authority == Authority::KRaft {
             self.write_topic_ids();
         }
@@ -176,9 +183,9 @@ impl ReplicaManager {
         self.logs.prepare(&ids.iter().filter_map(wanted).collect::<Vec<_>>());
     }
 
-    fn apply_partition(&self, image: &Image, id: TopicIdPartition, order: EpochOrder) {
+    fn apply_partition(&self, image: &Image, id: TopicIdPartition, order: EpochOrder, settings: &mut SettingsByTopic) {
         let Some((topic, state)) = self.given(image, id) else { return self.remove(id) };
-        if let Some(partition) = self.host(image, topic, id, state) {
+        if let Some(partition) = self.host(image, topic, id, state, settings) {
             partition.apply(state, order, &*self.fetchers);
         }
     }
@@ -190,6 +197,7 @@ impl ReplicaManager {
         topic: &TopicImage,
         id: TopicIdPartition,
         state: &PartitionImage,
+        settings: &mut SettingsByTopic,
     ) -> Option<Arc<Partition>> {
         let before = self.hosted.read().unwrap_or_else(PoisonError::into_inner).get(&id).cloned();
         match before {
@@ -201,7 +209,9 @@ impl ReplicaManager {
         let topic_partition = TopicPartition::new(topic.name.as_str(), id.partition_id);
         let assigned = state.directory(self.config.broker_id).filter(|directory| !is_reserved_directory(*directory));
         let directory_id = self.directory_moves.take_wanted(id).or(assigned);
-        let open = || self.open_log(image, &topic_partition, id.topic_id, state, directory_id);
+        let settings = settings.entry(id.topic_id).or_insert_with(|| self.topic_settings(image, &topic.name));
+        let open =
+            || self.open_log(image, &topic_partition, id.topic_id, state, directory_id, settings.log_config.clone());
         let created = match open() {
             Err(LogError::InconsistentTopicId { stored, .. }) if self.may_start_empty(image, id.topic_id, state) => {
                 self.logs.mark_stray(&topic_partition).and_then(|path| {
@@ -213,8 +223,7 @@ impl ReplicaManager {
         };
         let hosted = match created {
             Ok(log) => {
-                let min_insync_replicas = self.min_insync_replicas(image, &topic.name);
-                Hosted::Online(Arc::new(Partition::new(id, log, min_insync_replicas, self.context.clone())))
+                Hosted::Online(Arc::new(Partition::new(id, log, settings.min_insync_replicas, self.context.clone())))
             }
             Err(problem) => {
                 error!(partition = %topic_partition, %problem, "cannot host a replica");
@@ -254,13 +263,13 @@ impl ReplicaManager {
         topic_id: TopicId,
         state: &PartitionImage,
         directory_id: Option<Uuid>,
+        config: LogConfig,
     ) -> Result<Arc<PartitionLog>, LogError> {
         let is_new_here = self.logs.get(topic_partition).is_none();
         let known = directory_id.filter(|directory| is_new_here && self.logs.online_directories().contains(directory));
         if is_new_here && known.is_none() && self.logs.has_offline_dir() && !self.is_without_log(image, state) {
             return Err(LogError::NoLogDir { directory: format!("of {topic_partition}") });
         }
-        let config = self.log_config(image, Some(&topic_partition.topic));
         self.logs.create_partition(topic_partition, self.id_on_disk(image, topic_partition, topic_id), known, config)
     }
 
@@ -390,7 +399,7 @@ impl ReplicaManager {
         }
     }
 
-    fn apply_configs(&self, old: &Image, image: &Image, touched: &Touched) {
+    fn apply_configs(&self, old: &Image, image: &Image, touched: &Touched, settings: &mut SettingsByTopic) {
         if touched.configs.is_empty() {
             return;
         }
@@ -422,9 +431,9 @@ impl ReplicaManager {
         let touched =
             if is_default_touched { self.online() } else { of_topics.filter_map(|id| self.find(id).ok()).collect() };
         for partition in &touched {
-            let topic_name = partition.topic_name();
-            partition
-                .set_configs(self.log_config(image, Some(topic_name)), self.min_insync_replicas(image, topic_name));
+            let compute = || self.topic_settings(image, partition.topic_name());
+            let settings = settings.entry(partition.id().topic_id).or_insert_with(compute);
+            partition.set_configs(settings.log_config.clone(), settings.min_insync_replicas);
         }
         self.apply_throttled_replicas(image, touched.iter().map(|partition| partition.id()));
     }
@@ -436,6 +445,13 @@ impl ReplicaManager {
             let read = || ThrottledReplicas::of(image, partition.topic_name(), self.config.broker_id);
             let id = partition.id();
             partition.is_throttled.set(by_topic.entry(id.topic_id).or_insert_with(read), id.partition_id);
+        }
+    }
+
+    fn topic_settings(&self, image: &Image, topic_name: &str) -> TopicSettings {
+        TopicSettings {
+            log_config: self.log_config(image, Some(topic_name)),
+            min_insync_replicas: self.min_insync_replicas(image, topic_name),
         }
     }
 

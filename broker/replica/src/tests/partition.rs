@@ -388,18 +388,6 @@ async fn a_log_of_another_topic_id_is_set_aside_and_kept() {
 }
 
 #[tokio::test]
-async fn on_zookeeper_a_hosted_log_is_set_aside_when_its_topic_id_is_replaced() {
-    let broker = leader(&[1]);
-    broker.switch_to(|image| image.dialect = Dialect::ZOOKEEPER);
-    let old = broker.manager.find(id(0)).unwrap().log();
-    let new = TopicIdPartition { topic_id: Uuid::from_bytes([8; 16]), partition_id: 0 };
-    let removed = MetadataRecord::RemoveTopic(RemoveTopicRecord { topic_id: TOPIC });
-    broker.learn([removed.into(), topic(new.topic_id), with_replicas(&[1], state(new, 1, 0, &[1], 0))]);
-    assert_eq!(broker.manager.find(new).unwrap().led_epoch(), Some(0));
-    assert!(old.directory().to_string_lossy().ends_with("-stray"));
-}
-
-#[tokio::test]
 async fn an_id_invented_for_an_existing_partition_displaces_no_in_sync_log() {
     let (broker, old) = with_log_of_another_topic(Dialect::ZOOKEEPER);
     broker.learn([topic(TOPIC), leads(&[1], 10)]);

@@ -6,21 +6,22 @@
 
 mod configs;
 mod convert;
+mod look_up;
 
 use std::{
-    collections::{BTreeMap, BTreeSet, VecDeque},
+    collections::VecDeque,
     sync::{Arc, Mutex, MutexGuard, PoisonError},
     time::Duration,
 };
 
 use async_trait::async_trait;
 use kedge_metadata_state::{
-    Authority, BrokerEpoch, BrokerId, Image, Record, TopicId, TopicIdPartition,
+    Authority, BrokerEpoch, BrokerId, Image, Record, TopicIdPartition,
     diff::{DiffScope, diff},
-    image::{ConfigResource, SecurityImage},
+    image::SecurityImage,
     records::MetadataRecord,
 };
-use kedge_metadata_store::{EntityConfigs, MemberError};
+use kedge_metadata_store::EntityConfigs;
 use kedge_protocol::{
     ErrorCode,
     messages::{LeaderAndIsrRequest, StopReplicaRequest, UpdateMetadataRequest},
@@ -29,13 +30,15 @@ use tokio::{
     sync::{mpsc, oneshot, watch},
     time::timeout,
 };
-use tracing::{error, info, warn};
+use tracing::info;
 
 use configs::{KnownConfigs, NamedTopic};
 use convert::{Own, Roles, Upserts};
 pub use convert::{RoleResult, StoppedReplica};
 use kedge_net::blocking::may_take_long;
 use kedge_replica::{LinkCell, SourceStamp};
+use look_up::LookUp;
+pub use look_up::TopicsInTree;
 
 use super::{MetadataSource, SourceEvent};
 
@@ -44,8 +47,6 @@ const DELIVERIES_MAX: usize = 16;
 /// How long a ZooKeeper controller's push waits for a broker that has not changed its source back yet: the watch that tells it to is on
 /// its way.
 const WAY_BACK_PATIENCE: Duration = Duration::from_secs(10);
-/// How long a request waits for the configs of topics without a replica here. Leader changes may be queued behind it.
-const OPTIONAL_CONFIGS_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// A push that is not to be answered: its controller sends it again only if the connection ends.
 pub const ASK_AGAIN: ErrorCode = ErrorCode::NETWORK_EXCEPTION;
@@ -59,34 +60,6 @@ pub trait HostedReplicas: Send + Sync {
 
     /// Stops a replica, and deletes its log if asked to, be it hosted or merely left on disk.
     fn stop(&self, replica: &StoppedReplica) -> Result<(), ErrorCode>;
-}
-
-/// What the tree knows of topics that are new to a broker, beyond what pushes say.
-#[async_trait]
-pub trait TopicsInTree: Send + Sync {
-    /// See [`kedge_metadata_store::Member::configs`].
-    async fn configs(&self, resources: Vec<ConfigResource>) -> Result<Vec<EntityConfigs>, MemberError>;
-
-    /// The ids of those that exist.
-    async fn ids(&self, topic_names: Vec<String>) -> Result<BTreeMap<String, TopicId>, MemberError>;
-}
-
-/// The topics of a request, and what was read for it.
-#[derive(Default)]
-struct LookUp {
-    topics: Vec<NamedTopic>,
-    ids: BTreeMap<String, TopicId>,
-    read: BTreeMap<ConfigResource, EntityConfigs>,
-    /// Topics with a replica here whose configs cannot be decoded. They are left out of the request, and of `topics`.
-    undecodable: BTreeSet<String>,
-}
-
-impl LookUp {
-    /// Fills in the id of one of the request's topics. Returns whether the topic stays in the request.
-    fn complete(&self, topic_name: &str, topic_id: &mut TopicId) -> bool {
-        *topic_id = *self.ids.get(topic_name).unwrap_or(topic_id);
-        !self.undecodable.contains(topic_name)
-    }
 }
 
 /// Records for the publisher, and who waits for them.
@@ -279,68 +252,9 @@ impl RpcInlet {
     }
 }
 
-fn ask_again(error: MemberError) -> ErrorCode {
-    warn!(%error, "a request of the controller has to wait until its topics can be read from ZooKeeper");
-    ASK_AGAIN
-}
-
 impl Shared {
     fn lock(&self) -> MutexGuard<'_, State> {
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
-    /// Looks up the ids that an old controller does not send. A name that had no replica here may belong to a new topic by now,
-    /// because a deletion does not wait for such a broker.
-    async fn look_up_ids(
-        &self,
-        tree: &dyn TopicsInTree,
-        topics: &[NamedTopic],
-    ) -> Result<BTreeMap<String, TopicId>, ErrorCode> {
-        let image = self.lock().image.clone();
-        let lacks_id = |topic: &&NamedTopic| {
-            let is_doubtful = |known| topic.is_hosted && !convert::has_replica(&image, known, self.broker_id);
-            topic.topic_id == TopicId::ZERO && image.topics.by_name.get(&topic.name).is_none_or(is_doubtful)
-        };
-        let names: Vec<String> = topics.iter().filter(lacks_id).map(|topic| topic.name.clone()).collect();
-        if names.is_empty() { Ok(BTreeMap::new()) } else { tree.ids(names).await.map_err(ask_again) }
-    }
-
-    /// Reads the ids and configs that a request needs and the image lacks.
-    async fn look_up(&self, mut topics: Vec<NamedTopic>) -> Result<LookUp, ErrorCode> {
-        // A stopped source refuses the request anyway.
-        let Some(tree) = self.tree.as_deref().filter(|_| !self.lock().is_stopped) else { return Ok(LookUp::default()) };
-        let ids = self.look_up_ids(tree, &topics).await?;
-        for topic in &mut topics {
-            topic.topic_id = *ids.get(&topic.name).unwrap_or(&topic.topic_id);
-        }
-        let (defaults, unknown) = {
-            let state = self.lock();
-            let unknown = topics.iter().filter(|topic| !state.configs.covers(&state.image, topic));
-            (state.configs.unread_defaults(self.broker_id), unknown.collect::<Vec<_>>())
-        };
-        let wanted: Vec<_> = defaults.iter().cloned().chain(unknown.iter().map(|topic| topic.resource())).collect();
-        let read = if wanted.is_empty() {
-            Vec::new()
-        } else if !defaults.is_empty() || unknown.iter().any(|topic| topic.is_hosted) {
-            tree.configs(wanted).await.map_err(ask_again)?
-        } else {
-            // On a failure these topics are marked as unread.
-            timeout(OPTIONAL_CONFIGS_TIMEOUT, tree.configs(wanted)).await.into_iter().flatten().flatten().collect()
-        };
-        let read: BTreeMap<_, _> = read.into_iter().map(|configs| (configs.resource.clone(), configs)).collect();
-        if !defaults.iter().all(|resource| read.contains_key(resource)) {
-            return Err(ASK_AGAIN);
-        }
-        let undecodable = unknown.into_iter().filter(|topic| topic.is_hosted && !read.contains_key(&topic.resource()));
-        let undecodable: BTreeSet<String> = undecodable.map(|topic| topic.name.clone()).collect();
-        for topic_name in &undecodable {
-            error!(
-                topic_name,
-                "this topic's replicas stay offline: repair its znode under /config/topics and restart the broker"
-            );
-        }
-        topics.retain(|topic| !undecodable.contains(&topic.name));
-        Ok(LookUp { topics, ids, read, undecodable })
     }
 
     /// `count`: partitions in the request.
@@ -408,17 +322,6 @@ impl State {
             return Err(ErrorCode::STALE_CONTROLLER_EPOCH);
         }
         self.controller_epoch = sender.controller_epoch;
-        Ok(())
-    }
-
-    /// No replica enters the image without its configs. Another request may have changed the image since the look-up.
-    fn check_configs(&mut self, look_up: &LookUp) -> Result<(), ErrorCode> {
-        let is_read = |topic: &NamedTopic| look_up.read.contains_key(&topic.resource());
-        let unknown: Vec<_> = look_up.topics.iter().filter(|topic| !self.configs.covers(&self.image, topic)).collect();
-        if unknown.iter().any(|topic| topic.is_hosted && !is_read(topic)) {
-            return Err(ASK_AGAIN);
-        }
-        unknown.into_iter().for_each(|topic| self.configs.set_read(&topic.name, is_read(topic)));
         Ok(())
     }
 

@@ -1,10 +1,13 @@
 //! The source by itself: who is refused, what requests become, and when they are answered.
 
+use std::collections::BTreeMap;
+
 use kedge_metadata_state::{
     BrokerEpoch, Delta, Dialect, Record, TopicId, Uuid,
-    image::PartitionImage,
+    image::{ConfigResource, PartitionImage},
     records::{MetadataRecord, PartitionRecord, TopicRecord},
 };
+use kedge_metadata_store::MemberError;
 use kedge_protocol::messages::{
     leader_and_isr_request::{LeaderAndIsrPartitionState, LeaderAndIsrTopicState},
     stop_replica_request::{StopReplicaPartitionState, StopReplicaTopicState},

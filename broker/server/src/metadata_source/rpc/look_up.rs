@@ -1,0 +1,120 @@
+//! Reads from ZooKeeper what a controller's request lacks: the configs of its topics and, from an old controller, their ids.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    time::Duration,
+};
+
+use async_trait::async_trait;
+use kedge_metadata_state::{TopicId, image::ConfigResource};
+use kedge_metadata_store::{EntityConfigs, MemberError};
+use kedge_protocol::ErrorCode;
+use tokio::time::timeout;
+use tracing::{error, warn};
+
+use super::{ASK_AGAIN, Shared, State, configs::NamedTopic, convert};
+
+/// How long a request waits for the configs of topics without a replica here. Leader changes may be queued behind it.
+const OPTIONAL_CONFIGS_TIMEOUT: Duration = Duration::from_secs(2);
+
+/// What the tree knows of topics that are new to a broker, beyond what pushes say.
+#[async_trait]
+pub trait TopicsInTree: Send + Sync {
+    /// See [`kedge_metadata_store::Member::configs`].
+    async fn configs(&self, resources: Vec<ConfigResource>) -> Result<Vec<EntityConfigs>, MemberError>;
+
+    /// The ids of those that exist.
+    async fn ids(&self, topic_names: Vec<String>) -> Result<BTreeMap<String, TopicId>, MemberError>;
+}
+
+/// The topics of a request, and what was read for it.
+#[derive(Default)]
+pub(super) struct LookUp {
+    topics: Vec<NamedTopic>,
+    ids: BTreeMap<String, TopicId>,
+    pub(super) read: BTreeMap<ConfigResource, EntityConfigs>,
+    /// Topics with a replica here whose configs cannot be decoded. They are left out of the request, and of `topics`.
+    undecodable: BTreeSet<String>,
+}
+
+impl LookUp {
+    /// Fills in the id of one of the request's topics. Returns whether the topic stays in the request.
+    pub(super) fn complete(&self, topic_name: &str, topic_id: &mut TopicId) -> bool {
+        *topic_id = *self.ids.get(topic_name).unwrap_or(topic_id);
+        !self.undecodable.contains(topic_name)
+    }
+}
+
+fn ask_again(error: MemberError) -> ErrorCode {
+    warn!(%error, "a request of the controller has to wait until its topics can be read from ZooKeeper");
+    ASK_AGAIN
+}
+
+impl Shared {
+    /// Looks up the ids that an old controller does not send. A name that had no replica here may belong to a new topic by now,
+    /// because a deletion does not wait for such a broker.
+    async fn look_up_ids(
+        &self,
+        tree: &dyn TopicsInTree,
+        topics: &[NamedTopic],
+    ) -> Result<BTreeMap<String, TopicId>, ErrorCode> {
+        let image = self.lock().image.clone();
+        let lacks_id = |topic: &&NamedTopic| {
+            let is_doubtful = |known| topic.is_hosted && !convert::has_replica(&image, known, self.broker_id);
+            topic.topic_id == TopicId::ZERO && image.topics.by_name.get(&topic.name).is_none_or(is_doubtful)
+        };
+        let names: Vec<String> = topics.iter().filter(lacks_id).map(|topic| topic.name.clone()).collect();
+        if names.is_empty() { Ok(BTreeMap::new()) } else { tree.ids(names).await.map_err(ask_again) }
+    }
+
+    /// Reads the ids and configs that a request needs and the image lacks.
+    pub(super) async fn look_up(&self, mut topics: Vec<NamedTopic>) -> Result<LookUp, ErrorCode> {
+        // A stopped source refuses the request anyway.
+        let Some(tree) = self.tree.as_deref().filter(|_| !self.lock().is_stopped) else { return Ok(LookUp::default()) };
+        let ids = self.look_up_ids(tree, &topics).await?;
+        for topic in &mut topics {
+            topic.topic_id = *ids.get(&topic.name).unwrap_or(&topic.topic_id);
+        }
+        let (defaults, unknown) = {
+            let state = self.lock();
+            let unknown = topics.iter().filter(|topic| !state.configs.covers(&state.image, topic));
+            (state.configs.unread_defaults(self.broker_id), unknown.collect::<Vec<_>>())
+        };
+        let wanted: Vec<_> = defaults.iter().cloned().chain(unknown.iter().map(|topic| topic.resource())).collect();
+        let read = if wanted.is_empty() {
+            Vec::new()
+        } else if !defaults.is_empty() || unknown.iter().any(|topic| topic.is_hosted) {
+            tree.configs(wanted).await.map_err(ask_again)?
+        } else {
+            // On a failure these topics are marked as unread.
+            timeout(OPTIONAL_CONFIGS_TIMEOUT, tree.configs(wanted)).await.into_iter().flatten().flatten().collect()
+        };
+        let read: BTreeMap<_, _> = read.into_iter().map(|configs| (configs.resource.clone(), configs)).collect();
+        if !defaults.iter().all(|resource| read.contains_key(resource)) {
+            return Err(ASK_AGAIN);
+        }
+        let undecodable = unknown.into_iter().filter(|topic| topic.is_hosted && !read.contains_key(&topic.resource()));
+        let undecodable: BTreeSet<String> = undecodable.map(|topic| topic.name.clone()).collect();
+        for topic_name in &undecodable {
+            error!(
+                topic_name,
+                "this topic's replicas stay offline: repair its znode under /config/topics and restart the broker"
+            );
+        }
+        topics.retain(|topic| !undecodable.contains(&topic.name));
+        Ok(LookUp { topics, ids, read, undecodable })
+    }
+}
+
+impl State {
+    /// No replica enters the image without its configs. Another request may have changed the image since the look-up.
+    pub(super) fn check_configs(&mut self, look_up: &LookUp) -> Result<(), ErrorCode> {
+        let is_read = |topic: &NamedTopic| look_up.read.contains_key(&topic.resource());
+        let unknown: Vec<_> = look_up.topics.iter().filter(|topic| !self.configs.covers(&self.image, topic)).collect();
+        if unknown.iter().any(|topic| topic.is_hosted && !is_read(topic)) {
+            return Err(ASK_AGAIN);
+        }
+        unknown.into_iter().for_each(|topic| self.configs.set_read(&topic.name, is_read(topic)));
+        Ok(())
+    }
+}

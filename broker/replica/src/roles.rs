@@ -213,11 +213,8 @@ impl ReplicaManager {
         let open =
             || self.open_log(image, &topic_partition, id.topic_id, state, directory_id, settings.log_config.clone());
         let created = match open() {
-            Err(LogError::InconsistentTopicId { stored, .. }) if self.may_start_empty(image, id.topic_id, state) => {
-                self.logs.mark_stray(&topic_partition).and_then(|path| {
-                    warn!(partition = %topic_partition, %stored, path = %path.display(), "log of another topic id set aside");
-                    open()
-                })
+            Err(LogError::InconsistentTopicId { .. }) if self.may_start_empty(image, id.topic_id, state) => {
+                self.set_other_topic_aside(&topic_partition).and_then(|()| open())
             }
             opened => opened,
         };
@@ -246,13 +243,43 @@ impl ReplicaManager {
 
     /// Whether an empty log may replace one of another topic id, as it must after the topic was deleted and created again.
     ///
-    /// On ZooKeeper another id does not prove that: an Apache controller invents one if an old tool has dropped it. There the
-    /// partition has to be new, or this replica out of sync, so that an empty log never passes for an existing partition.
+    /// On ZooKeeper another id does not prove that: an Apache controller invents one if an old tool has dropped it. There an in-sync
+    /// replica keeps its log until [`ReplicaManager::confirm_new`], so that an empty log never passes for an existing partition.
     fn may_start_empty(&self, image: &Image, topic_id: TopicId, state: &PartitionImage) -> bool {
-        let is_new = state.leader_epoch == 0 && state.partition_epoch == 0;
-        let is_safe =
-            image.dialect.authority == Authority::KRaft || is_new || !state.isr.contains(&self.config.broker_id);
+        let is_safe = image.dialect.authority == Authority::KRaft || !state.isr.contains(&self.config.broker_id);
         is_safe && !is_id_provisional(image, topic_id)
+    }
+
+    /// The controller says that it has just created this replica (`isNew` of LeaderAndIsr). If a log of another topic id is in its
+    /// way, that log belongs to a deleted topic: it is set aside, and the replica starts empty.
+    pub fn confirm_new(&self, id: TopicIdPartition) {
+        let is_blocked = || self.find(id).err() == Some(ErrorCode::INCONSISTENT_TOPIC_ID);
+        if !is_blocked() {
+            return;
+        }
+        may_block(|| {
+            let _roles = self.lock_roles();
+            let image = self.context.image();
+            let Some((topic, state)) = self.given(&image, id) else { return };
+            // `isNew` is also set for a replica that is added to an existing partition.
+            let is_new_partition = state.leader_epoch == 0 && state.partition_epoch == 0;
+            if !is_blocked() || !is_new_partition || is_id_provisional(&image, id.topic_id) {
+                return;
+            }
+            let topic_partition = TopicPartition::new(topic.name.as_str(), id.partition_id);
+            if let Err(problem) = self.set_other_topic_aside(&topic_partition) {
+                error!(partition = %topic_partition, %problem, "cannot set a stray replica aside");
+                self.fail_directory_of(&problem);
+            }
+            self.apply_partition(&image, id, EpochOrder::Same, &mut SettingsByTopic::new());
+            self.apply_throttled_replicas(&image, [id]);
+        });
+    }
+
+    fn set_other_topic_aside(&self, topic_partition: &TopicPartition) -> Result<(), LogError> {
+        let path = self.logs.mark_stray(topic_partition)?;
+        warn!(partition = %topic_partition, path = %path.display(), "log of another topic id set aside");
+        Ok(())
     }
 
     /// Opens a replica's log with its topic's configs, or creates it, in `directory_id` if that is online.

@@ -379,6 +379,12 @@ async fn a_log_of_another_topic_id_is_set_aside_and_kept() {
     for dialect in [kraft(), Dialect::ZOOKEEPER] {
         let (broker, old) = with_log_of_another_topic(dialect);
         broker.learn([topic(TOPIC), with_replicas(&[1], state(id(0), 1, 0, &[1], 0))]);
+        if dialect == Dialect::ZOOKEEPER {
+            // The epochs of an old partition can be 0 too.
+            assert_eq!(broker.manager.find(id(0)).err(), Some(ErrorCode::INCONSISTENT_TOPIC_ID));
+            assert!(old.directory().ends_with("orders-0"));
+            broker.manager.confirm_new(id(0));
+        }
         assert_eq!(append(&broker, &["new"], -1).await.unwrap().base_offset, 0);
         broker.clock.advance(3_600_000);
         broker.manager.logs().deletion_pass().unwrap();
@@ -391,6 +397,7 @@ async fn a_log_of_another_topic_id_is_set_aside_and_kept() {
 async fn an_id_invented_for_an_existing_partition_displaces_no_in_sync_log() {
     let (broker, old) = with_log_of_another_topic(Dialect::ZOOKEEPER);
     broker.learn([topic(TOPIC), leads(&[1], 10)]);
+    broker.manager.confirm_new(id(0));
     assert_eq!(broker.manager.find(id(0)).err(), Some(ErrorCode::INCONSISTENT_TOPIC_ID));
     assert!(old.directory().ends_with("orders-0"));
 }
@@ -400,6 +407,7 @@ async fn a_provisional_topic_id_displaces_no_log() {
     let (broker, old) = with_log_of_another_topic(Dialect::ZOOKEEPER);
     let id = TopicIdPartition { topic_id: kedge_metadata_state::floor::provisional(TOPIC), partition_id: 0 };
     broker.learn([topic(id.topic_id), with_replicas(&[1], state(id, 1, 0, &[1], 0))]);
+    broker.manager.confirm_new(id);
     assert_eq!(broker.manager.find(id).err(), Some(ErrorCode::INCONSISTENT_TOPIC_ID));
     assert_eq!(broker.manager.gauges().offline_partitions, 1);
     assert!(old.directory().ends_with("orders-0"));

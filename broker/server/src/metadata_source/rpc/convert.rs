@@ -88,6 +88,8 @@ pub struct RoleResult {
     pub topic_id: TopicId,
     /// The partition.
     pub partition_id: PartitionId,
+    /// The controller has just created this replica.
+    pub is_new: bool,
     /// NONE, or why this broker keeps what it had.
     pub error: ErrorCode,
 }
@@ -112,6 +114,7 @@ pub(super) fn leader_and_isr(
                 topic_name: topic.topic_name.clone(),
                 topic_id: topic_id.unwrap_or(topic.topic_id),
                 partition_id: state.partition_index,
+                is_new: state.is_new,
                 error,
             });
         }

@@ -4,7 +4,7 @@
 //!   (also in the response) and Type; v6 the leader recovery state; v7 isKRaftController.
 //! - The roles are in force when the answer goes out.
 //! - Below v5 a topic has no id: the tree tells.
-//! - isNew is not looked at: the epochs of a partition say as much (`replica/roles.rs`). Type FULL removes no stray logs.
+//! - With isNew, a log of another topic id is set aside (`replica/roles.rs`). Type FULL removes no stray logs.
 
 use std::{collections::BTreeMap, sync::Arc};
 
@@ -41,6 +41,9 @@ pub(crate) async fn handle(
         Err(ASK_AGAIN) => return Answer::Close(NOT_READY.to_owned()),
         Err(error) => return refused(error).into(),
     };
+    for result in results.iter().filter(|result| result.is_new) {
+        replicas.confirm_new(TopicIdPartition { topic_id: result.topic_id, partition_id: result.partition_id });
+    }
     let code = |result: &RoleResult| {
         let at = TopicIdPartition { topic_id: result.topic_id, partition_id: result.partition_id };
         // First: a controller that heard of a failed log directory asks with the leader epoch that is in force.

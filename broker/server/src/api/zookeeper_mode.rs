@@ -62,6 +62,10 @@ impl HostedReplicas for ReplicaManager {
         self.find(at).err().filter(is_fault)
     }
 
+    fn confirm_new(&self, at: TopicIdPartition) {
+        ReplicaManager::confirm_new(self, at);
+    }
+
     fn stop(&self, replica: &StoppedReplica) -> Result<(), ErrorCode> {
         if let Some(topic_id) = replica.topic_id {
             let at = TopicIdPartition { topic_id, partition_id: replica.partition_id };

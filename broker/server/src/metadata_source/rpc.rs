@@ -58,6 +58,9 @@ pub trait HostedReplicas: Send + Sync {
     /// Why a replica that metadata gives to this broker cannot be used: KAFKA_STORAGE_ERROR, INCONSISTENT_TOPIC_ID.
     fn fault(&self, at: TopicIdPartition) -> Option<ErrorCode>;
 
+    /// See [`kedge_replica::ReplicaManager::confirm_new`].
+    fn confirm_new(&self, at: TopicIdPartition);
+
     /// Stops a replica, and deletes its log if asked to, be it hosted or merely left on disk.
     fn stop(&self, replica: &StoppedReplica) -> Result<(), ErrorCode>;
 }

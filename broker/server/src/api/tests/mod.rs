@@ -4,6 +4,7 @@ mod admin;
 mod authorization;
 mod described;
 mod every_version;
+mod leader_and_isr;
 mod log_dirs;
 mod metadata;
 mod offset_delete;

@@ -134,6 +134,7 @@ impl HostedReplicas for FakeReplicas {
     fn fault(&self, at: TopicIdPartition) -> Option<ErrorCode> {
         self.failed.lock().unwrap().contains(&at.partition_id).then_some(ErrorCode::KAFKA_STORAGE_ERROR)
     }
+    fn confirm_new(&self, _: TopicIdPartition) {}
     fn stop(&self, replica: &StoppedReplica) -> Result<(), ErrorCode> {
         if replica.delete {
             self.deleted.lock().unwrap().push((replica.topic_name.clone(), replica.partition_id));

@@ -1,7 +1,7 @@
 //! ISR changes on their way to the controller (AlterPartition, KIP-497): one request in flight, everything that waits in it.
 
 use std::{
-    collections::BTreeSet,
+    collections::{BTreeMap, BTreeSet},
     sync::{Arc, Mutex, PoisonError},
     time::Duration,
 };
@@ -13,7 +13,7 @@ use tracing::{debug, info};
 
 use super::{
     context::{ReplicaContext, comparable_epoch},
-    last_replica,
+    last_replica::{SyncResult, Syncs, needs_sync},
     leader::{Proposal, ProposalOutcome},
     partition::Partition,
 };
@@ -66,9 +66,13 @@ pub(crate) type FindPartition = Arc<dyn Fn(TopicIdPartition) -> Option<Arc<Parti
 /// Sends proposals until it is dropped.
 pub(crate) async fn run(context: Arc<ReplicaContext>, find: FindPartition) {
     let mut backoff = RETRY_FIRST;
+    let mut syncs = Syncs::new();
     loop {
-        let taken = context.isr_queue.next().await;
-        let again = propose(&context, &find, taken).await;
+        let (queued, ended) = syncs.next(&context.isr_queue).await;
+        let mut again = Vec::new();
+        for proposals in ready_proposals(&find, &mut syncs, queued, ended).chunks(CHANGES_PER_REQUEST_MAX) {
+            again.extend(send(&context, proposals).await);
+        }
         if again.is_empty() {
             backoff = RETRY_FIRST;
             continue;
@@ -81,25 +85,35 @@ pub(crate) async fn run(context: Arc<ReplicaContext>, find: FindPartition) {
     }
 }
 
-/// One request. Returns the partitions whose proposal has to be sent again.
-pub(crate) async fn propose(
-    context: &ReplicaContext,
+/// The proposals that can be sent now. For each that has to wait for a sync, this starts the sync.
+fn ready_proposals(
     find: &FindPartition,
-    ids: Vec<TopicIdPartition>,
-) -> Vec<TopicIdPartition> {
-    let with_proposal = |partition: Arc<Partition>| partition.proposal().map(|proposal| (partition, proposal));
-    let mut proposals: Vec<_> = ids.into_iter().filter_map(&**find).filter_map(with_proposal).collect();
-    // Once the controller accepts an ISR of one, no other replica can make up for a power loss here.
-    let alone = proposals.iter().filter(|(partition, proposal)| proposal.isr.len() == 1 && partition.is_last_in_sync());
-    let alone = alone.map(|(partition, _)| partition.clone()).collect();
-    let unsynced = last_replica::sync(alone).await;
-    proposals.retain(|(partition, _)| !unsynced.contains(&partition.id()));
-    let mut again = send(context, proposals).await;
-    again.extend(unsynced);
-    again
+    syncs: &mut Syncs<(TopicIdPartition, Proposal)>,
+    queued: Vec<TopicIdPartition>,
+    ended: Vec<SyncResult<(TopicIdPartition, Proposal)>>,
+) -> Vec<(Arc<Partition>, Proposal)> {
+    let mut candidates: BTreeMap<_, Option<Proposal>> = queued.into_iter().map(|id| (id, None)).collect();
+    candidates.extend(ended.into_iter().map(|result| match result {
+        Ok((id, proposal)) => (id, Some(proposal)),
+        Err(id) => (id, None),
+    }));
+    let mut ready = Vec::new();
+    for (id, synced_for) in candidates {
+        let Some(partition) = find(id) else { continue };
+        let Some(proposal) = partition.proposal() else { continue };
+        // Once the controller accepts an ISR of one, no other replica can make up for a power loss here.
+        let is_alone = proposal.isr.len() == 1 && partition.is_last_in_sync();
+        if is_alone && synced_for.as_ref() != Some(&proposal) && needs_sync(&partition) {
+            syncs.start(partition, (id, proposal));
+        } else {
+            ready.push((partition, proposal));
+        }
+    }
+    ready
 }
 
-async fn send(context: &ReplicaContext, proposals: Vec<(Arc<Partition>, Proposal)>) -> Vec<TopicIdPartition> {
+/// One request. Returns the partitions whose proposal has to be sent again.
+pub(crate) async fn send(context: &ReplicaContext, proposals: &[(Arc<Partition>, Proposal)]) -> Vec<TopicIdPartition> {
     let linked = context.link.load();
     let authority = linked.broker_epoch.authority;
     let (mut asked, mut changes) = (Vec::new(), Vec::new());
@@ -143,7 +157,7 @@ async fn send(context: &ReplicaContext, proposals: Vec<(Arc<Partition>, Proposal
         let reply = answers.get(index).filter(is_for).or_else(|| answers.iter().find(is_for));
         // An answer that leaves a partition out says nothing about it.
         let answer = reply.map_or(Err(ErrorCode::UNKNOWN_SERVER_ERROR), |reply| reply.result.clone());
-        if partition.settle(&proposal, &answer) == ProposalOutcome::Retry {
+        if partition.settle(proposal, &answer) == ProposalOutcome::Retry {
             again.push(id);
         }
     }

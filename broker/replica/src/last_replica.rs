@@ -11,20 +11,29 @@
 
 use std::{
     collections::{BTreeMap, BTreeSet},
+    iter,
+    panic::resume_unwind,
+    path::PathBuf,
     sync::{Arc, Mutex, MutexGuard, PoisonError},
     time::Duration,
 };
 
-use futures_util::{StreamExt, stream};
-use kedge_log::LogError;
 use kedge_metadata_state::{BrokerId, TopicIdPartition};
 use kedge_metadata_store::planted::{PlantedBug, has_bug};
 use kedge_net::blocking::elsewhere;
-use tokio::time::{Instant, sleep};
+use tokio::{
+    sync::Semaphore,
+    task::JoinSet,
+    time::{Instant, sleep},
+};
 
-use crate::{Partition, ReplicaConfig, ReplicaManager, context::ReplicaContext, isr::FindPartition};
+use crate::{
+    Partition, ReplicaConfig, ReplicaManager,
+    context::ReplicaContext,
+    isr::{FindPartition, PartitionQueue},
+};
 
-/// Logs synced at the same time: the file system can commit them together.
+/// Logs of one log directory synced at the same time: the file system can commit them together.
 const CONCURRENT_SYNCS: usize = 16;
 const RETRY_INTERVAL: Duration = Duration::from_secs(1);
 /// A broker is silent after this many times `replica.fetch.wait.max.ms` without a fetch or a fetch response.
@@ -90,30 +99,68 @@ impl ReplicaManager {
 
 /// Syncs the queued partitions until it is dropped.
 pub(crate) async fn run(context: Arc<ReplicaContext>, find: FindPartition) {
+    let mut syncs = Syncs::new();
     loop {
-        let queued = context.sync_queue.next().await;
-        let failed = sync(queued.into_iter().filter_map(&*find).collect()).await;
-        if !failed.is_empty() {
-            sleep(RETRY_INTERVAL).await;
-            failed.into_iter().for_each(|id| context.sync_queue.push(id));
+        let (queued, ended) = syncs.next(&context.sync_queue).await;
+        let failed = ended.into_iter().filter_map(Result::err);
+        for partition in queued.into_iter().chain(failed).filter_map(&*find).filter(|partition| needs_sync(partition)) {
+            syncs.start(partition, ());
         }
     }
 }
 
-/// Makes the records of these partitions durable. Returns those for which it failed.
-pub(crate) async fn sync(partitions: Vec<Arc<Partition>>) -> BTreeSet<TopicIdPartition> {
-    let results: Vec<_> = stream::iter(partitions).map(sync_one).buffer_unordered(CONCURRENT_SYNCS).collect().await;
-    results.into_iter().filter_map(Result::err).collect()
+pub(crate) fn needs_sync(partition: &Partition) -> bool {
+    partition.log().has_unsynced_records() && !has_bug(PlantedBug::LastReplicaDoesNotSync)
 }
 
-async fn sync_one(partition: Arc<Partition>) -> Result<(), TopicIdPartition> {
-    let log = partition.log();
-    if !log.has_unsynced_records() || has_bug(PlantedBug::LastReplicaDoesNotSync) {
-        return Ok(());
+/// The value that a sync was started with, or the partition whose sync failed and is due for a retry.
+pub(crate) type SyncResult<T> = Result<T, TopicIdPartition>;
+
+/// Syncs that run in the background and end independently. A stalled disk delays only its own partitions.
+pub(crate) struct Syncs<T> {
+    running: JoinSet<SyncResult<T>>,
+    permits_by_log_dir: BTreeMap<PathBuf, Arc<Semaphore>>,
+}
+
+impl<T: Send + 'static> Syncs<T> {
+    pub(crate) fn new() -> Syncs<T> {
+        Syncs { running: JoinSet::new(), permits_by_log_dir: BTreeMap::new() }
     }
-    let synced = elsewhere(move || log.sync_records()).await;
-    synced.unwrap_or_else(|panic| std::panic::resume_unwind(panic.into_panic())).map_err(|error: LogError| {
-        partition.failed(&error);
-        partition.id()
-    })
+
+    /// Starts to make the partition's records durable.
+    pub(crate) fn start(&mut self, partition: Arc<Partition>, value: T) {
+        let mut log_dir = partition.log().directory();
+        log_dir.pop();
+        let permits =
+            self.permits_by_log_dir.entry(log_dir).or_insert_with(|| Semaphore::new(CONCURRENT_SYNCS).into()).clone();
+        self.running.spawn(async move {
+            let permit = permits.acquire().await.expect("the semaphore is never closed");
+            let log = partition.log();
+            let synced = elsewhere(move || log.sync_records()).await;
+            drop(permit);
+            if let Err(error) = synced.unwrap_or_else(|panic| resume_unwind(panic.into_panic())) {
+                partition.failed(&error);
+                sleep(RETRY_INTERVAL).await;
+                return Err(partition.id());
+            }
+            Ok(value)
+        });
+    }
+
+    /// Waits until `queue` has partitions or a sync has ended, and returns all of both.
+    pub(crate) async fn next(&mut self, queue: &PartitionQueue) -> (Vec<TopicIdPartition>, Vec<SyncResult<T>>) {
+        let (queued, first) = tokio::select! {
+            biased;
+            queued = queue.next() => (queued, None),
+            Some(ended) = self.running.join_next() => (Vec::new(), Some(ended)),
+        };
+        let ended = first.into_iter().chain(iter::from_fn(|| self.running.try_join_next()));
+        let results = ended.filter_map(|ended| match ended {
+            Ok(result) => Some(result),
+            Err(error) if error.is_panic() => resume_unwind(error.into_panic()),
+            // The runtime is shutting down.
+            Err(_) => None,
+        });
+        (queued, results.collect())
+    }
 }

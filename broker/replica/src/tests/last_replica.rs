@@ -46,8 +46,10 @@ async fn a_leader_proposes_an_isr_of_one_only_after_a_successful_sync() {
         }
         broker.clock.advance(60_000);
         partition.shrink_isr_if_lagging();
-        broker.propose(0).await;
-        assert_eq!(is_synced(&broker).await, is_disk_healthy);
+        broker.manager.start_background();
+        sleep(Duration::from_secs(3)).await;
+        assert_eq!(partition.log().has_unsynced_records(), !is_disk_healthy);
+        assert_eq!(broker.manager.offline_directories().is_empty(), is_disk_healthy);
         assert_eq!(broker.link.asked.lock().unwrap().len(), usize::from(is_disk_healthy));
     }
 }

@@ -239,9 +239,9 @@ impl TestBroker {
 
     /// Sends what waits to the controller once.
     pub(super) async fn propose(&self, partition_id: i32) -> usize {
-        let manager = self.manager.clone();
-        let find: super::isr::FindPartition = Arc::new(move |id| manager.find(id).ok());
-        super::isr::propose(&self.manager.context, &find, vec![id(partition_id)]).await.len()
+        let partition = self.manager.find(id(partition_id)).unwrap();
+        let proposal = partition.proposal().map(|proposal| (partition, proposal));
+        super::isr::send(&self.manager.context, proposal.as_slice()).await.len()
     }
 }
 

@@ -4,8 +4,9 @@ use std::{
     io,
     path::Path,
     sync::{
-        Arc,
+        Arc, Mutex,
         atomic::{AtomicBool, Ordering},
+        mpsc,
     },
     time::Duration,
 };
@@ -128,17 +129,21 @@ async fn what_a_start_does_not_find_is_not_taken_for_new() {
     assert_eq!(broker.append_to(1).await, Ok(0), "a topic that is created now has a place");
 }
 
-/// The real file system, but for the process's descriptors: there may be none left.
+/// The real file system, which can run out of descriptors or stall.
 #[derive(Default)]
-struct Scarce(AtomicBool);
+struct FaultyFileSystem {
+    is_exhausted: AtomicBool,
+    /// The next sync of the directory `orders-0` waits until the sender is dropped.
+    stall: Mutex<Option<mpsc::Receiver<()>>>,
+}
 
-impl Scarce {
+impl FaultyFileSystem {
     fn check(&self) -> io::Result<()> {
-        if self.0.load(Ordering::SeqCst) { Err(rustix::io::Errno::MFILE.into()) } else { Ok(()) }
+        if self.is_exhausted.load(Ordering::SeqCst) { Err(rustix::io::Errno::MFILE.into()) } else { Ok(()) }
     }
 }
 
-impl FileSystem for Scarce {
+impl FileSystem for FaultyFileSystem {
     fn open(&self, path: &Path, create: bool) -> io::Result<Arc<dyn RawFile>> {
         self.check().and_then(|()| OsFileSystem.open(path, create))
     }
@@ -164,17 +169,21 @@ impl FileSystem for Scarce {
         OsFileSystem.remove_dir_all(path)
     }
     fn sync_dir(&self, path: &Path) -> io::Result<()> {
+        let stall = self.stall.lock().unwrap().take_if(|_| path.ends_with("orders-0"));
+        if let Some(stall) = stall {
+            stall.recv().unwrap_err();
+        }
         self.check().and_then(|()| OsFileSystem.sync_dir(path))
     }
 }
 
 #[tokio::test]
 async fn a_partition_without_a_descriptor_is_opened_later() {
-    let file_system = Arc::new(Scarce::default());
+    let file_system = Arc::new(FaultyFileSystem::default());
     let dir = tempfile::tempdir().unwrap();
     let broker = TestBroker::start_in(dir, &["a"], ReplicaConfig::for_test(1), kraft(), file_system.clone());
     let broker = broker.with_cluster([0; 3]);
-    file_system.0.store(true, Ordering::SeqCst);
+    file_system.is_exhausted.store(true, Ordering::SeqCst);
     broker.learn([led(0, 0, 0), led(1, 0, 0), led(2, 0, 0)]);
     broker.manager.stop_replicas(&[id(2)], false);
     let ask_again = Err(ErrorCode::NOT_LEADER_OR_FOLLOWER);
@@ -184,7 +193,7 @@ async fn a_partition_without_a_descriptor_is_opened_later() {
     let mut looked_at = None;
     broker.manager.assign_directories(&mut looked_at).await;
     assert!(looked_at.is_none(), "the controller is still to be told where it is");
-    file_system.0.store(false, Ordering::SeqCst);
+    file_system.is_exhausted.store(false, Ordering::SeqCst);
     broker.manager.host_again();
     assert_eq!((broker.append_to(0).await, broker.append_to(1).await), (Ok(0), Ok(0)));
     assert_eq!(broker.manager.gauges().partitions, 2, "what was stopped meanwhile stays so");
@@ -193,13 +202,42 @@ async fn a_partition_without_a_descriptor_is_opened_later() {
     broker.learn([with_replicas(&[1, 2], state(id(0), 2, 1, &[2], 1))]);
     let partition = broker.manager.find(id(0)).unwrap();
     partition.log().release();
-    file_system.0.store(true, Ordering::SeqCst);
+    file_system.is_exhausted.store(true, Ordering::SeqCst);
     partition.truncate_to_leader_end(1, 0).unwrap_err();
     broker.manager.host_again();
     assert_eq!(broker.manager.gauges().offline_partitions, 1);
-    file_system.0.store(false, Ordering::SeqCst);
+    file_system.is_exhausted.store(false, Ordering::SeqCst);
     broker.manager.host_again();
     broker.learn([led(0, 2, 2)]);
     assert_eq!(broker.append_to(0).await, Ok(1), "nothing was cut yet");
     assert_eq!(broker.manager.offline_directories(), []);
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 1)]
+async fn a_stalled_sync_delays_only_the_isr_change_of_its_partition() {
+    let file_system = Arc::new(FaultyFileSystem::default());
+    let config = ReplicaConfig { min_insync_replicas: 2, ..ReplicaConfig::for_test(1) };
+    let broker = TestBroker::start_in(tempfile::tempdir().unwrap(), &["a"], config, kraft(), file_system.clone());
+    let broker = broker.with_cluster([0; 3]);
+    for partition_id in 0..2 {
+        broker.learn([with_replicas(&[1, 2], state(id(partition_id), 1, 0, &[1, 2], 0))]);
+        broker.append_to(partition_id).await.unwrap();
+    }
+    let (release, stall) = mpsc::channel();
+    *file_system.stall.lock().unwrap() = Some(stall);
+    broker.clock.advance(60_000);
+    broker.manager.online().iter().for_each(|partition| partition.shrink_isr_if_lagging());
+    broker.manager.start_background();
+
+    let proposed = || broker.link.asked.lock().unwrap().iter().map(|change| change.partition_id).collect::<Vec<_>>();
+    let wait_for = async |expected: &[i32]| {
+        let deadline = Instant::now() + PATIENCE;
+        while proposed() != expected {
+            assert!(Instant::now() < deadline, "proposed {:?}, expected {expected:?}", proposed());
+            sleep(Duration::from_millis(5)).await;
+        }
+    };
+    wait_for(&[1]).await;
+    drop(release);
+    wait_for(&[1, 0]).await;
 }

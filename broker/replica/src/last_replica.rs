@@ -40,6 +40,14 @@ const RETRY_INTERVAL: Duration = Duration::from_secs(1);
 const MISSED_FETCHES: u32 = 4;
 const SILENCE_MIN: Duration = Duration::from_millis(500);
 
+/// The `min.insync.replicas` that decides whether a topic's last replica syncs.
+///
+/// Where that config is set per topic, `__consumer_offsets` usually keeps the default of 1. Its sync still protects the offsets that
+/// were committed before the replica was left alone.
+pub(crate) fn expected_copies(topic_name: &str, min_insync_replicas: usize) -> usize {
+    if topic_name == "__consumer_offsets" { min_insync_replicas.max(2) } else { min_insync_replicas }
+}
+
 /// When each broker that this one replicates with was last heard from.
 #[derive(Debug)]
 pub(crate) struct Contacts {
@@ -90,7 +98,8 @@ impl ReplicaManager {
             let Some(state) = image.topics.partition(&id.topic_id, id.partition_id) else { continue };
             let is_isolated =
                 state.isr.contains(&self.config.broker_id) && !state.isr.iter().any(|member| heard.contains(member));
-            if is_isolated && state.replicas.len() > 1 && partition.min_insync_replicas() > 1 {
+            let copies = expected_copies(partition.topic_name(), partition.min_insync_replicas());
+            if is_isolated && state.replicas.len() > 1 && copies > 1 {
                 self.context.sync_queue.push(id);
             }
         }

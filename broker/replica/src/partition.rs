@@ -345,11 +345,16 @@ impl Partition {
 
     /// Whether this replica leads and has to sync its log; see [`crate::last_replica`].
     pub(crate) fn is_last_in_sync(&self) -> bool {
-        self.read_state().is_last_in_sync()
+        self.is_last_in(&self.read_state())
+    }
+
+    fn is_last_in(&self, state: &State) -> bool {
+        let copies = super::last_replica::expected_copies(self.topic_name(), state.min_insync_replicas);
+        matches!(&state.role, Role::Leader(leader) if leader.is_last_in_sync(copies))
     }
 
     fn queue_sync_if_last(&self, state: &State) {
-        if state.is_last_in_sync() {
+        if self.is_last_in(state) {
             self.context.sync_queue.push(self.id);
         }
     }
@@ -545,12 +550,6 @@ impl Partition {
             self.context.failed_logs.push(self.id);
         }
         code
-    }
-}
-
-impl State {
-    fn is_last_in_sync(&self) -> bool {
-        matches!(&self.role, Role::Leader(leader) if leader.is_last_in_sync(self.min_insync_replicas))
     }
 }
 

@@ -147,7 +147,7 @@ impl Partition {
         let state = self.write_state();
         let present = self.log();
         future.follow(&present, max_bytes)?;
-        if state.is_last_in_sync() {
+        if self.is_last_in(&state) {
             future.sync_records()?;
         }
         let Some(promoted) = logs.promote_future(present.topic_partition())? else { return Ok(false) };

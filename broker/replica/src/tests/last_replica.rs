@@ -67,3 +67,22 @@ async fn a_replica_syncs_when_all_other_members_are_silent() {
     sleep(Duration::from_secs(2)).await;
     assert!(is_synced(&broker).await);
 }
+
+#[tokio::test(start_paused = true)]
+async fn the_last_replica_of_the_offsets_topic_syncs_with_min_insync_replicas_of_one() {
+    for is_told_by_controller in [true, false] {
+        let broker = TestBroker::start(1);
+        let topic = MetadataRecord::Topic(TopicRecord { name: "__consumer_offsets".to_owned(), topic_id: TOPIC });
+        broker.learn([registered(1, 11, 0, false), topic.into(), led_by(1, 0, &[1, 2, 3], 0)]);
+        broker.manager.append(id(0), batch(&["v"]), 1, AppendOrigin::Coordinator, Duration::ZERO).await.unwrap();
+        broker.manager.start_background();
+        assert!(!is_synced(&broker).await);
+        if is_told_by_controller {
+            broker.learn([led_by(1, 0, &[1], 1)]);
+        } else {
+            broker.manager.context.contacts.heard_from(2);
+            sleep(Duration::from_secs(3)).await;
+        }
+        assert!(is_synced(&broker).await);
+    }
+}

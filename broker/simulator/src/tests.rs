@@ -1,19 +1,16 @@
-//! Two hundred seeds, and bugs that are there on purpose.
+//! Random schedules, and bugs that are there on purpose.
 
-use std::{
-    sync::{
-        Mutex,
-        atomic::{AtomicU64, Ordering},
-    },
-    thread,
-};
+use std::{collections::BTreeSet, sync::Mutex, thread};
 
 use kedge_metadata_store::planted::PlantedBug;
 
 use crate::world::{Failure, How, run};
 
+/// How many seeds the long form runs, and within how many a planted bug must be found.
 const SEEDS: u64 = 200;
-const POWER_LOSS_SEEDS: u64 = 16;
+const SHORT_SEEDS: u64 = 32;
+/// Seeds of the transaction simulation that have found a bug. They always run.
+const TRANSACTION_REGRESSION_SEEDS: [u64; 1] = [75];
 
 /// What the seeds have to come by; without it, that all of them end well would say little.
 const WAYPOINTS: &[&str] = &[
@@ -27,23 +24,33 @@ const WAYPOINTS: &[&str] = &[
     "Cut(",
 ];
 
-/// `KEDGE_SIMULATOR_SEEDS` asks for more than the usual two hundred.
+/// `KEDGE_SIMULATOR_SEEDS` if it is set, else `long` with `KEDGE_LONG`, else `short`.
+pub(crate) fn seed_count(short: u64, long: u64) -> u64 {
+    let variable = |name| std::env::var(name).ok().filter(|value| !value.is_empty());
+    match variable("KEDGE_SIMULATOR_SEEDS") {
+        Some(count) => count.parse().expect("KEDGE_SIMULATOR_SEEDS is a number"),
+        None if variable("KEDGE_LONG").is_some() => long,
+        None => short,
+    }
+}
+
 #[test]
 fn every_seed_ends_well() {
-    all_end_well(How::default(), SEEDS, WAYPOINTS);
+    all_end_well(How::default(), 0..seed_count(SHORT_SEEDS, SEEDS), WAYPOINTS);
 }
 
 #[test]
 fn every_transaction_ends_as_its_producer_was_told() {
     let waypoints =
         ["is committed", "is aborted", "is fenced", "dies in a transaction", "meets Some(INVALID_TXN_STATE"];
-    all_end_well(How { has_transactions: true, ..How::default() }, SEEDS, &waypoints);
+    let seeds = (0..seed_count(SHORT_SEEDS, SEEDS)).chain(TRANSACTION_REGRESSION_SEEDS);
+    all_end_well(How { has_transactions: true, ..How::default() }, seeds, &waypoints);
 }
 
 #[test]
 fn a_power_loss_of_one_broker_costs_no_acknowledged_record() {
     let waypoints = ["lost unsynced records", "led by -1"];
-    all_end_well(How { has_power_loss: true, ..How::default() }, POWER_LOSS_SEEDS, &waypoints);
+    all_end_well(How { has_power_loss: true, ..How::default() }, 0..seed_count(16, 64), &waypoints);
 }
 
 #[test]
@@ -51,12 +58,12 @@ fn a_last_replica_that_does_not_sync_before_a_power_loss_is_found() {
     is_found_in(How { has_power_loss: true, ..How::default() }, PlantedBug::LastReplicaDoesNotSync, "orders-");
 }
 
-fn all_end_well(how: How, seeds: u64, waypoints: &[&str]) {
-    let seeds = std::env::var("KEDGE_SIMULATOR_SEEDS").ok().and_then(|seeds| seeds.parse().ok()).unwrap_or(seeds);
-    let next = AtomicU64::new(0);
+fn all_end_well(how: How, seeds: impl Iterator<Item = u64>, waypoints: &[&str]) {
+    let seeds = Mutex::new(seeds.collect::<BTreeSet<_>>());
+    let next_seed = || seeds.lock().unwrap().pop_first();
     let missed = Mutex::new(waypoints.to_vec());
     let worker = || {
-        while let Some(seed) = Some(next.fetch_add(1, Ordering::Relaxed)).filter(|seed| *seed < seeds) {
+        while let Some(seed) = next_seed() {
             let trace = run(seed, how)?;
             missed.lock().unwrap().retain(|waypoint| !trace.iter().any(|line| line.contains(waypoint)));
         }
@@ -74,7 +81,7 @@ fn all_end_well(how: How, seeds: u64, waypoints: &[&str]) {
 
 #[test]
 fn nothing_is_lost_while_replicas_come_and_go() {
-    for seed in 0..30 {
+    for seed in 0..seed_count(8, 30) {
         run(seed, How { has_moves: true, ..How::default() }).unwrap_or_else(|failure| panic!("\n{failure}"));
     }
 }

@@ -50,17 +50,24 @@ pub(crate) fn places(with_unclean: bool) -> impl Iterator<Item = Place> {
 }
 
 /// Creates a topic, however long it takes.
-pub(crate) async fn create(mut client: Client, witness: Arc<Witness>, topic: &'static Topic) {
+pub(crate) async fn create(
+    mut client: Client,
+    witness: Arc<Witness>,
+    topic: &Topic,
+    extra_config: Option<(&str, &str)>,
+) {
     let config = |name: &str, value: String| CreatableTopicConfig { name: name.to_owned(), value: Some(value) };
+    let mut configs = vec![
+        config("min.insync.replicas", topic.min_insync_replicas.to_string()),
+        config("unclean.leader.election.enable", topic.is_unclean.to_string()),
+    ];
+    configs.extend(extra_config.map(|(name, value)| config(name, value.to_owned())));
     let request = CreateTopicsRequest {
         topics: vec![CreatableTopic {
             name: topic.name.to_owned(),
             num_partitions: topic.partitions,
             replication_factor: topic.replicas,
-            configs: vec![
-                config("min.insync.replicas", topic.min_insync_replicas.to_string()),
-                config("unclean.leader.election.enable", topic.is_unclean.to_string()),
-            ],
+            configs,
             ..Default::default()
         }],
         timeout_ms: PATIENCE.as_millis() as i32,

@@ -39,6 +39,10 @@ impl Witness {
         self.seen().now = now;
     }
 
+    pub(crate) fn now(&self) -> Duration {
+        self.seen().now
+    }
+
     pub(crate) fn tell(&self, line: impl Display) {
         let mut seen = self.seen();
         let line = format!("{:6} {line}", seen.now.as_millis());

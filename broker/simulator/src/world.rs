@@ -1,5 +1,7 @@
 //! Brokers, controllers and clients, each kind in processes of its own, in lockstep; what befalls them, and what must be true of them.
 
+mod durability;
+
 use std::{
     cell::RefCell,
     collections::{BTreeMap, BTreeSet},
@@ -171,7 +173,7 @@ impl World {
     fn live(mut self) -> Checked {
         BROKERS.into_iter().for_each(|broker_id| self.start(broker_id));
         for topic in TOPICS.iter().chain(self.transactional_topics()) {
-            self.client("admin", |client, witness| load::create(client, witness, topic));
+            self.client("admin", |client, witness| load::create(client, witness, topic, None));
         }
         self.run_until("no topics", |world| world.witness.is_idle())?;
         self.begin_load();

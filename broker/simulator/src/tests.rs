@@ -1,6 +1,6 @@
 //! Random schedules, and bugs that are there on purpose.
 
-use std::{collections::BTreeSet, sync::Mutex, thread};
+use std::{collections::BTreeSet, io::Write, sync::Mutex, thread};
 
 use kedge_metadata_store::planted::PlantedBug;
 
@@ -55,7 +55,7 @@ fn a_power_loss_of_one_broker_costs_no_acknowledged_record() {
 
 #[test]
 fn a_last_replica_that_does_not_sync_before_a_power_loss_is_found() {
-    is_found_in(How { has_power_loss: true, ..How::default() }, PlantedBug::LastReplicaDoesNotSync, "orders-");
+    is_found_in(How { has_power_loss: true, ..How::default() }, PlantedBug::LastReplicaDoesNotSync, "orders-", 0);
 }
 
 fn all_end_well(how: How, seeds: impl Iterator<Item = u64>, waypoints: &[&str]) {
@@ -113,16 +113,20 @@ fn the_same_seed_is_the_same_run() {
 
 #[track_caller]
 fn is_found(bug: PlantedBug, symptom: &str) {
-    is_found_in(How::default(), bug, symptom);
+    is_found_in(How::default(), bug, symptom, 0);
 }
 
+/// Tries all seeds, starting at `first_seed`. Set that to the reported seed to shorten the search.
 #[track_caller]
-fn is_found_in(how: How, bug: PlantedBug, symptom: &str) {
-    let mut failures = (0..SEEDS).filter_map(|seed| run(seed, How { bug: Some(bug), ..how }).err());
-    assert!(
-        failures.any(|failure| failure.problem.contains(symptom)),
-        "{bug:?} did not show as {symptom:?} in {SEEDS} seeds"
-    );
+fn is_found_in(how: How, bug: PlantedBug, symptom: &str, first_seed: u64) {
+    let shows =
+        |seed: &u64| run(*seed, How { bug: Some(bug), ..how }).is_err_and(|failure| failure.problem.contains(symptom));
+    let Some(seed) = (first_seed..SEEDS).chain(0..first_seed).find(shows) else {
+        panic!("{bug:?} did not show as {symptom:?} in {SEEDS} seeds");
+    };
+    // Written directly, because the test harness hides what a passing test prints.
+    let line = format!("{bug:?} was found by seed {seed}\n");
+    std::io::stderr().write_all(line.as_bytes()).expect("stderr is writable");
 }
 
 #[test]
@@ -152,13 +156,13 @@ fn groups_that_are_read_in_part_are_found() {
 
 #[test]
 fn mistakes_in_transactions_are_found() {
-    for (bug, symptom) in [
-        (PlantedBug::NobodyVerifies, "teller-"),
-        (PlantedBug::PendingOffsetsAreNotLoaded, "and is told"),
-        (PlantedBug::FailedWriteStaysPending, "does not come to rest"),
-        (PlantedBug::UnseenIsDeleted, "teller-"),
-        (PlantedBug::MarkerIsNotWaitedFor, "teller-"),
+    for (bug, symptom, first_seed) in [
+        (PlantedBug::NobodyVerifies, "teller-", 0),
+        (PlantedBug::PendingOffsetsAreNotLoaded, "and is told", 5),
+        (PlantedBug::FailedWriteStaysPending, "does not come to rest", 1),
+        (PlantedBug::UnseenIsDeleted, "teller-", 5),
+        (PlantedBug::MarkerIsNotWaitedFor, "teller-", 151),
     ] {
-        is_found_in(How { has_transactions: true, ..How::default() }, bug, symptom);
+        is_found_in(How { has_transactions: true, ..How::default() }, bug, symptom, first_seed);
     }
 }

@@ -13,7 +13,7 @@ use serde_json::Value;
 
 use super::{
     Kedge, SOON,
-    migration::Move,
+    migration::{Move, wait_for_equal_proof},
     node_calls::{self, Refusal},
 };
 
@@ -319,17 +319,11 @@ impl Conductor {
 
     /// Waits until quorum and tree are equal and the mirror has nothing to do.
     pub fn wait_until_equal(&self) {
-        eventually(SOON, "tree and quorum equal", || {
-            let (active, status) = self.status()?;
-            if status["mirror_lag"] != 0 {
-                return Err(format!("the mirror's lag is {}, waiting {}", status["mirror_lag"], status["waiting"]));
-            }
-            match node_calls::verify(&active)? {
-                (verdict, _) if verdict == "equal" => Ok(()),
-                (verdict, proof) => Err(format!("{verdict}: {proof}")),
-            }
-        })
-        .unwrap();
+        let verify = || {
+            let (active, _) = self.status()?;
+            node_calls::verify(&active).map(|(_, proof)| proof)
+        };
+        wait_for_equal_proof(|| self.status().map(|(_, status)| status), verify);
     }
 }
 

@@ -65,6 +65,29 @@ impl Status {
     }
 }
 
+/// Waits until the mirror has caught up and `verify` returns a proof of equality, and returns that proof.
+///
+/// A difference fails at once, because the mirror would repair it while the test polls. The comparison is repeated only if the
+/// mirror has fallen behind again, which `verify` also reports as a difference.
+pub fn wait_for_equal_proof(
+    status: impl Fn() -> Result<Value, String>,
+    verify: impl Fn() -> Result<Value, String>,
+) -> Value {
+    eventually(SOON, "ZooKeeper and the quorum are equal", || {
+        let before = status()?;
+        if before["mirror_lag"] != 0 {
+            return Err(format!("the mirror's lag is {}, waiting {}", before["mirror_lag"], before["waiting"]));
+        }
+        let proof = verify()?;
+        if proof["verdict"] == "different" {
+            let after = status()?;
+            assert!(after["mirror_lag"] != 0, "ZooKeeper and the quorum differ without mirror lag: {proof}\n{after}");
+        }
+        if proof["verdict"] == "equal" { Ok(proof) } else { Err(proof.to_string()) }
+    })
+    .unwrap()
+}
+
 /// A broker of a [`Move`] as it was before anybody thought of one.
 pub fn unarmed(config: &KafkaConfig) -> KafkaConfig {
     let armed = ["controller.quorum.voters", "controller.listener.names", "zookeeper.metadata.migration.enable"];
@@ -262,6 +285,16 @@ impl Move {
             eprintln!("verify ended with {exit_code}\n{}\n{}", output.stdout, output.stderr);
         }
         (exit_code, proof.unwrap_or(Value::Null))
+    }
+
+    /// [`wait_for_equal_proof`] through `kedge migrate status` and `verify`.
+    pub fn wait_until_equal(&self) -> Value {
+        let verify = || {
+            let (exit_code, proof) = self.verify();
+            assert_eq!(exit_code == 0, proof["verdict"] == "equal", "verify ended with {exit_code}: {proof}");
+            Ok(proof)
+        };
+        wait_for_equal_proof(|| Ok(self.status()?.0), verify)
     }
 
     /// From `zk` to `dual`, with every broker on the log.

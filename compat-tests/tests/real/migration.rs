@@ -61,11 +61,7 @@ fn nodes_that_have_moved_start_without_zookeeper() {
     // ZooKeeper returns: the mirror catches up, and both sides are equal.
     subject.cluster.zookeeper.as_mut().unwrap().restart_all().unwrap();
     subject.wait_for_state(&["dual"], SOON, |_| ());
-    eventually(Duration::from_secs(60), "both sides equal", || match subject.verify() {
-        (0, _) => Ok(()),
-        (exit_code, proof) => Err(format!("verify ended with {exit_code}: {proof}")),
-    })
-    .unwrap();
+    subject.wait_until_equal();
 
     // In `final`: the same without it coming back.
     eventually(Duration::from_secs(60), "finalize is allowed", || subject.try_order("finalize")).unwrap();

@@ -199,10 +199,6 @@ fn a_quorum_that_was_formatted_anew_takes_the_cluster_from_running_brokers() {
 
     zookeeper.shell(&["delete", &format!("{CHROOT}/migration")]).unwrap().success().unwrap();
     subject.forward();
-    eventually(SOON, "both sides equal", || match subject.verify() {
-        (0, _) => Ok(()),
-        (exit_code, proof) => Err(format!("verify ended with {exit_code}: {proof}")),
-    })
-    .unwrap();
+    subject.wait_until_equal();
     assert_eq!(brokers, subject.cluster.brokers.iter().map(Kedge::identity).collect::<Vec<_>>());
 }

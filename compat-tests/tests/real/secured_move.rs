@@ -1,7 +1,5 @@
 //! What Apache's tools wrote about who may do what, and how much, goes along with a move in both directions.
 
-use std::time::Duration;
-
 use kedge_real_parts::{
     ClassPath, JavaTool, KedgeProcess, Properties, TestSite, ZooKeeperEnsemble, ZooKeeperVersion, eventually,
 };
@@ -88,11 +86,7 @@ fn rights_users_quotas_and_tokens_survive_every_step() {
         assert!(before.contains(word), "{word} is not in\n{before}");
     }
     let equal = || {
-        let proof = eventually(Duration::from_secs(60), "both sides equal", || match subject.verify() {
-            (0, proof) => Ok(proof),
-            (exit_code, proof) => Err(format!("verify ended with {exit_code}: {proof}")),
-        })
-        .unwrap();
+        let proof = subject.wait_until_equal();
         ["acls", "quotas", "scram-users", "delegation-tokens"]
             .map(|class| proof["classes"][class]["kraft_count"].as_u64())
     };

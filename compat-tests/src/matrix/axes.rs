@@ -12,6 +12,8 @@ pub const PEERS: [&str; 8] = ["0.11.0.3", "1.1.1", "2.0.0", "2.4.1", "2.8.2", "3
 pub const USUAL_CLIENT: &str = "java-3.9.2";
 /// The step that a client without it leaves out.
 pub const GROUP_OF_TWO: &str = "group of two";
+/// The step that checks the producer and the consumer that run through all phases.
+pub const STAYING_CONNECTED: &str = "staying connected";
 const N_SAMPLES: usize = 4;
 const CLIENTS_PER_SAMPLE: usize = 5;
 
@@ -66,24 +68,51 @@ pub const CLIENTS: [Client; 24] = [
     client("kafkajs-2.2.4", &["lz4", "zstd"]),
 ];
 
-/// Faults of clients that show while a Kafka of before some release shares a cluster with a newer broker: client, release, and what it is.
-const FAULTS_BESIDE_OLD_PEERS: [(&str, &str, &str); 2] = [
-    (
-        "franz-go-1.0.0",
-        "2.1",
-        "franz-go 1.0 stalls where some brokers tell leader epochs and others do not, also with Apache Kafka 1.1 beside 3.9. Take a newer one first",
-    ),
-    (
-        "kafka-python-2.0.2",
-        "2.1",
-        "kafka-python takes the versions of one broker for those of all, and the old one closes the connection. Set `api_version` to the old release first",
-    ),
+/// A fault of a client that shows when an old Apache Kafka shares a cluster with a newer broker.
+struct ClientFault {
+    client: &'static str,
+    /// The first release of Apache Kafka that does not trigger it.
+    peer_before: &'static str,
+    /// The phases, the start of the step's name, and the start of the failure message.
+    symptoms: &'static [(&'static [Phase], &'static str, &'static str)],
+    explanation: &'static str,
+}
+
+/// The phases in which the Apache Kafka broker runs.
+const MIXED: &[Phase] = &[Phase::Zookeeper, Phase::Back];
+const CONSUMER_STALLS: &str = "no read of every record in ";
+
+const CLIENT_FAULTS: [ClientFault; 2] = [
+    ClientFault {
+        client: "franz-go-1.0.0",
+        peer_before: "2.1",
+        symptoms: &[
+            // A client that has stalled does not recover when the old broker leaves.
+            (&[Phase::Zookeeper, Phase::Joining, Phase::Dual, Phase::Back], STAYING_CONNECTED, CONSUMER_STALLS),
+            (&[Phase::Back, Phase::Final], STAYING_CONNECTED, "no acknowledgement in "),
+            (MIXED, "resume", CONSUMER_STALLS),
+        ],
+        explanation: "franz-go 1.0 stalls where some brokers tell leader epochs and others do not, also with Apache Kafka 1.1 beside 3.9. Take a newer one first",
+    },
+    ClientFault {
+        client: "kafka-python-2.0.2",
+        peer_before: "2.1",
+        symptoms: &[(MIXED, "acks=", "no answer in "), (MIXED, "consume", CONSUMER_STALLS)],
+        explanation: "kafka-python takes the versions of one broker for those of all, and the old one closes the connection. Set `api_version` to the old release first",
+    },
 ];
 
-/// What is known to make this client fail beside that peer.
-pub fn known_fault(client: &str, peer: Option<&str>) -> Option<&'static str> {
-    let applies = |it: &&(&str, &str, &str)| it.0 == client && peer.is_some_and(|peer| !is_at_least(peer, it.1));
-    FAULTS_BESIDE_OLD_PEERS.iter().find(applies).map(|it| it.2)
+/// The client's known fault that explains this line of [`super::differences`], if there is one.
+pub fn known_fault(client: &str, peer: Option<&str>, phase: Phase, difference: &str) -> Option<&'static str> {
+    let peer = peer?;
+    let (step, message) = difference.split_once(": ")?;
+    let explains = |fault: &&ClientFault| {
+        let has_symptom = fault.symptoms.iter().any(|(phases, step_prefix, message_prefix)| {
+            phases.contains(&phase) && step.starts_with(step_prefix) && message.starts_with(message_prefix)
+        });
+        fault.client == client && !is_at_least(peer, fault.peer_before) && has_symptom
+    };
+    CLIENT_FAULTS.iter().find(explains).map(|fault| fault.explanation)
 }
 
 /// What is judged by a test of `compat-tests/tests/real`.
@@ -158,6 +187,20 @@ impl Tour {
     pub fn cell(&self, client: &str, phase: Option<Phase>, outcome: Outcome) -> Cell {
         let [zookeeper, peer] = [self.zookeeper, self.peer].map(|version| version.map(str::to_owned));
         Cell { tour: self.name.clone(), zookeeper, peer, client: client.to_owned(), phase, outcome }
+    }
+
+    /// The cell of a client with these [`super::differences`]. A known fault is its reason only if it explains all of them.
+    pub fn judge(&self, client: &str, phase: Phase, differences: &[String]) -> Cell {
+        let mut outcome = Outcome::Pass;
+        for difference in differences {
+            let Some(explanation) = known_fault(client, self.peer, phase, difference) else {
+                return self.cell(client, Some(phase), Outcome::Fails(difference.clone()));
+            };
+            if outcome == Outcome::Pass {
+                outcome = Outcome::Fails(format!("{difference}. {explanation}"));
+            }
+        }
+        self.cell(client, Some(phase), outcome)
     }
 
     /// All its cells, with the same outcome.

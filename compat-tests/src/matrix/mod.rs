@@ -72,7 +72,8 @@ pub struct Cell {
 impl Cell {
     /// Whether it fails, and no fault of its client is known to do that.
     pub fn fails_unexplained(&self) -> bool {
-        matches!(self.outcome, Outcome::Fails(_)) && axes::known_fault(&self.client, self.peer.as_deref()).is_none()
+        let Outcome::Fails(reason) = &self.outcome else { return false };
+        self.phase.and_then(|phase| axes::known_fault(&self.client, self.peer.as_deref(), phase, reason)).is_none()
     }
 }
 

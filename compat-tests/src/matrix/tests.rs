@@ -59,3 +59,20 @@ fn a_failure_stands_in_the_answer_its_row_and_the_reasons() {
     assert!(matrix.to_json().lines().any(|line| line == cell), "{}", matrix.to_json());
     assert_eq!(serde_json::from_str::<Matrix>(&matrix.to_json()).unwrap(), matrix);
 }
+
+#[test]
+fn a_known_client_fault_explains_only_its_own_phase_step_and_symptom() {
+    let is_unexplained = |peer, phase, differences: &[&str]| {
+        let tour = Tour { peer: Some(peer), ..Tour::of_clients(|_| true) };
+        let differences: Vec<String> = differences.iter().map(|line| (*line).to_owned()).collect();
+        tour.judge("kafka-python-2.0.2", phase, &differences).fails_unexplained()
+    };
+    let stall = "acks=1 gzip: no answer in 60 s";
+    assert!(!is_unexplained("2.0.0", Phase::Back, &[stall]));
+    assert!(is_unexplained("2.4.1", Phase::Back, &[stall]));
+    assert!(is_unexplained("2.0.0", Phase::Dual, &[stall]));
+    assert!(is_unexplained("2.0.0", Phase::Back, &["admin create: no answer in 60 s"]));
+    assert!(is_unexplained("2.0.0", Phase::Back, &["acks=1 gzip: stored as none; on Apache Kafka: stored as gzip"]));
+    assert!(is_unexplained("2.0.0", Phase::Back, &[stall, "resume: 3 records are read again"]));
+    assert_eq!(Matrix::recorded().cells.iter().find(|cell| cell.fails_unexplained()), None);
+}

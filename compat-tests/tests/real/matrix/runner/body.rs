@@ -169,6 +169,11 @@ impl Body<'_> {
         for ((step, order), end) in orders.iter().zip(ends) {
             let read = self.driver.of(&member).read.iter().filter(|it| it.record.producer == *order);
             let read: BTreeMap<_, _> = read.map(|it| (it.record.sequence, it.place.record_offset)).collect();
+            // The step `consume` has reported the unread records already.
+            let is_acknowledged = end.is_ok() && self.driver.of(order).acknowledged.len() == RECORDS;
+            if all_read.is_none() && is_acknowledged && read.len() < RECORDS {
+                continue;
+            }
             let stored = end.and_then(|_| match (self.driver.of(order).acknowledged.len(), read.len()) {
                 (RECORDS, RECORDS) => self.probe.codec_at(self.topic, read[&0]),
                 (acknowledged, read) => {

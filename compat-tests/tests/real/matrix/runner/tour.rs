@@ -8,7 +8,7 @@ use std::{
 
 use kedge_compat_tests::matrix::{
     Cell, Outcome, Phase, Reference, Seen,
-    axes::{Client, PEERS, Tour, ZOOKEEPERS, known_fault},
+    axes::{Client, PEERS, STAYING_CONNECTED, Tour, ZOOKEEPERS},
     differences,
 };
 use kedge_real_parts::{
@@ -157,15 +157,10 @@ impl Walk<'_> {
             let release = tour.peer.filter(|_| phase != Phase::Final || name.starts_with("sarama")).unwrap_or(NEWEST);
             let mut seen = body::run(driver, probe, &format!("{phase:?}-{name}"), release, standing.as_ref().ok());
             let stays = standing.as_ref().map_err(String::clone).and_then(|it| it.judge(driver, tour.peer.is_some()));
-            seen.push(("staying connected".to_owned(), stays));
+            seen.push((STAYING_CONNECTED.to_owned(), stays));
             let differences = differences(&seen, apache.get(name));
             differences.iter().for_each(|line| println!("{}, {phase:?}, {name}: {line}", tour.name));
-            let cause = known_fault(name, tour.peer).map(|fault| format!(". {fault}")).unwrap_or_default();
-            tour.cell(
-                name,
-                Some(phase),
-                differences.first().map_or(Outcome::Pass, |it| Outcome::Fails(format!("{it}{cause}"))),
-            )
+            tour.judge(name, phase, &differences)
         });
         self.cells.extend(cells);
     }

@@ -41,19 +41,26 @@ def start():
     return producer, max(offset, 0)
 
 
+def send_offsets(producer, offset):
+    """Prints a traceback and exits if librdkafka hangs past the call's timeout (see docs/limits.md)."""
+    group = consumer.consumer_group_metadata()
+    faulthandler.dump_traceback_later(CALL_PATIENCE + 10, exit=True)
+    try:
+        producer.send_offsets_to_transaction([TopicPartition(topic, 0, offset)], group, CALL_PATIENCE)
+    finally:
+        faulthandler.cancel_dump_traceback_later()
+
+
 def count():
     producer, number = start()
     # Closing a producer that hangs may hang too.
     given_up = []
     while True:
-        # When a broker dies under it, send_offsets_to_transaction may outlast its timeout for good. Says where, and ends.
-        faulthandler.dump_traceback_later(CALL_PATIENCE + 10, exit=True)
         try:
             producer.begin_transaction()
             for partition in PARTITIONS:
                 producer.produce(topic, str(number), partition=partition)
-            offsets = [TopicPartition(topic, 0, number + 1)]
-            producer.send_offsets_to_transaction(offsets, consumer.consumer_group_metadata(), CALL_PATIENCE)
+            send_offsets(producer, number + 1)
             producer.flush(CALL_PATIENCE)
             # Whatever befalls a broker most likely finds a transaction open.
             time.sleep(0.05)

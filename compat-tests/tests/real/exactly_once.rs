@@ -35,6 +35,10 @@ struct Applications {
     feed: ManagedProcess,
     streams: ManagedProcess,
     counter: ManagedProcess,
+    /// Whether a broker has been down during the life of the current counter process.
+    counter_saw_outage: bool,
+    /// The numbers that the stopped counter processes reported as committed.
+    committed: Vec<u64>,
 }
 
 fn streams(site: &TestSite, bootstrap: &str, command: &str) -> JavaTool {
@@ -60,6 +64,8 @@ impl Applications {
             feed: streams(site, bootstrap, "run").spawn("feed").unwrap(),
             streams: streams(site, bootstrap, "process-complex").spawn("streams").unwrap(),
             counter: ManagedProcess::spawn(site, "counter", counter("count", bootstrap)).unwrap(),
+            counter_saw_outage: false,
+            committed: Vec::new(),
         };
         applications.go_on();
         applications
@@ -69,23 +75,44 @@ impl Applications {
     fn go_on(&mut self) {
         let marks = (self.counter.log_mark(), self.streams.log_mark());
         if let Err(problem) = self.counter.wait_for_log_line_after(marks.0, &["committed "], PATIENCE) {
-            // Its library hung past the call's own timeout. The successor has to get on.
-            assert_eq!(self.counter.log_lines(&["Timeout ("]).unwrap().len(), 1, "{problem}");
-            self.counter = ManagedProcess::spawn(&self.site, "counter", counter("count", &self.bootstrap)).unwrap();
+            assert!(!self.counter.is_running(), "{problem}");
+            self.restart_counter();
+            self.counter_saw_outage = false;
             self.counter.wait_for_log_line(&["committed "], PATIENCE).unwrap();
         }
         self.streams.wait_for_log_line_after(marks.1, &["processed", "topic=repartition"], PATIENCE).unwrap();
     }
 
-    /// Both are killed in their transactions, and their successors fence them.
-    fn kill_and_start(&mut self) {
-        self.streams.kill_hard();
+    /// Kills the counter and checks its log. It may have exited by itself for one reason only: librdkafka can hang in
+    /// `send_offsets_to_transaction` after a broker has left the cluster, on Apache Kafka too (see docs/limits.md).
+    fn stop_counter(&mut self) {
+        let exit_status = self.counter.exit_status();
         self.counter.kill_hard();
-        self.streams = streams(&self.site, &self.bootstrap, "process-complex").spawn("streams").unwrap();
+        let log = self.counter.log_lines(&[""]).unwrap();
+        if let Some(status) = exit_status {
+            let mut traceback = log.iter().skip_while(|line| !line.starts_with("Timeout ("));
+            assert!(traceback.any(|line| line.ends_with(" in send_offsets")), "the counter ended with {status}");
+            assert!(self.counter_saw_outage, "send_offsets_to_transaction hung although no broker was down");
+            println!("librdkafka hung in send_offsets_to_transaction after a broker was down");
+        }
+        self.committed.extend(log.iter().filter_map(|line| line.strip_prefix("committed ")?.parse::<u64>().ok()));
+        let repeated = self.committed.windows(2).find(|pair| pair[0] >= pair[1]);
+        assert_eq!(repeated, None, "the counter went back behind a committed transaction");
+    }
+
+    fn restart_counter(&mut self) {
+        self.stop_counter();
         self.counter = ManagedProcess::spawn(&self.site, "counter", counter("count", &self.bootstrap)).unwrap();
     }
 
-    /// Has records copied, with random aborts, while `fault` happens. Kafka's own test starts a copier again that gives up.
+    /// Both are killed in their transactions, and their successors fence them.
+    fn kill_and_start(&mut self) {
+        self.streams.kill_hard();
+        self.restart_counter();
+        self.streams = streams(&self.site, &self.bootstrap, "process-complex").spawn("streams").unwrap();
+    }
+
+    /// Has records copied, with random aborts, while `fault` happens. The copier must survive it.
     fn copy_during(&mut self, fault: impl FnOnce()) {
         let (site, bootstrap) = (&self.site, self.bootstrap.as_str());
         let originals: String = (0..COPIED).map(|number| format!("same key\t{number}\n")).collect();
@@ -99,16 +126,11 @@ impl Applications {
         let copier = JavaTool::new(site, "org.apache.kafka.tools.TransactionalMessageCopier")
             .args(line.split_whitespace())
             .args([bootstrap]);
-        let mut process = copier.clone().spawn("copier").unwrap();
+        let mut process = copier.spawn("copier").unwrap();
         process.wait_for_log_line(&["ProcessLoop"], SOON).unwrap();
         fault();
-        eventually(PATIENCE, "everything is copied", || {
-            if process.exit_status().is_some_and(|status| !status.success()) {
-                process = copier.clone().spawn("copier").unwrap();
-            }
-            process.exit_status().filter(|status| status.success())
-        })
-        .unwrap();
+        let status = process.wait_for_exit(PATIENCE).unwrap();
+        assert!(status.success(), "the copier ended with {status}");
         let line = format!(
             "--topic copies --from-beginning --isolation-level read_committed --timeout-ms 10000 --max-messages {COPIED}"
         );
@@ -134,12 +156,13 @@ impl Applications {
         })
         .unwrap();
         self.streams.terminate_and_wait(PATIENCE).unwrap();
-        self.counter.kill_hard();
+        self.stop_counter();
+        let (site, bootstrap) = (&self.site, self.bootstrap.as_str());
         let mut check = ManagedProcess::spawn(site, "check", counter("check", bootstrap)).unwrap();
         let counted = check.wait_for_log_line(&["counted "], PATIENCE).unwrap();
-        let last = self.counter.log_lines(&["committed "]).unwrap().pop().unwrap();
-        let number = |line: &str| line.rsplit(' ').next().unwrap().trim().parse::<u64>().unwrap();
-        assert!(number(&counted) > number(&last), "{counted} after {last}");
+        let counted: u64 = counted.rsplit(' ').next().unwrap().trim().parse().unwrap();
+        let last = *self.committed.last().unwrap();
+        assert!(counted > last, "counted {counted} after {last} was committed");
         let verdict = streams(site, bootstrap, "verify-complex").run().unwrap().success().unwrap();
         assert!(verdict.contains("ALL-RECORDS-DELIVERED"), "{verdict}");
         for broker_id in 1..=3 {
@@ -176,6 +199,7 @@ fn through_the_move_and_back_and_the_death_of_coordinators() {
     assert_eq!(applications.streams.log_lines(&["TaskMigrated"]).unwrap(), Vec::<String>::new());
 
     let dying = &mut subject.cluster.brokers[coordinator(&site, &bootstrap) - 1];
+    applications.counter_saw_outage = true;
     applications.copy_during(|| dying.kill());
     applications.kill_and_start();
     dying.restart();
@@ -190,6 +214,7 @@ fn through_the_move_and_back_and_the_death_of_coordinators() {
     let others: Vec<String> =
         (1..=3).filter(|id| *id != hanging_id).map(|id| subject.cluster.brokers[id - 1].bootstrap()).collect();
     let hanging = &mut subject.cluster.brokers[hanging_id - 1].process;
+    applications.counter_saw_outage = true;
     hanging.pause();
     eventually(SOON, "others coordinate", || {
         let partitions = describe(&others.join(","), "__transaction_state")?;
@@ -227,6 +252,7 @@ fn while_apache_brokers_are_exchanged_for_kedge_and_back() {
 
     // Apache's two give way, one killed and one stopped; then two of Kedge do.
     for (index, is_killed) in [(0, true), (1, false), (2, true), (0, false)] {
+        applications.counter_saw_outage = true;
         match &mut brokers[index] {
             Broker::Apache(node) if is_killed => node.kill(),
             Broker::Apache(node) => node.stop().unwrap(),

@@ -1,6 +1,9 @@
-//! Three controllers that start in the same instant, at Kafka's default time-outs: whether their leader dies or is frozen, the next one
-//! rules within three seconds, each time. `KEDGE_FAILOVERS` says how often. A run that does not, has other tests on the same processors, and
-//! takes six. With fast failover, a killed broker loses its partitions within its session, and one that hangs does not.
+//! Failover of three controllers that start together, at Kafka's default timeouts: a killed or frozen leader is replaced within three
+//! seconds, and its return causes no election. With fast failover, a killed broker loses its partitions within its session, and one
+//! that hangs does not.
+//!
+//! On a quiet machine, `KEDGE_FAILOVERS=N` holds each of N failovers to the limit. By default other tests share the processors and the
+//! disk, so one of the six may take up to twice as long.
 
 use std::time::{Duration, Instant};
 
@@ -11,6 +14,10 @@ use crate::common::{
     cluster::{CHROOT, Cluster, Mode, Shape, controller_id},
     topics::{create_on_the_wire, describe, wait_for_full_isr, wait_for_partitions},
 };
+
+const FAILOVER_LIMIT: Duration = Duration::from_secs(3);
+/// Longer than a voter that hears no leader waits before it starts an election.
+const REJOIN_TIME: Duration = Duration::from_millis(2_500);
 
 /// The controller that became active last, among those that are `asked`, and in which epoch.
 fn active(nodes: &[Kedge], asked: impl Fn(usize) -> bool) -> Option<(i32, usize)> {
@@ -26,7 +33,7 @@ fn active(nodes: &[Kedge], asked: impl Fn(usize) -> bool) -> Option<(i32, usize)
 #[test]
 fn a_controller_that_dies_or_freezes_is_replaced_soon_each_time() {
     let asked_for = std::env::var("KEDGE_FAILOVERS").ok().map(|rounds| rounds.parse().unwrap());
-    let (rounds, longest) = asked_for.map_or((6, 6), |rounds| (rounds, 3));
+    let rounds = asked_for.unwrap_or(6);
     let site = TestSite::new("controller_failover").unwrap();
     let mut nodes: Vec<Kedge> = KafkaConfig::kraft_controllers(&site, &[1, 2, 3])
         .unwrap()
@@ -46,18 +53,26 @@ fn a_controller_that_dies_or_freezes_is_replaced_soon_each_time() {
         } else {
             nodes[leader].process.pause()
         }
-        eventually(SOON, "the next one", || active(&nodes, |index| index != leader).filter(|next| next.0 > epoch))
-            .unwrap();
+        let successor =
+            eventually(SOON, "the next one", || active(&nodes, |index| index != leader).filter(|next| next.0 > epoch))
+                .unwrap();
         times.push(fails.elapsed());
         if round % 2 == 0 {
             nodes[leader].restart()
         } else {
             nodes[leader].process.resume()
         }
-        // With all three there again nobody is deposed.
-        std::thread::sleep(Duration::from_secs(1));
+        std::thread::sleep(REJOIN_TIME);
+        assert_eq!(
+            active(&nodes, |_| true),
+            Some(successor),
+            "round {round}: the old leader's return caused an election"
+        );
     }
-    assert!(times.iter().all(|time| *time < Duration::from_secs(longest)), "{times:?}");
+    println!("failovers: {times:.2?}");
+    let n_late = times.iter().filter(|time| **time >= FAILOVER_LIMIT).count();
+    assert!(n_late <= usize::from(asked_for.is_none()), "{times:?}");
+    assert!(times.iter().all(|time| *time < 2 * FAILOVER_LIMIT), "{times:?}");
     nodes.iter_mut().for_each(Kedge::stop);
 }
 

@@ -70,7 +70,7 @@ fn main() -> ExitCode {
 
 /// ZooKeeper, brokers, controllers and topics.
 fn prepare(site: &TestSite, n_topics: usize, say: &impl Fn(&str)) -> (Move, Vec<String>) {
-    let subject = Move::prepare(site, SHAPE, &Properties::new().with("min.insync.replicas", 2));
+    let subject = Move::prepare_unarmed(site, SHAPE, &Properties::new().with("min.insync.replicas", 2));
     say("three ZooKeeper servers, three Kedge brokers on them, three Kedge controllers beside them");
     let bootstrap = subject.cluster.bootstrap();
     let began = Instant::now();

@@ -198,7 +198,7 @@ fn the_move_survives_every_death_on_the_way() {
         .with("broker.session.timeout.ms", 6_000)
         .with("leader.imbalance.check.interval.seconds", 2)
         .with("leader.imbalance.per.broker.percentage", 0);
-    let mut walk = Walk::begin(&site, Move::prepare(&site, SHAPE, &extra));
+    let mut walk = Walk::begin(&site, Move::prepare_unarmed(&site, SHAPE, &extra));
     let began = Instant::now();
     let only = std::env::var("KEDGE_PLACES").ok();
     let is_wanted = |case: &Case| match &only {
@@ -235,6 +235,7 @@ impl Walk {
         load.add_group(Library::Librdkafka, "readers", 2);
         load.wait_for_more(500, SOON);
         let conductor = Conductor::new(site, subject);
+        conductor.arm_brokers();
         Walk {
             site: site.clone(),
             conductor,

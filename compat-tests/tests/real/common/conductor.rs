@@ -9,10 +9,11 @@ use std::{
 };
 
 use kedge_real_parts::{TestSite, eventually};
-use serde_json::Value;
+use serde_json::{Value, json};
 
 use super::{
     Kedge, SOON,
+    cluster::FIRST_CONTROLLER_ID,
     migration::{Move, wait_for_equal_proof},
     node_calls::{self, Refusal},
 };
@@ -193,6 +194,17 @@ impl Conductor {
         let controllers = addresses.map(|(_, address)| address.to_owned()).collect();
         crash_folder(site);
         Conductor { subject, site: site.clone(), controllers, dead: BTreeMap::new() }
+    }
+
+    /// Gives the running brokers the voters, with the request that `kedge migrate start` sends. They must not be armed yet.
+    /// It is sent only once, so a broker that is killed later has to find the voters on its disk.
+    pub fn arm_brokers(&self) {
+        let voters: BTreeMap<i32, &String> = (FIRST_CONTROLLER_ID..).zip(&self.controllers).collect();
+        let request = json!({ "arm": { "cluster_id": self.subject.cluster_id, "voters": voters } });
+        for broker in &self.subject.cluster.brokers {
+            let answer = node_calls::call(&broker.bootstrap(), &request, node_calls::ORDER_PATIENCE).unwrap();
+            assert_eq!(answer["done"]["text"], "armed", "{answer}");
+        }
     }
 
     /// What the active controller says, and its address.

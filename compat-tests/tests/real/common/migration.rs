@@ -113,6 +113,13 @@ impl Move {
         Move::prepare_with(site, shape, extra, |config| config)
     }
 
+    /// As [`Self::prepare`], but as in the runbook: the brokers' files say nothing about a quorum, and `start` arms them while they run.
+    pub fn prepare_unarmed(site: &TestSite, shape: Shape, extra: &Properties) -> Move {
+        Move::prepare_with(site, shape, extra, |config| {
+            unarmed(&config).without("listener.security.protocol.map").without("broker.session.timeout.ms")
+        })
+    }
+
     /// As [`Self::prepare`]; `change` has the last word on each broker's properties.
     pub fn prepare_with(
         site: &TestSite,

@@ -10,10 +10,17 @@ import org.apache.kafka.common.config.ConfigResource;
 
 /** The admin client. A release that lacks a class or a method says so by a LinkageError. */
 final class Calls {
+    private static AdminClient shared;
+
     static Object call(String[] order) throws Exception {
-        try (AdminClient admin = AdminClient.create(Driver.properties())) {
-            return call(admin, order);
+        return call(client(), order);
+    }
+
+    private static synchronized AdminClient client() {
+        if (shared == null) {
+            shared = AdminClient.create(Driver.properties());
         }
+        return shared;
     }
 
     @SuppressWarnings("deprecation")

@@ -1,6 +1,8 @@
-"""aiokafka: an event loop for each order."""
+"""aiokafka: an event loop for each producer and consumer, and one for the admin client."""
 
 import asyncio
+import threading
+from functools import lru_cache
 from typing import Any
 
 import aiokafka
@@ -8,6 +10,8 @@ from aiokafka import admin
 from aiokafka.admin.config_resource import ConfigResource, ConfigResourceType
 from kin import member_settings, producer_settings, topic_verbs
 from orders import BOOTSTRAP, RETENTION, Order, serve
+
+ADMIN_LOOP = asyncio.new_event_loop()
 
 
 def produce(order: Order, topic: str, acks: str, codec: str, count: str, pause_ms: str) -> None:
@@ -31,16 +35,18 @@ def consume(order: Order, topic: str, group: str) -> None:
     asyncio.run(run())
 
 
-def call(name: str, *args: object) -> Any:
-    async def run() -> Any:
+@lru_cache(maxsize=None)
+def admin_client() -> Any:
+    async def start() -> Any:
         client = admin.AIOKafkaAdminClient(bootstrap_servers=BOOTSTRAP)
         await client.start()
-        try:
-            return await getattr(client, name)(*args)
-        finally:
-            await client.close()
+        return client
 
-    return asyncio.run(run())
+    return asyncio.run_coroutine_threadsafe(start(), ADMIN_LOOP).result()
+
+
+def call(name: str, *args: object) -> Any:
+    return asyncio.run_coroutine_threadsafe(getattr(admin_client(), name)(*args), ADMIN_LOOP).result()
 
 
 def alter(_: Order, topic: str) -> None:
@@ -63,4 +69,5 @@ def offsets(_: Order, group: str, _topic: str) -> int:
     return sum(it.offset for it in call("list_consumer_group_offsets", group).values())
 
 
+threading.Thread(target=ADMIN_LOOP.run_forever, daemon=True).start()
 serve([produce, consume, alter, config, groups, members, offsets, *topic_verbs(admin, call)])

@@ -1,6 +1,6 @@
 """librdkafka through confluent-kafka, from 0.11.6 on."""
 
-from functools import partial
+from functools import lru_cache, partial
 from typing import Any, Callable, List
 
 import confluent_kafka
@@ -44,9 +44,13 @@ def consume(order: Order, topic: str, group: str) -> None:
     consumer.close()
 
 
+@lru_cache(maxsize=None)
+def admin_client() -> Any:
+    return admin.AdminClient(CLUSTER)
+
+
 def call(name: str, argument: object, **options: int) -> Any:
-    client = admin.AdminClient(CLUSTER)
-    return next(iter(getattr(client, name)([argument], **options).values())).result()
+    return next(iter(getattr(admin_client(), name)([argument], **options).values())).result()
 
 
 def create(_: Order, topic: str) -> None:
@@ -62,7 +66,7 @@ def widen(_: Order, topic: str) -> None:
 
 
 def describe(_: Order, topic: str) -> int:
-    return len(admin.AdminClient(CLUSTER).list_topics(timeout=SECONDS).topics[topic].partitions)
+    return len(admin_client().list_topics(timeout=SECONDS).topics[topic].partitions)
 
 
 def alter(_: Order, topic: str) -> None:
@@ -74,11 +78,11 @@ def config(_: Order, topic: str) -> Any:
 
 
 def groups(_: Order, group: str) -> int:
-    return sum(it.id == group for it in admin.AdminClient(CLUSTER).list_groups(timeout=SECONDS))
+    return sum(it.id == group for it in admin_client().list_groups(timeout=SECONDS))
 
 
 def members(_: Order, group: str) -> int:
-    return len(admin.AdminClient(CLUSTER).list_groups(group, timeout=SECONDS)[0].members)
+    return len(admin_client().list_groups(group, timeout=SECONDS)[0].members)
 
 
 def offsets(_: Order, group: str, topic: str) -> int:

@@ -1,6 +1,7 @@
 """kafka-python, from 1.4.7 on. Release 3 has renamed the admin calls, and answers with dictionaries."""
 
 from contextlib import closing
+from functools import lru_cache
 from typing import Any
 
 import kafka
@@ -26,9 +27,13 @@ def consume(order: Order, topic: str, group: str) -> None:
                     order.read(message.value, message.partition, message.offset)
 
 
+@lru_cache(maxsize=None)
+def admin_client() -> Any:
+    return kafka.KafkaAdminClient(bootstrap_servers=BOOTSTRAP.split(","))
+
+
 def call(name: str, *args: object) -> Any:
-    with closing(kafka.KafkaAdminClient(bootstrap_servers=BOOTSTRAP.split(","))) as client:
-        return getattr(client, name.replace("consumer_", "") if IS_3 else name)(*args)
+    return getattr(admin_client(), name.replace("consumer_", "") if IS_3 else name)(*args)
 
 
 def alter(_: Order, topic: str) -> None:

@@ -3,7 +3,7 @@
 //! equal; a place that was not passed fails the run.
 //!
 //! Needs `kedge` with the feature `crash-points`. CI walks a part, with a controller's and a broker's death at every step;
-//! the feature `long` walks all of it.
+//! the feature `long` walks all of it, and adds a Java producer to the load.
 
 use std::{
     collections::BTreeSet,
@@ -16,6 +16,7 @@ const SHAPE: Shape = Shape { n_zookeeper_servers: 1, n_controllers: 3, n_brokers
 const N_TOPICS: usize = 10;
 const PARTITIONS: usize = 3;
 const RATE: u32 = 240;
+const JAVA_RATE: u32 = 100;
 /// Between two changes of source.
 const RECORDS_BETWEEN: usize = 60;
 
@@ -234,6 +235,16 @@ impl Walk {
         load.add_producer(Library::Librdkafka, RATE);
         load.add_group(Library::Librdkafka, "readers", 2);
         load.wait_for_more(500, SOON);
+        if cfg!(feature = "long") {
+            // Unlike the librdkafka producer, it has several requests in flight when a broker dies.
+            load.add_producer(Library::Java, JAVA_RATE);
+            // Allocating its producer id can change ZooKeeper, which the first case compares.
+            eventually(SOON, "a record of the Java producer", || {
+                load.update();
+                load.latencies().len() == 2
+            })
+            .unwrap();
+        }
         let conductor = Conductor::new(site, subject);
         conductor.arm_brokers();
         Walk {

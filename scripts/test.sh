@@ -8,6 +8,7 @@
 #   scripts/test.sh --setup        only fetches the real parts and nextest (see scripts/lib/setup.sh)
 #
 # KEDGE_LONG=1 adds the tests of --long, and what they need, to any mode but --fast.
+# KEDGE_ALLOWED_SKIPS=FILE fails a run in which a test skips something that FILE does not list (not with --real).
 #
 # Each stage writes its output to a log in target/test-logs; the end of it is shown if the stage fails. The time of every
 # stage is printed at the end. A run that passes its limit of minutes (KEDGE_TEST_MINUTES) is stopped and fails.

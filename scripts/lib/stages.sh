@@ -91,16 +91,32 @@ stages_table() {
     echo
 }
 
+# stages_check_skips FILE: fails if a stage has skipped something that no pattern in FILE matches.
+stages_check_skips() {
+    local patterns pattern skip status=0
+    mapfile -t patterns <"$1" || return
+    while IFS= read -r skip; do
+        for pattern in "${patterns[@]}"; do
+            # shellcheck disable=SC2053 # The right side is a pattern.
+            if [[ $skip == $pattern ]]; then continue 2; fi
+        done
+        echo "FAILED: $1 does not allow this skip: $skip"
+        status=1
+    done < <(sed -n 's/^ *SKIPPED: //p' "$stage_logs"/*.log | sort -u)
+    return "$status"
+}
+
 # Prints the times, what was left out, and the closing line of every test program that ran a test.
 stages_end() {
     local name log closing_line='^test result:|^ *Summary \['
     stages_table
     while read -r _ _ name; do
         log="$stage_logs/$name.log"
-        sed -n 's/^ *SKIPPED: /SKIPPED: /p' "$log"
+        sed -n 's/^ *SKIPPED: /SKIPPED: /p' "$log" | sort -u
         if grep -qE "$closing_line" "$log"; then
             echo "$name:"
             grep -E "$closing_line" "$log" | grep -v ' 0 passed; 0 failed' || true
         fi
     done <"$stage_times"
+    if [ -n "${KEDGE_ALLOWED_SKIPS:-}" ]; then stages_check_skips "$KEDGE_ALLOWED_SKIPS"; fi
 }

@@ -5,7 +5,7 @@
 #   scripts/test.sh --fast         style and fast tests; needs nothing but cargo
 #   scripts/test.sh --long         what CI runs and the tests that it has no time for, on the release build
 #   scripts/test.sh --real NAME    only the real-process tests whose name contains NAME; further arguments go to `cargo nextest run`
-#   scripts/test.sh --setup        only fetches the real parts and nextest (see scripts/lib/setup.sh)
+#   scripts/test.sh --setup        only fetches the real parts, nextest and the linters (see scripts/lib/setup.sh)
 #
 # KEDGE_LONG=1 adds the tests of --long, and what they need, to any mode but --fast.
 # KEDGE_ALLOWED_SKIPS=FILE fails a run in which a test skips something that FILE does not list (not with --real).
@@ -57,6 +57,7 @@ case "$mode" in
     setup)
         kedge_setup_tests
         setup_nextest
+        bash scripts/lint.sh --setup
         ;;
     real)
         kedge_setup_tests
@@ -76,12 +77,13 @@ case "$mode" in
     full | long)
         stages_begin "${KEDGE_TEST_MINUTES:-$minutes}"
         stage format cargo fmt --all --check
-        background_stage set-up bash -c 'set -euo pipefail; source scripts/lib/setup.sh; kedge_setup_tests; setup_nextest'
+        background_stage set-up bash -c 'set -euo pipefail; source scripts/lib/setup.sh; kedge_setup_tests; setup_nextest; bash scripts/lint.sh --setup'
         stage build-tests cargo test "${selection[@]}" --no-run
         wait_for_background_stage
 
         # At the lowest priority, the build uses the processor time that the next stages leave.
         background_stage build-kedge nice -n 19 "${build_kedge[@]}"
+        stage lint-scripts bash scripts/lint.sh
         style_and_fast_tests
         stage class-archives "$class_archives"
         # These tests share one ensemble per process. Nextest would start a process, and so three JVMs, for each of them.

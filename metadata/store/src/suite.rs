@@ -2,7 +2,7 @@
 //!
 //! An implementation writes a [`Harness`] (a cluster, stores on it, faults) and expands [`crate::contract_suite!`]; each
 //! case below becomes one test. A case that a store cannot have is left out by data: [`Harness::supports`] and
-//! [`MetadataStore::can_hold`], never by asking which store it is. A case left out says so on stdout.
+//! [`MetadataStore::can_hold`], never by asking which store it is. A case left out prints a `SKIPPED:` line.
 //!
 //! Cases wait on conditions with a deadline ([`DEADLINE`]), because a node may learn of another's commit late.
 
@@ -235,7 +235,7 @@ pub async fn a_record_the_store_cannot_hold_is_refused_alone<H: Harness>() {
     let mut ruler = Ruler::crown(H::start().await).await;
     let samples = [Record::from(MetadataRecord::NoOp(NoOpRecord::default())), deletion_queued(9)];
     let Some(not_held) = samples.into_iter().find(|record| ruler.store.can_hold(record) == Held::No) else {
-        return skipped("every sample record can be held");
+        return skipped::<H>("every sample record can be held");
     };
     let before = topic_unit(1, "before", 1);
     let refused = unit([topic_unit(2, "refused", 1).records, vec![not_held.clone()]].concat());
@@ -273,7 +273,7 @@ pub async fn an_oversize_unit_is_refused_alone<H: Harness>() {
 pub async fn a_sidecar_record_is_loaded_back<H: Harness>() {
     let mut ruler = Ruler::crown(H::start().await).await;
     if ruler.store.can_hold(&deletion_queued(1)) != Held::Exactly {
-        return skipped("no place for a queued deletion");
+        return skipped::<H>("no place for a queued deletion");
     }
     ruler.commit_all(vec![topic_unit(1, "going", 1), unit(vec![deletion_queued(1)])]).await;
     assert!(ruler.expected.sidecar.topic_deletions.contains(&topic_id(1)));
@@ -304,7 +304,7 @@ pub async fn producer_ids_are_loaded_back<H: Harness>() {
 pub async fn a_campaign_waits_while_another_rules<H: Harness>() {
     let harness = H::start().await;
     if !harness.supports(Ability::HandOver) {
-        return skipped("a resignation does not hand over");
+        return skipped::<H>("a resignation does not hand over");
     }
     let ruler = Ruler::crown(harness).await;
     let first_epoch = ruler.reign.controller_epoch;
@@ -322,7 +322,7 @@ pub async fn a_campaign_waits_while_another_rules<H: Harness>() {
 pub async fn a_claim_with_a_lost_reply_is_won<H: Harness>() {
     let harness = H::start().await;
     if !harness.supports(Ability::LoseClaimReply) {
-        return skipped("claim replies cannot be lost");
+        return skipped::<H>("claim replies cannot be lost");
     }
     harness.inject(Fault::LoseClaimReply(harness.candidate().await)).await;
     let mut ruler = Ruler::crown(harness).await;
@@ -362,7 +362,7 @@ pub async fn a_deposed_reign_writes_nothing<H: Harness>() {
 pub async fn a_commit_with_a_lost_reply_is_settled_by_load<H: Harness>() {
     let harness = H::start().await;
     if !harness.supports(Ability::LoseCommitReply) {
-        return skipped("commit replies cannot be lost");
+        return skipped::<H>("commit replies cannot be lost");
     }
     unknown_commit_is_settled(harness, Fault::LoseCommitReply).await;
 }
@@ -371,7 +371,7 @@ pub async fn a_commit_with_a_lost_reply_is_settled_by_load<H: Harness>() {
 pub async fn a_lost_commit_is_settled_by_load<H: Harness>() {
     let harness = H::start().await;
     if !harness.supports(Ability::LoseCommitRequest) {
-        return skipped("commit requests cannot be lost");
+        return skipped::<H>("commit requests cannot be lost");
     }
     unknown_commit_is_settled(harness, Fault::LoseCommitRequest).await;
 }
@@ -409,7 +409,7 @@ async fn unknown_commit_is_settled<H: Harness>(harness: H, fault: fn(BrokerId) -
 pub async fn a_refused_commit_applies_nothing<H: Harness>() {
     let harness = H::start().await;
     if !harness.supports(Ability::RefuseCommit) {
-        return skipped("commits cannot be made to be refused");
+        return skipped::<H>("commits cannot be made to be refused");
     }
     let mut ruler = Ruler::crown(harness).await;
     ruler.commit_all(vec![topic_unit(1, "before", 1)]).await;
@@ -423,7 +423,7 @@ pub async fn a_refused_commit_applies_nothing<H: Harness>() {
 pub async fn observation_survives_session_expiry<H: Harness>() {
     let harness = H::start().await;
     if !harness.supports(Ability::ExpireSession) {
-        return skipped("no sessions");
+        return skipped::<H>("no sessions");
     }
     let mut ruler = Ruler::crown(harness).await;
     ruler.commit_all(vec![topic_unit(1, "early", 1), topic_unit(2, "removed meanwhile", 1)]).await;
@@ -442,7 +442,7 @@ pub async fn observation_survives_session_expiry<H: Harness>() {
 pub async fn a_foreign_edit_between_load_and_stream_is_seen<H: Harness>() {
     let harness = H::start().await;
     if !harness.supports(Ability::ForeignEdit) {
-        return skipped("nobody else can edit");
+        return skipped::<H>("nobody else can edit");
     }
     let mut ruler = Ruler::crown(harness).await;
     ruler.commit_all(vec![topic_unit(1, "orders", 1)]).await;
@@ -457,7 +457,7 @@ pub async fn a_foreign_edit_between_load_and_stream_is_seen<H: Harness>() {
 pub async fn a_foreign_edit_during_load_is_seen<H: Harness>() {
     let harness = H::start().await;
     if !harness.supports(Ability::ForeignEditDuringLoad) {
-        return skipped("nobody else can edit during a load");
+        return skipped::<H>("nobody else can edit during a load");
     }
     let mut ruler = Ruler::crown(harness).await;
     ruler.commit_all(vec![topic_unit(1, "orders", 1)]).await;
@@ -476,7 +476,7 @@ pub async fn a_foreign_edit_during_load_is_seen<H: Harness>() {
 pub async fn a_commit_decided_on_stale_content_conflicts<H: Harness>() {
     let harness = H::start().await;
     if !harness.supports(Ability::ForeignEdit) {
-        return skipped("nobody else can edit");
+        return skipped::<H>("nobody else can edit");
     }
     let mut ruler = Ruler::crown(harness).await;
     ruler.commit_all(vec![topic_unit(1, "orders", 2)]).await;
@@ -502,7 +502,7 @@ pub async fn of_many_elections_only_the_stale_one_conflicts<H: Harness>() {
     const STALE: usize = 150;
     let harness = H::start().await;
     if !harness.supports(Ability::ConditionalElections) {
-        return skipped("elections are not conditional");
+        return skipped::<H>("elections are not conditional");
     }
     let mut ruler = Ruler::crown(harness).await;
     ruler.commit_all(vec![topic_unit(1, "orders", N_PARTITIONS), topic_unit(2, "other", 1)]).await;
@@ -523,7 +523,7 @@ pub async fn of_many_elections_only_the_stale_one_conflicts<H: Harness>() {
 pub async fn a_reign_outlives_a_server<H: Harness>() {
     let harness = H::start().await;
     if !harness.supports(Ability::KillServer) {
-        return skipped("servers cannot be killed");
+        return skipped::<H>("servers cannot be killed");
     }
     let mut ruler = Ruler::crown(harness).await;
     ruler.commit_all(vec![topic_unit(1, "orders", 3)]).await;
@@ -545,7 +545,7 @@ pub async fn a_reign_outlives_a_server<H: Harness>() {
 pub async fn a_server_killed_during_commits_loses_nothing<H: Harness>() {
     let harness = H::start().await;
     if !harness.supports(Ability::KillServer) {
-        return skipped("servers cannot be killed");
+        return skipped::<H>("servers cannot be killed");
     }
     let mut ruler = Ruler::crown(harness).await;
     for number in 1..=30 {
@@ -566,7 +566,7 @@ pub async fn a_server_killed_during_commits_loses_nothing<H: Harness>() {
 pub async fn a_server_killed_during_a_campaign_is_survived<H: Harness>() {
     let harness = H::start().await;
     if !harness.supports(Ability::KillServer) {
-        return skipped("servers cannot be killed");
+        return skipped::<H>("servers cannot be killed");
     }
     let node_id = harness.candidate().await;
     let store = harness.open(node_id).await;

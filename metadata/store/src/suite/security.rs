@@ -121,7 +121,7 @@ async fn holds_security<H: Harness>(ruler: &Ruler<H>) -> bool {
     let records: Vec<Record> = everything().into_iter().flat_map(|unit| unit.records).collect();
     let holds = records.iter().all(|record| ruler.store.can_hold(record) == Held::Exactly);
     if !holds {
-        skipped("no place for security");
+        skipped::<H>("no place for security");
     }
     holds
 }
@@ -180,7 +180,7 @@ pub async fn what_goes_takes_nothing_else_along<H: Harness>() {
 pub async fn a_foreign_change_of_security_is_seen<H: Harness>() {
     let harness = H::start().await;
     if !harness.supports(Ability::ForeignEdit) {
-        return skipped("nobody else can edit");
+        return skipped::<H>("nobody else can edit");
     }
     let mut ruler = Ruler::crown(harness).await;
     if !holds_security(&ruler).await {

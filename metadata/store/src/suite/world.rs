@@ -239,8 +239,10 @@ pub(super) async fn within<T>(what: &str, future: impl Future<Output = T>) -> T 
     }
 }
 
-pub(super) fn skipped(why: &str) {
-    println!("case left out: {why}");
+/// Writes the line that `scripts/test.sh` collects. The test runner would swallow an `eprintln!` of a passing test.
+pub(super) fn skipped<H: Harness>(why: &str) {
+    let line = format!("\nSKIPPED: a contract test of {}: {why}\n", std::any::type_name::<H>());
+    std::io::Write::write_all(&mut std::io::stderr(), line.as_bytes()).expect("standard error is open");
 }
 
 pub(super) fn candidate(node_id: BrokerId) -> Candidate {

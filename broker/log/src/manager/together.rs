@@ -4,6 +4,7 @@
 
 use std::num::NonZero;
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
 use kedge_protocol::Uuid;
@@ -13,6 +14,7 @@ use crate::checkpoint::{PARTITION_METADATA, partition_metadata_text};
 use crate::error::{LogError, Result};
 use crate::files::{put_in_place, write_aside};
 use crate::names::TopicPartition;
+use crate::partition_log::PartitionLog;
 
 /// Fewer logs of a directory go one by one: a volume's sync also waits for all that producers, or other programs, have written.
 const TOGETHER_MIN: usize = 400;
@@ -42,7 +44,7 @@ impl LogManager {
         let mut counts = self.counts();
         for WantedLog { topic_partition, topic_id, directory_id } in wanted {
             let dir = match self.placed(topic_partition) {
-                Some(placed) => placed.log.topic_id().is_none().then_some(placed.dir),
+                Some(placed) => (placed.log.topic_id().is_none() && !is_linked(&placed.log)).then_some(placed.dir),
                 None if futures.contains_key(topic_partition)
                     || !matches!(self.begun_in(topic_partition), Ok(None)) =>
                 {
@@ -77,12 +79,14 @@ impl LogManager {
     /// Closes every log of an online directory. Returns the failures, each with the directory it was in.
     pub(super) fn close_all(&self) -> Vec<(usize, LogError)> {
         let all: Vec<Placed> = self.logs_where(|_| true).into_iter().chain(self.futures().into_values()).collect();
-        let close_in = |dir: usize| {
-            let logs: Vec<_> = all.iter().filter(|placed| placed.dir == dir).map(|placed| &placed.log).collect();
-            if go_together(&self.dirs[dir], logs.len()) && self.together(&self.dirs[dir], &logs, |log| log.write_out())
+        let close_in = |dir: usize| -> Vec<(usize, LogError)> {
+            let mut logs: Vec<_> = all.iter().filter(|placed| placed.dir == dir).map(|placed| &placed.log).collect();
+            let (linked, local): (Vec<&Arc<PartitionLog>>, Vec<_>) = logs.iter().partition(|log| is_linked(log));
+            if go_together(&self.dirs[dir], local.len())
+                && self.together(&self.dirs[dir], &local, |log| log.write_out())
             {
-                logs.iter().for_each(|log| log.written_out());
-                return Vec::new();
+                local.iter().for_each(|log| log.written_out());
+                logs = linked;
             }
             let closed = side_by_side(&logs, CLOSING_THREADS, |log| log.close());
             closed.into_iter().filter_map(Result::err).map(|error| (dir, error)).collect()
@@ -109,6 +113,11 @@ impl LogManager {
         };
         write_all().inspect_err(|error| tracing::warn!("{error}; going on log by log")).is_ok()
     }
+}
+
+/// Such a log may be on another file system, which a sync of the volume does not cover.
+fn is_linked(log: &PartitionLog) -> bool {
+    log.directory().is_symlink()
 }
 
 fn go_together(dir: &LogDir, logs_count: usize) -> bool {

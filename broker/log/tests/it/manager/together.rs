@@ -53,6 +53,23 @@ fn the_disk_is_waited_for_as_often_for_many_logs_as_for_twice_as_many() {
 }
 
 #[test]
+fn a_log_that_is_linked_to_another_disk_is_synced_by_itself() {
+    let waits = |is_linked| {
+        let bench = bench();
+        let disk = FaultFileSystem::new();
+        let logs = filled(&bench, &disk, MANY + 1);
+        if is_linked {
+            std::fs::rename(bench.path("a/orders-0"), bench.path("elsewhere")).unwrap();
+            std::os::unix::fs::symlink(bench.path("elsewhere"), bench.path("a/orders-0")).unwrap();
+        }
+        disk.take_waits();
+        assert!(logs.shutdown_clean(-1).is_empty());
+        disk.take_waits()
+    };
+    assert!(waits(true) > waits(false));
+}
+
+#[test]
 fn together_they_leave_the_files_of_one_alone_and_all_of_them_durable() {
     let left = |count| {
         let (bench, disk) = (bench(), FaultFileSystem::new());

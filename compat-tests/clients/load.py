@@ -8,7 +8,7 @@
 TOPICS is a list with commas. `produce` and `consume` (N members of one group) run until SIGTERM; a producer then flushes. They also
 say `connections CREATED CLOSED` every two seconds. The last line of all three is `end`. Load.java speaks the same.
 
-CLIENT_SETTINGS in the environment has more settings of the library, as a JSON object: how to log in.
+CLIENT_SETTINGS in the environment has more settings of the library, as a JSON object: how to log in, or `acks`.
 """
 
 import json
@@ -85,12 +85,13 @@ def common(bootstrap, client_id):
 
 
 def produce(bootstrap, topics, name, rate):
+    acks = settings.get("acks", "all")
     producer = confluent_kafka.Producer(
         common(bootstrap, name)
         | {
             # A client that does not ask for versions stands for one of before 0.10.2, which has none.
-            "enable.idempotence": settings.get("api.version.request", True),
-            "acks": "all",
+            "enable.idempotence": acks == "all" and settings.get("api.version.request", True),
+            "acks": acks,
             # With more, a leader that moves lets it take an out-of-order answer for a broken sequence, raise its epoch and send
             # again what was written (confluentinc/librdkafka#4953).
             "max.in.flight.requests.per.connection": 1,

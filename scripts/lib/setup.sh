@@ -189,6 +189,9 @@ kedge_setup_tests() (
     # Hosts of a test are network namespaces; what brokers ask of the kernel is counted.
     command -v ip >/dev/null || packages+=(iproute2)
     command -v strace >/dev/null || packages+=(strace)
+    # Disks that lose power, and links that fail.
+    [ -x /sbin/mkfs.ext4 ] || packages+=(e2fsprogs)
+    if [ -n "${KEDGE_LONG:-}" ]; then packages+=(nftables); fi
 
     setup_lock || exit
     setup_debian_packages "${packages[@]}" || exit

@@ -12,6 +12,14 @@ pub enum PartsError {
         /// The part, with the path where it was looked for.
         what: String,
     },
+    /// This machine does not allow something. A test reports that with [`crate::skipped`].
+    #[error("{what} is not possible here: {reason}")]
+    NotPermitted {
+        /// What was attempted.
+        what: &'static str,
+        /// Why it was refused.
+        reason: String,
+    },
     /// A file, directory or process operation failed.
     #[error("{what}: {source}")]
     Io {

@@ -34,6 +34,17 @@ pub struct Host {
     namespace: Option<String>,
 }
 
+/// What happens to the packets between two hosts.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum LinkFault {
+    /// All are dropped, in both directions.
+    Drop,
+    /// Those to this TCP port of the first host are dropped. Connections that the first host opens still work.
+    DropToPort(u16),
+    /// TCP packets are answered with a reset, in both directions.
+    Reset,
+}
+
 impl HostNetwork {
     /// Makes hosts of these names and addresses, all in one /24. `site_name` tells them from those of other tests that run.
     ///
@@ -77,6 +88,31 @@ impl HostNetwork {
     /// A host by its place in the list.
     pub fn host(&self, index: usize) -> Host {
         self.hosts[index].clone()
+    }
+
+    /// Breaks the link between two hosts until [`Self::heal`]. The nftables rules exist only in their namespaces.
+    ///
+    /// # Panics
+    /// Where there are no namespaces, or if `nft` fails.
+    pub fn break_link(&self, host: &Host, peer: &Host, fault: LinkFault) {
+        let rule = match fault {
+            LinkFault::Drop => "drop",
+            LinkFault::DropToPort(port) => return host.filter_input(peer, &format!("tcp dport {port} drop")),
+            // The resets themselves have to get through.
+            LinkFault::Reset => "tcp flags & rst == 0 reject with tcp reset",
+        };
+        host.filter_input(peer, rule);
+        peer.filter_input(host, rule);
+    }
+
+    /// Restores every link that [`Self::break_link`] broke.
+    ///
+    /// # Panics
+    /// The same.
+    pub fn heal(&self) {
+        for host in &self.hosts {
+            host.nft("add table ip faults; delete table ip faults");
+        }
     }
 
     fn build(&mut self, prefix: &str, hosts: &[(&str, Ipv4Addr)]) -> Result<(), String> {
@@ -155,6 +191,16 @@ impl Host {
         for half in [0, 128] {
             ip(&["-n", namespace, "route", "add", "blackhole", &format!("{a}.{b}.{c}.{half}/25")]).expect("a route");
         }
+    }
+
+    fn filter_input(&self, source: &Host, rule: &str) {
+        let chain = "add table ip faults; add chain ip faults input { type filter hook input priority 0; }";
+        self.nft(&format!("{chain}; add rule ip faults input ip saddr {} {rule}", source.address));
+    }
+
+    fn nft(&self, commands: &str) {
+        let namespace = self.namespace.as_ref().expect("a host of its own");
+        ip(&["netns", "exec", namespace, "nft", commands]).expect("nftables accepts the commands");
     }
 
     /// The same command on this host: its network, its host name, its hosts file, and the files of this machine. The process

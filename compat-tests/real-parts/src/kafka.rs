@@ -210,6 +210,11 @@ impl KafkaConfig {
         &self.properties
     }
 
+    /// The host that it runs on.
+    pub fn host(&self) -> &Host {
+        &self.host
+    }
+
     /// The node's name, which is that of its log.
     pub fn name(&self) -> &str {
         &self.name

@@ -5,7 +5,10 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::time::Duration;
 
-use crate::{ManagedProcess, PartsError, TestSite, ToolOutput, tool};
+use crate::{KafkaConfig, ManagedProcess, PartsError, TestSite, ToolOutput, tool};
+
+/// The site's variable that names another binary for nodes that are only controllers.
+const CONTROLLER_BINARY: &str = "KEDGE_CONTROLLER_BIN";
 
 /// Starts the `kedge` binary.
 #[derive(Debug)]
@@ -33,6 +36,15 @@ impl KedgeProcess {
         Ok(())
     }
 
+    /// As [`Self::use_crash_points`], for nodes that are only controllers. Brokers and tools still follow `KEDGE_BIN`.
+    ///
+    /// # Errors
+    /// The same.
+    pub fn use_crash_points_on_controllers(site: &TestSite) -> Result<(), PartsError> {
+        site.set_variable(CONTROLLER_BINARY, &KedgeProcess::binary_beside_tests()?.to_string_lossy());
+        Ok(())
+    }
+
     fn binary_of(site: &TestSite) -> Result<PathBuf, PartsError> {
         site.variables().remove("KEDGE_BIN").map_or_else(KedgeProcess::binary, |binary| Ok(binary.into()))
     }
@@ -55,11 +67,23 @@ impl KedgeProcess {
         args: impl IntoIterator<Item = S>,
         cwd: &Path,
     ) -> Result<ManagedProcess, PartsError> {
-        let mut command = Command::new(KedgeProcess::binary_of(site)?);
+        let mut command = node_command(site, &KedgeProcess::binary_of(site)?);
         command.args(args).current_dir(cwd);
-        // A build with the feature `crash-points` looks there for the place where it is to die; any other does not.
-        command.env("KEDGE_CRASH_DIR", site.directory().join("crash"));
         ManagedProcess::spawn(site, name, command)
+    }
+
+    /// Writes the node's properties and starts `kedge server` with them on the node's host.
+    ///
+    /// # Errors
+    /// As [`Self::start`].
+    pub fn start_server(site: &TestSite, config: &KafkaConfig) -> Result<ManagedProcess, PartsError> {
+        let binary = match site.variables().remove(CONTROLLER_BINARY) {
+            Some(binary) if config.properties().get("process.roles") == Some("controller") => binary.into(),
+            _ => KedgeProcess::binary_of(site)?,
+        };
+        let mut command = node_command(site, &binary);
+        command.arg("server").arg(config.write()?).current_dir(site.directory());
+        ManagedProcess::spawn(site, &format!("kedge-{}", config.name()), config.host().command(command))
     }
 
     /// Runs a `kedge` subcommand to its end, in the site's directory.
@@ -75,6 +99,13 @@ impl KedgeProcess {
         command.args(args).current_dir(site.directory());
         tool::run_to_end(site, "kedge", command, "", deadline)
     }
+}
+
+fn node_command(site: &TestSite, binary: &Path) -> Command {
+    let mut command = Command::new(binary);
+    // A build with the feature `crash-points` looks there for the place where it is to die; any other does not.
+    command.env("KEDGE_CRASH_DIR", site.directory().join("crash"));
+    command
 }
 
 fn found(binary: &Path, what: &str) -> Result<PathBuf, PartsError> {

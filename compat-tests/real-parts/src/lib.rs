@@ -30,6 +30,7 @@
 //! - Ready means that the part said so: `Mode:` in ZooKeeper's `srvr`, Kafka's started line. Never sleep instead.
 //! - Sessions of 18 s and fencing after 30 s where there is load; shorter ones only in tests that wait for the expiry.
 
+mod disk;
 mod error;
 mod go;
 mod hosts;
@@ -49,9 +50,10 @@ mod tool;
 mod wait;
 mod zookeeper;
 
+pub use disk::Disk;
 pub use error::PartsError;
 pub use go::GoClient;
-pub use hosts::{Host, HostNetwork};
+pub use hosts::{Host, HostNetwork, LinkFault};
 pub use java::JavaTool;
 pub use java_program::JavaProgram;
 pub use kafka::{KafkaConfig, KafkaNode, STARTED_LINE_DEADLINE, TEST_CLUSTER_ID};

@@ -76,6 +76,12 @@ pub fn with_two_log_dirs(config: KafkaConfig) -> (KafkaConfig, PathBuf) {
     (config.with("replica.high.watermark.checkpoint.interval.ms", 1_000), second)
 }
 
+/// `node.id` or `broker.id`.
+pub fn node_id(config: &KafkaConfig) -> i32 {
+    let properties = config.properties();
+    properties.get("node.id").or(properties.get("broker.id")).unwrap().parse().unwrap()
+}
+
 /// Sets all of `extra`.
 pub fn with_all(mut config: KafkaConfig, extra: &Properties) -> KafkaConfig {
     for (key, value) in extra.iter() {
@@ -88,8 +94,11 @@ impl Cluster {
     /// Starts a cluster and waits until every broker is ready. `extra` goes to every broker and controller.
     pub fn start(site: &TestSite, mode: Mode, shape: Shape, extra: &Properties) -> Cluster {
         match mode {
-            Mode::ZooKeeper => Cluster::in_zookeeper(site, shape, extra),
-            Mode::KRaft => Cluster::in_kraft(site, shape, extra),
+            Mode::ZooKeeper => {
+                let zookeeper = ZooKeeperEnsemble::start(site, shape.n_zookeeper_servers, ZooKeeperVersion::V3_9_5);
+                Cluster::in_zookeeper(site, zookeeper.unwrap(), shape, extra, |config| config)
+            }
+            Mode::KRaft => Cluster::in_kraft(site, shape, extra, |config| config),
             Mode::Dual | Mode::Final => {
                 let mut subject = Move::prepare(site, shape, &short_sessions().merged(extra));
                 subject.forward();
@@ -102,13 +111,19 @@ impl Cluster {
         }
     }
 
-    fn in_zookeeper(site: &TestSite, shape: Shape, extra: &Properties) -> Cluster {
-        let zookeeper = ZooKeeperEnsemble::start(site, shape.n_zookeeper_servers, ZooKeeperVersion::V3_9_5).unwrap();
+    /// As [`Self::start`], on a running ensemble. `change` is applied last to each broker's config.
+    pub fn in_zookeeper(
+        site: &TestSite,
+        zookeeper: ZooKeeperEnsemble,
+        shape: Shape,
+        extra: &Properties,
+        change: impl Fn(KafkaConfig) -> KafkaConfig,
+    ) -> Cluster {
         let connect = zookeeper.connect_string(CHROOT);
         let properties = broker_properties(shape.n_brokers).merged(extra);
         let brokers = (1..=shape.n_brokers).map(|broker_id| {
             let config = KafkaConfig::zookeeper_broker(site, broker_id as i32, &connect).unwrap();
-            Kedge::spawn(site, with_all(config, &properties).without("controlled.shutdown.enable"))
+            Kedge::spawn(site, change(with_all(config, &properties).without("controlled.shutdown.enable")))
         });
         let brokers = started(brokers.collect());
         Cluster {
@@ -120,18 +135,25 @@ impl Cluster {
         }
     }
 
-    fn in_kraft(site: &TestSite, shape: Shape, extra: &Properties) -> Cluster {
+    /// As [`Self::start`], on KRaft. `change` is applied last to each node's config.
+    pub fn in_kraft(
+        site: &TestSite,
+        shape: Shape,
+        extra: &Properties,
+        change: impl Fn(KafkaConfig) -> KafkaConfig,
+    ) -> Cluster {
         let node_ids: Vec<i32> = (FIRST_CONTROLLER_ID..).take(shape.n_controllers).collect();
         let configs = KafkaConfig::kraft_controllers(site, &node_ids).unwrap();
         let voters = configs[0].voters().to_owned();
         let properties = controller_properties().merged(extra);
-        let controllers =
-            configs.into_iter().map(|config| Kedge::spawn_in(site, with_all(config, &properties), TEST_CLUSTER_ID));
+        let controllers = configs
+            .into_iter()
+            .map(|config| Kedge::spawn_in(site, change(with_all(config, &properties)), TEST_CLUSTER_ID));
         let controllers = started(controllers.collect());
         let properties = broker_properties(shape.n_brokers).merged(extra);
         let brokers = (1..=shape.n_brokers).map(|broker_id| {
             let config = KafkaConfig::kraft_broker(site, broker_id as i32, &voters).unwrap();
-            Kedge::spawn(site, with_all(config, &properties).without("controlled.shutdown.enable"))
+            Kedge::spawn(site, change(with_all(config, &properties).without("controlled.shutdown.enable")))
         });
         let brokers = started(brokers.collect());
         Cluster { site: site.clone(), mode: Mode::KRaft, zookeeper: None, controllers, brokers }

@@ -35,6 +35,7 @@ pub struct Load {
     site: TestSite,
     host: Host,
     settings: String,
+    log_prefix: String,
     bootstrap: String,
     topics: String,
     java: Option<JavaProgram>,
@@ -72,6 +73,7 @@ impl Load {
             site: site.clone(),
             host: Host::loopback(),
             settings: "{}".to_owned(),
+            log_prefix: String::new(),
             bootstrap: bootstrap.to_owned(),
             topics: topics.join(","),
             java: None,
@@ -85,6 +87,13 @@ impl Load {
             latencies: BTreeMap::new(),
             failed: Vec::new(),
         }
+    }
+
+    /// No client yet, on one topic. Its clients report to logs of their own, so it can share the site with other loads.
+    pub fn separate(site: &TestSite, bootstrap: &str, topic: &str) -> Load {
+        let reserved = site.unique_directory(&format!("load-{topic}")).unwrap();
+        let log_prefix = format!("{}-", reserved.file_name().unwrap().display());
+        Load { log_prefix, ..Load::new(site, bootstrap, &[topic.to_owned()]) }
     }
 
     /// Clients of librdkafka run on that host from now on.
@@ -121,6 +130,7 @@ impl Load {
     }
 
     fn spawn(&mut self, library: Library, name: &str, args: &[String]) -> Client {
+        let name = &format!("{}{name}", self.log_prefix);
         let process = match library {
             Library::Librdkafka => {
                 let mut command = Python::command(&client_source("load.py"), args).unwrap();
@@ -164,6 +174,12 @@ impl Load {
     pub fn acknowledged(&mut self) -> usize {
         self.update();
         self.acknowledged.len()
+    }
+
+    /// The names of the records acknowledged so far.
+    pub fn acknowledged_names(&mut self) -> BTreeSet<RecordName> {
+        self.update();
+        self.acknowledged.iter().map(|it| it.record.clone()).collect()
     }
 
     /// Records that a group has read so far, those read again counted again.
@@ -211,6 +227,13 @@ impl Load {
             assert!(ended, "{} did not come to its end", producer.process.name());
         }
         assert!(self.failed.is_empty(), "producers gave up on {} records: {}", self.failed.len(), self.failed[0]);
+    }
+
+    /// Kills the producers, so that they send nothing again.
+    pub fn kill_producers(&mut self) {
+        self.producers.iter_mut().for_each(|producer| producer.process.kill_hard());
+        self.update();
+        self.producers.clear();
     }
 
     /// As many producers again, under new names.

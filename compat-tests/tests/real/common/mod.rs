@@ -14,6 +14,7 @@ pub mod node_calls;
 pub mod page;
 pub mod pair;
 pub mod recorder;
+pub mod recovery;
 pub mod secured;
 pub mod shares;
 pub mod shown;
@@ -69,7 +70,7 @@ impl Kedge {
         if config.properties().get(ADMIN_KEY).is_none() {
             config = config.with(ADMIN_KEY, format!("127.0.0.1:{}", site.next_port()));
         }
-        let process = Kedge::process(site, &config);
+        let process = KedgeProcess::start_server(site, &config).unwrap();
         Kedge { site: site.clone(), config, process }
     }
 
@@ -78,11 +79,6 @@ impl Kedge {
         let mut node = Kedge::spawn(site, config);
         node.wait_until_started();
         node
-    }
-
-    fn process(site: &TestSite, config: &KafkaConfig) -> ManagedProcess {
-        let file = config.write().unwrap().display().to_string();
-        KedgeProcess::start(site, &format!("kedge-{}", config.name()), ["server", &file], site.directory()).unwrap()
     }
 
     /// The line that wrapper scripts wait for.
@@ -136,8 +132,13 @@ impl Kedge {
 
     /// A new process on the same directories.
     pub fn restart(&mut self) {
-        self.process = Kedge::process(&self.site, &self.config);
+        self.respawn();
         self.wait_until_started();
+    }
+
+    /// As [`Self::restart`], without waiting.
+    pub fn respawn(&mut self) {
+        self.process = KedgeProcess::start_server(&self.site, &self.config).unwrap();
     }
 
     /// Process id and start time: both stay the same unless it was restarted.

@@ -5,8 +5,8 @@ use std::{path::Path, time::Duration};
 use kedge_protocol::{
     ErrorCode,
     messages::{
-        CreateTopicsRequest, MetadataRequest, MetadataResponse,
-        create_topics_request::{CreatableTopic, CreatableTopicConfig},
+        CreateTopicsRequest, DeleteTopicsRequest, MetadataRequest, MetadataResponse,
+        create_topics_request::{CreatableReplicaAssignment, CreatableTopic, CreatableTopicConfig},
         metadata_request::MetadataRequestTopic,
     },
 };
@@ -56,10 +56,43 @@ pub fn create_on_the_wire(
     (num_partitions, replication_factor): (i32, i16),
     configs: &[(&str, &str)],
 ) -> Result<Result<(), ErrorCode>, PartsError> {
+    let topic = CreatableTopic { name: topic.to_owned(), num_partitions, replication_factor, ..Default::default() };
+    send_create(bootstrap, topic, configs)
+}
+
+/// Creates a topic with one partition on these brokers, unless it is there.
+pub fn create_on_brokers(bootstrap: &str, topic: &str, replicas: &[i32], configs: &[(&str, &str)]) {
+    let topic = CreatableTopic {
+        name: topic.to_owned(),
+        num_partitions: -1,
+        replication_factor: -1,
+        assignments: vec![CreatableReplicaAssignment { partition_index: 0, broker_ids: replicas.to_vec() }],
+        ..Default::default()
+    };
+    send_create(bootstrap, topic, configs).unwrap().unwrap();
+}
+
+/// Deletes a topic, and waits until the first of the brokers no longer lists it.
+pub fn delete_on_the_wire(bootstrap: &str, topic: &str) {
+    let request =
+        DeleteTopicsRequest { topic_names: vec![topic.to_owned()].into(), timeout_ms: 1000, ..Default::default() };
+    let gone = [ErrorCode::NONE, ErrorCode::UNKNOWN_TOPIC_OR_PARTITION];
+    ask_each(bootstrap, 1, &request, |it| gone.contains(&ErrorCode(it.responses[0].error_code)).then_some(())).unwrap();
+    eventually(SOON, format!("metadata without {topic}"), || {
+        super::shares::all_topics(bootstrap)
+            .is_ok_and(|all| all.topics.iter().all(|it| it.name.as_deref() != Some(topic)))
+    })
+    .unwrap();
+}
+
+fn send_create(
+    bootstrap: &str,
+    topic: CreatableTopic,
+    configs: &[(&str, &str)],
+) -> Result<Result<(), ErrorCode>, PartsError> {
     let config =
         |(name, value): &(&str, &str)| CreatableTopicConfig { name: name.to_string(), value: Some(value.to_string()) };
-    let (name, configs) = (topic.to_owned(), configs.iter().map(config).collect());
-    let topic = CreatableTopic { name, num_partitions, replication_factor, configs, ..Default::default() };
+    let topic = CreatableTopic { configs: configs.iter().map(config).collect(), ..topic };
     let request = CreateTopicsRequest { topics: vec![topic], timeout_ms: 1000, ..Default::default() };
     let there = [ErrorCode::NONE, ErrorCode::TOPIC_ALREADY_EXISTS];
     let refused =

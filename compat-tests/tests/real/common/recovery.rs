@@ -1,0 +1,78 @@
+//! The load that runs during a fault, and the checks that the cluster has recovered from it.
+
+use std::{
+    collections::BTreeMap,
+    fs,
+    path::{Path, PathBuf},
+};
+
+use kedge_real_parts::{Host, KafkaConfig, eventually};
+
+use super::{
+    Kedge, SOON,
+    cluster::Cluster,
+    load::{Library, Load},
+    topics::{all_in_sync, create_on_the_wire, wait_for_full_isr, wait_for_preferred_leaders},
+};
+
+/// The topic of the load. Every broker has a replica of each partition.
+pub const TOPIC: &str = "orders";
+pub const PARTITIONS: i32 = 3;
+
+/// The first segment of a partition, in whichever log directory has it.
+pub fn segment(config: &KafkaConfig, topic: &str, partition: i32) -> Option<PathBuf> {
+    let file = format!("{topic}-{partition}/00000000000000000000.log");
+    let log_dirs = config.properties().get("log.dirs").unwrap().split(',');
+    log_dirs.map(|log_dir| Path::new(log_dir).join(&file)).find(|path| path.exists())
+}
+
+/// Starts a producer and a group. Returns when every broker leads a partition and records are acknowledged.
+pub fn start_load(cluster: &Cluster) -> Load {
+    start_load_on(cluster, &Host::loopback())
+}
+
+/// As [`start_load`], with the clients on that host.
+pub fn start_load_on(cluster: &Cluster, host: &Host) -> Load {
+    let bootstrap = cluster.bootstrap();
+    create_on_the_wire(&bootstrap, TOPIC, (PARTITIONS, cluster.brokers.len() as i16), &[]).unwrap().unwrap();
+    wait_for_full_isr(&bootstrap, TOPIC, SOON);
+    wait_for_preferred_leaders(&bootstrap, TOPIC, SOON);
+    let mut load = Load::new(&cluster.site, &bootstrap, &[TOPIC.to_owned()]).on(host);
+    load.add_producer(Library::Librdkafka, 200);
+    load.add_group(Library::Librdkafka, "oracle", 2);
+    load.wait_for_more(600, SOON);
+    load
+}
+
+/// Writes some records to a topic from that host. The returned load knows which were acknowledged.
+pub fn produce(cluster: &Cluster, host: &Host, topic: &str) -> Load {
+    let mut load = Load::separate(&cluster.site, &cluster.bootstrap(), topic).on(host);
+    load.add_producer(Library::Librdkafka, 200);
+    load.wait_for_more(100, SOON);
+    load.stop_producers(SOON);
+    load
+}
+
+/// Every broker has rejoined, no acknowledged record is lost, and the replicas are equal.
+pub fn assert_recovered(cluster: &mut Cluster, mut load: Load) {
+    cluster.brokers.iter_mut().for_each(Kedge::wait_until_started);
+    all_in_sync(&cluster.bootstrap());
+    load.wait_for_more(200, SOON);
+    assert_eq!(load.stop_and_judge(SOON).faults, []);
+    assert_equal_replicas(cluster, TOPIC, PARTITIONS);
+}
+
+/// Waits until all brokers have the same bytes in each partition of the topic.
+pub fn assert_equal_replicas(cluster: &Cluster, topic: &str, n_partitions: i32) {
+    for partition in 0..n_partitions {
+        eventually(SOON, format!("equal replicas of {topic}-{partition}"), || {
+            let mut distinct = BTreeMap::new();
+            for Kedge { config, .. } in &cluster.brokers {
+                let path = segment(config, topic, partition).ok_or_else(|| format!("{} has none", config.name()))?;
+                distinct.insert(fs::read(path).unwrap(), config.name());
+            }
+            if distinct.len() == 1 { Ok(()) } else { Err(format!("{:?} differ", distinct.values())) }
+        })
+        .unwrap();
+    }
+}

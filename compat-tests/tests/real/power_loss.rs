@@ -1,72 +1,85 @@
 //! Brokers restart when no controller can react, and one of them has lost the unsynced end of its logs. No acknowledged record
 //! is lost, every broker rejoins, and the replicas end up equal.
 
-use std::{collections::BTreeMap, fs, path::PathBuf};
+#[cfg(feature = "long")]
+mod kraft;
 
-use kedge_real_parts::{KedgeProcess, Properties, TestSite, eventually};
+use std::{cell::RefCell, collections::BTreeMap, fs};
+
+use kedge_real_parts::{
+    Disk, KafkaConfig, KedgeProcess, PartsError, Properties, TestSite, ZooKeeperEnsemble, ZooKeeperVersion, eventually,
+    skipped,
+};
 
 use crate::common::{
     Kedge, SOON,
-    cluster::{Cluster, Mode, Shape, controller_id},
+    cluster::{Cluster, Shape, controller_id, node_id},
     conductor::{Deed, Trap},
     load::Load,
     migration::Move,
     node_calls,
-    topics::{all_in_sync, create_on_the_wire, wait_for_full_isr, wait_for_preferred_leaders},
+    recovery::{PARTITIONS, TOPIC, assert_recovered, segment, start_load},
 };
 
 const SHAPE: Shape = Shape { n_zookeeper_servers: 1, n_controllers: 1, n_brokers: 3 };
-const TOPIC: &str = "orders";
-const PARTITIONS: i32 = 3;
 const SESSION_KEY: &str = "zookeeper.session.timeout.ms";
 
 fn settings() -> Properties {
     Properties::new().with("min.insync.replicas", 2).with(SESSION_KEY, 6_000).with("broker.session.timeout.ms", 6_000)
 }
 
-fn segment(broker: &Kedge, partition: i32) -> PathBuf {
-    broker.config.log_dir().join(format!("{TOPIC}-{partition}/00000000000000000000.log"))
+/// The disks of the nodes that will lose power.
+struct Disks {
+    site: TestSite,
+    node_ids: Vec<i32>,
+    /// Empty where loop devices are not permitted.
+    mounted: RefCell<BTreeMap<i32, Disk>>,
 }
 
-/// Returns when every broker leads one partition and every partition has acknowledged records.
-fn start_load(cluster: &Cluster) -> Load {
-    let bootstrap = cluster.bootstrap();
-    create_on_the_wire(&bootstrap, TOPIC, (PARTITIONS, 3), &[]).unwrap().unwrap();
-    wait_for_full_isr(&bootstrap, TOPIC, SOON);
-    wait_for_preferred_leaders(&bootstrap, TOPIC, SOON);
-    let mut load = Load::start(&cluster.site, &bootstrap, TOPIC, 1, 200);
-    load.wait_for_more(600, SOON);
-    load
-}
-
-/// Kills a broker and drops the second half of each of the topic's logs, which were never synced.
-fn cut_power(broker: &mut Kedge) {
-    broker.kill();
-    for partition in 0..PARTITIONS {
-        let file = fs::OpenOptions::new().write(true).open(segment(broker, partition)).unwrap();
-        let length = file.metadata().unwrap().len();
-        assert!(length > 0, "partition {partition} has nothing to lose");
-        file.set_len(length / 2).unwrap();
+impl Disks {
+    fn new(site: &TestSite, node_ids: &[i32]) -> Disks {
+        Disks { site: site.clone(), node_ids: node_ids.to_vec(), mounted: RefCell::default() }
     }
-}
 
-/// Starts a new process, which cannot finish its start yet.
-fn respawn(cluster: &mut Cluster, index: usize) {
-    cluster.brokers[index] = Kedge::spawn(&cluster.site, cluster.brokers[index].config.clone());
-}
+    /// Puts the node's log directory on a disk, if it is one of the chosen nodes.
+    fn attach(&self, config: KafkaConfig) -> KafkaConfig {
+        if self.node_ids.contains(&node_id(&config)) {
+            match Disk::create(&self.site, config.log_dir()) {
+                Err(error @ PartsError::NotPermitted { .. }) => {
+                    skipped(&format!("a real power loss of {}", config.name()), &error.to_string());
+                }
+                created => drop(self.mounted.borrow_mut().insert(node_id(&config), created.unwrap())),
+            }
+        }
+        config
+    }
 
-fn assert_recovered(cluster: &mut Cluster, mut load: Load) {
-    cluster.brokers.iter_mut().for_each(Kedge::wait_until_started);
-    all_in_sync(&cluster.bootstrap());
-    load.wait_for_more(200, SOON);
-    assert_eq!(load.stop_and_judge(SOON).faults, []);
-    for partition in 0..PARTITIONS {
-        eventually(SOON, format!("equal replicas of partition {partition}"), || {
-            let logs = cluster.brokers.iter().map(|it| (fs::read(segment(it, partition)).unwrap(), it.config.name()));
-            let distinct: BTreeMap<_, _> = logs.collect();
-            if distinct.len() == 1 { Ok(()) } else { Err(format!("{:?} differ", distinct.values())) }
-        })
-        .unwrap();
+    fn are_mounted(&self) -> bool {
+        self.mounted.borrow().len() == self.node_ids.len()
+    }
+
+    fn cut_power(&self, node: &mut Kedge) {
+        node.kill();
+        self.mounted.borrow_mut().get_mut(&node_id(&node.config)).unwrap().cut_power().unwrap();
+    }
+
+    /// Cuts the power of a broker that had no reason to sync the topic, and checks that it lost records. Without a disk,
+    /// truncating its logs has the same effect.
+    fn lose_unsynced_records(&self, broker: &mut Kedge) {
+        broker.kill();
+        let paths: Vec<_> =
+            (0..PARTITIONS).map(|partition| segment(&broker.config, TOPIC, partition).unwrap()).collect();
+        let contents = || paths.iter().filter(|path| path.exists()).flat_map(|path| fs::read(path).unwrap());
+        let before: Vec<u8> = contents().collect();
+        if self.are_mounted() {
+            self.cut_power(broker);
+        } else {
+            for path in &paths {
+                let file = fs::OpenOptions::new().write(true).open(path).unwrap();
+                file.set_len(file.metadata().unwrap().len() / 2).unwrap();
+            }
+        }
+        assert!(contents().ne(before), "{} lost no record", broker.config.name());
     }
 }
 
@@ -84,19 +97,20 @@ fn interrupt(subject: &mut Move, verb: &str, place: &'static str) {
     controller.process.wait_for_exit(SOON).unwrap();
 }
 
-fn migration_under_load(name: &str) -> (Move, Load) {
+fn migration_under_load(name: &str, ids_with_disks: &[i32]) -> (Disks, Move, Load) {
     let site = TestSite::new(name).unwrap();
-    KedgeProcess::use_crash_points(&site).unwrap();
-    let subject = Move::prepare(&site, SHAPE, &settings());
+    KedgeProcess::use_crash_points_on_controllers(&site).unwrap();
+    let disks = Disks::new(&site, ids_with_disks);
+    let subject = Move::prepare_with(&site, SHAPE, &settings(), |config| disks.attach(config));
     let load = start_load(&subject.cluster);
-    (subject, load)
+    (disks, subject, load)
 }
 
 /// Restarts the controller and holds it at a crash point until these brokers have booted.
 fn boot_brokers_at(subject: &mut Move, place: &'static str, indexes: &[usize]) {
     let cluster = &mut subject.cluster;
     let trap = Trap::set(&cluster.site, place, Deed::Pause);
-    indexes.iter().for_each(|index| respawn(cluster, *index));
+    indexes.iter().for_each(|index| cluster.brokers[*index].respawn());
     cluster.controllers[0].restart();
     eventually(SOON, format!("the controller at {place}"), || trap.was_passed(place)).unwrap();
     for index in indexes {
@@ -107,7 +121,10 @@ fn boot_brokers_at(subject: &mut Move, place: &'static str, indexes: &[usize]) {
 #[test]
 fn a_restart_that_no_zookeeper_controller_saw() {
     let site = TestSite::new("power_loss_zookeeper").unwrap();
-    let mut cluster = Cluster::start(&site, Mode::ZooKeeper, SHAPE, &settings().with(SESSION_KEY, 15_000));
+    let disks = Disks::new(&site, &[1]);
+    let zookeeper = ZooKeeperEnsemble::start(&site, 1, ZooKeeperVersion::V3_9_5).unwrap();
+    let settings = settings().with(SESSION_KEY, 15_000);
+    let mut cluster = Cluster::in_zookeeper(&site, zookeeper, SHAPE, &settings, |config| disks.attach(config));
     // The victim is not the controller, and its session expires well before the controller's.
     let victim = &mut cluster.brokers[0];
     victim.stop();
@@ -118,8 +135,8 @@ fn a_restart_that_no_zookeeper_controller_saw() {
     let paused_id = active(&cluster).unwrap();
     assert_ne!(paused_id, 1);
     cluster.brokers[paused_id as usize - 1].process.pause();
-    cut_power(&mut cluster.brokers[0]);
-    respawn(&mut cluster, 0);
+    disks.lose_unsynced_records(&mut cluster.brokers[0]);
+    cluster.brokers[0].respawn();
     eventually(SOON, "another controller", || active(&cluster).filter(|id| *id != paused_id)).unwrap();
     cluster.brokers[paused_id as usize - 1].process.resume();
     assert_recovered(&mut cluster, load);
@@ -127,7 +144,7 @@ fn a_restart_that_no_zookeeper_controller_saw() {
 
 #[test]
 fn all_brokers_are_killed_during_a_rollback() {
-    let (mut subject, load) = migration_under_load("all_killed_in_rollback");
+    let (_, mut subject, load) = migration_under_load("all_killed_in_rollback", &[]);
     subject.forward();
     interrupt(&mut subject, "rollback", "back2-frozen");
     subject.cluster.brokers.iter_mut().for_each(Kedge::kill);
@@ -140,38 +157,44 @@ fn all_brokers_are_killed_during_a_rollback() {
 #[test]
 fn all_brokers_are_killed_on_zookeeper() {
     let site = TestSite::new("all_killed_on_zookeeper").unwrap();
-    let mut cluster = Cluster::start(&site, Mode::ZooKeeper, SHAPE, &settings());
+    let mut cluster = Cluster::start(&site, crate::common::cluster::Mode::ZooKeeper, SHAPE, &settings());
     let load = start_load(&cluster);
     cluster.brokers.iter_mut().for_each(Kedge::kill);
-    (0..SHAPE.n_brokers).for_each(|index| respawn(&mut cluster, index));
+    cluster.brokers.iter_mut().for_each(Kedge::respawn);
     assert_recovered(&mut cluster, load);
 }
 
 #[cfg(feature = "long")]
 #[test]
 fn a_restart_during_the_copy() {
-    for is_session_over in [false, true] {
-        let (mut subject, load) = migration_under_load("power_loss_copy");
-        interrupt(&mut subject, "start", "fwd2-claimed");
-        cut_power(&mut subject.cluster.brokers[0]);
-        if is_session_over {
-            let zookeeper = subject.cluster.zookeeper.as_ref().unwrap();
-            let znode = format!("{}/brokers/ids/1", crate::common::cluster::CHROOT);
-            eventually(SOON, "the end of its session", || zookeeper.znode(&znode).unwrap().is_none()).unwrap();
-        }
-        boot_brokers_at(&mut subject, "fwd2-relisted", &[0]);
-        subject.wait_for_state(&["dual"], SOON, |_| ());
-        assert_recovered(&mut subject.cluster, load);
-    }
+    let (disks, mut subject, load) = migration_under_load("power_loss_copy", &[1]);
+    interrupt(&mut subject, "start", "fwd2-claimed");
+    disks.lose_unsynced_records(&mut subject.cluster.brokers[0]);
+    boot_brokers_at(&mut subject, "fwd2-relisted", &[0]);
+    subject.wait_for_state(&["dual"], SOON, |_| ());
+    assert_recovered(&mut subject.cluster, load);
+}
+
+#[cfg(feature = "long")]
+#[test]
+fn a_start_during_the_copy_after_the_session_has_expired() {
+    let (disks, mut subject, load) = migration_under_load("power_loss_copy_expired", &[1]);
+    interrupt(&mut subject, "start", "fwd2-claimed");
+    disks.lose_unsynced_records(&mut subject.cluster.brokers[0]);
+    let znode = format!("{}/brokers/ids/1", crate::common::cluster::CHROOT);
+    subject.cluster.zookeeper.as_ref().unwrap().wait_until_gone(&znode, SOON).unwrap();
+    boot_brokers_at(&mut subject, "fwd2-relisted", &[0]);
+    subject.wait_for_state(&["dual"], SOON, |_| ());
+    assert_recovered(&mut subject.cluster, load);
 }
 
 #[cfg(feature = "long")]
 #[test]
 fn a_restart_during_a_rollback() {
-    let (mut subject, load) = migration_under_load("power_loss_rollback");
+    let (disks, mut subject, load) = migration_under_load("power_loss_rollback", &[1]);
     subject.forward();
     interrupt(&mut subject, "rollback", "back2-frozen");
-    cut_power(&mut subject.cluster.brokers[0]);
+    disks.lose_unsynced_records(&mut subject.cluster.brokers[0]);
     boot_brokers_at(&mut subject, "back3-proved", &[0]);
     subject.wait_for_state(&["prepared"], SOON, |_| ());
     assert_recovered(&mut subject.cluster, load);

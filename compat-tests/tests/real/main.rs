@@ -22,11 +22,15 @@ mod legacy;
 mod legacy_tools;
 mod link_failures;
 #[cfg(feature = "long")]
+mod long_deleted_topics;
+#[cfg(feature = "long")]
 mod long_figures;
 #[cfg(feature = "long")]
 mod long_kubernetes;
 #[cfg(feature = "long")]
 mod long_large_move;
+#[cfg(feature = "long")]
+mod long_network_faults;
 #[cfg(feature = "long")]
 mod long_old_java_clients;
 #[cfg(feature = "long")]

@@ -1,0 +1,91 @@
+//! A topic is deleted while control passes between ZooKeeper and the quorum. The handover finishes, and the name can be used again.
+
+use std::{thread::sleep, time::Duration};
+
+use kedge_real_parts::{Host, KedgeProcess, Properties, TestSite, eventually};
+
+use crate::common::{
+    SOON,
+    cluster::{CHROOT, Cluster, Shape, controller_id},
+    conductor::{Deed, Trap},
+    migration::Move,
+    recovery::{assert_equal_replicas, produce},
+    shares::all_topics,
+    topics::{create_on_brokers, delete_on_the_wire, wait_for_full_isr, wait_for_preferred_leaders},
+};
+
+const SHAPE: Shape = Shape { n_zookeeper_servers: 1, n_controllers: 1, n_brokers: 3 };
+const TOPIC: &str = "reused";
+
+/// Creates the topic with broker 2 as its leader, and checks that it holds exactly what is then written.
+fn create_and_use(cluster: &Cluster) {
+    let bootstrap = cluster.bootstrap();
+    eventually(SOON, "three live brokers", || all_topics(&bootstrap).is_ok_and(|it| it.brokers.len() == 3)).unwrap();
+    create_on_brokers(&bootstrap, TOPIC, &[2, 1, 3], &[]);
+    wait_for_full_isr(&bootstrap, TOPIC, SOON);
+    wait_for_preferred_leaders(&bootstrap, TOPIC, SOON);
+    // Each producer gives its records the same names, so those of the deleted topic would count as duplicates.
+    assert_eq!(produce(cluster, &Host::loopback(), TOPIC).judge_log(&bootstrap, SOON).faults, []);
+    assert_equal_replicas(cluster, TOPIC, 1);
+}
+
+/// Gives an order, and holds the migration at a crash point until the trap is dropped.
+fn hold_at(subject: &Move, verb: &str, place: &'static str) -> Trap {
+    let trap = Trap::set(&subject.cluster.site, place, Deed::Pause);
+    subject.order(verb);
+    eventually(SOON, format!("the controller at {place}"), || trap.was_passed(place)).unwrap();
+    trap
+}
+
+#[test]
+fn a_broker_killed_during_a_rollback_misses_a_deletion() {
+    let site = TestSite::new("deletion_in_rollback").unwrap();
+    KedgeProcess::use_crash_points_on_controllers(&site).unwrap();
+    let mut subject = Move::prepare(&site, SHAPE, &Properties::new());
+    subject.forward();
+    create_and_use(&subject.cluster);
+    let trap = hold_at(&subject, "rollback", "back1-read-ahead");
+    subject.cluster.brokers[1].kill();
+    delete_on_the_wire(&subject.cluster.brokers[0].bootstrap(), TOPIC);
+    drop(trap);
+    sleep(Duration::from_secs(5));
+    subject.cluster.brokers[1].restart();
+    subject.wait_for_state(&["prepared"], SOON, |_| ());
+    create_and_use(&subject.cluster);
+}
+
+#[test]
+fn a_broker_left_out_of_a_rollback_misses_a_deletion() {
+    let site = TestSite::new("deletion_without_broker").unwrap();
+    let mut subject = Move::prepare(&site, SHAPE, &Properties::new());
+    subject.forward();
+    create_and_use(&subject.cluster);
+    subject.cluster.brokers[1].stop();
+    delete_on_the_wire(&subject.cluster.brokers[0].bootstrap(), TOPIC);
+    let args = ["--execute", "--cluster", &subject.cluster_id, "--without-broker", "2"];
+    eventually(SOON, "the rollback is allowed", || subject.command("rollback", &args).success()).unwrap();
+    subject.wait_for_state(&["zk", "prepared"], SOON, |_| ());
+    subject.cluster.brokers[1].restart();
+    create_and_use(&subject.cluster);
+}
+
+#[test]
+fn a_migration_continues_by_itself_after_a_deletion_at_the_claim() {
+    let site = TestSite::new("deletion_at_claim").unwrap();
+    KedgeProcess::use_crash_points_on_controllers(&site).unwrap();
+    let mut subject = Move::prepare(&site, SHAPE, &Properties::new());
+    create_and_use(&subject.cluster);
+    let trap = hold_at(&subject, "start", "fwd2-before-claim");
+    let cluster = &mut subject.cluster;
+    let zookeeper = cluster.zookeeper.as_ref().unwrap();
+    // The deletion stays pending while the ZooKeeper controller is paused.
+    let controller = &mut cluster.brokers[controller_id(zookeeper).unwrap() as usize - 1].process;
+    controller.pause();
+    zookeeper.shell(&["create", &format!("{CHROOT}/admin/delete_topics/{TOPIC}")]).unwrap().success().unwrap();
+    drop(trap);
+    cluster.controllers[0].process.wait_for_log_line(&["KM406"], SOON).unwrap();
+    controller.resume();
+    subject.wait_for_state(&["dual"], SOON, |_| ());
+    subject.wait_until_brokers_are(true, SOON);
+    create_and_use(&subject.cluster);
+}

@@ -22,6 +22,8 @@ mod legacy;
 mod legacy_tools;
 mod link_failures;
 #[cfg(feature = "long")]
+mod long_apache_in_dual;
+#[cfg(feature = "long")]
 mod long_deleted_topics;
 #[cfg(feature = "long")]
 mod long_figures;

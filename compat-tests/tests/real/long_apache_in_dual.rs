@@ -1,0 +1,104 @@
+//! Apache Kafka replaces one of two Kedge brokers during dual write, on the same log directories and under load.
+
+use std::fs;
+
+use kedge_real_parts::{
+    ClassPath, Host, KafkaConfig, KafkaNode, Properties, TestSite, ZooKeeperEnsemble, ZooKeeperVersion, eventually,
+};
+
+use crate::common::{
+    Kedge, SOON,
+    cluster::{Shape, with_two_log_dirs},
+    load::Load,
+    migration::{Move, unarmed},
+    recovery::{PARTITIONS, TOPIC, assert_equal_replicas, assert_recovered, produce, start_load},
+    shares::all_topics,
+    topics::{all_in_sync, create_on_brokers, create_on_the_wire, wait_for_full_isr, wait_for_preferred_leaders},
+};
+
+const SHAPE: Shape = Shape { n_zookeeper_servers: 1, n_controllers: 1, n_brokers: 2 };
+
+/// Migrates under load, and then stops broker 2.
+fn migrate_and_stop_broker(subject: &mut Move) -> (Load, KafkaConfig) {
+    let load = start_load(&subject.cluster);
+    subject.forward();
+    let broker = &mut subject.cluster.brokers[1];
+    broker.stop();
+    (load, broker.config.clone())
+}
+
+fn start_in_kraft_mode(config: KafkaConfig) -> KafkaNode {
+    let zookeeper_keys = ["broker.id", "zookeeper.connect", "zookeeper.metadata.migration.enable"];
+    let config = zookeeper_keys.into_iter().fold(config, KafkaConfig::without);
+    config.with("process.roles", "broker").with("node.id", 2).start().unwrap()
+}
+
+/// Broker 2 is in sync and leads its partitions, the migration can be finalized, and no record is lost.
+fn assert_finalizes(subject: &Move, mut load: Load) {
+    let bootstrap = subject.cluster.bootstrap();
+    all_in_sync(&bootstrap);
+    wait_for_preferred_leaders(&bootstrap, TOPIC, SOON);
+    assert_eq!(subject.wait_until_brokers_are(true, SOON).brokers_on_the_log(), (2, 2));
+    let refusal = subject.try_order("rollback").unwrap_err().to_string();
+    assert!(refusal.contains("KM613"), "{refusal}");
+    subject.finalize();
+    load.wait_for_more(200, SOON);
+    assert_eq!(load.stop_and_judge(SOON).faults, []);
+    assert_equal_replicas(&subject.cluster, TOPIC, PARTITIONS);
+}
+
+#[test]
+fn a_broker_in_zookeeper_mode_is_refused_and_reported() {
+    let site = TestSite::new("apache_zookeeper_mode").unwrap();
+    let mut subject = Move::prepare(&site, SHAPE, &Properties::new());
+    let (load, config) = migrate_and_stop_broker(&mut subject);
+    let mut apache = config.with_logger("kafka.server.BrokerLifecycleManager", "INFO").start_without_waiting().unwrap();
+    apache.process().wait_for_log_line(&["Unable to register broker 2"], SOON).unwrap();
+    eventually(SOON, "KM509 in the status", || {
+        let status = subject.status()?.document().to_string();
+        if status.contains("KM509") { Ok(()) } else { Err(status) }
+    })
+    .unwrap();
+    let bootstrap = subject.cluster.brokers[0].bootstrap();
+    assert_eq!(all_topics(&bootstrap).unwrap().brokers.len(), 1);
+    create_on_brokers(&bootstrap, "later", &[2, 1], &[]);
+    let mut later = produce(&subject.cluster, &Host::loopback(), "later");
+
+    apache.kill();
+    subject.cluster.brokers[1].respawn();
+    assert_recovered(&mut subject.cluster, load);
+    assert_eq!(later.judge_log(&bootstrap, SOON).faults, []);
+}
+
+#[test]
+fn a_broker_in_kraft_mode_counts_as_migrated() {
+    let site = TestSite::new("apache_kraft_mode").unwrap();
+    let mut subject = Move::prepare(&site, SHAPE, &Properties::new());
+    let (load, config) = migrate_and_stop_broker(&mut subject);
+    let _apache = start_in_kraft_mode(config);
+    assert_finalizes(&subject, load);
+}
+
+/// After Apache Kafka 2.0, Kedge writes its directory ids as comments until `finalize`, so Apache Kafka 3.9 generates new ones.
+#[test]
+fn a_broker_with_two_log_directories_serves_under_new_directory_ids() {
+    let site = TestSite::new("apache_directory_ids").unwrap();
+    let zookeeper = ZooKeeperEnsemble::start(&site, 1, ZooKeeperVersion::V3_9_5).unwrap();
+    let mut subject = Move::prepare_by(&site, zookeeper, SHAPE, &Properties::new(), |_, configs| {
+        let first = Kedge::start(&site, configs[0].clone());
+        let (config, _) = with_two_log_dirs(configs[1].clone());
+        let mut old = unarmed(&config).with_version(ClassPath::Kafka2_0_0).start().unwrap();
+        create_on_the_wire(&first.bootstrap(), TOPIC, (PARTITIONS, 2), &[]).unwrap().unwrap();
+        wait_for_full_isr(&old.bootstrap(), TOPIC, SOON);
+        old.stop().unwrap();
+        vec![first, Kedge::start(&site, config)]
+    });
+    let (load, config) = migrate_and_stop_broker(&mut subject);
+    for log_dir in config.properties().get("log.dirs").unwrap().split(',') {
+        let text = fs::read_to_string(format!("{log_dir}/meta.properties")).unwrap();
+        assert!(text.lines().any(|line| line.starts_with('#') && line.contains("directory.id")), "{text}");
+        assert!((0..PARTITIONS).any(|partition| fs::exists(format!("{log_dir}/{TOPIC}-{partition}")).unwrap()));
+    }
+    let _apache = start_in_kraft_mode(config);
+    assert_finalizes(&subject, load);
+}

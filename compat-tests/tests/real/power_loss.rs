@@ -3,6 +3,8 @@
 
 #[cfg(feature = "long")]
 mod kraft;
+#[cfg(feature = "long")]
+mod restarts;
 
 use std::{cell::RefCell, collections::BTreeMap, fs};
 

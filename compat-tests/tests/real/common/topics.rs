@@ -74,8 +74,7 @@ pub fn create_on_brokers(bootstrap: &str, topic: &str, replicas: &[i32], configs
 
 /// Deletes a topic, and waits until the first of the brokers no longer lists it.
 pub fn delete_on_the_wire(bootstrap: &str, topic: &str) {
-    let request =
-        DeleteTopicsRequest { topic_names: vec![topic.to_owned()].into(), timeout_ms: 1000, ..Default::default() };
+    let request = DeleteTopicsRequest { topic_names: vec![topic.to_owned()], timeout_ms: 1000, ..Default::default() };
     let gone = [ErrorCode::NONE, ErrorCode::UNKNOWN_TOPIC_OR_PARTITION];
     ask_each(bootstrap, 1, &request, |it| gone.contains(&ErrorCode(it.responses[0].error_code)).then_some(())).unwrap();
     eventually(SOON, format!("metadata without {topic}"), || {

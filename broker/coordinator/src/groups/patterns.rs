@@ -12,7 +12,7 @@ use tokio::time::Instant;
 
 use super::{
     GroupCoordinator,
-    consumer::{MatchedPatterns, Matches, Refusal, topic_regex::TopicRegex},
+    consumer::{MatchedPatterns, Matches, Refusal, pattern_in, topic_regex::TopicRegex},
 };
 
 /// How long one pattern is matched before the next one gets its turn.
@@ -27,7 +27,7 @@ impl GroupCoordinator {
         topics: &TopicsImage,
         may_see: &(dyn Fn(&str) -> bool + Sync),
     ) -> Result<MatchedPatterns, Refusal> {
-        if let Some(pattern) = request.subscribed_topic_regex.as_ref().filter(|pattern| !pattern.is_empty()) {
+        if let Some(pattern) = pattern_in(request) {
             let compiled = self.in_turn(|| TopicRegex::new(pattern)).await;
             compiled.map_err(|why| Refusal(ErrorCode::INVALID_REGULAR_EXPRESSION, Some(why)))?;
         }

@@ -22,6 +22,7 @@ use kedge_metadata_state::image::ConfigMap;
 use kedge_protocol::{ErrorCode, Uuid, group_records::ConsumerGroupMemberMetadataValue};
 
 use self::records::Key;
+pub(super) use self::subscriptions::pattern_in;
 pub use self::{
     assignors::Assignor,
     heartbeat::{Beat, BeatReply, Refusal},

@@ -40,7 +40,8 @@ impl Matches {
     }
 }
 
-fn pattern_in(request: &ConsumerGroupHeartbeatRequest) -> Option<&String> {
+/// The pattern that a heartbeat subscribes to. An empty one ends such a subscription.
+pub(in super::super) fn pattern_in(request: &ConsumerGroupHeartbeatRequest) -> Option<&String> {
     request.subscribed_topic_regex.as_ref().filter(|pattern| !pattern.is_empty())
 }
 
@@ -71,7 +72,13 @@ impl ConsumerGroup {
 
     /// After a load, until a member of the consumer protocol has spoken: only its rights say what a pattern stands for.
     pub(super) fn lacks_matches(&self) -> bool {
-        self.members.values().filter_map(pattern_of).any(|pattern| !self.matches.contains_key(pattern))
+        self.unmatched_patterns().next().is_some()
+    }
+
+    /// `subscribed` is only computed when every pattern has its matches, so most heartbeats need not look at the other members.
+    fn unmatched_patterns(&self) -> impl Iterator<Item = &String> {
+        let members = self.subscribed.is_none().then(|| self.members.values()).into_iter().flatten();
+        members.filter_map(pattern_of).filter(|pattern| !self.matches.contains_key(*pattern))
     }
 
     /// The patterns that are new or out of date, and are to be matched before this heartbeat is handled.
@@ -96,7 +103,7 @@ impl ConsumerGroup {
     /// The group may have changed or been loaded again since its patterns were matched. Assigning without a pattern's topics would revoke
     /// their partitions, so the client has to retry.
     pub(super) fn check_matched(&self, beat: &Beat<'_>) -> Result<(), ErrorCode> {
-        let mut patterns = self.members.values().filter_map(pattern_of).chain(pattern_in(&beat.request));
+        let mut patterns = self.unmatched_patterns().chain(pattern_in(&beat.request));
         match patterns.all(|pattern| self.matches.contains_key(pattern) || beat.matched.contains_key(pattern)) {
             true => Ok(()),
             false => Err(ErrorCode::COORDINATOR_LOAD_IN_PROGRESS),

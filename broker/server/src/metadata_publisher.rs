@@ -144,6 +144,7 @@ impl Publisher {
 
     /// Coordinators come and go with the leadership of their topic's partitions.
     fn tell_coordinators(&self, before: &Image, after: &Image, touched: &Touched) {
+        self.groups.on_recreated_topics(after, touched);
         for (partition, leader_epoch) in self.leadership_changes(GROUP_METADATA_TOPIC, before, after) {
             match leader_epoch {
                 Some(leader_epoch) => self.groups.elected(partition, leader_epoch),

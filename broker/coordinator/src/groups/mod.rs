@@ -67,6 +67,10 @@ pub struct GroupList {
     pub groups: Vec<GroupListing>,
 }
 
+fn deleted_topic_names(touched: &Touched) -> impl Iterator<Item = &String> {
+    touched.topics_deleted.values().map(|topic| &topic.name)
+}
+
 impl GroupCoordinator {
     /// A coordinator that leads nothing yet.
     pub fn new(config: Arc<KafkaConfig>, replicas: Arc<ReplicaManager>, clock: SharedClock) -> Arc<GroupCoordinator> {
@@ -127,19 +131,31 @@ impl GroupCoordinator {
         }
         let topic = image.topics.get(GROUP_METADATA_TOPIC);
         self.shards.topic_is(topic.map(|topic| (topic.topic_id, topic.partitions.len() as i32)));
+        self.delete_offsets_of(deleted_topic_names(touched).filter(|name| image.topics.get(name).is_none()));
+    }
+
+    /// Deletes the offsets of topics that one change of the image both deletes and creates again.
+    ///
+    /// Call it before [`Self::elected`] for the same change. A partition that this broker only now takes over may hold offsets
+    /// that the previous coordinator accepted for the new topic.
+    pub fn on_recreated_topics(&self, image: &Image, touched: &Touched) {
         // In KRaft's records a new id means a new topic. On ZooKeeper, or across a change of source, the same topic can get a new id.
-        let has_stable_ids = image.dialect.authority == Authority::KRaft && !touched.image_replaced;
-        let gone = touched.topics_deleted.values().filter(|topic| match image.topics.by_name.get(&topic.name) {
-            Some(topic_id) => has_stable_ids && *topic_id != topic.topic_id,
-            None => true,
-        });
-        let gone: BTreeSet<String> = gone.map(|topic| topic.name.clone()).collect();
-        if !gone.is_empty() {
-            let gone = Arc::new(gone);
-            for shard in self.shards.all() {
-                let gone = gone.clone();
-                shard.tell(move |core, now_ms| core.delete_topics(now_ms, &gone));
-            }
+        if image.dialect.authority != Authority::KRaft || touched.image_replaced {
+            return;
+        }
+        let is_recreated =
+            |name: &&String| image.topics.by_name.get(*name).is_some_and(|id| !touched.topics_deleted.contains_key(id));
+        self.delete_offsets_of(deleted_topic_names(touched).filter(is_recreated));
+    }
+
+    fn delete_offsets_of<'a>(&self, topic_names: impl Iterator<Item = &'a String>) {
+        let topic_names: Arc<BTreeSet<String>> = Arc::new(topic_names.cloned().collect());
+        if topic_names.is_empty() {
+            return;
+        }
+        for shard in self.shards.all() {
+            let topic_names = topic_names.clone();
+            shard.tell(move |core, now_ms| core.delete_topics(now_ms, &topic_names));
         }
     }
 

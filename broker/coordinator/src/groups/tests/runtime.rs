@@ -426,9 +426,31 @@ async fn a_topic_recreated_within_one_kraft_delta_loses_its_offsets() {
         assert_eq!(groups.commit(commit(1)).await, [ErrorCode::NONE]);
         let topics_deleted = image(&[("t", Uuid::from_u128(9))]).topics.by_id;
         let after = Image { dialect, ..image(&[(GROUP_METADATA_TOPIC, TOPIC), ("t", Uuid::from_u128(10))]) };
-        groups.on_metadata(&after, &Touched { topics_deleted, image_replaced, ..Default::default() });
+        let touched = Touched { topics_deleted, image_replaced, ..Default::default() };
+        groups.on_recreated_topics(&after, &touched);
+        groups.on_metadata(&after, &touched);
         assert_eq!(committed(&groups), Ok(expected));
     }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_lagging_broker_keeps_the_offsets_that_its_predecessor_accepted_for_a_recreated_topic() {
+    let log = MemoryLog::new();
+    let predecessor = coordinator(&log);
+    predecessor.elected(0, 0);
+    loaded(&predecessor).await;
+    assert_eq!(predecessor.commit(commit(1)).await, [ErrorCode::NONE]);
+    predecessor.resigned(0);
+
+    let lagging = coordinator(&log);
+    let touched = Touched { topics_deleted: image(&[("t", Uuid::from_u128(8))]).topics.by_id, ..Default::default() };
+    let topics = image(&[(GROUP_METADATA_TOPIC, TOPIC), ("t", Uuid::from_u128(9))]);
+    let after = Image { dialect: Dialect::kraft(MetadataVersion::LATEST), ..topics };
+    lagging.on_recreated_topics(&after, &touched);
+    lagging.elected(0, 1);
+    lagging.on_metadata(&after, &touched);
+    loaded(&lagging).await;
+    assert_eq!(committed(&lagging), Ok(Some(1)));
 }
 
 #[tokio::test(start_paused = true)]

@@ -244,7 +244,8 @@ impl ReplicaManager {
     /// Whether an empty log may replace one of another topic id, as it must after the topic was deleted and created again.
     ///
     /// On ZooKeeper another id does not prove that: an Apache controller invents one if an old tool has dropped it. There an in-sync
-    /// replica keeps its log until [`ReplicaManager::confirm_new`], so that an empty log never passes for an existing partition.
+    /// replica keeps its log until [`ReplicaManager::confirm_new`] or [`ReplicaManager::confirm_recreated`], so that an empty log never
+    /// passes for an existing partition.
     fn may_start_empty(&self, image: &Image, topic_id: TopicId, state: &PartitionImage) -> bool {
         let is_safe = image.dialect.authority == Authority::KRaft || !state.isr.contains(&self.config.broker_id);
         is_safe && !is_id_provisional(image, topic_id)
@@ -253,6 +254,16 @@ impl ReplicaManager {
     /// The controller says that it has just created this replica (`isNew` of LeaderAndIsr). If a log of another topic id is in its
     /// way, that log belongs to a deleted topic: it is set aside, and the replica starts empty.
     pub fn confirm_new(&self, id: TopicIdPartition) {
+        // `isNew` is also set for a replica that is added to an existing partition.
+        self.replace_blocking_log_if(id, |state| state.leader_epoch == 0 && state.partition_epoch == 0);
+    }
+
+    /// ZooKeeper shows that this replica's topic was created with its present id. The effect is that of [`Self::confirm_new`].
+    pub fn confirm_recreated(&self, id: TopicIdPartition) {
+        self.replace_blocking_log_if(id, |_| true);
+    }
+
+    fn replace_blocking_log_if(&self, id: TopicIdPartition, is_confirmed: impl FnOnce(&PartitionImage) -> bool) {
         let is_blocked = || self.find(id).err() == Some(ErrorCode::INCONSISTENT_TOPIC_ID);
         if !is_blocked() {
             return;
@@ -261,9 +272,7 @@ impl ReplicaManager {
             let _roles = self.lock_roles();
             let image = self.context.image();
             let Some((topic, state)) = self.given(&image, id) else { return };
-            // `isNew` is also set for a replica that is added to an existing partition.
-            let is_new_partition = state.leader_epoch == 0 && state.partition_epoch == 0;
-            if !is_blocked() || !is_new_partition || is_id_provisional(&image, id.topic_id) {
+            if !is_blocked() || !is_confirmed(state) || is_id_provisional(&image, id.topic_id) {
                 return;
             }
             let topic_partition = TopicPartition::new(topic.name.as_str(), id.partition_id);

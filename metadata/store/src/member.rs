@@ -185,6 +185,10 @@ pub trait Member: Send + Sync {
     /// The ids of those of these topics that there are, for a controller of before Kafka 2.8, which names none. Every Kedge finds the same.
     async fn topic_ids(&self, topic_names: Vec<String>) -> Result<BTreeMap<String, TopicId>, MemberError>;
 
+    /// The ids of those of these topics that provably have had their id since they were created. A log with such a name and
+    /// another id belongs to an earlier topic.
+    async fn original_topic_ids(&self, topic_names: Vec<String>) -> Result<BTreeMap<String, TopicId>, MemberError>;
+
     /// Changes ISRs as leaders do under a controller of before Kafka 2.7: each only if the rest is as proposed. Answers with what stands
     /// then, none for a partition that is gone. After an error the same may be asked again.
     async fn change_isrs(&self, proposed: Vec<LeaderAndIsr>) -> Result<Vec<Option<LeaderAndIsr>>, MemberError>;

@@ -260,6 +260,14 @@ impl Member for ZooKeeperMember {
         .await
     }
 
+    async fn original_topic_ids(&self, topic_names: Vec<String>) -> Result<BTreeMap<String, TopicId>, MemberError> {
+        self.in_session(|zk| async move {
+            zk.sync().await.map_err(unavailable)?;
+            topic_ids::read_original(&zk, &topic_names).await.map_err(unavailable)
+        })
+        .await
+    }
+
     async fn change_isrs(&self, proposed: Vec<LeaderAndIsr>) -> Result<Vec<Option<LeaderAndIsr>>, MemberError> {
         self.in_session(|zk| async move { old_controller::change_isrs(&*zk, &proposed).await }).await
     }

@@ -22,6 +22,23 @@ pub(crate) async fn read(zk: &Arc<dyn Zk>, topic_names: &[String]) -> Result<BTr
     Ok(topic_names.iter().filter_map(|name| Some((name.clone(), id_in(&tree, name)?))).collect())
 }
 
+/// The ids of those of these topics whose znodes were not written after their creation.
+pub(crate) async fn read_original(
+    zk: &Arc<dyn Zk>,
+    topic_names: &[String],
+) -> Result<BTreeMap<String, TopicId>, ZkError> {
+    let paths: Vec<_> = topic_names.iter().map(|name| (znodes::topic_path(name), false)).collect();
+    let mut tree = Tree::new();
+    Reader { zk, armed: None }.read_paths(&mut tree, &paths).await?;
+    Ok(topic_names.iter().filter_map(|name| Some((name.clone(), original_id_in(&tree, name)?))).collect())
+}
+
+/// A controller that invents an id for an existing topic has to write the znode, which raises its version.
+fn original_id_in(tree: &Tree, topic_name: &str) -> Option<TopicId> {
+    let topic = tree.get(&znodes::topic_path(topic_name)).filter(|topic| topic.stat.zk_version == 0)?;
+    TopicZnode::decode(&topic.data).ok()?.topic_id
+}
+
 /// The id that the topic's znode has, else the one in its `partitions`, else one made of its name and of when it was created.
 fn id_in(tree: &Tree, topic_name: &str) -> Option<TopicId> {
     let topic = tree.get(&znodes::topic_path(topic_name))?;
@@ -37,6 +54,18 @@ fn id_in(tree: &Tree, topic_name: &str) -> Option<TopicId> {
 mod tests {
     use super::*;
     use crate::zk::Stat;
+
+    #[test]
+    fn only_the_id_of_a_znode_that_was_never_rewritten_is_original() {
+        const ID: &str = "MkU3OEVBNTcwNTJENDM2Qg";
+        let with_id = format!(r#"{{"version":3,"topic_id":"{ID}","partitions":{{"0":[1]}}}}"#);
+        let without_id = r#"{"version":1,"partitions":{"0":[1]}}"#;
+        for (data, zk_version, expected) in [(&*with_id, 0, Some(ID)), (&*with_id, 2, None), (without_id, 0, None)] {
+            let mut tree = Tree::new();
+            tree.insert(znodes::topic_path("a"), data.as_bytes().to_vec(), Stat { zk_version, ..Stat::default() });
+            assert_eq!(original_id_in(&tree, "a").map(|id| id.to_string()).as_deref(), expected);
+        }
+    }
 
     /// Brokers of different versions of Kedge have to agree.
     #[test]

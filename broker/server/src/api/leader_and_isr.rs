@@ -4,11 +4,11 @@
 //!   (also in the response) and Type; v6 the leader recovery state; v7 isKRaftController.
 //! - The roles are in force when the answer goes out.
 //! - Below v5 a topic has no id: the tree tells.
-//! - With isNew, a log of another topic id is set aside (`replica/roles.rs`). Type FULL removes no stray logs.
+//! - A log of another topic id is set aside if isNew or ZooKeeper shows that it belongs to a deleted topic.
+//! - Type FULL removes no stray logs.
 
 use std::{collections::BTreeMap, sync::Arc};
 
-use kedge_metadata_state::TopicIdPartition;
 use kedge_net::{
     context::{Operation, RequestContext, Resource},
     dispatch::Answer,
@@ -41,14 +41,11 @@ pub(crate) async fn handle(
         Err(ASK_AGAIN) => return Answer::Close(NOT_READY.to_owned()),
         Err(error) => return refused(error).into(),
     };
-    for result in results.iter().filter(|result| result.is_new) {
-        replicas.confirm_new(TopicIdPartition { topic_id: result.topic_id, partition_id: result.partition_id });
+    if replace_logs_of_deleted_topics(&inlet, &*replicas, &results).await.is_err() {
+        return Answer::Close(NOT_READY.to_owned());
     }
-    let code = |result: &RoleResult| {
-        let at = TopicIdPartition { topic_id: result.topic_id, partition_id: result.partition_id };
-        // First: a controller that heard of a failed log directory asks with the leader epoch that is in force.
-        replicas.fault(at).unwrap_or(result.error)
-    };
+    // The fault comes first: a controller that heard of a failed log directory asks with the leader epoch that is in force.
+    let code = |result: &RoleResult| replicas.fault(result.id()).unwrap_or(result.error);
     let mut response = LeaderAndIsrResponse::default();
     if context.api_version < FIRST_VERSION_WITH_TOPIC_IDS {
         let errors = results.iter().map(|result| LeaderAndIsrPartitionError {
@@ -72,4 +69,23 @@ pub(crate) async fn handle(
         .map(|(topic_id, errors)| LeaderAndIsrTopicError { topic_id, partition_errors: errors.into() })
         .collect();
     response.into()
+}
+
+/// Only the first request for a replica has `isNew`, and a controller failover can lose that one. So ZooKeeper is asked too.
+async fn replace_logs_of_deleted_topics(
+    inlet: &RpcInlet,
+    replicas: &dyn HostedReplicas,
+    results: &[RoleResult],
+) -> Result<(), ErrorCode> {
+    results.iter().filter(|result| result.is_new).for_each(|result| replicas.confirm_new(result.id()));
+    let is_blocked = |result: &&RoleResult| replicas.fault(result.id()) == Some(ErrorCode::INCONSISTENT_TOPIC_ID);
+    let blocked: Vec<&RoleResult> = results.iter().filter(is_blocked).collect();
+    let topic_names = blocked.iter().map(|result| result.topic_name.clone()).collect();
+    let original_ids = inlet.original_topic_ids(topic_names).await?;
+    for result in blocked {
+        if original_ids.get(&result.topic_name) == Some(&result.topic_id) {
+            replicas.confirm_recreated(result.id());
+        }
+    }
+    Ok(())
 }

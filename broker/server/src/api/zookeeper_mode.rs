@@ -66,6 +66,10 @@ impl HostedReplicas for ReplicaManager {
         ReplicaManager::confirm_new(self, at);
     }
 
+    fn confirm_recreated(&self, at: TopicIdPartition) {
+        ReplicaManager::confirm_recreated(self, at);
+    }
+
     fn stop(&self, replica: &StoppedReplica) -> Result<(), ErrorCode> {
         if let Some(topic_id) = replica.topic_id {
             let at = TopicIdPartition { topic_id, partition_id: replica.partition_id };

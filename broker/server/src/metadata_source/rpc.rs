@@ -61,6 +61,9 @@ pub trait HostedReplicas: Send + Sync {
     /// See [`kedge_replica::ReplicaManager::confirm_new`].
     fn confirm_new(&self, at: TopicIdPartition);
 
+    /// See [`kedge_replica::ReplicaManager::confirm_recreated`].
+    fn confirm_recreated(&self, at: TopicIdPartition);
+
     /// Stops a replica, and deletes its log if asked to, be it hosted or merely left on disk.
     fn stop(&self, replica: &StoppedReplica) -> Result<(), ErrorCode>;
 }

@@ -1,6 +1,10 @@
 //! LeaderAndIsr for a partition whose log has another topic id.
 
+use std::collections::BTreeMap;
+
 use kedge_log::TopicPartition;
+use kedge_metadata_state::image::ConfigResource;
+use kedge_metadata_store::{EntityConfigs, MemberError};
 use kedge_protocol::messages::{
     LeaderAndIsrRequest,
     leader_and_isr_request::{LeaderAndIsrPartitionState, LeaderAndIsrTopicState},
@@ -11,14 +15,36 @@ use crate::{
     api::zookeeper_mode::serve_zookeeper_apis,
     metadata_source::{
         MetadataSource, SourceEvent,
-        rpc::{HostedReplicas, RpcSource},
+        rpc::{HostedReplicas, RpcSource, TopicsInTree},
     },
 };
 
+const OLD_ID: Uuid = Uuid::from_bytes([8; 16]);
+const NEW_ID: Uuid = Uuid::from_bytes([9; 16]);
+
+/// A ZooKeeper without configs, and what it answers when asked for the id that the topic was created with.
+struct Tree(Result<Option<Uuid>, MemberError>);
+
+#[async_trait::async_trait]
+impl TopicsInTree for Tree {
+    async fn configs(&self, resources: Vec<ConfigResource>) -> Result<Vec<EntityConfigs>, MemberError> {
+        let without_overrides = |resource| EntityConfigs { resource, overrides: Default::default(), read_number: 0 };
+        Ok(resources.into_iter().map(without_overrides).collect())
+    }
+
+    async fn ids(&self, _: Vec<String>) -> Result<BTreeMap<String, Uuid>, MemberError> {
+        unreachable!("the request has ids")
+    }
+
+    async fn original_ids(&self, topic_names: Vec<String>) -> Result<BTreeMap<String, Uuid>, MemberError> {
+        Ok(topic_names.into_iter().zip(self.0.clone()?).collect())
+    }
+}
+
 /// The APIs of ZooKeeper mode, with a task that applies their records to the node's replicas.
-fn applying_apis(node: &TestNode) -> ApiTable {
+fn applying_apis(node: &TestNode, tree: Option<Arc<dyn TopicsInTree>>) -> ApiTable {
     let mut image = Image::clone(&node.services.image.load().image);
-    let (mut source, inlet) = RpcSource::start(1, &image, node.services.link.clone(), None);
+    let (mut source, inlet) = RpcSource::start(1, &image, node.services.link.clone(), tree);
     let replicas = node.services.replicas.clone();
     let hosted: Arc<dyn HostedReplicas> = replicas.clone();
     tokio::spawn(async move {
@@ -35,25 +61,48 @@ fn applying_apis(node: &TestNode) -> ApiTable {
     apis
 }
 
+/// Makes broker 1, which has a log with `OLD_ID`, the leader of a partition with `NEW_ID`. Returns the partition's error code if the
+/// broker answers, and whether the old log was set aside.
+async fn lead_under_new_id(is_new: bool, leader_epoch: i32, tree: Tree) -> (Option<ErrorCode>, bool) {
+    let node = TestNode::start(Dialect::ZOOKEEPER).await;
+    let logs = node.services.replicas.logs();
+    let old = logs.create_partition(&TopicPartition::new("x", 0), Some(OLD_ID), None, logs.defaults()).unwrap();
+    let state = LeaderAndIsrPartitionState {
+        leader: 1,
+        leader_epoch,
+        isr: vec![1],
+        replicas: vec![1],
+        is_new,
+        ..Default::default()
+    };
+    let topic =
+        LeaderAndIsrTopicState { topic_name: "x".to_owned(), topic_id: NEW_ID, partition_states: vec![state].into() };
+    let request = LeaderAndIsrRequest { broker_epoch: 1, topic_states: vec![topic].into(), ..Default::default() };
+    let context = RequestContext::for_test(LeaderAndIsrRequest::KEY, 7);
+    let response = ask(&applying_apis(&node, Some(Arc::new(tree))), context, &request).await;
+    let topics = response.into_iter().flat_map(|response| response.topics);
+    let error = topics.flat_map(|topic| topic.partition_errors).next();
+    (error.map(|error| ErrorCode(error.error_code)), !old.directory().ends_with("x-0"))
+}
+
 #[tokio::test]
-async fn only_is_new_sets_the_log_of_an_in_sync_replica_aside() {
-    for (is_new, expected) in [(false, ErrorCode::INCONSISTENT_TOPIC_ID), (true, ErrorCode::NONE)] {
-        let node = TestNode::start(Dialect::ZOOKEEPER).await;
-        let logs = node.services.replicas.logs();
-        let old_id = Some(Uuid::from_bytes([8; 16]));
-        let old = logs.create_partition(&TopicPartition::new("x", 0), old_id, None, logs.defaults()).unwrap();
-        let state =
-            LeaderAndIsrPartitionState { leader: 1, isr: vec![1], replicas: vec![1], is_new, ..Default::default() };
-        let topic = LeaderAndIsrTopicState {
-            topic_name: "x".to_owned(),
-            topic_id: Uuid::from_bytes([9; 16]),
-            partition_states: vec![state].into(),
-        };
-        let request = LeaderAndIsrRequest { broker_epoch: 1, topic_states: vec![topic].into(), ..Default::default() };
-        let context = RequestContext::for_test(LeaderAndIsrRequest::KEY, 7);
-        let response = ask(&applying_apis(&node), context, &request).await.unwrap();
-        let errors = response.topics.into_iter().flat_map(|topic| topic.partition_errors);
-        assert_eq!(errors.map(|error| ErrorCode(error.error_code)).collect::<Vec<_>>(), [expected]);
-        assert_eq!(old.directory().ends_with("x-0"), !is_new);
+async fn is_new_sets_the_log_of_an_in_sync_replica_aside() {
+    assert_eq!(lead_under_new_id(true, 0, Tree(Ok(None))).await, (Some(ErrorCode::NONE), true));
+}
+
+#[tokio::test]
+async fn a_recreated_topic_is_served_after_a_failover_has_lost_is_new() {
+    for leader_epoch in [0, 3] {
+        assert_eq!(lead_under_new_id(false, leader_epoch, Tree(Ok(Some(NEW_ID)))).await, (Some(ErrorCode::NONE), true));
     }
+}
+
+#[tokio::test]
+async fn the_log_of_an_in_sync_replica_stays_without_proof_that_its_topic_was_deleted() {
+    for original_id in [None, Some(OLD_ID)] {
+        let result = lead_under_new_id(false, 0, Tree(Ok(original_id))).await;
+        assert_eq!(result, (Some(ErrorCode::INCONSISTENT_TOPIC_ID), false));
+    }
+    let unreachable = Tree(Err(MemberError::Unavailable("test".to_owned())));
+    assert_eq!(lead_under_new_id(false, 0, unreachable).await, (None, false), "the controller has to ask again");
 }

@@ -97,6 +97,12 @@ impl Member for FakeMember {
     async fn topic_ids(&self, _: Vec<String>) -> Result<std::collections::BTreeMap<String, TopicId>, MemberError> {
         unreachable!("these controllers name ids")
     }
+    async fn original_topic_ids(
+        &self,
+        _: Vec<String>,
+    ) -> Result<std::collections::BTreeMap<String, TopicId>, MemberError> {
+        unreachable!("no topic is created again")
+    }
     async fn change_isrs(&self, _: Vec<LeaderAndIsr>) -> Result<Vec<Option<LeaderAndIsr>>, MemberError> {
         unreachable!("these controllers can be asked")
     }
@@ -135,6 +141,7 @@ impl HostedReplicas for FakeReplicas {
         self.failed.lock().unwrap().contains(&at.partition_id).then_some(ErrorCode::KAFKA_STORAGE_ERROR)
     }
     fn confirm_new(&self, _: TopicIdPartition) {}
+    fn confirm_recreated(&self, _: TopicIdPartition) {}
     fn stop(&self, replica: &StoppedReplica) -> Result<(), ErrorCode> {
         if replica.delete {
             self.deleted.lock().unwrap().push((replica.topic_name.clone(), replica.partition_id));

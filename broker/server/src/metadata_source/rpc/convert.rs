@@ -94,6 +94,13 @@ pub struct RoleResult {
     pub error: ErrorCode,
 }
 
+impl RoleResult {
+    /// The partition that the result is about.
+    pub fn id(&self) -> TopicIdPartition {
+        TopicIdPartition { topic_id: self.topic_id, partition_id: self.partition_id }
+    }
+}
+
 /// LeaderAndIsr (`ReplicaManager.becomeLeaderOrFollower`).
 pub(super) fn leader_and_isr(
     upserts: &mut Upserts,

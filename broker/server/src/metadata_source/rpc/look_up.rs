@@ -12,7 +12,7 @@ use kedge_protocol::ErrorCode;
 use tokio::time::timeout;
 use tracing::{error, warn};
 
-use super::{ASK_AGAIN, Shared, State, configs::NamedTopic, convert};
+use super::{ASK_AGAIN, RpcInlet, Shared, State, configs::NamedTopic, convert};
 
 /// How long a request waits for the configs of topics without a replica here. Leader changes may be queued behind it.
 const OPTIONAL_CONFIGS_TIMEOUT: Duration = Duration::from_secs(2);
@@ -25,6 +25,9 @@ pub trait TopicsInTree: Send + Sync {
 
     /// The ids of those that exist.
     async fn ids(&self, topic_names: Vec<String>) -> Result<BTreeMap<String, TopicId>, MemberError>;
+
+    /// See [`kedge_metadata_store::Member::original_topic_ids`].
+    async fn original_ids(&self, topic_names: Vec<String>) -> Result<BTreeMap<String, TopicId>, MemberError>;
 }
 
 /// The topics of a request, and what was read for it.
@@ -48,6 +51,18 @@ impl LookUp {
 fn ask_again(error: MemberError) -> ErrorCode {
     warn!(%error, "a request of the controller has to wait until its topics can be read from ZooKeeper");
     ASK_AGAIN
+}
+
+impl RpcInlet {
+    /// The ids that these topics were created with, where ZooKeeper proves that. The error is [`ASK_AGAIN`].
+    pub async fn original_topic_ids(
+        &self,
+        topic_names: BTreeSet<String>,
+    ) -> Result<BTreeMap<String, TopicId>, ErrorCode> {
+        let shared = self.shared();
+        let Some(tree) = shared.tree.as_deref().filter(|_| !topic_names.is_empty()) else { return Ok(BTreeMap::new()) };
+        tree.original_ids(topic_names.into_iter().collect()).await.map_err(ask_again)
+    }
 }
 
 impl Shared {

@@ -406,6 +406,10 @@ impl TopicsInTree for FakeTree {
     async fn ids(&self, topic_names: Vec<String>) -> Result<BTreeMap<String, TopicId>, MemberError> {
         Ok(topic_names.into_iter().map(|name| (name, self.orders.lock().unwrap().0)).collect())
     }
+
+    async fn original_ids(&self, topic_names: Vec<String>) -> Result<BTreeMap<String, TopicId>, MemberError> {
+        self.ids(topic_names).await
+    }
 }
 
 fn retention(image: &watch::Receiver<Image>) -> Option<String> {

@@ -97,6 +97,10 @@ impl TopicsInTree for MemberTopics {
     async fn ids(&self, topic_names: Vec<String>) -> Result<BTreeMap<String, Uuid>, MemberError> {
         self.0.topic_ids(topic_names).await
     }
+
+    async fn original_ids(&self, topic_names: Vec<String>) -> Result<BTreeMap<String, Uuid>, MemberError> {
+        self.0.original_topic_ids(topic_names).await
+    }
 }
 
 /// The rules of `migration`, for the switching source.

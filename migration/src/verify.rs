@@ -139,7 +139,7 @@ pub enum Verdict {
     Equal,
     /// Something differs.
     Different,
-    /// A side could not be read, or moved while it was.
+    /// A side could not be read or changed while it was read, or the mirror was behind.
     NotComparable,
 }
 
@@ -209,6 +209,15 @@ pub struct Proof {
 }
 
 impl Proof {
+    /// The same comparison, made before the mirror had written everything. Differences are still listed, but prove nothing.
+    pub fn with_lagging_mirror(mut self) -> Proof {
+        if self.verdict == Verdict::Different {
+            self.verdict = Verdict::NotComparable;
+            self.reasons.push("the mirror is behind the quorum; try again when status shows a lag of 0".to_owned());
+        }
+        self
+    }
+
     /// The document.
     pub fn to_json(&self) -> String {
         serde_json::to_string_pretty(self).expect("a proof has string keys only")

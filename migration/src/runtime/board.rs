@@ -128,6 +128,11 @@ impl Board {
         self.note(format!("the controller decides again, after {frozen_ms} ms"), now);
     }
 
+    /// Whether the mirror has written the log up to this offset.
+    pub(super) fn has_mirrored(&self, offset: i64) -> bool {
+        self.status.mirrored_offset.is_some_and(|mirrored| mirrored >= offset)
+    }
+
     pub(super) fn fleet(&mut self, fleet: &Fleet) {
         self.fleet = fleet.clone();
     }

@@ -87,6 +87,7 @@ pub fn start(config: MigrationConfig) -> (MigrationHandle, JoinHandle<()>) {
     let worker = Worker {
         ports: config.ports,
         feed: config.feed.clone(),
+        board: board.clone(),
         kraft_epoch: KRaftEpoch(-1),
         controller_id: config.settings.controller_id,
         cluster_id: config.cluster_id,

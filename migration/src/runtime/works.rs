@@ -1,12 +1,16 @@
 //! The works of the driver, carried out.
 
-use std::time::Duration;
+use std::{
+    sync::{Arc, Mutex, PoisonError},
+    time::Duration,
+};
 
 use kedge_metadata_state::{BrokerId, image::ZkMigrationState};
 use kedge_metadata_store::{ClaimError, KRaftEpoch, LoadError, TreeControl, TreeListing, UncarriedCounts};
 use tokio::sync::watch;
 
 use super::{
+    board::Board,
     fleet,
     ports::{FedReign, Feed, Ports},
 };
@@ -28,6 +32,7 @@ const DIFFERENCES_TOLD_MAX: usize = 20;
 pub(super) struct Worker {
     pub(super) ports: Ports,
     pub(super) feed: watch::Receiver<Feed>,
+    pub(super) board: Arc<Mutex<Board>>,
     pub(super) kraft_epoch: KRaftEpoch,
     pub(super) controller_id: BrokerId,
     pub(super) cluster_id: String,
@@ -163,6 +168,8 @@ impl Worker {
                 }
                 _ => return Err("ZooKeeper rules: the quorum has no copy of its metadata".to_owned()),
             }
+            // The driver drains the mirror before it compares in a freeze.
+            let is_mirrored = is_frozen || self.has_mirrored(before.at.last_offset);
             let tree = match is_frozen {
                 true => self.ports.second_reader.followed_summary().await?,
                 false => self.ports.second_reader.tree_summary().await?,
@@ -170,10 +177,14 @@ impl Worker {
             let after = self.reign().ok_or("this controller is not active any more")?;
             let proof = verify::compare(&tree, &after.image, before.at != after.at);
             if proof.verdict == Verdict::Equal || attempt == VERIFY_ATTEMPTS_MAX {
-                return Ok(proof);
+                return Ok(if is_mirrored { proof } else { proof.with_lagging_mirror() });
             }
             tokio::time::sleep(VERIFY_PAUSE).await;
         }
+    }
+
+    fn has_mirrored(&self, offset: i64) -> bool {
+        self.board.lock().unwrap_or_else(PoisonError::into_inner).has_mirrored(offset)
     }
 
     async fn hand_over(&self, successor: BrokerId, highest_stamp: Option<i32>) -> Result<(), ClaimError> {

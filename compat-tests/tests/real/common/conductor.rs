@@ -335,7 +335,7 @@ impl Conductor {
             let (active, _) = self.status()?;
             node_calls::verify(&active).map(|(_, proof)| proof)
         };
-        wait_for_equal_proof(|| self.status().map(|(_, status)| status), verify);
+        wait_for_equal_proof(verify);
     }
 }
 

@@ -65,24 +65,13 @@ impl Status {
     }
 }
 
-/// Waits until the mirror has caught up and `verify` returns a proof of equality, and returns that proof.
+/// Repeats `verify` while it finds the two sides not comparable, and returns its proof of equality.
 ///
-/// A difference fails at once, because the mirror would repair it while the test polls. The comparison is repeated only if the
-/// mirror has fallen behind again, which `verify` also reports as a difference.
-pub fn wait_for_equal_proof(
-    status: impl Fn() -> Result<Value, String>,
-    verify: impl Fn() -> Result<Value, String>,
-) -> Value {
+/// A difference fails at once, because the mirror would repair it while the test polls.
+pub fn wait_for_equal_proof(verify: impl Fn() -> Result<Value, String>) -> Value {
     eventually(SOON, "ZooKeeper and the quorum are equal", || {
-        let before = status()?;
-        if before["mirror_lag"] != 0 {
-            return Err(format!("the mirror's lag is {}, waiting {}", before["mirror_lag"], before["waiting"]));
-        }
         let proof = verify()?;
-        if proof["verdict"] == "different" {
-            let after = status()?;
-            assert!(after["mirror_lag"] != 0, "ZooKeeper and the quorum differ without mirror lag: {proof}\n{after}");
-        }
+        assert!(proof["verdict"] != "different", "ZooKeeper and the quorum differ: {proof}");
         if proof["verdict"] == "equal" { Ok(proof) } else { Err(proof.to_string()) }
     })
     .unwrap()
@@ -294,14 +283,14 @@ impl Move {
         (exit_code, proof.unwrap_or(Value::Null))
     }
 
-    /// [`wait_for_equal_proof`] through `kedge migrate status` and `verify`.
+    /// [`wait_for_equal_proof`] through `kedge migrate verify`.
     pub fn wait_until_equal(&self) -> Value {
         let verify = || {
             let (exit_code, proof) = self.verify();
             assert_eq!(exit_code == 0, proof["verdict"] == "equal", "verify ended with {exit_code}: {proof}");
             Ok(proof)
         };
-        wait_for_equal_proof(|| Ok(self.status()?.0), verify)
+        wait_for_equal_proof(verify)
     }
 
     /// From `zk` to `dual`, with every broker on the log.

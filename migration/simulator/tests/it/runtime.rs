@@ -432,3 +432,24 @@ async fn an_unanswered_listing_of_brokers_blocks_the_start() {
     let problems = problems_of_start(&world).await;
     assert!(problems.iter().any(|problem| problem.is_blocking), "{problems:?}");
 }
+
+async fn verdict(world: &World) -> Verdict {
+    let reply = world.leader().answer(NodeRequest::Verify).await.unwrap();
+    let NodeReply::Verified { proof } = reply else { panic!("{reply:?}") };
+    proof.verdict
+}
+
+#[tokio::test(start_paused = true)]
+async fn verify_reports_a_difference_only_after_the_mirror_has_caught_up() {
+    let world = World::dual().await;
+    world.shared.zookeeper.set_available(false);
+    world.make_topic(1);
+    // The mirror's delay between attempts grows, so the second reader reaches ZooKeeper first.
+    tokio::time::sleep(Duration::from_secs(60)).await;
+    world.shared.zookeeper.set_available(true);
+    assert_eq!(verdict(&world).await, Verdict::NotComparable);
+    world.until("dual").await;
+    assert_eq!(verdict(&world).await, Verdict::Equal);
+    world.write_like_an_old_tool(&[Op::create("/config/brokers/1", br#"{"version":1,"config":{"a":"b"}}"#.to_vec())]);
+    assert_eq!(verdict(&world).await, Verdict::Different);
+}

@@ -9,7 +9,7 @@ use std::{
     time::Duration,
 };
 
-use kedge_metadata_state::BrokerId;
+use kedge_metadata_state::{BrokerId, Image, sidecar::MigrationPhase};
 use kedge_metadata_store::{Registration, membership::Step};
 use kedge_migration::node_api::{NodeReply, NodeRequest};
 use kedge_net::{connector::SharedConnector, node_api};
@@ -61,6 +61,14 @@ async fn repeat(connector: SharedConnector, voter: String, request: NodeRequest)
         let reply = node_api::call::<_, NodeReply>(&connector, &voter, &request, REQUEST_TIMEOUT).await;
         debug!(voter, ?reply, "announced this broker's addresses");
     }
+}
+
+/// Whether a controller accepts this broker's announcement. The stored phase decides, because a rollback may be shown as blocked.
+///
+/// Outside a rollback the broker can register, and a second process with its id must not hide it.
+pub(super) fn is_expected(image: &Image, broker_id: BrokerId) -> bool {
+    let phase = image.sidecar.migration.as_ref().map(|facts| facts.phase);
+    phase == Some(MigrationPhase::RollingBack) && image.cluster.brokers.contains_key(&broker_id)
 }
 
 /// The controller's side: the latest announcement of each broker.

@@ -46,7 +46,11 @@ use tokio::{
 };
 use tracing::{error, warn};
 
-use super::{Common, announcements::Announcements, description};
+use super::{
+    Common,
+    announcements::{self, Announcements},
+    description,
+};
 use crate::{metadata_source::observer::records_in, metrics::MigrationView};
 
 /// How long a broker is waited for when it is asked who it is.
@@ -417,10 +421,8 @@ impl ControllerNodeApi {
                 NodeReply::Tried { closed: self.nodes.try_ways(&asked, &self.voters).await }
             }
             (_, NodeRequest::Announce { cluster_id, broker_id, addresses }) => {
-                let status = self.status();
-                let is_known = cluster_id == self.cluster_id && status.brokers.contains_key(&broker_id);
-                // At any other time the broker can register, and a second process with its id must not hide it.
-                if !is_known || status.state != Word::RollingBack {
+                let image = self.raft.metadata_log().image();
+                if cluster_id != self.cluster_id || !announcements::is_expected(&image, broker_id) {
                     return NodeReply::Done { text: "ignored".to_owned() };
                 }
                 self.nodes.announcements.insert(broker_id, addresses);

@@ -4,8 +4,9 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use kedge_metadata_state::{
     BrokerId, Image,
-    image::{BrokerRegistration, Endpoint, ZkMigrationState},
+    image::{BrokerRegistration, Endpoint},
 };
+use kedge_metadata_store::membership::is_log_authoritative;
 
 use super::ports::{Described, Ports, voter_ids};
 use crate::{
@@ -65,10 +66,8 @@ pub(super) fn quorum_findings(ports: &Ports, image: &Image, cluster_id: &str) ->
 /// answer, or is done with.
 pub(super) async fn gather(ports: &Ports, image: &Image, ephemerals: &BTreeMap<BrokerId, Vec<Endpoint>>) -> Fleet {
     let described = ports.fleet.describe(addresses(ports, image, ephemerals)).await;
-    let rules =
-        matches!(image.features.zk_migration_state, ZkMigrationState::Migration | ZkMigrationState::PostMigration);
     let mut broker_ids: BTreeSet<BrokerId> = image.cluster.brokers.keys().chain(ephemerals.keys()).copied().collect();
-    if rules {
+    if is_log_authoritative(image.features.zk_migration_state) {
         broker_ids.extend(assigned_brokers(image));
     }
     let status = |id: BrokerId| {

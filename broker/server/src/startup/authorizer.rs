@@ -6,7 +6,8 @@ use std::{future::Future, sync::Arc, time::Duration};
 
 use kedge_authorizer::Policy;
 use kedge_config::{ConfigError, KafkaConfig};
-use kedge_metadata_state::{Image, image::ZkMigrationState};
+use kedge_metadata_state::Image;
+use kedge_metadata_store::membership::is_log_authoritative;
 use kedge_migration::{
     codes,
     node_api::{NodeReply, NodeRequest},
@@ -62,10 +63,7 @@ impl RoleAuthorizer {
             loop {
                 let seen = security.log.high_watermark();
                 if let Some(image) = security.image() {
-                    let is_ruling = matches!(
-                        image.features.zk_migration_state,
-                        ZkMigrationState::Migration | ZkMigrationState::PostMigration
-                    );
+                    let is_ruling = is_log_authoritative(image.features.zk_migration_state);
                     // First the ACLs: that there is none must not count before they are known.
                     authorizer.update(&image.security);
                     authorizer

@@ -26,7 +26,6 @@ use kedge_migration::{
         self, IdleNode, MigrationConfig, MigrationHandle,
         ports::{Described, Feed, FeedSender, FleetPort, Ports, QuorumPort, SecondReader},
     },
-    state::Word,
     verify::TreeSummary,
 };
 use kedge_net::{blocking::may_block, connector::SharedConnector, node_api};

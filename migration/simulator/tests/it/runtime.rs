@@ -12,6 +12,7 @@ use kedge_migration::{
     rollback::RollbackOrder,
     runtime,
     state::Word,
+    verify::Verdict,
 };
 use kedge_zookeeper::{zk::Op, znodes};
 
@@ -450,6 +451,9 @@ async fn verify_reports_a_difference_only_after_the_mirror_has_caught_up() {
     assert_eq!(verdict(&world).await, Verdict::NotComparable);
     world.until("dual").await;
     assert_eq!(verdict(&world).await, Verdict::Equal);
-    world.write_like_an_old_tool(&[Op::create("/config/brokers/1", br#"{"version":1,"config":{"a":"b"}}"#.to_vec())]);
+    world.write_like_an_old_tool(&[Op::create(
+        "/brokers/topics/made-by-hand",
+        r#"{"version":1,"partitions":{"0":[1]}}"#,
+    )]);
     assert_eq!(verdict(&world).await, Verdict::Different);
 }

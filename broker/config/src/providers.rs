@@ -15,6 +15,8 @@ use super::{ConfigError, Properties, key_spec::list, properties::trim, read_text
 
 const PROVIDERS: &str = "config.providers";
 const PACKAGE: &str = "org.apache.kafka.common.config.provider.";
+const ALLOWED_PATHS: &str = "allowed.paths";
+const ALLOWLIST_PATTERN: &str = "allowlist.pattern";
 
 /// What providers read.
 #[derive(Clone, Copy)]
@@ -90,7 +92,7 @@ fn provider(name: &str, values: &BTreeMap<String, String>) -> Result<Provider, C
     let class_key = format!("{PROVIDERS}.{name}.class");
     let parameter = |parameter: &str| values.get(&format!("{PROVIDERS}.{name}.param.{parameter}"));
     let allowed = || {
-        let paths = parameter("allowed.paths").map(|paths| list(paths)).unwrap_or_default();
+        let paths = parameter(ALLOWED_PATHS).map(|paths| list(paths)).unwrap_or_default();
         Allowed(paths.iter().map(|path| without_dots(Path::new(path))).collect())
     };
     let class = values.get(&class_key);
@@ -100,10 +102,10 @@ fn provider(name: &str, values: &BTreeMap<String, String>) -> Result<Provider, C
         Some("FileConfigProvider") => Ok(Provider::File(allowed())),
         Some("DirectoryConfigProvider") => Ok(Provider::Directory(allowed())),
         Some("EnvVarConfigProvider") => {
-            let pattern = parameter("allowlist.pattern").map(|pattern| java_regex::compile_whole(pattern));
+            let pattern = parameter(ALLOWLIST_PATTERN).map(|pattern| java_regex::compile_whole(pattern));
             let pattern = pattern
                 .transpose()
-                .map_err(|error| ConfigError::new(format!("{PROVIDERS}.{name}.param.allowlist.pattern"), error))?;
+                .map_err(|error| ConfigError::new(format!("{PROVIDERS}.{name}.param.{ALLOWLIST_PATTERN}"), error))?;
             Ok(Provider::Environment(pattern))
         }
         _ => Err(ConfigError::new(
@@ -114,6 +116,24 @@ fn provider(name: &str, values: &BTreeMap<String, String>) -> Result<Provider, C
             ),
         )),
     }
+}
+
+/// Why no provider reads a key below `config.providers.`. None if one does, and for any other key.
+pub(super) fn why_unread(key: &str, values: &BTreeMap<String, String>) -> Option<String> {
+    let rest = key.strip_prefix(PROVIDERS)?.strip_prefix('.')?;
+    let names = list(values.get(PROVIDERS).map_or("", String::as_str));
+    let Some(name) = names.iter().filter(|name| rest.starts_with(&format!("{name}."))).max_by_key(|name| name.len())
+    else {
+        return Some(format!("{PROVIDERS} does not list this provider"));
+    };
+    // A provider that cannot be built stops the node with a message of its own.
+    let parameter = match provider(name, values).ok()? {
+        Provider::File(_) | Provider::Directory(_) => ALLOWED_PATHS,
+        Provider::Environment(_) => ALLOWLIST_PATTERN,
+    };
+    let read = [format!("{name}.class"), format!("{name}.param.{parameter}")];
+    (!read.iter().any(|read| read == rest))
+        .then(|| format!("the only parameter of this provider is {PROVIDERS}.{name}.param.{parameter}"))
 }
 
 /// Kafka's pattern is `\$\{([^}]*?):(([^}]*?):)?([^}]*?)\}`. What it does not match, and names of other providers, are text.

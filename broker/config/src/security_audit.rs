@@ -5,13 +5,14 @@
 
 use std::collections::BTreeMap;
 
-use kedge_security::sasl::Mechanism;
+use kedge_security::{sasl::Mechanism, tls::unsupported_cipher_suites};
 
 use super::{
     Effect, SecurityProtocol,
     doubts::letters,
     key_spec::list,
     keys::{UNLISTED_KEYS, effect, keys, secures_listeners, split_scope},
+    providers,
     read::{Values, derive},
 };
 
@@ -151,6 +152,15 @@ fn of_protocols(key: &str, value: &str) -> Option<Finding> {
         .then(|| Finding::Partial(format!("only TLSv1.2 and TLSv1.3 are supported, not {}", old.join(", "))))
 }
 
+fn of_cipher_suites(key: &str, value: &str) -> Option<Finding> {
+    if !key.ends_with("ssl.cipher.suites") {
+        return None;
+    }
+    let unsupported = unsupported_cipher_suites(value);
+    (!unsupported.is_empty())
+        .then(|| Finding::Partial(format!("not supported, and left out: {}", unsupported.join(", "))))
+}
+
 /// A name without the differences that come from case and from the spelling of environment variables.
 fn normalized(name: &str) -> String {
     name.to_lowercase().replace(['_', '-'], ".")
@@ -199,6 +209,9 @@ impl SecurityAudit {
     /// None for a key that is in force, is not set, or has nothing to do with security.
     pub(super) fn finding(&self, name: &str) -> Option<Finding> {
         let value = self.values.get(name)?;
+        if let Some(why) = providers::why_unread(name, &self.values.values) {
+            return Some(Finding::Ignored(why));
+        }
         let scoped = split_scope(name);
         let key = scoped.map_or(name, |(_, key)| key);
         let is_read =
@@ -217,7 +230,7 @@ impl SecurityAudit {
         match scoped {
             None if !secures_listeners(key) => self.of_node_key(key, value),
             None if key == CLIENT_AUTH && value != "none" => self.of_client_auth(is_read()),
-            _ if is_read() => of_protocols(key, value),
+            _ if is_read() => of_protocols(key, value).or_else(|| of_cipher_suites(key, value)),
             None if key == JAAS => {
                 Some(Finding::Ignored("it needs the prefix listener.name.LISTENER.MECHANISM.".to_owned()))
             }
@@ -358,7 +371,7 @@ impl SecurityAudit {
             _ if is_for_tls && !key.ends_with(TLS) && !is_true(TLS) && !is_true(ACL_TLS) => {
                 "it needs zookeeper.ssl.client.enable=true, unless KAFKA_OPTS has -Dzookeeper.client.secure=true"
             }
-            _ => return None,
+            _ => return of_cipher_suites(key, value),
         };
         Some(Finding::Ignored(why.to_owned()))
     }

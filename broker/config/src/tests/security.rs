@@ -162,3 +162,25 @@ fn sasl_keys_are_honoured_only_for_the_end_that_reads_them() {
         ],
     );
 }
+
+#[test]
+fn a_cipher_suite_that_is_left_out_gets_a_warning() {
+    for key in
+        ["ssl.cipher.suites", "@tls.ssl.cipher.suites", "zookeeper.ssl.client.enable=true\nzookeeper.ssl.cipher.suites"]
+    {
+        check("honoured", false, &[&format!("{key}=TLS_AES_256_GCM_SHA384, TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256")]);
+        check("honoured", true, &[&format!("{key}=TLS_AES_256_GCM_SHA384, TLS_RSA_WITH_AES_128_CBC_SHA")]);
+    }
+}
+
+#[test]
+fn only_the_keys_that_a_config_provider_reads_are_honoured() {
+    let file =
+        "config.providers=file\nconfig.providers.file.class=org.apache.kafka.common.config.provider.FileConfigProvider";
+    check("honoured", false, &[file, &format!("{file}\nconfig.providers.file.param.allowed.paths=/a")]);
+    for key in
+        ["file.param.allowed.path", "file.allowed.paths", "file.param.allowlist.pattern", "files.param.allowed.paths"]
+    {
+        check("not used", true, &[&format!("{file}\nconfig.providers.{key}=/a")]);
+    }
+}

@@ -78,6 +78,17 @@ fn list(text: &str) -> impl Iterator<Item = &str> {
     text.split(',').map(str::trim).filter(|element| !element.is_empty())
 }
 
+/// The suites of TLS 1.3 have a longer prefix in the library.
+fn suite_name(suite: &rustls::SupportedCipherSuite) -> String {
+    format!("{:?}", suite.suite()).replace("TLS13_", "TLS_")
+}
+
+/// The entries of a value of `ssl.cipher.suites` that name no supported suite.
+pub fn unsupported_cipher_suites(suites: &str) -> Vec<&str> {
+    let supported: Vec<String> = aws_lc_rs::default_provider().cipher_suites.iter().map(suite_name).collect();
+    list(suites).filter(|name| !supported.iter().any(|known| known == name)).collect()
+}
+
 /// The cipher suites and protocol versions that the keys allow.
 fn allowed(
     keys: &ListenerKeys,
@@ -87,11 +98,9 @@ fn allowed(
     const VERSIONS: &str = "ssl.enabled.protocols";
     let mut provider = aws_lc_rs::default_provider();
     if let Some(wanted) = keys.get(SUITES).filter(|suites| !suites.is_empty()) {
-        // TLS_AES_… of version 1.3 has a longer name in the library.
-        let name = |suite: &rustls::SupportedCipherSuite| format!("{:?}", suite.suite()).replace("TLS13_", "TLS_");
-        provider.cipher_suites.retain(|suite| list(wanted).any(|wanted| wanted == name(suite)));
+        provider.cipher_suites.retain(|suite| list(wanted).any(|wanted| wanted == suite_name(suite)));
         if provider.cipher_suites.is_empty() {
-            let all = aws_lc_rs::ALL_CIPHER_SUITES.iter().map(name).collect::<Vec<_>>().join(", ");
+            let all = aws_lc_rs::ALL_CIPHER_SUITES.iter().map(suite_name).collect::<Vec<_>>().join(", ");
             return Err(TlsError::new(SUITES, format!("none of them is supported; these are: {all}")));
         }
     }

@@ -15,7 +15,7 @@ use std::{
 };
 
 use async_trait::async_trait;
-use kedge_log::{OsFileSystem, write_atomically};
+use kedge_log::{LogError, OsFileSystem, write_atomically};
 use kedge_net::blocking::may_block;
 use kedge_zookeeper::zk::{Zk, ZkConnector, ZkError, ZkEvents};
 use tracing::warn;
@@ -29,32 +29,19 @@ const NOTED_MAX: usize = 50;
 /// Sessions that are written down before anything is registered in them.
 pub(super) struct NotedSessions {
     sessions: Arc<Sessions>,
-    log_dirs: Vec<PathBuf>,
-    /// The latest last.
-    noted: Mutex<Vec<i64>>,
+    files: SessionFiles,
     /// The directories are this process's to write.
     is_owner: AtomicBool,
 }
 
 impl NotedSessions {
     pub(super) fn read(log_dirs: &[PathBuf], sessions: Arc<Sessions>) -> NotedSessions {
-        let mut noted = Vec::new();
-        for session in log_dirs.iter().flat_map(|dir| read(dir)) {
-            if !noted.contains(&session) {
-                noted.push(session);
-            }
-        }
-        NotedSessions {
-            sessions,
-            log_dirs: log_dirs.to_vec(),
-            noted: Mutex::new(noted),
-            is_owner: AtomicBool::new(false),
-        }
+        NotedSessions { sessions, files: SessionFiles::read(log_dirs), is_owner: AtomicBool::new(false) }
     }
 
     /// What was on the disk.
     pub(super) fn former(&self) -> BTreeSet<i64> {
-        self.lock().iter().copied().collect()
+        self.files.lock().iter().copied().collect()
     }
 
     /// Writes down what was opened so far, and from here on each session as it is opened: the log directories are locked for this
@@ -65,19 +52,48 @@ impl NotedSessions {
     }
 
     fn write(&self) {
-        // Held until the files are written: two writers would share one temporary file.
-        let noted = self.lock();
-        let text = serde_json::to_string(&*noted).expect("numbers");
-        for dir in &self.log_dirs {
-            let path = dir.join(FILE_NAME);
-            if let Err(problem) = may_block(|| write_atomically(&OsFileSystem, &path, text.as_bytes())) {
-                warn!(path = %path.display(), %problem, "the ZooKeeper session cannot be written down here");
+        for problem in may_block(|| self.files.write()) {
+            warn!(%problem, "the ZooKeeper session cannot be written down here");
+        }
+    }
+}
+
+/// The file of every log directory, and its content.
+struct SessionFiles {
+    log_dirs: Vec<PathBuf>,
+    /// The latest last.
+    session_ids: Mutex<Vec<i64>>,
+}
+
+impl SessionFiles {
+    fn read(log_dirs: &[PathBuf]) -> SessionFiles {
+        let mut session_ids = Vec::new();
+        for session_id in log_dirs.iter().flat_map(|dir| read(dir)) {
+            if !session_ids.contains(&session_id) {
+                session_ids.push(session_id);
             }
         }
+        SessionFiles { log_dirs: log_dirs.to_vec(), session_ids: Mutex::new(session_ids) }
+    }
+
+    fn add(&self, session_id: i64) {
+        let mut session_ids = self.lock();
+        session_ids.push(session_id);
+        let surplus = session_ids.len().saturating_sub(NOTED_MAX);
+        session_ids.drain(..surplus);
+    }
+
+    /// Returns an error for each directory that cannot be written.
+    fn write(&self) -> Vec<LogError> {
+        // Held until the files are written: two writers would share one temporary file.
+        let session_ids = self.lock();
+        let text = serde_json::to_string(&*session_ids).expect("numbers");
+        let write = |dir: &PathBuf| write_atomically(&OsFileSystem, &dir.join(FILE_NAME), text.as_bytes()).err();
+        self.log_dirs.iter().filter_map(write).collect()
     }
 
     fn lock(&self) -> std::sync::MutexGuard<'_, Vec<i64>> {
-        self.noted.lock().unwrap_or_else(PoisonError::into_inner)
+        self.session_ids.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
@@ -101,15 +117,34 @@ fn read(dir: &Path) -> Vec<i64> {
 impl ZkConnector for NotedSessions {
     async fn connect(&self) -> Result<(Arc<dyn Zk>, ZkEvents), ZkError> {
         let (session, events) = self.sessions.connect().await?;
-        {
-            let mut noted = self.lock();
-            noted.push(session.session_id());
-            let surplus = noted.len().saturating_sub(NOTED_MAX);
-            noted.drain(..surplus);
-        }
+        self.files.add(session.session_id());
         if self.is_owner.load(Ordering::Acquire) {
             self.write();
         }
         Ok((session, events))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// At a start, the first session may be opened while the process takes its directories.
+    #[test]
+    fn concurrent_writers_do_not_disturb_each_other() {
+        let dir = tempfile::tempdir().unwrap();
+        let files = SessionFiles::read(&[dir.path().to_owned()]);
+        std::thread::scope(|scope| {
+            for session_ids in [0..20, 20..40] {
+                scope.spawn(|| {
+                    for session_id in session_ids {
+                        files.add(session_id);
+                        let problems = files.write();
+                        assert!(problems.is_empty(), "{problems:?}");
+                    }
+                });
+            }
+        });
+        assert_eq!(BTreeSet::from_iter(read(dir.path())), BTreeSet::from_iter(0..40));
     }
 }

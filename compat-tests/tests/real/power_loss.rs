@@ -120,6 +120,12 @@ fn boot_brokers_at(subject: &mut Move, place: &'static str, indexes: &[usize]) {
     }
 }
 
+/// Whether the broker's current process has led a partition of the topic in its first leader epoch.
+#[cfg(feature = "long")]
+fn has_led_in_first_epoch(broker: &Kedge) -> bool {
+    !broker.process.log_lines(&["leads", TOPIC, "leader_epoch=0 "]).unwrap().is_empty()
+}
+
 #[test]
 fn a_restart_that_no_zookeeper_controller_saw() {
     let site = TestSite::new("power_loss_zookeeper").unwrap();
@@ -196,8 +202,11 @@ fn a_restart_during_a_rollback() {
     let (disks, mut subject, load) = migration_under_load("power_loss_rollback", &[1]);
     subject.forward();
     interrupt(&mut subject, "rollback", "back2-frozen");
+    assert!(has_led_in_first_epoch(&subject.cluster.brokers[0]), "the broker has no role to inherit");
     disks.lose_unsynced_records(&mut subject.cluster.brokers[0]);
     boot_brokers_at(&mut subject, "back3-proved", &[0]);
     subject.wait_for_state(&["prepared"], SOON, |_| ());
     assert_recovered(&mut subject.cluster, load);
+    // Whether an inherited leadership costs records depends on a race with the new controller's first request.
+    assert!(!has_led_in_first_epoch(&subject.cluster.brokers[0]), "the new process inherited a leadership");
 }

@@ -184,7 +184,13 @@ impl ReplicaManager {
     }
 
     fn apply_partition(&self, image: &Image, id: TopicIdPartition, order: EpochOrder, settings: &mut SettingsByTopic) {
-        let Some((topic, state)) = self.given(image, id) else { return self.remove(id) };
+        let Some((topic, state)) = self.given(image, id) else {
+            return match image.dialect.authority {
+                Authority::KRaft => self.remove(id),
+                // Anyone can edit an assignment in ZooKeeper, so only StopReplica shows that the records are elsewhere.
+                Authority::ZooKeeper => self.stop_hosting(id),
+            };
+        };
         if let Some(partition) = self.host(image, topic, id, state, settings) {
             partition.apply(state, order, &*self.fetchers);
         }
@@ -325,16 +331,21 @@ impl ReplicaManager {
         let removed = self.hosted.write().unwrap_or_else(PoisonError::into_inner).remove(&id);
         let Some(Hosted::Online(partition)) = removed else { return };
         partition.stop(&*self.fetchers);
-        let topic_partition = partition.log().topic_partition().clone();
-        match self.logs.delete(&topic_partition) {
+        // A failure has been logged, and has taken the directory offline.
+        let _ = self.delete_log(partition.log().topic_partition());
+    }
+
+    /// The caller holds `roles`.
+    fn delete_log(&self, topic_partition: &TopicPartition) -> Result<(), LogError> {
+        let deleted = self.logs.delete(topic_partition);
+        match &deleted {
             Ok(()) => info!(partition = %topic_partition, "replica deleted"),
             Err(problem) => {
                 error!(partition = %topic_partition, %problem, "cannot delete the replica's log");
-                if problem.is_storage() {
-                    self.storage_failed(&partition);
-                }
+                self.fail_directory_of(problem);
             }
         }
+        deleted
     }
 
     /// Stops a replica and keeps its log.
@@ -358,6 +369,20 @@ impl ReplicaManager {
                 }
             }
         });
+    }
+
+    /// Deletes a log that no replica uses, as a ZooKeeper-mode controller orders.
+    ///
+    /// # Errors
+    /// The code for StopReplica's response.
+    pub fn delete_unused_log(&self, topic_partition: &TopicPartition) -> Result<(), ErrorCode> {
+        if self.logs.get(topic_partition).is_none() {
+            return Ok(());
+        }
+        may_block(|| {
+            let _roles = self.lock_roles();
+            self.delete_log(topic_partition).map_err(|problem| problem.error_code())
+        })
     }
 
     /// The disk failed under a log: its whole directory goes offline, as in Kafka, and after the last one the node ends. The caller

@@ -1,4 +1,5 @@
 //! A topic is deleted while control passes between ZooKeeper and the quorum. The handover finishes, and the name can be used again.
+//! An external write to a topic's znode deletes nothing.
 
 use std::{thread::sleep, time::Duration};
 
@@ -6,10 +7,10 @@ use kedge_real_parts::{Host, KedgeProcess, Properties, TestSite, eventually};
 
 use crate::common::{
     SOON,
-    cluster::{CHROOT, Cluster, Shape, controller_id},
+    cluster::{CHROOT, Cluster, Mode, Shape, controller_id},
     conductor::{Deed, Trap},
     migration::Move,
-    recovery::{assert_equal_replicas, produce},
+    recovery::{assert_equal_replicas, produce, segment},
     shares::all_topics,
     topics::{create_on_brokers, delete_on_the_wire, wait_for_full_isr, wait_for_preferred_leaders},
 };
@@ -88,4 +89,40 @@ fn a_migration_continues_by_itself_after_a_deletion_at_the_claim() {
     subject.wait_for_state(&["dual"], SOON, |_| ());
     subject.wait_until_brokers_are(true, SOON);
     create_and_use(&subject.cluster);
+}
+
+#[test]
+fn external_writes_to_a_topic_znode_delete_no_records() {
+    let site = TestSite::new("external_writes").unwrap();
+    let mut cluster = Cluster::start(&site, Mode::ZooKeeper, SHAPE, &Properties::new());
+    let bootstrap = cluster.bootstrap();
+    let topics = ["reassigned", "other-id", "removed"];
+    let mut loads = topics.map(|topic| {
+        create_on_brokers(&bootstrap, topic, &[1], &[]);
+        wait_for_full_isr(&bootstrap, topic, SOON);
+        produce(&cluster, &Host::loopback(), topic)
+    });
+    let zookeeper = cluster.zookeeper.as_ref().unwrap();
+    let shell = |arguments: &[&str]| zookeeper.shell(arguments).unwrap().success().unwrap();
+    let [reassigned, other_id, removed] = topics.map(|topic| format!("{CHROOT}/brokers/topics/{topic}"));
+    let originals = [&reassigned, &other_id]
+        .map(|path| shell(&["get", path]).lines().find(|line| line.starts_with('{')).unwrap().to_owned());
+    shell(&["set", &reassigned, &originals[0].replace("[1]", "[2]")]);
+    shell(&["set", &other_id, r#"{"version":3,"topic_id":"MkU3OEVBNTcwNTJENDM2Qg","partitions":{"0":[1]}}"#]);
+    shell(&["deleteall", &removed]);
+    // The controller's requests for a later topic follow those for these writes.
+    create_on_brokers(&bootstrap, "later", &[1], &[]);
+    produce(&cluster, &Host::loopback(), "later");
+    for topic in topics {
+        assert!(segment(&cluster.brokers[0].config, topic, 0).is_some(), "the log of {topic} is gone");
+    }
+
+    shell(&["set", &reassigned, &originals[0]]);
+    shell(&["set", &other_id, &originals[1]]);
+    cluster.brokers[0].stop();
+    cluster.brokers[0].restart();
+    for (topic, load) in topics.iter().zip(&mut loads).take(2) {
+        wait_for_preferred_leaders(&bootstrap, topic, SOON);
+        assert_eq!(load.judge_log(&bootstrap, SOON).faults, [], "{topic}");
+    }
 }

@@ -154,7 +154,8 @@ struct Changed<'a> {
 /// A change of the image, sorted by what it means to brokers.
 struct Changes<'a> {
     partitions: Vec<Changed<'a>>,
-    /// Topics whose deletion was queued just now, and topics that went without having been queued.
+    /// Topics whose deletion was queued just now. One that leaves the image without that has lost its znode, or its id, to an
+    /// external write. As in Kafka, brokers are told nothing of it and keep its logs.
     deleted: Vec<&'a TopicImage>,
 }
 
@@ -163,10 +164,7 @@ impl<'a> Changes<'a> {
         let queued = &after.sidecar.topic_deletions;
         let newly_queued = after.sidecar.deletions_since(&before.sidecar).0;
         let newly_queued = newly_queued.iter().filter_map(|topic_id| after.topics.by_id.get(topic_id));
-        // What was queued has been told, and acknowledged, before it was forgotten.
-        let forgotten = touched.topics_deleted.iter();
-        let forgotten = forgotten.filter(|(topic_id, _)| !before.sidecar.topic_deletions.contains(*topic_id));
-        let deleted = newly_queued.chain(forgotten.map(|(_, topic)| topic)).map(|topic| &**topic).collect();
+        let deleted = newly_queued.map(|topic| &**topic).collect();
         let partitions = touched.partitions.iter().filter_map(|at| {
             if queued.contains(&at.topic_id) {
                 return None;
@@ -235,7 +233,7 @@ enum Role {
     },
     /// Shutting down, and out of the ISR: fetch no more, keep the log.
     Stop,
-    /// No replica any more.
+    /// Reassigned away: delete the log.
     Leave,
     Unchanged,
 }
@@ -251,7 +249,10 @@ impl Changed<'_> {
         };
         let was_replica = before.replicas.contains(&broker_id);
         if !is_replica {
-            return if was_replica { Role::Leave } else { Role::Unchanged };
+            // A reassignment also rewrites the partition's state. An external edit of the assignment has copied no records.
+            let is_reassigned =
+                self.after.partition_epoch > before.partition_epoch && !self.after.isr.contains(&broker_id);
+            return if was_replica && is_reassigned { Role::Leave } else { Role::Unchanged };
         }
         let leaves_isr = before.isr.contains(&broker_id) && !self.after.isr.contains(&broker_id);
         if broker.in_controlled_shutdown && leaves_isr && before.leader != broker_id {

@@ -57,3 +57,21 @@ async fn an_invalid_min_insync_replicas_requires_all_replicas() {
     let appended = broker.manager.append(id(0), batch(&["v"]), -1, AppendOrigin::Client, Duration::ZERO).await;
     assert_eq!(appended, Err(ErrorCode::NOT_ENOUGH_REPLICAS));
 }
+
+#[tokio::test]
+async fn on_zookeeper_a_replica_that_the_assignment_drops_keeps_its_log_until_stop_replica() {
+    let broker = restarted().await;
+    let name = kedge_log::TopicPartition::new(TOPIC_NAME, 0);
+    broker.learn([registered(1, 11, 0, false), topic(TOPIC), led()]);
+    broker.learn([with_replicas(&[2], state(id(0), 1, 0, &[1], 0))]);
+    assert!(broker.manager.find(id(0)).is_err());
+    assert_eq!(deleted_segments(&broker), 0);
+    broker.learn([led()]);
+    let appended = broker.manager.append(id(0), batch(&["new"]), -1, AppendOrigin::Client, Duration::ZERO).await;
+    assert_eq!(appended.unwrap().base_offset, 1, "the restored assignment finds the record");
+
+    broker.learn([with_replicas(&[2], state(id(0), 2, 1, &[2], 1))]);
+    assert!(broker.manager.logs().get(&name).is_some());
+    broker.manager.delete_unused_log(&name).unwrap();
+    assert!(broker.manager.logs().get(&name).is_none());
+}

@@ -8,7 +8,7 @@ use kedge_controller_shell::{
 };
 use kedge_log::TopicPartition;
 use kedge_metadata_state::TopicIdPartition;
-use kedge_net::{blocking::may_block, dispatch::ApiTable, node_api::NODE_API};
+use kedge_net::{dispatch::ApiTable, node_api::NODE_API};
 use kedge_protocol::{
     ApiKey, ErrorCode,
     messages::{LeaderAndIsrRequest, StopReplicaRequest, UpdateMetadataRequest},
@@ -75,11 +75,10 @@ impl HostedReplicas for ReplicaManager {
             let at = TopicIdPartition { topic_id, partition_id: replica.partition_id };
             self.stop_replicas(&[at], replica.delete);
         }
-        // A restart may have left a log of which no metadata came any more.
-        let topic_partition = TopicPartition::new(replica.topic_name.as_str(), replica.partition_id);
-        if !replica.delete || self.logs().get(&topic_partition).is_none() {
+        if !replica.delete {
             return Ok(());
         }
-        may_block(|| self.logs().delete(&topic_partition)).map_err(|problem| problem.error_code())
+        // UpdateMetadata may have stopped the replica already, or a restart left a log of which no metadata came any more.
+        self.delete_unused_log(&TopicPartition::new(replica.topic_name.as_str(), replica.partition_id))
     }
 }

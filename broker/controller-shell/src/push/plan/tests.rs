@@ -273,6 +273,17 @@ fn reassigned_replica_leaves() {
 }
 
 #[test]
+fn external_writes_to_a_topic_znode_delete_no_log() {
+    let removed = Record::from(MetadataRecord::RemoveTopic(RemoveTopicRecord { topic_id: ORDERS }));
+    assert_eq!(planned(&two_brokers(), &[removed]), "");
+    for isr in [&[1, 2][..], &[1]] {
+        let before = image(&[broker(1, 101), broker(2, 102), broker(3, 103), topic(), partition(0, &[1, 2], isr)]);
+        let plan = planned(&before, &[partition(0, &[3], isr)]);
+        assert!(plan.contains("UpdateMetadata") && !plan.contains("StopReplica"), "{plan}");
+    }
+}
+
+#[test]
 fn activation_while_a_deletion_is_queued() {
     let mut delta = Delta::new(&two_brokers());
     let doomed = Uuid::from_bytes([9; 16]);

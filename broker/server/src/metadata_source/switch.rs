@@ -427,14 +427,15 @@ impl SwitchingSource {
             }
         }
         let base = self.parts.membership.get().image_after_rollback(delta.apply().0);
-        let pushes = RpcSource::start_again(&self.parts.inlet, &base);
-        let stamp = pushes.stamp();
-        info!("[MetadataSource] following the pushes of the ZooKeeper controller");
-        self.queue_whole(base, stamp);
+        // The link comes first: requests that wait at the inlet are checked against its broker epoch.
         let (link, value) = self.parts.tree.link();
         self.parts.link.store(Linked { link, broker_epoch: BrokerEpoch { authority: Authority::ZooKeeper, value } });
         // A registration that was answered in between found the other authority here.
         self.parts.link.registered(Authority::ZooKeeper, self.parts.tree.link().1);
+        let pushes = RpcSource::start_again(&self.parts.inlet, &base);
+        let stamp = pushes.stamp();
+        info!("[MetadataSource] following the pushes of the ZooKeeper controller");
+        self.queue_whole(base, stamp);
         let observed = self.parts.observe();
         self.following = Following::ZooKeeper { pushes, observed };
         self.switched(Authority::ZooKeeper);

@@ -270,7 +270,7 @@ mod tests {
         };
         let lines = LinesForTest::default();
         let _captured = lines.capture();
-        let refused = lifecycle.register(&Registration { broker, jmx_port: -1 }).await;
+        let refused = lifecycle.register(&Registration { broker, jmx_port: -1, previous_broker_epoch: None }).await;
         assert!(matches!(refused, Err(LifecycleError::NotRegistered { .. })));
         assert_eq!(lines.text().matches("registration failed").count(), 1, "{}", lines.text());
     }

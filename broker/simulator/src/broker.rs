@@ -127,7 +127,7 @@ fn registration(broker_id: BrokerId, logs: &LogManager) -> Registration {
         is_migrating_zk_broker: false,
         directories: logs.online_directories(),
     };
-    Registration { broker, jmx_port: -1 }
+    Registration { broker, jmx_port: -1, previous_broker_epoch: logs.previous_broker_epoch() }
 }
 
 /// The start of a broker on a quorum, and its life.

@@ -25,6 +25,8 @@ struct Contact {
     register_record_offset: i64,
     /// Offset that every active broker must have applied before it may shut down; none unless it asked to.
     controlled_shutdown_offset: Option<i64>,
+    /// Its next process has reported a clean shutdown of the registered one, so its logs are complete.
+    has_stopped_cleanly: bool,
 }
 
 impl Liveness {
@@ -36,6 +38,7 @@ impl Liveness {
             metadata_offset: -1,
             register_record_offset: last_offset,
             controlled_shutdown_offset: None,
+            has_stopped_cleanly: false,
         };
         let brokers = image.cluster.brokers.keys().map(|broker_id| (*broker_id, fresh)).collect();
         Liveness { session_timeout_ms, brokers }
@@ -68,8 +71,16 @@ impl Liveness {
             metadata_offset: before.map_or(-1, |contact| contact.metadata_offset),
             register_record_offset,
             controlled_shutdown_offset: before.and_then(|contact| contact.controlled_shutdown_offset),
+            has_stopped_cleanly: false,
         };
         self.brokers.insert(broker_id, contact);
+    }
+
+    /// The registered process of a broker has ended with a clean shutdown.
+    pub(crate) fn stopped_cleanly(&mut self, broker_id: BrokerId) {
+        if let Some(contact) = self.brokers.get_mut(&broker_id) {
+            contact.has_stopped_cleanly = true;
+        }
     }
 
     /// A broker is not registered any more.
@@ -141,9 +152,13 @@ impl Liveness {
     }
 
     /// The unfenced broker that was silent longest, if its session is over.
+    ///
+    /// After a controller failover all sessions end together, and the broker that is fenced last stays in its ISRs. That should be one
+    /// with complete logs.
     pub fn stale_broker(&self, image: &Image, now_ms: TimestampMs) -> Option<BrokerId> {
-        let (broker_id, contact) =
-            self.unfenced(image).min_by_key(|(broker_id, contact)| (contact.last_contact_ms, *broker_id))?;
+        let (broker_id, contact) = self
+            .unfenced(image)
+            .min_by_key(|(broker_id, contact)| (contact.last_contact_ms, contact.has_stopped_cleanly, *broker_id))?;
         self.is_expired(contact, now_ms).then_some(broker_id)
     }
 

@@ -242,6 +242,8 @@ pub struct Registration {
     pub broker: BrokerRegistration,
     /// `jmx_port` of the znode; −1 if there is none.
     pub jmx_port: i32,
+    /// The KRaft broker epoch of the previous process, if it stopped cleanly.
+    pub previous_broker_epoch: Option<i64>,
 }
 
 impl Registration {

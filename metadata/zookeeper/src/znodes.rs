@@ -142,7 +142,7 @@ pub fn decode_broker(broker_id: BrokerId, broker_epoch: i64, data: &[u8]) -> Res
         is_migrating_zk_broker: true,
         directories: Vec::new(),
     };
-    Ok(Registration { broker, jmx_port: int(&document, "jmx_port")? })
+    Ok(Registration { broker, jmx_port: int(&document, "jmx_port")?, previous_broker_epoch: None })
 }
 
 fn decode_endpoints(document: &Map<String, Value>) -> Result<Vec<Endpoint>, Problem> {

@@ -35,6 +35,7 @@ pub(crate) async fn broker_registration(
         broker_id: request.broker_id,
         cluster_id: request.cluster_id,
         incarnation_id: request.incarnation_id,
+        previous_broker_epoch: request.previous_broker_epoch,
         listeners: request
             .listeners
             .into_iter()
@@ -212,6 +213,7 @@ mod tests {
                 rack: None,
                 is_migrating_zk_broker,
                 directories: Vec::new(),
+                previous_broker_epoch: -1,
             };
             check_can_be_served(state, &request).is_ok()
         };

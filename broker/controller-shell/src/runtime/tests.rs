@@ -202,6 +202,7 @@ fn registration(broker_id: i32, incarnation: u8) -> RegisterBrokerRequest {
         rack: None,
         is_migrating_zk_broker: true,
         directories: vec![Uuid::from_bytes([broker_id as u8 + 100; 16])],
+        previous_broker_epoch: -1,
     }
 }
 

@@ -90,8 +90,6 @@ pub struct OpenReport {
     pub bytes_truncated: u64,
     /// Log directories that could not be used, and why.
     pub offline_dirs: Vec<(PathBuf, String)>,
-    /// Broker epoch of the last clean stop (BrokerRegistration's `PreviousBrokerEpoch`); None if any directory was not stopped cleanly.
-    pub previous_broker_epoch: Option<i64>,
 }
 
 /// The logs of a broker. Methods block on the disk; the server calls them from threads that may.
@@ -143,8 +141,6 @@ impl LogManager {
         if dirs.is_empty() {
             return Err(LogError::NoLogDir { directory: format!("{:?} (none of log.dirs can be used)", config.dirs) });
         }
-        report.previous_broker_epoch =
-            dirs.iter().map(|dir| dir.clean_shutdown?.broker_epoch).min().flatten().filter(|epoch| *epoch >= 0);
         let manager = LogManager {
             cache,
             clock,
@@ -516,6 +512,11 @@ impl LogManager {
             self.write_identity(&MetaProperties { directory_id, ..properties.clone() }, &dir.path)?;
         }
         Ok(())
+    }
+
+    /// Broker epoch of the last clean stop (BrokerRegistration's `PreviousBrokerEpoch`); None if any directory was not stopped cleanly.
+    pub fn previous_broker_epoch(&self) -> Option<i64> {
+        self.dirs.iter().map(|dir| dir.clean_shutdown?.broker_epoch).min().flatten().filter(|epoch| *epoch >= 0)
     }
 
     /// Stops as a clean Kafka broker does: high watermarks, every log flushed and closed, checkpoints, and the marker last, only

@@ -131,6 +131,7 @@ impl ControllerLink for KRaftLink {
 
     async fn register(&self, registration: Registration) -> Result<i64, LinkError> {
         let broker = registration.broker;
+        let previous_broker_epoch = registration.previous_broker_epoch.unwrap_or(BrokerEpoch::UNKNOWN_VALUE);
         let listeners = broker.listeners.into_iter().map(|endpoint| broker_registration_request::Listener {
             name: endpoint.listener_name,
             host: endpoint.host,
@@ -149,7 +150,7 @@ impl ControllerLink for KRaftLink {
             rack: broker.rack,
             is_migrating_zk_broker: broker.is_migrating_zk_broker,
             log_dirs: broker.directories,
-            previous_broker_epoch: self.broker_epoch(),
+            previous_broker_epoch: self.broker_epoch().max(previous_broker_epoch),
         };
         let spoken = versions::BROKER_REGISTRATION;
         let answer =

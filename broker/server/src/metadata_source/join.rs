@@ -207,6 +207,7 @@ mod tests {
                     directories: Vec::new(),
                 },
                 jmx_port: -1,
+                previous_broker_epoch: None,
             },
             progress,
             heartbeat_interval: Duration::from_secs(2),

@@ -23,7 +23,6 @@ use kedge_net::{
     listener::{Census, RunningListener},
     random::random_uuid,
 };
-use kedge_protocol::Uuid;
 use kedge_replica::{ImageCell, LinkCell, Linked, Published, ReplicaManager, SourceStamp};
 use tokio::{net::TcpListener, sync::watch, task::JoinHandle};
 use tracing::{info, warn};
@@ -84,7 +83,6 @@ pub(super) async fn start(
     common: &Common,
 ) -> Result<RunningBroker, StartupError> {
     let logs = open_logs(config, common).await?;
-    let directories = logs.online_directories();
     let source = LogSource::start(ObserverConfig {
         node_id: config.node_id,
         cluster_id: cluster_id.to_owned(),
@@ -118,7 +116,7 @@ pub(super) async fn start(
     let publisher = follow(&services, common, Box::new(source), membership, is_loaded);
     let registration_timeout = settings::millis(config.initial_broker_registration_timeout_ms);
     let lifecycle = lifecycle(config, &services, registration_timeout);
-    let own = registration(config, common, &sockets, directories);
+    let own = registration(config, common, &sockets, services.replicas.logs());
     lifecycle.register(&own).await?;
     lifecycle.catch_up().await;
     // The first image opens this broker's partitions; only then may it say that it is ready.
@@ -277,7 +275,7 @@ pub(super) fn registration(
     config: &KafkaConfig,
     common: &Common,
     sockets: &[(&ListenerConfig, TcpListener)],
-    directories: Vec<Uuid>,
+    logs: &LogManager,
 ) -> Registration {
     let listeners = config.advertised_listeners.iter().map(|advertised| {
         let bound = sockets.iter().find(|(listener, _)| listener.name == advertised.name);
@@ -300,8 +298,9 @@ pub(super) fn registration(
             fenced: true,
             in_controlled_shutdown: false,
             is_migrating_zk_broker: false,
-            directories,
+            directories: logs.online_directories(),
         },
         jmx_port: -1,
+        previous_broker_epoch: logs.previous_broker_epoch(),
     }
 }

@@ -90,7 +90,7 @@ fn registration(broker_id: BrokerId) -> Registration {
         is_migrating_zk_broker: true,
         directories: Vec::new(),
     };
-    Registration { broker, jmx_port: -1 }
+    Registration { broker, jmx_port: -1, previous_broker_epoch: None }
 }
 
 async fn broker(cluster: &ModelCluster, broker_id: BrokerId) -> ZooKeeperMember {

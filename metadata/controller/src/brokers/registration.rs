@@ -36,6 +36,8 @@ pub struct RegisterBrokerRequest {
     pub is_migrating_zk_broker: bool,
     /// Ids of its online log directories.
     pub directories: Vec<Uuid>,
+    /// The broker epoch under which its logs were last closed by a clean shutdown; -1 after an unclean one.
+    pub previous_broker_epoch: i64,
 }
 
 /// Registers a broker and answers its broker epoch.
@@ -52,6 +54,10 @@ pub fn register_broker(
     let is_amendment = existing.is_some_and(|it| it.incarnation_id == request.incarnation_id);
     let has_session = liveness.has_valid_session(image, request.broker_id, context.now_ms);
     if let Err(error) = validate(image, context.settings, request, has_session && !is_amendment) {
+        let has_stopped_cleanly = existing.is_some_and(|it| it.broker_epoch == request.previous_broker_epoch);
+        if error.error_code == ErrorCode::DUPLICATE_BROKER_REGISTRATION && has_stopped_cleanly {
+            liveness.stopped_cleanly(request.broker_id);
+        }
         return Decision::unchanged(Err(error));
     }
     let mut features = request.features.clone();

@@ -250,6 +250,26 @@ fn after_a_failover_every_broker_has_a_fresh_session() {
     assert_eq!(cluster.quietly(fence_one_stale_broker).response, Some(1));
 }
 
+#[test]
+fn after_a_failover_a_cleanly_stopped_broker_stays_as_the_last_in_sync_replica() {
+    for clean_id in [1, 2, 3] {
+        let mut cluster = Cluster::kraft_with([1, 2, 3]);
+        cluster.create("orders", &[&[1, 2, 3]]);
+        cluster.liveness = kedge_controller::liveness::Liveness::activate(&cluster.image, SESSION_MS, 0, 99);
+        for broker_id in [1, 2, 3] {
+            let mut request = cluster.register_request(broker_id, 77);
+            if broker_id == clean_id {
+                request.previous_broker_epoch = cluster.broker_epoch(broker_id);
+            }
+            let refused = cluster.quietly(|context, liveness| register_broker(context, liveness, &request)).response;
+            assert_eq!(refused.unwrap_err().error_code, ErrorCode::DUPLICATE_BROKER_REGISTRATION);
+        }
+        cluster.now_ms = SESSION_MS + 1;
+        while cluster.quietly(fence_one_stale_broker).response.is_some() {}
+        assert_eq!(cluster.partition("orders", 0).isr, [clean_id]);
+    }
+}
+
 /// A node with both roles: its broker's former process was the controller's own, and is as dead.
 #[test]
 fn a_broker_that_died_with_its_controller_need_not_wait_for_its_former_session() {

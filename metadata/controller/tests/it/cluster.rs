@@ -134,6 +134,7 @@ impl Cluster {
             rack: None,
             is_migrating_zk_broker: false,
             directories: vec![directory(broker_id)],
+            previous_broker_epoch: -1,
         }
     }
 

@@ -283,7 +283,11 @@ impl Actor {
             };
             if !before.brokers.get(broker_id).is_some_and(is_same) {
                 let jmx_port = tree::read_broker(&self.shadow, *broker_id).map_or(-1, |found| found.jmx_port);
-                self.tell(Observed::BrokerUp(Registration { broker: (**found).clone(), jmx_port }));
+                self.tell(Observed::BrokerUp(Registration {
+                    broker: (**found).clone(),
+                    jmx_port,
+                    previous_broker_epoch: None,
+                }));
             }
         }
     }

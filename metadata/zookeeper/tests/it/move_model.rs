@@ -264,7 +264,7 @@ fn registration(broker_id: i32, port: u16) -> Registration {
         is_migrating_zk_broker: false,
         directories: Vec::new(),
     };
-    Registration { broker, jmx_port: -1 }
+    Registration { broker, jmx_port: -1, previous_broker_epoch: None }
 }
 
 #[tokio::test]

@@ -277,7 +277,7 @@ fn documents_a_healthy_cluster_rarely_shows() {
     let topic = TopicZnode { topic_id: None, replicas: BTreeMap::from([(0, vec![1])]), ..TopicZnode::default() };
     let documents = [
         state.encode(),
-        znodes::encode_broker(&Registration { broker, jmx_port: 9999 }, 17),
+        znodes::encode_broker(&Registration { broker, jmx_port: 9999, previous_broker_epoch: None }, 17),
         znodes::encode_migration(&progress),
         znodes::encode_migration(&znodes::NO_PROGRESS),
         znodes::encode_controller(3000, 17, 5),

@@ -292,7 +292,7 @@ impl World {
             is_migrating_zk_broker: false,
             directories: Vec::new(),
         };
-        let data = znodes::encode_broker(&Registration { broker, jmx_port: -1 }, self.now);
+        let data = znodes::encode_broker(&Registration { broker, jmx_port: -1, previous_broker_epoch: None }, self.now);
         let create = Op::create_ephemeral(znodes::broker_path(broker_id), data);
         self.zookeeper.outside_write(&[create]).expect("it was not there");
     }
@@ -330,6 +330,7 @@ impl World {
             rack: None,
             is_migrating_zk_broker: source == Authority::ZooKeeper,
             directories: vec![Uuid::from_bytes([100 + broker_id as u8; 16])],
+            previous_broker_epoch: -1,
         };
         let response =
             self.decide_in_quorum(log.leader, |context, liveness| register_broker(context, liveness, &request))?;

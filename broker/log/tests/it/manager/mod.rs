@@ -163,7 +163,7 @@ fn clean_and_unclean_stops_come_back_the_same() {
     drop(manager);
     let (manager, report) = bench.open(&["d1", "d2"]);
     assert_eq!((report.partitions_count, report.segments_scanned), (6, 0), "no scan after a clean stop");
-    assert_eq!(report.previous_broker_epoch, Some(41));
+    assert_eq!(manager.previous_broker_epoch(), Some(41));
     assert_eq!(state(&manager), before);
     assert!(!bench.path("d1/.kafka_cleanshutdown").exists(), "the marker goes before anything is loaded");
 
@@ -174,7 +174,7 @@ fn clean_and_unclean_stops_come_back_the_same() {
     let (manager, report) = bench.open(&["d1", "d2"]);
     let segments: usize = manager.partitions().iter().map(|(_, log)| log.segment_base_offsets().len()).sum();
     assert_eq!((report.segments_scanned, report.bytes_truncated), (segments, 0), "everything is verified");
-    assert_eq!(report.previous_broker_epoch, None);
+    assert_eq!(manager.previous_broker_epoch(), None);
     assert_eq!(state(&manager), before);
 }
 

@@ -262,7 +262,7 @@ async fn start_broker(
     let shared = ListenerShared { authorizer: Arc::new(DenyEve), ..ListenerShared::for_test(LISTENER, apis) };
     let _listener = listener::start(socket, shared).unwrap();
     let own = registration(broker_id, czxid(broker_id), address.port());
-    let value = link.register(Registration { broker: own, jmx_port: -1 }).await.unwrap();
+    let value = link.register(Registration { broker: own, jmx_port: -1, previous_broker_epoch: None }).await.unwrap();
     cell.store(Linked { link: link.clone(), broker_epoch: BrokerEpoch { authority: Authority::ZooKeeper, value } });
     Broker { link, image, member, replicas, push, tell, _listener }
 }

@@ -522,7 +522,7 @@ pub(super) async fn start(config: &Arc<KafkaConfig>, common: &Common) -> Result<
     for listener in settings::broker_listeners(config) {
         sockets.push((listener, bind(listener, config).await?));
     }
-    let declared = registration(config, common, &sockets, found.logs.online_directories());
+    let declared = registration(config, common, &sockets, &found.logs);
     let (logs, image, link) = (found.logs.clone(), found.image.clone(), found.link.clone());
     let services = services(config, &found.cluster_id, common, logs, image, link);
     let Following { inlet, progress, publisher, peers, mut loaded } = found.follow(&services, &ruling, common).await;

@@ -28,8 +28,8 @@ use tokio::{net::TcpListener, sync::watch, task::JoinHandle};
 use tracing::{info, warn};
 
 use super::{
-    Common, StartupError, authorizer::serve_node_api, balance, bind, description, directory_id, serve,
-    zookeeper::ZooKeeperParts,
+    Common, StartupError, authorizer::serve_node_api, balance, bind, description, directory_id, new_metadata_log,
+    serve, zookeeper::ZooKeeperParts,
 };
 use crate::{
     api,
@@ -117,6 +117,7 @@ pub(super) async fn start(
     let registration_timeout = settings::millis(config.initial_broker_registration_timeout_ms);
     let lifecycle = lifecycle(config, &services, registration_timeout);
     let own = registration(config, common, &sockets, services.replicas.logs());
+    new_metadata_log::check_broker(config.node_id, &lifecycle).await?;
     lifecycle.register(&own).await?;
     lifecycle.catch_up().await;
     // The first image opens this broker's partitions; only then may it say that it is ready.

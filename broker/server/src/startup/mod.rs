@@ -93,6 +93,16 @@ pub enum StartupError {
         /// Whose it was to be.
         wanted: String,
     },
+    /// A broker with the partitions of a ZooKeeper cluster would join a quorum that never had their metadata.
+    #[error(
+        "{partition} belongs to a broker of a ZooKeeper cluster, and the quorum in controller.quorum.voters has not migrated that \
+         cluster. No record was deleted. Start this broker with its previous configuration, and use kedge migrate to move the cluster \
+         to KRaft (docs/runbook.md)"
+    )]
+    QuorumWithoutMigration {
+        /// The directory of one of the partitions.
+        partition: String,
+    },
     /// A controller would start a new metadata log beside the partitions of a ZooKeeper-mode broker.
     #[error(
         "{partition} belongs to a broker of a ZooKeeper cluster, and a new metadata log would not know its topics. Nothing was \

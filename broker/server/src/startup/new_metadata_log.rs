@@ -1,4 +1,4 @@
-//! A node never starts a new metadata log beside existing partitions.
+//! A node never starts a new metadata log beside existing partitions, and a ZooKeeper-mode broker never joins one without a migration.
 //!
 //! An empty log knows none of their topics, so the broker would set them all aside as strays. The one exception is a voter that lost
 //! its metadata log and gets it back from the other voters.
@@ -10,18 +10,20 @@ use std::{
 };
 
 use kedge_config::KafkaConfig;
-use kedge_log::{FileSystem, LogError, OsFileSystem};
+use kedge_log::{FileSystem, LogError, LogManager, OsFileSystem};
+use kedge_metadata_state::{BrokerId, Image, image::ZkMigrationState};
 use kedge_net::{
     client::{ClientError, NodeConnection},
     connector::SharedConnector,
     node_api::KEDGE_VERSION,
 };
 use kedge_protocol::messages::ApiVersionsRequest;
+use kedge_replica::link::LinkError;
 use tokio::time::{sleep, timeout};
 use tracing::{debug, warn};
 
 use super::{StartupError, meta_properties};
-use crate::settings;
+use crate::{lifecycle::Lifecycle, settings};
 
 const METADATA_LOG: &str = "__cluster_metadata-0";
 /// The directory of a Kedge voter's Raft log, inside [`METADATA_LOG`].
@@ -55,6 +57,35 @@ pub(super) async fn check(config: &KafkaConfig, to_controllers: &SharedConnector
         }
     }
     Err(StartupError::PartitionsWithoutMetadata { partition, metadata_log: metadata_log.display().to_string() })
+}
+
+/// Refuses to register a broker whose partitions were written under ZooKeeper with a quorum that never had their metadata.
+pub(super) async fn check_broker(broker_id: BrokerId, lifecycle: &Lifecycle) -> Result<(), StartupError> {
+    let logs = lifecycle.replicas.logs();
+    let mut identities = logs.dirs().into_iter().filter_map(|dir| dir.meta_properties);
+    if !identities.any(|properties| properties.format_version == 0) {
+        return Ok(());
+    }
+    let Some((_, first_log)) = logs.partitions().into_iter().next() else { return Ok(()) };
+    let read_log = || async {
+        let mut published = lifecycle.image.subscribe();
+        let caught_up = timeout(REQUEST_TIMEOUT, published.wait_for(|it| it.stamp.metadata_offset >= 0)).await;
+        let image = caught_up.ok().and_then(Result::ok).map(|it| it.image.clone());
+        image.ok_or_else(|| LinkError::Unavailable("the quorum's metadata log has not been read yet".to_owned()))
+    };
+    let image = lifecycle.retry_registration(read_log).await?;
+    if is_unrelated(&image, broker_id, logs) {
+        return Err(StartupError::QuorumWithoutMigration { partition: first_log.directory().display().to_string() });
+    }
+    Ok(())
+}
+
+/// Whether a quorum was created without a migration, and knows neither this broker nor any of its topics.
+fn is_unrelated(image: &Image, broker_id: BrokerId, logs: &LogManager) -> bool {
+    let mut topic_ids = logs.partitions().into_iter().filter_map(|(_, log)| log.topic_id());
+    matches!(image.features.zk_migration_state, ZkMigrationState::None | ZkMigrationState::Zk)
+        && !image.cluster.brokers.contains_key(&broker_id)
+        && !topic_ids.any(|topic_id| image.topics.by_id.contains_key(&topic_id))
 }
 
 /// The names in a directory and whether each is a directory; none if there is no such directory.

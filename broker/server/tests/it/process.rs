@@ -296,6 +296,39 @@ fn produce(address: &str, topic: &str, count: usize, patience_ms: u32) -> bool {
     producer.wait().unwrap().success()
 }
 
+#[test]
+fn a_zookeeper_broker_does_not_join_a_quorum_that_has_not_migrated_it() {
+    let dir = tempfile::tempdir().unwrap();
+    let (mut command, address) = reachable_node(dir.path());
+    let mut arguments = command.get_args().map(|argument| argument.to_str().unwrap().to_owned());
+    let voters = arguments.find(|argument| argument.starts_with("controller.quorum.voters=")).unwrap();
+    drop(arguments);
+    let _quorum = Running(command.spawn().unwrap());
+    wait_for_line(&dir.path().join("logs/server.log"), "Kafka Server started");
+    // Without any topic the broker would leave its logs alone.
+    create_topic(&address, "other", 1);
+    let identity = fs::read_to_string(dir.path().join("data/meta.properties")).unwrap();
+    let cluster_id = identity.lines().find(|line| line.starts_with("cluster.id=")).unwrap();
+
+    let data = dir.path().join("zookeeper-broker");
+    fs::create_dir_all(data.join("orders-0")).unwrap();
+    fs::write(data.join("meta.properties"), format!("version=0\nbroker.id=2\n{cluster_id}\n")).unwrap();
+    let file = dir.path().join("broker.properties");
+    let properties = format!(
+        "process.roles=broker\nnode.id=2\n{voters}\ncontroller.listener.names=CONTROLLER\nlisteners=PLAINTEXT://127.0.0.1:{}\n\
+         log.dirs={}\nkedge.admin.listen=\n",
+        free_port(),
+        data.display()
+    );
+    fs::write(&file, properties).unwrap();
+    let log = dir.path().join("logs/broker.log");
+    let mut broker = Command::new(env!("CARGO_BIN_EXE_kedge"));
+    broker.arg("server").arg(&file).arg("--log-file").arg(&log).stdout(Stdio::null()).stderr(Stdio::null());
+    assert_eq!(Running(broker.spawn().unwrap()).exit_code(), Some(1));
+    wait_for_line(&log, "has not migrated that cluster");
+    assert!(data.join("orders-0").is_dir());
+}
+
 /// Hundreds of partitions have three files each, and connections come on top.
 #[test]
 fn a_node_lives_within_its_limit_of_open_files() {

@@ -18,7 +18,7 @@
 //!                                                    │  ReadingAhead <─ GoingBack <────────────────┘ │            │
 //!  outcome unknown:                    Proving <── Padding <── Evening <──> Draining  Back2, Back3   │ finalize   │
 //!  any commit ──> Settling ──> resume     │ too long, or different: Abandoning ──> Dual              v            │
-//!                                         └──────────────^        ClosingAhead ─> ClosingDrain ──> ClosingProof ───┘
+//!                                         └──────────────^        ClosingAhead ─> ClosingDrain <─> ClosingProof ───┘
 //!                                                                     Final <── Finalizing <───────┘ equal
 //! ```
 
@@ -107,7 +107,7 @@ pub const MOVES: &[(DriverState, &[DriverState])] = &[
     (Abandoning, &[Dual, Settling]),
     (ClosingAhead, &[ClosingDrain, Dual]),
     (ClosingDrain, &[ClosingProof, Dual]),
-    (ClosingProof, &[Finalizing, Dual]),
+    (ClosingProof, &[Finalizing, ClosingDrain, Dual]),
     (Finalizing, &[Final, Settling]),
     (Final, &[]),
     (Standby, &[Prepared, Joining, Seizing, Dual, ReadingAhead, HandingOver, Final]),

@@ -17,7 +17,7 @@ use crate::{
 };
 
 /// Proofs that may differ under one freeze before the rollback is given up.
-const PROOFS_FAILED_MAX: u32 = 3;
+pub(super) const PROOFS_FAILED_MAX: u32 = 3;
 
 impl Driver {
     /// Back0, from any state before `final`.

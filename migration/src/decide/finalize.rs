@@ -2,7 +2,11 @@
 
 use kedge_metadata_state::{image::ZkMigrationState, sidecar::MigrationPhase};
 
-use super::{Action, Driver, back::not_proved, wrong_state};
+use super::{
+    Action, Driver,
+    back::{PROOFS_FAILED_MAX, not_proved},
+    wrong_state,
+};
 use crate::{codes, readiness::Problem, state::DriverState, verify::Verdict};
 
 impl Driver {
@@ -19,6 +23,7 @@ impl Driver {
             return self.refuse(order_number, problems);
         }
         self.finalize_order = Some(order_number);
+        self.proofs_failed = 0;
         self.begin_ahead();
         self.go(DriverState::ClosingAhead);
     }
@@ -60,6 +65,11 @@ impl Driver {
                     facts.phase = MigrationPhase::Final;
                     facts.blocked = None;
                 });
+            }
+            // A change that was in flight when the freeze began has been committed since the drain.
+            _ if !self.mirror.is_drained() && self.proofs_failed + 1 < PROOFS_FAILED_MAX => {
+                self.proofs_failed += 1;
+                self.go(DriverState::ClosingDrain);
             }
             Verdict::Different | Verdict::NotComparable => self.finalize_failed(not_proved(verdict, why)),
         }

@@ -150,6 +150,21 @@ fn a_start_that_a_dead_broker_blocks_goes_on_once_it_is_named() {
     assert_eq!((world.driver.state(), world.driver.status().word.to_string().as_str()), (DriverState::Dual, "dual"));
 }
 
+#[test]
+fn finalize_mirrors_a_change_that_was_in_flight_when_the_freeze_began() {
+    let mut world = dual();
+    world.order(Order::Finalize);
+    while world.driver.state() != DriverState::ClosingProof {
+        world.work();
+    }
+    world.append(vec![config("a", "99")]);
+    let Loaded { image, at } = world.loaded();
+    world.tell(Event::Committed { image, at });
+    world.run();
+    assert_eq!(world.driver.state(), DriverState::Final, "{:?}", world.answers);
+    world.assert_agreed();
+}
+
 /// On a cluster in use something was always committed just now, and a new leader claims ZooKeeper within moments.
 #[test]
 fn the_way_back_and_the_end_are_taken_while_the_mirror_works() {

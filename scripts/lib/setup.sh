@@ -191,7 +191,7 @@ kedge_setup_tests() (
     command -v strace >/dev/null || packages+=(strace)
     # Disks that lose power, and links that fail.
     [ -x /sbin/mkfs.ext4 ] || packages+=(e2fsprogs)
-    if [ -n "${KEDGE_LONG:-}" ]; then packages+=(nftables); fi
+    command -v nft >/dev/null || packages+=(nftables)
 
     setup_lock || exit
     setup_debian_packages "${packages[@]}" || exit

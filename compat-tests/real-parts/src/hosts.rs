@@ -17,6 +17,9 @@ const RUN_NETNS: &str = "/run/netns";
 const PREFIX: &str = "kedge-";
 /// Set in the environment, it stands for a machine that does not permit namespaces.
 const NO_NAMESPACES: &str = "KEDGE_NO_NAMESPACES";
+const ADD_CHAIN: &str = "add table ip faults; add chain ip faults input { type filter hook input priority 0; }";
+/// The resets themselves have to get through.
+const RESET_RULE: &str = "tcp flags & rst == 0 reject with tcp reset";
 
 /// Some hosts that reach each other and nothing else. Dropping it removes them; their processes must have ended.
 #[derive(Debug)]
@@ -85,6 +88,17 @@ impl HostNetwork {
         self.refused.as_deref()
     }
 
+    /// Why [`Self::break_link`] cannot work here: there are no namespaces, or the kernel lacks what its rules need.
+    ///
+    /// # Panics
+    /// If `nft` is not installed, which is a fault of the set-up.
+    pub fn link_faults_refused(&self) -> Option<String> {
+        let Some(namespace) = &self.hosts[0].namespace else { return self.refused.clone() };
+        ip(&["netns", "exec", namespace, "nft", "--version"]).expect("the set-up installs nftables");
+        let commands = format!("{ADD_CHAIN}; add rule ip faults input {RESET_RULE}");
+        ip(&["netns", "exec", namespace, "nft", "--check", &commands]).err()
+    }
+
     /// A host by its place in the list.
     pub fn host(&self, index: usize) -> Host {
         self.hosts[index].clone()
@@ -98,8 +112,7 @@ impl HostNetwork {
         let rule = match fault {
             LinkFault::Drop => "drop",
             LinkFault::DropToPort(port) => return host.filter_input(peer, &format!("tcp dport {port} drop")),
-            // The resets themselves have to get through.
-            LinkFault::Reset => "tcp flags & rst == 0 reject with tcp reset",
+            LinkFault::Reset => RESET_RULE,
         };
         host.filter_input(peer, rule);
         peer.filter_input(host, rule);
@@ -194,8 +207,7 @@ impl Host {
     }
 
     fn filter_input(&self, source: &Host, rule: &str) {
-        let chain = "add table ip faults; add chain ip faults input { type filter hook input priority 0; }";
-        self.nft(&format!("{chain}; add rule ip faults input ip saddr {} {rule}", source.address));
+        self.nft(&format!("{ADD_CHAIN}; add rule ip faults input ip saddr {} {rule}", source.address));
     }
 
     fn nft(&self, commands: &str) {

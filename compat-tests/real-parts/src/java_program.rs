@@ -61,7 +61,11 @@ impl JavaProgram {
         tool::run_to_end(&self.site, &self.main_class, self.command(version, args)?, "", deadline)
     }
 
-    fn command<S: AsRef<OsStr>>(
+    /// Its command line with the classes of that version, to run it on another [`crate::Host`] or with standard input.
+    ///
+    /// # Errors
+    /// [`PartsError`] without the set-up.
+    pub fn command<S: AsRef<OsStr>>(
         &self,
         version: ClassPath,
         args: impl IntoIterator<Item = S>,

@@ -95,6 +95,11 @@ impl TestSite {
         path
     }
 
+    /// Keeps the directory, as a panic would.
+    pub fn keep(&self) {
+        self.0.failed.store(true, Ordering::Relaxed);
+    }
+
     /// The last lines of every log, with a heading each.
     pub fn log_tails(&self) -> String {
         let logs = self.0.logs.lock().unwrap_or_else(PoisonError::into_inner);

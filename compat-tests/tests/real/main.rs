@@ -3,6 +3,7 @@
 mod applications;
 mod authorizer;
 mod balance;
+mod chaos;
 mod clients;
 mod common;
 mod consumer_groups;
@@ -23,6 +24,8 @@ mod legacy_tools;
 mod link_failures;
 #[cfg(feature = "long")]
 mod long_apache_in_dual;
+#[cfg(feature = "long")]
+mod long_chaos;
 #[cfg(feature = "long")]
 mod long_deleted_topics;
 #[cfg(feature = "long")]

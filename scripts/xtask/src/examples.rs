@@ -1,10 +1,10 @@
-//! `cargo xtask bench` and `cargo xtask compat`: build what users get and a program of `compat-tests/examples`, and run that.
+//! `cargo xtask bench`, `compat` and `chaos`: build what users get and a program of `compat-tests/examples`, and run that.
 
 use std::ffi::OsString;
 use std::path::Path;
 use std::process::Command;
 
-/// The set-up of the tests without nextest, which neither program uses.
+/// The set-up of the tests without nextest, which none of these programs uses.
 const SET_UP: &str = "set -euo pipefail; source scripts/lib/setup.sh; kedge_setup_tests";
 const BUILD_KEDGE: &[&str] = &["build", "--release", "--package", "kedge-server", "--bin", "kedge"];
 const RUN_EXAMPLE: &[&str] =
@@ -15,8 +15,8 @@ pub(crate) fn run(root: &Path, example: &str, arguments: &[OsString]) -> Result<
     let cargo = std::env::var_os("CARGO").unwrap_or_else(|| "cargo".into());
     let mut run = Command::new(&cargo);
     run.args(RUN_EXAMPLE).args([example, "--"]).args(arguments);
-    // Neither needs a Kedge.
-    if arguments.iter().filter_map(|it| it.to_str()).any(|it| it == "--help" || it.starts_with("--bootstrap")) {
+    let needs_no_kedge = |it: &str| it == "--help" || it == "--dry-run" || it.starts_with("--bootstrap");
+    if arguments.iter().filter_map(|it| it.to_str()).any(needs_no_kedge) {
         return succeed(&mut run);
     }
     let with_old_releases = (example == "compat").then_some(("KEDGE_LONG", "1"));

@@ -38,7 +38,8 @@ pub enum Way {
 }
 
 impl Way {
-    fn verb(self) -> &'static str {
+    /// The order's name in `kedge migrate`.
+    pub fn verb(self) -> &'static str {
         match self {
             Way::Forward => "start",
             Way::Back => "rollback",
@@ -55,7 +56,7 @@ impl Way {
     }
 
     /// Where the order is given, and where one that was lost leaves the cluster.
-    fn origin(self) -> &'static str {
+    pub fn origin(self) -> &'static str {
         if self == Way::Forward { "prepared" } else { "dual" }
     }
 
@@ -178,7 +179,8 @@ pub struct Went {
 pub struct Conductor {
     pub subject: Move,
     site: TestSite,
-    controllers: Vec<String>,
+    /// The controllers' addresses.
+    pub controllers: Vec<String>,
     /// Dead controllers by index, since when.
     dead: BTreeMap<usize, Instant>,
 }
@@ -265,7 +267,7 @@ impl Conductor {
     }
 
     /// None when all is as ordered; the active controller's address if an order is to be given; else what is missing.
-    fn progress(&self, way: Way) -> Result<Option<String>, String> {
+    pub fn progress(&self, way: Way) -> Result<Option<String>, String> {
         let (active, status) = self.status()?;
         let state = status["state"].as_str().unwrap_or_default();
         if state == way.origin() {

@@ -11,7 +11,7 @@ use kedge_compat_tests::{
     oracle::{self, Observation, RecordName, Verdict},
     reports::{LatencySample, Report, ReportFollower},
 };
-use kedge_real_parts::{Host, JavaProgram, ManagedProcess, Python, TestSite, eventually};
+use kedge_real_parts::{ClassPath, Host, JavaProgram, ManagedProcess, Python, TestSite, eventually};
 
 /// Whose library.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -96,7 +96,7 @@ impl Load {
         Load { log_prefix, ..Load::new(site, bootstrap, &[topic.to_owned()]) }
     }
 
-    /// Clients of librdkafka run on that host from now on.
+    /// Clients run on that host from now on.
     pub fn on(mut self, host: &Host) -> Load {
         self.host = host.clone();
         self
@@ -131,19 +131,20 @@ impl Load {
 
     fn spawn(&mut self, library: Library, name: &str, args: &[String]) -> Client {
         let name = &format!("{}{name}", self.log_prefix);
-        let process = match library {
+        let command = match library {
             Library::Librdkafka => {
                 let mut command = Python::command(&client_source("load.py"), args).unwrap();
                 command.env("CLIENT_SETTINGS", &self.settings);
-                ManagedProcess::spawn(&self.site, name, self.host.command(command)).unwrap()
+                command
             }
             Library::Java => {
                 let program = self
                     .java
                     .get_or_insert_with(|| JavaProgram::compile(&self.site, &client_source("Load.java")).unwrap());
-                program.spawn(name, args).unwrap()
+                program.command(ClassPath::Kafka3_9_2, args).unwrap()
             }
         };
+        let process = ManagedProcess::spawn(&self.site, name, self.host.command(command)).unwrap();
         let follower = ReportFollower::new(process.log());
         Client { process, follower, connections: (0, 0) }
     }
@@ -180,6 +181,12 @@ impl Load {
     pub fn acknowledged_names(&mut self) -> BTreeSet<RecordName> {
         self.update();
         self.acknowledged.iter().map(|it| it.record.clone()).collect()
+    }
+
+    /// Hands over the acknowledgements and the failures since the last call, for a caller that judges them itself.
+    pub fn take_reports(&mut self) -> (Vec<Observation>, Vec<String>) {
+        self.update();
+        (std::mem::take(&mut self.acknowledged), std::mem::take(&mut self.failed))
     }
 
     /// Records that a group has read so far, those read again counted again.

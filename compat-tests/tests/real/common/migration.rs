@@ -152,9 +152,22 @@ impl Move {
         extra: &Properties,
         start: impl FnOnce(&ZooKeeperEnsemble, Vec<KafkaConfig>) -> Vec<Kedge>,
     ) -> Move {
+        Move::prepare_with_controllers(site, zookeeper, shape, extra, |config| config, start)
+    }
+
+    /// As [`Self::prepare_by`]; `place` may give each controller another host and other addresses.
+    pub fn prepare_with_controllers(
+        site: &TestSite,
+        zookeeper: ZooKeeperEnsemble,
+        shape: Shape,
+        extra: &Properties,
+        place: impl Fn(KafkaConfig) -> KafkaConfig,
+        start: impl FnOnce(&ZooKeeperEnsemble, Vec<KafkaConfig>) -> Vec<Kedge>,
+    ) -> Move {
         let connect = extra.get("zookeeper.connect").map_or_else(|| zookeeper.connect_string(CHROOT), str::to_owned);
         let node_ids: Vec<i32> = (FIRST_CONTROLLER_ID..).take(shape.n_controllers).collect();
         let controllers = KafkaConfig::kraft_controllers(site, &node_ids).unwrap();
+        let controllers: Vec<KafkaConfig> = controllers.into_iter().map(place).collect();
         let voters = controllers[0].voters().to_owned();
         let migration = Properties::new()
             .with("zookeeper.metadata.migration.enable", true)

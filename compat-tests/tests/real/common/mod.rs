@@ -10,6 +10,7 @@ pub mod link;
 pub mod load;
 pub mod many_topics;
 pub mod migration;
+pub mod network;
 pub mod node_calls;
 pub mod page;
 pub mod pair;

@@ -1,0 +1,172 @@
+//! What the clients of a run did and saw. `clients/Chaos.java` describes the lines that it is read from.
+
+use std::collections::BTreeMap;
+
+use crate::{
+    oracle::{Observation, RecordName},
+    reports::{self, Report},
+};
+
+/// What a client knows about a write.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Outcome {
+    /// It has taken effect.
+    Acknowledged,
+    /// It has no effect.
+    Refused,
+    /// It may take effect, now or later.
+    Unknown,
+}
+
+/// Records with consecutive sequence numbers that one producer wrote in one transaction.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Transaction {
+    /// How many.
+    pub n_records: u64,
+    /// Of its commit. [`Outcome::Refused`] if the producer never asked for one.
+    pub outcome: Outcome,
+}
+
+/// A group, a topic and a partition.
+pub type GroupPartition = (String, String, i32);
+
+/// An offset commit.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Commit {
+    /// The offset.
+    pub offset: i64,
+    /// What the client heard.
+    pub outcome: Outcome,
+}
+
+/// The creation, configuration or deletion of a topic.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct TopicWrite {
+    /// The topic's `max.message.bytes` afterwards, which no other write sets. `None` for a deletion.
+    pub max_message_bytes: Option<usize>,
+    /// What the client heard.
+    pub outcome: Outcome,
+}
+
+/// Everything that the checks need from the clients. Lists are in the order of the reports.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct History {
+    /// Records of idempotent producers and of committed transactions.
+    pub acknowledged: Vec<Observation>,
+    /// What the consumer group read during the run.
+    pub read_by_group: Vec<Observation>,
+    /// What a consumer read from the beginning of every partition after the run.
+    pub final_log: Vec<Observation>,
+    /// By their first record.
+    pub transactions: BTreeMap<RecordName, Transaction>,
+    /// Offset commits.
+    pub commits: BTreeMap<GroupPartition, Vec<Commit>>,
+    /// The committed offsets after the run.
+    pub final_offsets: BTreeMap<GroupPartition, i64>,
+    /// By topic.
+    pub topic_writes: BTreeMap<String, Vec<TopicWrite>>,
+    /// Errors that a client could not continue after.
+    pub failures: Vec<String>,
+}
+
+/// A line that is no report.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct UnknownLine(pub String);
+
+impl History {
+    /// Adds the report of one line.
+    ///
+    /// # Errors
+    /// If the line is none. Skipping it could hide an anomaly.
+    pub fn add(&mut self, line: &str) -> Result<(), UnknownLine> {
+        self.try_add(line).ok_or_else(|| UnknownLine(line.to_owned()))
+    }
+
+    fn try_add(&mut self, line: &str) -> Option<()> {
+        let fields: Vec<&str> = line.split(' ').collect();
+        let key =
+            |group: &str, topic: &str, partition: &str| Some((group.into(), topic.into(), partition.parse().ok()?));
+        match fields[..] {
+            ["transaction", producer, first, n_records, outcome] => {
+                let first = RecordName { producer: producer.to_owned(), sequence: first.parse().ok()? };
+                let transaction = Transaction { n_records: n_records.parse().ok()?, outcome: parse_outcome(outcome)? };
+                self.transactions.insert(first, transaction);
+            }
+            ["commit", group, topic, partition, offset, outcome] => {
+                let commit = Commit { offset: offset.parse().ok()?, outcome: parse_outcome(outcome)? };
+                self.commits.entry(key(group, topic, partition)?).or_default().push(commit);
+            }
+            ["topic", topic, state, outcome] => {
+                let max_message_bytes = if state == "deleted" { None } else { Some(state.parse().ok()?) };
+                let write = TopicWrite { max_message_bytes, outcome: parse_outcome(outcome)? };
+                self.topic_writes.entry(topic.to_owned()).or_default().push(write);
+            }
+            ["final", "offset", group, topic, partition, offset] => {
+                self.final_offsets.insert(key(group, topic, partition)?, offset.parse().ok()?);
+            }
+            ["final", ..] => match reports::parse(line.strip_prefix("final ")?)? {
+                Report::Read(observation) => self.final_log.push(observation),
+                _ => return None,
+            },
+            _ => match reports::parse(line)? {
+                Report::Acknowledged(observation, _) => self.acknowledged.push(observation),
+                Report::Read(observation) => self.read_by_group.push(observation),
+                Report::Failed(what) => self.failures.push(what),
+                Report::Connections { .. } => return None,
+            },
+        }
+        Some(())
+    }
+
+    /// Counters that all rise on a healthy cluster, by what they count.
+    pub fn progress(&self) -> BTreeMap<String, usize> {
+        let mut by_producer: BTreeMap<&str, usize> = BTreeMap::new();
+        for observation in &self.acknowledged {
+            *by_producer.entry(&observation.record.producer).or_default() += 1;
+        }
+        let mut counters: BTreeMap<String, usize> =
+            by_producer.into_iter().map(|(producer, count)| (format!("records of {producer}"), count)).collect();
+        let mut by_partition: BTreeMap<(&str, i32), usize> = BTreeMap::new();
+        for Observation { place, .. } in &self.read_by_group {
+            *by_partition.entry((&place.topic, place.partition)).or_default() += 1;
+        }
+        for ((topic, partition), count) in by_partition {
+            counters.insert(format!("reads of {topic}-{partition}"), count);
+        }
+        let commits = self.commits.values().flatten().filter(|commit| commit.outcome == Outcome::Acknowledged);
+        counters.insert("offset commits".to_owned(), commits.count());
+        let writes = self.topic_writes.values().flatten().filter(|write| write.outcome == Outcome::Acknowledged);
+        counters.insert("metadata writes".to_owned(), writes.count());
+        counters
+    }
+}
+
+fn parse_outcome(word: &str) -> Option<Outcome> {
+    match word {
+        "acknowledged" => Some(Outcome::Acknowledged),
+        "refused" => Some(Outcome::Refused),
+        "unknown" => Some(Outcome::Unknown),
+        _ => None,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_later_line_about_a_transaction_replaces_the_earlier() {
+        let mut history = History::default();
+        history.add("transaction p 0 3 unknown").unwrap();
+        history.add("transaction p 0 3 acknowledged").unwrap();
+        let transactions: Vec<_> = history.transactions.into_values().collect();
+        assert_eq!(transactions, [Transaction { n_records: 3, outcome: Outcome::Acknowledged }]);
+    }
+
+    #[test]
+    fn a_line_that_is_no_report_is_an_error() {
+        for line in ["", "final", "commit g t 0 5", "commit g t 0 5 perhaps", "topic t x unknown", "final failed p 1"] {
+            assert_eq!(History::default().add(line), Err(UnknownLine(line.to_owned())));
+        }
+    }
+}

@@ -1,0 +1,93 @@
+//! Damage that is done on purpose, without a trace in the history, to show that the checks find it.
+
+use std::{fs::File, os::unix::fs::FileExt};
+
+use kedge_compat_tests::chaos::history::{History, Outcome};
+use kedge_protocol::messages::{
+    DeleteRecordsRequest, IncrementalAlterConfigsRequest, OffsetCommitRequest,
+    delete_records_request::{DeleteRecordsPartition, DeleteRecordsTopic},
+    incremental_alter_configs_request::{AlterConfigsResource, AlterableConfig},
+    offset_commit_request::{OffsetCommitRequestPartition, OffsetCommitRequestTopic},
+};
+use kedge_real_parts::LinkFault;
+
+use super::{
+    clients::{TRANSACTIONAL_TOPIC, UNCHANGED_TOPIC},
+    inspect::{LIMIT_KEY, TOPIC_RESOURCE},
+    nodes::Nodes,
+};
+use crate::common::{
+    cluster::ask_each,
+    network::BROKERS,
+    recovery::{TOPIC, segment},
+};
+
+/// See the module.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, clap::ValueEnum)]
+pub(crate) enum Plant {
+    /// DeleteRecords removes acknowledged records
+    LostRecords,
+    /// The consumers use read_uncommitted
+    AbortedReads,
+    /// A committed offset is overwritten
+    ChangedOffset,
+    /// A topic's config is changed
+    ChangedConfig,
+    /// A byte of a follower's log is changed
+    DamagedReplica,
+    /// A broker stays cut off from the other brokers
+    IsolatedBroker,
+}
+
+impl Plant {
+    /// Does the damage, after the last round.
+    pub(super) fn apply(self, nodes: &Nodes, history: &History) {
+        let bootstrap = nodes.cluster().bootstrap();
+        match self {
+            Plant::LostRecords => delete_records(&bootstrap, history),
+            // The clients were started that way.
+            Plant::AbortedReads => {}
+            Plant::ChangedOffset => change_offset(&bootstrap, history),
+            Plant::ChangedConfig => change_config(&bootstrap),
+            Plant::DamagedReplica => damage_follower(nodes),
+            Plant::IsolatedBroker => nodes.network.break_links(BROKERS[0], &BROKERS, LinkFault::Drop),
+        }
+    }
+}
+
+fn delete_records(bootstrap: &str, history: &History) {
+    let first = &history.acknowledged.iter().find(|it| *it.place.topic == *TOPIC).unwrap().place;
+    let partitions = vec![DeleteRecordsPartition { partition_index: first.partition, offset: first.record_offset + 1 }];
+    let topics = vec![DeleteRecordsTopic { name: TOPIC.to_owned(), partitions }];
+    let request = DeleteRecordsRequest { topics, timeout_ms: 1_000 };
+    ask_each(bootstrap, 1, &request, |it| (it.topics[0].partitions[0].error_code == 0).then_some(())).unwrap();
+}
+
+fn change_offset(bootstrap: &str, history: &History) {
+    let mut written_once = history.commits.iter().filter(|((group, ..), _)| group.starts_with("single-"));
+    let (key, commits) = written_once.find(|(_, commits)| commits[0].outcome == Outcome::Acknowledged).unwrap();
+    let (group_id, name, partition_index) = key.clone();
+    let committed_offset = commits[0].offset + 1;
+    let partitions = vec![OffsetCommitRequestPartition { partition_index, committed_offset, ..Default::default() }];
+    let topics = vec![OffsetCommitRequestTopic { name, partitions }].into();
+    let request = OffsetCommitRequest { group_id, topics, ..Default::default() };
+    ask_each(bootstrap, 5, &request, |it| (it.topics[0].partitions[0].error_code == 0).then_some(())).unwrap();
+}
+
+fn change_config(bootstrap: &str) {
+    let config = AlterableConfig { name: LIMIT_KEY.to_owned(), value: Some("9000".to_owned()), ..Default::default() };
+    let resource_name = UNCHANGED_TOPIC.to_owned();
+    let resources = vec![AlterConfigsResource { resource_type: TOPIC_RESOURCE, resource_name, configs: vec![config] }];
+    let request = IncrementalAlterConfigsRequest { resources, validate_only: false };
+    ask_each(bootstrap, 1, &request, |it| (it.responses[0].error_code == 0).then_some(())).unwrap();
+}
+
+/// Changes the leader epoch of the first batch, which no checksum covers.
+fn damage_follower(nodes: &Nodes) {
+    const LEADER_EPOCH_POSITION: u64 = 12;
+    let cluster = nodes.cluster();
+    let partitions = crate::common::topics::describe(&cluster.bootstrap(), TRANSACTIONAL_TOPIC).unwrap();
+    let follower = BROKERS.iter().position(|id| Some(*id) != partitions[0].leader).unwrap();
+    let path = segment(&cluster.brokers[follower].config, TRANSACTIONAL_TOPIC, partitions[0].partition).unwrap();
+    File::options().write(true).open(path).unwrap().write_all_at(&[1], LEADER_EPOCH_POSITION).unwrap();
+}

@@ -1,0 +1,53 @@
+//! A network namespace for each node of a cluster, and one for its clients.
+
+use std::net::Ipv4Addr;
+
+use kedge_real_parts::{Host, HostNetwork, KafkaConfig, LinkFault};
+
+use super::cluster::{FIRST_CONTROLLER_ID, Shape, node_id};
+
+/// The nodes that a [`Network`] has hosts for.
+pub const SHAPE: Shape = Shape { n_zookeeper_servers: 1, n_controllers: 3, n_brokers: 3 };
+/// Hosts are named by node id. These two stand for the hosts without a node.
+pub const CLIENTS: i32 = -1;
+pub const ZOOKEEPER: i32 = -2;
+pub const BROKERS: [i32; 3] = [1, 2, 3];
+pub const VOTERS: [i32; 3] = [FIRST_CONTROLLER_ID, FIRST_CONTROLLER_ID + 1, FIRST_CONTROLLER_ID + 2];
+
+pub struct Network {
+    pub hosts: HostNetwork,
+    ids: Vec<i32>,
+}
+
+impl Network {
+    pub fn create(name: &str) -> Network {
+        let ids = [&[CLIENTS, ZOOKEEPER][..], &BROKERS, &VOTERS].concat();
+        let names: Vec<String> = ids.iter().map(|id| format!("host{id}")).collect();
+        let hosts: Vec<_> =
+            names.iter().zip(1..).map(|(name, n)| (name.as_str(), Ipv4Addr::new(192, 168, 56, n))).collect();
+        Network { hosts: HostNetwork::create(name, &hosts).unwrap(), ids }
+    }
+
+    pub fn host(&self, id: i32) -> Host {
+        self.hosts.host(self.ids.iter().position(|it| *it == id).unwrap())
+    }
+
+    /// Moves a node from the loopback address to its host.
+    pub fn place(&self, mut config: KafkaConfig) -> KafkaConfig {
+        let relocate = |text: &str, id| text.replace("127.0.0.1", &self.host(id).address().to_string());
+        if !config.voters().is_empty() {
+            let voters: Vec<_> =
+                config.voters().split(',').zip(VOTERS).map(|(voter, id)| relocate(voter, id)).collect();
+            config = config.with("controller.quorum.voters", voters.join(","));
+        }
+        let id = node_id(&config);
+        let listeners = relocate(config.properties().get("listeners").unwrap(), id);
+        config.with("listeners", listeners).on(&self.host(id))
+    }
+
+    pub fn break_links(&self, id: i32, peers: &[i32], fault: LinkFault) {
+        for peer in peers.iter().filter(|peer| **peer != id) {
+            self.hosts.break_link(&self.host(id), &self.host(*peer), fault);
+        }
+    }
+}

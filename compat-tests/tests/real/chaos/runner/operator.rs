@@ -45,6 +45,7 @@ impl Operator {
                 {
                     let answer = node_calls::order(&active, &cluster_id, way.verb());
                     answers.push((now_ms(), format!("{answer:?}")));
+                    answers.dedup_by(|(_, later), (_, earlier)| later == earlier);
                 }
                 if stopped.recv_timeout(PAUSE) != Err(RecvTimeoutError::Timeout) {
                     return answers;
@@ -54,7 +55,7 @@ impl Operator {
         Operator { stop, thread }
     }
 
-    /// Returns every answer with its time.
+    /// Returns the answers with their times, without repetitions.
     pub(super) fn stop(self) -> Vec<(u64, String)> {
         drop(self.stop);
         self.thread.join().unwrap()

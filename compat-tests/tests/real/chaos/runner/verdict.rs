@@ -22,6 +22,8 @@ use crate::common::{
 
 /// From the end of a round's last fault until everything works again, and its migration order is carried out.
 const RECOVERY_LIMIT: Duration = Duration::from_secs(60);
+/// Metadata writes pause after this part of it, because each topic deletion blocks a migration anew (KM406).
+const MIGRATION_UNDER_WRITES: Duration = Duration::from_secs(10);
 const POLL_INTERVAL: Duration = Duration::from_millis(250);
 /// The topics with three replicas and records that matter. Each has [`PARTITIONS`] partitions.
 const DATA_TOPICS: [&str; 4] = [TOPIC, TRANSACTIONAL_TOPIC, "__consumer_offsets", "__transaction_state"];
@@ -34,16 +36,22 @@ impl Run<'_> {
         let deadline = healed + RECOVERY_LIMIT;
         let progress = clients.history().progress();
         poll(deadline, || {
+            // Waiting is of no use then.
             let exits = nodes.exits();
             if !exits.is_empty() {
                 return Ok(Err(exits));
             }
-            let mut anomalies = checks::clients_progress(&progress, clients.history());
-            anomalies.extend(migration_is_done(nodes, *last_order).err().map(Anomaly::NotRecovered));
-            require_none(anomalies).map(Ok)
+            require_none(checks::clients_progress(&progress, clients.history()))?;
+            if healed.elapsed() < MIGRATION_UNDER_WRITES {
+                check_migration(nodes, *last_order)?;
+            }
+            Ok(Ok(()))
         })??;
         clients.without_metadata_writes(deadline, |history| {
-            let n_topics = poll(deadline, || check_metadata(nodes.cluster(), history))?;
+            let n_topics = poll(deadline, || {
+                check_migration(nodes, *last_order)?;
+                check_metadata(nodes.cluster(), history)
+            })?;
             let recovery_time = healed.elapsed();
             summary
                 .count_checked("times a topic config was shown by every broker and enforced by the leader", n_topics);
@@ -112,6 +120,10 @@ fn poll<T>(deadline: Instant, mut attempt: impl FnMut() -> Result<T, Vec<Anomaly
         }
         sleep(POLL_INTERVAL);
     }
+}
+
+fn check_migration(nodes: &Nodes, last_order: Way) -> Result<(), Vec<Anomaly>> {
+    migration_is_done(nodes, last_order).map_err(|why| vec![Anomaly::NotRecovered(why)])
 }
 
 fn migration_is_done(nodes: &Nodes, last_order: Way) -> Result<(), String> {

@@ -1,4 +1,4 @@
-//! A network within the process, for tests on tokio's clock: nodes have addresses of their own, links fall silent and nodes end on demand.
+//! A network within the process, for tests on tokio's clock: nodes have addresses of their own, links fall silent or refuse, and nodes end on demand.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -11,7 +11,7 @@ use std::{
 use async_trait::async_trait;
 use tokio::{
     io::{AsyncReadExt, AsyncWriteExt, DuplexStream, ReadHalf, WriteHalf, duplex, split},
-    sync::{mpsc, watch},
+    sync::{Notify, mpsc},
     task::AbortHandle,
     time::sleep,
 };
@@ -37,7 +37,8 @@ pub struct MemoryNetwork(Arc<Shared>);
 
 struct Shared {
     nodes: Mutex<Nodes>,
-    cut: watch::Sender<BTreeSet<Link>>,
+    /// Wakes those that wait for a link in order. A `watch` channel would wake them at random, and no seed would replay.
+    mended: Notify,
     delay: Mutex<Delay>,
 }
 
@@ -45,12 +46,16 @@ struct Shared {
 struct Nodes {
     listeners: BTreeMap<SocketAddr, mpsc::Sender<(Stream, SocketAddr)>>,
     connections: Vec<(Link, AbortHandle)>,
+    /// Links over which nothing arrives.
+    cut: BTreeSet<Link>,
+    /// Links over which no connection can be opened.
+    refused: BTreeSet<Link>,
     ports_used: u16,
 }
 
 impl std::fmt::Debug for MemoryNetwork {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.debug_struct("MemoryNetwork").field("cut", &*self.0.cut.borrow()).finish_non_exhaustive()
+        f.debug_struct("MemoryNetwork").field("cut", &self.nodes().cut).finish_non_exhaustive()
     }
 }
 
@@ -58,7 +63,7 @@ impl MemoryNetwork {
     /// A network without nodes. Each piece of bytes is on its way for as long as `delay` says; one connection's stay in order.
     pub fn new(delay: impl FnMut() -> Duration + Send + 'static) -> MemoryNetwork {
         let delay = Mutex::new(Box::new(delay) as Delay);
-        MemoryNetwork(Arc::new(Shared { nodes: Mutex::default(), cut: watch::Sender::default(), delay }))
+        MemoryNetwork(Arc::new(Shared { nodes: Mutex::default(), mended: Notify::new(), delay }))
     }
 
     fn nodes(&self) -> MutexGuard<'_, Nodes> {
@@ -83,12 +88,31 @@ impl MemoryNetwork {
 
     /// Lets the link from one node to another fall silent: nothing arrives, and neither hears of it.
     pub fn cut(&self, from: IpAddr, to: IpAddr) {
-        self.0.cut.send_if_modified(|cut| cut.insert((from, to)));
+        self.nodes().cut.insert((from, to));
     }
 
     /// Lets what was on its way arrive, and all that follows.
     pub fn mend(&self, from: IpAddr, to: IpAddr) {
-        self.0.cut.send_if_modified(|cut| cut.remove(&(from, to)));
+        self.nodes().cut.remove(&(from, to));
+        self.0.mended.notify_waiters();
+    }
+
+    /// Resets the connections that one node has opened to another. What was on its way is lost.
+    pub fn reset(&self, from: IpAddr, to: IpAddr) {
+        for (_, connection) in self.nodes().connections.iter().filter(|(link, _)| *link == (from, to)) {
+            connection.abort();
+        }
+    }
+
+    /// Resets those connections and refuses new ones, as a firewall that rejects does. The other node can still connect.
+    pub fn refuse(&self, from: IpAddr, to: IpAddr) {
+        self.nodes().refused.insert((from, to));
+        self.reset(from, to);
+    }
+
+    /// Ends a refusal.
+    pub fn admit(&self, from: IpAddr, to: IpAddr) {
+        self.nodes().refused.remove(&(from, to));
     }
 
     /// Ends a node as its process's death does: nobody listens there, and its connections are closed.
@@ -103,8 +127,13 @@ impl MemoryNetwork {
     async fn crossed(&self, link: Link) {
         let delay = (self.0.delay.lock().unwrap_or_else(PoisonError::into_inner))();
         sleep(delay).await;
-        // The sender lives as long as the network.
-        let _ = self.0.cut.subscribe().wait_for(|cut| !cut.contains(&link)).await;
+        loop {
+            let mended = self.0.mended.notified();
+            if !self.nodes().cut.contains(&link) {
+                return;
+            }
+            mended.await;
+        }
     }
 
     async fn carry(
@@ -140,6 +169,9 @@ impl Connector for MemoryConnector {
         self.network.crossed(there).await;
         let ((near, near_end), (far, far_end)) = (duplex(PIPE_BYTES), duplex(PIPE_BYTES));
         let mut nodes = self.network.nodes();
+        if nodes.refused.contains(&there) {
+            return Err(io::ErrorKind::ConnectionRefused.into());
+        }
         let own = SocketAddr::new(self.own, FIRST_PORT + nodes.ports_used);
         nodes.ports_used = (nodes.ports_used + 1) % FIRST_PORT;
         let listener = nodes.listeners.get(&address).ok_or(io::ErrorKind::ConnectionRefused)?;
@@ -228,6 +260,22 @@ mod tests {
         sleep(PATIENCE).await;
         assert!(matches!(ask(&mut connection).await, Err(ClientError::Unreachable(_))));
         let _second = start(&network);
+        assert_eq!(ask(&mut connection).await.unwrap(), "10.0.0.1");
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_refusal_ends_the_connections_of_one_direction() {
+        let network = MemoryNetwork::new(|| Duration::from_millis(1));
+        let _far = start(&network);
+        let connector = network.connector(NEAR);
+        let mut connection = NodeConnection::connect(&connector, "10.0.0.2:9092", "1", PATIENCE).await.unwrap();
+        network.refuse(FAR, NEAR);
+        assert_eq!(ask(&mut connection).await.unwrap(), "10.0.0.1");
+
+        network.refuse(NEAR, FAR);
+        sleep(PATIENCE).await;
+        assert!(matches!(ask(&mut connection).await, Err(ClientError::Unreachable(_))));
+        network.admit(NEAR, FAR);
         assert_eq!(ask(&mut connection).await.unwrap(), "10.0.0.1");
     }
 }

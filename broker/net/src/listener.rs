@@ -278,7 +278,8 @@ impl From<MemoryListener> for Incoming {
 }
 
 impl Incoming {
-    fn local_address(&self) -> io::Result<SocketAddr> {
+    /// Where it listens.
+    pub fn local_address(&self) -> io::Result<SocketAddr> {
         match self {
             Incoming::Plain(socket) => socket.local_addr(),
             Incoming::Memory(listener) => Ok(listener.local_address()),

@@ -296,6 +296,7 @@ impl ZooKeeperLink {
             // Or it has just been deposed, and has not heard by whom yet.
             let mut znode = self.znode.subscribe();
             tokio::select! {
+                biased;
                 _ = timeout(ELECTED_PATIENCE, controller.until_active()) => {}
                 _ = znode.wait_for(|znode| znode.controller_id != Some(self.config.broker_id)) => {}
             }

@@ -306,6 +306,7 @@ impl SwitchingSource {
     async fn step(&mut self) -> Option<SourceEvent> {
         match &mut self.following {
             Following::ZooKeeper { pushes, observed } => tokio::select! {
+                biased;
                 event = pushes.next() => Some(event),
                 event = next_observed(observed) => {
                     if let SourceEvent::OtherLog { reason } = event {

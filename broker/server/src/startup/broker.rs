@@ -5,7 +5,7 @@ use std::{future::ready, sync::Arc, time::Duration};
 use kedge_balance::report::Ask;
 use kedge_config::{KafkaConfig, ListenerConfig};
 use kedge_coordinator::{groups::GroupCoordinator, producer_ids::ProducerIds, transactions::TransactionCoordinator};
-use kedge_log::{LogManager, OsFileSystem};
+use kedge_log::LogManager;
 use kedge_metadata_state::{
     Authority, BrokerEpoch, Dialect, Image, MetadataVersion, TimestampMs,
     image::{BrokerRegistration, Endpoint},
@@ -18,18 +18,18 @@ use kedge_migration::{
     readiness::Problem,
 };
 use kedge_net::{
+    blocking::elsewhere,
     connector::SharedConnector,
     dispatch::ApiTable,
-    listener::{Census, RunningListener},
-    random::random_uuid,
+    listener::{Census, Incoming, RunningListener},
 };
 use kedge_replica::{ImageCell, LinkCell, Linked, Published, ReplicaManager, SourceStamp};
-use tokio::{net::TcpListener, sync::watch, task::JoinHandle};
+use tokio::{sync::watch, task::JoinHandle};
 use tracing::{info, warn};
 
 use super::{
-    Common, StartupError, authorizer::serve_node_api, balance, bind, description, directory_id, new_metadata_log,
-    serve, zookeeper::ZooKeeperParts,
+    Common, Environment, StartupError, authorizer::serve_node_api, balance, bind, description, directory_id,
+    new_metadata_log, serve, zookeeper::ZooKeeperParts,
 };
 use crate::{
     api,
@@ -108,7 +108,7 @@ pub(super) async fn start(
     }));
     let mut sockets = Vec::new();
     for listener in settings::broker_listeners(config) {
-        sockets.push((listener, bind(listener, config).await?));
+        sockets.push((listener, bind(listener, config, common).await?));
     }
     let services = services(config, cluster_id, common, Arc::new(logs), image, link);
     let (is_loaded, mut loaded) = watch::channel(false);
@@ -165,7 +165,7 @@ pub(super) fn services(
         quotas: common.quotas.clone(),
         producer_ids: ProducerIds::default(),
         all_topics: Default::default(),
-        new_id: random_uuid,
+        new_id: common.environment.new_id,
         auto_creation: Default::default(),
         clock,
     })
@@ -257,8 +257,9 @@ pub(super) fn stay_alive(lifecycle: &Arc<Lifecycle>) -> (watch::Sender<bool>, Jo
 /// On a thread of its own: after a crash it may take minutes, and the process must hear a signal meanwhile.
 pub(super) async fn open_logs(config: &KafkaConfig, common: &Common) -> Result<LogManager, StartupError> {
     let (settings, clock) = (settings::log_manager(config), common.clock.clone());
-    let open = move || LogManager::open(settings, Arc::new(OsFileSystem), clock, Box::new(random_uuid));
-    let (logs, report) = tokio::task::spawn_blocking(open).await.expect("opening logs does not panic")?;
+    let Environment { file_system, new_id, .. } = common.environment.clone();
+    let open = move || LogManager::open(settings, file_system, clock, Box::new(new_id));
+    let (logs, report) = elsewhere(open).await.expect("opening logs does not panic")?;
     for (dir, problem) in &report.offline_dirs {
         warn!(dir = %dir.display(), problem, "[LogManager] log directory is offline");
     }
@@ -275,12 +276,12 @@ pub(super) async fn open_logs(config: &KafkaConfig, common: &Common) -> Result<L
 pub(super) fn registration(
     config: &KafkaConfig,
     common: &Common,
-    sockets: &[(&ListenerConfig, TcpListener)],
+    sockets: &[(&ListenerConfig, Incoming)],
     logs: &LogManager,
 ) -> Registration {
     let listeners = config.advertised_listeners.iter().map(|advertised| {
         let bound = sockets.iter().find(|(listener, _)| listener.name == advertised.name);
-        let bound_port = bound.and_then(|(_, socket)| socket.local_addr().ok()).map(|address| address.port());
+        let bound_port = bound.and_then(|(_, socket)| socket.local_address().ok()).map(|address| address.port());
         Endpoint {
             listener_name: advertised.name.clone(),
             host: advertised.host.clone(),

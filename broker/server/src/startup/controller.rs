@@ -60,7 +60,7 @@ pub(super) async fn start(
 ) -> Result<RunningController, StartupError> {
     let listener = settings::controller_listener(config)
         .ok_or_else(|| ConfigError::new("controller.listener.names", "its first name is not among the listeners"))?;
-    let socket = bind(listener, config).await?;
+    let socket = bind(listener, config, common).await?;
     let transport = Arc::new(RaftConnections::new(
         common.security.to_controllers.clone(),
         config.node_id,

@@ -7,6 +7,7 @@ mod authorizer;
 mod balance;
 mod broker;
 mod controller;
+mod environment;
 mod lookouts;
 mod migration;
 mod new_metadata_log;
@@ -29,19 +30,20 @@ use kedge_log::{MetaProperties, OsFileSystem};
 use kedge_metadata_state::{BrokerId, MetadataVersion, TimestampMs};
 use kedge_migration::node_api::NodeDescription;
 use kedge_net::{
-    clock::{SharedClock, SystemClock},
+    clock::SharedClock,
     connection::FrameBudget,
     dispatch::ApiTable,
-    listener::{self, Census, ListenerShared, RunningListener},
+    listener::{self, Census, Incoming, ListenerShared, RunningListener},
     node_api::KEDGE_VERSION,
     quotas::Quotas,
     random::random_uuid,
     request_metrics::RequestMetrics,
 };
 use kedge_protocol::Uuid;
-use tokio::{net::TcpListener, time::timeout};
+use tokio::time::timeout;
 use tracing::{error, info, warn};
 
+pub use self::environment::Environment;
 pub(crate) use self::renewal::certificate_doubts;
 pub use self::threads::{ControllerThreads, Threads};
 use self::{
@@ -53,6 +55,7 @@ use crate::{
     bootstrap::BootstrapError,
     descriptors::Descriptors,
     lifecycle::{BrokerState, LifecycleError},
+    services::Broker,
     settings,
 };
 
@@ -162,6 +165,7 @@ pub enum StartupError {
 
 /// What both roles of a node share.
 struct Common {
+    environment: Environment,
     clock: SharedClock,
     security: Security,
     certificates: Arc<Certificates>,
@@ -208,7 +212,11 @@ pub async fn run(
     threads: &ControllerThreads,
     stop: impl Future<Output = ()>,
 ) -> Result<Ending, StartupError> {
-    let node = start(config, threads).await?;
+    Ok(serve_until(start(config, threads).await?, stop).await)
+}
+
+/// Serves until `stop` is done or the node's disks have failed, then stops it in order.
+pub async fn serve_until(node: Node, stop: impl Future<Output = ()>) -> Ending {
     let node_id = node.config.node_id;
     let ready_to_stop = async {
         stop.await;
@@ -216,13 +224,14 @@ pub async fn run(
         node.prepare_shutdown().await
     };
     tokio::select! {
+        biased;
         is_controlled = ready_to_stop => {
             node.stop_roles(is_controlled).await;
-            Ok(Ending::Stopped(node_id))
+            Ending::Stopped(node_id)
         }
         problem = node.metadata_log_failed() => {
             error!("[ControllerServer id={node_id}] Encountered fatal fault: the metadata log has failed: {problem}");
-            Ok(Ending::Failed)
+            Ending::Failed
         }
         () = node.storage_lost() => {
             error!("[KafkaServer id={node_id}] shutting down: no log directory is left");
@@ -230,13 +239,22 @@ pub async fn run(
             if timeout(STORAGE_LOST_GRACE, node.shut_down()).await.is_err() {
                 warn!("[KafkaServer id={node_id}] the stop takes too long, ending without it");
             }
-            Ok(Ending::Failed)
+            Ending::Failed
         }
     }
 }
 
 /// Starts the roles that `process.roles` names.
-pub async fn start(mut config: KafkaConfig, threads: &ControllerThreads) -> Result<Node, StartupError> {
+pub async fn start(config: KafkaConfig, threads: &ControllerThreads) -> Result<Node, StartupError> {
+    start_in(Environment::of_process(), config, threads).await
+}
+
+/// The same in any environment.
+pub async fn start_in(
+    environment: Environment,
+    mut config: KafkaConfig,
+    threads: &ControllerThreads,
+) -> Result<Node, StartupError> {
     if config.node_id == KafkaConfig::NO_NODE_ID {
         config.node_id = zookeeper::broker_id(&config).await?;
     }
@@ -246,8 +264,11 @@ pub async fn start(mut config: KafkaConfig, threads: &ControllerThreads) -> Resu
         "open files: {} at most (ulimit -n), {} of them for logs and {} for connections",
         descriptors.limit, descriptors.log_files, descriptors.connections
     );
-    let clock: SharedClock = Arc::new(SystemClock);
-    let security = security::read(&config, &clock).await?;
+    let clock = environment.clock.clone();
+    let mut security = security::read(&config, &clock).await?;
+    if let Some((network, own)) = &environment.network {
+        security.to_brokers = network.connector(*own);
+    }
     let common = Common {
         certificates: Arc::new(Certificates::new(config.clone(), &security)),
         security,
@@ -259,9 +280,10 @@ pub async fn start(mut config: KafkaConfig, threads: &ControllerThreads) -> Resu
         broker_authorizer: RoleAuthorizer::new(&config)?,
         controller_authorizer: RoleAuthorizer::new(&config)?,
         quotas: settings::quotas(&config),
-        incarnation_id: random_uuid(),
+        incarnation_id: (environment.new_id)(),
         zookeeper: ZooKeeperKeys::read(&config)?,
         controller_threads: threads.clone(),
+        environment,
     };
     let roles = config.process_roles;
     if !config.is_kraft() {
@@ -298,6 +320,11 @@ pub async fn start(mut config: KafkaConfig, threads: &ControllerThreads) -> Resu
 }
 
 impl Node {
+    /// What the handlers of the broker role are given.
+    pub fn broker(&self) -> Option<&Arc<Broker>> {
+        self.broker.as_ref().map(|broker| &broker.services)
+    }
+
     /// Done with the reason when the controller role has lost its log; never on a node without it.
     async fn metadata_log_failed(&self) -> String {
         match &self.controller {
@@ -467,20 +494,20 @@ fn description(node_id: BrokerId, cluster_id: &str, started_ms: TimestampMs) -> 
     }
 }
 
-async fn bind(listener: &ListenerConfig, config: &KafkaConfig) -> Result<TcpListener, StartupError> {
+async fn bind(listener: &ListenerConfig, config: &KafkaConfig, common: &Common) -> Result<Incoming, StartupError> {
     let address = match listener.host.is_empty() {
         true => format!("0.0.0.0:{}", listener.port),
         false => listener.address(),
     };
-    listener::bind(&address, settings::socket_options(config)).await.map_err(|source| StartupError::Bind {
-        listener: listener.name.clone(),
-        address,
-        source,
-    })
+    let bound = match &common.environment.network {
+        Some((network, own)) => network.listen((*own, listener.port).into()).map(Incoming::from),
+        None => listener::bind(&address, settings::socket_options(config)).await.map(Incoming::from),
+    };
+    bound.map_err(|source| StartupError::Bind { listener: listener.name.clone(), address, source })
 }
 
 fn serve(
-    socket: TcpListener,
+    socket: Incoming,
     listener: &ListenerConfig,
     apis: ApiTable,
     config: &KafkaConfig,

@@ -58,6 +58,11 @@ impl Threads {
 pub struct ControllerThreads(Handle);
 
 impl ControllerThreads {
+    /// The caller's own runtime, for a node that has only one.
+    pub fn current() -> ControllerThreads {
+        ControllerThreads(Handle::current())
+    }
+
     /// Runs `start` here. The tasks, sockets and timers that it makes are the controller's.
     pub(super) async fn adopt<T>(&self, start: impl Future<Output = T>) -> T {
         let mut start = pin!(start);

@@ -31,13 +31,13 @@ use kedge_metadata_store::{
     membership::{Membership, Process},
 };
 use kedge_migration::switch;
-use kedge_net::{connector::SharedConnector, random::random_seed};
+use kedge_net::connector::SharedConnector;
 use kedge_protocol::Uuid;
 use kedge_replica::{
     ImageCell, LinkCell, Linked, Published, SourceStamp,
     link::{ControllerLink, NoLink},
 };
-use kedge_zookeeper::{Ensemble, ZooKeeperMember, ZooKeeperStore, zk::ZkConnector};
+use kedge_zookeeper::{Ensemble, ZooKeeperMember, ZooKeeperStore};
 use tokio::{sync::watch, task::JoinHandle, time::timeout};
 use tracing::warn;
 
@@ -273,9 +273,9 @@ impl Found {
         };
 
         let keys = &common.zookeeper;
-        let founding = || Arc::new(keys.tree()) as Arc<dyn ZkConnector>;
+        let founding = || common.environment.zookeeper_or(keys.tree());
         let founding = disk.may_begin_a_cluster().then(founding);
-        let sessions = Arc::new(Sessions::new(Arc::new(keys.existing_tree()), founding));
+        let sessions = Arc::new(Sessions::new(common.environment.zookeeper_or(keys.existing_tree()), founding));
         if is_final {
             sessions.close().await;
         }
@@ -374,7 +374,7 @@ impl Found {
             rebalance_interval: Duration::from_secs(config.leader_imbalance_check_interval_seconds.unsigned_abs()),
             max_idle_interval: settings::millis(config.metadata_max_idle_interval_ms),
             clock: common.clock.clone(),
-            seed: random_seed(),
+            seed: common.environment.seed,
             listener: Arc::new(push),
         });
         feedback.attach(controller.clone());
@@ -520,7 +520,7 @@ pub(super) async fn start(config: &Arc<KafkaConfig>, common: &Common) -> Result<
     let ruling = common.controller_threads.adopt(async { found.rule(config, common) }).await;
     let mut sockets = Vec::new();
     for listener in settings::broker_listeners(config) {
-        sockets.push((listener, bind(listener, config).await?));
+        sockets.push((listener, bind(listener, config, common).await?));
     }
     let declared = registration(config, common, &sockets, &found.logs);
     let (logs, image, link) = (found.logs.clone(), found.image.clone(), found.link.clone());

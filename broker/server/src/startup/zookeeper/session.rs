@@ -67,6 +67,7 @@ impl Sessions {
     pub(super) async fn until_closed(self: Arc<Self>, work: impl Future<Output = ()>) {
         let mut is_closed = self.is_closed.subscribe();
         tokio::select! {
+            biased;
             () = work => {}
             _ = is_closed.wait_for(|is_closed| *is_closed) => {}
         }
@@ -237,6 +238,7 @@ impl MetadataStore for RulingStore {
                 }
             };
             tokio::select! {
+                biased;
                 reign = campaign => return reign,
                 () = gate_moved => {}
                 _ = taken.changed() => {}

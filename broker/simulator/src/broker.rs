@@ -1,10 +1,15 @@
 //! A broker as `kedge server` puts it together, in a process of its own.
 
-use std::{collections::BTreeMap, fs, sync::Arc, time::Duration};
+use std::{
+    collections::BTreeMap,
+    fs,
+    sync::{Arc, OnceLock},
+    time::Duration,
+};
 
 use kedge_config::KafkaConfig;
 use kedge_coordinator::{groups::GroupCoordinator, producer_ids::ProducerIds, transactions::TransactionCoordinator};
-use kedge_log::{LogManager, MetaProperties, OsFileSystem};
+use kedge_log::{LogError, LogManager, MetaProperties, OsFileSystem};
 use kedge_metadata_state::{
     Authority, BrokerEpoch, BrokerId, Dialect, Image, MetadataVersion,
     image::{BrokerRegistration, Endpoint},
@@ -32,25 +37,89 @@ use crate::{
 /// Longer than any world.
 const NEVER: Duration = Duration::from_secs(3_600);
 
-/// Starts a broker on whatever files it has.
-pub(crate) fn start(broker_id: BrokerId, site: &Arc<Site>, agreed: &Agreed, now: Duration) -> (Process, Arc<Broker>) {
-    let process = Process::start(now);
-    let services = process.within(|| {
-        let config = Arc::new(site.config(broker_id));
-        let services = services(&config, site, agreed);
-        let own = registration(broker_id, services.replicas.logs());
-        tokio::spawn(live(services.clone(), site.clone(), agreed.clone(), own));
-        services
-    });
-    (process, services)
+/// Why a process has ended by itself.
+#[derive(Clone, Debug)]
+pub(crate) enum Exit {
+    /// It was told to stop.
+    Stopped,
+    StartFailed(String),
+    /// Its last log directory has failed.
+    StorageLost,
 }
 
-fn services(config: &Arc<KafkaConfig>, site: &Arc<Site>, agreed: &Agreed) -> Arc<Broker> {
+impl Exit {
+    /// Without paths, which differ from run to run.
+    pub(crate) fn name(&self) -> &'static str {
+        match self {
+            Exit::Stopped => "stopped",
+            Exit::StartFailed(_) => "start failed",
+            Exit::StorageLost => "storage lost",
+        }
+    }
+}
+
+/// How far a broker's process has come.
+#[derive(Default)]
+pub(crate) struct Status {
+    services: OnceLock<Arc<Broker>>,
+    is_told_to_stop: watch::Sender<bool>,
+    exit: OnceLock<Exit>,
+}
+
+impl Status {
+    pub(crate) fn started(&self, services: Arc<Broker>) {
+        self.services.get_or_init(|| services);
+    }
+
+    /// None while it starts.
+    pub(crate) fn services(&self) -> Option<&Arc<Broker>> {
+        self.services.get()
+    }
+
+    pub(crate) fn is_serving(&self) -> bool {
+        self.services().is_some_and(|services| !services.replicas.logs().has_offline_dir())
+            && !*self.is_told_to_stop.borrow()
+    }
+
+    pub(crate) fn tell_to_stop(&self) {
+        self.is_told_to_stop.send_replace(true);
+    }
+
+    pub(crate) async fn until_told_to_stop(&self) {
+        let _ = self.is_told_to_stop.subscribe().wait_for(|is_told| *is_told).await;
+    }
+
+    pub(crate) fn exit(&self, exit: Exit) {
+        self.exit.get_or_init(|| exit);
+    }
+
+    pub(crate) fn exited(&self) -> Option<Exit> {
+        self.exit.get().cloned()
+    }
+}
+
+/// Starts a broker on whatever files it has.
+pub(crate) fn start(broker_id: BrokerId, site: &Arc<Site>, agreed: &Agreed, now: Duration) -> (Process, Arc<Status>) {
+    let process = Process::start(now);
+    let status = Arc::new(Status::default());
+    process.within(|| {
+        let config = Arc::new(site.config(broker_id));
+        let services = match services(&config, site, agreed) {
+            Ok(services) => services,
+            Err(problem) => return status.exit(Exit::StartFailed(problem.to_string())),
+        };
+        let own = registration(broker_id, services.replicas.logs());
+        tokio::spawn(live(services.clone(), site.clone(), agreed.clone(), own));
+        status.started(services);
+    });
+    (process, status)
+}
+
+fn services(config: &Arc<KafkaConfig>, site: &Arc<Site>, agreed: &Agreed) -> Result<Arc<Broker>, LogError> {
     let broker_id = config.node_id;
     format(config);
-    let (files, clock) = (site.disk.clone(), site.clock.clone());
-    let logs = LogManager::open(settings::log_manager(config), files, clock.clone(), Box::new(new_id));
-    let (logs, _) = logs.expect("the log directory opens");
+    let (files, clock) = (Arc::new(site.disks[&broker_id].clone()), site.clock.clone());
+    let (logs, _) = LogManager::open(settings::log_manager(config), files, clock.clone(), Box::new(new_id))?;
     let connector = site.network.connector(ip(broker_id));
     let link = Arc::new(LinkCell::new(Linked {
         link: Arc::new(KRaftLink::start(
@@ -79,7 +148,7 @@ fn services(config: &Arc<KafkaConfig>, site: &Arc<Site>, agreed: &Agreed) -> Arc
     let groups = GroupCoordinator::new(config.clone(), replicas.clone(), clock.clone());
     let transactions =
         TransactionCoordinator::new(config, image.clone(), replicas.clone(), groups.clone(), connector, clock.clone());
-    Arc::new(Broker {
+    Ok(Arc::new(Broker {
         broker_id,
         cluster_id: CLUSTER_ID.to_owned(),
         config: config.clone(),
@@ -94,7 +163,7 @@ fn services(config: &Arc<KafkaConfig>, site: &Arc<Site>, agreed: &Agreed) -> Arc
         new_id,
         auto_creation: Default::default(),
         clock,
-    })
+    }))
 }
 
 /// As `kedge storage format` does, once.

@@ -97,6 +97,11 @@ impl Client {
         self.leaders.remove(&place);
     }
 
+    /// Leader epochs begin again when a topic is created again.
+    pub(crate) fn forget_epoch(&mut self, place: Place) {
+        self.epochs.remove(&place);
+    }
+
     /// A moment without news.
     pub(crate) async fn pause(&mut self, longest_ms: usize) {
         tokio::time::sleep(Duration::from_millis(1 + self.random.below(longest_ms) as u64)).await;

@@ -102,7 +102,7 @@ pub(crate) async fn reassign(mut client: Client, witness: Arc<Witness>) {
     witness.ends();
 }
 
-async fn order(client: &mut Client, place: Place, replicas: Vec<BrokerId>) {
+pub(crate) async fn order(client: &mut Client, place: Place, replicas: Vec<BrokerId>) {
     let partition = ReassignablePartition { partition_index: place.partition, replicas: Some(replicas) };
     let topic = ReassignableTopic { name: place.topic.to_owned(), partitions: vec![partition] };
     let request = AlterPartitionReassignmentsRequest { topics: vec![topic], ..Default::default() };
@@ -133,6 +133,7 @@ pub(crate) async fn produce(
     witness: Arc<Witness>,
     place: Place,
     producing: Producing,
+    batch_records_max: usize,
     name: String,
 ) {
     let producer_id = match producing {
@@ -142,7 +143,7 @@ pub(crate) async fn produce(
     let (mut number, acks) = (0, if let Producing::Plain(acks) = producing { acks } else { -1 });
     while !witness.is_calm() {
         let values: Vec<String> =
-            (0..=client.random.below(3)).map(|more| format!("{name}:{}", number + more)).collect();
+            (0..=client.random.below(batch_records_max)).map(|more| format!("{name}:{}", number + more)).collect();
         let mut batch = BatchBuilder::new(0);
         if let Some((producer_id, producer_epoch)) = producer_id {
             batch = batch.producer(producer_id, producer_epoch, number as i32);

@@ -25,6 +25,7 @@ pub(crate) struct Oracle {
     readers: BTreeMap<(&'static str, Place), Reader>,
     groups: BTreeMap<String, Commits>,
     pub(crate) ledger: crate::ledger::Ledger,
+    pub(crate) retained: crate::retained::Retained,
 }
 
 #[derive(Debug, Default)]

@@ -3,6 +3,8 @@
 use kedge_metadata_state::BrokerId;
 use kedge_simulator::random::Random;
 
+use crate::failing_disk::FileFault;
+
 pub(crate) const BROKERS: [BrokerId; 3] = [1, 2, 3];
 pub(crate) const CONTROLLERS: [BrokerId; 2] = [100, 101];
 /// Where the clients are.
@@ -19,12 +21,24 @@ pub(crate) enum Event {
     /// Its process is killed, and its files lose any part of what was not synced.
     PowerLoss(BrokerId),
     Start(BrokerId),
+    /// It is told to stop in order, and started again when it has. Only in ZooKeeper mode.
+    Restart(BrokerId),
     /// Its process stands still while time goes on.
     Hang(BrokerId),
     Resume(BrokerId),
     /// Nothing arrives from the first at the second.
     Cut(BrokerId, BrokerId),
     Mend(BrokerId, BrokerId),
+    /// The connections from the first to the second are reset, and new ones refused.
+    Refuse(BrokerId, BrokerId),
+    Admit(BrokerId, BrokerId),
+    /// They are reset once.
+    Reset(BrokerId, BrokerId),
+    FailFiles(BrokerId, FileFault),
+    RepairFiles(BrokerId),
+    /// Some of its requests to ZooKeeper fail, while its sessions last.
+    FailZooKeeper(BrokerId),
+    RepairZooKeeper(BrokerId),
     /// Another controller takes over.
     HandOver,
     /// Messages take this long at most, in milliseconds.
@@ -34,7 +48,7 @@ pub(crate) enum Event {
 /// Events by the time at which they happen, in milliseconds.
 pub(crate) type Plan = Vec<(u64, Event)>;
 
-const USUAL_DELAY_MS: u64 = 3;
+pub(crate) const USUAL_DELAY_MS: u64 = 3;
 
 /// After `CHAOS_MS` nothing new begins, and what had begun ends soon.
 pub(crate) fn draw(random: &mut Random) -> Plan {

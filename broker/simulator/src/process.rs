@@ -5,10 +5,13 @@ use std::time::Duration;
 
 use tokio::{
     runtime::{Builder, Runtime},
+    task::LocalSet,
     time::{Instant, advance, sleep_until},
 };
 
 pub(crate) struct Process {
+    /// Its main task, if it has one. Like the one that a real process blocks on, it need not be `Send`.
+    main: Option<LocalSet>,
     runtime: Runtime,
     /// Its clock when it began, and the world's.
     began: (Instant, Duration),
@@ -20,7 +23,13 @@ impl Process {
     pub(crate) fn start(now: Duration) -> Process {
         let runtime = Builder::new_current_thread().enable_time().start_paused(true).build().expect("a runtime");
         let began = (runtime.block_on(async { Instant::now() }), now);
-        Process { runtime, began, hangs_since: None }
+        Process { main: None, runtime, began, hangs_since: None }
+    }
+
+    pub(crate) fn start_with(now: Duration, main: impl Future<Output = ()> + 'static) -> Process {
+        let tasks = LocalSet::new();
+        tasks.spawn_local(main);
+        Process { main: Some(tasks), ..Process::start(now) }
     }
 
     /// Does something in it at once.
@@ -32,8 +41,16 @@ impl Process {
     pub(crate) fn run_until(&self, now: Duration) {
         if self.hangs_since.is_none() {
             let (began, began_at) = self.began;
-            self.runtime.block_on(async { sleep_until(began + (now - began_at)).await });
+            let wait = async { sleep_until(began + (now - began_at)).await };
+            match &self.main {
+                Some(main) => main.block_on(&self.runtime, wait),
+                None => self.runtime.block_on(wait),
+            }
         }
+    }
+
+    pub(crate) fn is_hanging(&self) -> bool {
+        self.hangs_since.is_some()
     }
 
     pub(crate) fn hang(&mut self, now: Duration) {

@@ -210,8 +210,7 @@ impl MetadataSource for Following {
             match self.observations.next().await {
                 Some(Observed::Batch { at, records, .. }) => {
                     tokio::time::sleep(self.site.delays.draw()).await;
-                    let mut deaf = self.site.deaf.subscribe();
-                    let _ = deaf.wait_for(|deaf| !deaf.contains(&self.broker_id)).await;
+                    self.site.deaf.until(|deaf| !deaf.contains(&self.broker_id)).await;
                     self.due.push_back(SourceEvent::Records { stamp: self.stamp(at), records });
                 }
                 Some(Observed::Reset { at, image }) => self.replace(image, at),

@@ -2,7 +2,7 @@
 
 use std::{
     cell::Cell,
-    collections::BTreeSet,
+    collections::{BTreeMap, BTreeSet},
     net::{IpAddr, Ipv4Addr, SocketAddr},
     path::Path,
     sync::{
@@ -13,6 +13,7 @@ use std::{
 };
 
 use kedge_config::{KafkaConfig, Properties};
+use kedge_controller::RandomSource;
 use kedge_log::ManualClock;
 use kedge_metadata_state::BrokerId;
 use kedge_net::{
@@ -26,9 +27,16 @@ use kedge_protocol::Uuid;
 use kedge_server::settings;
 use kedge_simulator::random::Random;
 use tempfile::TempDir;
-use tokio::sync::watch;
 
-use crate::{disk::Disk, plan::CONTROLLERS};
+use crate::{
+    disk::Disk,
+    failing_disk::FailingDisk,
+    plan::{BROKERS, CONTROLLERS},
+    planted::SeamBug,
+    watched::Watched,
+    witness::Witness,
+    zookeeper::SESSION_TIMEOUT,
+};
 
 pub(crate) const CLUSTER_ID: &str = "simulated";
 pub(crate) const PLAINTEXT_PORT: u16 = 9092;
@@ -61,14 +69,32 @@ pub(crate) fn new_id() -> Uuid {
     Uuid::from_bytes((u128::from(number) << 64).to_be_bytes())
 }
 
+/// Numbers that another part draws when it likes to.
+pub(crate) fn fork(random: &mut Random) -> Random {
+    Random::new(random.next_u64())
+}
+
 pub(crate) struct Site {
     pub(crate) network: MemoryNetwork,
     pub(crate) clock: Arc<ManualClock>,
     /// Brokers that metadata does not reach.
-    pub(crate) deaf: watch::Sender<BTreeSet<BrokerId>>,
+    pub(crate) deaf: Watched<BTreeSet<BrokerId>>,
     pub(crate) delays: Arc<Delays>,
     pub(crate) disk: Arc<Disk>,
+    /// Each broker's way to `disk`.
+    pub(crate) disks: BTreeMap<BrokerId, FailingDisk>,
     pub(crate) directory: TempDir,
+    setup: Setup,
+}
+
+/// What differs between the sites of two runs.
+pub(crate) struct Setup {
+    pub(crate) is_on_zookeeper: bool,
+    /// More lines for the brokers' properties.
+    pub(crate) properties: String,
+    pub(crate) bug: Option<SeamBug>,
+    /// Decides which file operations fail.
+    pub(crate) random: Random,
 }
 
 /// How long things are on their way.
@@ -90,18 +116,24 @@ impl Delays {
 }
 
 impl Site {
-    pub(crate) fn new(random: Random) -> Site {
+    pub(crate) fn new(random: Random, mut setup: Setup, witness: &Arc<Witness>) -> Site {
         IDS_DRAWN.set(0);
         let delays = Arc::new(Delays { random: Mutex::new(random), longest_ms: AtomicU64::new(0) });
         let drawn = delays.clone();
         let in_memory = Path::new("/dev/shm");
         let directory = if in_memory.is_dir() { tempfile::tempdir_in(in_memory) } else { tempfile::tempdir() };
+        let disk = Arc::new(Disk::default());
+        let disks = BROKERS.map(|broker_id| {
+            (broker_id, FailingDisk::new(disk.clone(), witness.clone(), fork(&mut setup.random), setup.bug))
+        });
         Site {
             network: MemoryNetwork::new(move || drawn.draw()),
             clock: Arc::new(ManualClock::new(BEGINNING_MS)),
-            deaf: watch::Sender::default(),
+            deaf: Watched::default(),
             delays,
-            disk: Arc::default(),
+            disk,
+            disks: disks.into(),
+            setup,
             directory: directory.expect("a directory"),
         }
     }
@@ -114,11 +146,27 @@ impl Site {
     pub(crate) fn config(&self, broker_id: BrokerId) -> KafkaConfig {
         let voters = CONTROLLERS.map(|id| format!("{id}@{}", address(id, CONTROLLER_PORT))).join(",");
         let (own, directory) = (address(broker_id, PLAINTEXT_PORT), self.directory.path().join(broker_id.to_string()));
+        let mode = if self.setup.is_on_zookeeper {
+            // Without a port: a slow start probes this address with a real socket, and must not get as far as a connection.
+            format!(
+                "broker.id={broker_id}\n\
+                 zookeeper.connect=zookeeper.invalid\n\
+                 zookeeper.session.timeout.ms={}\n\
+                 zookeeper.connection.timeout.ms=60000\n\
+                 controller.socket.timeout.ms=1000\n\
+                 controlled.shutdown.retry.backoff.ms=300\n",
+                SESSION_TIMEOUT.as_millis()
+            )
+        } else {
+            format!(
+                "process.roles=broker\n\
+                 node.id={broker_id}\n\
+                 controller.quorum.voters={voters}\n\
+                 controller.listener.names=CONTROLLER\n"
+            )
+        };
         let text = format!(
-            "process.roles=broker\n\
-             node.id={broker_id}\n\
-             controller.quorum.voters={voters}\n\
-             controller.listener.names=CONTROLLER\n\
+            "{mode}\
              listeners=PLAINTEXT://{own}\n\
              log.dirs={}\n\
              min.insync.replicas=2\n\
@@ -134,11 +182,15 @@ impl Site {
              replica.lag.time.max.ms=1000\n\
              replica.fetch.wait.max.ms=100\n\
              replica.socket.timeout.ms=1000\n\
-             request.timeout.ms=1000\n",
-            directory.display()
+             request.timeout.ms=1000\n\
+             {}",
+            directory.display(),
+            self.setup.properties
         );
         let properties = Properties::parse(&text).expect("a properties file");
-        KafkaConfig::from_properties(&properties, &[]).expect("a valid configuration").0
+        let (config, _) = KafkaConfig::from_properties(&properties, &[]).expect("a valid configuration");
+        // The admin endpoint would bind a real port.
+        KafkaConfig { admin_listen: None, ..config }
     }
 
     /// Serves at a node's address in the network.

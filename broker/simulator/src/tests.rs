@@ -1,6 +1,8 @@
 //! Random schedules, and bugs that are there on purpose.
 
-use std::{collections::BTreeSet, io::Write, sync::Mutex, thread};
+mod faults;
+
+use std::{collections::BTreeSet, fmt::Debug, io::Write, sync::Mutex, thread};
 
 use kedge_metadata_store::planted::PlantedBug;
 
@@ -86,15 +88,15 @@ fn nothing_is_lost_while_replicas_come_and_go() {
     }
 }
 
-/// Replays the seed named in the environment, with its trace; seed 0 if none is. With `KEDGE_SIMULATOR_MOVES` replicas come and go,
-/// with `KEDGE_SIMULATOR_TRANSACTIONS` producers are transactional, with `KEDGE_SIMULATOR_POWER_LOSS` a broker loses power.
+/// Replays the seed named in the environment, with its trace; seed 0 if none is. [`How::switches`] selects the kind of run.
 #[test]
 fn one_seed() {
     let seed = std::env::var("KEDGE_SIMULATOR_SEED").ok().and_then(|seed| seed.parse().ok()).unwrap_or(0);
-    let has_moves = std::env::var_os("KEDGE_SIMULATOR_MOVES").is_some();
-    let has_transactions = std::env::var_os("KEDGE_SIMULATOR_TRANSACTIONS").is_some();
-    let has_power_loss = std::env::var_os("KEDGE_SIMULATOR_POWER_LOSS").is_some();
-    match run(seed, How { has_moves, has_power_loss, has_transactions, is_told: true, ..How::default() }) {
+    let mut how = How { is_told: true, ..How::default() };
+    for (variable, is_on) in how.switches() {
+        *is_on = std::env::var_os(variable).is_some();
+    }
+    match run(seed, how) {
         Ok(trace) => println!("{}", trace.join("\n")),
         Err(failure) => panic!("{}\n{failure}", failure.trace.join("\n")),
     }
@@ -102,7 +104,11 @@ fn one_seed() {
 
 #[test]
 fn the_same_seed_is_the_same_run() {
-    let [first, second] = [0, 1].map(|_| run(7, How { is_told: true, ..How::default() }).expect("ends well"));
+    replays(7, How { is_told: true, ..How::default() });
+}
+
+fn replays(seed: u64, how: How) {
+    let [first, second] = [0, 1].map(|_| run(seed, how).expect("ends well"));
     let parted = first.iter().zip(&second).position(|(first, second)| first != second);
     if let Some(line) = parted {
         let from = line.saturating_sub(10);
@@ -116,11 +122,15 @@ fn is_found(bug: PlantedBug, symptom: &str) {
     is_found_in(How::default(), bug, symptom, 0);
 }
 
-/// Tries all seeds, starting at `first_seed`. Set that to the reported seed to shorten the search.
 #[track_caller]
 fn is_found_in(how: How, bug: PlantedBug, symptom: &str, first_seed: u64) {
-    let shows =
-        |seed: &u64| run(*seed, How { bug: Some(bug), ..how }).is_err_and(|failure| failure.problem.contains(symptom));
+    search(How { bug: Some(bug), ..how }, bug, symptom, first_seed);
+}
+
+/// Tries all seeds, starting at `first_seed`. Set that to the reported seed to shorten the search.
+#[track_caller]
+fn search(how: How, bug: impl Debug, symptom: &str, first_seed: u64) {
+    let shows = |seed: &u64| run(*seed, how).is_err_and(|failure| failure.problem.contains(symptom));
     let Some(seed) = (first_seed..SEEDS).chain(0..first_seed).find(shows) else {
         panic!("{bug:?} did not show as {symptom:?} in {SEEDS} seeds");
     };

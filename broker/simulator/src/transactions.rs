@@ -38,7 +38,8 @@ const TRANSACTION: i8 = 1;
 /// What no client tries again after. Each means here that the transaction was aborted for its age.
 const FENCED: [ErrorCode; 2] = [ErrorCode::PRODUCER_FENCED, ErrorCode::INVALID_PRODUCER_EPOCH];
 /// What Java's client and librdkafka try again after.
-const RETRIED: [ErrorCode; 10] = [
+const RETRIED: [ErrorCode; 11] = [
+    ErrorCode::KAFKA_STORAGE_ERROR,
     ErrorCode::UNKNOWN_TOPIC_OR_PARTITION,
     ErrorCode::NOT_LEADER_OR_FOLLOWER,
     ErrorCode::REQUEST_TIMED_OUT,

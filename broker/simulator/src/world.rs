@@ -1,6 +1,8 @@
 //! Brokers, controllers and clients, each kind in processes of its own, in lockstep; what befalls them, and what must be true of them.
 
+mod cleanup;
 mod durability;
+mod supervisor;
 
 use std::{
     cell::RefCell,
@@ -10,27 +12,30 @@ use std::{
     time::Duration,
 };
 
-use kedge_controller::RandomSource;
 use kedge_log::{PartitionLog, TopicPartition};
-use kedge_metadata_state::BrokerId;
+use kedge_metadata_state::{BrokerId, Image};
 use kedge_metadata_store::planted::{PlantedBug, with_bug};
+use kedge_protocol::batch::BatchIter;
 use kedge_server::services::Broker;
 use kedge_simulator::random::Random;
 use tracing::{Dispatch, subscriber::NoSubscriber};
 use tracing_subscriber::util::SubscriberInitExt;
 
 use crate::{
-    broker,
+    broker::{self, Status},
     client::Client,
+    faults::{self, Kind},
     groups,
     load::{self, Producing, TOPICS, places, values},
     oracle::{Checked, Place},
     plan::{self, BROKERS, CHAOS_MS, CLIENTS, Event},
+    planted::SeamBug,
     process::Process,
     quorum::{self, Agreed},
-    site::{self, Site, ip},
+    site::{self, Setup, Site, fork, ip},
     transactions,
     witness::Witness,
+    zookeeper::Ensemble,
 };
 
 /// How long everybody runs before the next one does, and so how long an answer takes at least.
@@ -43,6 +48,7 @@ const GROUPS: usize = 6;
 #[derive(Debug)]
 pub(crate) struct Failure {
     pub(crate) seed: u64,
+    pub(crate) how: How,
     pub(crate) problem: String,
     pub(crate) trace: Vec<String>,
 }
@@ -53,11 +59,12 @@ impl fmt::Display for Failure {
             writeln!(f, "{line}")?;
         }
         writeln!(f, "seed {}: {}", self.seed, self.problem)?;
-        write!(
-            f,
-            "replay: KEDGE_SIMULATOR_SEED={} cargo test -p kedge-broker-simulator one_seed -- --nocapture",
-            self.seed
-        )
+        write!(f, "replay: KEDGE_SIMULATOR_SEED={} ", self.seed)?;
+        let mut how = self.how;
+        for (variable, _) in how.switches().into_iter().filter(|(_, is_on)| **is_on) {
+            write!(f, "{variable}=1 ")?;
+        }
+        write!(f, "cargo test -p kedge-broker-simulator one_seed -- --nocapture")
     }
 }
 
@@ -66,14 +73,74 @@ impl fmt::Display for Failure {
 pub(crate) struct How {
     /// In code that has this bug.
     pub(crate) bug: Option<PlantedBug>,
+    /// The same for a bug that is planted in the simulator.
+    pub(crate) seam_bug: Option<SeamBug>,
     /// Replicas are taken away and given back.
     pub(crate) has_moves: bool,
     /// The clients are transactional producers.
     pub(crate) has_transactions: bool,
     /// A broker loses power.
     pub(crate) has_power_loss: bool,
+    /// The network has partial and one-way partitions, and refuses connections.
+    pub(crate) has_partitions: bool,
+    /// File operations fail.
+    pub(crate) has_file_faults: bool,
+    /// The brokers are in ZooKeeper mode.
+    pub(crate) is_on_zookeeper: bool,
+    /// The clients create and delete topics with retention and compaction configs. Needs ZooKeeper mode.
+    pub(crate) has_cleanup: bool,
     /// The trace has the brokers' own log.
     pub(crate) is_told: bool,
+}
+
+impl How {
+    /// The environment variables that select a kind of run for a replay.
+    pub(crate) fn switches(&mut self) -> [(&'static str, &mut bool); 7] {
+        [
+            ("KEDGE_SIMULATOR_MOVES", &mut self.has_moves),
+            ("KEDGE_SIMULATOR_TRANSACTIONS", &mut self.has_transactions),
+            ("KEDGE_SIMULATOR_POWER_LOSS", &mut self.has_power_loss),
+            ("KEDGE_SIMULATOR_PARTITIONS", &mut self.has_partitions),
+            ("KEDGE_SIMULATOR_FILE_FAULTS", &mut self.has_file_faults),
+            ("KEDGE_SIMULATOR_ZOOKEEPER", &mut self.is_on_zookeeper),
+            ("KEDGE_SIMULATOR_CLEANUP", &mut self.has_cleanup),
+        ]
+    }
+
+    fn draw_plan(&self, random: &mut Random) -> plan::Plan {
+        let mut kinds = Vec::new();
+        kinds.extend(self.has_partitions.then_some(Kind::Network));
+        kinds.extend(self.has_file_faults.then_some(Kind::Files));
+        kinds.extend(self.is_on_zookeeper.then_some(Kind::ZooKeeper));
+        if self.has_power_loss {
+            plan::draw_power_loss(random)
+        } else if kinds.is_empty() {
+            plan::draw(random)
+        } else {
+            // Each of them twice as often as a fault of a process.
+            faults::draw(random, &[&kinds[..], &kinds[..], &[Kind::Process]].concat())
+        }
+    }
+
+    fn draw_properties(&self, random: &mut Random) -> String {
+        let mut properties = String::new();
+        if self.has_file_faults || self.has_cleanup {
+            // Logs roll every few batches. With one recovery thread, the same operations fail in each replay.
+            properties += "log.segment.bytes=600\nlog.index.interval.bytes=100\nnum.recovery.threads.per.data.dir=1\n";
+        }
+        if self.has_file_faults {
+            properties += "replica.high.watermark.checkpoint.interval.ms=1000\n";
+            let interval_ms = random.one_of(&[700, 60_000]);
+            properties += &format!("log.flush.offset.checkpoint.interval.ms={interval_ms}\n");
+        }
+        if self.has_cleanup {
+            properties += &cleanup::draw_properties(random);
+        }
+        if self.is_on_zookeeper {
+            properties += &format!("kedge.fast.failover.enable={}\n", random.one_in(3));
+        }
+        properties
+    }
 }
 
 /// Runs a seed to its end.
@@ -89,9 +156,12 @@ pub(crate) fn run(seed: u64, how: How) -> Result<Vec<String>, Box<Failure>> {
         let log = tracing_subscriber::fmt().without_time().with_ansi(false).with_target(false);
         log.with_writer(move || Lines(lines.clone())).finish().set_default()
     });
-    let ended = with_bug(how.bug, || World::new(seed, how, witness.clone()).live());
+    let ended = with_bug(how.bug, || {
+        let world = World::new(seed, how, witness.clone());
+        if how.has_cleanup { world.live_with_cleanup() } else { world.live() }
+    });
     let trace = witness.take_trace();
-    ended.map(|()| trace.clone()).map_err(|problem| Box::new(Failure { seed, problem, trace }))
+    ended.map(|()| trace.clone()).map_err(|problem| Box::new(Failure { seed, how, problem, trace }))
 }
 
 struct Lines(Arc<Witness>);
@@ -124,14 +194,31 @@ fn notice_panics() {
     PANIC.set(None);
 }
 
-/// Numbers that another part draws when it likes to.
-fn fork(random: &mut Random) -> Random {
-    Random::new(random.next_u64())
+/// The batches of all segments.
+fn read_all(log: &PartitionLog) -> Result<Vec<u8>, String> {
+    let mut all = Vec::new();
+    let mut offset = log.log_start_offset();
+    loop {
+        let bytes = log.read(offset, usize::MAX, i64::MAX, true).and_then(|slice| slice.read_bytes());
+        let bytes = bytes.map_err(|problem| format!("{} cannot be read: {problem}", log.topic_partition()))?;
+        let Some(last) = BatchIter::new(&bytes).last() else { return Ok(all) };
+        offset =
+            last.map_err(|problem| format!("{} is corrupt: {problem}", log.topic_partition()))?.header.next_offset();
+        all.extend_from_slice(&bytes);
+    }
+}
+
+/// Who keeps the cluster's metadata.
+enum Metadata {
+    Quorum { agreed: Agreed, controllers: Process },
+    ZooKeeper(Ensemble),
 }
 
 struct Node {
     process: Process,
-    services: Arc<Broker>,
+    status: Arc<Status>,
+    /// Its logs as they were last seen, if they can fail.
+    logs: BTreeMap<Place, Arc<PartitionLog>>,
 }
 
 struct World {
@@ -140,33 +227,52 @@ struct World {
     now: Duration,
     witness: Arc<Witness>,
     site: Arc<Site>,
-    agreed: Agreed,
-    controllers: Process,
+    metadata: Metadata,
     clients: Process,
     brokers: BTreeMap<BrokerId, Node>,
     /// Where the logs of brokers that are down end.
     ends: BTreeMap<(BrokerId, Place), i64>,
+    /// The high watermarks that they had.
+    committed: BTreeMap<BrokerId, BTreeMap<Place, i64>>,
+    /// When brokers that have exited are started again.
+    restarts: BTreeMap<BrokerId, Duration>,
     cut: BTreeSet<(BrokerId, BrokerId)>,
+    refused: BTreeSet<(BrokerId, BrokerId)>,
 }
 
 impl World {
     fn new(seed: u64, how: How, witness: Arc<Witness>) -> World {
         site::begin_ids();
         let mut random = Random::new(seed);
-        let site = Arc::new(Site::new(fork(&mut random)));
-        let (controllers, agreed) = quorum::start(&site, &witness, seed);
+        // A stream of its own, so that the runs that need none of it keep their schedules.
+        let mut apart = Random::new(!seed);
+        let setup = Setup {
+            is_on_zookeeper: how.is_on_zookeeper,
+            properties: how.draw_properties(&mut apart),
+            bug: how.seam_bug,
+            random: fork(&mut apart),
+        };
+        let site = Arc::new(Site::new(fork(&mut random), setup, &witness));
+        let metadata = if how.is_on_zookeeper {
+            Metadata::ZooKeeper(Ensemble::new(witness.clone(), apart))
+        } else {
+            let (controllers, agreed) = quorum::start(&site, &witness, seed);
+            Metadata::Quorum { agreed, controllers }
+        };
         World {
             how,
             random,
             now: Duration::ZERO,
             witness,
             site,
-            agreed,
-            controllers,
+            metadata,
             clients: Process::start(Duration::ZERO),
             brokers: BTreeMap::new(),
             ends: BTreeMap::new(),
+            committed: BTreeMap::new(),
+            restarts: BTreeMap::new(),
             cut: BTreeSet::new(),
+            refused: BTreeSet::new(),
         }
     }
 
@@ -177,9 +283,30 @@ impl World {
         }
         self.run_until("no topics", |world| world.witness.is_idle())?;
         self.begin_load();
+        self.endure_faults()?;
+        self.read("late");
+        self.run_until("does not come to rest", World::is_at_rest)?;
+        BROKERS.into_iter().for_each(|broker_id| self.tell_deeds(broker_id));
+        if self.how.has_file_faults {
+            // What a failed operation has left on a disk shows only in a recovery.
+            BROKERS.into_iter().for_each(|broker_id| self.befall(Event::Crash(broker_id)));
+            BROKERS.into_iter().for_each(|broker_id| self.start(broker_id));
+            self.run_until("does not recover", World::is_at_rest)?;
+        }
+        self.check_logs()?;
+        self.check_transactions()?;
+        self.check_groups()?;
+        // Who takes the groups over has to read them all.
+        let image = self.image();
+        let groups = image.topics.get("__consumer_offsets").expect("groups have committed");
+        self.befall(Event::Crash(groups.partitions[&0].leader));
+        self.check_groups()
+    }
+
+    /// Runs the seed's plan, then lets the clients finish.
+    fn endure_faults(&mut self) -> Checked {
         let begins = self.now;
-        let draw = if self.how.has_power_loss { plan::draw_power_loss } else { plan::draw };
-        let plan = draw(&mut self.random);
+        let plan = self.how.draw_plan(&mut self.random);
         for (at_ms, event) in plan {
             while self.now < begins + Duration::from_millis(at_ms) {
                 self.step()?;
@@ -192,30 +319,31 @@ impl World {
         }
         self.witness.tell("nothing more goes wrong");
         self.witness.calm_down();
-        self.read("late");
-        self.run_until("does not come to rest", World::is_at_rest)?;
-        BROKERS.into_iter().for_each(|broker_id| self.tell_deeds(broker_id));
-        self.check_logs()?;
-        self.check_transactions()?;
-        self.check_groups()?;
-        // Who takes the groups over has to read them all.
-        let image = self.agreed.cluster.image();
-        let groups = image.topics.get("__consumer_offsets").expect("groups have committed");
-        self.befall(Event::Crash(groups.partitions[&0].leader));
-        self.check_groups()
+        Ok(())
     }
 
     fn step(&mut self) -> Checked {
         self.now += STEP;
         self.site.set_time(self.now);
         self.witness.set_time(self.now);
-        self.controllers.run_until(self.now);
+        match &self.metadata {
+            Metadata::Quorum { controllers, .. } => controllers.run_until(self.now),
+            Metadata::ZooKeeper(ensemble) => {
+                let deaf = self.site.deaf.get();
+                let heard = self.brokers.iter().filter(|(id, node)| !node.process.is_hanging() && !deaf.contains(id));
+                ensemble.expire_sessions(heard.map(|(broker_id, _)| *broker_id), self.now);
+            }
+        }
         self.brokers.values().for_each(|broker| broker.process.run_until(self.now));
         self.clients.run_until(self.now);
         if let Some(panic) = PANIC.take() {
             return Err(panic);
         }
+        self.supervise()?;
         self.check_acknowledged()?;
+        if self.now.as_millis().is_multiple_of(cleanup::CHECK_INTERVAL.as_millis()) {
+            self.check_retained(false)?;
+        }
         self.witness.verdict()
     }
 
@@ -266,6 +394,8 @@ impl World {
             }
             return self.read("early");
         }
+        // After a roll has failed, a smaller batch may still fit into the old segment.
+        let batch_records_max = if self.how.has_file_faults { 12 } else { 3 };
         let kept: Vec<Place> = places(false).collect();
         for (number, place) in places(true).enumerate() {
             // With `min.insync.replicas=1` a record may be acknowledged while only one page cache holds it.
@@ -281,7 +411,9 @@ impl World {
             }
             for (kind, producing) in kinds {
                 let name = format!("{kind}-{number}");
-                self.client(&name.clone(), |client, witness| load::produce(client, witness, place, producing, name));
+                self.client(&name.clone(), |client, witness| {
+                    load::produce(client, witness, place, producing, batch_records_max, name)
+                });
             }
         }
         if self.how.has_moves {
@@ -305,8 +437,13 @@ impl World {
     // ---- what befalls nodes ---------------------------------------------------------------------------------------
 
     fn start(&mut self, broker_id: BrokerId) {
-        let (process, services) = broker::start(broker_id, &self.site, &self.agreed, self.now);
-        self.brokers.insert(broker_id, Node { process, services });
+        self.restarts.remove(&broker_id);
+        self.site.disks[&broker_id].take_errors();
+        let (process, status) = match &self.metadata {
+            Metadata::Quorum { agreed, .. } => broker::start(broker_id, &self.site, agreed, self.now),
+            Metadata::ZooKeeper(ensemble) => ensemble.start_broker(broker_id, &self.site, self.how.seam_bug, self.now),
+        };
+        self.brokers.insert(broker_id, Node { process, status, logs: BTreeMap::new() });
     }
 
     fn befall(&mut self, event: Event) {
@@ -315,12 +452,18 @@ impl World {
                 for place in places(true) {
                     self.ends.insert((broker_id, place), self.end(broker_id, place));
                 }
+                self.remember_committed(broker_id);
+                // Its replicas may be the only ones with a record that has replaced another.
+                if let Err(problem) = self.check_retained(false) {
+                    self.witness.fail(problem);
+                }
                 self.site.network.close(ip(broker_id));
                 self.tell_deeds(broker_id);
                 self.brokers.remove(&broker_id);
             }
             Event::PowerLoss(broker_id) => {
                 self.befall(Event::Crash(broker_id));
+                self.committed.remove(&broker_id);
                 let directory = &self.site.config(broker_id).log_dirs[0];
                 let lost_bytes = self.site.disk.lose_power(directory, &mut self.random).expect("the files can be cut");
                 if lost_bytes > 0 {
@@ -344,20 +487,41 @@ impl World {
                 self.site.network.mend(ip(from), ip(to));
                 self.cut.remove(&(from, to));
             }
-            Event::HandOver => self.agreed.depose(),
+            Event::Refuse(from, to) => {
+                self.site.network.refuse(ip(from), ip(to));
+                self.refused.insert((from, to));
+            }
+            Event::Admit(from, to) => {
+                self.site.network.admit(ip(from), ip(to));
+                self.refused.remove(&(from, to));
+            }
+            Event::Reset(from, to) => self.site.network.reset(ip(from), ip(to)),
+            Event::FailFiles(broker_id, fault) => self.site.disks[&broker_id].set_fault(Some(fault)),
+            Event::RepairFiles(broker_id) => self.site.disks[&broker_id].set_fault(None),
+            Event::FailZooKeeper(broker_id) => self.ensemble().set_failing(broker_id, true),
+            Event::RepairZooKeeper(broker_id) => self.ensemble().set_failing(broker_id, false),
+            Event::Restart(broker_id) => {
+                self.brokers.get(&broker_id).into_iter().for_each(|node| node.status.tell_to_stop())
+            }
+            Event::HandOver => match &self.metadata {
+                Metadata::Quorum { agreed, .. } => agreed.depose(),
+                Metadata::ZooKeeper(ensemble) => ensemble.depose(),
+            },
             Event::Delay(longest_ms) => self.site.delays.set_longest(longest_ms),
         }
         let is_deaf = |broker_id: &BrokerId| {
-            let controllers = plan::CONTROLLERS.into_iter();
-            controllers.flat_map(|id| [(id, *broker_id), (*broker_id, id)]).any(|link| self.cut.contains(&link))
+            plan::CONTROLLERS.into_iter().any(|id| {
+                let outbound = (*broker_id, id);
+                self.cut.contains(&outbound) || self.cut.contains(&(id, *broker_id)) || self.refused.contains(&outbound)
+            })
         };
-        self.site.deaf.send_replace(BROKERS.into_iter().filter(is_deaf).collect());
+        self.site.deaf.set(BROKERS.into_iter().filter(is_deaf).collect());
     }
 
     /// What a broker's process has met with.
     fn tell_deeds(&self, broker_id: BrokerId) {
-        let Some(broker) = self.brokers.get(&broker_id) else { return };
-        let metrics = broker.services.replicas.metrics();
+        let Some(services) = self.services(broker_id) else { return };
+        let metrics = services.replicas.metrics();
         let deeds = [(&metrics.truncations, "truncated"), (&metrics.duplicate_batches, "dropped a duplicate")];
         for (_, deed) in deeds.into_iter().filter(|(count, _)| count.load(Ordering::Relaxed) > 0) {
             self.witness.tell(format_args!("broker {broker_id} {deed}"));
@@ -366,14 +530,34 @@ impl World {
 
     // ---- what must be true ----------------------------------------------------------------------------------------
 
+    fn image(&self) -> Image {
+        match &self.metadata {
+            Metadata::Quorum { agreed, .. } => agreed.cluster.image(),
+            Metadata::ZooKeeper(ensemble) => ensemble.image(),
+        }
+    }
+
+    fn ensemble(&self) -> &Ensemble {
+        let Metadata::ZooKeeper(ensemble) = &self.metadata else { panic!("this run needs ZooKeeper mode") };
+        ensemble
+    }
+
+    fn services(&self, broker_id: BrokerId) -> Option<&Arc<Broker>> {
+        self.brokers.get(&broker_id)?.status.services()
+    }
+
     fn log(&self, broker_id: BrokerId, place: Place) -> Option<Arc<PartitionLog>> {
-        let logs = self.brokers.get(&broker_id)?.services.replicas.logs();
-        logs.get(&TopicPartition::new(place.topic, place.partition))
+        self.services(broker_id)?.replicas.logs().get(&TopicPartition::new(place.topic, place.partition))
+    }
+
+    /// The same, even if its directory has failed.
+    fn last_log(&self, broker_id: BrokerId, place: Place) -> Option<Arc<PartitionLog>> {
+        self.log(broker_id, place).or_else(|| self.brokers.get(&broker_id)?.logs.get(&place).cloned())
     }
 
     /// Where a broker's log ends, or ended when it died.
     fn end(&self, broker_id: BrokerId, place: Place) -> i64 {
-        match self.log(broker_id, place) {
+        match self.last_log(broker_id, place) {
             Some(log) => log.log_end_offset(),
             None => self.ends.get(&(broker_id, place)).copied().unwrap_or(0),
         }
@@ -393,7 +577,7 @@ impl World {
 
     /// All clients have finished, every replica is in the ISR and has everything, consumers have read it, and no transaction is open.
     fn is_at_rest(&self) -> bool {
-        let image = self.agreed.cluster.image();
+        let image = self.image();
         let is_whole = image.topics.by_id.values().all(|topic| {
             let own = self.transactional_topics().iter().find(|own| own.name == topic.name);
             let replicas = own.map_or(BROKERS.len(), |own| own.replicas as usize);
@@ -410,17 +594,19 @@ impl World {
             let end = self.end(BROKERS[0], place);
             ["early", "late"].iter().all(|reader| self.witness.report(|oracle| oracle.position(reader, place)) == end)
         };
-        self.witness.is_idle() && is_whole && is_stable && places(true).all(is_replicated) && places(false).all(is_read)
+        self.witness.is_idle()
+            && self.are_all_serving()
+            && is_whole
+            && is_stable
+            && places(true).all(is_replicated)
+            && places(false).all(is_read)
     }
 
     /// Replicas are equal byte for byte, and have all that was promised.
     fn check_logs(&self) -> Checked {
         for place in places(true) {
-            let bytes = BROKERS.map(|broker_id| {
-                let log = self.log(broker_id, place).expect("everybody is up");
-                let all = log.read(0, usize::MAX, i64::MAX, true).expect("the log can be read");
-                all.read_bytes().expect("the log can be read")
-            });
+            let logs = BROKERS.map(|broker_id| self.log(broker_id, place).expect("everybody is up"));
+            let bytes = logs.iter().map(|log| read_all(log)).collect::<Result<Vec<_>, _>>()?;
             if let Some(other) = (1..BROKERS.len()).find(|other| bytes[*other] != bytes[0]) {
                 return Err(format!("{place} differs on brokers {} and {}", BROKERS[0], BROKERS[other]));
             }
@@ -433,10 +619,8 @@ impl World {
 
     /// Every transaction ended as its producer was told, and its group is where the last committed one left it.
     fn check_transactions(&self) -> Checked {
-        let bytes = |log: Arc<PartitionLog>| log.read(0, usize::MAX, i64::MAX, true).and_then(|all| all.read_bytes());
-        let logs =
-            self.transactional_logs().map(|(place, log)| (place, bytes(log).expect("the log can be read").to_vec()));
-        let logs = logs.collect();
+        let logs = self.transactional_logs().map(|(place, log)| Ok((place, read_all(&log)?)));
+        let logs = logs.collect::<Result<_, String>>()?;
         self.witness.report(|oracle| {
             oracle.ledger.ends_with(&logs)?.iter().for_each(|(group, offset)| oracle.committed(group, *offset, true));
             Ok(())
@@ -452,12 +636,12 @@ impl World {
     }
 
     fn describe(&self) -> String {
-        let image = self.agreed.cluster.image();
+        let image = self.image();
         let mut text = format!("brokers {:?}", self.brokers.keys());
         for topic in image.topics.by_id.values() {
             for (partition_id, partition) in &topic.partitions {
                 let ends = BROKERS.map(|broker_id| {
-                    let logs = self.brokers.get(&broker_id)?.services.replicas.logs();
+                    let logs = self.services(broker_id)?.replicas.logs();
                     let log = logs.get(&TopicPartition::new(topic.name.as_str(), *partition_id))?;
                     Some((log.log_end_offset(), log.high_watermark()))
                 });

@@ -151,7 +151,7 @@ impl World {
         let load_ms = LOAD_MS + self.random.below(1_000) as u64;
         self.run_for(load_ms)?;
 
-        let leader = self.agreed.cluster.image().topics.get(PLACE.topic).expect("it was created").partitions[&0].leader;
+        let leader = self.image().topics.get(PLACE.topic).expect("it was created").partitions[&0].leader;
         let followers = BROKERS.into_iter().filter(|broker_id| *broker_id != leader);
         followers.clone().for_each(|follower| self.befall(Event::Cut(leader, follower)));
         self.run_for(isolated_ms)?;
@@ -192,7 +192,7 @@ impl World {
     }
 
     fn isr_size(&self) -> usize {
-        self.agreed.cluster.image().topics.get(PLACE.topic).map_or(0, |topic| topic.partitions[&0].isr.len())
+        self.image().topics.get(PLACE.topic).map_or(0, |topic| topic.partitions[&0].isr.len())
     }
 
     /// The clients have finished, and all replicas are in the ISR with the same log end offset.

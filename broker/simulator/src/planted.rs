@@ -1,0 +1,16 @@
+//! Bugs that Kedge once had, brought back at the simulator's own seams, so that the product contains none of them.
+
+/// A bug, by what the broker then does.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum SeamBug {
+    /// A roll that cannot create its indexes leaves the new `.log` file, and recovery ends the log there.
+    FailedRollLeavesSegment,
+    /// A topic whose configs cannot be read from ZooKeeper has none.
+    FailedReadMeansNoConfigs,
+    /// The configs of a topic that is created while the broker starts are never read.
+    StartMissesNewTopics,
+    /// The configs of a topic are not read if the broker knows its name under another id.
+    KnownNameIsNotLookedUp,
+    /// After a start, retention and compaction run for a second before the topics' configs arrive.
+    CleanupStartsBeforeConfigs,
+}

@@ -1,0 +1,87 @@
+//! Runs with partial partitions, failed file operations and ZooKeeper, and the bugs that they have to find.
+
+use super::{SEEDS, all_end_well, replays, search, seed_count};
+use crate::{planted::SeamBug, world::How};
+
+/// What the oracle says of a record that retention or compaction must not remove.
+const REMOVED: &str = "against its configs";
+
+fn with_file_faults() -> How {
+    How { has_file_faults: true, ..How::default() }
+}
+
+fn on_zookeeper() -> How {
+    How { is_on_zookeeper: true, has_partitions: true, ..How::default() }
+}
+
+fn with_cleanup() -> How {
+    How { is_on_zookeeper: true, has_cleanup: true, ..How::default() }
+}
+
+#[track_caller]
+fn is_found(how: How, bug: SeamBug, symptom: &str, first_seed: u64) {
+    search(How { seam_bug: Some(bug), ..how }, bug, symptom, first_seed);
+}
+
+#[test]
+fn partial_partitions_and_refused_connections_cost_no_record() {
+    let waypoints = ["Cut(", "Refuse(", "Reset(", "truncated"];
+    all_end_well(How { has_partitions: true, ..How::default() }, 0..seed_count(6, SEEDS / 2), &waypoints);
+}
+
+#[test]
+fn failed_file_operations_cost_no_record() {
+    let waypoints = ["Emfile in open", "Enospc in", "Eio in", "exits: storage lost", "exits: start failed"];
+    all_end_well(with_file_faults(), 0..seed_count(6, SEEDS / 2), &waypoints);
+}
+
+#[test]
+fn a_seed_replays_its_partitions_and_file_faults() {
+    replays(7, How { has_partitions: true, ..with_file_faults() });
+}
+
+#[test]
+fn transactions_survive_partitions_and_file_faults() {
+    for is_on_zookeeper in [false, true] {
+        let how = How { has_transactions: true, has_partitions: true, is_on_zookeeper, ..with_file_faults() };
+        all_end_well(how, 0..seed_count(2, SEEDS / 4), &["is committed"]);
+    }
+}
+
+#[test]
+fn brokers_on_zookeeper_lose_no_record() {
+    let waypoints = ["expire", "RequestLost", "ResponseLost", "Throttled", "exits: stopped"];
+    all_end_well(on_zookeeper(), 0..seed_count(6, SEEDS / 2), &waypoints);
+}
+
+#[test]
+fn no_record_is_removed_against_the_configs_of_its_topic() {
+    let how = How { has_partitions: true, has_file_faults: true, ..with_cleanup() };
+    let waypoints = ["has Expired records", "has Compacted records", "is deleted", "is to move", "Lost in"];
+    all_end_well(how, 0..seed_count(6, SEEDS / 2), &waypoints);
+}
+
+#[test]
+fn a_segment_that_a_failed_roll_leaves_behind_is_found() {
+    is_found(with_file_faults(), SeamBug::FailedRollLeavesSegment, "recovers it up to", 2);
+}
+
+#[test]
+fn a_failed_read_that_counts_as_no_configs_is_found() {
+    is_found(with_cleanup(), SeamBug::FailedReadMeansNoConfigs, REMOVED, 10);
+}
+
+#[test]
+fn configs_that_are_missed_during_a_start_are_found() {
+    is_found(with_cleanup(), SeamBug::StartMissesNewTopics, REMOVED, 9);
+}
+
+#[test]
+fn configs_that_are_not_read_for_a_recreated_topic_are_found() {
+    is_found(with_cleanup(), SeamBug::KnownNameIsNotLookedUp, REMOVED, 19);
+}
+
+#[test]
+fn cleanup_before_the_configs_have_arrived_is_found() {
+    is_found(with_cleanup(), SeamBug::CleanupStartsBeforeConfigs, REMOVED, 4);
+}

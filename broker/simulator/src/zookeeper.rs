@@ -1,0 +1,144 @@
+//! ZooKeeper mode: the model of an ensemble, and brokers that `kedge_server::startup` itself puts together on it. One of them is the
+//! controller and sends the others its requests over the network.
+//!
+//! A broker reaches the ensemble unless it is cut off from the addresses at which the controllers of a quorum would be.
+
+mod config_bugs;
+mod session;
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::{Arc, Mutex},
+    time::Duration,
+};
+
+use kedge_metadata_state::{BrokerId, Image};
+use kedge_server::startup::{self, ControllerThreads, Ending, Environment};
+use kedge_simulator::random::Random;
+use kedge_zookeeper::{model_client::ModelCluster, tree::read_image, zk::Op, znodes};
+
+use self::{config_bugs::ConfigBugs, session::Connector};
+use crate::{
+    broker::{Exit, Status},
+    planted::SeamBug,
+    process::Process,
+    site::{CLUSTER_ID, Site, ip, new_id},
+    witness::Witness,
+};
+
+pub(crate) const SESSION_TIMEOUT: Duration = Duration::from_secs(1);
+
+/// The ensemble, and what it knows of its clients. A client is a process: each start of a broker has another number.
+#[derive(Clone)]
+pub(crate) struct Ensemble {
+    cluster: ModelCluster,
+    witness: Arc<Witness>,
+    state: Arc<Mutex<State>>,
+}
+
+struct State {
+    random: Random,
+    /// Brokers whose requests fail now and then.
+    failing: BTreeSet<BrokerId>,
+    processes_started: i32,
+    /// The newest process of each broker.
+    processes: BTreeMap<BrokerId, i32>,
+    last_heard: BTreeMap<i32, Duration>,
+}
+
+impl Ensemble {
+    pub(crate) fn new(witness: Arc<Witness>, random: Random) -> Ensemble {
+        let cluster = ModelCluster::new(true);
+        // The first broker would draw an id that no seed replays.
+        let named = [Op::create("/cluster", ""), Op::create(znodes::CLUSTER_ID, znodes::encode_cluster_id(CLUSTER_ID))];
+        cluster.outside_write(&named).expect("the tree is empty");
+        let state = State {
+            random,
+            failing: BTreeSet::new(),
+            processes_started: 0,
+            processes: BTreeMap::new(),
+            last_heard: BTreeMap::new(),
+        };
+        Ensemble { cluster, witness, state: Arc::new(Mutex::new(state)) }
+    }
+
+    /// The cluster as the znodes describe it.
+    pub(crate) fn image(&self) -> Image {
+        read_image(&self.cluster.tree().known()).image
+    }
+
+    /// Forces a controller election, as an operator does.
+    pub(crate) fn depose(&self) {
+        // There may be no controller at the moment.
+        let _ = self.cluster.outside_write(&[Op::delete(znodes::CONTROLLER, None)]);
+    }
+
+    pub(crate) fn set_failing(&self, broker_id: BrokerId, is_failing: bool) {
+        let failing = &mut self.state.lock().unwrap().failing;
+        if is_failing {
+            failing.insert(broker_id)
+        } else {
+            failing.remove(&broker_id)
+        };
+    }
+
+    /// Takes the heartbeats of these brokers, and ends the sessions of processes that have been silent for too long.
+    pub(crate) fn expire_sessions(&self, heard: impl Iterator<Item = BrokerId>, now: Duration) {
+        let State { processes, last_heard, .. } = &mut *self.state.lock().unwrap();
+        last_heard.extend(heard.map(|broker_id| (processes[&broker_id], now)));
+        last_heard.retain(|process, heard_at| {
+            let is_alive = now - *heard_at < SESSION_TIMEOUT;
+            if !is_alive {
+                self.witness.tell(format_args!("the ZooKeeper sessions of process {process} expire"));
+                self.cluster.expire(*process);
+            }
+            is_alive
+        });
+    }
+
+    /// Starts a broker on whatever files it has.
+    pub(crate) fn start_broker(
+        &self,
+        broker_id: BrokerId,
+        site: &Arc<Site>,
+        bug: Option<SeamBug>,
+        now: Duration,
+    ) -> (Process, Arc<Status>) {
+        let status = Arc::new(Status::default());
+        let mut state = self.state.lock().unwrap();
+        state.processes_started += 1;
+        let number = state.processes_started;
+        state.processes.insert(broker_id, number);
+        self.witness.tell(format_args!("broker {broker_id} starts as process {number}"));
+        let connector = Connector {
+            broker_id,
+            model: self.cluster.connector(number),
+            ensemble: self.clone(),
+            site: site.clone(),
+            bugs: ConfigBugs::new(bug, self.clone(), &status),
+        };
+        let environment = Environment {
+            clock: site.clock.clone(),
+            file_system: Arc::new(site.disks[&broker_id].clone()),
+            new_id,
+            seed: state.random.below(usize::MAX) as u64,
+            network: Some((site.network.clone(), ip(broker_id))),
+            zookeeper: Some(Arc::new(connector)),
+        };
+        drop(state);
+        let config = site.config(broker_id);
+        let reported = status.clone();
+        let live = async move {
+            let node = match startup::start_in(environment, config, &ControllerThreads::current()).await {
+                Ok(node) => node,
+                Err(problem) => return reported.exit(Exit::StartFailed(problem.to_string())),
+            };
+            reported.started(node.broker().expect("it is a broker").clone());
+            match startup::serve_until(node, reported.until_told_to_stop()).await {
+                Ending::Stopped(_) | Ending::Abandoned => reported.exit(Exit::Stopped),
+                Ending::Failed => reported.exit(Exit::StorageLost),
+            }
+        };
+        (Process::start_with(now, live), status)
+    }
+}

@@ -1,7 +1,7 @@
 //! Each node runs in its own network namespace, and the links between some of them drop packets or reset connections.
 //! Clients reach every broker throughout.
 
-use std::{collections::BTreeMap, net::Ipv4Addr, thread::sleep, time::Duration};
+use std::{collections::BTreeMap, thread::sleep, time::Duration};
 
 use kedge_protocol::{
     ErrorCode,
@@ -11,67 +11,20 @@ use kedge_protocol::{
         offset_fetch_request::OffsetFetchRequestTopic,
     },
 };
-use kedge_real_parts::{
-    Host, HostNetwork, KafkaConfig, LinkFault, Properties, TestSite, ZooKeeperEnsemble, ZooKeeperVersion, eventually,
-    skipped,
-};
+use kedge_real_parts::{LinkFault, Properties, TestSite, ZooKeeperEnsemble, ZooKeeperVersion, eventually, skipped};
 use serde_json::json;
 
 use crate::common::{
     SOON,
-    cluster::{Cluster, FIRST_CONTROLLER_ID, Mode, Shape, ask_each, controller_id, node_id},
+    cluster::{Cluster, Mode, ask_each, controller_id},
     load::{Library, Load},
+    network::{BROKERS, CLIENTS, Network, SHAPE, VOTERS, ZOOKEEPER},
     node_calls,
     recovery::{TOPIC, assert_recovered, produce, segment, start_load_on},
     shares::all_topics,
     topics::{create_on_brokers, delete_on_the_wire, wait_for_full_isr, wait_for_partitions},
     wire,
 };
-
-const SHAPE: Shape = Shape { n_zookeeper_servers: 1, n_controllers: 3, n_brokers: 3 };
-/// Hosts are named by node id. These two stand for the hosts without a node.
-const CLIENTS: i32 = -1;
-const ZOOKEEPER: i32 = -2;
-const BROKERS: [i32; 3] = [1, 2, 3];
-const VOTERS: [i32; 3] = [FIRST_CONTROLLER_ID, FIRST_CONTROLLER_ID + 1, FIRST_CONTROLLER_ID + 2];
-
-struct Network {
-    hosts: HostNetwork,
-    ids: Vec<i32>,
-}
-
-impl Network {
-    fn create(name: &str) -> Network {
-        let ids = [&[CLIENTS, ZOOKEEPER][..], &BROKERS, &VOTERS].concat();
-        let names: Vec<String> = ids.iter().map(|id| format!("host{id}")).collect();
-        let hosts: Vec<_> =
-            names.iter().zip(1..).map(|(name, n)| (name.as_str(), Ipv4Addr::new(192, 168, 56, n))).collect();
-        Network { hosts: HostNetwork::create(name, &hosts).unwrap(), ids }
-    }
-
-    fn host(&self, id: i32) -> Host {
-        self.hosts.host(self.ids.iter().position(|it| *it == id).unwrap())
-    }
-
-    /// Moves a node from the loopback address to its host.
-    fn place(&self, mut config: KafkaConfig) -> KafkaConfig {
-        let relocate = |text: &str, id| text.replace("127.0.0.1", &self.host(id).address().to_string());
-        if !config.voters().is_empty() {
-            let voters: Vec<_> =
-                config.voters().split(',').zip(VOTERS).map(|(voter, id)| relocate(voter, id)).collect();
-            config = config.with("controller.quorum.voters", voters.join(","));
-        }
-        let id = node_id(&config);
-        let listeners = relocate(config.properties().get("listeners").unwrap(), id);
-        config.with("listeners", listeners).on(&self.host(id))
-    }
-
-    fn break_links(&self, id: i32, peers: &[i32], fault: LinkFault) {
-        for peer in peers.iter().filter(|peer| **peer != id) {
-            self.hosts.break_link(&self.host(id), &self.host(*peer), fault);
-        }
-    }
-}
 
 /// Starts a cluster with Kafka's default session timeouts, and runs the schedule on the clients' host.
 fn run(name: &str, mode: Mode, extra: &Properties, schedule: impl FnOnce(&Network, &mut Cluster) + Send) {

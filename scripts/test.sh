@@ -25,7 +25,7 @@ case "$#:${1:-}" in
 esac
 if [ "$mode" = long ]; then export KEDGE_LONG=1; fi
 if [ -n "${KEDGE_LONG:-}" ]; then
-    real_feature=long kedge_profile=release nextest_profile=long minutes=240
+    real_feature=real-parts,long kedge_profile=release nextest_profile=long minutes=240
 else
     real_feature=real-parts kedge_profile=release-test nextest_profile=default minutes=85
 fi

@@ -358,6 +358,12 @@ impl LeaderState {
         is_alone && self.effective_min_isr(min_insync_replicas) > 1
     }
 
+    /// Whether the ISR has a member that is not a replica, as after an edit of the assignment in ZooKeeper. It fetches nothing, but
+    /// could be elected if the edit is undone.
+    fn has_unassigned_isr_member(&self) -> bool {
+        self.committed_isr.iter().any(|broker_id| *broker_id != self.own_id && !self.followers.contains_key(broker_id))
+    }
+
     /// Where the high watermark may stand: the smallest log end of the maximal ISR and of those caught up and about to join. None
     /// while the ISR is below `min.insync.replicas` (KIP-966) or a member has not fetched yet.
     ///
@@ -370,7 +376,7 @@ impl LeaderState {
         lag_max_ms: i64,
         eligible: Eligible<'_>,
     ) -> Option<i64> {
-        if self.is_under_min_isr(min_insync_replicas) {
+        if self.is_under_min_isr(min_insync_replicas) || self.has_unassigned_isr_member() {
             return None;
         }
         if has_bug(PlantedBug::LeaderAloneCommits) {
@@ -413,7 +419,8 @@ impl LeaderState {
         }
         let stays = |broker_id: &BrokerId| {
             let follower = self.followers.get(broker_id);
-            follower.is_none_or(|follower| follower.is_caught_up(log_end_offset, now_ms, lag_max_ms))
+            *broker_id == self.own_id
+                || follower.is_some_and(|follower| follower.is_caught_up(log_end_offset, now_ms, lag_max_ms))
         };
         let isr: Vec<BrokerId> = self.committed_isr.iter().copied().filter(stays).collect();
         if isr.len() == self.committed_isr.len() {

@@ -68,6 +68,19 @@ fn the_high_watermark_waits_for_every_member() {
     ));
 }
 
+#[test]
+fn an_isr_member_that_is_no_longer_a_replica_is_removed_before_more_is_committed() {
+    let edited = PartitionImage { replicas: vec![1, 3, 4], ..image(&[1, 2, 3], 10) };
+    let mut leader = LeaderState::new(1, &edited, 100, START_MS);
+    fetch(&mut leader, 3, 120, 120, START_MS);
+    assert_eq!(high_watermark(&leader, 120, START_MS), None);
+    assert!(leader.propose_shrink(120, START_MS, LAG_MAX_MS));
+    let proposal = leader.proposal().unwrap();
+    assert_eq!(proposal.isr, [(1, -1), (3, 7)]);
+    leader.settle(5, proposal.number, &committed(&[1, 3], 11));
+    assert_eq!(high_watermark(&leader, 120, START_MS), Some(120));
+}
+
 /// The restart of another broker raises the epoch.
 #[test]
 fn a_new_epoch_of_the_same_leader_keeps_what_is_known_of_its_followers() {

@@ -96,7 +96,7 @@ fn external_writes_to_a_topic_znode_delete_no_records() {
     let site = TestSite::new("external_writes").unwrap();
     let mut cluster = Cluster::start(&site, Mode::ZooKeeper, SHAPE, &Properties::new());
     let bootstrap = cluster.bootstrap();
-    let topics = ["reassigned", "other-id", "removed"];
+    let topics = ["reassigned", "other-id", "removed", "with-state"];
     let mut loads = topics.map(|topic| {
         create_on_brokers(&bootstrap, topic, &[1], &[]);
         wait_for_full_isr(&bootstrap, topic, SOON);
@@ -104,10 +104,13 @@ fn external_writes_to_a_topic_znode_delete_no_records() {
     });
     let zookeeper = cluster.zookeeper.as_ref().unwrap();
     let shell = |arguments: &[&str]| zookeeper.shell(arguments).unwrap().success().unwrap();
-    let [reassigned, other_id, removed] = topics.map(|topic| format!("{CHROOT}/brokers/topics/{topic}"));
-    let originals = [&reassigned, &other_id]
+    let [reassigned, other_id, removed, with_state] = topics.map(|topic| format!("{CHROOT}/brokers/topics/{topic}"));
+    let originals = [&reassigned, &other_id, &with_state]
         .map(|path| shell(&["get", path]).lines().find(|line| line.starts_with('{')).unwrap().to_owned());
     shell(&["set", &reassigned, &originals[0].replace("[1]", "[2]")]);
+    let state = r#"{"controller_epoch":1,"leader":2,"version":1,"leader_epoch":1,"isr":[2]}"#;
+    shell(&["set", &format!("{with_state}/partitions/0/state"), state]);
+    shell(&["set", &with_state, &originals[2].replace("[1]", "[2]")]);
     shell(&["set", &other_id, r#"{"version":3,"topic_id":"MkU3OEVBNTcwNTJENDM2Qg","partitions":{"0":[1]}}"#]);
     shell(&["deleteall", &removed]);
     // The controller's requests for a later topic follow those for these writes.

@@ -33,7 +33,7 @@ use self::{
     plan::{Pusher, Resync},
     worker::Worker,
 };
-use crate::runtime::{CommitListener, ControllerHandle};
+use crate::runtime::{CommitListener, ControllerHandle, Origin};
 
 /// What a broker's answers tell the controller.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -120,6 +120,19 @@ impl BrokerPush {
         BrokerPush { config, events, reign: Mutex::new(None) }
     }
 
+    fn push(&self, before: &Arc<Image>, after: &Arc<Image>, touched: &Touched, origin: Origin) {
+        self.with_reign(|reign| {
+            let Some(reigning) = reign else { return };
+            let many = touched.partitions.len();
+            let pushes = may_take_long(many, || plan::change(&reigning.pusher, before, after, touched, origin));
+            reigning.image.send_replace(after.clone());
+            if !touched.brokers.is_empty() {
+                reigning.open_and_close(&self.config, &self.events, None);
+            }
+            reigning.post(pushes);
+        });
+    }
+
     fn with_reign(&self, act: impl FnOnce(&mut Option<Reigning>)) {
         act(&mut self.reign.lock().unwrap_or_else(PoisonError::into_inner));
     }
@@ -139,16 +152,11 @@ impl CommitListener for BrokerPush {
     }
 
     fn committed(&self, before: &Arc<Image>, after: &Arc<Image>, touched: &Touched, _position: Position) {
-        self.with_reign(|reign| {
-            let Some(reigning) = reign else { return };
-            let many = touched.partitions.len();
-            let pushes = may_take_long(many, || plan::change(&reigning.pusher, before, after, touched));
-            reigning.image.send_replace(after.clone());
-            if !touched.brokers.is_empty() {
-                reigning.open_and_close(&self.config, &self.events, None);
-            }
-            reigning.post(pushes);
-        });
+        self.push(before, after, touched, Origin::Controller);
+    }
+
+    fn observed(&self, before: &Arc<Image>, after: &Arc<Image>, touched: &Touched, _position: Position) {
+        self.push(before, after, touched, Origin::External);
     }
 
     fn resigned(&self) {

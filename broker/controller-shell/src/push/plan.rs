@@ -28,6 +28,8 @@ use kedge_protocol::{
     wire::LazyArray,
 };
 
+use crate::runtime::Origin;
+
 /// UpdateMetadata's leader of a partition whose topic is being deleted (`LeaderAndIsr.LeaderDuringDelete`).
 pub const LEADER_DURING_DELETE: BrokerId = -2;
 /// StopReplica's leader epoch of a partition whose topic is being deleted (`LeaderAndIsr.EpochDuringDelete`).
@@ -115,8 +117,8 @@ fn arrival(pusher: &Pusher, before: &Image, image: &Image, broker: &BrokerRegist
 }
 
 /// What a change of the image sends to whom.
-pub fn change(pusher: &Pusher, before: &Image, after: &Image, touched: &Touched) -> Pushes {
-    let changes = Changes::between(before, after, touched);
+pub fn change(pusher: &Pusher, before: &Image, after: &Image, touched: &Touched, origin: Origin) -> Pushes {
+    let changes = Changes::between(before, after, touched, origin);
     let told =
         Some(changes.told(pusher, after)).filter(|told| !told.is_empty() || brokers_differ(before, after, touched));
     let mut pushes = Pushes::new();
@@ -157,10 +159,11 @@ struct Changes<'a> {
     /// Topics whose deletion was queued just now. One that leaves the image without that has lost its znode, or its id, to an
     /// external write. As in Kafka, brokers are told nothing of it and keep its logs.
     deleted: Vec<&'a TopicImage>,
+    origin: Origin,
 }
 
 impl<'a> Changes<'a> {
-    fn between(before: &'a Image, after: &'a Image, touched: &'a Touched) -> Changes<'a> {
+    fn between(before: &'a Image, after: &'a Image, touched: &'a Touched, origin: Origin) -> Changes<'a> {
         let queued = &after.sidecar.topic_deletions;
         let newly_queued = after.sidecar.deletions_since(&before.sidecar).0;
         let newly_queued = newly_queued.iter().filter_map(|topic_id| after.topics.by_id.get(topic_id));
@@ -174,7 +177,7 @@ impl<'a> Changes<'a> {
             let known = before.topics.partition(&at.topic_id, at.partition_id).map(|known| &**known);
             (known != Some(&**partition)).then_some(Changed { at: *at, topic, before: known, after: partition })
         });
-        Changes { partitions: partitions.collect(), deleted }
+        Changes { partitions: partitions.collect(), deleted, origin }
     }
 
     fn told(&self, pusher: &Pusher, image: &Image) -> Told {
@@ -212,6 +215,8 @@ impl<'a> Changes<'a> {
                     roles.take(changed.topic, changed.at.partition_id, changed.after, is_new, pusher)
                 }
                 Role::Stop => stops.stop(changed.topic, changed.at.partition_id, changed.after.leader_epoch),
+                // An edit of the assignment has copied no records, so this log may be the only one.
+                Role::Leave if self.origin == Origin::External => {}
                 Role::Leave => {
                     stops.stop_then_delete(changed.topic, changed.at.partition_id, changed.after.leader_epoch);
                 }
@@ -233,7 +238,7 @@ enum Role {
     },
     /// Shutting down, and out of the ISR: fetch no more, keep the log.
     Stop,
-    /// Reassigned away: delete the log.
+    /// No longer a replica.
     Leave,
     Unchanged,
 }
@@ -249,10 +254,7 @@ impl Changed<'_> {
         };
         let was_replica = before.replicas.contains(&broker_id);
         if !is_replica {
-            // A reassignment also rewrites the partition's state. An external edit of the assignment has copied no records.
-            let is_reassigned =
-                self.after.partition_epoch > before.partition_epoch && !self.after.isr.contains(&broker_id);
-            return if was_replica && is_reassigned { Role::Leave } else { Role::Unchanged };
+            return if was_replica { Role::Leave } else { Role::Unchanged };
         }
         let leaves_isr = before.isr.contains(&broker_id) && !self.after.isr.contains(&broker_id);
         if broker.in_controlled_shutdown && leaves_isr && before.leader != broker_id {

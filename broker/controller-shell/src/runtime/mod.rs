@@ -89,6 +89,15 @@ impl SoftState {
     }
 }
 
+/// Who made a change of the metadata.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Origin {
+    /// This controller.
+    Controller,
+    /// Another ZooKeeper client.
+    External,
+}
+
 /// Hears of every image the controller committed, in order: what pushes to ZooKeeper-mode brokers, feeds the move and metrics.
 /// Called from the controller's own task; must not block.
 pub trait CommitListener: Send + Sync {
@@ -97,6 +106,10 @@ pub trait CommitListener: Send + Sync {
     /// The image changed; a metadata transaction counts as one change. Told before whoever asked for it is answered.
     /// Records that change nothing (NoOp) move the position without being told.
     fn committed(&self, before: &Arc<Image>, after: &Arc<Image>, touched: &Touched, position: Position);
+    /// The same for a change that another client wrote to ZooKeeper.
+    fn observed(&self, before: &Arc<Image>, after: &Arc<Image>, touched: &Touched, position: Position) {
+        self.committed(before, after, touched, position);
+    }
     /// The reign is over. Told before a commit of the move's driver that ended it is answered.
     fn resigned(&self);
     /// A broker in ZooKeeper mode has lost a log directory; which replicas went with it only the broker can tell.
@@ -307,7 +320,7 @@ impl Runtime {
             Observed::Batch { at, records, own: false } => {
                 let mut delta = Delta::new(&ruling.image);
                 replay(&mut delta, &records);
-                self.advance(ruling, delta, at);
+                self.apply(ruling, delta, at, Origin::External);
                 // A partition that an old tool wrote into the tree waits for its first election.
                 let is_partition = |it: &Record| matches!(it, Record::Metadata(MetadataRecord::Partition(_)));
                 let elect = || item::internal(Kind::Content, |context, _| election::elect_new_partitions(context));
@@ -316,7 +329,7 @@ impl Runtime {
             Observed::Reset { at, image } => {
                 let mut delta = Delta::new(&ruling.image);
                 delta.replace(&image);
-                self.advance(ruling, delta, at);
+                self.apply(ruling, delta, at, Origin::External);
                 // Brokers may have come and gone unseen.
                 ruling.soft.presumed_dead = PresumedDead::default();
                 Ok(Some(item::internal(Kind::Content, |context, _| activation::revisit(context))))
@@ -493,6 +506,10 @@ impl Runtime {
     }
 
     fn advance(&self, ruling: &mut Ruling, delta: Delta, position: Position) {
+        self.apply(ruling, delta, position, Origin::Controller);
+    }
+
+    fn apply(&self, ruling: &mut Ruling, delta: Delta, position: Position, origin: Origin) {
         let (image, touched) = delta.apply();
         ruling.position = ruling.position.max(position);
         if touched.is_empty() {
@@ -507,7 +524,10 @@ impl Runtime {
             ruling.scans.push(look_after_moves());
         }
         self.unclean_elections.fetch_add(unclean_elections(&before, &ruling.image, &touched), Ordering::Relaxed);
-        self.config.listener.committed(&before, &ruling.image, &touched, ruling.position);
+        match origin {
+            Origin::Controller => self.config.listener.committed(&before, &ruling.image, &touched, ruling.position),
+            Origin::External => self.config.listener.observed(&before, &ruling.image, &touched, ruling.position),
+        }
     }
 }
 

@@ -81,10 +81,14 @@ fn two_brokers() -> Image {
 }
 
 fn planned(before: &Image, records: &[Record]) -> String {
+    planned_for(Origin::Controller, before, records)
+}
+
+fn planned_for(origin: Origin, before: &Image, records: &[Record]) -> String {
     let mut delta = Delta::new(before);
     delta.replay_all(records).expect("the records fit");
     let (after, touched) = delta.apply();
-    render(&super::change(&pusher(), before, &after, &touched))
+    render(&super::change(&pusher(), before, &after, &touched, origin))
 }
 
 fn render(pushes: &Pushes) -> String {
@@ -275,10 +279,12 @@ fn reassigned_replica_leaves() {
 #[test]
 fn external_writes_to_a_topic_znode_delete_no_log() {
     let removed = Record::from(MetadataRecord::RemoveTopic(RemoveTopicRecord { topic_id: ORDERS }));
-    assert_eq!(planned(&two_brokers(), &[removed]), "");
-    for isr in [&[1, 2][..], &[1]] {
-        let before = image(&[broker(1, 101), broker(2, 102), broker(3, 103), topic(), partition(0, &[1, 2], isr)]);
-        let plan = planned(&before, &[partition(0, &[3], isr)]);
+    assert_eq!(planned_for(Origin::External, &two_brokers(), &[removed]), "");
+
+    let before = image(&[broker(1, 101), broker(2, 102), broker(3, 103), topic(), partition(0, &[1, 2], &[1, 2])]);
+    let with_state = PartitionChangeRecord { replicas: Some(vec![3]), ..change(Some(3), &[3]) };
+    for edit in [partition(0, &[3], &[1, 2]), MetadataRecord::PartitionChange(with_state).into()] {
+        let plan = planned_for(Origin::External, &before, &[edit]);
         assert!(plan.contains("UpdateMetadata") && !plan.contains("StopReplica"), "{plan}");
     }
 }
@@ -316,7 +322,7 @@ fn what_all_brokers_are_told_is_held_once() {
     let mut delta = Delta::new(&before);
     delta.replay_all(&[partition(1, &[1, 2], &[1, 2])]).unwrap();
     let (after, touched) = delta.apply();
-    for pushes in [super::change(&pusher(), &before, &after, &touched), resync(after)] {
+    for pushes in [super::change(&pusher(), &before, &after, &touched, Origin::Controller), resync(after)] {
         let told = pushes.values().flatten().filter_map(|request| match request {
             PushRequest::UpdateMetadata(request) => request.topic_states.iter().next(),
             _ => None,
@@ -356,7 +362,7 @@ fn brokers_that_follow_the_log_are_not_pushed_to() {
     let mut delta = Delta::new(&before);
     delta.replay_all(&[topic(), partition(0, &[1, 2], &[1, 2])]).unwrap();
     let (after, touched) = delta.apply();
-    let pushes = super::change(&pusher(), &before, &after, &touched);
+    let pushes = super::change(&pusher(), &before, &after, &touched, Origin::Controller);
     assert_eq!(pushes.keys().copied().collect::<Vec<_>>(), [1]);
 }
 

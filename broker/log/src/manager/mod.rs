@@ -514,9 +514,12 @@ impl LogManager {
         Ok(())
     }
 
-    /// Broker epoch of the last clean stop (BrokerRegistration's `PreviousBrokerEpoch`); None if any directory was not stopped cleanly.
+    /// Broker epoch of the last clean stop (BrokerRegistration's `PreviousBrokerEpoch`); None unless every directory is online and
+    /// was closed by that stop.
     pub fn previous_broker_epoch(&self) -> Option<i64> {
-        self.dirs.iter().map(|dir| dir.clean_shutdown?.broker_epoch).min().flatten().filter(|epoch| *epoch >= 0)
+        let mut epochs = self.dirs.iter().map(|dir| dir.clean_shutdown?.broker_epoch);
+        let first = epochs.next()??;
+        (first >= 0 && !self.has_offline_dir() && epochs.all(|epoch| epoch == Some(first))).then_some(first)
     }
 
     /// Stops as a clean Kafka broker does: high watermarks, every log flushed and closed, checkpoints, and the marker last, only

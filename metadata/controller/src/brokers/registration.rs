@@ -53,11 +53,15 @@ pub fn register_broker(
     let existing = image.cluster.brokers.get(&request.broker_id);
     let is_amendment = existing.is_some_and(|it| it.incarnation_id == request.incarnation_id);
     let has_session = liveness.has_valid_session(image, request.broker_id, context.now_ms);
-    if let Err(error) = validate(image, context.settings, request, has_session && !is_amendment) {
-        let has_stopped_cleanly = existing.is_some_and(|it| it.broker_epoch == request.previous_broker_epoch);
-        if error.error_code == ErrorCode::DUPLICATE_BROKER_REGISTRATION && has_stopped_cleanly {
-            liveness.stopped_cleanly(request.broker_id);
-        }
+    let has_stopped_cleanly = request.cluster_id == context.settings.cluster_id
+        && existing.is_some_and(|it| !it.fenced && it.broker_epoch == request.previous_broker_epoch);
+    if has_stopped_cleanly {
+        liveness.stopped_cleanly(request.broker_id);
+    }
+    // Expired brokers are fenced first, so that the one with complete logs is the last in-sync replica.
+    let awaits_fencing = has_stopped_cleanly
+        && liveness.stale_broker(image, context.now_ms).is_some_and(|broker_id| broker_id != request.broker_id);
+    if let Err(error) = validate(image, context.settings, request, (has_session || awaits_fencing) && !is_amendment) {
         return Decision::unchanged(Err(error));
     }
     let mut features = request.features.clone();

@@ -256,7 +256,9 @@ fn after_a_failover_a_cleanly_stopped_broker_stays_as_the_last_in_sync_replica()
         let mut cluster = Cluster::kraft_with([1, 2, 3]);
         cluster.create("orders", &[&[1, 2, 3]]);
         cluster.liveness = kedge_controller::liveness::Liveness::activate(&cluster.image, SESSION_MS, 0, 99);
-        for broker_id in [1, 2, 3] {
+        // The last attempt comes after all sessions have expired, and before anybody is fenced.
+        for (now_ms, broker_id) in [(0, 1), (0, 2), (0, 3), (SESSION_MS + 1, clean_id)] {
+            cluster.now_ms = now_ms;
             let mut request = cluster.register_request(broker_id, 77);
             if broker_id == clean_id {
                 request.previous_broker_epoch = cluster.broker_epoch(broker_id);
@@ -264,7 +266,6 @@ fn after_a_failover_a_cleanly_stopped_broker_stays_as_the_last_in_sync_replica()
             let refused = cluster.quietly(|context, liveness| register_broker(context, liveness, &request)).response;
             assert_eq!(refused.unwrap_err().error_code, ErrorCode::DUPLICATE_BROKER_REGISTRATION);
         }
-        cluster.now_ms = SESSION_MS + 1;
         while cluster.quietly(fence_one_stale_broker).response.is_some() {}
         assert_eq!(cluster.partition("orders", 0).isr, [clean_id]);
     }

@@ -132,6 +132,19 @@ fn a_cleanly_stopped_directory_is_kafkas_byte_for_byte() {
 }
 
 #[test]
+fn a_shutdown_counts_as_clean_only_if_every_directory_shows_it() {
+    let bench = Bench::new();
+    let stop = |dirs: &[&str], broker_epoch| assert!(bench.open(dirs).0.shutdown_clean(broker_epoch).is_empty());
+    stop(&["d1", "d2"], 41);
+    stop(&["d1"], 42);
+    assert_eq!(bench.open(&["d1", "d2"]).0.previous_broker_epoch(), None);
+
+    stop(&["d1", "d2"], 43);
+    std::fs::write(bench.path("d2/meta.properties"), "version=7\n").unwrap();
+    assert_eq!(bench.open(&["d1", "d2"]).0.previous_broker_epoch(), None);
+}
+
+#[test]
 fn clean_and_unclean_stops_come_back_the_same() {
     let bench = Bench::new();
     let (manager, report) = bench.open(&["d1", "d2"]);

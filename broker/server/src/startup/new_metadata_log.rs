@@ -83,8 +83,13 @@ pub(super) async fn check_broker(broker_id: BrokerId, lifecycle: &Lifecycle) -> 
 /// Whether a quorum was created without a migration, and knows neither this broker nor any of its topics.
 fn is_unrelated(image: &Image, broker_id: BrokerId, logs: &LogManager) -> bool {
     let mut topic_ids = logs.partitions().into_iter().filter_map(|(_, log)| log.topic_id());
+    // A new cluster may have used the same broker id with other directories. Old metadata versions register none.
+    let own_directories = logs.online_directories();
+    let is_registered = image.cluster.brokers.get(&broker_id).is_some_and(|broker| {
+        broker.directories.is_empty() || broker.directories.iter().any(|id| own_directories.contains(id))
+    });
     matches!(image.features.zk_migration_state, ZkMigrationState::None | ZkMigrationState::Zk)
-        && !image.cluster.brokers.contains_key(&broker_id)
+        && !is_registered
         && !topic_ids.any(|topic_id| image.topics.by_id.contains_key(&topic_id))
 }
 

@@ -321,12 +321,29 @@ fn a_zookeeper_broker_does_not_join_a_quorum_that_has_not_migrated_it() {
         data.display()
     );
     fs::write(&file, properties).unwrap();
-    let log = dir.path().join("logs/broker.log");
-    let mut broker = Command::new(env!("CARGO_BIN_EXE_kedge"));
-    broker.arg("server").arg(&file).arg("--log-file").arg(&log).stdout(Stdio::null()).stderr(Stdio::null());
-    assert_eq!(Running(broker.spawn().unwrap()).exit_code(), Some(1));
-    wait_for_line(&log, "has not migrated that cluster");
-    assert!(data.join("orders-0").is_dir());
+    let start = |log_dir: &Path, log_name: &str| {
+        let log = dir.path().join("logs").join(log_name);
+        let mut broker = Command::new(env!("CARGO_BIN_EXE_kedge"));
+        broker.arg("server").arg(&file).arg("--override").arg(format!("log.dirs={}", log_dir.display()));
+        broker.arg("--log-file").arg(&log).stdout(Stdio::null()).stderr(Stdio::null());
+        (Running(broker.spawn().unwrap()), log)
+    };
+    let assert_refused = |log_name| {
+        let (broker, log) = start(&data, log_name);
+        assert_eq!(broker.exit_code(), Some(1));
+        wait_for_line(&log, "has not migrated that cluster");
+        assert!(data.join("orders-0").is_dir());
+    };
+    assert_refused("unknown-id.log");
+
+    // The quorum now gets to know the broker id, with another directory.
+    let empty = dir.path().join("new-broker");
+    fs::create_dir_all(&empty).unwrap();
+    fs::write(empty.join("meta.properties"), format!("version=1\nnode.id=2\n{cluster_id}\n")).unwrap();
+    let (new_broker, log) = start(&empty, "new-broker.log");
+    wait_for_line(&log, "Kafka Server started");
+    drop(new_broker);
+    assert_refused("known-id.log");
 }
 
 /// Hundreds of partitions have three files each, and connections come on top.

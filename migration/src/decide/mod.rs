@@ -462,6 +462,8 @@ impl Driver {
                 }
                 // The order to start shows itself as `Joining` before its facts are in the log.
                 if log_work == LogWork::State || self.state == DriverState::Joining {
+                    // The rest of the state's entries must not follow one that may be missing.
+                    self.to_commit.clear();
                     self.go(DriverState::Settling);
                 }
             }

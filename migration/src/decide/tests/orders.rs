@@ -101,6 +101,25 @@ fn a_commit_that_is_refused_or_unknown_says_so() {
 }
 
 #[test]
+fn no_entry_of_the_copy_follows_one_that_may_be_missing() {
+    for reply in [CommitReply::Refused, CommitReply::Unknown] {
+        let mut world = World::new();
+        world.elect();
+        world.order(start());
+        while world.driver.state() != DriverState::Ordering {
+            world.work();
+        }
+        let (ticket, _) = world.works.pop_front().expect("the first entry is being committed");
+        assert!(!world.driver.to_commit.is_empty(), "more entries wait");
+        world.tell(Event::Reply { ticket, reply: Reply::Commit(reply) });
+        assert!(matches!(world.works.front(), Some((_, Work::Reload))), "{}", world.transcript);
+        world.run();
+        assert_eq!(world.driver.state(), DriverState::Dual);
+        world.assert_agreed();
+    }
+}
+
+#[test]
 fn a_finalization_that_was_not_committed_yet_was_not_begun() {
     let mut world = dual();
     world.order(Order::Finalize);

@@ -34,8 +34,13 @@ impl Driver {
                 self.end_attempt();
                 self.state_order = Some((order_number, "nothing was claimed; ZooKeeper rules on"));
             }
+            Seizing if self.must_claim_before_rollback() => {
+                let why = self.why_stuck().unwrap_or_default();
+                let reason =
+                    format!("a claim of /controller may be under way; try again when it has succeeded ({why})");
+                self.refuse(order_number, vec![wrong_state(&reason)]);
+            }
             Seizing | Relisting => {
-                // A claim in flight is answered before the hand-over looks: works run in order.
                 self.zk_work = None;
                 self.begin_rollback(&order);
                 self.state_order = Some((order_number, "nothing was copied; a broker takes over"));
@@ -60,6 +65,13 @@ impl Driver {
             }
             _ => self.refuse(order_number, vec![wrong_state(&format!("the state is {}", self.status().word))]),
         }
+    }
+
+    /// A claim that arrives after the rollback has ended would depose the ZooKeeper controller, and nobody would give
+    /// `/controller` back. Only a claim that succeeds fences the earlier ones. While ZooKeeper's content blocks that, the rollback
+    /// is the operator's only way out, so it does not wait.
+    pub(super) fn must_claim_before_rollback(&self) -> bool {
+        self.state == DriverState::Seizing && self.may_have_sent_claim && self.blocked.is_empty()
     }
 
     /// The epoch that the next ZooKeeper controller must exceed. ZooKeeper alone cannot say: it may have been restored from a backup.

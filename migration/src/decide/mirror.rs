@@ -26,6 +26,7 @@ impl Driver {
         if self.facts().phase == MigrationPhase::RollingBack {
             return self.send_zk(Work::Adopt { kraft_epoch });
         }
+        self.may_have_sent_claim |= matches!(self.claim_step, ClaimStep::Seize { .. });
         self.send_zk(match self.claim_step {
             ClaimStep::Inspect => Work::Inspect,
             ClaimStep::Confirm { .. } => Work::Confirm,
@@ -58,6 +59,7 @@ impl Driver {
         let Some(controller_epoch_zk_version) = inspection.controller_epoch_zk_version else {
             return self.block(codes::NO_CONTROLLER_EPOCH, "/controller_epoch".to_owned());
         };
+        self.blocked.retain(|problem| ![codes::STALE_MIGRATION, codes::NO_CONTROLLER_EPOCH].contains(&problem.code));
         self.claim_step = ClaimStep::Confirm { controller_epoch_zk_version };
     }
 
@@ -81,6 +83,7 @@ impl Driver {
                 self.retry_ms = 0;
                 self.report(format!("claimed ZooKeeper, controller epoch {}", claim.zk_controller_epoch));
                 self.claim = Some(claim);
+                self.may_have_sent_claim = false;
                 self.mirror.forget();
                 if self.state == DriverState::Seizing {
                     self.go(DriverState::Relisting);

@@ -14,6 +14,7 @@
 //! **How a claim is fenced.** A leader that was deposed without knowing could claim a cluster that was handed back
 //! meanwhile. So it is: inspect `/controller_epoch`, *then* confirm with the quorum that this leader still leads, *then*
 //! claim at the version that was inspected. A hand-over ordered by a later leader raises that version.
+//! A rollback needs no hand-over while a broker still holds `/controller`, so it first lets this leader's own claim raise it.
 
 mod ahead;
 mod back;
@@ -76,6 +77,8 @@ pub struct Driver {
     mirror: MirrorQueue,
     claim: Option<Claim>,
     claim_step: ClaimStep,
+    /// In `Seizing`: this controller, or one before it, may have sent a claim that ZooKeeper has not applied yet.
+    may_have_sent_claim: bool,
     /// When the tree was last listed.
     listed_at: TimestampMs,
     /// Highest controller epoch in a `state` then.
@@ -160,6 +163,7 @@ impl Driver {
             mirror: MirrorQueue::default(),
             claim: None,
             claim_step: ClaimStep::Inspect,
+            may_have_sent_claim: false,
             listed_at: 0,
             highest_stamp: None,
             foreign_writes: Vec::new(),
@@ -335,6 +339,7 @@ impl Driver {
                 self.claim = None;
                 self.mirror.forget();
                 self.claim_step = ClaimStep::Inspect;
+                self.may_have_sent_claim = state == DriverState::Seizing;
                 self.go(state);
                 if state == DriverState::Final {
                     self.actions.push(Action::CloseMirror);
@@ -508,7 +513,10 @@ impl Driver {
             self.accept(order_number, answer);
         }
         match next {
-            Seizing => self.claim_step = ClaimStep::Inspect,
+            Seizing => {
+                self.claim_step = ClaimStep::Inspect;
+                self.may_have_sent_claim = false;
+            }
             Prepared => {
                 self.claim = None;
                 self.mirror.forget();
@@ -636,6 +644,11 @@ impl Driver {
         while self.log_work.is_none() && self.to_commit.is_empty() && self.state != DriverState::Settling {
             let is_for_the_tree = matches!(self.orders.front(), Some((_, Order::Rollback(_) | Order::Finalize)));
             if is_for_the_tree && self.is_mirror_beginning() {
+                return;
+            }
+            // The rollback waits for the claim, and is refused if that fails.
+            let is_rollback = matches!(self.orders.front(), Some((_, Order::Rollback(_))));
+            if is_rollback && self.must_claim_before_rollback() && self.wake_at.is_none() {
                 return;
             }
             let Some((order_number, order)) = self.orders.pop_front() else { return };

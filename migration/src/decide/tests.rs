@@ -1,6 +1,7 @@
 //! The driver against a small world of its own: transcripts, a crash at each point, and the rules that may not break.
 
 mod foreign;
+mod late_requests;
 mod orders;
 mod restored;
 mod world;

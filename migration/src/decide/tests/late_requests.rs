@@ -1,0 +1,80 @@
+//! Requests that can reach ZooKeeper after their sender has given them up, or was replaced.
+
+use kedge_metadata_store::ClaimError;
+
+use super::*;
+
+fn work_until(world: &mut World, is_wanted: fn(&Work) -> bool) {
+    while !world.works.front().is_some_and(|(_, work)| is_wanted(work)) {
+        world.work();
+    }
+}
+
+/// The claim is sent, and ZooKeeper has not applied it yet.
+fn claiming() -> World {
+    let mut world = World::new();
+    world.elect();
+    world.order(Order::Start { without_brokers: BTreeSet::new() });
+    work_until(&mut world, |work| matches!(work, Work::Seize { .. }));
+    world.answers.clear();
+    world
+}
+
+fn time_out_claim(world: &mut World) {
+    let (ticket, _) = world.works.pop_front().expect("the claim is sent");
+    world.tell(Event::Reply { ticket, reply: Reply::Claimed(Err(ClaimError::Unavailable("timed out".to_owned()))) });
+}
+
+/// A new controller finds `/migration` of another quorum.
+fn blocked_after_failover() -> World {
+    let mut world = claiming();
+    let progress = Progress {
+        kraft_controller_id: 200,
+        kraft_controller_epoch: 9,
+        kraft_metadata_offset: 812,
+        kraft_metadata_epoch: 9,
+    };
+    world.migration = MigrationZnode::Content { progress, zk_version: 4 };
+    world.elect();
+    world.run();
+    assert_eq!(world.driver.status().word.to_string(), "blocked(KM103)");
+    world
+}
+
+#[test]
+fn a_rollback_after_a_failover_fences_the_claim_of_the_former_controller() {
+    let mut world = claiming();
+    let claimed_at = world.zk_controller_epoch;
+    world.elect();
+    world.rollback();
+    assert_eq!((world.driver.state(), world.controller.controller_id), (DriverState::Prepared, Some(1)));
+    assert!(world.zk_controller_epoch > claimed_at, "the late claim would succeed:\n{}", world.transcript);
+}
+
+#[test]
+fn a_rollback_is_refused_while_the_outcome_of_the_claim_is_unknown() {
+    let mut world = claiming();
+    world.order(Order::Rollback(RollbackOrder::default()));
+    time_out_claim(&mut world);
+    assert_eq!(world.driver.state(), DriverState::Seizing);
+    assert!(world.answers[0].contains("KM608") && world.answers[0].contains("timed out"), "{:?}", world.answers);
+    world.run();
+    world.rollback();
+    assert_eq!(world.driver.state(), DriverState::Prepared);
+}
+
+#[test]
+fn a_rollback_waits_for_a_claim_only_if_nothing_blocks_it() {
+    let mut world = blocked_after_failover();
+    world.rollback();
+    assert_eq!(world.driver.state(), DriverState::Prepared);
+
+    let mut world = blocked_after_failover();
+    world.migration = MigrationZnode::Absent;
+    world.tell(Event::Tick);
+    work_until(&mut world, |work| matches!(work, Work::Seize { .. }));
+    world.order(Order::Rollback(RollbackOrder::default()));
+    assert_eq!(world.driver.state(), DriverState::Seizing);
+    world.run();
+    assert_eq!(world.driver.state(), DriverState::Prepared);
+}

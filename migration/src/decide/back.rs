@@ -219,7 +219,7 @@ impl Driver {
 
     pub(super) fn hand_over_inspected(&mut self, inspection: &Inspection) {
         let controller = &inspection.controller;
-        self.blocked.retain(|problem| problem.code != codes::CONTROLLER_EPOCH_TOO_LOW);
+        self.blocked.retain(|problem| ![codes::CONTROLLER_EPOCH_TOO_LOW, codes::CONTROL_LOST].contains(&problem.code));
         match controller.controller_id {
             // Back6 and Back7: brokers watch `/controller` and change their source; the attempt is over.
             Some(controller_id) if controller.kraft_controller_epoch < 0 => {
@@ -242,6 +242,10 @@ impl Driver {
             }
             // Its ephemeral is gone again: any broker that sees it campaigns.
             None => self.retry_later("/controller is free; a broker takes it"),
+            // This controller was replaced without knowing it, and the claim may be that of a later migration.
+            Some(_) if self.kraft_epoch.is_some_and(|own| own.0 < controller.kraft_controller_epoch) => {
+                self.block(codes::CONTROL_LOST, format!("KRaft epoch {}", controller.kraft_controller_epoch));
+            }
             Some(_) => self.ask_successor(),
         }
     }

@@ -1,6 +1,6 @@
 //! Requests that can reach ZooKeeper after their sender has given them up, or was replaced.
 
-use kedge_metadata_store::ClaimError;
+use kedge_metadata_store::{ClaimError, ControllerZnode};
 
 use super::*;
 
@@ -77,4 +77,30 @@ fn a_rollback_waits_for_a_claim_only_if_nothing_blocks_it() {
     assert_eq!(world.driver.state(), DriverState::Seizing);
     world.run();
     assert_eq!(world.driver.state(), DriverState::Prepared);
+}
+
+fn handing_over() -> World {
+    let mut world = World::new();
+    world.elect();
+    world.start();
+    world.order(Order::Rollback(RollbackOrder::default()));
+    while world.driver.state() != DriverState::HandingOver {
+        world.work();
+    }
+    world
+}
+
+#[test]
+fn a_former_controller_does_not_hand_over_the_claim_of_a_later_one() {
+    let mut world = handing_over();
+    let later = ControllerZnode { controller_id: Some(101), kraft_controller_epoch: 2 };
+    world.controller = later.clone();
+    world.run();
+    assert_eq!(world.controller, later, "{}", world.transcript);
+    assert_eq!(world.driver.status().word.to_string(), "blocked(KM501)");
+    // If the claim was that of another quorum, the rollback ends once a broker has replaced it.
+    world.controller = ControllerZnode { controller_id: Some(2), kraft_controller_epoch: -1 };
+    world.tell(Event::Tick);
+    world.run();
+    assert_eq!(world.driver.status().word, Word::Prepared);
 }

@@ -39,6 +39,10 @@ pub enum NodeRequest {
         /// Highest controller epoch in any `state` of the tree, if the quorum knows it: the broker need not read them all.
         #[serde(default)]
         highest_stamp: Option<i32>,
+        /// The dataVersion of `/controller_epoch` under the claim that the broker may replace. It keeps a late request from
+        /// replacing the claim of a later migration. Older versions omit and ignore it.
+        #[serde(default)]
+        controller_epoch_zk_version: Option<i32>,
     },
     /// A controller: where a broker that cannot register yet listens. A rollback may need it to take over.
     Announce {
@@ -418,6 +422,17 @@ pub struct CopyView {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_take_over_request_of_an_older_or_a_newer_version_is_read() {
+        let cluster_id = "c".to_owned();
+        let expected = NodeRequest::TakeOver { cluster_id, highest_stamp: Some(7), controller_epoch_zk_version: None };
+        let older = r#"{"take-over": {"cluster_id": "c", "highest_stamp": 7}}"#;
+        let newer = r#"{"take-over": {"cluster_id": "c", "highest_stamp": 7, "unknown": 1}}"#;
+        for text in [older, newer] {
+            assert_eq!(serde_json::from_str::<NodeRequest>(text).expect("it is read"), expected);
+        }
+    }
 
     /// Maps with integer keys must survive both ways, whatever carries them.
     #[test]

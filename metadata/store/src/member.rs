@@ -375,6 +375,11 @@ pub trait Mirror: Send + Sync {
 #[async_trait]
 pub trait Takeover: Send + Sync {
     /// One multi: `/controller_epoch` above `highest_stamp`, the persistent `/controller` replaced by an ephemeral of ours,
-    /// `/migration` deleted.
-    async fn take_over(&self, broker_id: BrokerId, highest_stamp: i32) -> Result<Reign, ClaimError>;
+    /// `/migration` deleted. It fails if a dataVersion of `/controller_epoch` is named and the znode has another one.
+    async fn take_over(
+        &self,
+        broker_id: BrokerId,
+        highest_stamp: i32,
+        controller_epoch_zk_version: Option<i32>,
+    ) -> Result<Reign, ClaimError>;
 }

@@ -17,13 +17,18 @@ const ATTEMPTS_MAX: usize = 5;
 
 /// Replaces the persistent `/controller` by an ephemeral of this session and deletes `/migration`. Answers with the
 /// controller epoch, above every stamp in the tree, and the dataVersion of `/controller_epoch`.
+///
+/// Every claim raises that dataVersion, so a request that names it cannot replace a later claim.
 pub(crate) async fn take_over(
     zk: &Arc<dyn Zk>,
     broker_id: i32,
     highest_stamp: i32,
+    controller_epoch_zk_version: Option<i32>,
     timestamp_ms: i64,
 ) -> Result<(i32, i32), ClaimError> {
     let unavailable = |error: ZkError| ClaimError::Unavailable(error.to_string());
+    let mut fence = controller_epoch_zk_version;
+    let mut may_have_written = false;
     for _ in 0..ATTEMPTS_MAX {
         let mut tree = Tree::new();
         zk.sync().await.map_err(unavailable)?;
@@ -39,6 +44,13 @@ pub(crate) async fn take_over(
         if controller.controller_id.is_some() && controller.kraft_controller_epoch < 0 {
             return Err(ClaimError::Raced(format!("broker {:?} rules already", controller.controller_id)));
         }
+        // On ZooKeeper 3.4, an earlier attempt may have raised the epoch and deleted the claim without creating the ephemeral.
+        if may_have_written && controller.controller_id.is_none() && fence == Some(zk_version - 1) {
+            fence = Some(zk_version);
+        }
+        if let Some(fence) = fence.filter(|fence| *fence != zk_version) {
+            return Err(ClaimError::Raced(format!("/controller_epoch has version {zk_version}, not {fence}")));
+        }
         let next_epoch = controller_epoch.max(highest_stamp) + 1;
         let mut ops =
             vec![Op::set(znodes::CONTROLLER_EPOCH, znodes::encode_controller_epoch(next_epoch), Some(zk_version))];
@@ -48,6 +60,7 @@ pub(crate) async fn take_over(
         if zk.creates_in_multi() {
             ops.push(Op::create_ephemeral(znodes::CONTROLLER, data.clone()));
         }
+        may_have_written = true;
         match zk.multi(ops).await {
             Ok(results) => {
                 let OpResult::Set(stat) = &results[0] else { unreachable!("the first operation sets the epoch") };

@@ -246,18 +246,19 @@ impl Driver {
             Some(_) if self.kraft_epoch.is_some_and(|own| own.0 < controller.kraft_controller_epoch) => {
                 self.block(codes::CONTROL_LOST, format!("KRaft epoch {}", controller.kraft_controller_epoch));
             }
-            Some(_) => self.ask_successor(),
+            Some(_) => self.ask_successor(inspection.controller_epoch_zk_version),
         }
     }
 
-    fn ask_successor(&mut self) {
+    fn ask_successor(&mut self, controller_epoch_zk_version: Option<i32>) {
         let named = self.facts().successor;
         let failed = named.filter(|_| self.successor_failed);
         match rollback::successor(&self.fleet, named, failed) {
             None => self.retry_later(codes::row(codes::NO_SUCCESSOR).title),
             Some(successor) if named == Some(successor) => {
                 self.successor_failed = false;
-                self.send_zk(Work::HandOver { successor, highest_stamp: self.highest_zk_controller_epoch() });
+                let highest_stamp = self.highest_zk_controller_epoch();
+                self.send_zk(Work::HandOver { successor, highest_stamp, controller_epoch_zk_version });
             }
             Some(successor) => {
                 self.successor_failed = false;

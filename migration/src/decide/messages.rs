@@ -307,6 +307,8 @@ pub enum Work {
         /// Highest controller epoch in any `state` or known to brokers. If none is known, the broker reads
         /// every `state`.
         highest_stamp: Option<i32>,
+        /// The dataVersion of `/controller_epoch` under the claim that the broker may replace.
+        controller_epoch_zk_version: Option<i32>,
     },
 }
 

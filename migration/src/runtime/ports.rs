@@ -142,7 +142,13 @@ pub trait FleetPort: Send + Sync {
     /// [`crate::node_api::NodeRequest::ReadAhead`] to one of them. Ends when it has read, or does not answer.
     async fn read_ahead(&self, address: &str);
     /// [`crate::node_api::NodeRequest::TakeOver`] to one of them.
-    async fn hand_over(&self, address: &str, cluster_id: &str, highest_stamp: Option<i32>) -> Result<(), ClaimError>;
+    async fn hand_over(
+        &self,
+        address: &str,
+        cluster_id: &str,
+        highest_stamp: Option<i32>,
+        controller_epoch_zk_version: Option<i32>,
+    ) -> Result<(), ClaimError>;
 }
 
 /// The second reader: other code than the store's.

@@ -68,8 +68,8 @@ impl Worker {
                 Ok(proof) => Reply::Verified(proof.verdict, why(&proof)),
                 Err(reason) => Reply::Verified(Verdict::NotComparable, vec![reason]),
             },
-            Work::HandOver { successor, highest_stamp } => {
-                Reply::HandedOver(self.hand_over(successor, highest_stamp).await)
+            Work::HandOver { successor, highest_stamp, controller_epoch_zk_version } => {
+                Reply::HandedOver(self.hand_over(successor, highest_stamp, controller_epoch_zk_version).await)
             }
         }
     }
@@ -187,11 +187,16 @@ impl Worker {
         self.board.lock().unwrap_or_else(PoisonError::into_inner).has_mirrored(offset)
     }
 
-    async fn hand_over(&self, successor: BrokerId, highest_stamp: Option<i32>) -> Result<(), ClaimError> {
+    async fn hand_over(
+        &self,
+        successor: BrokerId,
+        highest_stamp: Option<i32>,
+        controller_epoch_zk_version: Option<i32>,
+    ) -> Result<(), ClaimError> {
         let unknown = || ClaimError::Unavailable(format!("no address of broker {successor} is known"));
         let image = self.reign().ok_or_else(unknown)?.image;
         let address = fleet::address(&self.ports, &image, successor).ok_or_else(unknown)?;
-        self.ports.fleet.hand_over(&address, &self.cluster_id, highest_stamp).await
+        self.ports.fleet.hand_over(&address, &self.cluster_id, highest_stamp, controller_epoch_zk_version).await
     }
 }
 

@@ -323,12 +323,19 @@ impl FleetPort for Nodes {
         }
     }
 
-    async fn hand_over(&self, address: &str, cluster_id: &str, highest_stamp: Option<i32>) -> Result<(), ClaimError> {
+    async fn hand_over(
+        &self,
+        address: &str,
+        cluster_id: &str,
+        highest_stamp: Option<i32>,
+        controller_epoch_zk_version: Option<i32>,
+    ) -> Result<(), ClaimError> {
         // A broker that is just starting takes connections and serves none; another one may take over at once.
         let described =
             node_api::call::<_, NodeReply>(&self.to_brokers, address, &NodeRequest::Describe, DESCRIBE_PATIENCE);
         described.await.map_err(|error| ClaimError::Unavailable(error.to_string()))?;
-        let request = NodeRequest::TakeOver { cluster_id: cluster_id.to_owned(), highest_stamp };
+        let request =
+            NodeRequest::TakeOver { cluster_id: cluster_id.to_owned(), highest_stamp, controller_epoch_zk_version };
         let answer = match highest_stamp {
             Some(_) => node_api::call(&self.to_brokers, address, &request, TAKE_OVER_PATIENCE).await,
             // The broker reads every `state` znode for it first.
@@ -570,8 +577,8 @@ mod tests {
         let incoming = network.listen(([10, 0, 0, 2], 9092).into()).expect("free");
         let _broker = listener::start(incoming, ListenerShared::for_test("L", table)).expect("it serves");
         let nodes = Nodes { to_brokers: network.connector([10, 0, 0, 1].into()), ..nodes() };
-        nodes.hand_over("10.0.0.2:9092", "cluster", None).await.expect("it is alive");
-        nodes.hand_over("10.0.0.2:9092", "cluster", Some(1)).await.expect_err("it has next to nothing to do");
+        nodes.hand_over("10.0.0.2:9092", "cluster", None, None).await.expect("it is alive");
+        nodes.hand_over("10.0.0.2:9092", "cluster", Some(1), None).await.expect_err("it has next to nothing to do");
     }
 
     /// A successor that was killed and is just starting kept the cluster without a controller for half a minute.
@@ -586,7 +593,7 @@ mod tests {
             }
         });
         let began = Instant::now();
-        let handed_over = nodes().hand_over(&address, "cluster", None).await;
+        let handed_over = nodes().hand_over(&address, "cluster", None, None).await;
         assert!(matches!(handed_over, Err(ClaimError::Unavailable(_))), "{handed_over:?}");
         assert!(began.elapsed() <= 2 * DESCRIBE_PATIENCE, "{:?}", began.elapsed());
         accepting.abort();

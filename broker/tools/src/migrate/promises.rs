@@ -75,7 +75,7 @@ fn documents() -> Vec<(&'static str, Value)> {
         NodeRequest::Try(Default::default()),
         NodeRequest::Arm(ArmOrder { cluster_id: String::new(), voters: BTreeMap::new() }),
         NodeRequest::ReadAhead,
-        NodeRequest::TakeOver { cluster_id, highest_stamp: Some(1) },
+        NodeRequest::TakeOver { cluster_id, highest_stamp: Some(1), controller_epoch_zk_version: Some(1) },
         NodeRequest::Status,
         NodeRequest::Census,
         NodeRequest::Verify,

@@ -83,7 +83,7 @@ enum Command {
     Resign(FenceKey, oneshot::Sender<()>),
     HighestStamp(oneshot::Sender<Result<i32, LoadError>>),
     ReadAhead(Arc<dyn Follow>, oneshot::Sender<()>),
-    TakeOver(BrokerId, i32, oneshot::Sender<Result<Reign, ClaimError>>),
+    TakeOver(BrokerId, i32, Option<i32>, oneshot::Sender<Result<Reign, ClaimError>>),
 }
 
 type Loaded = (Arc<Image>, Position, Observations);
@@ -218,8 +218,13 @@ impl MetadataStore for ZooKeeperStore {
 
 #[async_trait]
 impl Takeover for ZooKeeperStore {
-    async fn take_over(&self, broker_id: BrokerId, highest_stamp: i32) -> Result<Reign, ClaimError> {
-        self.ask(|reply| Command::TakeOver(broker_id, highest_stamp, reply)).await
+    async fn take_over(
+        &self,
+        broker_id: BrokerId,
+        highest_stamp: i32,
+        controller_epoch_zk_version: Option<i32>,
+    ) -> Result<Reign, ClaimError> {
+        self.ask(|reply| Command::TakeOver(broker_id, highest_stamp, controller_epoch_zk_version, reply)).await
     }
 }
 
@@ -337,8 +342,8 @@ impl Actor {
                 self.read_ahead(&*ensemble).await;
                 let _ = reply.send(());
             }
-            Command::TakeOver(broker_id, highest_stamp, reply) => {
-                let _ = reply.send(self.take_over(broker_id, highest_stamp).await);
+            Command::TakeOver(broker_id, highest_stamp, controller_epoch_zk_version, reply) => {
+                let _ = reply.send(self.take_over(broker_id, highest_stamp, controller_epoch_zk_version).await);
             }
         }
     }
@@ -355,11 +360,16 @@ impl Actor {
         Ok(tree::highest_stamp(&found))
     }
 
-    async fn take_over(&mut self, broker_id: BrokerId, highest_stamp: i32) -> Result<Reign, ClaimError> {
+    async fn take_over(
+        &mut self,
+        broker_id: BrokerId,
+        highest_stamp: i32,
+        controller_epoch_zk_version: Option<i32>,
+    ) -> Result<Reign, ClaimError> {
         let Some(zk) = self.impatient_zk.clone() else {
             return Err(ClaimError::Unavailable("no session".to_owned()));
         };
-        let key = takeover::take_over(&zk, broker_id, highest_stamp, now_ms()).await?;
+        let key = takeover::take_over(&zk, broker_id, highest_stamp, controller_epoch_zk_version, now_ms()).await?;
         self.reign = Some(key);
         let fence = StoreFence::ZooKeeper { controller_epoch_zk_version: key.1 };
         Ok(Reign { controller_epoch: key.0, fence })

@@ -200,7 +200,7 @@ async fn a_cluster_is_seized_mirrored_padded_and_taken_back() {
         assert_eq!(broker.highest_stamp().await, Ok(claim.zk_controller_epoch));
         quorum.close().await;
         assert!(data_at(&cluster, znodes::CONTROLLER).is_some(), "a claim outlives its session");
-        let reign = broker.take_over(1, 40).await.expect("taken over");
+        let reign = broker.take_over(1, 40, Some(claim.controller_epoch_zk_version)).await.expect("taken over");
         assert_eq!(reign.controller_epoch, 41, "above every stamp");
         assert_eq!(data_at(&cluster, znodes::MIGRATION), None);
         assert!(cluster.tree().node(znodes::CONTROLLER).expect("there").stat.ephemeral_owner != 0);
@@ -208,6 +208,34 @@ async fn a_cluster_is_seized_mirrored_padded_and_taken_back() {
         broker.load().await.expect("loaded");
         let outcomes = broker.commit(Fence::Reign(&reign), vec![unit(vec![elect(1)])]).await.expect("committed");
         assert!(matches!(outcomes[..], [Outcome::Committed(_)]));
+    }
+}
+
+#[tokio::test]
+async fn a_late_take_over_leaves_the_claim_of_the_next_migration() {
+    for creates_in_multi in [true, false] {
+        let (cluster, broker, _) = ruled(creates_in_multi).await;
+        let quorum = mirror(&cluster, 3000);
+        let first = Some(seize(&quorum, 3000, 1).await.expect("seized").controller_epoch_zk_version);
+        let other = store(&cluster, 2);
+        other.load().await.expect("loaded");
+        other.take_over(2, 0, first).await.expect("the second successor answers");
+        // The same controller starts the next migration, so its KRaft epoch does not tell the claims apart.
+        let mut claim = seize(&quorum, 3000, 1).await.expect("seized again");
+        let late = broker.take_over(1, 0, first).await;
+        assert!(matches!(late, Err(ClaimError::Raced(_))), "{late:?}");
+        quorum.set_progress(&mut claim, znodes::NO_PROGRESS).await.expect("the claim holds");
+    }
+}
+
+#[tokio::test]
+async fn a_take_over_is_not_fenced_by_its_own_first_attempt() {
+    for creates_in_multi in [true, false] {
+        let (cluster, broker, _) = ruled(creates_in_multi).await;
+        let claim = seize(&mirror(&cluster, 3000), 3000, 1).await.expect("seized");
+        cluster.fail_write(1, WriteFault::LoseReply { path_prefix: znodes::CONTROLLER_EPOCH.to_owned() });
+        broker.take_over(1, 0, Some(claim.controller_epoch_zk_version)).await.expect("taken over");
+        assert!(cluster.tree().node(znodes::CONTROLLER).expect("there").stat.ephemeral_owner != 0);
     }
 }
 
@@ -446,7 +474,7 @@ async fn a_former_leader_s_claim_is_replaced_or_adopted() {
         next.set_progress(&mut adopted, progress).await.expect("the new leader marks");
 
         // After the hand-over there is nothing left to adopt, and no claim of before leaves a trace.
-        broker.take_over(1, 0).await.expect("taken over");
+        broker.take_over(1, 0, None).await.expect("taken over");
         let refused = next.adopt(3002, KRaftEpoch(4)).await;
         assert!(matches!(refused, Err(ClaimError::Refused(_))), "{refused:?}");
         assert_eq!(data_at(&cluster, znodes::MIGRATION), None);

@@ -177,7 +177,7 @@ async fn move_there_and_back(version: ZooKeeperVersion) {
     broker.read_ahead(ensemble.clone()).await;
     next.set_progress(&mut adopted, progress).await.unwrap();
     let highest_stamp = broker.highest_stamp().await.unwrap();
-    let reign = broker.take_over(1, highest_stamp + 100).await.unwrap();
+    let reign = broker.take_over(1, highest_stamp + 100, None).await.unwrap();
     assert_eq!(reign.controller_epoch, highest_stamp + 101);
     assert_eq!(data_at(&*outsider, znodes::MIGRATION).await, None);
     assert_eq!(next.set_progress(&mut adopted, progress).await, Err(CommitError::Fenced));

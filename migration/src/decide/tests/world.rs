@@ -322,7 +322,8 @@ impl World {
                 let why = (self.verdict == Verdict::Different).then(|| "partitions a-0".to_owned());
                 Reply::Verified(self.verdict, why.into_iter().collect())
             }
-            Work::HandOver { successor, highest_stamp } => {
+            Work::HandOver { successor, highest_stamp, controller_epoch_zk_version } => {
+                assert_eq!(*controller_epoch_zk_version, Some(self.zk_controller_epoch));
                 let highest_stamp = highest_stamp.unwrap_or(self.findings.highest_stamp);
                 self.zk_controller_epoch = self.zk_controller_epoch.max(highest_stamp) + 1;
                 self.controller = ControllerZnode { controller_id: Some(*successor), kraft_controller_epoch: -1 };

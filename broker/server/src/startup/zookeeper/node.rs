@@ -80,7 +80,9 @@ impl NodeServices {
                 self.store.read_ahead(self.ensemble.clone()).await;
                 NodeReply::Done { text: "read".to_owned() }
             }
-            NodeRequest::TakeOver { cluster_id, highest_stamp } => self.take_over(&cluster_id, highest_stamp).await,
+            NodeRequest::TakeOver { cluster_id, highest_stamp, controller_epoch_zk_version } => {
+                self.take_over(&cluster_id, highest_stamp, controller_epoch_zk_version).await
+            }
             NodeRequest::Balance(Ask::Traffic) => NodeReply::Balance(balance::traffic(&self.replicas)),
             NodeRequest::Balance(ask) => match self.balance.ask(ask).await {
                 Some(told) => NodeReply::Balance(told),
@@ -179,12 +181,17 @@ impl NodeServices {
     }
 
     /// Back5.
-    async fn take_over(&self, cluster_id: &str, highest_stamp: Option<i32>) -> NodeReply {
+    async fn take_over(
+        &self,
+        cluster_id: &str,
+        highest_stamp: Option<i32>,
+        controller_epoch_zk_version: Option<i32>,
+    ) -> NodeReply {
         if cluster_id != self.cluster_id {
             let place = format!("this broker belongs to cluster {}, not {cluster_id}", self.cluster_id);
             return refused(codes::TAKE_OVER_FAILED, place);
         }
-        match self.store.take_over(self.config.node_id, highest_stamp).await {
+        match self.store.take_over(self.config.node_id, highest_stamp, controller_epoch_zk_version).await {
             Ok(()) => {
                 info!("this broker has taken the ZooKeeper tree over from the quorum");
                 NodeReply::Done { text: "taken over".to_owned() }

@@ -184,13 +184,18 @@ impl RulingStore {
     }
 
     /// Back5: this session replaces the quorum's claim; the runtime begins to rule. The stamps are read unless the highest is known.
-    pub(super) async fn take_over(&self, broker_id: BrokerId, highest_stamp: Option<i32>) -> Result<(), ClaimError> {
+    pub(super) async fn take_over(
+        &self,
+        broker_id: BrokerId,
+        highest_stamp: Option<i32>,
+        controller_epoch_zk_version: Option<i32>,
+    ) -> Result<(), ClaimError> {
         let highest_stamp = match highest_stamp {
             Some(highest_stamp) => highest_stamp,
             None => self.store.highest_stamp().await.map_err(|error| ClaimError::Unavailable(error.to_string()))?,
         };
         crash_points::hit(crash_points::BROKER_BEFORE_TAKE_OVER);
-        let reign = self.store.take_over(broker_id, highest_stamp).await?;
+        let reign = self.store.take_over(broker_id, highest_stamp, controller_epoch_zk_version).await?;
         crash_points::hit(crash_points::BROKER_TOOK_OVER);
         self.taken.send_replace(Some(Arc::new(Mutex::new(Some(reign)))));
         Ok(())

@@ -190,13 +190,20 @@ impl FleetPort for Brokers {
         self.0.hits.lock().unwrap().push("the successor reads");
     }
 
-    async fn hand_over(&self, address: &str, _: &str, highest_stamp: Option<i32>) -> Result<(), ClaimError> {
+    async fn hand_over(
+        &self,
+        address: &str,
+        _: &str,
+        highest_stamp: Option<i32>,
+        controller_epoch_zk_version: Option<i32>,
+    ) -> Result<(), ClaimError> {
         assert!(
             highest_stamp.is_none_or(|highest_stamp| highest_stamp >= read_image(&self.0.raw_tree()).highest_stamp)
         );
         let broker_id: BrokerId = address.trim_start_matches('b').trim_end_matches(":9092").parse().unwrap();
         let tree = self.0.raw_tree();
         let epoch_node = tree.get(znodes::CONTROLLER_EPOCH).unwrap();
+        assert_eq!(controller_epoch_zk_version, Some(epoch_node.stat.zk_version));
         let next = znodes::decode_controller_epoch(&epoch_node.data).unwrap() + 1;
         let mut ops = vec![Op::set(
             znodes::CONTROLLER_EPOCH,

@@ -318,6 +318,9 @@ impl World {
             Work::Pad { .. } => Reply::Padded(Ok(())),
             Work::ReadAhead { .. } if self.zookeeper_is_down => Reply::ReadAhead(Err(down())),
             Work::ReadAhead { .. } => Reply::ReadAhead(Ok(())),
+            Work::Verify if !crate::reconcile::repair(&self.tree, &self.raft, holds_everything).is_empty() => {
+                Reply::Verified(Verdict::Different, Vec::new())
+            }
             Work::Verify => {
                 let why = (self.verdict == Verdict::Different).then(|| "partitions a-0".to_owned());
                 Reply::Verified(self.verdict, why.into_iter().collect())

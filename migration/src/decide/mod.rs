@@ -337,6 +337,8 @@ impl Driver {
             Some(state) => {
                 // A claim of this reign may stand; it is made sure of again, which is idempotent.
                 self.claim = None;
+                // A work that was begun under it is not awaited. It ends before the next one begins.
+                self.zk_work = None;
                 self.mirror.forget();
                 self.claim_step = ClaimStep::Inspect;
                 self.may_have_sent_claim = state == DriverState::Seizing;

@@ -120,6 +120,24 @@ fn no_entry_of_the_copy_follows_one_that_may_be_missing() {
 }
 
 #[test]
+fn a_mirror_write_may_end_after_the_log_was_reloaded() {
+    let mut world = dual();
+    world.append(vec![config("a", "99")]);
+    let Loaded { image, at } = world.loaded();
+    world.tell(Event::Committed { image, at });
+    let write = world.works.pop_front().expect("the change is being mirrored");
+    world.order(rollback());
+    let (ticket, _) = world.works.pop_front().expect("the facts are being committed");
+    world.tell(Event::Reply { ticket, reply: Reply::Commit(CommitReply::Unknown) });
+    world.work();
+    assert_eq!(world.driver.state(), DriverState::Dual);
+    world.works.push_front(write);
+    world.run();
+    assert_eq!(world.driver.status().mirror_lag, Some(0));
+    world.assert_agreed();
+}
+
+#[test]
 fn a_finalization_that_was_not_committed_yet_was_not_begun() {
     let mut world = dual();
     world.order(Order::Finalize);

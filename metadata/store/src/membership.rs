@@ -27,7 +27,7 @@ use crate::{
 };
 
 /// What the process has to do next in order to serve.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum Step {
     /// Wait until the previous process's znode is gone.
     AwaitSessionExpiry,
@@ -53,7 +53,7 @@ pub enum QuorumStep {
 }
 
 /// What is known when the process starts.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct Process {
     /// The broker.
     pub broker_id: BrokerId,
@@ -66,7 +66,7 @@ pub struct Process {
 }
 
 /// See the module.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Membership {
     process: Process,
     source: Authority,

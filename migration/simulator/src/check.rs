@@ -1,6 +1,6 @@
 //! What may never be.
 
-use kedge_metadata_state::{Image, image::PartitionImage};
+use kedge_metadata_state::{BrokerId, Image, TopicIdPartition, image::PartitionImage};
 use kedge_migration::reconcile::repair;
 
 /// In each of these one process writes, and no other.
@@ -60,4 +60,11 @@ pub fn disagreement(tree: &Image, quorum: &Image) -> Option<String> {
         let records: Vec<String> = records.iter().map(ToString::to_string).collect();
         format!("lag is 0 and the stores differ: {}", records.join(", "))
     })
+}
+
+/// A replica with a shortened log must not be in this position: it could lead, though another one has more records.
+pub fn is_in_sync_with_others(image: &Image, at: &TopicIdPartition, broker_id: BrokerId) -> bool {
+    let partition = image.topics.partition(&at.topic_id, at.partition_id);
+    let is_in_sync = partition.is_some_and(|it| it.leader >= 0 && it.isr.len() > 1 && it.isr.contains(&broker_id));
+    is_in_sync && !image.sidecar.topic_deletions.contains(&at.topic_id)
 }

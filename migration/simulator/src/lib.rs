@@ -9,8 +9,11 @@
 //! says what may never be.
 //!
 //! `KEDGE_SIMULATOR_SEED=<n> cargo test -p kedge-simulator one_seed -- --nocapture` replays a seed with its trace.
+//!
+//! [`model_check`] explores every interleaving of a smaller cluster instead of random ones.
 
 pub mod check;
+pub mod model_check;
 pub mod quorum;
 pub mod quorum_store;
 pub mod random;

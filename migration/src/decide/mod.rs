@@ -18,6 +18,7 @@
 
 mod ahead;
 mod back;
+mod canonical;
 mod finalize;
 mod forward;
 mod messages;

@@ -13,6 +13,7 @@ use kedge_metadata_store::{
 use kedge_migration::switch::{self, Boot, BootEvidence, TreeRule};
 
 use super::*;
+use crate::check::is_in_sync_with_others;
 
 /// A broker's disk, and its process if there is one.
 #[derive(Default)]
@@ -55,13 +56,6 @@ impl Broker {
 
 fn listener(broker_id: BrokerId) -> Endpoint {
     Endpoint { listener_name: "PLAINTEXT".to_owned(), host: format!("b{broker_id}"), port: 9092, security_protocol: 0 }
-}
-
-/// A replica with a shortened log must not be in this position: it could lead, though another one has more records.
-fn is_in_sync_with_others(image: &Image, at: &TopicIdPartition, broker_id: BrokerId) -> bool {
-    let partition = image.topics.partition(&at.topic_id, at.partition_id);
-    let is_in_sync = partition.is_some_and(|it| it.leader >= 0 && it.isr.len() > 1 && it.isr.contains(&broker_id));
-    is_in_sync && !image.sidecar.topic_deletions.contains(&at.topic_id)
 }
 
 impl World {

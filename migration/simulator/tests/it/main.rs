@@ -1,5 +1,6 @@
 //! Integration tests of `kedge-simulator`.
 
+mod model_check;
 mod quorum_suite;
 mod runtime;
 mod seeds;

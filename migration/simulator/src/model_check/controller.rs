@@ -1,0 +1,240 @@
+//! A controller of the quorum: the real driver, with the two queues of works that its runtime keeps.
+
+use std::collections::{BTreeSet, VecDeque};
+
+use kedge_metadata_state::{Authority, BrokerId, Image, TimestampMs};
+use kedge_metadata_store::{CommitReply, KRaftEpoch};
+use kedge_migration::{
+    decide::{Action, BrokerStatus, Driver, Event, Fleet, Loaded, Order, Reply, Settings, Ticket, Work},
+    rollback::RollbackOrder,
+};
+
+use super::{
+    Model,
+    broker::Broker,
+    intern::{Interned, Interner, Memo},
+    quorum::{self, Log},
+    step::{Command, Delivery},
+};
+
+/// Longer than the driver waits for a silent ZooKeeper, and shorter than the interval of its full comparison.
+const STALL_MS: TimestampMs = 10_000;
+
+/// Every election is won by another controller.
+pub(super) fn controller_id(kraft_epoch: i32) -> BrokerId {
+    100 + kraft_epoch
+}
+
+#[derive(Clone, Debug)]
+pub(super) struct Controller {
+    pub(super) driver: Driver,
+    /// What the driver was last told about the brokers.
+    pub(super) fleet: Interned<Fleet>,
+    pub(super) zookeeper_works: VecDeque<(Ticket, Interned<Work>)>,
+    pub(super) log_works: VecDeque<(Ticket, Interned<Work>)>,
+    pub(super) unanswered: BTreeSet<Command>,
+    pub(super) is_frozen: bool,
+    /// The driver's status says that ZooKeeper has everything.
+    pub(super) reports_no_lag: bool,
+}
+
+/// What happens to a controller.
+#[derive(Clone, PartialEq, Eq, Hash)]
+pub(super) enum Input {
+    Fleet(Interned<Fleet>),
+    Command(Command),
+    /// The controller itself has decided something.
+    Committed(Log),
+    /// The first work for ZooKeeper has ended.
+    ZooKeeperReply(Interned<Reply>),
+    /// The first work for the log has ended, with the log as it is now.
+    LogReply {
+        log: Log,
+        is_answered: bool,
+    },
+    /// The driver's next timer, if it has one, and the runtime's periodic report about the brokers.
+    Timer,
+    ZooKeeperStall,
+}
+
+/// What the active controller can learn from a broker, and from ZooKeeper about it.
+#[derive(Clone, Copy, PartialEq, Eq, Hash)]
+struct Probe {
+    broker_id: BrokerId,
+    /// None while it is down.
+    source: Option<Authority>,
+    has_own_znode: bool,
+    has_old_znode: bool,
+}
+
+#[derive(Default)]
+pub(super) struct Cache {
+    controllers: Interner<Controller>,
+    works: Interner<Work>,
+    fleets: Interner<Fleet>,
+    elections: Memo<(Log, Interned<Fleet>), Interned<Controller>>,
+    inputs: Memo<(Interned<Controller>, Input), Interned<Controller>>,
+    commits: Memo<(Log, Interned<Work>), Log>,
+    probes: Memo<(Interned<Image>, Vec<Probe>), Interned<Fleet>>,
+}
+
+impl Controller {
+    pub(super) fn awaits_retry(&self) -> bool {
+        self.driver.wake_at() == Some(Driver::CANONICAL_RETRY_AT)
+    }
+
+    /// The operator accepts the brokers that are down by name.
+    fn order(&self, command: Command) -> Order {
+        let down = self.fleet.brokers.iter().filter(|(_, broker)| broker.unreachable.is_some());
+        let without_brokers = down.map(|(broker_id, _)| *broker_id).collect();
+        match command {
+            Command::Start => Order::Start { without_brokers },
+            Command::Rollback => Order::Rollback(RollbackOrder { without_brokers, ..RollbackOrder::default() }),
+            Command::Finalize => Order::Finalize,
+            Command::Hold => Order::Hold { reason: "test".to_owned() },
+            Command::Resume => Order::Resume,
+        }
+    }
+
+    fn handle(&mut self, event: Event, now: TimestampMs, works: &Interner<Work>) {
+        for action in self.driver.handle(event, now) {
+            match action {
+                Action::Freeze => self.is_frozen = true,
+                Action::Unfreeze => self.is_frozen = false,
+                Action::Work { ticket, work } => {
+                    let queue = if work.is_for_the_log() { &mut self.log_works } else { &mut self.zookeeper_works };
+                    queue.push_back((ticket, works.intern(work)));
+                }
+                Action::Answer { order_number, .. } => {
+                    self.unanswered.retain(|command| *command as u64 != order_number)
+                }
+                Action::CloseMirror | Action::Report(_) => {}
+            }
+        }
+    }
+
+    fn receive(&mut self, input: Input, works: &Interner<Work>) {
+        let committed = |log: &Log| {
+            let Loaded { image, at } = log.loaded();
+            Event::Committed { image, at }
+        };
+        match input {
+            Input::Fleet(fleet) => {
+                self.handle(Event::Fleet(Fleet::clone(&fleet)), 0, works);
+                self.fleet = fleet;
+            }
+            Input::Command(command) => {
+                self.unanswered.insert(command);
+                self.handle(Event::Order { order_number: command as u64, order: self.order(command) }, 0, works);
+            }
+            Input::Committed(log) => self.handle(committed(&log), 0, works),
+            Input::ZooKeeperReply(reply) => {
+                let (ticket, _) = self.zookeeper_works.pop_front().expect("a reply follows a work");
+                self.handle(Event::Reply { ticket, reply: Reply::clone(&reply) }, 0, works);
+            }
+            Input::LogReply { log, is_answered } => {
+                let (ticket, work) = self.log_works.pop_front().expect("a reply follows a work");
+                let reply = match *work {
+                    Work::Reload => Reply::Loaded(is_answered.then(|| log.loaded())),
+                    _ => Reply::Commit(if is_answered { CommitReply::Committed } else { CommitReply::Unknown }),
+                };
+                self.handle(committed(&log), 0, works);
+                self.handle(Event::Reply { ticket, reply }, 0, works);
+            }
+            Input::Timer => {
+                if let Some(due) = self.driver.wake_at() {
+                    self.handle(Event::Tick, due, works);
+                }
+                self.handle(Event::Fleet(Fleet::clone(&self.fleet)), 0, works);
+            }
+            Input::ZooKeeperStall => {
+                let silent = Fleet { zookeeper_silence: Some("no answer".to_owned()), ..Fleet::clone(&self.fleet) };
+                self.handle(Event::Fleet(silent), 0, works);
+                self.handle(Event::Tick, STALL_MS, works);
+                self.handle(Event::Fleet(Fleet::clone(&self.fleet)), STALL_MS, works);
+            }
+        }
+    }
+}
+
+/// As `kedge_migration::runtime` gathers it.
+fn broker_status(log: &Image, probe: Probe) -> BrokerStatus {
+    let registration = log.cluster.brokers.get(&probe.broker_id);
+    let is_migrating = registration.is_some_and(|registration| registration.is_migrating_zk_broker);
+    let is_up = probe.source.is_some();
+    BrokerStatus {
+        is_registered: registration.is_some(),
+        is_armed: is_migrating || is_up,
+        is_alive: registration.is_some_and(|registration| !registration.fenced),
+        has_read_log: registration.is_some() && is_up,
+        has_ephemeral: probe.has_own_znode || probe.has_old_znode,
+        lacks_zookeeper_registration: is_up && !probe.has_own_znode,
+        follows_log: registration.is_some() && !is_migrating && probe.source == Some(Authority::KRaft),
+        unreachable: (!is_up).then(|| "it is down".to_owned()),
+        ..BrokerStatus::default()
+    }
+}
+
+impl Model {
+    /// The controller that has just won the log's leader epoch.
+    pub(super) fn elect(&self, log: &Log, fleet: &Interned<Fleet>) -> Interned<Controller> {
+        self.controllers.elections.get((log.clone(), fleet.clone()), || {
+            let mut controller = Controller {
+                driver: Driver::new(Settings::new(controller_id(log.leader_epoch), |_| true)),
+                fleet: fleet.clone(),
+                zookeeper_works: VecDeque::new(),
+                log_works: VecDeque::new(),
+                unanswered: BTreeSet::new(),
+                is_frozen: false,
+                reports_no_lag: false,
+            };
+            let elected = Event::Elected { kraft_epoch: KRaftEpoch(log.leader_epoch), loaded: log.loaded() };
+            controller.handle(elected, 0, &self.controllers.works);
+            controller.receive(Input::Fleet(fleet.clone()), &self.controllers.works);
+            self.intern_controller(controller)
+        })
+    }
+
+    /// The controller after this input.
+    pub(super) fn tell(&self, controller: &Interned<Controller>, input: Input) -> Interned<Controller> {
+        self.controllers.inputs.get((controller.clone(), input.clone()), || {
+            let mut controller = Controller::clone(controller);
+            controller.receive(input, &self.controllers.works);
+            self.intern_controller(controller)
+        })
+    }
+
+    fn intern_controller(&self, mut controller: Controller) -> Interned<Controller> {
+        let works = controller.zookeeper_works.iter_mut().chain(&mut controller.log_works);
+        controller.driver.canonicalize(works.map(|(ticket, _)| ticket));
+        controller.reports_no_lag = controller.driver.status().mirror_lag == Some(0);
+        self.controllers.controllers.intern(controller)
+    }
+
+    /// The log after a work of the active controller; none if this fault does not apply to it.
+    pub(super) fn call_quorum(&self, log: &Log, work: &Interned<Work>, delivery: Delivery) -> Option<Log> {
+        match (&**work, delivery) {
+            (Work::Commit { batches }, Delivery::Complete | Delivery::ReplyLost) => {
+                let commit = || log.with_image(self.images.intern(quorum::commit(&log.image, batches)));
+                Some(self.controllers.commits.get((log.clone(), work.clone()), commit))
+            }
+            (_, Delivery::Complete | Delivery::RequestLost) => Some(log.clone()),
+            _ => None,
+        }
+    }
+
+    /// The brokers as the active controller sees them.
+    pub(super) fn fleet<'a>(&self, log: &Log, brokers: impl Iterator<Item = &'a Broker>) -> Interned<Fleet> {
+        let probe = |broker: &Broker| Probe {
+            broker_id: broker.id,
+            source: broker.process.as_ref().map(|process| process.membership.source()),
+            has_own_znode: broker.has_own_znode,
+            has_old_znode: broker.has_old_znode,
+        };
+        let probes: Vec<Probe> = brokers.map(probe).collect();
+        self.controllers.probes.get((log.image.clone(), probes.clone()), || {
+            let brokers = probes.iter().map(|probe| (probe.broker_id, broker_status(&log.image, *probe)));
+            self.controllers.fleets.intern(Fleet { brokers: brokers.collect(), ..Fleet::default() })
+        })
+    }
+}

@@ -1,0 +1,88 @@
+//! One state of the whole cluster.
+
+use std::rc::Rc;
+
+use kedge_metadata_state::{Authority, BrokerId, Image};
+use kedge_migration::decide::Work;
+
+use super::{
+    Model,
+    broker::Broker,
+    controller::Controller,
+    intern::Interned,
+    metadata::{initial_log, initial_tree},
+    quorum::Log,
+    step::{BrokerStep, Command, Step},
+    zookeeper::ZooKeeper,
+};
+
+#[derive(Clone, PartialEq, Eq, Hash)]
+pub(super) struct State {
+    pub(super) log: Log,
+    pub(super) zookeeper: ZooKeeper,
+    pub(super) active: Interned<Controller>,
+    /// The controller before the last failover, while it does not know of it and still has something to do in ZooKeeper.
+    pub(super) former: Option<Interned<Controller>>,
+    /// The last request that was given up and has not arrived yet.
+    pub(super) late_request: Option<Interned<Work>>,
+    pub(super) brokers: Vec<Rc<Broker>>,
+    pub(super) used: Used,
+}
+
+/// How much of the [`super::Bounds`] the run has used.
+#[derive(Clone, Copy, Default, PartialEq, Eq, Hash)]
+pub(super) struct Used {
+    pub(super) holds: u8,
+    pub(super) changes: u8,
+    pub(super) failovers: u8,
+    pub(super) power_losses: u8,
+    pub(super) lost_replies: u8,
+    pub(super) zookeeper_stalls: u8,
+}
+
+impl State {
+    /// A cluster on ZooKeeper, whose brokers have registered with a new quorum.
+    pub(super) fn initial(model: &Model) -> State {
+        let broker_ids: Vec<BrokerId> = (1..=model.bounds.brokers.into()).collect();
+        let tree = model.images.intern(initial_tree(&broker_ids));
+        let brokers: Vec<Broker> = broker_ids.iter().map(|id| Broker::serving(*id, model.view(&tree, *id))).collect();
+        let log = Log::new(model.images.intern(initial_log()));
+        let mut state = State {
+            active: model.elect(&log, &model.fleet(&log, brokers.iter())),
+            former: None,
+            late_request: None,
+            log,
+            zookeeper: ZooKeeper::new(tree, broker_ids[0]),
+            brokers: brokers.into_iter().map(Rc::new).collect(),
+            used: Used::default(),
+        };
+        for index in 0..model.bounds.brokers {
+            for step in [BrokerStep::RegisterWithQuorum { is_answered: true }, BrokerStep::Heartbeat] {
+                state = model
+                    .next(&state, Step::Broker(index, step))
+                    .ok()
+                    .flatten()
+                    .expect("the quorum accepts the broker");
+            }
+        }
+        state
+    }
+
+    /// The store whose metadata counts.
+    pub(super) fn authority(&self) -> Authority {
+        if self.log.is_authoritative() { Authority::KRaft } else { Authority::ZooKeeper }
+    }
+
+    pub(super) fn authoritative_image(&self) -> &Interned<Image> {
+        if self.log.is_authoritative() { &self.log.image } else { &self.zookeeper.image }
+    }
+
+    pub(super) fn started_migrations(&self) -> u32 {
+        let committed = self.log.facts().map_or(0, |facts| facts.generation);
+        committed + u32::from(self.active.unanswered.contains(&Command::Start))
+    }
+
+    pub(super) fn brokers_with_znode(&self) -> impl Iterator<Item = BrokerId> {
+        self.brokers.iter().filter(|broker| broker.has_own_znode || broker.has_old_znode).map(|broker| broker.id)
+    }
+}

@@ -30,10 +30,10 @@ use tracing::{debug, info, warn};
 
 use self::{
     mailbox::Mailbox,
-    plan::{Pusher, Resync},
+    plan::{Origin, Pusher, Resync},
     worker::Worker,
 };
-use crate::runtime::{CommitListener, ControllerHandle, Origin};
+use crate::runtime::{CommitListener, ControllerHandle};
 
 /// What a broker's answers tell the controller.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -39,7 +39,7 @@ use kedge_metadata_store::{
 use tokio::sync::{mpsc, watch};
 use tracing::{debug, error, info, warn};
 
-use crate::mutation_quotas::MutationQuotas;
+use crate::{mutation_quotas::MutationQuotas, push::plan::Origin};
 use gate::{Control, Gate, Kind};
 pub use item::{ControllerError, ControllerHandle};
 use item::{Item, Settled};
@@ -87,15 +87,6 @@ impl SoftState {
             is_frozen: false,
         }
     }
-}
-
-/// Who made a change of the metadata.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Origin {
-    /// This controller.
-    Controller,
-    /// Another ZooKeeper client.
-    External,
 }
 
 /// Hears of every image the controller committed, in order: what pushes to ZooKeeper-mode brokers, feeds the move and metrics.

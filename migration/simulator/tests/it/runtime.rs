@@ -451,9 +451,7 @@ async fn verify_reports_a_difference_only_after_the_mirror_has_caught_up() {
     assert_eq!(verdict(&world).await, Verdict::NotComparable);
     world.until("dual").await;
     assert_eq!(verdict(&world).await, Verdict::Equal);
-    world.write_like_an_old_tool(&[Op::create(
-        "/brokers/topics/made-by-hand",
-        r#"{"version":1,"partitions":{"0":[1]}}"#,
-    )]);
+    let config = r#"{"version":1,"config":{"retention.ms":"1"}}"#;
+    world.write_like_an_old_tool(&[Op::set("/config/topics/topic-1", config, None)]);
     assert_eq!(verdict(&world).await, Verdict::Different);
 }

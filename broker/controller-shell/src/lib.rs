@@ -8,6 +8,7 @@ pub mod balance;
 pub mod crash_points;
 pub mod lookout;
 pub mod mutation_quotas;
+pub mod origin;
 pub mod push;
 pub mod runtime;
 pub mod token_keys;

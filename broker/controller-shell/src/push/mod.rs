@@ -30,10 +30,13 @@ use tracing::{debug, info, warn};
 
 use self::{
     mailbox::Mailbox,
-    plan::{Origin, Pusher, Resync},
+    plan::{Pusher, Resync},
     worker::Worker,
 };
-use crate::runtime::{CommitListener, ControllerHandle};
+use crate::{
+    origin::Origin,
+    runtime::{CommitListener, ControllerHandle},
+};
 
 /// What a broker's answers tell the controller.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -28,19 +28,12 @@ use kedge_protocol::{
     wire::LazyArray,
 };
 
+use crate::origin::Origin;
+
 /// UpdateMetadata's leader of a partition whose topic is being deleted (`LeaderAndIsr.LeaderDuringDelete`).
 pub const LEADER_DURING_DELETE: BrokerId = -2;
 /// StopReplica's leader epoch of a partition whose topic is being deleted (`LeaderAndIsr.EpochDuringDelete`).
 pub const EPOCH_DURING_DELETE: i32 = -2;
-
-/// Who made a change of the metadata.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Origin {
-    /// This controller.
-    Controller,
-    /// Another ZooKeeper client.
-    External,
-}
 
 /// Who pushes.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -39,7 +39,7 @@ use kedge_metadata_store::{
 use tokio::sync::{mpsc, watch};
 use tracing::{debug, error, info, warn};
 
-use crate::{mutation_quotas::MutationQuotas, push::plan::Origin};
+use crate::{mutation_quotas::MutationQuotas, origin::Origin};
 use gate::{Control, Gate, Kind};
 pub use item::{ControllerError, ControllerHandle};
 use item::{Item, Settled};

@@ -113,8 +113,15 @@ impl ReplicaManager {
         let order = if is_switch { EpochOrder::Absolute } else { EpochOrder::Same };
         for (topic_id, topic) in &touched.topics_deleted {
             self.directory_moves.forget_topic(*topic_id);
+            // On ZooKeeper a topic can be replaced without any StopReplica, which alone allows a log to be deleted.
+            let keeps_logs = new.dialect.authority == Authority::ZooKeeper && new.topics.get(&topic.name).is_some();
             for partition_id in topic.partitions.keys() {
-                self.remove(TopicIdPartition { topic_id: *topic_id, partition_id: *partition_id });
+                let id = TopicIdPartition { topic_id: *topic_id, partition_id: *partition_id };
+                if keeps_logs {
+                    self.stop_hosting(id);
+                } else {
+                    self.remove(id);
+                }
             }
         }
         let mut settings = SettingsByTopic::new();

@@ -281,6 +281,9 @@ impl Shared {
             state.admit(&sender, own)?;
             state.check_configs(&look_up)?;
             let mut upserts = Upserts::new(&state.image);
+            for topic_id in look_up.deleted {
+                convert::forget_topic(&mut upserts, &mut state.roles, topic_id);
+            }
             let result = convert(&mut upserts, &mut state.roles, own);
             look_up.read.into_values().for_each(|read| state.configs.apply(&mut upserts, read));
             let mut events = state.deliver(upserts).unwrap_or_default();

@@ -67,6 +67,11 @@ async fn lead_under_new_id(is_new: bool, leader_epoch: i32, tree: Tree) -> (Opti
     let node = TestNode::start(Dialect::ZOOKEEPER).await;
     let logs = node.services.replicas.logs();
     let old = logs.create_partition(&TopicPartition::new("x", 0), Some(OLD_ID), None, logs.defaults()).unwrap();
+    let error = lead(&applying_apis(&node, Some(Arc::new(tree))), NEW_ID, is_new, leader_epoch).await;
+    (error, !old.directory().ends_with("x-0"))
+}
+
+async fn lead(apis: &ApiTable, topic_id: Uuid, is_new: bool, leader_epoch: i32) -> Option<ErrorCode> {
     let state = LeaderAndIsrPartitionState {
         leader: 1,
         leader_epoch,
@@ -75,14 +80,13 @@ async fn lead_under_new_id(is_new: bool, leader_epoch: i32, tree: Tree) -> (Opti
         is_new,
         ..Default::default()
     };
-    let topic =
-        LeaderAndIsrTopicState { topic_name: "x".to_owned(), topic_id: NEW_ID, partition_states: vec![state].into() };
+    let topic = LeaderAndIsrTopicState { topic_name: "x".to_owned(), topic_id, partition_states: vec![state].into() };
     let request = LeaderAndIsrRequest { broker_epoch: 1, topic_states: vec![topic].into(), ..Default::default() };
     let context = RequestContext::for_test(LeaderAndIsrRequest::KEY, 7);
-    let response = ask(&applying_apis(&node, Some(Arc::new(tree))), context, &request).await;
+    let response = ask(apis, context, &request).await;
     let topics = response.into_iter().flat_map(|response| response.topics);
     let error = topics.flat_map(|topic| topic.partition_errors).next();
-    (error.map(|error| ErrorCode(error.error_code)), !old.directory().ends_with("x-0"))
+    error.map(|error| ErrorCode(error.error_code))
 }
 
 #[tokio::test]
@@ -105,4 +109,19 @@ async fn the_log_of_an_in_sync_replica_stays_without_proof_that_its_topic_was_de
     }
     let unreachable = Tree(Err(MemberError::Unavailable("test".to_owned())));
     assert_eq!(lead_under_new_id(false, 0, unreachable).await, (None, false), "the controller has to ask again");
+}
+
+#[tokio::test]
+async fn a_broker_that_missed_the_deletion_of_a_topic_it_leads_serves_the_next_of_that_name() {
+    let cases = [(Some(NEW_ID), ErrorCode::NONE, "-stray"), (None, ErrorCode::INCONSISTENT_TOPIC_ID, "x-0")];
+    for (original_id, expected, old_directory) in cases {
+        let node = TestNode::start(Dialect::ZOOKEEPER).await;
+        let apis = applying_apis(&node, Some(Arc::new(Tree(Ok(original_id)))));
+        assert_eq!(lead(&apis, OLD_ID, true, 0).await, Some(ErrorCode::NONE));
+        let log = || node.services.replicas.logs().get(&TopicPartition::new("x", 0)).unwrap();
+        let old = log();
+        assert_eq!(lead(&apis, NEW_ID, false, 1).await, Some(expected));
+        assert_eq!(log().topic_id(), original_id.or(Some(OLD_ID)));
+        assert!(old.directory().exists() && old.directory().to_string_lossy().ends_with(old_directory));
+    }
 }

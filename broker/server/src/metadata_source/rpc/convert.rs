@@ -5,7 +5,8 @@
 //!
 //! Only StopReplica with the leader epoch of a deletion, or for a topic that is marked as going away, removes a topic of which this
 //! broker has replicas; the mark alone, which UpdateMetadata brings, hides it from clients. A request that knows such a topic under
-//! another id is refused: a controller that invented an id (an old tool wiped the znode's) must not cost a log.
+//! another id is refused: a controller that invented an id (an old tool wiped the znode's) must not cost a log. The exception is a
+//! topic that ZooKeeper shows to have been created again (`look_up.rs`).
 
 use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
@@ -316,7 +317,11 @@ pub(super) fn is_marked_deleted(topic: &UpdateMetadataTopicState) -> bool {
     topic.partition_states.iter().any(|state| state.leader == LEADER_DURING_DELETE)
 }
 
-fn forget_topic(upserts: &mut Upserts, roles: &mut Roles, topic_id: TopicId) {
+/// Removes a topic, if the image still has it, and its roles.
+pub(super) fn forget_topic(upserts: &mut Upserts, roles: &mut Roles, topic_id: TopicId) {
+    if !upserts.image().topics.by_id.contains_key(&topic_id) {
+        return;
+    }
     let at = |partition_id| TopicIdPartition { topic_id, partition_id };
     while let Some((&at, _)) = roles.range(at(i32::MIN)..=at(i32::MAX)).next() {
         roles.remove(&at);

@@ -38,6 +38,8 @@ pub(super) struct LookUp {
     pub(super) read: BTreeMap<ConfigResource, EntityConfigs>,
     /// Topics with a replica here whose configs cannot be decoded. They are left out of the request, and of `topics`.
     undecodable: BTreeSet<String>,
+    /// Topics with a replica here whose deletion this broker has missed. The request names their successors.
+    pub(super) deleted: Vec<TopicId>,
 }
 
 impl LookUp {
@@ -82,6 +84,25 @@ impl Shared {
         if names.is_empty() { Ok(BTreeMap::new()) } else { tree.ids(names).await.map_err(ask_again) }
     }
 
+    /// Finds the topics with a replica here that were deleted and created again. A broker misses the deletion if the controller
+    /// cannot reach it, and its replicas were reassigned first.
+    async fn look_up_deleted(&self, tree: &dyn TopicsInTree, topics: &[NamedTopic]) -> Result<Vec<TopicId>, ErrorCode> {
+        let image = self.lock().image.clone();
+        let replaced_id = |topic: &NamedTopic| {
+            let known = *image.topics.by_name.get(&topic.name)?;
+            let is_other = topic.topic_id != TopicId::ZERO && topic.topic_id != known;
+            (is_other && convert::has_replica(&image, &known, self.broker_id)).then_some(known)
+        };
+        let conflicts: Vec<&NamedTopic> = topics.iter().filter(|topic| replaced_id(topic).is_some()).collect();
+        if conflicts.is_empty() {
+            return Ok(Vec::new());
+        }
+        let names = conflicts.iter().map(|topic| topic.name.clone()).collect();
+        let original_ids = tree.original_ids(names).await.map_err(ask_again)?;
+        let is_recreated = |topic: &&NamedTopic| original_ids.get(&topic.name) == Some(&topic.topic_id);
+        Ok(conflicts.into_iter().filter(is_recreated).filter_map(replaced_id).collect())
+    }
+
     /// Reads the ids and configs that a request needs and the image lacks.
     pub(super) async fn look_up(&self, mut topics: Vec<NamedTopic>) -> Result<LookUp, ErrorCode> {
         // A stopped source refuses the request anyway.
@@ -117,7 +138,8 @@ impl Shared {
             );
         }
         topics.retain(|topic| !undecodable.contains(&topic.name));
-        Ok(LookUp { topics, ids, read, undecodable })
+        let deleted = self.look_up_deleted(tree, &topics).await?;
+        Ok(LookUp { topics, ids, read, undecodable, deleted })
     }
 }
 

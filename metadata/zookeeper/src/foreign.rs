@@ -17,6 +17,7 @@ use kedge_metadata_state::{
     records::MetadataRecord,
     sidecar::{ForeignWrite, TreeChange},
 };
+use kedge_metadata_store::KRaftEpoch;
 
 use crate::{
     ops::Op,
@@ -56,6 +57,8 @@ pub(crate) struct FormerMark {
 pub(crate) struct ForeignWatch {
     /// dataVersion of `/controller_epoch` of the claim that the rest holds for.
     claim_zk_version: Option<i32>,
+    /// The quorum's leader epoch in which `found` was found.
+    kraft_epoch: Option<KRaftEpoch>,
     /// The tree was read under this claim, so that the next read can be compared with it.
     has_baseline: bool,
     /// Until the first repair.
@@ -67,7 +70,11 @@ pub(crate) struct ForeignWatch {
 
 impl ForeignWatch {
     /// A claim holds. One that was only made sure of again changes nothing.
-    pub(crate) fn claimed(&mut self, claim_zk_version: i32, former_mark: Option<FormerMark>) {
+    pub(crate) fn claimed(&mut self, claim_zk_version: i32, kraft_epoch: KRaftEpoch, former_mark: Option<FormerMark>) {
+        // A deposed leader takes its successor's writes for foreign ones. The first repair finds the real ones again.
+        if self.kraft_epoch.replace(kraft_epoch) != Some(kraft_epoch) {
+            self.found.clear();
+        }
         if self.claim_zk_version != Some(claim_zk_version) {
             self.forget();
             self.claim_zk_version = Some(claim_zk_version);
@@ -77,7 +84,8 @@ impl ForeignWatch {
 
     /// Others may have mirrored since: nothing that is known can be compared with.
     pub(crate) fn forget(&mut self) {
-        *self = ForeignWatch { found: std::mem::take(&mut self.found), ..ForeignWatch::default() };
+        let found = std::mem::take(&mut self.found);
+        *self = ForeignWatch { kraft_epoch: self.kraft_epoch, found, ..ForeignWatch::default() };
     }
 
     /// A plan was not executed to its end: each of its writes may have applied.
@@ -330,7 +338,7 @@ mod tests {
 
     fn watching() -> ForeignWatch {
         let mut watch = ForeignWatch::default();
-        watch.claimed(7, None);
+        watch.claimed(7, KRaftEpoch(1), None);
         watch.compare(&Tree::new(), &tree(&[("/config/topics/a", "1", 0, 5)]), None, 1);
         assert!(!watch.has_found(), "the first read under a claim is what the next is compared with");
         watch
@@ -369,6 +377,16 @@ mod tests {
     }
 
     #[test]
+    fn a_leader_that_is_elected_again_drops_what_it_found_after_it_was_deposed() {
+        for (kraft_epoch, is_kept) in [(1, true), (3, false)] {
+            let mut watch = watching();
+            watch.compare(&Tree::new(), &tree(&[("/config/topics/b", "1", 0, 9)]), None, 2);
+            watch.claimed(9, KRaftEpoch(kraft_epoch), None);
+            assert_eq!(watch.has_found(), is_kept);
+        }
+    }
+
+    #[test]
     fn an_own_write_whose_answer_was_lost_is_no_foreign_one() {
         let mut watch = watching();
         let before = tree(&[("/config/topics/a", "1", 0, 5), ("/config/topics/b", "1", 0, 5)]);
@@ -394,9 +412,9 @@ mod tests {
     #[test]
     fn another_claim_begins_anew_and_looks_once_behind_the_last_mark() {
         let mut watch = watching();
-        watch.claimed(7, Some(mark(20)));
+        watch.claimed(7, KRaftEpoch(1), Some(mark(20)));
         assert!(watch.has_baseline && watch.former_mark.is_none(), "the same claim, made sure of again");
-        watch.claimed(8, Some(mark(20)));
+        watch.claimed(8, KRaftEpoch(1), Some(mark(20)));
         let now = tree(&[
             ("/brokers/topics/late", r#"{"version":1,"partitions":{"0":[1]}}"#, 4, 21),
             ("/brokers/topics/lag", r#"{"version":1,"partitions":{"0":[1]}}"#, 4, 19),
@@ -456,7 +474,7 @@ mod tests {
         let plan = Plan { stages: vec![vec![repair]] };
         let found = |since: &[Record]| {
             let mut watch = ForeignWatch::default();
-            watch.claimed(8, Some(mark(20)));
+            watch.claimed(8, KRaftEpoch(1), Some(mark(20)));
             watch.look_at_first_repair(&plan, &now, &image, Some(since), 1);
             shown(&mut watch).join("\n")
         };

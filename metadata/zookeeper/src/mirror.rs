@@ -236,7 +236,7 @@ impl Mirror for ZooKeeperMirror {
         let mut claim = seize(&zk, controller_id, kraft_epoch, controller_epoch_zk_version).await?;
         let former_mark;
         (claim.migration_zk_version, former_mark) = own_migration_znode(&zk, &claim).await?;
-        state.foreign.claimed(claim.controller_epoch_zk_version, former_mark);
+        state.foreign.claimed(claim.controller_epoch_zk_version, kraft_epoch, former_mark);
         Ok(claim)
     }
 
@@ -274,7 +274,7 @@ impl Mirror for ZooKeeperMirror {
         (claim.migration_zk_version, former_mark) = own_migration_znode(&zk, &claim).await?;
         // The claim is an old one, and others have mirrored under it.
         state.foreign.forget();
-        state.foreign.claimed(claim.controller_epoch_zk_version, former_mark);
+        state.foreign.claimed(claim.controller_epoch_zk_version, kraft_epoch, former_mark);
         Ok(claim)
     }
 

@@ -54,6 +54,8 @@ struct Shared {
     /// Sessions of every process, by process.
     sessions: BTreeMap<SessionId, (i32, mpsc::UnboundedSender<ZkEvent>)>,
     write_faults: BTreeMap<i32, Vec<WriteFault>>,
+    /// How many requests of a process succeed before one fails.
+    requests_until_failure: BTreeMap<i32, usize>,
     /// What somebody else writes right after a process has read a path.
     edits_after_read: BTreeMap<(i32, String), Vec<Op>>,
     /// Session of edits that no process makes.
@@ -71,6 +73,7 @@ impl ModelCluster {
             available: true,
             sessions: BTreeMap::new(),
             write_faults: BTreeMap::new(),
+            requests_until_failure: BTreeMap::new(),
             edits_after_read: BTreeMap::new(),
             outsider,
             n_requests: 0,
@@ -105,6 +108,11 @@ impl ModelCluster {
     /// Hits a process's next write that touches the fault's prefix.
     pub fn fail_write(&self, process: i32, fault: WriteFault) {
         self.lock().write_faults.entry(process).or_default().push(fault);
+    }
+
+    /// Loses one request of a process, a read or a write, after this many others.
+    pub fn fail_request(&self, process: i32, after_requests: usize) {
+        self.lock().requests_until_failure.insert(process, after_requests);
     }
 
     /// Makes an outside write right after the process's next read of a path.
@@ -167,7 +175,16 @@ impl Shared {
         if !self.tree.is_open(session) {
             return Err(ZkError::SessionOver);
         }
-        if self.available { Ok(()) } else { Err(ZkError::NotConnected) }
+        if !self.available {
+            return Err(ZkError::NotConnected);
+        }
+        let Some((process, _)) = self.sessions.get(&session) else { return Ok(()) };
+        match self.requests_until_failure.remove(process) {
+            Some(0) => return Err(ZkError::Unknown("request lost".to_owned())),
+            Some(left) => self.requests_until_failure.insert(*process, left - 1),
+            None => None,
+        };
+        Ok(())
     }
 
     fn take_fault(&mut self, process: i32, ops: &[Op]) -> Option<WriteFault> {

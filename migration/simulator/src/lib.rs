@@ -20,4 +20,4 @@ pub mod random;
 pub mod world;
 
 pub use kedge_metadata_store::planted::PlantedBug;
-pub use world::{Failure, run, run_with_restart};
+pub use world::{Failure, run, run_with_partitions, run_with_restart};

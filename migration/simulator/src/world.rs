@@ -50,10 +50,12 @@ use crate::{
 mod brokers;
 mod change;
 mod controllers;
+mod network;
 mod work;
 
 use brokers::Broker;
 use controllers::Controller;
+use network::Network;
 
 const CONTROLLERS: [BrokerId; 3] = [100, 101, 102];
 const BROKERS: [BrokerId; 3] = [1, 2, 3];
@@ -67,6 +69,8 @@ const CALM_STEPS: usize = 3000;
 pub struct Failure {
     /// The seed.
     pub seed: u64,
+    /// It ran under [`run_with_partitions`].
+    pub has_partitions: bool,
     /// What was wrong.
     pub problem: String,
     /// What led to it, the last steps.
@@ -79,7 +83,12 @@ impl fmt::Display for Failure {
             writeln!(f, "  {line}")?;
         }
         writeln!(f, "seed {}: {}", self.seed, self.problem)?;
-        write!(f, "replay: KEDGE_SIMULATOR_SEED={} cargo test -p kedge-simulator one_seed -- --nocapture", self.seed)
+        let kind = if self.has_partitions { " KEDGE_SIMULATOR_PARTITIONS=1" } else { "" };
+        write!(
+            f,
+            "replay: KEDGE_SIMULATOR_SEED={}{kind} cargo test -p kedge-simulator one_seed -- --nocapture",
+            self.seed
+        )
     }
 }
 
@@ -99,6 +108,7 @@ struct World {
     zookeeper: ModelCluster,
     seen: RefCell<Seen>,
     is_up: bool,
+    network: Network,
     quorum: QuorumCluster,
     controllers: BTreeMap<BrokerId, Controller>,
     brokers: BTreeMap<BrokerId, Broker>,
@@ -125,6 +135,24 @@ pub fn run(seed: u64, bug: Option<PlantedBug>) -> Result<Vec<String>, Box<Failur
             Ok(())
         })
     })
+}
+
+/// Runs a seed in which most faults are network faults. These last longer than a crash, so the faults go on for longer too.
+pub fn run_with_partitions(seed: u64, bug: Option<PlantedBug>) -> Result<Vec<String>, Box<Failure>> {
+    let result = with_bug(bug, || {
+        World::new(seed).run(|world| {
+            for _ in 0..2 * CHAOS_STEPS {
+                if world.random.one_in(8) {
+                    world.disturb_network();
+                }
+                let is_chaos = world.random.one_in(2);
+                world.step(is_chaos)?;
+            }
+            world.calm();
+            Ok(())
+        })
+    });
+    result.map_err(|failure| Box::new(Failure { has_partitions: true, ..*failure }))
 }
 
 /// Runs a migration, a rollback and a second migration with one fault: these brokers lose power and start again at once, after
@@ -174,6 +202,7 @@ impl World {
             zookeeper,
             seen: RefCell::new(Seen { zxid: 0, raw: Tree::new(), image: log.image.clone() }),
             is_up: true,
+            network: Network::default(),
             agreed: log.image.clone(),
             quorum: QuorumCluster::new(log),
             controllers: BTreeMap::new(),
@@ -197,7 +226,9 @@ impl World {
     fn run(mut self, faults: impl FnOnce(&mut World) -> Checked) -> Result<Vec<String>, Box<Failure>> {
         match self.live(faults) {
             Ok(()) => Ok(self.trace),
-            Err(problem) => Err(Box::new(Failure { seed: self.seed, problem, trace: self.trace })),
+            Err(problem) => {
+                Err(Box::new(Failure { seed: self.seed, has_partitions: false, problem, trace: self.trace }))
+            }
         }
     }
 
@@ -249,6 +280,7 @@ impl World {
     fn calm(&mut self) {
         self.note("calm");
         self.set_up(true);
+        self.heal_network();
         let leader = self.log().leader;
         for controller_id in CONTROLLERS {
             // Faults that were not hit yet go with the process.

@@ -33,6 +33,8 @@ pub(super) struct Process {
     incarnation_id: Uuid,
     booted_on: Authority,
     membership: Membership,
+    /// The log as far as it has read it.
+    log: Quorum,
     /// Its epoch in the quorum, once registered there.
     broker_epoch: i64,
     /// What it takes for the cluster.
@@ -59,19 +61,22 @@ fn listener(broker_id: BrokerId) -> Endpoint {
 }
 
 impl World {
-    pub(super) fn fleet(&self) -> Fleet {
+    /// The brokers as this controller sees them.
+    pub(super) fn fleet(&self, controller_id: BrokerId) -> Fleet {
         let (log, tree) = (self.log(), self.raw_tree());
+        let sees_tree = self.reaches_zookeeper(controller_id);
         let status = |broker_id: BrokerId, broker: &Broker| {
             let registration = log.image.cluster.brokers.get(&broker_id);
+            let answers = broker.process.is_some() && self.network.connects(controller_id, broker_id);
             BrokerStatus {
                 is_registered: registration.is_some(),
-                is_armed: broker.process.is_some(),
+                is_armed: answers,
                 is_alive: registration.is_some_and(|registration| !registration.fenced),
-                has_read_log: broker.process.is_some(),
-                has_ephemeral: self.is_up && tree.contains(&znodes::broker_path(broker_id)),
-                lacks_zookeeper_registration: broker.has_old_znode && broker.process.is_some(),
-                follows_log: broker.follows(Authority::KRaft),
-                unreachable: broker.process.is_none().then(|| "it is down".to_owned()),
+                has_read_log: answers,
+                has_ephemeral: sees_tree && tree.contains(&znodes::broker_path(broker_id)),
+                lacks_zookeeper_registration: broker.has_old_znode && answers,
+                follows_log: answers && broker.follows(Authority::KRaft),
+                unreachable: (!answers).then(|| "it does not answer".to_owned()),
                 ..BrokerStatus::default()
             }
         };
@@ -80,7 +85,7 @@ impl World {
             controllers: CONTROLLERS.map(|controller_id| (controller_id, true)).into(),
             unregistered_controllers: BTreeSet::new(),
             zookeeper_controller: None,
-            zookeeper_silence: (!self.is_up).then(|| "it is down".to_owned()),
+            zookeeper_silence: (!sees_tree).then(|| "it does not answer".to_owned()),
         }
     }
 
@@ -139,11 +144,11 @@ impl World {
             Some(_) if controller.kraft_controller_epoch < 0 => TreeRule::Broker,
             Some(_) => TreeRule::Quorum,
         };
-        let is_log_known = !self.random.one_in(5);
+        let is_log_known = self.network.connects(broker_id, log.leader) && !self.random.one_in(5);
         let evidence = BootEvidence {
             is_armed: true,
             followed_log: self.brokers[&broker_id].followed_log,
-            tree: self.is_up.then_some(tree),
+            tree: self.reaches_zookeeper(broker_id).then_some(tree),
             log: is_log_known.then(|| log.state()),
         };
         let boot = switch::boot(evidence);
@@ -157,21 +162,26 @@ impl World {
             return Err(format!("broker {broker_id} boots where nobody rules: {boot:?} by {evidence:?}"));
         }
         let booted_on = if follows_log { Authority::KRaft } else { Authority::ZooKeeper };
-        let image = if follows_log { log.image } else { Image::empty(Dialect::ZOOKEEPER) };
+        let image = Image::empty(Dialect::ZOOKEEPER);
+        let log = Quorum::empty(log.leader);
         let broker = self.brokers.get_mut(&broker_id).expect("there are three");
         broker.processes += 1;
         broker.followed_log = follows_log;
         let incarnation_id = Uuid::from_bytes([broker.processes; 16]);
         let process = membership::Process { broker_id, incarnation_id, was_clean: false, controller_grace_ms: 36_000 };
         let membership = Membership::new(process, booted_on);
-        broker.process = Some(Process { incarnation_id, booted_on, membership, broker_epoch: -1, image });
+        broker.process = Some(Process { incarnation_id, booted_on, membership, log, broker_epoch: -1, image });
         Ok(())
     }
 
-    /// Reads the log to its end, and changes the metadata source if that is due.
+    /// Reads the log to its end if the leader answers, and changes the metadata source if that is due.
     fn follow_source(&mut self, broker_id: BrokerId) -> Checked {
-        let log = self.log();
-        let is_controller_a_broker = self.is_up && self.zookeeper_rules();
+        let committed = self.log();
+        if self.network.connects(broker_id, committed.leader) {
+            self.process(broker_id).log = committed;
+        }
+        let log = self.process(broker_id).log.clone();
+        let is_controller_a_broker = self.reaches_zookeeper(broker_id) && self.zookeeper_rules();
         let broker = self.brokers.get_mut(&broker_id).expect("there are three");
         let process = broker.process.as_mut().expect("it runs");
         let is_due = process.membership.is_switch_due(log.state(), is_controller_a_broker);
@@ -228,7 +238,7 @@ impl World {
 
     /// Waits for its removal from the ISRs, creates its znode, or becomes the controller.
     fn talk_to_zookeeper(&mut self, broker_id: BrokerId) {
-        if !self.is_up || self.log().state() == ZkMigrationState::PostMigration {
+        if !self.reaches_zookeeper(broker_id) || self.log().state() == ZkMigrationState::PostMigration {
             return;
         }
         let controller = self.controller_znode();
@@ -294,6 +304,9 @@ impl World {
     /// Sends a registration or a heartbeat.
     fn talk_to_quorum(&mut self, broker_id: BrokerId) -> Checked {
         let log = self.log();
+        if !self.network.delivers(broker_id, log.leader) {
+            return Ok(());
+        }
         let process = self.process(broker_id);
         let source = match (process.membership.step(), process.membership.quorum_step()) {
             (Step::Register(source @ Authority::KRaft), _) | (_, QuorumStep::Register(source)) => source,
@@ -302,7 +315,7 @@ impl World {
                 let request = HeartbeatRequest {
                     broker_id,
                     broker_epoch: process.broker_epoch,
-                    current_metadata_offset: log.visible_offset,
+                    current_metadata_offset: process.log.visible_offset,
                     want_fence: false,
                     want_shut_down: false,
                     offline_directories: Vec::new(),
@@ -328,7 +341,7 @@ impl World {
         };
         let response =
             self.decide_in_quorum(log.leader, |context, liveness| register_broker(context, liveness, &request))?;
-        if let Some(Ok(broker_epoch)) = response {
+        if let Some(Ok(broker_epoch)) = response.filter(|_| self.network.delivers(log.leader, broker_id)) {
             let process = self.process(broker_id);
             process.broker_epoch = broker_epoch;
             process.membership.on_registered_with_quorum(source);
@@ -353,10 +366,12 @@ impl World {
     /// A ZooKeeper controller tells every broker that listens to it.
     pub(super) fn push_to_brokers(&mut self) {
         let image = self.tree();
+        let Some(controller_id) = self.controller_znode().controller_id else { return };
         for broker_id in image.cluster.brokers.keys() {
             let broker = &self.brokers[broker_id];
             // A request for the previous process has its broker epoch, and is refused.
-            if broker.follows(Authority::ZooKeeper) && !broker.has_old_znode {
+            let is_accepted = broker.follows(Authority::ZooKeeper) && !broker.has_old_znode;
+            if is_accepted && self.network.delivers(controller_id, *broker_id) {
                 self.process(*broker_id).image = image.clone();
             }
         }

@@ -74,9 +74,13 @@ impl World {
         if !self.zookeeper_rules() || !self.dead_brokers().is_empty() {
             return Ok(());
         }
+        let Some(ruler) = self.controller_znode().controller_id else { return Ok(()) };
         let mut deletions = TopicDeletions::default();
         deletions.follow(&self.tree());
         for broker_id in BROKERS {
+            if !self.network.connects(ruler, broker_id) {
+                continue;
+            }
             for (topic_id, partition_id) in deletions.outstanding_on(broker_id) {
                 self.decide(|context| {
                     deletions.acknowledged(context, broker_id, &[TopicIdPartition { topic_id, partition_id }])
@@ -199,9 +203,8 @@ impl World {
 
     /// The broker that rules the tree decides, writes unit by unit, and may die between any two.
     fn decide_in_tree<T>(&mut self, decide: impl FnOnce(&mut Context<'_>) -> Decision<T>) -> Result<Option<T>, String> {
-        let Some(ruler) = self.controller_znode().controller_id.filter(|_| self.is_up && self.zookeeper_rules()) else {
-            return Ok(None);
-        };
+        let can_write = |ruler: &BrokerId| self.reaches_zookeeper(*ruler) && self.zookeeper_rules();
+        let Some(ruler) = self.controller_znode().controller_id.filter(can_write) else { return Ok(None) };
         let image = self.tree();
         let World { settings, random, now, .. } = self;
         let decision = decide(&mut Context { image: &image, settings, now_ms: *now, next_offset: 0, random });

@@ -72,7 +72,7 @@ impl World {
         let still_rules =
             self.controllers[&controller_id].reign.as_ref().is_some_and(|it| it.controller_epoch == kraft_epoch.0);
         let Some(loaded) = self.loaded(controller_id).filter(|_| still_rules) else { return Ok(()) };
-        let fleet = self.fleet();
+        let fleet = self.fleet(controller_id);
         self.tell(controller_id, Event::Fleet(fleet));
         self.tell(controller_id, Event::Elected { kraft_epoch, loaded });
         Ok(())
@@ -134,7 +134,7 @@ impl World {
         self.now += 50 + self.random.below(2000) as i64;
         for controller_id in CONTROLLERS {
             if self.controllers[&controller_id].reign.is_some() {
-                let fleet = self.fleet();
+                let fleet = self.fleet(controller_id);
                 self.tell(controller_id, Event::Fleet(fleet));
                 self.tell(controller_id, Event::Tick);
             }

@@ -6,7 +6,15 @@ impl World {
     pub(super) fn perform(&mut self, controller_id: BrokerId, work: Work) -> Result<Reply, String> {
         let writes_content = matches!(work, Work::Apply { .. } | Work::Mark { .. } | Work::Pad { .. });
         let before = writes_content.then(|| self.raw_tree());
+        // Only this controller runs until the work is done, so the ensemble can be away for everybody.
+        let is_cut_off = self.is_up && !self.reaches_zookeeper(controller_id);
+        if is_cut_off {
+            self.zookeeper.set_available(false);
+        }
         let reply = self.carry_out(controller_id, work)?;
+        if is_cut_off {
+            self.zookeeper.set_available(true);
+        }
         if before.is_some_and(|before| before != self.raw_tree()) {
             self.wrote(self.tree_epoch(), controller_id)?;
         }
@@ -15,6 +23,7 @@ impl World {
 
     fn carry_out(&mut self, controller_id: BrokerId, work: Work) -> Result<Reply, String> {
         let mirror = &self.controllers[&controller_id].mirror;
+        let is_connected = self.reaches_zookeeper(controller_id);
         Ok(match work {
             Work::Stage => Reply::Staged(self.stage(controller_id)),
             Work::Inspect => Reply::Inspected(self.inspect(controller_id)),
@@ -38,14 +47,14 @@ impl World {
                 Reply::Marked(marked.map(|()| claim.migration_zk_version))
             }
             Work::Pad { claim, pads } => Reply::Padded(self.runtime.block_on(mirror.pad(&claim, pads))),
-            Work::ReadAhead { .. } if !self.is_up => Reply::ReadAhead(Err("ZooKeeper is down".to_owned())),
+            Work::ReadAhead { .. } if !is_connected => Reply::ReadAhead(Err("ZooKeeper is down".to_owned())),
             Work::ReadAhead { .. } => Reply::ReadAhead(Ok(())),
-            Work::Verify if !self.is_up => Reply::Verified(Verdict::NotComparable, Vec::new()),
+            Work::Verify if !is_connected => Reply::Verified(Verdict::NotComparable, Vec::new()),
             Work::Verify => {
                 let tree = verify::summarize(&self.tree());
                 Reply::Verified(verify::compare(&tree, &self.log().image, false).verdict, Vec::new())
             }
-            Work::HandOver { successor, .. } => Reply::HandedOver(self.take_over(successor)),
+            Work::HandOver { successor, .. } => Reply::HandedOver(self.take_over(controller_id, successor)),
         })
     }
 
@@ -95,7 +104,7 @@ impl World {
         let control = self.runtime.block_on(mirror.inspect()).map_err(LoadError::Unavailable)?;
         let staged = self.runtime.block_on(mirror.stage())?;
         let log = self.log();
-        let brokers = self.fleet().brokers.into_iter().map(|(broker_id, status)| {
+        let brokers = self.fleet(controller_id).brokers.into_iter().map(|(broker_id, status)| {
             let findings = BrokerFindings {
                 has_ephemeral: status.has_ephemeral,
                 is_kedge_of_this_version: status.unreachable.is_none().then_some(true),
@@ -139,14 +148,16 @@ impl World {
     }
 
     /// Back5. The reply, or the request, may be lost.
-    fn take_over(&mut self, successor: BrokerId) -> Result<(), ClaimError> {
+    fn take_over(&mut self, controller_id: BrokerId, successor: BrokerId) -> Result<(), ClaimError> {
         let unavailable = || ClaimError::Unavailable("the successor does not answer".to_owned());
-        if !self.is_up || self.brokers[&successor].process.is_none() || self.random.one_in(6) {
+        let arrives = self.brokers[&successor].process.is_some() && self.network.delivers(controller_id, successor);
+        if !arrives || !self.reaches_zookeeper(successor) || self.random.one_in(6) {
             return Err(unavailable());
         }
         if self.controller_znode().kraft_controller_epoch >= 0 {
             self.write_controller(successor);
         }
-        if self.random.one_in(6) { Err(unavailable()) } else { Ok(()) }
+        let is_answered = self.network.delivers(successor, controller_id) && !self.random.one_in(6);
+        if is_answered { Ok(()) } else { Err(unavailable()) }
     }
 }

@@ -1,6 +1,6 @@
 //! Two hundred seeds, and bugs that are there on purpose.
 
-use kedge_simulator::{Failure, PlantedBug, run, run_with_restart};
+use kedge_simulator::{Failure, PlantedBug, run, run_with_partitions, run_with_restart};
 
 const SEEDS: u64 = 200;
 
@@ -30,11 +30,29 @@ const WAYPOINTS: &[&str] = &[
     "Code(602)",
 ];
 
-/// `KEDGE_SIMULATOR_SEEDS` asks for more than the usual two hundred.
+type Run = fn(u64, Option<PlantedBug>) -> Result<Vec<String>, Box<Failure>>;
+
 #[test]
 fn every_seed_ends_well() {
-    let seeds = std::env::var("KEDGE_SIMULATOR_SEEDS").ok().and_then(|seeds| seeds.parse().ok()).unwrap_or(SEEDS);
-    let mut missed: Vec<&str> = WAYPOINTS.to_vec();
+    all_end_well(run, SEEDS, WAYPOINTS);
+}
+
+#[test]
+fn a_migration_survives_partitions_and_lost_zookeeper_requests() {
+    let waypoints =
+        ["no message arrives", "the network heals", "loses the ZooKeeper request", "-> GoingBack", "is fenced"];
+    all_end_well(run_with_partitions, SEEDS / 4, &waypoints);
+}
+
+#[test]
+fn a_controller_that_returns_reports_no_write_of_its_successor_as_foreign() {
+    run_with_partitions(204, None).unwrap_or_else(|failure| panic!("\n{failure}"));
+}
+
+/// `KEDGE_SIMULATOR_SEEDS` overrides the number of seeds.
+fn all_end_well(run: Run, seeds: u64, waypoints: &[&str]) {
+    let seeds = std::env::var("KEDGE_SIMULATOR_SEEDS").ok().and_then(|seeds| seeds.parse().ok()).unwrap_or(seeds);
+    let mut missed: Vec<&str> = waypoints.to_vec();
     for seed in 0..seeds {
         match run(seed, None) {
             Ok(trace) => missed.retain(|waypoint| !trace.iter().any(|line| line.contains(waypoint))),
@@ -48,6 +66,7 @@ fn every_seed_ends_well() {
 #[test]
 fn one_seed() {
     let seed = std::env::var("KEDGE_SIMULATOR_SEED").ok().and_then(|seed| seed.parse().ok()).unwrap_or(0);
+    let run: Run = if std::env::var_os("KEDGE_SIMULATOR_PARTITIONS").is_some() { run_with_partitions } else { run };
     match run(seed, None) {
         Ok(trace) => println!("{}", trace.join("\n")),
         Err(failure) => panic!("{}\n{failure}", failure.trace.join("\n")),

@@ -40,8 +40,8 @@ impl SourceFiles {
         let mut newest: Option<Remembered> = None;
         for dir in log_dirs {
             let path = dir.join(FILE_NAME);
-            let Ok(text) = std::fs::read_to_string(&path) else { continue };
-            match serde_json::from_str::<Remembered>(&text) {
+            let read = std::fs::read(&path).and_then(|bytes| Ok(serde_json::from_slice::<Remembered>(&bytes)?));
+            match read {
                 Ok(found) if cluster_id != Some(found.cluster_id.as_str()) => {
                     let file_of = found.cluster_id;
                     warn!(path = %path.display(), file_of, "left over from another cluster, it is not believed");
@@ -50,6 +50,7 @@ impl SourceFiles {
                     newest = Some(found);
                 }
                 Ok(_) => {}
+                Err(problem) if problem.kind() == std::io::ErrorKind::NotFound => {}
                 Err(problem) => warn!(path = %path.display(), %problem, "unreadable, it is not believed"),
             }
         }

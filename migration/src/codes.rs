@@ -174,7 +174,7 @@ codes! {
         "See the record or znode named; stop whoever else writes the tree.";
     SWITCH_REPLICA 504 Block, "a switch would remove or re-identify a local replica",
         "The new source does not know a topic that this broker stores, or knows another topic by its name.",
-        "kedge migrate verify shows the difference; the broker goes on with its present source. If the topic's znode was removed by hand, restart the broker.";
+        "kedge migrate verify shows the difference; the broker goes on with its present source. If there is none, the broker has missed the topic's deletion: restart it.";
     SWITCH_EPOCH 505 Block, "a switch would lower a leader epoch",
         "The new source is older than what this broker has seen.",
         "It clears when the source has caught up; otherwise see kedge migrate verify.";

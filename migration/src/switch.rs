@@ -3,7 +3,7 @@
 //! `kedge_metadata_store::membership` says when a change is due. If it has problems, the broker keeps the source that it has.
 
 use kedge_metadata_state::{
-    BrokerId, Image,
+    BrokerId, Image, TopicId,
     image::{ConfigResourceType, ZkMigrationState},
 };
 use kedge_metadata_store::{
@@ -91,10 +91,17 @@ pub fn boot(evidence: BootEvidence) -> Boot {
 
 /// What the switch of a broker from `before` to `after` would break. The local class is not looked at: partition epochs
 /// and directories may well differ.
-pub fn problems(broker_id: BrokerId, before: &Image, after: &Image) -> Vec<Problem> {
+///
+/// `copied` is the log's image at the end of the copy, if the broker saw it. What the copy had and `after` lacks was deleted under the
+/// quorum since, which a broker that switches late has to follow.
+pub fn problems(broker_id: BrokerId, before: &Image, copied: Option<&Image>, after: &Image) -> Vec<Problem> {
     let mut replicas = Vec::new();
     let mut leader_epochs = Vec::new();
-    for topic in before.topics.by_id.values() {
+    let is_deleted = |topic_id: &TopicId| {
+        copied.is_some_and(|copied| copied.topics.by_id.contains_key(topic_id))
+            && !after.topics.by_id.contains_key(topic_id)
+    };
+    for topic in before.topics.by_id.values().filter(|topic| !is_deleted(&topic.topic_id)) {
         for (partition_id, partition) in &topic.partitions {
             let name = format!("{}-{partition_id}", topic.name);
             match after.topics.partition(&topic.topic_id, *partition_id) {
@@ -127,7 +134,8 @@ pub fn problems(broker_id: BrokerId, before: &Image, after: &Image) -> Vec<Probl
             }
             ConfigResourceType::ClientMetrics | ConfigResourceType::Group => false,
         };
-        applies && !after.configs.by_resource.contains_key(*resource)
+        let has_config = |image: &Image| image.configs.by_resource.contains_key(*resource);
+        applies && !has_config(after) && !copied.is_some_and(has_config)
     });
     let configs = configs.map(|(resource, _)| format!("{:?} {:?}", resource.resource_type, resource.resource_name));
     let mut problems = vec![
@@ -152,7 +160,7 @@ mod tests {
     #[track_caller]
     fn check(before: &[Record], after: &[Record], expected: &[&str]) {
         let (before, after) = (image(Dialect::ZOOKEEPER, before), image(Dialect::ZOOKEEPER, after));
-        let problems: Vec<String> = problems(2, &before, &after).iter().map(ToString::to_string).collect();
+        let problems: Vec<String> = problems(2, &before, None, &after).iter().map(ToString::to_string).collect();
         assert_eq!(problems, expected);
     }
 
@@ -220,6 +228,19 @@ mod tests {
         };
         check(&before, &moved(4), &[]);
         check(&before, &moved(3), &["KM504 a switch would remove or re-identify a local replica (1): a-0"]);
+    }
+
+    #[test]
+    fn what_was_deleted_after_the_copy_is_no_loss() {
+        let kept = [topic("a", 1), partition(1, 0, 3, 9)];
+        let all = [&kept[..], &[config("a", "1"), topic("b", 2), partition(2, 0, 1, 1)]].concat();
+        let recreated = [&kept[..], &[topic("b", 3), partition(3, 0, 0, 0)]].concat();
+        let [kept, all, recreated] = [&kept[..], &all, &recreated].map(|records| image(Dialect::ZOOKEEPER, records));
+        for after in [&kept, &recreated] {
+            assert_eq!(problems(2, &all, Some(&all), after), []);
+            let lost_in_copy: Vec<_> = problems(2, &all, Some(&kept), after).iter().map(|it| it.code).collect();
+            assert_eq!(lost_in_copy, [codes::SWITCH_REPLICA, codes::SWITCH_CONFIG]);
+        }
     }
 
     #[test]

@@ -17,7 +17,7 @@ use kedge_zookeeper::mirror::LogSince;
 pub struct Quorum {
     /// What the log stands for.
     pub image: Image,
-    /// The image when the last copy ended: what brokers switch at.
+    /// The image when the last copy ended.
     pub image_at_copy_end: Image,
     /// Leader epochs and where each starts.
     pub epochs: Vec<(i32, i64)>,

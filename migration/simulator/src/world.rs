@@ -138,9 +138,13 @@ pub fn run(seed: u64, bug: Option<PlantedBug>) -> Result<Vec<String>, Box<Failur
 }
 
 /// Runs a seed in which most faults are network faults. These last longer than a crash, so the faults go on for longer too.
+/// In three seeds of four, one broker also cannot write down its metadata source.
 pub fn run_with_partitions(seed: u64, bug: Option<PlantedBug>) -> Result<Vec<String>, Box<Failure>> {
     let result = with_bug(bug, || {
         World::new(seed).run(|world| {
+            if let Some(broker) = world.brokers.get_mut(&((seed % 4) as BrokerId)) {
+                broker.has_failing_writes = true;
+            }
             for _ in 0..2 * CHAOS_STEPS {
                 if world.random.one_in(8) {
                     world.disturb_network();

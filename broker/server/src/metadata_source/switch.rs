@@ -7,6 +7,7 @@
 //!
 //! `kedge_metadata_store::membership` decides when a switch is due.
 
+mod observed;
 mod witness;
 
 use std::{
@@ -19,13 +20,14 @@ use std::{
 
 use async_trait::async_trait;
 use kedge_controller_shell::crash_points;
-use kedge_metadata_state::{Authority, BrokerEpoch, Delta, Dialect, Image, MetadataVersion, image::ZkMigrationState};
+use kedge_metadata_state::{Authority, BrokerEpoch, Delta, Image, image::ZkMigrationState};
 use kedge_metadata_store::ControllerZnode;
-use kedge_net::blocking::{may_block, may_take_long};
+use kedge_net::blocking::may_block;
 use kedge_replica::{ImageCell, LinkCell, Linked, SourceStamp, link::ControllerLink};
 use tokio::sync::watch;
 use tracing::{error, info, warn};
 
+use observed::Observed;
 pub use witness::LogWitness;
 
 use super::{
@@ -53,8 +55,9 @@ impl TreeView {
 
 /// Whether the source may change, as `kedge_migration::switch` has it.
 pub trait SwitchRules: Send + Sync {
-    /// What a change from one image to the other would break on this broker: code and text.
-    fn problems(&self, before: &Image, after: &Image) -> Vec<String>;
+    /// What a change from one image to the other would break on this broker: code and text. `copied` is the log's image
+    /// at the end of the copy, if it is known.
+    fn problems(&self, before: &Image, copied: Option<&Image>, after: &Image) -> Vec<String>;
 }
 
 /// The ZooKeeper side of a broker that may change.
@@ -182,45 +185,6 @@ impl SwitchProgress {
 
     fn set_blocked(&self, problems: Vec<String>) {
         *self.blocked.lock().unwrap_or_else(PoisonError::into_inner) = problems;
-    }
-}
-
-/// A log that is watched and not followed.
-struct Observed {
-    source: Box<dyn MetadataSource>,
-    /// Which reading this is.
-    reading: u64,
-    image: Image,
-    stamp: SourceStamp,
-    is_caught_up: bool,
-}
-
-impl Observed {
-    fn new(source: Box<dyn MetadataSource>, reading: u64) -> Observed {
-        let stamp = SourceStamp { authority: Authority::KRaft, controller_epoch: 0, metadata_offset: -1 };
-        let image = Image::empty(Dialect::kraft(MetadataVersion::LATEST));
-        Observed { source, reading, image, stamp, is_caught_up: false }
-    }
-
-    fn take_in(&mut self, event: SourceEvent) {
-        match event {
-            SourceEvent::Records { stamp, records } => {
-                let mut delta = Delta::new(&self.image);
-                may_take_long(records.len(), || replay_what_fits(&mut delta, &records, stamp));
-                self.image = delta.apply().0;
-                self.stamp = stamp;
-            }
-            SourceEvent::Image { stamp, image } => {
-                self.image = Image::clone(&image);
-                self.stamp = stamp;
-            }
-            SourceEvent::CaughtUp { stamp } => {
-                self.stamp = stamp;
-                self.is_caught_up = true;
-            }
-            // Whoever watches begins anew, or gives up.
-            SourceEvent::OtherLog { .. } | SourceEvent::Unreadable { .. } => {}
-        }
     }
 }
 
@@ -370,7 +334,7 @@ impl SwitchingSource {
             return;
         }
         let before = self.parts.image.load().image;
-        let problems = may_block(|| self.parts.rules.problems(&before, &observed.image));
+        let problems = may_block(|| self.parts.rules.problems(&before, observed.copied.as_ref(), &observed.image));
         if !problems.is_empty() {
             if self.parts.progress.blocked() != problems {
                 error!(?problems, "the metadata source stays ZooKeeper: following the log would do harm");
@@ -485,14 +449,8 @@ async fn changed(tree: &mut watch::Receiver<TreeView>) {
 
 /// The ZkMigrationState that an event brings, if it brings one.
 fn state_in(event: &SourceEvent) -> Option<ZkMigrationState> {
-    use kedge_metadata_state::{Record, records::MetadataRecord};
     match event {
-        SourceEvent::Records { records, .. } => records.iter().rev().find_map(|record| match record {
-            Record::Metadata(MetadataRecord::ZkMigrationState(state)) => {
-                ZkMigrationState::from_value(state.zk_migration_state)
-            }
-            _ => None,
-        }),
+        SourceEvent::Records { records, .. } => records.iter().rev().find_map(observed::state_set_by),
         SourceEvent::Image { image, .. } => Some(image.features.zk_migration_state),
         SourceEvent::CaughtUp { .. } | SourceEvent::OtherLog { .. } | SourceEvent::Unreadable { .. } => None,
     }

@@ -277,7 +277,7 @@ impl Model {
             }),
         };
         if source == Authority::KRaft
-            && let Some(problem) = switch::problems(broker.id, &process.image, &image).first()
+            && let Some(problem) = switch::problems(broker.id, &process.image, None, &image).first()
         {
             return Err(Violation::SwitchRefused { broker_id: broker.id, problem: problem.to_string() });
         }

@@ -20,6 +20,8 @@ use crate::check::is_in_sync_with_others;
 pub(super) struct Broker {
     /// Its source file says that it followed the log last.
     followed_log: bool,
+    /// Writes of that file fail, which does not stop a broker.
+    pub(super) has_failing_writes: bool,
     processes: u8,
     /// Partitions whose log lost its tail in a crash, and whose ISR it has not left since.
     truncated: BTreeSet<TopicIdPartition>,
@@ -49,6 +51,12 @@ impl Broker {
     /// Its process has got through its first registration.
     pub(super) fn is_registered(&self) -> bool {
         matches!(self.step(), Some(Step::AwaitRoles | Step::Serve))
+    }
+
+    fn remember(&mut self, source: Authority) {
+        if !self.has_failing_writes {
+            self.followed_log = source == Authority::KRaft;
+        }
     }
 
     fn follows(&self, source: Authority) -> bool {
@@ -166,7 +174,7 @@ impl World {
         let log = Quorum::empty(log.leader);
         let broker = self.brokers.get_mut(&broker_id).expect("there are three");
         broker.processes += 1;
-        broker.followed_log = follows_log;
+        broker.remember(booted_on);
         let incarnation_id = Uuid::from_bytes([broker.processes; 16]);
         let process = membership::Process { broker_id, incarnation_id, was_clean: false, controller_grace_ms: 36_000 };
         let membership = Membership::new(process, booted_on);
@@ -192,8 +200,8 @@ impl World {
                 return Ok(());
             }
             (Authority::ZooKeeper, true) => {
-                let ended = if log.rules() { &log.image_at_copy_end } else { &log.image };
-                if let Some(problem) = switch::problems(broker_id, &process.image, ended).first() {
+                let copied = log.rules().then_some(&log.image_at_copy_end);
+                if let Some(problem) = switch::problems(broker_id, &process.image, copied, &log.image).first() {
                     return Err(format!("broker {broker_id} cannot switch: {problem}"));
                 }
                 process.image = log.image;
@@ -204,8 +212,8 @@ impl World {
                 Authority::ZooKeeper
             }
         };
-        broker.followed_log = source == Authority::KRaft;
         process.membership.on_switched(source);
+        broker.remember(source);
         self.note(format!("broker {broker_id} follows {source:?}"));
         Ok(())
     }

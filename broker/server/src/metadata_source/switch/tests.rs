@@ -1,8 +1,10 @@
 //! When a broker changes its source, what it hands on then, and what it must not do.
 
 use kedge_metadata_state::{
-    BrokerId, Record, TopicId, Uuid,
-    records::{MetadataRecord, PartitionRecord, RegisterBrokerRecord, TopicRecord, ZkMigrationStateRecord},
+    BrokerId, Dialect, Record, TopicId, Uuid,
+    records::{
+        MetadataRecord, PartitionRecord, RegisterBrokerRecord, RemoveTopicRecord, TopicRecord, ZkMigrationStateRecord,
+    },
 };
 use kedge_metadata_store::{
     ControllerZnode,
@@ -71,8 +73,9 @@ impl TreeSide for FakeTree {
 struct FakeRules;
 
 impl SwitchRules for FakeRules {
-    fn problems(&self, before: &Image, after: &Image) -> Vec<String> {
-        let lost = before.topics.by_name.keys().filter(|name| !after.topics.by_name.contains_key(*name));
+    fn problems(&self, before: &Image, copied: Option<&Image>, after: &Image) -> Vec<String> {
+        let is_lost = |name: &&String| copied.iter().chain([&after]).all(|image| image.topics.get(name).is_none());
+        let lost = before.topics.by_name.keys().filter(is_lost);
         lost.map(|name| format!("KM504 {name}")).collect()
     }
 }
@@ -274,6 +277,17 @@ async fn while_a_broker_rules_the_tree_the_log_is_not_followed() {
     bench.tree.view.send_replace(broker_rules(Some(3000), 7));
     assert_eq!(bench.run().await, ["image", "caught up"]);
     assert_eq!(bench.authority(), Authority::KRaft);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_broker_that_switches_late_follows_the_deletions_since_the_copy() {
+    let mut bench = Bench::new();
+    let removal = MetadataRecord::RemoveTopic(RemoveTopicRecord { topic_id: ORDERS });
+    bench.write(10, [topic(), vec![state(ZkMigrationState::Migration), removal.into()]].concat()).await;
+    bench.run().await;
+    bench.tree.view.send_replace(broker_rules(Some(3000), 7));
+    assert_eq!(bench.run().await, ["image", "caught up"]);
+    assert!(bench.image.load().image.topics.by_id.is_empty());
 }
 
 /// The rest of its event went with it: the broker never heard of the copy.

@@ -109,8 +109,8 @@ struct Rules {
 }
 
 impl SwitchRules for Rules {
-    fn problems(&self, before: &Image, after: &Image) -> Vec<String> {
-        switch::problems(self.broker_id, before, after).iter().map(ToString::to_string).collect()
+    fn problems(&self, before: &Image, copied: Option<&Image>, after: &Image) -> Vec<String> {
+        switch::problems(self.broker_id, before, copied, after).iter().map(ToString::to_string).collect()
     }
 }
 

@@ -6,7 +6,7 @@ use std::{
 };
 
 use async_trait::async_trait;
-use kedge_metadata_state::{TopicId, image::ConfigResource};
+use kedge_metadata_state::{TopicId, floor, image::ConfigResource};
 use kedge_metadata_store::{EntityConfigs, MemberError};
 use kedge_protocol::ErrorCode;
 use tokio::time::timeout;
@@ -91,7 +91,9 @@ impl Shared {
         let replaced_id = |topic: &NamedTopic| {
             let known = *image.topics.by_name.get(&topic.name)?;
             let is_other = topic.topic_id != TopicId::ZERO && topic.topic_id != known;
-            (is_other && convert::has_replica(&image, &known, self.broker_id)).then_some(known)
+            // A provisional id is not stored with a log, so the new topic would take the old log for its own.
+            let is_stored = !floor::is_provisional(known) && !floor::is_provisional(topic.topic_id);
+            (is_other && is_stored && convert::has_replica(&image, &known, self.broker_id)).then_some(known)
         };
         let conflicts: Vec<&NamedTopic> = topics.iter().filter(|topic| replaced_id(topic).is_some()).collect();
         if conflicts.is_empty() {

@@ -71,7 +71,7 @@ pub(crate) struct ForeignWatch {
 impl ForeignWatch {
     /// A claim holds. One that was only made sure of again changes nothing.
     pub(crate) fn claimed(&mut self, claim_zk_version: i32, kraft_epoch: KRaftEpoch, former_mark: Option<FormerMark>) {
-        // A deposed leader takes its successor's writes for foreign ones. The first repair finds the real ones again.
+        // A deposed leader takes its successor's writes for foreign ones. So it starts like any other new leader.
         if self.kraft_epoch.replace(kraft_epoch) != Some(kraft_epoch) {
             self.found.clear();
         }

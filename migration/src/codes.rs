@@ -165,7 +165,7 @@ codes! {
         "Start these nodes or make them reachable from the active controller, then run preflight again. To migrate without one, compare its file with the others before it returns.";
     CONTROL_LOST 501 Block, "another KRaft controller holds /controller",
         "A later leader of this quorum, which ends this one in a moment, or another quorum on the same tree.",
-        "If it lasts: find the other quorum and stop it.";
+        "If it lasts: find the other quorum and stop it. Once it is gone for good, delete /controller.";
     CONTRADICTION 502 Block, "ZkMigrationState and the migration facts contradict each other",
         "The log was not written by Kedge alone, or its sidecar was lost.",
         "Keep the log directories and report it; do not remove znodes.";

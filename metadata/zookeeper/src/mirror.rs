@@ -231,8 +231,8 @@ impl Mirror for ZooKeeperMirror {
         controller_epoch_zk_version: i32,
     ) -> Result<Claim, ClaimError> {
         let mut state = self.state.lock().await;
-        let zk = self.session(&mut state).await.map_err(unavailable)?;
-        create_top_level(&*zk).await.map_err(unavailable)?;
+        let zk = self.session(&mut state).await.map_err(claim_error)?;
+        create_top_level(&*zk).await.map_err(claim_error)?;
         let mut claim = seize(&zk, controller_id, kraft_epoch, controller_epoch_zk_version).await?;
         let former_mark;
         (claim.migration_zk_version, former_mark) = own_migration_znode(&zk, &claim).await?;
@@ -242,9 +242,9 @@ impl Mirror for ZooKeeperMirror {
 
     async fn adopt(&self, controller_id: BrokerId, kraft_epoch: KRaftEpoch) -> Result<Claim, ClaimError> {
         let mut state = self.state.lock().await;
-        let zk = self.session(&mut state).await.map_err(unavailable)?;
-        create_top_level(&*zk).await.map_err(unavailable)?;
-        let tree = read_control(&zk).await.map_err(unavailable)?;
+        let zk = self.session(&mut state).await.map_err(claim_error)?;
+        create_top_level(&*zk).await.map_err(claim_error)?;
+        let tree = read_control(&zk).await.map_err(claim_error)?;
         let (zk_controller_epoch, controller_epoch_zk_version) = epoch_of(&tree)?;
         let controller = tree::read_controller(&tree).map_err(ClaimError::Refused)?;
         match (controller.controller_id, controller.kraft_controller_epoch) {
@@ -447,8 +447,11 @@ impl Mirror for ZooKeeperMirror {
     }
 }
 
-fn unavailable(error: ZkError) -> ClaimError {
-    ClaimError::Unavailable(error.to_string())
+fn claim_error(error: ZkError) -> ClaimError {
+    match error {
+        ZkError::Refused(_) => ClaimError::Refused(error.to_string()),
+        _ => ClaimError::Unavailable(error.to_string()),
+    }
 }
 
 /// Nothing is repaired before whoever drives the mirror was told what was found, by the next listing.
@@ -509,7 +512,7 @@ async fn seize(
     };
     let mut fence = controller_epoch_zk_version;
     for _ in 0..ATTEMPTS_MAX {
-        let tree = read_control(zk).await.map_err(unavailable)?;
+        let tree = read_control(zk).await.map_err(claim_error)?;
         let (controller_epoch, zk_version) = epoch_of(&tree)?;
         let controller = tree::read_controller(&tree).map_err(ClaimError::Refused)?;
         let is_ours =
@@ -541,7 +544,7 @@ async fn seize(
                 return Err(ClaimError::Raced("/controller_epoch moved".to_owned()));
             }
             Err(error) if matches!(error.error, ZkError::NotConnected | ZkError::SessionOver | ZkError::Refused(_)) => {
-                return Err(unavailable(error.error));
+                return Err(claim_error(error.error));
             }
             // `/controller` came or went under the same epoch, or the reply was lost: look again.
             Err(_) => continue,
@@ -552,7 +555,7 @@ async fn seize(
         match zk.create(znodes::CONTROLLER, &data, CreateKind::Persistent).await {
             Ok(_) => return Ok(claim(next_epoch, fence)),
             Err(ZkError::NodeExists | ZkError::Unknown(_)) => {}
-            Err(error) => return Err(unavailable(error)),
+            Err(error) => return Err(claim_error(error)),
         }
     }
     Err(ClaimError::Raced("/controller kept changing".to_owned()))
@@ -585,7 +588,7 @@ async fn own_migration_znode(zk: &Arc<dyn Zk>, claim: &Claim) -> Result<(i32, Op
                 zk.multi(vec![fence, Op::set(znodes::MIGRATION, data, Some(stat.zk_version))]).await
             }
             Err(ZkError::NoNode) => create_migration_znode(zk, fence).await,
-            Err(error) => return Err(unavailable(error)),
+            Err(error) => return Err(claim_error(error)),
         };
         match written {
             Ok(results) => {
@@ -596,7 +599,7 @@ async fn own_migration_znode(zk: &Arc<dyn Zk>, claim: &Claim) -> Result<(i32, Op
             }
             Err(error) if error.failed_op == Some(0) => return Err(ClaimError::Raced("another claim".to_owned())),
             Err(error) if matches!(error.error, ZkError::NotConnected | ZkError::SessionOver | ZkError::Refused(_)) => {
-                return Err(unavailable(error.error));
+                return Err(claim_error(error.error));
             }
             Err(_) => {}
         }

@@ -60,6 +60,9 @@ impl Driver {
             return self.block(codes::NO_CONTROLLER_EPOCH, "/controller_epoch".to_owned());
         };
         self.blocked.retain(|problem| ![codes::STALE_MIGRATION, codes::NO_CONTROLLER_EPOCH].contains(&problem.code));
+        if self.kraft_epoch.is_some_and(|own| inspection.controller.kraft_controller_epoch < own.0) {
+            self.blocked.retain(|problem| problem.code != codes::CONTROL_LOST);
+        }
         self.claim_step = ClaimStep::Confirm { controller_epoch_zk_version };
     }
 
@@ -95,7 +98,11 @@ impl Driver {
                 self.block(codes::CONTROL_LOST, format!("KRaft epoch {kraft_controller_epoch}"));
             }
             // A foreign `/migration` is seen by the next inspection, which has a code of its own.
-            Err(ClaimError::Refused(reason)) => self.retry_later(reason),
+            Err(ClaimError::Refused(reason)) => {
+                // ZooKeeper would refuse an earlier claim too. A rollback must not wait for one that can never succeed.
+                self.may_have_sent_claim = false;
+                self.retry_later(reason);
+            }
         }
     }
 

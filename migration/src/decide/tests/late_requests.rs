@@ -64,6 +64,29 @@ fn a_rollback_is_refused_while_the_outcome_of_the_claim_is_unknown() {
 }
 
 #[test]
+fn a_rollback_does_not_wait_for_a_claim_that_zookeeper_refuses() {
+    let mut world = claiming();
+    world.order(Order::Rollback(RollbackOrder::default()));
+    let (ticket, _) = world.works.pop_front().expect("the claim is sent");
+    world.tell(Event::Reply { ticket, reply: Reply::Claimed(Err(ClaimError::Refused("NoAuth".to_owned()))) });
+    world.run();
+    assert_eq!(world.driver.state(), DriverState::Prepared, "{:?}", world.answers);
+}
+
+#[test]
+fn a_claim_is_no_longer_blocked_when_the_other_claim_is_gone() {
+    let mut world = claiming();
+    let (ticket, _) = world.works.pop_front().expect("the claim is sent");
+    let superseded = ClaimError::Superseded { kraft_controller_epoch: 99 };
+    world.tell(Event::Reply { ticket, reply: Reply::Claimed(Err(superseded)) });
+    assert_eq!(world.driver.status().word.to_string(), "blocked(KM501)");
+    world.now += 60_000;
+    world.tell(Event::Tick);
+    work_until(&mut world, |work| matches!(work, Work::Seize { .. }));
+    assert!(world.driver.must_claim_before_rollback());
+}
+
+#[test]
 fn a_rollback_waits_for_a_claim_only_if_nothing_blocks_it() {
     let mut world = blocked_after_failover();
     world.rollback();

@@ -34,6 +34,8 @@ use crate::origin::Origin;
 pub const LEADER_DURING_DELETE: BrokerId = -2;
 /// StopReplica's leader epoch of a partition whose topic is being deleted (`LeaderAndIsr.EpochDuringDelete`).
 pub const EPOCH_DURING_DELETE: i32 = -2;
+/// The type of an UpdateMetadata that lists every topic (`AbstractControlRequest.Type.FULL`).
+pub const TYPE_FULL: i8 = 2;
 
 /// Who pushes.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -102,7 +104,7 @@ impl Resync {
         let mut requests = vec![update_metadata(pusher, image, broker, Told::default())];
         requests.extend(own_replicas(pusher, image, image, broker));
         let told = told.get_or_init(|| all_partitions(pusher, image));
-        requests.push(update_metadata(pusher, image, broker, told.clone()));
+        requests.push(full_metadata(pusher, image, broker, told.clone()));
         requests.extend(outstanding_deletions(pusher, image, broker));
         requests
     }
@@ -110,7 +112,7 @@ impl Resync {
 
 /// What a broker that has just come is sent: all partitions, then its roles (`KafkaController.onBrokerStartup`).
 fn arrival(pusher: &Pusher, before: &Image, image: &Image, broker: &BrokerRegistration) -> Vec<PushRequest> {
-    let mut requests = vec![update_metadata(pusher, image, broker, all_partitions(pusher, image))];
+    let mut requests = vec![full_metadata(pusher, image, broker, all_partitions(pusher, image))];
     requests.extend(own_replicas(pusher, before, image, broker));
     requests.extend(outstanding_deletions(pusher, image, broker));
     requests
@@ -427,6 +429,22 @@ fn all_partitions(pusher: &Pusher, image: &Image) -> Told {
 
 /// The broker list, and these partitions.
 fn update_metadata(pusher: &Pusher, image: &Image, broker: &BrokerRegistration, topic_states: Told) -> PushRequest {
+    PushRequest::UpdateMetadata(metadata_request(pusher, image, broker, topic_states))
+}
+
+/// UpdateMetadata with every partition, and marked so. A Kedge broker then stops listing topics whose deletion it has missed. An
+/// Apache broker ignores the mark unless a KRaft controller sends it (`ZkMetadataCache.updateMetadata`).
+fn full_metadata(pusher: &Pusher, image: &Image, broker: &BrokerRegistration, all: Told) -> PushRequest {
+    let request = metadata_request(pusher, image, broker, all);
+    PushRequest::UpdateMetadata(UpdateMetadataRequest { r#type: TYPE_FULL, ..request })
+}
+
+fn metadata_request(
+    pusher: &Pusher,
+    image: &Image,
+    broker: &BrokerRegistration,
+    topic_states: Told,
+) -> UpdateMetadataRequest {
     let alive = image.cluster.brokers.values().filter(|broker| !broker.fenced);
     let live_brokers = alive.map(|broker| UpdateMetadataBroker {
         id: broker.broker_id,
@@ -443,14 +461,14 @@ fn update_metadata(pusher: &Pusher, image: &Image, broker: &BrokerRegistration, 
         rack: broker.rack.clone(),
         ..Default::default()
     });
-    PushRequest::UpdateMetadata(UpdateMetadataRequest {
+    UpdateMetadataRequest {
         controller_id: pusher.controller_id,
         controller_epoch: pusher.controller_epoch,
         broker_epoch: broker.broker_epoch,
         topic_states,
         live_brokers: live_brokers.collect(),
         ..Default::default()
-    })
+    }
 }
 
 // ---- StopReplica -----------------------------------------------------------------------------------------------------

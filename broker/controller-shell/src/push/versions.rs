@@ -49,12 +49,15 @@ impl Push for LeaderAndIsrRequest {
 impl Push for UpdateMetadataRequest {
     const VERSIONS: RangeInclusive<i16> = 3..=8;
 
-    /// From v5 partitions stand under their topics.
+    /// From v5 partitions stand under their topics. From v8 a request has a type.
     fn in_version(&self, api_version: i16) -> Cow<'_, Self> {
-        if api_version >= 5 {
+        if api_version >= 8 {
             return Cow::Borrowed(self);
         }
-        let mut request = self.clone();
+        let mut request = UpdateMetadataRequest { r#type: 0, ..self.clone() };
+        if api_version >= 5 {
+            return Cow::Owned(request);
+        }
         let states = std::mem::take(&mut request.topic_states).into_iter().flat_map(|topic| {
             let named = move |state| UpdateMetadataPartitionState { topic_name: topic.topic_name.clone(), ..state };
             topic.partition_states.into_iter().map(named)
@@ -133,7 +136,12 @@ mod tests {
         let state = UpdateMetadataPartitionState { partition_index, offline_replicas: vec![1], ..Default::default() };
         let topic =
             UpdateMetadataTopicState { topic_name: topic_name(), topic_id, partition_states: vec![state].into() };
-        received(&UpdateMetadataRequest { broker_epoch: 5, topic_states: vec![topic].into(), ..Default::default() });
+        received(&UpdateMetadataRequest {
+            broker_epoch: 5,
+            r#type: 2,
+            topic_states: vec![topic].into(),
+            ..Default::default()
+        });
         for delete_partition in [false, true] {
             let partition_states =
                 vec![StopReplicaPartitionState { partition_index, leader_epoch: 1, delete_partition }];

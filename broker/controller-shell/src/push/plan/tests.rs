@@ -315,6 +315,15 @@ fn resync(image: Image) -> Pushes {
     targets(&resync.image).map(|broker| (broker.broker_id, resync.requests(broker.broker_id))).collect()
 }
 
+#[test]
+fn only_the_request_with_all_partitions_is_marked_as_full() {
+    let marks = resync(two_brokers()).remove(&1).unwrap().into_iter().filter_map(|request| match request {
+        PushRequest::UpdateMetadata(request) => Some((request.topic_states.len(), request.r#type)),
+        _ => None,
+    });
+    assert_eq!(marks.collect::<Vec<_>>(), [(0, 0), (1, TYPE_FULL)]);
+}
+
 /// With a copy for each, a controller's memory grows with brokers times partitions.
 #[test]
 fn what_all_brokers_are_told_is_held_once() {

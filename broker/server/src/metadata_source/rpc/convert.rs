@@ -11,6 +11,7 @@
 use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 
+use kedge_controller_shell::push::plan::TYPE_FULL;
 use kedge_metadata_state::{
     BrokerId, Delta, Image, PartitionId, Record, ReplayError, SidecarRecord, TopicId, TopicIdPartition, floor,
     image::{BrokerRegistration, Endpoint, LeaderRecoveryState, PartitionImage},
@@ -32,8 +33,6 @@ const LEADER_DURING_DELETE: BrokerId = -2;
 const EPOCH_DURING_DELETE: i32 = -2;
 /// StopReplica's leader epoch where the controller does not say.
 const NO_EPOCH: i32 = -1;
-/// Type of a request that lists everything (KRaft controllers only).
-const TYPE_FULL: i8 = 2;
 
 /// Leader epochs that LeaderAndIsr has brought, by partition.
 pub(super) type Roles = BTreeMap<TopicIdPartition, i32>;
@@ -284,7 +283,9 @@ pub(super) fn update_metadata(
     topics: &[UpdateMetadataTopicState],
 ) {
     update_brokers(upserts, own, &request.live_brokers);
-    if request.r#type == TYPE_FULL {
+    if request.r#type == TYPE_FULL && !request.is_kraft_controller {
+        hide_unnamed_topics(upserts, request);
+    } else if request.r#type == TYPE_FULL {
         let named: BTreeSet<TopicId> = topics.iter().map(|topic| topic.topic_id).collect();
         let image = upserts.image().clone();
         for topic_id in image.topics.by_id.keys().filter(|topic_id| !named.contains(topic_id)) {
@@ -310,6 +311,16 @@ pub(super) fn update_metadata(
         for state in &topic.partition_states {
             update_partition(upserts, topic_id, &state);
         }
+    }
+}
+
+/// The broker has missed their deletion. They are only hidden from clients: a znode that was removed by hand looks the same, and
+/// must cost neither logs nor committed offsets.
+fn hide_unnamed_topics(upserts: &mut Upserts, request: &UpdateMetadataRequest) {
+    let named: BTreeSet<String> = request.topic_states.iter().map(|topic| topic.topic_name.clone()).collect();
+    let image = upserts.image().clone();
+    for topic in image.topics.by_id.values().filter(|topic| !named.contains(&topic.name)) {
+        set_going_away(upserts, topic.topic_id, true);
     }
 }
 

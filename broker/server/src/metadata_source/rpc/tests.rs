@@ -261,6 +261,21 @@ async fn a_deletion_by_stop_replica_removes_the_topic_nothing_else_does() {
 }
 
 #[tokio::test]
+async fn a_topic_that_a_full_request_does_not_name_is_hidden_and_kept() {
+    let (inlet, image) = start(&empty());
+    let is_hidden = || image.borrow().sidecar.topic_deletions.contains(&ORDERS);
+    let named = update_metadata(told(2, 3, 6, &[2, 3]), &[1, 2, 3]);
+    inlet.update_metadata(&named).await.unwrap();
+    for (r#type, expected) in [(0, false), (2, true)] {
+        let unnamed = UpdateMetadataRequest { r#type, topic_states: Vec::new().into(), ..named.clone() };
+        inlet.update_metadata(&unnamed).await.unwrap();
+        assert_eq!((is_hidden(), orders(&image).is_some()), (expected, true));
+    }
+    inlet.update_metadata(&named).await.unwrap();
+    assert!(!is_hidden());
+}
+
+#[tokio::test]
 async fn an_invented_topic_id_costs_no_log() {
     let (inlet, image) = start(&empty());
     inlet.leader_and_isr(&leader_and_isr(role(3, 6))).await.unwrap();

@@ -9,14 +9,14 @@ mod restarts;
 use std::{cell::RefCell, collections::BTreeMap, fs};
 
 use kedge_real_parts::{
-    Disk, KafkaConfig, KedgeProcess, PartsError, Properties, TestSite, ZooKeeperEnsemble, ZooKeeperVersion, eventually,
-    skipped,
+    Disk, KafkaConfig, KedgeProcess, Properties, TestSite, ZooKeeperEnsemble, ZooKeeperVersion, eventually,
 };
 
 use crate::common::{
     Kedge, SOON,
     cluster::{Cluster, Shape, controller_id, node_id},
     conductor::{Deed, Trap},
+    disk::disk_or_skip,
     load::Load,
     migration::Move,
     node_calls,
@@ -45,13 +45,10 @@ impl Disks {
 
     /// Puts the node's log directory on a disk, if it is one of the chosen nodes.
     fn attach(&self, config: KafkaConfig) -> KafkaConfig {
-        if self.node_ids.contains(&node_id(&config)) {
-            match Disk::create(&self.site, config.log_dir()) {
-                Err(error @ PartsError::NotPermitted { .. }) => {
-                    skipped(&format!("a real power loss of {}", config.name()), &error.to_string());
-                }
-                created => drop(self.mounted.borrow_mut().insert(node_id(&config), created.unwrap())),
-            }
+        if self.node_ids.contains(&node_id(&config))
+            && let Some(disk) = disk_or_skip(&self.site, &config)
+        {
+            self.mounted.borrow_mut().insert(node_id(&config), disk);
         }
         config
     }

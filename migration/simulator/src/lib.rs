@@ -13,6 +13,7 @@
 //! [`model_check`] explores every interleaving of a smaller cluster instead of random ones.
 
 pub mod check;
+mod findings;
 pub mod model_check;
 pub mod quorum;
 pub mod quorum_store;

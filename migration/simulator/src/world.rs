@@ -26,7 +26,7 @@ use kedge_migration::{
         Action, BrokerStatus, Driver, Event, Fleet, Inspection, Listing, Loaded, Order, Reply, Settings, Staged,
         Ticket, Work,
     },
-    readiness::{BrokerFindings, Findings, QuorumFindings},
+    readiness::{Findings, QuorumFindings},
     reconcile::LogPosition,
     rollback::RollbackOrder,
     state::DriverState,

@@ -34,8 +34,11 @@ use crate::origin::Origin;
 pub const LEADER_DURING_DELETE: BrokerId = -2;
 /// StopReplica's leader epoch of a partition whose topic is being deleted (`LeaderAndIsr.EpochDuringDelete`).
 pub const EPOCH_DURING_DELETE: i32 = -2;
-/// The type of an UpdateMetadata that lists every topic (`AbstractControlRequest.Type.FULL`).
+/// The type of an UpdateMetadata that lists every topic (`AbstractControlRequest.Type.FULL`). A Kedge broker then stops listing
+/// topics whose deletion it has missed. An Apache broker ignores it unless a KRaft controller sends it (`ZkMetadataCache.updateMetadata`).
 pub const TYPE_FULL: i8 = 2;
+/// The type of every other UpdateMetadata, as from Apache's ZooKeeper controller.
+const TYPE_UNKNOWN: i8 = 0;
 
 /// Who pushes.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -101,10 +104,10 @@ impl Resync {
     pub fn requests(&self, broker_id: BrokerId) -> Vec<PushRequest> {
         let Resync { pusher, image, told } = self;
         let Some(broker) = image.cluster.brokers.get(&broker_id) else { return Vec::new() };
-        let mut requests = vec![update_metadata(pusher, image, broker, Told::default())];
+        let mut requests = vec![update_metadata(pusher, image, broker, Told::default(), TYPE_UNKNOWN)];
         requests.extend(own_replicas(pusher, image, image, broker));
         let told = told.get_or_init(|| all_partitions(pusher, image));
-        requests.push(full_metadata(pusher, image, broker, told.clone()));
+        requests.push(update_metadata(pusher, image, broker, told.clone(), TYPE_FULL));
         requests.extend(outstanding_deletions(pusher, image, broker));
         requests
     }
@@ -112,7 +115,7 @@ impl Resync {
 
 /// What a broker that has just come is sent: all partitions, then its roles (`KafkaController.onBrokerStartup`).
 fn arrival(pusher: &Pusher, before: &Image, image: &Image, broker: &BrokerRegistration) -> Vec<PushRequest> {
-    let mut requests = vec![full_metadata(pusher, image, broker, all_partitions(pusher, image))];
+    let mut requests = vec![update_metadata(pusher, image, broker, all_partitions(pusher, image), TYPE_FULL)];
     requests.extend(own_replicas(pusher, before, image, broker));
     requests.extend(outstanding_deletions(pusher, image, broker));
     requests
@@ -227,7 +230,7 @@ impl<'a> Changes<'a> {
         }
         let mut requests = Vec::new();
         requests.extend(roles.request(pusher, image, broker));
-        requests.extend(told.map(|told| update_metadata(pusher, image, broker, told)));
+        requests.extend(told.map(|told| update_metadata(pusher, image, broker, told, TYPE_UNKNOWN)));
         requests.extend(stops.requests(pusher, broker));
         requests
     }
@@ -428,23 +431,13 @@ fn all_partitions(pusher: &Pusher, image: &Image) -> Told {
 }
 
 /// The broker list, and these partitions.
-fn update_metadata(pusher: &Pusher, image: &Image, broker: &BrokerRegistration, topic_states: Told) -> PushRequest {
-    PushRequest::UpdateMetadata(metadata_request(pusher, image, broker, topic_states))
-}
-
-/// UpdateMetadata with every partition, and marked so. A Kedge broker then stops listing topics whose deletion it has missed. An
-/// Apache broker ignores the mark unless a KRaft controller sends it (`ZkMetadataCache.updateMetadata`).
-fn full_metadata(pusher: &Pusher, image: &Image, broker: &BrokerRegistration, all: Told) -> PushRequest {
-    let request = metadata_request(pusher, image, broker, all);
-    PushRequest::UpdateMetadata(UpdateMetadataRequest { r#type: TYPE_FULL, ..request })
-}
-
-fn metadata_request(
+fn update_metadata(
     pusher: &Pusher,
     image: &Image,
     broker: &BrokerRegistration,
     topic_states: Told,
-) -> UpdateMetadataRequest {
+    r#type: i8,
+) -> PushRequest {
     let alive = image.cluster.brokers.values().filter(|broker| !broker.fenced);
     let live_brokers = alive.map(|broker| UpdateMetadataBroker {
         id: broker.broker_id,
@@ -461,14 +454,15 @@ fn metadata_request(
         rack: broker.rack.clone(),
         ..Default::default()
     });
-    UpdateMetadataRequest {
+    PushRequest::UpdateMetadata(UpdateMetadataRequest {
         controller_id: pusher.controller_id,
         controller_epoch: pusher.controller_epoch,
         broker_epoch: broker.broker_epoch,
+        r#type,
         topic_states,
         live_brokers: live_brokers.collect(),
         ..Default::default()
-    }
+    })
 }
 
 // ---- StopReplica -----------------------------------------------------------------------------------------------------

@@ -4,6 +4,7 @@
 pub mod cluster;
 pub mod conductor;
 pub mod controller_watch;
+pub mod disk;
 pub mod guard;
 pub mod large_walk;
 pub mod link;

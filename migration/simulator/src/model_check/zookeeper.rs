@@ -7,7 +7,7 @@ use kedge_metadata_store::{
 };
 use kedge_migration::{
     decide::{Fleet, Inspection, Listing, Reply, Staged, Work},
-    readiness::{BrokerFindings, Findings},
+    readiness::Findings,
     reconcile::repair,
     verify::{self, Verdict},
 };
@@ -21,6 +21,7 @@ use super::{
     quorum::Log,
     step::Delivery,
 };
+use crate::findings::broker_findings;
 
 /// The dataVersion of `/migration` rises by this with a claim, and follows the offset in between. If it counted writes, two runs
 /// that differ only in how often the mirror wrote its progress would never meet.
@@ -125,20 +126,11 @@ impl ZooKeeper {
     }
 
     fn stage(&self, fleet: &Fleet) -> Staged {
-        let brokers = fleet.brokers.iter().map(|(broker_id, status)| {
-            let findings = BrokerFindings {
-                has_ephemeral: status.has_ephemeral,
-                is_kedge_of_this_version: status.unreachable.is_none().then_some(true),
-                is_armed: status.is_armed,
-                ..Default::default()
-            };
-            (*broker_id, findings)
-        });
         let replicas = partition(&self.image).into_iter().flat_map(|partition| &partition.replicas);
         let findings = Findings {
             migration: self.migration_znode(),
             zk_controller_epoch: Some(self.controller_epoch),
-            brokers: brokers.collect(),
+            brokers: broker_findings(fleet),
             replicas: replicas.map(|broker_id| (*broker_id, 1)).collect(),
             ..Default::default()
         };

@@ -1,6 +1,7 @@
 //! What a controller's work does to the quorum and to the tree.
 
 use super::*;
+use crate::findings::broker_findings;
 
 impl World {
     pub(super) fn perform(&mut self, controller_id: BrokerId, work: Work) -> Result<Reply, String> {
@@ -104,22 +105,13 @@ impl World {
         let control = self.runtime.block_on(mirror.inspect()).map_err(LoadError::Unavailable)?;
         let staged = self.runtime.block_on(mirror.stage())?;
         let log = self.log();
-        let brokers = self.fleet(controller_id).brokers.into_iter().map(|(broker_id, status)| {
-            let findings = BrokerFindings {
-                has_ephemeral: status.has_ephemeral,
-                is_kedge_of_this_version: status.unreachable.is_none().then_some(true),
-                is_armed: status.is_armed,
-                ..Default::default()
-            };
-            (broker_id, findings)
-        });
         let findings = Findings {
             migration: control.migration,
             zk_controller_epoch: control.controller_epoch,
             highest_stamp: staged.highest_stamp,
             uncarried: staged.uncarried,
             cluster_id: CLUSTER_ID.to_owned(),
-            brokers: brokers.collect(),
+            brokers: broker_findings(&self.fleet(controller_id)),
             quorum: Some(QuorumFindings {
                 has_leader: true,
                 zk_migration_state: log.state(),

@@ -11,7 +11,7 @@
 use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 
-use kedge_controller_shell::push::plan::TYPE_FULL;
+use kedge_controller_shell::push::plan::{EPOCH_DURING_DELETE, LEADER_DURING_DELETE, TYPE_FULL};
 use kedge_metadata_state::{
     BrokerId, Delta, Image, PartitionId, Record, ReplayError, SidecarRecord, TopicId, TopicIdPartition, floor,
     image::{BrokerRegistration, Endpoint, LeaderRecoveryState, PartitionImage},
@@ -27,10 +27,6 @@ use kedge_protocol::{
     },
 };
 
-/// UpdateMetadata's leader of a partition whose topic is being deleted.
-const LEADER_DURING_DELETE: BrokerId = -2;
-/// StopReplica's leader epoch of a partition whose topic is being deleted.
-const EPOCH_DURING_DELETE: i32 = -2;
 /// StopReplica's leader epoch where the controller does not say.
 const NO_EPOCH: i32 = -1;
 

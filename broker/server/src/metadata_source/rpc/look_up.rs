@@ -95,14 +95,14 @@ impl Shared {
             let is_stored = !floor::is_provisional(known) && !floor::is_provisional(topic.topic_id);
             (is_other && is_stored && convert::has_replica(&image, &known, self.broker_id)).then_some(known)
         };
-        let conflicts: Vec<&NamedTopic> = topics.iter().filter(|topic| replaced_id(topic).is_some()).collect();
+        let conflicts: Vec<_> = topics.iter().filter_map(|topic| Some((topic, replaced_id(topic)?))).collect();
         if conflicts.is_empty() {
             return Ok(Vec::new());
         }
-        let names = conflicts.iter().map(|topic| topic.name.clone()).collect();
+        let names = conflicts.iter().map(|(topic, _)| topic.name.clone()).collect();
         let original_ids = tree.original_ids(names).await.map_err(ask_again)?;
-        let is_recreated = |topic: &&NamedTopic| original_ids.get(&topic.name) == Some(&topic.topic_id);
-        Ok(conflicts.into_iter().filter(is_recreated).filter_map(replaced_id).collect())
+        let is_recreated = |topic: &NamedTopic| original_ids.get(&topic.name) == Some(&topic.topic_id);
+        Ok(conflicts.into_iter().filter_map(|(topic, old_id)| is_recreated(topic).then_some(old_id)).collect())
     }
 
     /// Reads the ids and configs that a request needs and the image lacks.

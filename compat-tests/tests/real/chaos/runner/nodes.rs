@@ -7,14 +7,14 @@ use kedge_compat_tests::chaos::{
     schedule::{Action, Cut, Node},
 };
 use kedge_real_parts::{
-    Disk, KafkaConfig, LinkFault, ManagedProcess, PartsError, Properties, TestSite, ZooKeeperEnsemble,
-    ZooKeeperVersion, skipped,
+    Disk, KafkaConfig, LinkFault, ManagedProcess, Properties, TestSite, ZooKeeperEnsemble, ZooKeeperVersion,
 };
 
 use crate::common::{
     Kedge,
     cluster::{Cluster, node_id, started},
     conductor::Conductor,
+    disk::disk_or_skip,
     migration::{Move, unarmed},
     network::{BROKERS, Network, SHAPE, VOTERS, ZOOKEEPER},
     shares::all_topics,
@@ -54,11 +54,8 @@ impl Nodes<'_> {
             ZooKeeperEnsemble::start_on(site, &hosts, ZooKeeperVersion::V3_9_5, &Properties::new()).unwrap();
         let mut disks = BTreeMap::new();
         let start_broker = |config: KafkaConfig| {
-            match Disk::create(site, config.log_dir()) {
-                Err(error @ PartsError::NotPermitted { .. }) => {
-                    skipped(&format!("a real power loss of {}", config.name()), &error.to_string());
-                }
-                created => drop(disks.insert(node_id(&config), created.unwrap())),
+            if let Some(disk) = disk_or_skip(site, &config) {
+                disks.insert(node_id(&config), disk);
             }
             Kedge::spawn(site, network.place(unarmed(&config).without("listener.security.protocol.map")))
         };

@@ -447,6 +447,11 @@ impl Mirror for ZooKeeperMirror {
     }
 }
 
+/// Whether the first operation of a multi found that `/controller_epoch` had changed. It can also fail for lack of permission.
+fn is_fenced(error: &MultiError) -> bool {
+    error.failed_op == Some(0) && matches!(error.error, ZkError::BadVersion | ZkError::NoNode)
+}
+
 fn claim_error(error: ZkError) -> ClaimError {
     match error {
         ZkError::Refused(_) => ClaimError::Refused(error.to_string()),
@@ -540,7 +545,7 @@ async fn seize(
                 let OpResult::Set(stat) = &results[0] else { unreachable!("the first operation sets the epoch") };
                 fence = stat.zk_version;
             }
-            Err(error) if error.failed_op == Some(0) => {
+            Err(error) if is_fenced(&error) => {
                 return Err(ClaimError::Raced("/controller_epoch moved".to_owned()));
             }
             Err(error) if matches!(error.error, ZkError::NotConnected | ZkError::SessionOver | ZkError::Refused(_)) => {
@@ -597,7 +602,7 @@ async fn own_migration_znode(zk: &Arc<dyn Zk>, claim: &Claim) -> Result<(i32, Op
                 }
                 // Created: the next pass writes it over.
             }
-            Err(error) if error.failed_op == Some(0) => return Err(ClaimError::Raced("another claim".to_owned())),
+            Err(error) if is_fenced(&error) => return Err(ClaimError::Raced("another claim".to_owned())),
             Err(error) if matches!(error.error, ZkError::NotConnected | ZkError::SessionOver | ZkError::Refused(_)) => {
                 return Err(claim_error(error.error));
             }

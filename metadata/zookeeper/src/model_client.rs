@@ -29,6 +29,11 @@ pub enum WriteFault {
         /// Which write.
         path_prefix: String,
     },
+    /// The server refuses the first operation, as it does if the ACL gives the session no permission.
+    Refuse {
+        /// Which write.
+        path_prefix: String,
+    },
     /// Somebody else sets this znode just before, whatever its version.
     SetBefore {
         /// Which write.
@@ -195,6 +200,7 @@ impl Shared {
         let index = faults.iter().position(|fault| match fault {
             WriteFault::LoseReply { path_prefix }
             | WriteFault::LoseRequest { path_prefix }
+            | WriteFault::Refuse { path_prefix }
             | WriteFault::SetBefore { path_prefix, .. } => hit(path_prefix),
         })?;
         Some(faults.remove(index))
@@ -248,6 +254,9 @@ impl ModelSession {
         let fault = shared.take_fault(self.process, ops);
         match &fault {
             Some(WriteFault::LoseRequest { .. }) => return Err(ZkError::Unknown("request lost".to_owned()).into()),
+            Some(WriteFault::Refuse { .. }) => {
+                return Err(MultiError { failed_op: Some(0), error: ZkError::Refused("not authorized".to_owned()) });
+            }
             Some(WriteFault::SetBefore { path, .. }) => {
                 let data = shared.tree.node(path).map(|node| node.data.clone()).unwrap_or_default();
                 let outsider = shared.outsider;

@@ -255,6 +255,16 @@ async fn a_claim_with_a_lost_reply_is_read_back() {
 }
 
 #[tokio::test]
+async fn a_claim_that_zookeeper_refuses_is_not_reported_as_a_lost_race() {
+    for path in [znodes::CONTROLLER_EPOCH, znodes::MIGRATION] {
+        let (cluster, _broker, _) = ruled(true).await;
+        cluster.fail_write(3000, WriteFault::Refuse { path_prefix: path.to_owned() });
+        let claim = seize(&mirror(&cluster, 3000), 3000, 1).await;
+        assert!(matches!(claim, Err(ClaimError::Refused(_))), "{path}: {claim:?}");
+    }
+}
+
+#[tokio::test]
 async fn a_tree_no_controller_ruled_is_not_seized() {
     let refused = mirror(&cluster(true), 3000).seize(3000, KRaftEpoch(1), 0).await;
     assert!(matches!(refused, Err(ClaimError::Refused(_))), "{refused:?}");

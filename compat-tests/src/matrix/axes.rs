@@ -62,7 +62,7 @@ pub const CLIENTS: [Client; 24] = [
     client("kafka-go-0.4.51", &[]),
     client("kafka-python-1.4.7", &["zstd"]),
     client("kafka-python-2.0.2", &[]),
-    // Its admin client takes the versions of one broker for those of all.
+    // Its admin client assumes that all brokers support the same API versions.
     Client { since: "3.0", ..client("kafka-python-3.0.12", &[]) },
     client("aiokafka-0.14.0", &[]),
     client("kafkajs-2.2.4", &["lz4", "zstd"]),
@@ -92,13 +92,13 @@ const CLIENT_FAULTS: [ClientFault; 2] = [
             (&[Phase::Back, Phase::Final], STAYING_CONNECTED, "no acknowledgement in "),
             (MIXED, "resume", CONSUMER_STALLS),
         ],
-        explanation: "franz-go 1.0 stalls where some brokers tell leader epochs and others do not, also with Apache Kafka 1.1 beside 3.9. Take a newer one first",
+        explanation: "franz-go 1.0 stalls if only some brokers report leader epochs, also in a mixed cluster of Apache Kafka 1.1 and 3.9. Upgrade franz-go first",
     },
     ClientFault {
         client: "kafka-python-2.0.2",
         peer_before: "2.1",
         symptoms: &[(MIXED, "acks=", "no answer in "), (MIXED, "consume", CONSUMER_STALLS)],
-        explanation: "kafka-python takes the versions of one broker for those of all, and the old one closes the connection. Set `api_version` to the old release first",
+        explanation: "kafka-python assumes that all brokers support the same API versions, so the old broker closes the connection. Set `api_version` to the old Kafka version first",
     },
 ];
 
@@ -130,24 +130,28 @@ pub struct Framework {
 pub const FRAMEWORKS: [Framework; 6] = [
     Framework {
         name: "Kafka Streams 3.9",
-        what: "`StreamsEosTest` with `exactly_once_v2` through the move, back and again; coordinators are killed",
+        what: "`StreamsEosTest` with `exactly_once_v2` during a migration, a rollback and a second migration. Coordinators are killed.",
         test: ("exactly_once", "through_the_move"),
     },
     Framework {
         name: "Kafka Connect 3.9",
-        what: "a distributed worker with exactly-once sources, those of MirrorMaker 2; worker and broker are killed",
+        what: "MirrorMaker 2's distributed worker and its exactly-once source connectors. The worker and the broker are killed.",
         test: ("applications", "mirror_maker"),
     },
-    Framework { name: "MirrorMaker 2", what: "from Apache to Kedge and back", test: ("applications", "mirror_maker") },
+    Framework {
+        name: "MirrorMaker 2",
+        what: "Replication in both directions between Apache Kafka and Kedge, in KRaft mode.",
+        test: ("applications", "mirror_maker"),
+    },
     Framework { name: "kafka-ui", what: CONSOLE, test: ("applications", "consoles") },
     Framework { name: "AKHQ", what: CONSOLE, test: ("applications", "consoles") },
     Framework {
         name: "Cruise Control",
-        what: "the calls of its executor, not the program; on ZooKeeper and on a quorum",
+        what: "**Cruise Control itself is not run.** A test makes the admin calls of its executor, in ZooKeeper mode and in KRaft mode.",
         test: ("reassign", "on_"),
     },
 ];
-const CONSOLE: &str = "its admin calls, not the program; on a quorum, beside the answers of Apache Kafka";
+const CONSOLE: &str = "**The console itself is not run.** A test makes its admin calls in KRaft mode, and compares the responses with Apache Kafka's.";
 
 /// Whether `version` is `least` or later.
 pub fn is_at_least(version: &str, least: &str) -> bool {
@@ -213,9 +217,11 @@ impl Tour {
     /// Why it has no cluster that was born on KRaft.
     pub fn why_not_born_kraft(&self) -> Option<&'static str> {
         match self.peer {
-            Some(peer) if !is_at_least(peer, "3.3") => Some("Apache Kafka has KRaft for production from 3.3 on"),
-            Some(peer) if !is_at_least(peer, "3.7") => Some("a Kedge quorum has `metadata.version` 3.7-IV2 or later"),
-            None if self.name.starts_with("zookeeper") => Some("such a cluster has no ZooKeeper"),
+            Some(peer) if !is_at_least(peer, "3.3") => Some("KRaft is not production-ready before Apache Kafka 3.3"),
+            Some(peer) if !is_at_least(peer, "3.7") => Some("A Kedge quorum needs `metadata.version` 3.7-IV2 or later"),
+            None if self.name.starts_with("zookeeper") => {
+                Some("A cluster created in KRaft mode does not use ZooKeeper")
+            }
             _ => None,
         }
     }

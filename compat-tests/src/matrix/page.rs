@@ -7,7 +7,7 @@ use super::{
     axes::{CLIENTS, FRAMEWORKS, PEERS, ZOOKEEPERS},
 };
 
-const PHASES: &str = "ZooKeeper | joining | `dual` | back | `final` | born KRaft |";
+const PHASES: &str = "ZooKeeper | `joining` | `dual` | Rollback | `final` | New KRaft |";
 
 /// Reasons, each once; a table has their numbers.
 #[derive(Default)]
@@ -86,13 +86,13 @@ pub fn to_markdown(matrix: &Matrix) -> String {
         ("peers-work", answer(matrix, "kafka", peer)),
         ("servers-work", answer(matrix, "zookeeper", server)),
         ("clients-work", answer(matrix, "clients", |it| spaced(&it.client))),
-        ("samples-work", answer(matrix, "sample", |it| format!("{} beside {}", spaced(&it.client), peer(it)))),
+        ("samples-work", answer(matrix, "sample", |it| format!("{} with Kafka {}", spaced(&it.client), peer(it)))),
         ("frameworks-work", answer(matrix, "frameworks", |it| it.client.clone())),
         ("seed", matrix.seed.to_string()),
         ("peers", notes.table(matrix, "kafka", "Apache Kafka", peer)),
-        ("servers", notes.table(matrix, "zookeeper", "server", server)),
-        ("clients", notes.table(matrix, "clients", "client | it has no", with_lacks)),
-        ("samples", notes.table(matrix, "sample", "server | Apache Kafka | client", combination)),
+        ("servers", notes.table(matrix, "zookeeper", "ZooKeeper version", server)),
+        ("clients", notes.table(matrix, "clients", "Client | Not supported by the client", with_lacks)),
+        ("samples", notes.table(matrix, "sample", "ZooKeeper version | Apache Kafka | Client", combination)),
     ];
     let frameworks = rows(matrix, "frameworks").zip(&FRAMEWORKS).map(|(row, framework)| {
         format!("| {} | {} | {} |", framework.name, framework.what, notes.word(&row[0].outcome))

@@ -77,10 +77,9 @@ impl KafkaConfig {
             }
         }
         let doubtful = lines.into_iter();
-        warnings.extend(
-            doubtful
-                .filter_map(|JudgedLine { key, line, doubt, .. }| Some(Warning::Doubtful { key, line, why: doubt? })),
-        );
+        warnings.extend(doubtful.filter_map(|JudgedLine { key, line, likely_mistake, .. }| {
+            Some(Warning::LikelyMistake { key, line, why: likely_mistake? })
+        }));
         providers::resolve(&mut values, Sources::LOCAL)?;
         old_spellings::translate(&mut values, &mut warnings)?;
         judge_all(&values, &mut warnings)?;
@@ -93,7 +92,7 @@ impl KafkaConfig {
             let why = format!(
                 "{unroutable} is what clients are told, as by Kafka: those on other machines cannot connect to it"
             );
-            warnings.push(Warning::Doubtful { key: "advertised.listeners".to_owned(), line: None, why });
+            warnings.push(Warning::LikelyMistake { key: "advertised.listeners".to_owned(), line: None, why });
         }
         Ok((config, warnings))
     }

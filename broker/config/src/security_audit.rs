@@ -9,9 +9,9 @@ use kedge_security::{sasl::Mechanism, tls::unsupported_cipher_suites};
 
 use super::{
     Effect, SecurityProtocol,
-    doubts::letters,
     key_spec::list,
     keys::{UNLISTED_KEYS, effect, keys, secures_listeners, split_scope},
+    likely_mistakes::letters,
     providers,
     read::{Values, derive},
 };

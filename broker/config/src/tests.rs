@@ -329,7 +329,7 @@ fn what_only_kafka_refuses_is_told() {
         "quota.window.num=0",
     ] {
         let (_, warnings) = read(&format!("{ZOOKEEPER}{line}")).unwrap_or_else(|error| panic!("{error}"));
-        let told = warnings.iter().filter(|it| matches!(it, Warning::Doubtful { .. })).map(ToString::to_string);
+        let told = warnings.iter().filter(|it| matches!(it, Warning::LikelyMistake { .. })).map(ToString::to_string);
         let told = told.collect::<Vec<_>>().join("\n");
         assert!(told.contains("Kafka does not start with"), "{line}: {told}");
     }

@@ -4,10 +4,10 @@ use std::collections::BTreeMap;
 use std::fmt;
 
 use super::{
-    Effect, Entry, Properties, Warning, doubts, is_sensitive,
+    Effect, Entry, Properties, Warning, is_sensitive,
     key_spec::check_kind,
     keys::{effect, key_spec},
-    old_spellings,
+    likely_mistakes, old_spellings,
     properties::trim,
     providers::{self, Sources},
     security_audit::{Finding, SecurityAudit, is_restriction},
@@ -66,7 +66,7 @@ pub struct JudgedLine {
     /// What becomes of it.
     pub verdict: Verdict,
     /// What an operator should look at, though the node starts.
-    pub doubt: Option<String>,
+    pub likely_mistake: Option<String>,
 }
 
 /// Keys that are not looked at while one of the others is set.
@@ -97,22 +97,22 @@ pub fn judge_lines(properties: &Properties, overrides: &[(String, String)]) -> V
             None => swallowed.map_or_else(|| context.verdict(key, value), Verdict::Refused),
         };
         let is_used = !matches!(verdict, Verdict::NotUsed { .. } | Verdict::Refused(_));
-        let doubt = || match (context.values.get(*key), properties.entries().get(place)) {
+        let likely_mistake = || match (context.values.get(*key), properties.entries().get(place)) {
             // What a provider has filled in is no template.
-            (Some(filled), _) if filled != value => doubts::of_value(key, filled),
-            (_, Some(entry)) => doubts::of_entry(entry),
-            (_, None) => doubts::of_value(key, value),
+            (Some(filled), _) if filled != value => likely_mistakes::of_value(key, filled),
+            (_, Some(entry)) => likely_mistakes::of_entry(entry),
+            (_, None) => likely_mistakes::of_value(key, value),
         };
         let finding = context.audit.as_ref().filter(|_| repeated.is_none()).and_then(|audit| audit.finding(key));
-        let doubt = match finding {
+        let likely_mistake = match finding {
             Some(Finding::Ignored(why)) => Some(format!("ignored: {why}")),
             Some(Finding::Partial(why)) => Some(why),
             // Its line may still have taken in the next one.
-            Some(Finding::Unused(_)) if !matches!(verdict, Verdict::Refused(_)) => doubt(),
-            _ => is_used.then(doubt).flatten(),
+            Some(Finding::Unused(_)) if !matches!(verdict, Verdict::Refused(_)) => likely_mistake(),
+            _ => is_used.then(likely_mistake).flatten(),
         };
         let value = if is_hidden { "[hidden]" } else { *value };
-        JudgedLine { line: *line, key: (*key).to_owned(), value: value.to_owned(), verdict, doubt }
+        JudgedLine { line: *line, key: (*key).to_owned(), value: value.to_owned(), verdict, likely_mistake }
     });
     lines.collect()
 }
@@ -120,7 +120,7 @@ pub fn judge_lines(properties: &Properties, overrides: &[(String, String)]) -> V
 /// Why a line is refused that has taken in the next one, a secret's: every message about its value would print the secret.
 pub(super) fn swallowed_secret(entry: &Entry) -> Option<String> {
     let next = entry.joined.iter().find(|next| effect(next).is_some() && is_sensitive(next))?;
-    (!is_sensitive(trim(&entry.key))).then(|| doubts::swallowed(next))
+    (!is_sensitive(trim(&entry.key))).then(|| likely_mistakes::swallowed(next))
 }
 
 /// Why a line is refused that has taken in a security setting which no other line gives.
@@ -130,7 +130,7 @@ pub(super) fn swallowed_restriction(entry: &Entry, values: &BTreeMap<String, Str
         return None;
     }
     let lost = entry.joined.iter().find(|next| is_restriction(next) && !values.contains_key(*next))?;
-    Some(doubts::swallowed(lost))
+    Some(likely_mistakes::swallowed(lost))
 }
 
 /// A JAAS text over several lines falls apart into unknown keys where backslashes are missing.
@@ -196,7 +196,7 @@ pub(super) fn judge(key: &str, value: &str, audit: Option<&SecurityAudit>) -> Ve
         Some(Finding::Partial(_)) | None => {}
     }
     match effect(key) {
-        None => Verdict::Unknown(doubts::meant(key)),
+        None => Verdict::Unknown(likely_mistakes::meant(key)),
         Some(Effect::Refused(why)) if !is_default(key, value) => Verdict::Refused(why.to_owned()),
         Some(Effect::Later(why)) => Verdict::NotYet(why),
         Some(Effect::NoEffect(why)) => Verdict::NoEffect(why),

@@ -17,7 +17,7 @@ pub enum Warning {
     /// Apache Kafka would read something else in the file.
     ApachesTrouble(&'static str),
     /// The value was read as Kafka reads it, and surely meant otherwise.
-    Doubtful {
+    LikelyMistake {
         /// The key.
         key: String,
         /// Line of the file; None for an override.
@@ -103,8 +103,8 @@ impl fmt::Display for Warning {
                 write!(f, "{}: unknown key, ignored; it is written {meant}", key.escape_debug())
             }
             Warning::ApachesTrouble(why) => write!(f, "properties file: {why}"),
-            Warning::Doubtful { key, line: Some(line), why } => write!(f, "{key}: line {line}: {why}"),
-            Warning::Doubtful { key, line: None, why } => write!(f, "{key}: {why}"),
+            Warning::LikelyMistake { key, line: Some(line), why } => write!(f, "{key}: line {line}: {why}"),
+            Warning::LikelyMistake { key, line: None, why } => write!(f, "{key}: {why}"),
             Warning::Duplicate { key } => write!(f, "{key}: given more than once, the last value counts"),
             Warning::Translated { old, new, value } => write!(f, "{old}: old spelling, read as {new}={value}"),
             Warning::Superseded { old, new } => {

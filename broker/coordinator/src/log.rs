@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use async_trait::async_trait;
 use bytes::Bytes;
-use kedge_metadata_state::{TopicIdPartition, floor::Release};
+use kedge_metadata_state::{TopicIdPartition, oldest_peer_version::Release};
 use kedge_protocol::ErrorCode;
 use kedge_replica::{AppendOrigin, Guard, ReplicaManager};
 
@@ -32,7 +32,7 @@ pub trait InternalLog: Send + Sync + std::fmt::Debug {
     fn is_to_lead(&self, topic: &str, partition: i32) -> bool;
 
     /// The oldest Apache Kafka that may have to read it.
-    fn floor(&self) -> Release;
+    fn oldest_peer_version(&self) -> Release;
 }
 
 #[async_trait]
@@ -60,7 +60,7 @@ impl InternalLog for ReplicaManager {
         self.is_to_lead(topic, partition)
     }
 
-    fn floor(&self) -> Release {
-        self.floor()
+    fn oldest_peer_version(&self) -> Release {
+        self.oldest_peer_version()
     }
 }

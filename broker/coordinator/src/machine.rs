@@ -2,7 +2,7 @@
 //! finished writes go in; answers, and records to write, come out. Pure; time is an argument.
 
 use bytes::Bytes;
-use kedge_metadata_state::floor::Release;
+use kedge_metadata_state::oldest_peer_version::Release;
 use kedge_protocol::{
     ErrorCode,
     batch::{BatchBuilder, BatchError, BatchHeader, BatchIter, BatchView, ControlType, NO_SEQUENCE, RecordView},
@@ -144,7 +144,7 @@ pub trait Machine: Sized + Send + 'static {
     fn set_wall_ms(&mut self, now_ms: i64, wall_ms: i64);
 
     /// Says which Apache Kafka may have to read what is written from now on.
-    fn set_floor(&mut self, _floor: Release) {}
+    fn set_oldest_peer_version(&mut self, _oldest_peer_version: Release) {}
 
     /// When [`Machine::tick`] is due.
     fn next_deadline_ms(&self) -> Option<i64>;

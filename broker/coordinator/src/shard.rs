@@ -182,7 +182,7 @@ impl<M: Machine> Shard<M> {
         let before = active.machine.next_deadline_ms();
         let now_ms = self.context.now_ms();
         active.machine.set_wall_ms(now_ms, self.context.clock.now_ms());
-        active.machine.set_floor(self.context.log.floor());
+        active.machine.set_oldest_peer_version(self.context.log.oldest_peer_version());
         let result = event(&mut active.machine, now_ms);
         for effect in active.machine.take_effects() {
             match effect {

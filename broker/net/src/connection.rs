@@ -42,9 +42,9 @@ use crate::{
         COPY_STEP_BYTES, FAREWELL_MAX, FIRST_READ_BYTES, FRAME_BUDGET_WAIT, FRAME_STALL_MAX, FREE_FRAME_BYTES,
         JOINED_PART_BYTES, KERNEL_TLS_FROM_BYTES, REQUEST_HEADER_MIN_BYTES, SENDFILE_STEP_BYTES, TRUSTED_FRAME_BYTES,
     },
-    misled::Misled,
     quotas::Payer,
     request_metrics::{RequestTimes, SentBytes},
+    wrong_node::WrongNodeDetector,
 };
 
 /// How a client begins that speaks TLS.
@@ -169,7 +169,7 @@ pub(super) struct Connection {
     pub(super) last_request_ms: Arc<AtomicI64>,
     /// What the client called itself.
     pub(super) client_software: Option<Arc<str>>,
-    pub(super) misled: Misled,
+    pub(super) wrong_node: WrongNodeDetector,
     pub(super) payer: Payer,
     /// What was read beyond the last frame, [`FIRST_READ_BYTES`] at most.
     pub(super) read_ahead: BytesMut,
@@ -287,7 +287,7 @@ impl Connection {
                     return Ended::Idle;
                 }
             }
-            if self.misled.hears(api_key, is_elsewhere) {
+            if self.wrong_node.hears(api_key, is_elsewhere) {
                 return Ended::Refused(
                     "all that it asks for is led elsewhere: it may take this node for another one".to_owned(),
                 );

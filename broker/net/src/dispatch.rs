@@ -25,10 +25,10 @@ use tokio::{sync::watch, time::timeout};
 use crate::{
     context::{Operation, RequestContext, Resource},
     decode_budget,
-    misled::is_elsewhere,
     quotas::Bill,
     refusals::NAME_MAX,
     reply::{FileRange, Reply},
+    wrong_node::is_elsewhere,
 };
 
 /// How Kedge's nodes and tools name themselves in ApiVersions. They alone are told of private APIs.

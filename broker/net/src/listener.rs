@@ -362,7 +362,7 @@ async fn accept_loop(mut incoming: Incoming, shared: Arc<ListenerShared>, mut st
                     shutdown,
                     last_request_ms,
                     client_software: None,
-                    misled: Default::default(),
+                    wrong_node: Default::default(),
                     read_ahead: bytes::BytesMut::new(),
                     payer,
                 })

@@ -8,7 +8,9 @@ use std::{
     },
 };
 
-use kedge_metadata_state::{Authority, BrokerEpoch, BrokerId, Image, TimestampMs, TopicIdPartition, floor::Release};
+use kedge_metadata_state::{
+    Authority, BrokerEpoch, BrokerId, Image, TimestampMs, TopicIdPartition, oldest_peer_version::Release,
+};
 use kedge_net::{clock::SharedClock, connector::SharedConnector};
 
 use super::{
@@ -53,7 +55,7 @@ pub(crate) struct ReplicaContext {
     /// Wakes the one task that waits for another image.
     pub(crate) image_set: tokio::sync::Notify,
     /// Major and minor; every append looks at it.
-    floor: AtomicU16,
+    oldest_peer_version: AtomicU16,
 }
 
 impl ReplicaContext {
@@ -81,7 +83,7 @@ impl ReplicaContext {
             metrics: ReplicaMetrics::default(),
             image: RwLock::new(image),
             image_set: tokio::sync::Notify::new(),
-            floor: AtomicU16::new(u16::from_be_bytes([Release::CURRENT.0, Release::CURRENT.1])),
+            oldest_peer_version: AtomicU16::new(u16::from_be_bytes([Release::CURRENT.0, Release::CURRENT.1])),
         }
     }
 
@@ -98,13 +100,13 @@ impl ReplicaContext {
         self.image.read().unwrap_or_else(PoisonError::into_inner).clone()
     }
 
-    pub(crate) fn floor(&self) -> Release {
-        let [major, minor] = self.floor.load(Ordering::Relaxed).to_be_bytes();
+    pub(crate) fn oldest_peer_version(&self) -> Release {
+        let [major, minor] = self.oldest_peer_version.load(Ordering::Relaxed).to_be_bytes();
         Release(major, minor)
     }
 
-    pub(crate) fn set_floor(&self, Release(major, minor): Release) {
-        self.floor.store(u16::from_be_bytes([major, minor]), Ordering::Relaxed);
+    pub(crate) fn set_oldest_peer_version(&self, Release(major, minor): Release) {
+        self.oldest_peer_version.store(u16::from_be_bytes([major, minor]), Ordering::Relaxed);
     }
 
     pub(crate) fn set_image(&self, image: Arc<Image>) {

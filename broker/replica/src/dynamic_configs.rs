@@ -11,8 +11,8 @@ use kedge_controller::{
 use kedge_log::LogConfig;
 use kedge_metadata_state::{
     BrokerId, Image,
-    floor::APACHE_RELEASE,
     image::{ConfigResourceType, configs::CORDONED_LOG_DIRS},
+    oldest_peer_version::APACHE_RELEASE,
 };
 use tracing::error;
 

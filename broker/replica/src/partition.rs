@@ -373,7 +373,7 @@ impl Partition {
         // Before the lock, for which followers wait.
         let log = self.log();
         let check = || {
-            crate::floor::check_batch(self.context.floor(), &log, records)?;
+            crate::oldest_peer_version::check_batch(self.context.oldest_peer_version(), &log, records)?;
             log.check(records, origin, zstd_allowed)
         };
         let checked = if log.recompresses(records) { may_block(check) } else { check() };

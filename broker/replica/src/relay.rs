@@ -42,7 +42,7 @@ pub const RELAY_CLIENT_ID: &str = "kedge-relay";
 /// When clients have asked for metadata again: `metadata.max.age.ms` and `topic.metadata.refresh.interval.ms` are 300,000 by default.
 const CLIENTS_KNOW_AFTER: Duration = Duration::from_secs(330);
 /// How much later than this broker the new leader may hear of its election.
-const NEWS_TAKE: Duration = Duration::from_millis(250);
+const METADATA_DELAY_MAX: Duration = Duration::from_millis(250);
 /// Before it is asked again, the first time.
 const PAUSE: Duration = Duration::from_millis(5);
 /// How long the new leader may wait for its followers. Whoever is waited for here holds up what else its client has for this broker.
@@ -127,7 +127,7 @@ impl ReplicaManager {
         timeout: Duration,
     ) -> Vec<Placed<Outcome>> {
         let mut outcomes = Vec::with_capacity(left.len());
-        let (give_up, mut pause) = (Instant::now() + NEWS_TAKE, PAUSE);
+        let (give_up, mut pause) = (Instant::now() + METADATA_DELAY_MAX, PAUSE);
         while !left.is_empty() {
             let image = self.context.image();
             let mut by_leader: BTreeMap<BrokerId, Vec<Placed<Entry>>> = BTreeMap::new();

@@ -16,7 +16,7 @@ use kedge_protocol::{ErrorCode, Uuid};
 use tracing::{error, info, warn};
 
 use super::{
-    Hosted, Partition, ReplicaManager, dynamic_configs, floor::is_id_provisional, partition::EpochOrder,
+    Hosted, Partition, ReplicaManager, dynamic_configs, oldest_peer_version::is_id_provisional, partition::EpochOrder,
     throttle::ThrottledReplicas,
 };
 
@@ -103,7 +103,7 @@ impl ReplicaManager {
 
     fn apply_metadata(&self, old: &Image, new: &Image, touched: &Touched) {
         self.context.set_image(Arc::new(new.clone()));
-        self.apply_floor(new, touched);
+        self.apply_oldest_peer_version(new, touched);
         let is_first = !self.has_image.swap(true, Ordering::AcqRel);
         if is_first {
             self.set_strays_aside(new);

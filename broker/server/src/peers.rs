@@ -7,8 +7,8 @@ use futures_util::future::join_all;
 use kedge_log::{LogManager, OsFileSystem, write_atomically};
 use kedge_metadata_state::{
     Authority, BrokerId, Record,
-    floor::{self, APACHE_RELEASE, Release},
     image::{BrokerRegistration, ConfigResourceType},
+    oldest_peer_version::{self, APACHE_RELEASE, Release},
     records::{ConfigRecord, MetadataRecord},
 };
 use kedge_metadata_store::{Member, Outcome, Unit};
@@ -87,7 +87,7 @@ pub(crate) struct Peers {
 }
 
 impl Peers {
-    /// Asks each broker that comes while ZooKeeper rules. `is_ready` is set when metadata is `loaded` and the floor is in force.
+    /// Asks each broker that comes while ZooKeeper rules. `is_ready` is set when metadata is `loaded` and the oldest peer version is in force.
     pub(crate) async fn run(mut self, mut loaded: watch::Receiver<bool>, is_ready: watch::Sender<bool>) {
         let _ = loaded.wait_for(|loaded| *loaded).await;
         while self.image.load().image.dialect.authority == Authority::ZooKeeper && !self.read_notes().await {
@@ -95,7 +95,8 @@ impl Peers {
         }
         // Guessed anew until every other broker has answered.
         let mut guessed = self.predecessor.as_ref().map(|it| (self.broker_id, it.releases.clone()));
-        guessed.take_if(|(own_id, _)| floor::noted(&self.image.load().image).any(|(id, _)| id == *own_id));
+        guessed
+            .take_if(|(own_id, _)| oldest_peer_version::noted(&self.image.load().image).any(|(id, _)| id == *own_id));
         let mut images = self.image.subscribe();
         let mut answered: BTreeMap<BrokerId, Arc<BrokerRegistration>> = BTreeMap::new();
         let mut unwritten: BTreeMap<BrokerId, Release> = BTreeMap::new();
@@ -122,7 +123,7 @@ impl Peers {
                     }
                 }
             }
-            let noted = floor::noted(&self.image.load().image).collect();
+            let noted = oldest_peer_version::noted(&self.image.load().image).collect();
             let mut news = news(&noted, found, guessed.clone());
             self.inlet.records(records(&news)).await;
             is_ready.send_replace(true);

@@ -73,7 +73,7 @@ impl<'a> Draft<'a> {
     }
 
     /// Decides between equals; a wild draft also between others.
-    pub(crate) fn whim(&mut self) -> f64 {
+    pub(crate) fn tie_breaker(&mut self) -> f64 {
         let part = self.random() as f64 / u64::MAX as f64;
         if self.is_wild { 0.2 + 0.8 * part } else { 1.0 - 1e-6 * part }
     }

@@ -70,7 +70,7 @@ fn best_move(draft: &mut Draft<'_>, bands: &Bands<MEASURES>, worst: usize, sampl
             if gain <= cost * GAIN_MIN {
                 continue;
             }
-            let worth = gain / cost * draft.whim();
+            let worth = gain / cost * draft.tie_breaker();
             if best.is_none_or(|(most, ..)| worth > most) && may_go(draft, slot, from, to) {
                 best = Some((worth, slot, to));
             }

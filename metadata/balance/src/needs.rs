@@ -63,7 +63,7 @@ fn least_filled(draft: &mut Draft<'_>, slot: u32, racks: &[&[usize]], sample: us
                 continue;
             }
             let has = std::array::from_fn(|it| draft.has[to][it] + weight[it]);
-            let fill = draft.cluster.fill(to, &has) / draft.whim();
+            let fill = draft.cluster.fill(to, &has) / draft.tie_breaker();
             if best.is_none_or(|(least, _)| fill < least) {
                 best = Some((fill, to));
             }

@@ -296,9 +296,9 @@ pub fn topic_config(name: &str) -> Option<&'static ConfigKey> {
     TOPIC_CONFIGS.iter().find(|key| key.name == name)
 }
 
-/// Kedge's own keys that can be set at run time: the floor, and how the controller spreads partitions by itself.
+/// Kedge's own keys that can be set at run time: the oldest peer version, and how the controller spreads partitions by itself.
 const OWN_CONFIGS: &[ConfigKey] = &[
-    key(kedge_metadata_state::floor::APACHE_RELEASE, Text, "3.7", KafkaVersion, &[]),
+    key(kedge_metadata_state::oldest_peer_version::APACHE_RELEASE, Text, "3.7", KafkaVersion, &[]),
     key("kedge.balance.disk.max.percent", Int, "80", AtLeast(1), &[]),
     key("kedge.balance.enable", Boolean, "false", Any, &[]),
     key("kedge.balance.lost.after.ms", Long, "1800000", AtLeast(0), &[]),
@@ -351,7 +351,7 @@ pub(crate) fn validate_broker_config(name: &str, value: &str, is_of_all: bool) -
     }
     let key = broker_config(name);
     let is_of_listener = of_listener(name).is_some_and(|name| !CLUSTER_LEVEL_LISTENER_CONFIGS.contains(&name));
-    let is_of_one = is_of_listener || name == kedge_metadata_state::floor::APACHE_RELEASE;
+    let is_of_one = is_of_listener || name == kedge_metadata_state::oldest_peer_version::APACHE_RELEASE;
     if is_of_all && (is_of_one || key.is_some_and(|key| PER_BROKER_CONFIGS.contains(key))) {
         let problem = "Cannot update these configs at default cluster level, broker id must be specified";
         return Err(format!("{problem}: {name}"));

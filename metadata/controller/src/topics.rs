@@ -7,8 +7,8 @@ use std::{
 
 use kedge_metadata_state::{
     BrokerId, ErrorCode, PartitionId, TopicId,
-    floor::{Release, floor, provisional},
     image::{ConfigResource, ConfigResourceType},
+    oldest_peer_version::{Release, oldest_peer_version, provisional},
     records::{ConfigRecord, MetadataRecord, PartitionRecord, TopicRecord},
 };
 
@@ -76,7 +76,7 @@ pub fn create_topics(context: &mut Context<'_>, request: &CreateTopicsRequest) -
     let mut budget = limits::PARTITIONS_PER_REQUEST_MAX;
     let mut answered = BTreeSet::new();
     let mut accepted: BTreeSet<&str> = BTreeSet::new();
-    let is_provisional = floor(context.image) < Release::TOPIC_IDS;
+    let is_provisional = oldest_peer_version(context.image) < Release::TOPIC_IDS;
     for topic in &request.topics {
         if !answered.insert(topic.name.as_str()) {
             continue;

@@ -6,7 +6,7 @@
 //! - [`delta`]: a change to an image: replay records into it, then take the next image and the set of what was touched.
 //! - [`diff`]: the records that lead from one image to another (copy, repair and verify are all this function).
 //! - [`acl`]: the words of access control.
-//! - [`floor`]: the oldest Apache Kafka that may take a partition back.
+//! - [`oldest_peer_version`]: the oldest Apache Kafka that may take a partition back.
 //! - [`loader`]: committed batches in, complete transactions out.
 //!
 //! Nothing here knows ZooKeeper or Raft. Where the two authorities behave differently the difference is data:
@@ -16,10 +16,10 @@ pub mod acl;
 pub mod delta;
 pub mod dialect;
 pub mod diff;
-pub mod floor;
 pub mod image;
 pub mod loader;
 pub mod metadata_version;
+pub mod oldest_peer_version;
 pub mod record;
 pub mod sidecar;
 

@@ -7,11 +7,10 @@
 //!   [`model_client`] the port on it.
 //! - [`store`]: [`ZooKeeperStore`], the authority; also the [`Takeover`](kedge_metadata_store::Takeover) of a rollback.
 //! - [`member`]: [`ZooKeeperMember`], a broker that does not rule.
-//! - [`sealed`]: passwords of brokers' configs, encoded in the tree. [`apart`]: ACLs that are kept elsewhere.
+//! - [`sealed`]: passwords of brokers' configs, encoded in the tree. [`separate_acls`]: ACLs that are kept elsewhere.
 //! - [`users`]: SCRAM users, written by a tool. [`security_reader`]: ACLs and users, read by a KRaft controller.
 //! - [`mirror`]: [`ZooKeeperMirror`], the tree under a quorum. [`follow`]: what changed since it was read.
 
-pub mod apart;
 pub mod client;
 mod consumer_offsets;
 mod executor;
@@ -29,6 +28,7 @@ mod reader;
 pub mod sealed;
 mod security;
 pub mod security_reader;
+pub mod separate_acls;
 mod settle;
 pub mod store;
 mod takeover;

@@ -150,7 +150,7 @@ pub(crate) fn unavailable(error: ZkError) -> MemberError {
 
 /// Makes sure that the znodes exist which every broker relies on (`KafkaZkClient.createTopLevelPaths`).
 pub async fn create_top_level(zk: &dyn Zk) -> Result<(), ZkError> {
-    let is_here = |path: &&str| !(zk.has_acls_apart() && znodes::is_of_acls(path));
+    let is_here = |path: &&str| !(zk.has_separate_acls() && znodes::is_of_acls(path));
     let paths: Vec<&str> = znodes::TOP_LEVEL.into_iter().filter(is_here).collect();
     create_missing(zk, &paths).await
 }

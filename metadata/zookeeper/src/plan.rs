@@ -12,8 +12,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use kedge_metadata_state::{
-    Image, PartitionId, Record, TopicId, TopicIdPartition, Touched, floor,
+    Image, PartitionId, Record, TopicId, TopicIdPartition, Touched,
     image::{ConfigResource, ConfigResourceType, PartitionImage, TopicImage},
+    oldest_peer_version,
     records::MetadataRecord,
 };
 use kedge_metadata_store::planted::{PlantedBug, has_bug};
@@ -193,7 +194,11 @@ impl<'a> Planner<'a> {
         }
         ops.push(Op::create(topic_path, topic_znode(topic).encode()));
         // Kafka before 2.8 drops the id from the topic's znode; this one's data it neither reads nor writes.
-        let kept = if floor::is_provisional(topic.topic_id) { topic.topic_id.to_string() } else { String::new() };
+        let kept = if oldest_peer_version::is_provisional(topic.topic_id) {
+            topic.topic_id.to_string()
+        } else {
+            String::new()
+        };
         ops.push(Op::create(znodes::partitions_path(name), kept));
         for (&partition_id, partition) in &topic.partitions {
             ops.push(Op::create(znodes::partition_path(name, partition_id), Vec::new()));

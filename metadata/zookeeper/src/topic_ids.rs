@@ -4,7 +4,7 @@
 
 use std::{collections::BTreeMap, sync::Arc};
 
-use kedge_metadata_state::{TopicId, floor};
+use kedge_metadata_state::{TopicId, oldest_peer_version};
 use twox_hash::XxHash3_128;
 
 use crate::{
@@ -46,7 +46,7 @@ fn id_in(tree: &Tree, topic_name: &str) -> Option<TopicId> {
     let kept = || std::str::from_utf8(&tree.get(&znodes::partitions_path(topic_name))?.data).ok()?.parse().ok();
     Some(written.or_else(kept).unwrap_or_else(|| {
         let birth = [&topic.stat.czxid.to_be_bytes(), &topic.stat.ctime_ms.to_be_bytes(), topic_name.as_bytes()];
-        floor::provisional(TopicId::from_u128(XxHash3_128::oneshot(&birth.concat())))
+        oldest_peer_version::provisional(TopicId::from_u128(XxHash3_128::oneshot(&birth.concat())))
     }))
 }
 

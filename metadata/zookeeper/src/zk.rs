@@ -35,7 +35,7 @@ pub trait Zk: Send + Sync {
     fn creates_in_multi(&self) -> bool;
 
     /// ACLs are in another place, which has its own parents for them and may be away while this session is not.
-    fn has_acls_apart(&self) -> bool {
+    fn has_separate_acls(&self) -> bool {
         false
     }
 

@@ -271,7 +271,7 @@ fn the_table_has_every_key_of_the_files() {
 
 #[test]
 fn every_honoured_security_key_outside_the_table_is_read() {
-    let sources = sources(&["broker/security/src/sasl", "metadata/zookeeper/src/client", "migration/survey/src/tree"]);
+    let sources = sources(&["broker/security/src/sasl", "metadata/zookeeper/src/client", "migration/inspect/src/tree"]);
     let code: String = sources.iter().filter_map(|(_, text)| text.split("#[cfg(test)]").next()).collect();
     for (key, _) in keys::UNLISTED_KEYS.iter().filter(|(_, effect)| *effect == Effect::Honoured) {
         let short = key.trim_start_matches("sasl.oauthbearer.").trim_start_matches("zookeeper.ssl.");

@@ -8,7 +8,7 @@ use std::{
 };
 
 use bytes::Bytes;
-use kedge_metadata_state::{floor::Release, image::TopicsImage};
+use kedge_metadata_state::{image::TopicsImage, oldest_peer_version::Release};
 use kedge_protocol::{ErrorCode, messages::ConsumerGroupHeartbeatRequest};
 
 pub use super::calls::{
@@ -47,7 +47,7 @@ pub struct Settings {
     /// For groups of the consumer protocol.
     pub consumer: ConsumerSettings,
     /// Who may have to read its records. No key: the shard tells.
-    pub floor: Release,
+    pub oldest_peer_version: Release,
     /// Replaces `consumer` for the groups that have configs.
     pub group_overrides: GroupOverrides,
 }
@@ -440,8 +440,8 @@ impl Machine for Core {
         self.groups.len()
     }
 
-    fn set_floor(&mut self, floor: Release) {
-        self.settings.floor = floor;
+    fn set_oldest_peer_version(&mut self, oldest_peer_version: Release) {
+        self.settings.oldest_peer_version = oldest_peer_version;
     }
 
     fn set_wall_ms(&mut self, now_ms: i64, wall_ms: i64) {

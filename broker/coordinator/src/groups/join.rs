@@ -242,7 +242,10 @@ impl Group {
             self.subscribed_topics = self.compute_subscribed_topics();
             self.transition(GroupState::Empty, turn.wall_ms);
             turn.log(format!("Group {} with generation {} is now empty", self.group_id, self.generation_id));
-            turn.write(vec![records::group_record(self, &Default::default(), turn.settings.floor)], Then::Nothing);
+            turn.write(
+                vec![records::group_record(self, &Default::default(), turn.settings.oldest_peer_version)],
+                Then::Nothing,
+            );
             return;
         }
         self.protocol_name = self.elect_protocol();

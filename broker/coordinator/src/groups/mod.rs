@@ -26,7 +26,7 @@ use std::{
 };
 
 use kedge_config::KafkaConfig;
-use kedge_metadata_state::{Authority, Image, Touched, floor::Release, image::ConfigResourceType};
+use kedge_metadata_state::{Authority, Image, Touched, image::ConfigResourceType, oldest_peer_version::Release};
 use kedge_net::clock::SharedClock;
 use kedge_protocol::ErrorCode;
 use kedge_replica::ReplicaManager;
@@ -89,7 +89,7 @@ impl GroupCoordinator {
                 max_size: usize::try_from(config.group_max_size).unwrap_or(0),
                 offset_metadata_max_bytes: usize::try_from(config.offset_metadata_max_bytes).unwrap_or(0),
                 offsets_retention_ms: i64::from(config.offsets_retention_minutes) * 60_000,
-                floor: Release::CURRENT,
+                oldest_peer_version: Release::CURRENT,
                 group_overrides: Arc::default(),
                 consumer: ConsumerSettings {
                     session_timeout_ms: config.group_consumer_session_timeout_ms,

@@ -62,9 +62,9 @@ impl Group {
         for (partition, _) in &offsets {
             self.pending_commits.entry(partition.clone()).or_default().count += 1;
         }
-        let stored = offsets
-            .iter()
-            .map(|(partition, offset)| records::offset_record(&self.group_id, partition, offset, turn.settings.floor));
+        let stored = offsets.iter().map(|(partition, offset)| {
+            records::offset_record(&self.group_id, partition, offset, turn.settings.oldest_peer_version)
+        });
         let (group_id, records) = (self.group_id.clone(), stored.collect());
         let framing =
             request.transaction.map_or(Framing::Plain, |(producer, guard)| Framing::Transactional(producer, guard));

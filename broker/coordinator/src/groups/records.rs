@@ -8,7 +8,7 @@
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
-use kedge_metadata_state::floor::Release;
+use kedge_metadata_state::oldest_peer_version::Release;
 use kedge_metadata_store::planted::{PlantedBug, has_bug};
 use kedge_protocol::{
     batch::{BatchHeader, ControlKey, ControlType, RecordView},
@@ -41,10 +41,10 @@ pub fn offset_record(
     group_id: &str,
     partition: &TopicPartition,
     offset: &CommittedOffset,
-    floor: Release,
+    oldest_peer_version: Release,
 ) -> KeyedRecord {
     let version = match offset.expire_timestamp_ms {
-        None if floor >= Release::ZSTD => OFFSET_VALUE_VERSION,
+        None if oldest_peer_version >= Release::ZSTD => OFFSET_VALUE_VERSION,
         _ => OFFSET_VALUE_VERSION_WITH_EXPIRY,
     };
     let value = OffsetCommitValue {
@@ -63,12 +63,13 @@ pub fn offset_tombstone(group_id: &str, partition: &TopicPartition) -> KeyedReco
 }
 
 /// The record of a group's generation, with the assignments about to become valid.
-pub fn group_record(group: &Group, assignments: &BTreeMap<String, Bytes>, floor: Release) -> KeyedRecord {
-    let version = 1 + i16::from(floor >= Release::ZSTD) + i16::from(floor >= Release::STATIC_MEMBERS);
+pub fn group_record(group: &Group, assignments: &BTreeMap<String, Bytes>, oldest_peer_version: Release) -> KeyedRecord {
+    let version =
+        1 + i16::from(oldest_peer_version >= Release::ZSTD) + i16::from(oldest_peer_version >= Release::STATIC_MEMBERS);
     let protocol_name = group.protocol_name.clone().unwrap_or_default();
     let member = |member: &Member| MemberMetadata {
         member_id: member.member_id.clone(),
-        group_instance_id: member.group_instance_id.clone().filter(|_| floor >= Release::STATIC_MEMBERS),
+        group_instance_id: member.group_instance_id.clone().filter(|_| oldest_peer_version >= Release::STATIC_MEMBERS),
         client_id: member.client_id.clone(),
         client_host: member.client_host.clone(),
         rebalance_timeout: member.rebalance_timeout_ms,

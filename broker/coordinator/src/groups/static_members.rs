@@ -52,7 +52,7 @@ impl Group {
         }
         // In the log first: the next coordinator would fence an id that it does not know (KAFKA-10284).
         let assignments = self.members.iter().map(|(member_id, member)| (member_id.clone(), member.assignment.clone()));
-        let record = records::group_record(self, &assignments.collect(), turn.settings.floor);
+        let record = records::group_record(self, &assignments.collect(), turn.settings.oldest_peer_version);
         turn.write(vec![record], Then::Replace { group_id: self.group_id.clone(), waiter, reply: Box::new(reply) });
     }
 

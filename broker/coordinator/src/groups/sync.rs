@@ -78,7 +78,7 @@ impl Group {
         let take = |member_id: &String| (member_id.clone(), given.remove(member_id).unwrap_or_default());
         let assignments: BTreeMap<String, Bytes> = self.members.keys().map(take).collect();
         self.is_storing_assignment = true;
-        let record = records::group_record(self, &assignments, turn.settings.floor);
+        let record = records::group_record(self, &assignments, turn.settings.oldest_peer_version);
         let (group_id, generation_id) = (self.group_id.clone(), self.generation_id);
         turn.write(vec![record], Then::Assign { group_id, generation_id, assignments });
     }

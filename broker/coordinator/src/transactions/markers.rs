@@ -24,7 +24,7 @@ use crate::{groups::GroupCoordinator, internal_topics::GROUP_METADATA_TOPIC, mac
 const PAUSES: (Duration, Duration) = (Duration::from_millis(5), Duration::from_millis(500));
 /// How much later than of its own election a coordinator may hear of a topic. Until then a partition that it does not know is not taken
 /// for deleted: its transaction would stay open for ever.
-const NEWS_TAKE: Duration = Duration::from_secs(10);
+const METADATA_DELAY_MAX: Duration = Duration::from_secs(10);
 /// When the log hears of a marker that is not taken.
 const LATE_AFTER: Duration = Duration::from_secs(30);
 
@@ -72,7 +72,7 @@ impl Markers {
         let (mut pause, mut late_at) = (PAUSES.0, Instant::now() + LATE_AFTER);
         loop {
             let image = self.image.load().image;
-            let by_leader = by_leader(&image, marking, tenure.since.elapsed() >= NEWS_TAKE);
+            let by_leader = by_leader(&image, marking, tenure.since.elapsed() >= METADATA_DELAY_MAX);
             let sent = by_leader.iter().map(|(leader, partitions)| async {
                 tokio::select! {
                     biased;

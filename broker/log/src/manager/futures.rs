@@ -1,7 +1,7 @@
 //! Replicas on their way to another log directory (KIP-113): a log in `….<32 hex>-future` follows the present one until it takes its place.
 //!
 //! As in Kafka, the future log gets its final name first. A crash before the other one is renamed leaves two logs of a partition; the
-//! next start finds out which has more ([`super::rivals`]), where Apache Kafka asks the operator.
+//! next start finds out which has more ([`super::duplicates`]), where Apache Kafka asks the operator.
 
 use std::collections::BTreeMap;
 use std::ops::Bound;

@@ -1,12 +1,12 @@
 //! All logs of a broker, in all its log directories.
 
+mod bulk;
 mod cleaning;
+mod duplicates;
 mod futures;
 mod log_dir;
 mod old_kafka;
 mod placed;
-mod rivals;
-mod together;
 mod upkeep;
 
 use std::collections::{BTreeMap, VecDeque};
@@ -15,7 +15,7 @@ use std::sync::{Arc, Mutex, PoisonError, RwLock, atomic::AtomicBool};
 
 use kedge_protocol::Uuid;
 
-pub use self::{cleaning::CleanerGauges, together::WantedLog};
+pub use self::{bulk::WantedLog, cleaning::CleanerGauges};
 use self::{
     cleaning::Cleaning,
     log_dir::{Checkpoints, LogDir},
@@ -104,7 +104,7 @@ pub struct LogManager {
     defaults: RwLock<LogConfig>,
     logs: RwLock<PlacedLogs>,
     /// Logs of partitions that `logs` has under another topic id.
-    rivals: Mutex<Vec<Placed>>,
+    duplicates: Mutex<Vec<Placed>>,
     /// Serialises creation, deletion and offline handling.
     changes: Mutex<()>,
     /// Logs that are to take the place of those in `logs`, in other log directories.
@@ -151,7 +151,7 @@ impl LogManager {
             logs: RwLock::new(PlacedLogs::new(dirs.len())),
             dirs,
             defaults: RwLock::new(config.defaults),
-            rivals: Mutex::default(),
+            duplicates: Mutex::default(),
             changes: Mutex::new(()),
             futures: RwLock::default(),
             cleaning: Cleaning::default(),
@@ -258,7 +258,7 @@ impl LogManager {
                     // Directories are read side by side; the first in `log.dirs` counts.
                     let is_first = dir < other.dir;
                     let later = if is_first { logs.insert(topic_partition, placed) } else { Some(placed) };
-                    self.lock_rivals().extend(later);
+                    self.lock_duplicates().extend(later);
                 }
                 Some(other) => {
                     let partition = topic_partition.to_string();
@@ -345,7 +345,7 @@ impl LogManager {
     ) -> Result<Arc<PartitionLog>> {
         let _changes = self.lock_changes();
         if let Some(topic_id) = topic_id {
-            self.settle_rivals(topic_partition, topic_id);
+            self.resolve_duplicates(topic_partition, topic_id);
             self.settle_future(topic_partition, topic_id, directory_id)?;
         }
         let log = match self.get(topic_partition) {
@@ -493,7 +493,7 @@ impl LogManager {
 
     fn dir_failed(&self, dir: usize) -> Vec<TopicPartition> {
         self.dirs[dir].set_offline();
-        self.lock_rivals().retain(|rival| rival.dir != dir);
+        self.lock_duplicates().retain(|duplicate| duplicate.dir != dir);
         self.futures.write().unwrap_or_else(PoisonError::into_inner).retain(|_, future| future.dir != dir);
         let mut logs = self.logs.write().unwrap_or_else(PoisonError::into_inner);
         let gone: Vec<TopicPartition> =

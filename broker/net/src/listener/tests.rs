@@ -92,7 +92,7 @@ async fn a_small_request_and_its_answer_are_one_write_and_one_read_each() {
         shutdown,
         last_request_ms: Arc::default(),
         client_software: None,
-        misled: Default::default(),
+        wrong_node: Default::default(),
         read_ahead: Default::default(),
     };
     tokio::spawn(connection.serve());

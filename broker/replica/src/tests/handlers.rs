@@ -497,8 +497,8 @@ async fn an_old_consumer_is_refused_a_log_in_zstd_wherever_that_was_set() {
 }
 
 #[tokio::test]
-async fn what_an_old_follower_would_stop_at_is_refused_until_the_floor_rises() {
-    use kedge_metadata_state::{floor::APACHE_RELEASE, image::ConfigResourceType, records::ConfigRecord};
+async fn what_an_old_follower_would_stop_at_is_refused_until_the_oldest_peer_version_rises() {
+    use kedge_metadata_state::{image::ConfigResourceType, oldest_peer_version::APACHE_RELEASE, records::ConfigRecord};
     let Fixture { broker, .. } = fixture().await;
     let zstd = kedge_protocol::batch::recompress(&batch(&["z"]), Compression::Zstd, 1 << 20).unwrap();
     let batches = [Bytes::from(zstd), batch(&[&"x".repeat(1_020_000)])];

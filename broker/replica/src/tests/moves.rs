@@ -160,7 +160,7 @@ async fn a_replica_without_a_topic_id_moves_to_another_log_directory() {
             Arc::new(OsFileSystem),
         );
         let manager = &broker.manager;
-        let topic_id = kedge_metadata_state::floor::provisional(TOPIC);
+        let topic_id = kedge_metadata_state::oldest_peer_version::provisional(TOPIC);
         let id = TopicIdPartition { topic_id, partition_id: 0 };
         broker.learn([topic(topic_id), with_replicas(&[1], state(id, 1, 0, &[1], 0))]);
         manager.append(id, batch(&["v"]), -1, AppendOrigin::Client, PATIENCE).await.unwrap();

@@ -405,7 +405,8 @@ async fn an_id_invented_for_an_existing_partition_displaces_no_in_sync_log() {
 #[tokio::test]
 async fn a_provisional_topic_id_displaces_no_log() {
     let (broker, old) = with_log_of_another_topic(Dialect::ZOOKEEPER);
-    let id = TopicIdPartition { topic_id: kedge_metadata_state::floor::provisional(TOPIC), partition_id: 0 };
+    let id =
+        TopicIdPartition { topic_id: kedge_metadata_state::oldest_peer_version::provisional(TOPIC), partition_id: 0 };
     broker.learn([topic(id.topic_id), with_replicas(&[1], state(id, 1, 0, &[1], 0))]);
     broker.manager.confirm_new(id);
     assert_eq!(broker.manager.find(id).err(), Some(ErrorCode::INCONSISTENT_TOPIC_ID));

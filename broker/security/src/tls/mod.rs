@@ -371,9 +371,9 @@ impl ServerTls {
     }
 
     /// What an operator should know of the certificate although it is used. `host` is what clients are told to connect to.
-    pub fn doubts(&self, host: Option<&str>, now: SystemTime) -> Vec<String> {
+    pub fn problems(&self, host: Option<&str>, now: SystemTime) -> Vec<String> {
         let now = now.duration_since(SystemTime::UNIX_EPOCH).unwrap_or_default();
-        self.live().certificate.doubts(host, UnixTime::since_unix_epoch(now))
+        self.live().certificate.problems(host, UnixTime::since_unix_epoch(now))
     }
 
     /// Shakes hands with whoever has connected: the connection, and the name that the rules give the client's certificate, if it shows one

@@ -47,24 +47,24 @@ impl OwnCertificate {
     }
 
     /// Sentences for an operator. `host` is what clients are told to connect to.
-    pub(super) fn doubts(&self, host: Option<&str>, now: UnixTime) -> Vec<String> {
-        let mut doubts = Vec::new();
+    pub(super) fn problems(&self, host: Option<&str>, now: UnixTime) -> Vec<String> {
+        let mut problems = Vec::new();
         let name = &self.name;
         let left = self.expires_at - now.as_secs() as i64;
         let end = day(UnixTime::since_unix_epoch(std::time::Duration::from_secs(self.expires_at.max(0) as u64)));
         if left < 0 {
-            doubts.push(format!("the certificate of {name} expired on {end}: clients and other brokers refuse it"));
+            problems.push(format!("the certificate of {name} expired on {end}: clients and other brokers refuse it"));
         } else if left < SOON_DAYS * DAY_SECONDS {
-            doubts.push(format!("the certificate of {name} expires on {end}"));
+            problems.push(format!("the certificate of {name} expires on {end}"));
         }
         if self.is_version_1 {
-            doubts.push(format!(
+            problems.push(format!(
                 "the certificate of {name} is of version 1, which many clients refuse. Sign it anew with extensions: openssl x509 -req -in REQUEST \
                  -CA CA.pem -CAkey CA.key -CAcreateserial -days 365 -extfile <(echo subjectAltName=DNS:{})",
                 host.unwrap_or("HOST")
             ));
         } else if self.alternative_count == 0 && !self.hosts.is_empty() {
-            doubts.push(format!(
+            problems.push(format!(
                 "the certificate of {name} names its host in the subject only, which many clients do not look at: sign it anew with \
                  subjectAltName=DNS:{}",
                 host.unwrap_or("HOST")
@@ -72,11 +72,11 @@ impl OwnCertificate {
         }
         if let Some(host) = host.filter(|host| !self.hosts.iter().any(|named| verify::is_host(named, host))) {
             let hosts = if self.hosts.is_empty() { "no host".to_owned() } else { self.hosts.join(", ") };
-            doubts.push(format!(
+            problems.push(format!(
                 "clients are told to connect to {host}, and the certificate is for {hosts}: they and other brokers refuse it unless their \
                  ssl.endpoint.identification.algorithm is empty"
             ));
         }
-        doubts
+        problems
     }
 }

@@ -247,17 +247,17 @@ fn what_is_missing_is_named() {
 fn a_certificate_is_judged_before_clients_do() {
     let dir = dir();
     let authority = Authority::new(dir.path(), "ca");
-    let doubts = |store: &Path, host, day| {
+    let problems = |store: &Path, host, day| {
         let tls = ServerTls::new(&stores(Some(store), &authority.pem(), ""), false, false).unwrap();
         let end = std::time::Duration::from_secs(tls.expires_at() as u64);
         let now = SystemTime::UNIX_EPOCH + end - std::time::Duration::from_secs(24 * 3600) * day;
         let day = explain::day(UnixTime::since_unix_epoch(end));
-        tls.doubts(Some(host), now).join("\n").replace(&day, "DAY")
+        tls.problems(Some(host), now).join("\n").replace(&day, "DAY")
     };
     let good = authority.sign("good", "/CN=broker", "DNS:*.example.com,IP:127.0.0.1");
-    assert_eq!(doubts(&good, "kafka1.example.com", 40) + &doubts(&good, "127.0.0.1", 40), "");
+    assert_eq!(problems(&good, "kafka1.example.com", 40) + &problems(&good, "127.0.0.1", 40), "");
     let common = authority.sign("common", "/CN=broker", "");
-    insta::assert_snapshot!([doubts(&good, "kafka", 2), doubts(&common, "broker", 40)].join("\n"));
+    insta::assert_snapshot!([problems(&good, "kafka", 2), problems(&common, "broker", 40)].join("\n"));
 }
 
 #[test]

@@ -6,7 +6,7 @@
 use std::sync::Arc;
 
 use kedge_coordinator::groups::core::{JoinReply, JoinRequest};
-use kedge_metadata_state::floor::Release;
+use kedge_metadata_state::oldest_peer_version::Release;
 use kedge_net::{
     context::{Operation, RequestContext, Resource},
     dispatch::Answer,
@@ -25,7 +25,7 @@ pub(crate) async fn handle(
 ) -> Answer<JoinGroupResponse> {
     let reply = if !context.authorize(Operation::Read, Resource::Group(&request.group_id)) {
         JoinReply::refused(ErrorCode::GROUP_AUTHORIZATION_FAILED, &request.member_id)
-    } else if request.group_instance_id.is_some() && broker.replicas.floor() < Release::STATIC_MEMBERS {
+    } else if request.group_instance_id.is_some() && broker.replicas.oldest_peer_version() < Release::STATIC_MEMBERS {
         context.tell_refusal("static members need brokers of Kafka 2.3 or later (kedge.apache.release)");
         JoinReply::refused(ErrorCode::UNSUPPORTED_VERSION, &request.member_id)
     } else {

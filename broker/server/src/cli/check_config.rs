@@ -79,15 +79,15 @@ fn report(
     let mut lines = judge_lines(properties, overrides);
     let loaded = KafkaConfig::from_properties(properties, overrides);
     let loaded = loaded.and_then(|(config, warnings)| {
-        let doubts = certificate_doubts(&config)?;
+        let problems = certificate_problems(&config)?;
         check_logins(&config)?;
         check_outgoing(&config)?;
         check_zookeeper_tls(&config)?;
-        Ok((doubts, config, warnings))
+        Ok((problems, config, warnings))
     });
     if let Err(error) = &loaded {
         for line in lines.iter_mut().filter(|line| line.key == error.key && line.verdict == Verdict::Honoured) {
-            (line.verdict, line.doubt) = (Verdict::Refused(error.problem.clone()), None);
+            (line.verdict, line.likely_mistake) = (Verdict::Refused(error.problem.clone()), None);
         }
     }
     let width = lines.iter().map(|line| entry(line).len()).filter(|width| *width <= WIDEST).max().unwrap_or(0);
@@ -95,8 +95,9 @@ fn report(
     for line in &lines {
         let place = line.line.map_or_else(|| "--override".to_owned(), |line| line.to_string());
         let verdict = &line.verdict;
-        let doubt = line.doubt.as_ref().map(|doubt| format!("; WARN: {doubt}")).unwrap_or_default();
-        writeln!(text, "{place:>place_width$}  {:<width$}  {verdict}{doubt}", entry(line))
+        let likely_mistake =
+            line.likely_mistake.as_ref().map(|likely_mistake| format!("; WARN: {likely_mistake}")).unwrap_or_default();
+        writeln!(text, "{place:>place_width$}  {:<width$}  {verdict}{likely_mistake}", entry(line))
             .expect("a String takes every write");
     }
     let todays: BTreeSet<&str> = lines
@@ -114,9 +115,9 @@ fn report(
         todays.iter().for_each(|line| text.extend([line, "\n"]));
     }
     match loaded {
-        Ok((doubts, mut config, _)) => {
-            for doubt in doubts {
-                write!(text, "\nWARN: {doubt}\n").expect("a String takes every write");
+        Ok((problems, mut config, _)) => {
+            for likely_mistake in problems {
+                write!(text, "\nWARN: {likely_mistake}\n").expect("a String takes every write");
             }
             config.advertise_host(host_name);
             text.push_str("\nIn force");
@@ -137,8 +138,8 @@ fn report(
 }
 
 /// Reads the stores of every listener that has some, as a start does.
-fn certificate_doubts(config: &KafkaConfig) -> Result<Vec<String>, ConfigError> {
-    let mut doubts = Vec::new();
+fn certificate_problems(config: &KafkaConfig) -> Result<Vec<String>, ConfigError> {
+    let mut problems = Vec::new();
     for listener in &config.listeners {
         let is_sasl = match listener.security_protocol {
             SecurityProtocol::Ssl => false,
@@ -149,9 +150,9 @@ fn certificate_doubts(config: &KafkaConfig) -> Result<Vec<String>, ConfigError> 
         let is_between_nodes = listener.name == config.inter_broker_listener_name;
         let tls = ServerTls::new(&keys, is_sasl, is_between_nodes)
             .map_err(|error| tls_refusal(config, &listener.name, error))?;
-        doubts.extend(startup::certificate_doubts(config, &listener.name, &tls));
+        problems.extend(startup::certificate_problems(config, &listener.name, &tls));
     }
-    Ok(doubts)
+    Ok(problems)
 }
 
 /// Reads how clients log in at each listener. No identity provider is asked, and a JAAS file is not missed: `KAFKA_OPTS` may be set for the

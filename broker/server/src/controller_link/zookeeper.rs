@@ -21,7 +21,7 @@ use async_trait::async_trait;
 use bytes::{Bytes, BytesMut};
 use kedge_controller::{Decision, Settings};
 use kedge_controller_shell::{api::member_apis, runtime::ControllerHandle};
-use kedge_metadata_state::{Authority, BrokerEpoch, BrokerId, TopicId, floor};
+use kedge_metadata_state::{Authority, BrokerEpoch, BrokerId, TopicId, oldest_peer_version};
 use kedge_metadata_store::{ConsumerPartition, ControllerZnode, Member, MemberError, Notice, Notices, Registration};
 use kedge_net::{
     clock::SharedClock,
@@ -421,8 +421,9 @@ impl ControllerLink for ZooKeeperLink {
     async fn alter_partition(&self, changes: Vec<IsrChange>) -> Result<Vec<IsrReply>, LinkError> {
         let mut replies = self.change_isrs(versions::ALTER_PARTITION, &changes).await?;
         // A controller whose `inter.broker.protocol.version` is below 2.8 lists the versions that go by id, and knows none.
-        let is_unknown =
-            |it: &mut IsrReply| it.result == Err(ErrorCode::UNKNOWN_TOPIC_ID) && floor::is_provisional(it.topic_id);
+        let is_unknown = |it: &mut IsrReply| {
+            it.result == Err(ErrorCode::UNKNOWN_TOPIC_ID) && oldest_peer_version::is_provisional(it.topic_id)
+        };
         let unknown: BTreeSet<_> =
             replies.extract_if(.., is_unknown).map(|it| (it.topic_id, it.partition_id)).collect();
         if !unknown.is_empty() {

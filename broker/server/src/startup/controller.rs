@@ -33,7 +33,7 @@ use tracing::{info, warn};
 use super::{
     Common, StartupError,
     authorizer::{ControllerSecurity, serve_node_api},
-    balance, bind, directory_id, lookouts, migration,
+    balance, bind, crash_detectors, directory_id, migration,
     node_keys::files,
     registration, serve,
 };
@@ -132,7 +132,7 @@ pub(super) async fn start(
         response.zk_migration_ready = is_migration_ready;
     }));
     let own = registration::own(config, listener, random_uuid());
-    tasks.extend(lookouts::of_voter(config, common, &raft, &handle));
+    tasks.extend(crash_detectors::of_voter(config, common, &raft, &handle));
     let listener = serve(socket, listener, apis, config, common)?;
     tokio::spawn(registration::keep_registered(
         config.clone(),

@@ -14,6 +14,11 @@ use kedge_controller_shell::{
     crash_points,
     runtime::{CommitListener, ControllerHandle},
 };
+use kedge_inspect::{
+    brokers,
+    tree::{self, FollowedTree, Place},
+    ways,
+};
 use kedge_metadata_state::{BrokerId, Image, Record, TimestampMs, Touched};
 use kedge_metadata_store::{ClaimError, CommitReply, Held, KRaftEpoch, Position, ReplicaProgress};
 use kedge_migration::{
@@ -32,11 +37,6 @@ use kedge_net::{blocking::may_block, connector::SharedConnector, node_api};
 use kedge_protocol::batch::BatchIter;
 use kedge_raft::RaftNode;
 use kedge_security::password_encoder::{PasswordEncoder, is_encoded};
-use kedge_survey::{
-    brokers,
-    tree::{self, FollowedTree, Place},
-    ways,
-};
 use kedge_zookeeper::{ExistingTree, ZooKeeperMirror, mirror::LogSince, read_as_it_is, store::can_hold, znodes};
 use tokio::{
     sync::{Mutex, watch},
@@ -381,7 +381,7 @@ impl SecondReader for TreeReader {
         brokers: BTreeMap<BrokerId, Option<NodeDescription>>,
         quorum: QuorumFindings,
     ) -> Result<Findings, String> {
-        let summary = self.followed.lock().await.survey(&self.nodes.place, TREE_PATIENCE).await?;
+        let summary = self.followed.lock().await.inspect(&self.nodes.place, TREE_PATIENCE).await?;
         let mut findings = tree::findings(&summary, &brokers, Some(quorum));
         let of_brokers = summary.configs.iter().filter(|(entity, _)| entity.starts_with("brokers/"));
         let encoded = of_brokers.flat_map(|(_, config)| config.values()).filter(|value| is_encoded(value));

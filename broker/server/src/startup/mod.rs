@@ -7,8 +7,8 @@ mod authorizer;
 mod balance;
 mod broker;
 mod controller;
+mod crash_detectors;
 mod environment;
-mod lookouts;
 mod migration;
 mod new_metadata_log;
 mod node_keys;
@@ -44,7 +44,7 @@ use tokio::time::timeout;
 use tracing::{error, info, warn};
 
 pub use self::environment::Environment;
-pub(crate) use self::renewal::certificate_doubts;
+pub(crate) use self::renewal::certificate_problems;
 pub use self::threads::{ControllerThreads, Threads};
 use self::{
     authorizer::RoleAuthorizer, broker::RunningBroker, controller::RunningController, node_keys::ZooKeeperKeys,

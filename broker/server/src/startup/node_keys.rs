@@ -7,6 +7,7 @@ use std::{
 };
 
 use kedge_config::KafkaConfig;
+use kedge_inspect::tree::Place;
 use kedge_migration::files::FileSecurity;
 use kedge_security::{
     ListenerKeys,
@@ -16,7 +17,6 @@ use kedge_security::{
         keys::{JaasSections, jaas_sections, plain_module, server_modules},
     },
 };
-use kedge_survey::tree::Place;
 use kedge_zookeeper::{Access, Ensemble, ExistingTree, sealed::Sealed};
 
 use super::StartupError;

@@ -45,11 +45,11 @@ pub(super) struct Certificates {
 }
 
 /// What an operator should know of a listener's certificate although it is used.
-pub(crate) fn certificate_doubts(config: &KafkaConfig, listener: &str, tls: &ServerTls) -> Vec<String> {
+pub(crate) fn certificate_problems(config: &KafkaConfig, listener: &str, tls: &ServerTls) -> Vec<String> {
     let advertised = config.advertised_listeners.iter().find(|advertised| advertised.name == listener);
     let host = advertised.map(|advertised| advertised.host.as_str()).filter(|host| !host.is_empty());
-    let doubts = tls.doubts(host, std::time::SystemTime::now());
-    doubts.into_iter().map(|doubt| format!("listener {listener}: {doubt}")).collect()
+    let problems = tls.problems(host, std::time::SystemTime::now());
+    problems.into_iter().map(|problem| format!("listener {listener}: {problem}")).collect()
 }
 
 /// What a change of stores shows by, one for each end.
@@ -120,7 +120,7 @@ impl Certificates {
         // What is there already may name other stores than the file.
         images.iter_mut().for_each(watch::Receiver::mark_changed);
         for (name, tls) in &self.listeners {
-            certificate_doubts(&self.config, name, tls).iter().for_each(|doubt| warn!("{doubt}"));
+            certificate_problems(&self.config, name, tls).iter().for_each(|problem| warn!("{problem}"));
         }
         let mut before = self.look(None);
         loop {

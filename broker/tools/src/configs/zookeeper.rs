@@ -5,13 +5,13 @@
 use std::path::Path;
 
 use kedge_config::client_keys;
+use kedge_inspect::tree;
 use kedge_net::random::random_bytes;
 use kedge_protocol::metadata_records::UserScramCredentialRecord;
 use kedge_security::{
     Secret,
     sasl::{ScramCredential, ScramHash},
 };
-use kedge_survey::tree;
 use kedge_zookeeper::{
     Ensemble, ExistingTree,
     users::{self, UsersError},

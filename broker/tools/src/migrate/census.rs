@@ -4,6 +4,7 @@ use std::{collections::BTreeMap, io::Write, path::PathBuf, time::Duration};
 
 use clap::Args;
 use futures_util::future::join_all;
+use kedge_inspect::{sessions, tree};
 use kedge_metadata_state::BrokerId;
 use kedge_migration::node_api::{NodeReply, NodeRequest, OldClient};
 use kedge_net::{
@@ -13,7 +14,6 @@ use kedge_net::{
     node_api,
 };
 use kedge_protocol::messages::MetadataRequest;
-use kedge_survey::{sessions, tree};
 use serde::Serialize;
 
 use super::{PlaceArgs, Places, view};

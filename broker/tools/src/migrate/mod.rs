@@ -21,10 +21,10 @@ use std::{collections::BTreeMap, io::Write, path::PathBuf, process::ExitCode, ti
 
 use clap::{Args, Subcommand};
 use kedge_config::{client_keys, quorum_voters};
+use kedge_inspect::{brokers::Connectors, tree};
 use kedge_metadata_state::BrokerId;
 use kedge_net::connector::{self, SharedConnector};
 use kedge_security::{ListenerKeys, Secret};
-use kedge_survey::{brokers::Connectors, tree};
 
 use self::controllers::Controllers;
 use super::{ToolError, servers};

@@ -3,6 +3,10 @@
 use std::{collections::BTreeMap, io::Write, time::Duration};
 
 use clap::Args;
+use kedge_inspect::{
+    brokers::{self, AskedBroker},
+    tree,
+};
 use kedge_metadata_state::BrokerId;
 use kedge_migration::{
     codes,
@@ -10,10 +14,6 @@ use kedge_migration::{
     node_api::{ArmOrder, NodeReply, NodeRequest, ProblemView},
     rollback::RollbackOrder,
     state::Word,
-};
-use kedge_survey::{
-    brokers::{self, AskedBroker},
-    tree,
 };
 
 use super::{

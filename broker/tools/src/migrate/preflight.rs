@@ -7,6 +7,10 @@ use std::{
 };
 
 use clap::Args;
+use kedge_inspect::{
+    brokers::{self, AskedBroker},
+    tree::{self, Place},
+};
 use kedge_metadata_state::{BrokerId, image::ZkMigrationState};
 use kedge_migration::{
     codes,
@@ -16,10 +20,6 @@ use kedge_migration::{
     state::Word,
 };
 use kedge_net::connector::SharedConnector;
-use kedge_survey::{
-    brokers::{self, AskedBroker},
-    tree::{self, Place},
-};
 use kedge_tree_reader::Summary;
 use serde::Serialize;
 use tokio::time::Instant;
@@ -99,7 +99,7 @@ pub(super) async fn run(args: &PreflightArgs, out: &mut impl Write) -> Result<u8
         args.zookeeper.clone().or_else(|| places.zookeeper.clone()).ok_or_else(|| {
             ToolError::new("which tree? give --zookeeper CONNECT, or --from FILE with zookeeper.connect")
         })?;
-    let (summary, brokers) = survey(&places, &connect).await?;
+    let (summary, brokers) = inspect(&places, &connect).await?;
     let active = match places.controllers.is_empty() {
         true => None,
         false => Some(settled(&places.find_controllers()?).await),
@@ -139,7 +139,7 @@ pub(super) async fn run(args: &PreflightArgs, out: &mut impl Write) -> Result<u8
 }
 
 /// The tree and its brokers. ACLs are read where the brokers have them; until one tells, where the node's file says.
-async fn survey(places: &Places, connect: &str) -> Result<(Summary, BTreeMap<BrokerId, AskedBroker>), ToolError> {
+async fn inspect(places: &Places, connect: &str) -> Result<(Summary, BTreeMap<BrokerId, AskedBroker>), ToolError> {
     let read = async |place: &Place| {
         for ensemble in [&place.tree].into_iter().chain(&place.acls) {
             tree::probe(ensemble).await?;
@@ -336,7 +336,7 @@ fn screen(report: &Report) -> String {
 
 #[cfg(test)]
 pub(crate) mod tests {
-    use kedge_survey::sample::{kedge, summary};
+    use kedge_inspect::sample::{kedge, summary};
 
     use super::*;
     use crate::migrate::tests::status;

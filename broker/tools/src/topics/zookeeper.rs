@@ -11,8 +11,8 @@ use super::{
     super::{ToolError, admin::AdminClient, block_on, configs::TOPIC_CONFIG_SOURCE},
     describe::{Description, View, joined},
 };
+use kedge_inspect::tree;
 use kedge_security::ListenerKeys;
-use kedge_survey::tree;
 
 /// How long ZooKeeper may take to tell: what the tool of 2.0 waits for a session.
 const PATIENCE: Duration = Duration::from_secs(30);

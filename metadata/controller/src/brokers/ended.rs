@@ -32,13 +32,13 @@ impl PresumedDead {
 }
 
 /// Nothing listens where the broker of this epoch did. Any other epoch is another process, and stays. One that lives all the same is
-/// back with its next heartbeat, or under ZooKeeper after `doubt_ms`. Responds whether it left now.
+/// back with its next heartbeat, or under ZooKeeper after `presumed_dead_ms`. Responds whether it left now.
 pub fn process_ended(
     context: &mut Context<'_>,
     liveness: &mut Liveness,
     presumed_dead: &mut PresumedDead,
     (broker_id, broker_epoch): (BrokerId, i64),
-    doubt_ms: TimestampMs,
+    presumed_dead_ms: TimestampMs,
 ) -> Decision<bool> {
     let image = context.image;
     let known = image.cluster.brokers.get(&broker_id);
@@ -49,6 +49,6 @@ pub fn process_ended(
         liveness.fenced(broker_id);
         return Decision { units: fence(image, context.settings, known), response: true };
     }
-    presumed_dead.0.insert(broker_id, (known.clone(), context.now_ms.saturating_add(doubt_ms)));
+    presumed_dead.0.insert(broker_id, (known.clone(), context.now_ms.saturating_add(presumed_dead_ms)));
     broker_down(context, broker_id, broker_epoch).map(|()| true)
 }

@@ -4,12 +4,12 @@ use kedge_controller::brokers::{PresumedDead, broker_down, heartbeat, process_en
 
 use crate::cluster::Cluster;
 
-const DOUBT_MS: i64 = 36_000;
+const PRESUMED_DEAD_MS: i64 = 36_000;
 
 /// Whether it left, and who leads `t` and `single` then.
 fn ended(cluster: &mut Cluster, dead: &mut PresumedDead, broker_epoch: i64) -> (bool, [i32; 2]) {
-    let decided =
-        cluster.quietly(|context, liveness| process_ended(context, liveness, dead, (1, broker_epoch), DOUBT_MS));
+    let decided = cluster
+        .quietly(|context, liveness| process_ended(context, liveness, dead, (1, broker_epoch), PRESUMED_DEAD_MS));
     (decided.response, leaders(cluster))
 }
 
@@ -49,7 +49,7 @@ fn one_whose_znode_stays_is_back_after_the_doubt() {
         let (mut cluster, mut dead) = with_topics(Cluster::zookeeper_with([1, 2]));
         ended(&mut cluster, &mut dead, 1_001);
         dead.settle(1, 1_000);
-        cluster.now_ms += DOUBT_MS - 1;
+        cluster.now_ms += PRESUMED_DEAD_MS - 1;
         assert!(cluster.quietly(|context, _| dead.recall_one(context)).is_empty());
         if is_znode_gone {
             dead.settle(1, 1_001);

@@ -77,7 +77,7 @@ async fn a_tree_is_loaded_with_fewer_requests_than_it_has_topics() {
 }
 
 #[tokio::test]
-async fn a_survey_asks_for_nothing_of_a_partition_but_its_state() {
+async fn an_inspection_asks_for_nothing_of_a_partition_but_its_state() {
     let cluster = large_cluster();
     let (state, written) = (znodes::state_path(&name_of(3), 0), "/asked-for");
     cluster.edit_after_read(1, state.trim_end_matches("/state"), vec![Op::create(written, "")]);

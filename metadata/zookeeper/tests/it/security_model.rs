@@ -16,10 +16,10 @@ use kedge_metadata_store::{
 };
 use kedge_zookeeper::{
     ZooKeeperMember, ZooKeeperMirror, ZooKeeperStore,
-    apart::AclsApart,
     follow::{Changes, Follow},
     model_client::{ModelCluster, ModelConnector, WriteFault},
     security_reader::SecurityReader,
+    separate_acls::SeparateAcls,
     users::{self, UsersError},
     zk::{Op, Zk, ZkConnector, ZkError, ZkEvents},
     znodes,
@@ -243,13 +243,13 @@ async fn the_mirror_keeps_an_old_tree_as_the_quorum_has_it() {
     assert!(cluster.tree().known() == before);
 }
 
-fn apart(tree: &ModelCluster, acls: &ModelCluster, process: i32) -> Arc<AclsApart<ModelConnector>> {
-    Arc::new(AclsApart { tree: Arc::new(tree.connector(process)), acls: Some(Arc::new(acls.connector(process))) })
+fn separate_acls(tree: &ModelCluster, acls: &ModelCluster, process: i32) -> Arc<SeparateAcls<ModelConnector>> {
+    Arc::new(SeparateAcls { tree: Arc::new(tree.connector(process)), acls: Some(Arc::new(acls.connector(process))) })
 }
 
 /// A broker of a new cluster, which has denied mallory and made a user.
 async fn founder(tree: &ModelCluster, acls: &ModelCluster) -> ZooKeeperMember {
-    let member = ZooKeeperMember::open(apart(tree, acls, 2));
+    let member = ZooKeeperMember::open(separate_acls(tree, acls, 2));
     member.cluster_id(Some("c")).await.expect("created");
     write(&member, vec![added(acl("orders", "User:mallory", 2)), scram("ann")]).await.expect("written");
     member
@@ -262,7 +262,7 @@ async fn acls_that_are_kept_apart_stay_in_force_while_their_ensemble_is_away() {
         let writer = founder(&tree, &acls).await;
         assert_eq!(said(&acls, "/kafka-acl-changes"), ["TOPIC:orders"]);
         assert_eq!((data_at(&tree, "/kafka-acl"), data_at(&acls, "/config")), (None, None));
-        let member = ZooKeeperMember::open(apart(&tree, &acls, 3));
+        let member = ZooKeeperMember::open(separate_acls(&tree, &acls, 3));
         let mut notices = member.notices().await.expect("notices");
         told(&mut notices, |security| security.acls.len() == 1).await;
 
@@ -275,7 +275,7 @@ async fn acls_that_are_kept_apart_stay_in_force_while_their_ensemble_is_away() {
         let now = told(&mut notices, |_| true).await;
         assert_eq!((now.acls.len(), now.scram.len()), (1, 2));
         member.cluster_id(None).await.expect("answered");
-        assert!(ZooKeeperMember::open(apart(&tree, &acls, 4)).security().await.is_err(), "no broker starts");
+        assert!(ZooKeeperMember::open(separate_acls(&tree, &acls, 4)).security().await.is_err(), "no broker starts");
 
         acls.set_available(true);
         write(&writer, allow).await.expect("written");
@@ -293,7 +293,8 @@ async fn acls_that_are_kept_apart_stay_in_force_while_their_ensemble_is_away() {
         tokio::time::sleep(Duration::from_secs(5)).await;
         write(&writer, vec![scram("cy")]).await.expect("written");
         assert_eq!(told(&mut notices, |_| true).await.acls.len(), 3);
-        let refused = ZooKeeperMember::open(apart(&tree, &acls, 5)).security().await.expect_err("no broker starts");
+        let refused =
+            ZooKeeperMember::open(separate_acls(&tree, &acls, 5)).security().await.expect_err("no broker starts");
         assert!(refused.to_string().contains("there is no /kafka-acl"), "{refused}");
     }
 }
@@ -317,7 +318,7 @@ impl Follow for Hung {
 #[tokio::test(start_paused = true)]
 async fn an_ensemble_of_acls_that_hangs_is_not_one_without_any() {
     let (tree, _broker) = ruled().await;
-    let both = Arc::new(AclsApart { tree: Arc::new(tree.connector(2)), acls: Some(Arc::new(Hung)) });
+    let both = Arc::new(SeparateAcls { tree: Arc::new(tree.connector(2)), acls: Some(Arc::new(Hung)) });
     let member = ZooKeeperMember::open(both.clone());
     let refused = member.security().await.expect_err("nothing is known");
     assert!(refused.to_string().contains("authorizer.zookeeper.url: no answer"), "{refused}");
@@ -332,7 +333,7 @@ async fn the_mirror_has_acls_where_the_authorizer_has_them() {
     let member = founder(&tree, &acls).await;
     let forgotten = ["/kafka-acl", "/kafka-acl/Topic", "/kafka-acl/Topic/old"].map(|path| Op::create(path, "{"));
     tree.outside_write(&forgotten).expect("written");
-    let quorum = ZooKeeperMirror::new(apart(&tree, &acls, 3000));
+    let quorum = ZooKeeperMirror::new(separate_acls(&tree, &acls, 3000));
     quorum.stage().await.expect("read");
     write(&member, vec![added(acl("late", "User:mallory", 2))]).await.expect("written");
     let claim = seize(&quorum).await;

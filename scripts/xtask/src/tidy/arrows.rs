@@ -24,7 +24,7 @@ const ZOOKEEPER: &str = "kedge-zookeeper";
 const RAFT: &str = "kedge-raft";
 const TREE_READER: &str = "kedge-tree-reader";
 const MIGRATION: &str = "kedge-migration";
-const SURVEY: &str = "kedge-survey";
+const INSPECT: &str = "kedge-inspect";
 const REPLICA: &str = "kedge-replica";
 const COORDINATOR: &str = "kedge-coordinator";
 const SHELL: &str = "kedge-controller-shell";
@@ -49,7 +49,7 @@ const SERVER_ARROWS: &[&str] = &[
     RAFT,
     TREE_READER,
     MIGRATION,
-    SURVEY,
+    INSPECT,
     REPLICA,
     COORDINATOR,
     SHELL,
@@ -80,7 +80,7 @@ const ARROWS: &[(&str, &[&str])] = &[
             STATE,
             STORE,
             MIGRATION,
-            SURVEY,
+            INSPECT,
             TREE_READER,
             ZOOKEEPER,
             SCHEMA,
@@ -95,7 +95,7 @@ const ARROWS: &[(&str, &[&str])] = &[
     (TREE_READER, &[]),
     (RAFT, &[STORE, STATE, PROTOCOL, LOG]),
     (MIGRATION, &[BALANCE, STORE, STATE]),
-    (SURVEY, &[CONFIG, SECURITY, NET, STATE, STORE, MIGRATION, ZOOKEEPER, TREE_READER]),
+    (INSPECT, &[CONFIG, SECURITY, NET, STATE, STORE, MIGRATION, ZOOKEEPER, TREE_READER]),
     (SIMULATOR, SERVER_ARROWS),
     (SERVER, SERVER_ARROWS),
     (
@@ -148,7 +148,7 @@ const PURE_BLOCKS: &[&str] = &[
 const PURE_TEST_BLOCKS: &[&str] = &["insta", "proptest", "tempfile"];
 
 /// Crates that the server's source names only where it is put together.
-const COMPOSED: &[&str] = &[ZOOKEEPER, RAFT, TREE_READER, MIGRATION, SURVEY];
+const COMPOSED: &[&str] = &[ZOOKEEPER, RAFT, TREE_READER, MIGRATION, INSPECT];
 
 /// The crates of the repository as `cargo metadata` tells them.
 pub(crate) struct Workspace {

@@ -16,9 +16,9 @@ const OTHERS: &[&str] = &[
     "broker/server/src/admin_http.rs",
     // A ZooKeeper server: is it there?
     "broker/server/src/startup/zookeeper/boot.rs",
-    "migration/survey/src/tree.rs",
+    "migration/inspect/src/tree.rs",
     // And who has a session in it?
-    "migration/survey/src/sessions.rs",
+    "migration/inspect/src/sessions.rs",
 ];
 
 pub(crate) fn check(tree: &Tree) -> Vec<Finding> {

@@ -154,7 +154,7 @@ impl Group {
         self.members.values_mut().for_each(|member| member.renew_session(turn.now_ms));
         self.subscribed_topics = self.compute_subscribed_topics();
         let assignments = self.members.iter().map(|(id, member)| (id.clone(), member.assignment.clone()));
-        records.push(group_record(self, &assignments.collect(), turn.settings.floor));
+        records.push(group_record(self, &assignments.collect(), turn.settings.oldest_peer_version));
         records
     }
 }

@@ -7,7 +7,7 @@ mod runtime;
 mod transcripts;
 
 use bytes::Bytes;
-use kedge_metadata_state::floor::Release;
+use kedge_metadata_state::oldest_peer_version::Release;
 use kedge_protocol::{
     group_records::{GroupMetadataKey, GroupMetadataValue, OffsetCommitKey, OffsetCommitValue},
     wire::{Decoder, Message},
@@ -24,7 +24,7 @@ fn settings() -> Settings {
         max_size: 100,
         offset_metadata_max_bytes: 16,
         offsets_retention_ms: 7 * 24 * 3_600_000,
-        floor: Release::CURRENT,
+        oldest_peer_version: Release::CURRENT,
         group_overrides: Default::default(),
         consumer: ConsumerSettings {
             session_timeout_ms: 45_000,

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
-use kedge_metadata_state::floor::Release;
+use kedge_metadata_state::oldest_peer_version::Release;
 use kedge_protocol::batch::{BatchBuilder, ControlType};
 
 use super::{
@@ -207,12 +207,12 @@ fn groups_lie_in_the_partitions_of_kafka() {
 }
 
 #[test]
-fn values_are_of_the_versions_that_the_floor_reads() {
+fn values_are_of_the_versions_that_the_oldest_peer_version_reads() {
     let versions = [(2, 0), (2, 1), (2, 2), (2, 3)].map(|(major, minor)| {
-        let floor = Release(major, minor);
+        let oldest_peer_version = Release(major, minor);
         let written = [
-            records::offset_record("g", &place(), &offset(1, 0), floor),
-            records::group_record(&group(), &assignments(), floor),
+            records::offset_record("g", &place(), &offset(1, 0), oldest_peer_version),
+            records::group_record(&group(), &assignments(), oldest_peer_version),
         ];
         written.map(|record| record.value.unwrap()[1])
     });

@@ -15,8 +15,8 @@ use kedge_config::KafkaConfig;
 use kedge_log::ManualClock;
 use kedge_metadata_state::{
     Delta, Dialect, Image, MetadataVersion, TopicIdPartition, Touched, Uuid,
-    floor::Release,
     image::{PartitionImage, TopicImage},
+    oldest_peer_version::Release,
     records::{ConfigRecord, MetadataRecord, PartitionRecord},
 };
 use kedge_protocol::{
@@ -87,7 +87,7 @@ impl MemoryLog {
 
 #[async_trait]
 impl InternalLog for MemoryLog {
-    fn floor(&self) -> Release {
+    fn oldest_peer_version(&self) -> Release {
         Release::CURRENT
     }
 

@@ -1,10 +1,10 @@
 //! A broker's log directories: what lies in them byte for byte, clean and unclean stops, placement, deletion, locks.
 
+mod bulk;
 mod cleaning;
 mod descriptors;
 mod futures;
 mod old_kafka;
-mod together;
 
 use std::collections::BTreeMap;
 use std::fmt::Write as _;

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use kedge_log::TopicPartition;
-use kedge_metadata_state::{floor, image::ConfigResource};
+use kedge_metadata_state::{image::ConfigResource, oldest_peer_version};
 use kedge_metadata_store::{EntityConfigs, MemberError};
 use kedge_protocol::messages::{
     LeaderAndIsrRequest,
@@ -130,6 +130,6 @@ async fn a_broker_that_missed_the_deletion_of_a_topic_it_leads_serves_the_next_o
 async fn a_recreated_topic_does_not_take_over_a_served_log_that_has_no_id() {
     let node = TestNode::start(Dialect::ZOOKEEPER).await;
     let apis = applying_apis(&node, Some(Arc::new(Tree(Ok(Some(NEW_ID))))));
-    assert_eq!(lead(&apis, floor::provisional(OLD_ID), true, 0).await, Some(ErrorCode::NONE));
+    assert_eq!(lead(&apis, oldest_peer_version::provisional(OLD_ID), true, 0).await, Some(ErrorCode::NONE));
     assert_eq!(lead(&apis, NEW_ID, false, 1).await, Some(ErrorCode::INCONSISTENT_TOPIC_ID));
 }

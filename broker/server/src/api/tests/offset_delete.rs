@@ -146,8 +146,12 @@ async fn an_offset_with_an_open_transaction_is_not_stable() {
         expire_timestamp_ms: None,
         record_offset: -1,
     };
-    let record =
-        records::offset_record("g", &("orders".to_owned(), 0), &offset, kedge_metadata_state::floor::Release::CURRENT);
+    let record = records::offset_record(
+        "g",
+        &("orders".to_owned(), 0),
+        &offset,
+        kedge_metadata_state::oldest_peer_version::Release::CURRENT,
+    );
     let plain = BatchBuilder::new(0);
     let transactional = BatchBuilder::new(0).producer(7, 0, -1).transactional();
     for mut batch in [plain, transactional] {

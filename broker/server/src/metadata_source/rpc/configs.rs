@@ -7,8 +7,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use kedge_metadata_state::{
     BrokerId, Image, TopicId,
-    floor::APACHE_RELEASE,
     image::{ConfigResource, ConfigResourceType},
+    oldest_peer_version::APACHE_RELEASE,
     records::{ConfigRecord, MetadataRecord},
 };
 use kedge_metadata_store::EntityConfigs;

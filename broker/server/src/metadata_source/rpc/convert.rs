@@ -13,8 +13,9 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use kedge_controller_shell::push::plan::{EPOCH_DURING_DELETE, LEADER_DURING_DELETE, TYPE_FULL};
 use kedge_metadata_state::{
-    BrokerId, Delta, Image, PartitionId, Record, ReplayError, SidecarRecord, TopicId, TopicIdPartition, floor,
+    BrokerId, Delta, Image, PartitionId, Record, ReplayError, SidecarRecord, TopicId, TopicIdPartition,
     image::{BrokerRegistration, Endpoint, LeaderRecoveryState, PartitionImage},
+    oldest_peer_version,
     records::{MetadataRecord, RemoveTopicRecord, TopicRecord, UnregisterBrokerRecord},
 };
 use kedge_protocol::{
@@ -162,7 +163,7 @@ fn find_or_make_topic(
         None if topic_id == Uuid::ZERO => return Err(ErrorCode::UNKNOWN_TOPIC_ID),
         Some(known) if has_replica(upserts.image(), &known, own.broker_id) => {
             tracing::warn!(topic_name, %known, pushed = %topic_id, "a topic of this broker was pushed under another id");
-            if floor::is_provisional(known) {
+            if oldest_peer_version::is_provisional(known) {
                 tracing::error!(topic_name, "the controller has given the topic its first id: restart this broker");
             }
             return Err(ErrorCode::INCONSISTENT_TOPIC_ID);

@@ -6,7 +6,7 @@ use std::{
 };
 
 use async_trait::async_trait;
-use kedge_metadata_state::{TopicId, floor, image::ConfigResource};
+use kedge_metadata_state::{TopicId, image::ConfigResource, oldest_peer_version};
 use kedge_metadata_store::{EntityConfigs, MemberError};
 use kedge_protocol::ErrorCode;
 use tokio::time::timeout;
@@ -92,7 +92,8 @@ impl Shared {
             let known = *image.topics.by_name.get(&topic.name)?;
             let is_other = topic.topic_id != TopicId::ZERO && topic.topic_id != known;
             // A provisional id is not stored with a log, so the new topic would take the old log for its own.
-            let is_stored = !floor::is_provisional(known) && !floor::is_provisional(topic.topic_id);
+            let is_stored =
+                !oldest_peer_version::is_provisional(known) && !oldest_peer_version::is_provisional(topic.topic_id);
             (is_other && is_stored && convert::has_replica(&image, &known, self.broker_id)).then_some(known)
         };
         let conflicts: Vec<_> = topics.iter().filter_map(|topic| Some((topic, replaced_id(topic)?))).collect();

@@ -54,7 +54,7 @@ use super::{
     announcements::Announcer,
     balance, bind,
     broker::{RunningBroker, follow, lifecycle, open_logs, registration, services, stay_alive},
-    lookouts, node_keys, serve,
+    crash_detectors, node_keys, serve,
 };
 use crate::{
     api::{
@@ -243,7 +243,7 @@ struct Following {
     progress: Arc<SwitchProgress>,
     publisher: JoinHandle<()>,
     peers: JoinHandle<()>,
-    /// The first image is there, and the floor is known.
+    /// The first image is there, and the oldest peer version is known.
     loaded: watch::Receiver<bool>,
 }
 
@@ -587,7 +587,7 @@ pub(super) async fn start(config: &Arc<KafkaConfig>, common: &Common) -> Result<
     services.replicas.start_background();
     lifecycle.unfence().await;
 
-    tasks.extend(lookouts::of_member(config, common, found.image, found.member, ruling.controller.clone()));
+    tasks.extend(crash_detectors::of_member(config, common, found.image, found.member, ruling.controller.clone()));
     let (stop, heartbeats) = stay_alive(&lifecycle);
     let controller = ruling.controller.clone();
     let zookeeper = Some(ZooKeeperParts { controller, sessions: found.sessions, tasks });

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use kedge_balance::report::Ask;
 use kedge_config::KafkaConfig;
 use kedge_controller_shell::balance::BalanceHandle;
+use kedge_inspect::ways;
 use kedge_log::{LogManager, MetaProperties, OsFileSystem};
 use kedge_metadata_state::{Authority, BrokerEpoch, BrokerId, TimestampMs, image::Endpoint};
 use kedge_migration::{
@@ -15,7 +16,6 @@ use kedge_migration::{
 };
 use kedge_net::{dispatch::ApiTable, listener::Census};
 use kedge_replica::{ImageCell, LinkCell, ReplicaManager};
-use kedge_survey::ways;
 use kedge_zookeeper::follow::Follow;
 use tokio::sync::watch;
 use tracing::{info, warn};

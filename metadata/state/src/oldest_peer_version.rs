@@ -1,4 +1,4 @@
-//! The *floor*: the oldest release of Apache Kafka that may take a partition back. Nothing is written that it could not read.
+//! The oldest peer version: the oldest release of Apache Kafka that may take a partition back. Nothing is written that it could not read.
 //!
 //! It follows from a config of each broker that is, or was, an Apache broker of before 3.7 (`docs/decisions/0018-old-brokers.md`).
 
@@ -92,7 +92,7 @@ pub fn noted(image: &Image) -> impl Iterator<Item = (BrokerId, Release)> {
 }
 
 /// The oldest release among the brokers that are there or have replicas. When the move is final no Apache broker comes back.
-pub fn floor(image: &Image) -> Release {
+pub fn oldest_peer_version(image: &Image) -> Release {
     if image.features.zk_migration_state == ZkMigrationState::PostMigration {
         return Release::CURRENT;
     }
@@ -157,16 +157,16 @@ mod tests {
     }
 
     #[test]
-    fn the_floor_rises_when_the_oldest_has_gone_and_when_the_move_is_final() {
+    fn the_oldest_peer_version_rises_when_the_oldest_has_gone_and_when_the_move_is_final() {
         let releases = ["2.0", "2.8.2"];
-        assert_eq!(floor(&image(&releases, &[1, 2, 3], &[3])), Release(2, 0));
-        assert_eq!(floor(&image(&releases, &[2, 3], &[1, 3])), Release(2, 0), "it may come back");
-        assert_eq!(floor(&image(&releases, &[2, 3], &[3])), Release(2, 8));
-        assert_eq!(floor(&image(&releases, &[3], &[3])), Release::CURRENT);
+        assert_eq!(oldest_peer_version(&image(&releases, &[1, 2, 3], &[3])), Release(2, 0));
+        assert_eq!(oldest_peer_version(&image(&releases, &[2, 3], &[1, 3])), Release(2, 0), "it may come back");
+        assert_eq!(oldest_peer_version(&image(&releases, &[2, 3], &[3])), Release(2, 8));
+        assert_eq!(oldest_peer_version(&image(&releases, &[3], &[3])), Release::CURRENT);
         let mut moved = image(&["two"], &[1], &[1]);
-        assert_eq!(floor(&moved), Release::OLDEST);
+        assert_eq!(oldest_peer_version(&moved), Release::OLDEST);
         moved.features.zk_migration_state = ZkMigrationState::PostMigration;
-        assert_eq!(floor(&moved), Release::CURRENT);
+        assert_eq!(oldest_peer_version(&moved), Release::CURRENT);
     }
 
     #[test]

@@ -16,7 +16,7 @@ use kedge_protocol::{
 use tokio::time::Instant;
 
 /// Far longer than a client needs to follow a leader that has moved.
-const MISLED_AFTER: Duration = Duration::from_secs(5);
+const WRONG_NODE_AFTER: Duration = Duration::from_secs(5);
 
 /// Whether a response says no more than that another node has what was asked for.
 pub(crate) fn is_elsewhere(response: &dyn Any) -> bool {
@@ -45,13 +45,13 @@ pub(crate) fn is_elsewhere(response: &dyn Any) -> bool {
 
 /// What a connection's client was told lately.
 #[derive(Default)]
-pub(crate) struct Misled(Option<(ApiKey, Instant)>);
+pub(crate) struct WrongNodeDetector(Option<(ApiKey, Instant)>);
 
-impl Misled {
+impl WrongNodeDetector {
     /// Takes an answer in. True if the client has heard nothing else for too long.
     pub(crate) fn hears(&mut self, api_key: ApiKey, is_elsewhere: bool) -> bool {
         match (self.0, is_elsewhere) {
-            (Some((_, since)), true) => since.elapsed() >= MISLED_AFTER,
+            (Some((_, since)), true) => since.elapsed() >= WRONG_NODE_AFTER,
             (None, true) => {
                 self.0 = Some((api_key, Instant::now()));
                 false
@@ -89,13 +89,13 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn a_client_that_hears_nothing_else_is_misled() {
-        let mut client = Misled::default();
+    async fn a_client_that_hears_nothing_else_has_the_wrong_node() {
+        let mut client = WrongNodeDetector::default();
         assert!(!client.hears(ApiKey::PRODUCE, true), "the leader has moved");
-        tokio::time::advance(MISLED_AFTER).await;
+        tokio::time::advance(WRONG_NODE_AFTER).await;
         assert!(!client.hears(ApiKey::PRODUCE, false), "and came back");
         assert!(!client.hears(ApiKey::PRODUCE, true));
-        tokio::time::advance(MISLED_AFTER).await;
+        tokio::time::advance(WRONG_NODE_AFTER).await;
         assert!(!client.hears(ApiKey::METADATA, false) && client.hears(ApiKey::PRODUCE, true));
     }
 }

@@ -21,9 +21,8 @@ use kedge_security::ListenerKeys;
 use kedge_tree_reader::{MigrationSummary, RawNode, RawTree, ReadOptions, Summary, TopicSummary, summarize};
 pub use kedge_zookeeper::Ensemble;
 use kedge_zookeeper::{
-    Access, ExistingTree,
-    apart::NO_ACLS_THERE,
-    read_as_it_is,
+    Access, ExistingTree, read_as_it_is,
+    separate_acls::NO_ACLS_THERE,
     znodes::{ACLS, is_of_acls},
 };
 use tokio::{
@@ -145,9 +144,11 @@ async fn read_place(
     changed: Option<&BTreeSet<String>>,
     patience: Duration,
 ) -> Result<(), String> {
-    let Some(apart) = &place.acls else { return read_raw(&place.tree, client, roots, tree, changed, patience).await };
+    let Some(separate_acls) = &place.acls else {
+        return read_raw(&place.tree, client, roots, tree, changed, patience).await;
+    };
     let (there, here) = std::mem::take(&mut tree.nodes).into_iter().partition(|(path, _)| is_of_acls(path));
-    for (ensemble, nodes, has_acls) in [(apart, there, true), (&place.tree, here, false)] {
+    for (ensemble, nodes, has_acls) in [(separate_acls, there, true), (&place.tree, here, false)] {
         let roots: Vec<&str> = roots.iter().copied().filter(|root| is_of_acls(root) == has_acls).collect();
         let changed = changed.map(|all| all.iter().filter(|path| is_of_acls(path) == has_acls).cloned().collect());
         let mut part = RawTree { nodes };
@@ -156,7 +157,7 @@ async fn read_place(
     }
     match tree.nodes.contains_key(ACLS[0]) {
         true => Ok(()),
-        false => Err(format!("authorizer.zookeeper.url {}: {NO_ACLS_THERE}", apart.connect)),
+        false => Err(format!("authorizer.zookeeper.url {}: {NO_ACLS_THERE}", separate_acls.connect)),
     }
 }
 

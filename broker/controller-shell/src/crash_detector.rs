@@ -145,7 +145,7 @@ impl Watched {
         meanwhile: impl Fn() -> F,
     ) {
         let (broker_id, until) = (self.node_id, Instant::now() + patience);
-        let doubt_ms = i64::try_from(patience.as_millis() * 2).unwrap_or(i64::MAX);
+        let presumed_dead_ms = i64::try_from(patience.as_millis() * 2).unwrap_or(i64::MAX);
         while Instant::now() < until {
             // The epoch first: a broker listens before it registers, so the refusal is not that of a later process.
             let known = controller.decide_membership(move |context, _| {
@@ -161,7 +161,8 @@ impl Watched {
                     let address = self.address.clone();
                     let ended = controller.decide_membership(move |context, soft| {
                         let (broker, SoftState { liveness, presumed_dead, .. }) = ((broker_id, broker_epoch), soft);
-                        let decision = brokers::process_ended(context, liveness, presumed_dead, broker, doubt_ms);
+                        let decision =
+                            brokers::process_ended(context, liveness, presumed_dead, broker, presumed_dead_ms);
                         // Here, since nobody watches a broker that has left, and so nobody hears the answer.
                         if decision.response {
                             info!(broker_id, address, "[Controller] a broker refuses connections: it has ended");

@@ -156,16 +156,16 @@ mod tests {
                     log.dirs=/data/${ID}\nlog.dirs=$HOME/data\nadvertised.listeners=PLAINTEXT://%HOSTNAME%:9092\nlog.dirs=/data\\\nnum.partitions=3\nbroker.rack='a'\nbroker.rack=b // left\n\
                     broker.rack=Zürich\nbroker.id=1 \u{a0}\n\u{a0}num.partitions=1\nzookeeper.connect=h/kafka,i/kafka\ncontroller.quorum.voters=1@0.0.0.0:9093\n";
         let properties = Properties::from_bytes(file.as_bytes()).unwrap();
-        let doubts = properties.entries().iter().map(|entry| {
+        let likely_mistakes = properties.entries().iter().map(|entry| {
             format!("{}={}\n    {}", entry.key, entry.value, of_entry(entry).unwrap_or_else(|| "no doubt".to_owned()))
         });
-        let doubts = doubts.collect::<Vec<_>>().join("\n");
-        assert!(!doubts.contains("no doubt"), "{doubts}");
-        insta::assert_snapshot!(doubts);
+        let likely_mistakes = likely_mistakes.collect::<Vec<_>>().join("\n");
+        assert!(!likely_mistakes.contains("no doubt"), "{likely_mistakes}");
+        insta::assert_snapshot!(likely_mistakes);
     }
 
     #[test]
-    fn what_is_right_is_not_doubted() {
+    fn what_is_right_is_not_reported() {
         let right = "log.dirs=/a, /b c/d\nlog.dirs=./data\nbroker.rack=eu-west-1a\nlisteners=PLAINTEXT://:9092\nbroker.rack=a#1\nbroker.rack=100%\n\
                      listeners=PLAINTEXT://[fe80::1%eth0]:1,A://[fe80::1%eth1]:2\nsasl.kerberos.principal.to.local.rules=RULE:[1:$1@$0](.*@A)s/@.*$//\n\
                      ssl.principal.mapping.rules=RULE:^CN=(.*?),OU=ServiceUsers.*$/$1/\nzookeeper.connect=h:1,\\\n  i:2/kafka\n\

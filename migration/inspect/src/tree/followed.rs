@@ -28,13 +28,13 @@ impl FollowedTree {
     ///
     /// # Errors
     /// Why the last pass failed.
-    pub async fn survey(&mut self, place: &Place, patience: Duration) -> Result<Summary, String> {
+    pub async fn inspect(&mut self, place: &Place, patience: Duration) -> Result<Summary, String> {
         self.proved = None;
         self.read(place, Client::Store, patience).await?;
         Ok(may_block(|| summarize(&self.raw)))
     }
 
-    /// What it says now, as verify compares it. Nothing of it comes from a survey.
+    /// What it says now, as verify compares it. Nothing of it comes from an inspection.
     ///
     /// # Errors
     /// Why the last pass failed.

@@ -4,7 +4,7 @@ use std::{sync::Arc, time::Duration};
 
 use kedge_config::zookeeper_connect;
 use kedge_security::ListenerKeys;
-use kedge_zookeeper::{Access, Ensemble, apart::AclsApart, follow::FollowedConnector};
+use kedge_zookeeper::{Access, Ensemble, follow::FollowedConnector, separate_acls::SeparateAcls};
 
 const URL: &str = "authorizer.zookeeper.url";
 const SESSION_TIMEOUT: &str = "authorizer.zookeeper.session.timeout.ms";
@@ -58,8 +58,8 @@ impl Place {
     }
 
     /// Sessions of a connector to the tree, with the ACLs where they are.
-    pub fn sessions<C: ?Sized>(&self, tree: Arc<C>) -> AclsApart<C> {
-        AclsApart { tree, acls: self.acls.clone().map(|acls| Arc::new(acls) as Arc<dyn FollowedConnector>) }
+    pub fn sessions<C: ?Sized>(&self, tree: Arc<C>) -> SeparateAcls<C> {
+        SeparateAcls { tree, acls: self.acls.clone().map(|acls| Arc::new(acls) as Arc<dyn FollowedConnector>) }
     }
 }
 

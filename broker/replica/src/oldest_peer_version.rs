@@ -3,7 +3,7 @@
 use kedge_log::{LogConfig, LogError, PartitionLog, TopicPartition};
 use kedge_metadata_state::{
     Authority, Image, TopicId, Touched,
-    floor::{self, Release},
+    oldest_peer_version::{self, Release},
 };
 use kedge_protocol::batch::{BatchHeader, Compression, ProduceError};
 use tracing::{error, info};
@@ -15,21 +15,24 @@ const OLD_MAX_MESSAGE_BYTES: usize = 1_000_012;
 
 impl ReplicaManager {
     /// The oldest Apache Kafka that may take a partition back.
-    pub fn floor(&self) -> Release {
-        self.context.floor()
+    pub fn oldest_peer_version(&self) -> Release {
+        self.context.oldest_peer_version()
     }
 
-    pub(super) fn apply_floor(&self, image: &Image, touched: &Touched) {
+    pub(super) fn apply_oldest_peer_version(&self, image: &Image, touched: &Touched) {
         if touched.configs.is_empty() && touched.brokers.is_empty() && !touched.features {
             return;
         }
-        let floor = floor::floor(image);
-        if floor == self.floor() {
+        let oldest_peer_version = oldest_peer_version::oldest_peer_version(image);
+        if oldest_peer_version == self.oldest_peer_version() {
             return;
         }
-        self.context.set_floor(floor);
-        info!("[Floor] nothing is written that Apache Kafka {floor} cannot read ({})", floor::APACHE_RELEASE);
-        if let Err(problem) = self.logs.keep_for_old_kafka(floor < Release::CURRENT) {
+        self.context.set_oldest_peer_version(oldest_peer_version);
+        info!(
+            "[Floor] nothing is written that Apache Kafka {oldest_peer_version} cannot read ({})",
+            oldest_peer_version::APACHE_RELEASE
+        );
+        if let Err(problem) = self.logs.keep_for_old_kafka(oldest_peer_version < Release::CURRENT) {
             error!(%problem, "[Floor] meta.properties cannot be written anew");
         }
     }
@@ -54,17 +57,17 @@ impl ReplicaManager {
 
 /// Whether a topic id only stands in for one that ZooKeeper lacks, and so may still change.
 pub(super) fn is_id_provisional(image: &Image, topic_id: TopicId) -> bool {
-    floor::is_provisional(topic_id) && image.dialect.authority == Authority::ZooKeeper
+    oldest_peer_version::is_provisional(topic_id) && image.dialect.authority == Authority::ZooKeeper
 }
 
 /// Refuses a client's batch at which the fetcher of an old follower would end, for all its partitions.
-pub(super) fn check_batch(floor: Release, log: &PartitionLog, records: &[u8]) -> Result<(), LogError> {
-    if floor >= Release::LARGER_BATCHES {
+pub(super) fn check_batch(oldest_peer_version: Release, log: &PartitionLog, records: &[u8]) -> Result<(), LogError> {
+    if oldest_peer_version >= Release::LARGER_BATCHES {
         return Ok(());
     }
     let config = log.config()?;
     let codec = config.compression.or_else(|| BatchHeader::parse(records).ok().map(|header| header.compression()));
-    if floor < Release::ZSTD && codec == Some(Compression::Zstd) {
+    if oldest_peer_version < Release::ZSTD && codec == Some(Compression::Zstd) {
         return Err(ProduceError::ZstdNotAllowed.into());
     }
     if records.len() > OLD_MAX_MESSAGE_BYTES && config.max_message_bytes == LogConfig::default().max_message_bytes {

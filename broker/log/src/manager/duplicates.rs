@@ -15,15 +15,15 @@ use super::{LogManager, Placed};
 use crate::names::TopicPartition;
 
 impl LogManager {
-    pub(super) fn lock_rivals(&self) -> MutexGuard<'_, Vec<Placed>> {
-        self.rivals.lock().unwrap_or_else(PoisonError::into_inner)
+    pub(super) fn lock_duplicates(&self) -> MutexGuard<'_, Vec<Placed>> {
+        self.duplicates.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Of several logs of a partition, keeps the one of `topic_id` that has most. The others are renamed to `…-stray`, or deleted if it has
     /// all that they have.
-    pub(super) fn settle_rivals(&self, topic_partition: &TopicPartition, topic_id: Uuid) {
-        let is_named = |rival: &mut Placed| rival.log.topic_partition() == topic_partition;
-        let mut found: Vec<Placed> = self.lock_rivals().extract_if(.., is_named).collect();
+    pub(super) fn resolve_duplicates(&self, topic_partition: &TopicPartition, topic_id: Uuid) {
+        let is_named = |duplicate: &mut Placed| duplicate.log.topic_partition() == topic_partition;
+        let mut found: Vec<Placed> = self.lock_duplicates().extract_if(.., is_named).collect();
         if found.is_empty() {
             return;
         }

@@ -4,7 +4,7 @@ use std::{collections::BTreeMap, future::ready, sync::Arc};
 
 use kedge_config::KafkaConfig;
 use kedge_controller_shell::{
-    lookout::{Watched, other_brokers, watch},
+    crash_detector::{Watched, other_brokers, watch},
     runtime::ControllerHandle,
 };
 use kedge_metadata_state::{Authority, BrokerId};
@@ -101,8 +101,8 @@ pub(super) fn of_member(
 }
 
 /// Wakes the lookout if these are other nodes than it watches.
-fn tell(lookout: &Sender<BTreeMap<BrokerId, String>>, nodes: BTreeMap<BrokerId, String>) {
-    if *lookout.borrow() != nodes {
-        lookout.send_replace(nodes);
+fn tell(crash_detector: &Sender<BTreeMap<BrokerId, String>>, nodes: BTreeMap<BrokerId, String>) {
+    if *crash_detector.borrow() != nodes {
+        crash_detector.send_replace(nodes);
     }
 }

@@ -17,7 +17,7 @@ use crate::names::TopicPartition;
 use crate::partition_log::PartitionLog;
 
 /// Fewer logs of a directory go one by one: a volume's sync also waits for all that producers, or other programs, have written.
-const TOGETHER_MIN: usize = 400;
+const BULK_LOGS_MIN: usize = 400;
 /// Logs that are closed one by one at the same time: the disk orders many waits better than one.
 const CLOSING_THREADS: usize = 16;
 
@@ -35,7 +35,7 @@ pub struct WantedLog {
 impl LogManager {
     /// Gives many partitions their directories and topic ids, so that [`LogManager::create_partition`] has no wait for the disk left.
     pub fn prepare(&self, wanted: &[WantedLog]) {
-        if wanted.len() < TOGETHER_MIN {
+        if wanted.len() < BULK_LOGS_MIN {
             return;
         }
         let _changes = self.lock_changes();
@@ -56,13 +56,13 @@ impl LogManager {
                 by_dir[dir].push((topic_partition, *topic_id));
             }
         }
-        for (dir, logs) in self.dirs.iter().zip(by_dir).filter(|(dir, logs)| go_together(dir, logs.len())) {
+        for (dir, logs) in self.dirs.iter().zip(by_dir).filter(|(dir, logs)| is_worth_bulk(dir, logs.len())) {
             // The checkpoints may still tell of partitions of these names that were deleted.
             let new: Vec<_> = logs.iter().map(|(name, _)| *name).filter(|name| self.placed(name).is_none()).collect();
             let directory = |name: &TopicPartition| dir.path.join(name.to_string());
             let write =
                 |(name, topic_id): &(&TopicPartition, Uuid)| self.write_topic_id(&directory(name), *topic_id).map(Some);
-            if dir.lower_checkpoints(self.file_system(), &new, 0).is_ok() && !self.together(dir, &logs, write) {
+            if dir.lower_checkpoints(self.file_system(), &new, 0).is_ok() && !self.in_bulk(dir, &logs, write) {
                 // An id that is in place is believed. One that never was has no directory, or is written again.
                 logs.iter().for_each(|(name, _)| drop(self.file_system().sync_dir(&directory(name))));
             }
@@ -82,8 +82,8 @@ impl LogManager {
         let close_in = |dir: usize| -> Vec<(usize, LogError)> {
             let mut logs: Vec<_> = all.iter().filter(|placed| placed.dir == dir).map(|placed| &placed.log).collect();
             let (linked, local): (Vec<&Arc<PartitionLog>>, Vec<_>) = logs.iter().partition(|log| is_linked(log));
-            if go_together(&self.dirs[dir], local.len())
-                && self.together(&self.dirs[dir], &local, |log| log.write_out())
+            if is_worth_bulk(&self.dirs[dir], local.len())
+                && self.in_bulk(&self.dirs[dir], &local, |log| log.write_out())
             {
                 local.iter().for_each(|log| log.written_out());
                 logs = linked;
@@ -96,12 +96,7 @@ impl LogManager {
     }
 
     /// Has `write` write for each log, and puts the files that it names in place. Returns whether all of that is durable now.
-    fn together<T: Sync>(
-        &self,
-        dir: &LogDir,
-        logs: &[T],
-        write: impl Fn(&T) -> Result<Option<PathBuf>> + Sync,
-    ) -> bool {
+    fn in_bulk<T: Sync>(&self, dir: &LogDir, logs: &[T], write: impl Fn(&T) -> Result<Option<PathBuf>> + Sync) -> bool {
         let threads = std::thread::available_parallelism().map_or(1, NonZero::get).min(CLOSING_THREADS);
         let write_all = || {
             let written: Result<Vec<Option<PathBuf>>> = side_by_side(logs, threads, write).into_iter().collect();
@@ -120,8 +115,8 @@ fn is_linked(log: &PartitionLog) -> bool {
     log.directory().is_symlink()
 }
 
-fn go_together(dir: &LogDir, logs_count: usize) -> bool {
-    logs_count >= TOGETHER_MIN && dir.has_volume()
+fn is_worth_bulk(dir: &LogDir, logs_count: usize) -> bool {
+    logs_count >= BULK_LOGS_MIN && dir.has_volume()
 }
 
 /// What `work` says of each item, in any order.

@@ -29,21 +29,21 @@ pub const NO_ACLS_THERE: &str =
     "there is no /kafka-acl: correct the path, or restore the data. To begin without ACLs there, create that znode";
 
 /// Sessions of a cluster whose ACLs may be kept apart.
-pub struct AclsApart<C: ?Sized> {
+pub struct SeparateAcls<C: ?Sized> {
     /// The way to the cluster's tree.
     pub tree: Arc<C>,
     /// The way to its ACLs; none where they are in that tree.
     pub acls: Option<Arc<dyn FollowedConnector>>,
 }
 
-impl<C: ?Sized> std::fmt::Debug for AclsApart<C> {
+impl<C: ?Sized> std::fmt::Debug for SeparateAcls<C> {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.debug_struct("AclsApart").finish_non_exhaustive()
+        f.debug_struct("SeparateAcls").finish_non_exhaustive()
     }
 }
 
 #[async_trait]
-impl<C: ZkConnector + ?Sized> ZkConnector for AclsApart<C> {
+impl<C: ZkConnector + ?Sized> ZkConnector for SeparateAcls<C> {
     #[expect(clippy::disallowed_methods, reason = "holds at most the events of two sessions")]
     async fn connect(&self) -> Result<(Arc<dyn Zk>, ZkEvents), ZkError> {
         let (tree, mut of_tree) = self.tree.connect().await?;
@@ -227,7 +227,7 @@ impl Zk for Session {
         self.tree.creates_in_multi()
     }
 
-    fn has_acls_apart(&self) -> bool {
+    fn has_separate_acls(&self) -> bool {
         true
     }
 
@@ -291,7 +291,7 @@ impl Zk for Session {
 }
 
 #[async_trait]
-impl<C: Follow + ?Sized> Follow for AclsApart<C> {
+impl<C: Follow + ?Sized> Follow for SeparateAcls<C> {
     async fn follow(&self) -> Option<Box<dyn Changes>> {
         let tree = self.tree.follow().await?;
         let Some(acls) = &self.acls else { return Some(tree) };

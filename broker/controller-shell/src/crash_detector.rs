@@ -26,7 +26,7 @@ const REFUSAL_PAUSE: Duration = Duration::from_millis(50);
 const PAUSE: Duration = Duration::from_secs(1);
 /// The longest pause for a node that does not let this one in: each try is a line in its log.
 const PAUSE_MAX: Duration = Duration::from_secs(300);
-const CONNECT_PATIENCE: Duration = Duration::from_secs(10);
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// A node that is watched.
 #[derive(Clone, Debug)]
@@ -90,7 +90,7 @@ pub async fn watch<F: Future<Output = ()> + Send>(
 
 impl Watched {
     async fn connect(&self) -> io::Result<Opened> {
-        timeout(CONNECT_PATIENCE, self.connector.connect(&self.address)).await?
+        timeout(CONNECT_TIMEOUT, self.connector.connect(&self.address)).await?
     }
 
     /// There are others, and all of them refuse too: a firewall in front of this node is more likely than the end of all.
@@ -127,7 +127,7 @@ impl Watched {
                 Err(_) => refusals = 0,
             }
             // Doubled, since a process that dies may still take a connection or two.
-            pause = if began.elapsed() > CONNECT_PATIENCE * 2 {
+            pause = if began.elapsed() > CONNECT_TIMEOUT * 2 {
                 REFUSAL_PAUSE
             } else {
                 (pause * 2).clamp(REFUSAL_PAUSE, PAUSE_MAX)
@@ -136,16 +136,16 @@ impl Watched {
         }
     }
 
-    /// Takes the broker out of the cluster, if this node rules or comes to within `patience`, and the broker still refuses then.
+    /// Takes the broker out of the cluster, if this node rules or comes to within `time_limit`, and the broker still refuses then.
     /// `meanwhile` is done after each refusal while it does not rule.
     pub async fn report<F: Future<Output = ()>>(
         &self,
         controller: &ControllerHandle,
-        patience: Duration,
+        time_limit: Duration,
         meanwhile: impl Fn() -> F,
     ) {
-        let (broker_id, until) = (self.node_id, Instant::now() + patience);
-        let presumed_dead_ms = i64::try_from(patience.as_millis() * 2).unwrap_or(i64::MAX);
+        let (broker_id, until) = (self.node_id, Instant::now() + time_limit);
+        let presumed_dead_ms = i64::try_from(time_limit.as_millis() * 2).unwrap_or(i64::MAX);
         while Instant::now() < until {
             // The epoch first: a broker listens before it registers, so the refusal is not that of a later process.
             let known = controller.decide_membership(move |context, _| {

@@ -273,7 +273,7 @@ mod tests {
         listener::{self, ListenerShared},
     };
 
-    const PATIENCE: Duration = Duration::from_secs(20);
+    const TIMEOUT: Duration = Duration::from_secs(20);
 
     async fn listen() -> (TcpListener, String) {
         let socket = TcpListener::bind("127.0.0.1:0").await.unwrap();
@@ -282,7 +282,7 @@ mod tests {
     }
 
     async fn ask(connection: &mut NodeConnection) -> Result<usize, ClientError> {
-        let answer = connection.exchange(ApiKey(30_000), 0, Bytes::new(), PATIENCE).await;
+        let answer = connection.exchange(ApiKey(30_000), 0, Bytes::new(), TIMEOUT).await;
         answer.map(|mut rest| rest.take_rest().len())
     }
 
@@ -301,7 +301,7 @@ mod tests {
                 stream.write_all(&vec![0; MIB]).await.unwrap();
             }
         });
-        let mut connection = NodeConnection::connect(&connector::plain(), &address, "1", PATIENCE).await.unwrap();
+        let mut connection = NodeConnection::connect(&connector::plain(), &address, "1", TIMEOUT).await.unwrap();
         assert_eq!(ask(&mut connection).await.unwrap(), 129 * MIB);
         peer.await.unwrap();
     }
@@ -317,9 +317,9 @@ mod tests {
         let shared = ListenerShared { node_id: Some(2), ..ListenerShared::for_test("L", apis) };
         let _node = listener::start(socket, shared).unwrap();
         let ask = async |node_id| {
-            let opened = NodeConnection::connect(&connector::plain(), &address, "1", PATIENCE).await.unwrap();
+            let opened = NodeConnection::connect(&connector::plain(), &address, "1", TIMEOUT).await.unwrap();
             let mut connection = opened.meant_for(node_id);
-            connection.call_newest(0..=0, &AllocateProducerIdsRequest::default(), PATIENCE).await
+            connection.call_newest(0..=0, &AllocateProducerIdsRequest::default(), TIMEOUT).await
         };
         assert_eq!(ask(2).await.unwrap().producer_id_len, 5);
         assert!(matches!(ask(1).await, Err(ClientError::Io(_))));
@@ -328,7 +328,7 @@ mod tests {
     #[tokio::test]
     async fn a_peer_of_another_protocol_is_not_waited_for() {
         let (socket, address) = listen().await;
-        let mut connection = NodeConnection::connect(&connector::plain(), &address, "1", PATIENCE).await.unwrap();
+        let mut connection = NodeConnection::connect(&connector::plain(), &address, "1", TIMEOUT).await.unwrap();
         let mut peer = socket.accept().await.unwrap().0;
         peer.write_all(b"HTTP/1.1 400 Bad Request").await.unwrap();
         while connection.stream.is_quiet().await {

@@ -36,7 +36,7 @@ pub use self::{
 use crate::kernel_tls::{KernelTls, Records};
 
 /// How long one address is tried: that of a pod that has ended answers nothing, and its name leads elsewhere by then.
-const ADDRESS_PATIENCE: Duration = Duration::from_secs(2);
+const ADDRESS_TIMEOUT: Duration = Duration::from_secs(2);
 /// A peer that answers no packet is given up after this, whether a request is on its way or its answer is waited for.
 const SILENCE_MAX: Duration = Duration::from_secs(10);
 /// The pause before a silent peer is asked for a sign of life, and the one between two such questions.
@@ -83,7 +83,7 @@ impl Connector for PlainConnector {
             let mut refused = None;
             let mut is_silent = false;
             for address in lookup_host(address).await? {
-                match timeout(ADDRESS_PATIENCE, TcpStream::connect(address)).await {
+                match timeout(ADDRESS_TIMEOUT, TcpStream::connect(address)).await {
                     Ok(Ok(socket)) => return prepared(socket),
                     Ok(Err(error)) => refused = Some(error),
                     Err(_) => is_silent = true,

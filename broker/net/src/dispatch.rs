@@ -35,7 +35,7 @@ use crate::{
 pub const KEDGE_SOFTWARE: &str = "kedge";
 
 /// How long a request waits for the ACLs of a node that has just started: a client's `request.timeout.ms`.
-const AUTHORIZER_PATIENCE: Duration = Duration::from_secs(30);
+const AUTHORIZER_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// What a handler answers with.
 #[derive(Debug)]
@@ -250,7 +250,7 @@ impl ApiTable {
             let _ = hold.ready.clone().wait_for(|ready| *ready).await;
         }
         if let Some(mut ready) = context.authorizer.not_ready(&context.principal)
-            && !matches!(timeout(AUTHORIZER_PATIENCE, ready.wait_for(|ready| *ready)).await, Ok(Ok(_)))
+            && !matches!(timeout(AUTHORIZER_TIMEOUT, ready.wait_for(|ready| *ready)).await, Ok(Ok(_)))
         {
             return Handled::Close(format!("the ACLs are not loaded, and {} is no super user", context.principal));
         }

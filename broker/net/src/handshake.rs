@@ -5,19 +5,18 @@ use std::{future::poll_fn, io, pin::pin, sync::LazyLock, task::Poll, thread::ava
 use kedge_security::tls::ServerTls;
 use tokio::{sync::Semaphore, time::timeout};
 
-use crate::{blocking::may_block, connector::Stream, context::Principal, kernel_tls::Records, limits::LOGIN_PATIENCE};
+use crate::{blocking::may_block, connector::Stream, context::Principal, kernel_tls::Records, limits::LOGIN_TIMEOUT};
 
 /// Handshakes that may compute at the same time: half of the cores are left to requests, whoever connects.
 static TURNS: LazyLock<Semaphore> =
     LazyLock::new(|| Semaphore::new(available_parallelism().map_or(1, |cores| cores.get().div_ceil(2))));
 
-/// Whoever has connected, and as whom, after [`LOGIN_PATIENCE`] at the latest.
+/// Whoever has connected, and as whom, after [`LOGIN_TIMEOUT`] at the latest.
 pub(crate) async fn enter(stream: Stream, tls: Option<&ServerTls>) -> io::Result<(Stream, Principal)> {
     let Some(tls) = tls else { return Ok((stream, Principal::anonymous())) };
-    let entered = timeout(LOGIN_PATIENCE, in_turns(tls.accept(Records::over(stream)))).await;
-    let (stream, name) = entered.map_err(|_| {
-        io::Error::new(io::ErrorKind::TimedOut, format!("no TLS handshake within {LOGIN_PATIENCE:?}"))
-    })??;
+    let entered = timeout(LOGIN_TIMEOUT, in_turns(tls.accept(Records::over(stream)))).await;
+    let (stream, name) = entered
+        .map_err(|_| io::Error::new(io::ErrorKind::TimedOut, format!("no TLS handshake within {LOGIN_TIMEOUT:?}")))??;
     let principal = match name {
         Some(name) => Principal { name: name.into(), ..Principal::anonymous() },
         None => Principal::anonymous(),

@@ -25,7 +25,7 @@ use tracing::{info, warn};
 use crate::{clock::SharedClock, connector::SharedConnector};
 
 /// How long one answer may take.
-const PATIENCE: Duration = Duration::from_secs(10);
+const TIMEOUT: Duration = Duration::from_secs(10);
 /// The longest answer; more is not a set of keys.
 const ANSWER_BYTES_MAX: usize = 1024 * 1024;
 /// The pauses between two tries while the provider cannot be reached.
@@ -169,7 +169,7 @@ async fn ask(
         let body = Limited::new(response.into_body(), ANSWER_BYTES_MAX).collect().await;
         body.map(|body| body.to_bytes()).map_err(|problem| failed(&problem))
     };
-    timeout(PATIENCE, exchange).await.unwrap_or_else(|_| Err(failed(&format!("no answer within {PATIENCE:?}"))))
+    timeout(TIMEOUT, exchange).await.unwrap_or_else(|_| Err(failed(&format!("no answer within {TIMEOUT:?}"))))
 }
 
 #[cfg(test)]
@@ -230,7 +230,7 @@ mod tests {
         assert_eq!(fetched.load(Ordering::SeqCst), 1);
         // {"alg":"RS256","kid":"two"}
         tokens.check("eyJhbGciOiJSUzI1NiIsImtpZCI6InR3byJ9.e30.", 0).unwrap_err();
-        timeout(PATIENCE, async {
+        timeout(TIMEOUT, async {
             while fetched.load(Ordering::SeqCst) < 2 {
                 sleep(Duration::from_millis(1)).await;
             }

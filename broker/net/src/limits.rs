@@ -33,7 +33,7 @@ pub const KERNEL_TLS_FROM_BYTES: u32 = 64 * 1024;
 /// Bytes of frames that all who have not logged in may hold together, in KiB: clients must not wait for them.
 pub const LOGIN_BUDGET_KIB: usize = 64 * 1024;
 /// How long a client may take for its TLS handshake, and then to log in; until then it is nobody.
-pub const LOGIN_PATIENCE: Duration = Duration::from_secs(30);
+pub const LOGIN_TIMEOUT: Duration = Duration::from_secs(30);
 
 const _: () = assert!(FREE_FRAME_BYTES < TRUSTED_FRAME_BYTES);
 const _: () = assert!(TRUSTED_FRAME_BYTES < FRAME_BUDGET_KIB * 1024);

@@ -109,10 +109,10 @@ pub fn own_identity() -> ApiVersionsRequest {
 }
 
 /// What a node of any age serves. A Kedge lists [`NODE_API`] only to one that says who it is, which [`NodeConnection::agree`] does not.
-pub async fn served(connection: &mut NodeConnection, patience: Duration) -> Result<Vec<ApiVersion>, ClientError> {
-    let api_version = connection.agree(ApiKey::API_VERSIONS, 0..=3, patience).await?;
+pub async fn served(connection: &mut NodeConnection, timeout: Duration) -> Result<Vec<ApiVersion>, ClientError> {
+    let api_version = connection.agree(ApiKey::API_VERSIONS, 0..=3, timeout).await?;
     let request = if api_version < 3 { ApiVersionsRequest::default() } else { own_identity() };
-    Ok(connection.call(api_version, &request, patience).await?.api_keys)
+    Ok(connection.call(api_version, &request, timeout).await?.api_keys)
 }
 
 /// Asks a node, on a connection of its own.
@@ -120,13 +120,13 @@ pub async fn call<Q: Serialize, A: DeserializeOwned>(
     connector: &SharedConnector,
     address: &str,
     request: &Q,
-    patience: Duration,
+    timeout: Duration,
 ) -> Result<A, NodeCallError> {
     let failed = |source: ClientError| NodeCallError::Client { address: address.to_owned(), source };
     let foreign = |problem: String| NodeCallError::Foreign { address: address.to_owned(), problem };
     let body = serde_json::to_vec(request).expect("a request has string keys only");
-    let mut connection = NodeConnection::connect(connector, address, "kedge", patience).await.map_err(failed)?;
-    let served = match connection.call(3, &own_identity(), patience).await {
+    let mut connection = NodeConnection::connect(connector, address, "kedge", timeout).await.map_err(failed)?;
+    let served = match connection.call(3, &own_identity(), timeout).await {
         // Before 2.4, Apache Kafka answers in version 0.
         Err(ClientError::Decode(problem)) => return Err(foreign(problem.to_string())),
         served => served.map_err(failed)?,
@@ -134,7 +134,7 @@ pub async fn call<Q: Serialize, A: DeserializeOwned>(
     if served.api_keys.iter().all(|api| api.api_key != NODE_API.0) {
         return Err(foreign("it lists Kafka's own APIs alone".to_owned()));
     }
-    let mut answer = connection.exchange(NODE_API, 0, Bytes::from(body), patience).await.map_err(failed)?;
+    let mut answer = connection.exchange(NODE_API, 0, Bytes::from(body), timeout).await.map_err(failed)?;
     serde_json::from_slice(&answer.take_rest()).map_err(|problem| foreign(problem.to_string()))
 }
 

@@ -57,7 +57,7 @@ const FETCH_VERSION_DIVERGING_EPOCH: i16 = 12;
 /// From here on topics go by id.
 const FETCH_VERSION_TOPIC_IDS: i16 = 13;
 /// How long a leader may take to hear of a new topic.
-const IDS_PATIENCE: Duration = Duration::from_secs(5);
+const IDS_TIMEOUT: Duration = Duration::from_secs(5);
 /// From here on the follower's broker epoch goes along (KIP-903).
 const FETCH_VERSION_REPLICA_STATE: i16 = 15;
 /// How many times within `replica.lag.time.max.ms` each partition is looked at: retention moves log starts behind our back.
@@ -310,9 +310,9 @@ impl Fetcher {
             return Ok(0);
         }
         let request = FetchRequest { max_bytes, ..self.fetch_request(to_leader, session, broker_epoch, asked) };
-        let patience = self.shared.config.replica_fetch_wait_max + self.shared.config.replica_socket_timeout;
+        let timeout = self.shared.config.replica_fetch_wait_max + self.shared.config.replica_socket_timeout;
         let response = {
-            let call = to_leader.connection.call(to_leader.fetch_version, &request, patience);
+            let call = to_leader.connection.call(to_leader.fetch_version, &request, timeout);
             tokio::select! {
                 biased;
                 response = call => Some(response?),
@@ -413,17 +413,17 @@ impl Fetcher {
             return Err(ClientError::Protocol(problem));
         };
         let address = endpoint.address();
-        let patience = config.replica_socket_timeout;
-        let opened = NodeConnection::connect(&self.shared.context.connector, &address, &self.client_id, patience);
+        let timeout = config.replica_socket_timeout;
+        let opened = NodeConnection::connect(&self.shared.context.connector, &address, &self.client_id, timeout);
         let mut connection = opened.await?.meant_for(self.leader);
         let mut fetch_version =
-            connection.agree(ApiKey::FETCH, FETCH_VERSION_MIN..=FetchRequest::MAX_VERSION, patience).await?;
+            connection.agree(ApiKey::FETCH, FETCH_VERSION_MIN..=FetchRequest::MAX_VERSION, timeout).await?;
         let may_lack_ids = self.shared.context.image().dialect.authority == Authority::ZooKeeper
-            && node_api::served(&mut connection, patience).await?.iter().all(|api| api.api_key != NODE_API.0);
+            && node_api::served(&mut connection, timeout).await?.iter().all(|api| api.api_key != NODE_API.0);
         if may_lack_ids && self.knows_no_ids.load(Ordering::Relaxed) {
             fetch_version = fetch_version.min(FETCH_VERSION_TOPIC_IDS - 1);
         }
-        let ids_deadline = may_lack_ids.then(|| Instant::now() + IDS_PATIENCE);
+        let ids_deadline = may_lack_ids.then(|| Instant::now() + IDS_TIMEOUT);
         info!(leader = self.leader, address, fetch_version, "fetches from");
         Ok(LeaderConnection { connection, fetch_version, ids_deadline })
     }

@@ -20,7 +20,7 @@ use crate::ImageCell;
 
 /// How long an answer to a client's change waits for this broker to show the change itself. Late is not wrong: it is decided, and
 /// clients have to ask again anywhere else.
-pub const SHOWN_PATIENCE: Duration = Duration::from_secs(2);
+pub const SHOWN_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Why the controller did not answer.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]

@@ -8,7 +8,7 @@ use std::time::Duration;
 /// The longest rest.
 pub(super) const REST_MAX: Duration = Duration::from_secs(1);
 /// How much longer than the fetch itself a rest is at most.
-const PATIENCE: f64 = 8.0;
+const TIMEOUT: f64 = 8.0;
 /// Time in which the best cost counts for half as good: a disk that is read cold, or a slower network, becomes the measure.
 const HALF_LIFE: Duration = Duration::from_secs(30);
 
@@ -27,7 +27,7 @@ impl Pace {
         };
         let best = self.best.map_or(cost, faded).min(cost);
         self.best = Some((best, now));
-        took.mul_f64((cost / best.max(f64::MIN_POSITIVE)).clamp(1.0, PATIENCE)).min(REST_MAX)
+        took.mul_f64((cost / best.max(f64::MIN_POSITIVE)).clamp(1.0, TIMEOUT)).min(REST_MAX)
     }
 }
 

@@ -166,10 +166,10 @@ impl Lifecycle {
     }
 
     /// Hands leaderships over, at most so long.
-    pub async fn shut_down(&self, patience: Duration) {
+    pub async fn shut_down(&self, time_limit: Duration) {
         self.state.send_replace(BrokerState::PendingControlledShutdown);
         let handed_over = self.beat_until(SHUTDOWN_INTERVAL, false, true, |reply| reply.should_shut_down);
-        if timeout(patience, handed_over).await.is_err() {
+        if timeout(time_limit, handed_over).await.is_err() {
             warn!("[BrokerLifecycleManager] leaderships could not all be handed over in time, stopping anyway");
         }
         self.state.send_replace(BrokerState::ShuttingDown);

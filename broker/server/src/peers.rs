@@ -29,7 +29,7 @@ use tracing::{debug, error, info, warn};
 use crate::metadata_source::rpc::RpcInlet;
 
 /// How long a broker may take to say who it is. Clients wait for the first round.
-const PATIENCE: Duration = Duration::from_secs(2);
+const TIMEOUT: Duration = Duration::from_secs(2);
 /// Before what has failed is tried again.
 const PAUSE: Duration = Duration::from_secs(1);
 
@@ -163,10 +163,10 @@ impl Peers {
     async fn ask(&self, broker: &BrokerRegistration) -> Result<Option<Release>, ClientError> {
         let Some(endpoint) = broker.listener(&self.listener_name) else { return Ok(None) };
         let asked = async {
-            let opened = NodeConnection::connect(&self.connector, &endpoint.address(), "kedge", PATIENCE).await?;
-            node_api::served(&mut opened.meant_for(broker.broker_id), PATIENCE).await
+            let opened = NodeConnection::connect(&self.connector, &endpoint.address(), "kedge", TIMEOUT).await?;
+            node_api::served(&mut opened.meant_for(broker.broker_id), TIMEOUT).await
         };
-        let served = timeout(PATIENCE, asked).await.map_err(|_| ClientError::TimedOut(PATIENCE))??;
+        let served = timeout(TIMEOUT, asked).await.map_err(|_| ClientError::TimedOut(TIMEOUT))??;
         let serves = |key: ApiKey, version| served.iter().any(|api| api.api_key == key.0 && api.max_version >= version);
         let release = Release::of_broker(serves);
         if release < Release::OLDEST {

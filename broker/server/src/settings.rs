@@ -149,7 +149,7 @@ pub fn frame_budget_kib(config: &KafkaConfig) -> usize {
 }
 
 /// How long leaderships may take to be handed over at a stop: the tries that ZooKeeper mode has, and at least 15 s.
-pub fn controlled_shutdown_patience(config: &KafkaConfig) -> Duration {
+pub fn controlled_shutdown_timeout(config: &KafkaConfig) -> Duration {
     let tries = u32::try_from(config.controlled_shutdown_max_retries).unwrap_or(0);
     (controlled_shutdown_backoff(config) * tries).max(Duration::from_secs(15))
 }
@@ -213,6 +213,6 @@ mod tests {
             (options.backlog, options.send_buffer_bytes, options.receive_buffer_bytes),
             (9, None, Some(102_400))
         );
-        assert_eq!(controlled_shutdown_patience(&config).as_millis(), 20_000);
+        assert_eq!(controlled_shutdown_timeout(&config).as_millis(), 20_000);
     }
 }

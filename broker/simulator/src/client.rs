@@ -20,7 +20,7 @@ use crate::{
 };
 
 /// How long an answer may take.
-pub(crate) const PATIENCE: Duration = Duration::from_millis(1_000);
+pub(crate) const TIMEOUT: Duration = Duration::from_millis(1_000);
 
 /// A leader, and its epoch.
 pub(crate) type Leader = (BrokerId, i32);
@@ -58,10 +58,10 @@ impl Client {
             Some(open) => open,
             None => {
                 let address = address(broker_id, PLAINTEXT_PORT).to_string();
-                NodeConnection::connect(&self.connector, &address, &self.name, PATIENCE).await?
+                NodeConnection::connect(&self.connector, &address, &self.name, TIMEOUT).await?
             }
         };
-        let answer = connection.call(api_version, request, PATIENCE).await?;
+        let answer = connection.call(api_version, request, TIMEOUT).await?;
         // One that failed is of no more use.
         self.connections.insert(broker_id, connection);
         Ok(answer)

@@ -11,7 +11,7 @@ use kedge_protocol::messages::{
 };
 
 use crate::{
-    client::{Client, PATIENCE},
+    client::{Client, TIMEOUT},
     oracle::Place,
     witness::Witness,
 };
@@ -64,7 +64,7 @@ async fn join(client: &mut Client, coordinator: i32, group: &str) -> Option<Memb
     let request = JoinGroupRequest {
         group_id: group.to_owned(),
         session_timeout_ms: 6_000,
-        rebalance_timeout_ms: PATIENCE.as_millis() as i32 / 2,
+        rebalance_timeout_ms: TIMEOUT.as_millis() as i32 / 2,
         protocol_type: "consumer".to_owned(),
         protocols: vec![protocol],
         ..Default::default()

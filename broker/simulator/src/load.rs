@@ -20,7 +20,7 @@ use kedge_protocol::{
 };
 
 use crate::{
-    client::{Client, PATIENCE, code},
+    client::{Client, TIMEOUT, code},
     oracle::Place,
     plan::BROKERS,
     site::BEGINNING_MS,
@@ -70,7 +70,7 @@ pub(crate) async fn create(
             configs,
             ..Default::default()
         }],
-        timeout_ms: PATIENCE.as_millis() as i32,
+        timeout_ms: TIMEOUT.as_millis() as i32,
         validate_only: false,
     };
     loop {
@@ -95,7 +95,7 @@ pub(crate) async fn reassign(mut client: Client, witness: Arc<Witness>) {
         client.pause(600).await;
     }
     // An order whose answer was lost may still be on its way.
-    tokio::time::sleep(3 * PATIENCE).await;
+    tokio::time::sleep(3 * TIMEOUT).await;
     for place in all {
         order(&mut client, place, BROKERS.into()).await;
     }
@@ -210,7 +210,7 @@ pub(crate) async fn send(
     let request = ProduceRequest {
         transactional_id: transactional_id.map(str::to_owned),
         acks,
-        timeout_ms: PATIENCE.as_millis() as i32 / 2,
+        timeout_ms: TIMEOUT.as_millis() as i32 / 2,
         topic_data: vec![TopicProduceData { name: place.topic.to_owned(), partition_data: vec![data] }],
     };
     let answer = client.ask(leader_id, 8, &request).await;

@@ -14,7 +14,7 @@ use kedge_protocol::{
 };
 
 use crate::{
-    client::{Client, PATIENCE},
+    client::{Client, TIMEOUT},
     load,
     oracle::Place,
     plan::BROKERS,
@@ -87,7 +87,7 @@ impl Owner {
                 assignments: vec![CreatableReplicaAssignment { partition_index: 0, broker_ids: self.draw_replicas() }],
                 configs: vec![config("cleanup.policy", cleanup_policy), config("retention.ms", retention_ms)],
             };
-            let timeout_ms = PATIENCE.as_millis() as i32 / 2;
+            let timeout_ms = TIMEOUT.as_millis() as i32 / 2;
             let request = CreateTopicsRequest { topics: vec![topic], timeout_ms, validate_only: false };
             let broker_id = self.client.any_broker();
             let _ = self.client.ask(broker_id, 5, &request).await;
@@ -148,7 +148,7 @@ impl Owner {
         self.witness.tell(format_args!("{} is to be deleted", self.place.topic));
         let request = DeleteTopicsRequest {
             topics: vec![DeleteTopicState { name: None, topic_id }],
-            timeout_ms: PATIENCE.as_millis() as i32 / 2,
+            timeout_ms: TIMEOUT.as_millis() as i32 / 2,
             ..Default::default()
         };
         while self.ensemble.image().topics.by_id.contains_key(&topic_id) {

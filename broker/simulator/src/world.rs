@@ -41,7 +41,7 @@ use crate::{
 /// How long everybody runs before the next one does, and so how long an answer takes at least.
 const STEP: Duration = Duration::from_millis(10);
 /// How long a world may take to begin, and to come to rest.
-const PATIENCE: Duration = Duration::from_secs(30);
+const TIMEOUT: Duration = Duration::from_secs(30);
 const GROUPS: usize = 6;
 
 /// What a seed found.
@@ -348,7 +348,7 @@ impl World {
     }
 
     fn run_until(&mut self, problem: &str, is_done: impl Fn(&World) -> bool) -> Checked {
-        let deadline = self.now + PATIENCE;
+        let deadline = self.now + TIMEOUT;
         while self.now < deadline {
             // A look costs more than a step.
             for _ in 0..10 {
@@ -358,7 +358,7 @@ impl World {
                 return Ok(());
             }
         }
-        Err(format!("{problem} after {PATIENCE:?}: {}", self.describe()))
+        Err(format!("{problem} after {TIMEOUT:?}: {}", self.describe()))
     }
 
     // ---- clients --------------------------------------------------------------------------------------------------

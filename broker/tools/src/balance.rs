@@ -28,7 +28,7 @@ const NOBODY: u8 = 4;
 /// How long one node may take: a plan may need the brokers' load first.
 const CALL_TIMEOUT: Duration = Duration::from_secs(20);
 /// How long the active controller is looked for: an election takes a few seconds.
-const SEARCH_PATIENCE: Duration = Duration::from_secs(15);
+const SEARCH_TIMEOUT: Duration = Duration::from_secs(15);
 /// Moves on a screen.
 const SHOWN_MAX: usize = 20;
 
@@ -161,7 +161,7 @@ async fn find_and_ask(connector: &SharedConnector, named: &[String], ask: &Ask) 
         },
         Err(problem) => Heard::Problem(problem.to_string()),
     };
-    search(named, SEARCH_PATIENCE, look).await
+    search(named, SEARCH_TIMEOUT, look).await
 }
 
 fn status_screen(status: &Status) -> String {

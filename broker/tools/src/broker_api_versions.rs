@@ -12,7 +12,7 @@ use super::{Connection, Peer, ToolError, block_on, usage};
 const TOOL: &str = "broker-api-versions";
 const CLIENT_ID: &str = "kedge-broker-api-versions";
 /// How long Apache's tool waits for one answer.
-const PATIENCE: Duration = Duration::from_secs(5);
+const TIMEOUT: Duration = Duration::from_secs(5);
 /// APIs that Kafka 3.9 names and has no stable version of.
 const SHARE_APIS: [(i16, &str); 9] = [
     (76, "ShareGroupHeartbeat"),
@@ -39,7 +39,7 @@ pub fn run(args: &BrokerApiVersionsArgs, out: &mut impl Write) -> Result<(), Too
     let Some(client) = args.connection.client(CLIENT_ID)? else {
         return Err(usage(TOOL, "Missing required argument \"[bootstrap-server]\""));
     };
-    let mut client = client.with_patience(PATIENCE);
+    let mut client = client.with_timeout(TIMEOUT);
     let text = block_on(async {
         let mut brokers = client.metadata(Some(&[])).await?.brokers;
         brokers.sort_by_key(|broker| broker.node_id);

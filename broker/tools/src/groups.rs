@@ -156,7 +156,7 @@ pub fn run(args: &GroupsArgs, out: &mut impl Write) -> Result<(), ToolError> {
     let Some(client) = args.connection.client("kedge-groups")? else {
         return Err(usage(TOOL, "Missing required argument \"[bootstrap-server]\""));
     };
-    let mut client = client.with_patience(Duration::from_millis(args.timeout));
+    let mut client = client.with_timeout(Duration::from_millis(args.timeout));
     let done = block_on(async {
         match action {
             Action::List(columns) => Ok(columns.table(&listed(&mut client).await?)),

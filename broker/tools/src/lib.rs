@@ -98,7 +98,7 @@ impl Connection {
         let Some(servers) = servers else { return Ok(None) };
         let client = AdminClient::new(servers, client_id)?.by(connector);
         Ok(Some(match values.number("default.api.timeout.ms")? {
-            Some(patience_ms) => client.with_patience(std::time::Duration::from_millis(patience_ms)),
+            Some(timeout_ms) => client.with_timeout(std::time::Duration::from_millis(timeout_ms)),
             None => client,
         }))
     }

@@ -226,7 +226,7 @@ impl ReassignArgs {
     }
 
     /// How long moves between directories may take to begin.
-    fn patience(&self) -> Duration {
+    fn time_limit(&self) -> Duration {
         Duration::from_millis(self.timeout.map_or(10_000, |timeout| timeout.max(0).unsigned_abs()))
     }
 }
@@ -364,7 +364,7 @@ impl<O: Write> Work<'_, O> {
     /// Moves replicas between directories of their brokers.
     async fn move_to_log_dirs(&mut self, replicas: BTreeMap<plan::Replica, String>) -> Result<(), Failure> {
         let Work { args, client, out } = self;
-        cluster::move_to_log_dirs(client, replicas, args.patience(), |(broker, partition), directory| {
+        cluster::move_to_log_dirs(client, replicas, args.time_limit(), |(broker, partition), directory| {
             let partition = names([partition]);
             // Kafka's tool has the blank at the end.
             writeln!(

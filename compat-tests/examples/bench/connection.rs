@@ -11,7 +11,7 @@ use kedge_protocol::{
     wire::{Decoder, Encoder},
 };
 
-use crate::partitions::PATIENCE;
+use crate::partitions::TIMEOUT;
 
 /// A request as it is sent, with its length.
 pub(crate) fn frame<R: Request>(api_version: i16, request: &R) -> Vec<u8> {
@@ -31,7 +31,7 @@ impl Connection {
     pub(crate) fn open(address: &str) -> Connection {
         let stream = TcpStream::connect(address).unwrap();
         stream.set_nodelay(true).unwrap();
-        stream.set_read_timeout(Some(PATIENCE)).unwrap();
+        stream.set_read_timeout(Some(TIMEOUT)).unwrap();
         Connection(stream)
     }
 

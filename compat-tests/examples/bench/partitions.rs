@@ -28,7 +28,7 @@ const LIST_OFFSETS_VERSION: i16 = 7;
 const METADATA_VERSION: i16 = 9;
 const LATEST: i64 = -1;
 /// How long one step may take. A stop or a start of a node is one.
-pub(crate) const PATIENCE: Duration = Duration::from_secs(300);
+pub(crate) const TIMEOUT: Duration = Duration::from_secs(300);
 const POLL_INTERVAL: Duration = Duration::from_millis(10);
 const PARTITIONS_PER_TOPIC: usize = 100;
 /// Partitions in one request. Apache's controller refuses one that makes more than 10,000 records.
@@ -41,7 +41,7 @@ pub(crate) fn poll<T>(what: &str, mut attempt: impl FnMut() -> Result<T, String>
     loop {
         match attempt() {
             Ok(value) => return value,
-            Err(why) => assert!(began.elapsed() < PATIENCE, "waited in vain for {what}: {why}"),
+            Err(why) => assert!(began.elapsed() < TIMEOUT, "waited in vain for {what}: {why}"),
         }
         std::thread::sleep(POLL_INTERVAL);
     }
@@ -103,10 +103,10 @@ impl Topics {
         for names in self.chunks(CREATED_AT_ONCE) {
             let request = CreateTopicsRequest {
                 topics: names.iter().map(|name| CreatableTopic { name: name.clone(), ..like.clone() }).collect(),
-                timeout_ms: PATIENCE.as_millis() as i32,
+                timeout_ms: TIMEOUT.as_millis() as i32,
                 ..CreateTopicsRequest::default()
             };
-            let answer = wire::call(controller, CREATE_TOPICS_VERSION, &request, PATIENCE).unwrap();
+            let answer = wire::call(controller, CREATE_TOPICS_VERSION, &request, TIMEOUT).unwrap();
             let refused = answer.topics.iter().find(|topic| topic.error_code != 0);
             assert!(refused.is_none(), "{refused:?}");
         }
@@ -137,7 +137,7 @@ impl Topics {
             poll("a record in each partition", || {
                 leaders(node, std::slice::from_ref(name))?.iter().try_for_each(|(leader, led)| {
                     let request = producer.request(name, &led[name]);
-                    all_written(&wire::call(leader, PRODUCE_VERSION, &request, PATIENCE)?)
+                    all_written(&wire::call(leader, PRODUCE_VERSION, &request, TIMEOUT)?)
                 })
             });
         }
@@ -157,7 +157,7 @@ impl Producer {
     /// With an id from that node.
     pub(crate) fn new(node: &str) -> Producer {
         let request = InitProducerIdRequest { transactional_id: None, ..Default::default() };
-        poll("a producer id", || match wire::call(node, INIT_PRODUCER_ID_VERSION, &request, PATIENCE)? {
+        poll("a producer id", || match wire::call(node, INIT_PRODUCER_ID_VERSION, &request, TIMEOUT)? {
             it if it.error_code == 0 => Ok(Producer { id: it.producer_id, epoch: it.producer_epoch, sequence: 0 }),
             refusal => Err(format!("{refusal:?}")),
         })
@@ -190,7 +190,7 @@ pub(crate) fn metadata(node: &str, names: &[String]) -> Result<MetadataResponse,
     let topic = |name: &String| MetadataRequestTopic { name: Some(name.clone()), ..Default::default() };
     let topics = Some(names.iter().map(topic).collect::<Vec<_>>().into());
     let request = MetadataRequest { topics, allow_auto_topic_creation: false, ..Default::default() };
-    wire::call(node, METADATA_VERSION, &request, PATIENCE)
+    wire::call(node, METADATA_VERSION, &request, TIMEOUT)
 }
 
 /// Indexes of partitions, by their topic.
@@ -227,7 +227,7 @@ fn list_offsets(node: &str, names: &[String]) -> Result<(), String> {
     leaders(node, names)?.into_iter().try_for_each(|(leader, led)| {
         let topics = led.into_iter().map(topic).collect();
         let request = ListOffsetsRequest { replica_id: -1, topics, ..Default::default() };
-        let answer = wire::call(&leader, LIST_OFFSETS_VERSION, &request, PATIENCE)?;
+        let answer = wire::call(&leader, LIST_OFFSETS_VERSION, &request, TIMEOUT)?;
         let mut partitions = answer.topics.iter().flat_map(|topic| &topic.partitions);
         partitions.find(|it| it.error_code != 0).map_or(Ok(()), |refusal| Err(format!("{leader}: {refusal:?}")))
     })

@@ -14,7 +14,7 @@ use crate::common::{
     load::client_source,
 };
 
-const PATIENCE: std::time::Duration = std::time::Duration::from_secs(180);
+const TIMEOUT: std::time::Duration = std::time::Duration::from_secs(180);
 
 fn both(site: &TestSite) -> (KafkaNode, Kedge) {
     let apache = KafkaConfig::kraft_combined(site, 1).unwrap().format_storage(TEST_CLUSTER_ID).unwrap();
@@ -144,7 +144,7 @@ fn mirror_maker_copies_each_record_once_from_apache_to_kedge_and_back() {
             let read = format!(
                 "--topic {name}.orders --partition 0 --offset earliest --isolation-level read_committed --timeout-ms 1000 --max-messages {count}"
             );
-            let copied = eventually(PATIENCE, format!("{count} copies of {name}"), || {
+            let copied = eventually(TIMEOUT, format!("{count} copies of {name}"), || {
                 kedge(&site, "topics", target, &format!("--describe --topic {name}.orders")).success().ok()?;
                 Some(kedge(&site, "consume", target, &read).stdout).filter(|copied| copied.lines().count() == count)
             });

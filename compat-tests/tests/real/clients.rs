@@ -16,7 +16,7 @@ use crate::common::{
     Kedge, SOON,
     cluster::{CHROOT, Cluster, Mode, Shape},
     load::Load,
-    node_calls::ASK_PATIENCE,
+    node_calls::ASK_TIMEOUT,
     topics::{create_topic, list_topics},
     wire,
 };
@@ -128,14 +128,14 @@ fn offsets_of_kafka_0_8(cluster: &Cluster) {
         let topic = OffsetCommitRequestTopic { name: "orders".to_owned(), partitions: vec![partition] };
         let group_id = "readers-of-2013".to_owned();
         let request = OffsetCommitRequest { group_id, topics: vec![topic].into(), ..OffsetCommitRequest::default() };
-        ErrorCode(wire::call(&address, 0, &request, ASK_PATIENCE).unwrap().topics[0].partitions[0].error_code)
+        ErrorCode(wire::call(&address, 0, &request, ASK_TIMEOUT).unwrap().topics[0].partitions[0].error_code)
     };
     let fetch = |partition_index: i32| {
         let topic = OffsetFetchRequestTopic { name: "orders".to_owned(), partition_indexes: vec![partition_index] };
         let group_id = "readers-of-2013".to_owned();
         let request =
             OffsetFetchRequest { group_id, topics: Some(vec![topic].into()), ..OffsetFetchRequest::default() };
-        let answer = wire::call(&address, 0, &request, ASK_PATIENCE).unwrap();
+        let answer = wire::call(&address, 0, &request, ASK_TIMEOUT).unwrap();
         let partition = &answer.topics[0].partitions[0];
         (partition.committed_offset, ErrorCode(partition.error_code))
     };

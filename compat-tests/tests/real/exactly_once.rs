@@ -17,7 +17,7 @@ use crate::common::{
 };
 
 /// Streams gives up a transaction after ten seconds, a dead member after six, and commits every five.
-const PATIENCE: Duration = Duration::from_secs(120);
+const TIMEOUT: Duration = Duration::from_secs(120);
 const COPIED: usize = 2_000;
 
 /// Kafka's defaults for transactions, but for the number of partitions: each broker leads some.
@@ -42,7 +42,7 @@ struct Applications {
 }
 
 fn streams(site: &TestSite, bootstrap: &str, command: &str) -> JavaTool {
-    program(site, bootstrap, "StreamsEosTest", command).deadline(PATIENCE)
+    program(site, bootstrap, "StreamsEosTest", command).deadline(TIMEOUT)
 }
 
 fn counter(what: &str, bootstrap: &str) -> std::process::Command {
@@ -74,13 +74,13 @@ impl Applications {
     /// Waits until both have done more. Streams reads `repartition` with `read_committed`: it has committed what it finds there.
     fn go_on(&mut self) {
         let marks = (self.counter.log_mark(), self.streams.log_mark());
-        if let Err(problem) = self.counter.wait_for_log_line_after(marks.0, &["committed "], PATIENCE) {
+        if let Err(problem) = self.counter.wait_for_log_line_after(marks.0, &["committed "], TIMEOUT) {
             assert!(!self.counter.is_running(), "{problem}");
             self.restart_counter();
             self.counter_saw_outage = false;
-            self.counter.wait_for_log_line(&["committed "], PATIENCE).unwrap();
+            self.counter.wait_for_log_line(&["committed "], TIMEOUT).unwrap();
         }
-        self.streams.wait_for_log_line_after(marks.1, &["processed", "topic=repartition"], PATIENCE).unwrap();
+        self.streams.wait_for_log_line_after(marks.1, &["processed", "topic=repartition"], TIMEOUT).unwrap();
     }
 
     /// Kills the counter and checks its log. It may have exited by itself for one reason only: librdkafka can hang in
@@ -129,7 +129,7 @@ impl Applications {
         let mut process = copier.spawn("copier").unwrap();
         process.wait_for_log_line(&["ProcessLoop"], SOON).unwrap();
         fault();
-        let status = process.wait_for_exit(PATIENCE).unwrap();
+        let status = process.wait_for_exit(TIMEOUT).unwrap();
         assert!(status.success(), "the copier ended with {status}");
         let line = format!(
             "--topic copies --from-beginning --isolation-level read_committed --timeout-ms 10000 --max-messages {COPIED}"
@@ -141,9 +141,9 @@ impl Applications {
     /// Each record is there once, and nothing hangs.
     fn end(mut self) {
         let (site, bootstrap) = (&self.site, self.bootstrap.as_str());
-        self.feed.terminate_and_wait(PATIENCE).unwrap();
+        self.feed.terminate_and_wait(TIMEOUT).unwrap();
         // Its check compares what was read from `repartition` with what was written there.
-        eventually(PATIENCE, "Streams has caught up", || {
+        eventually(TIMEOUT, "Streams has caught up", || {
             let described = kedge(site, "groups", bootstrap, "--describe --group EosTest");
             let rows = described.lines().filter(|line| line.starts_with("EosTest"));
             // A marker is never read.
@@ -155,11 +155,11 @@ impl Applications {
             }
         })
         .unwrap();
-        self.streams.terminate_and_wait(PATIENCE).unwrap();
+        self.streams.terminate_and_wait(TIMEOUT).unwrap();
         self.stop_counter();
         let (site, bootstrap) = (&self.site, self.bootstrap.as_str());
         let mut check = ManagedProcess::spawn(site, "check", counter("check", bootstrap)).unwrap();
-        let counted = check.wait_for_log_line(&["counted "], PATIENCE).unwrap();
+        let counted = check.wait_for_log_line(&["counted "], TIMEOUT).unwrap();
         let counted: u64 = counted.rsplit(' ').next().unwrap().trim().parse().unwrap();
         let last = *self.committed.last().unwrap();
         assert!(counted > last, "counted {counted} after {last} was committed");

@@ -14,7 +14,7 @@ use kedge_real_parts::{
 use crate::common::{
     SOON,
     cluster::{CHROOT, Cluster, Mode, Shape, broker_properties, controller_id, wait_for_controller, with_all},
-    node_calls::ASK_PATIENCE,
+    node_calls::ASK_TIMEOUT,
     topics::{describe, list_topics, wait_for_full_isr, wait_for_partitions},
     wire,
 };
@@ -121,7 +121,7 @@ fn topic_id(bootstrap: &str, topic: &str) -> String {
     let named = MetadataRequestTopic { name: Some(topic.to_owned()), ..MetadataRequestTopic::default() };
     let request = MetadataRequest { topics: Some(vec![named].into()), ..MetadataRequest::default() };
     let address = bootstrap.split(',').next().unwrap();
-    let answer = wire::call(address, METADATA_WITH_IDS, &request, ASK_PATIENCE).unwrap();
+    let answer = wire::call(address, METADATA_WITH_IDS, &request, ASK_TIMEOUT).unwrap();
     answer.topics[0].topic_id.to_string()
 }
 
@@ -129,7 +129,7 @@ fn topic_id(bootstrap: &str, topic: &str) -> String {
 fn configs(address: &str, resource_type: i8, name: &str) -> Result<Vec<String>, String> {
     let resource = DescribeConfigsResource { resource_type, resource_name: name.to_owned(), configuration_keys: None };
     let request = DescribeConfigsRequest { resources: vec![resource].into(), ..DescribeConfigsRequest::default() };
-    let answer = wire::call(address, DESCRIBE_CONFIGS_VERSION, &request, ASK_PATIENCE)?;
+    let answer = wire::call(address, DESCRIBE_CONFIGS_VERSION, &request, ASK_TIMEOUT)?;
     let configs = answer.results.into_iter().flat_map(|result| result.configs);
     let set = configs.filter(|config| config.config_source == SOURCE_TOPIC || config.config_source == SOURCE_BROKER);
     Ok(set.map(|config| format!("{}={}", config.name, config.value.unwrap_or_default())).collect())
@@ -164,7 +164,7 @@ fn configs_are_changed(tools: &Tools, cluster: &Cluster, topic: &str) {
     for address in &addresses {
         eventually(SOON, format!("the client's quota on {address}"), || {
             let all = DescribeClientQuotasRequest::default();
-            let answer = wire::call(address, DESCRIBE_QUOTAS_VERSION, &all, ASK_PATIENCE)?;
+            let answer = wire::call(address, DESCRIBE_QUOTAS_VERSION, &all, ASK_TIMEOUT)?;
             let values = answer.entries.iter().flatten().flat_map(|entry| &entry.values);
             let found: Vec<_> = values.map(|value| (value.key.as_str(), value.value)).collect();
             if found == [("consumer_byte_rate", 1000.0)] { Ok(()) } else { Err(format!("{found:?}")) }

@@ -13,7 +13,7 @@ use crate::common::{
 };
 
 const SHAPE: Shape = Shape { n_zookeeper_servers: 3, n_controllers: 3, n_brokers: 3 };
-const PATIENCE: Duration = Duration::from_secs(600);
+const TIMEOUT: Duration = Duration::from_secs(600);
 
 fn figure(text: &str) {
     let load = std::fs::read_to_string("/proc/loadavg").unwrap_or_default();
@@ -29,9 +29,9 @@ fn copy_of(n_topics: usize, partitions: usize) {
     create_topics(&site, &bootstrap, "copied", n_topics, partitions, 1);
     let began = Instant::now();
     subject.order("start");
-    let status = subject.wait_for_state(&["dual"], PATIENCE, |_| ());
+    let status = subject.wait_for_state(&["dual"], TIMEOUT, |_| ());
     let dual = began.elapsed().as_secs_f32();
-    subject.wait_until_brokers_are(true, PATIENCE);
+    subject.wait_until_brokers_are(true, TIMEOUT);
     let switched = began.elapsed().as_secs_f32();
     let n_partitions = n_topics * partitions;
     figure(&format!(
@@ -42,8 +42,8 @@ fn copy_of(n_topics: usize, partitions: usize) {
     assert_eq!(exit_code, 0, "verify");
     let began = Instant::now();
     subject.order("rollback");
-    subject.wait_for_state(&["zk", "prepared"], PATIENCE, |_| ());
-    subject.wait_until_brokers_are(false, PATIENCE);
+    subject.wait_for_state(&["zk", "prepared"], TIMEOUT, |_| ());
+    subject.wait_until_brokers_are(false, TIMEOUT);
     figure(&format!("{n_partitions} partitions: back in {:.1} s", began.elapsed().as_secs_f32()));
 }
 

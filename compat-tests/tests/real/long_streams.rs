@@ -12,7 +12,7 @@ use crate::common::{
 };
 
 /// The driver looks at the results for six minutes.
-const PATIENCE: Duration = Duration::from_secs(420);
+const TIMEOUT: Duration = Duration::from_secs(420);
 
 #[test]
 fn every_result_is_right_after_kills_of_brokers_and_of_the_application() {
@@ -30,15 +30,15 @@ fn every_result_is_right_after_kills_of_brokers_and_of_the_application() {
     let start = |command| program(&site, &bootstrap, "StreamsSmokeTest", command).spawn(command).unwrap();
     let (mut driver, mut application) = (start("run"), start("process"));
     for (node, produced) in nodes.iter_mut().zip([3_000, 9_000, 15_000]) {
-        driver.wait_for_log_line(&[&format!(" {produced} records produced")], PATIENCE).unwrap();
-        application.wait_for_log_line(&["processed", "topic=data"], PATIENCE).unwrap();
+        driver.wait_for_log_line(&[&format!(" {produced} records produced")], TIMEOUT).unwrap();
+        application.wait_for_log_line(&["processed", "topic=data"], TIMEOUT).unwrap();
         node.kill();
         application.kill_hard();
         application = start("process");
         node.restart();
         all_in_sync(&bootstrap);
     }
-    driver.wait_for_exit(PATIENCE).unwrap();
+    driver.wait_for_exit(TIMEOUT).unwrap();
     assert_eq!(driver.log_lines(&["PROCESSED-"]).unwrap(), Vec::<String>::new(), "more or fewer than were written");
     assert_eq!(driver.log_lines(&["SUCCESS"]).unwrap().len(), 1);
 }

@@ -35,7 +35,7 @@ const KEYS_WITH_A_LINE: [&str; 10] = [
 /// What Apache says while fewer brokers are up than the offsets topic has replicas.
 const OFFSETS_TOPIC_REFUSED: &str =
     "Number of alive brokers '1' does not meet the required replication factor '3' for the offsets topic";
-const PATIENCE: Duration = Duration::from_secs(2);
+const TIMEOUT: Duration = Duration::from_secs(2);
 /// Metadata as clients of 2.0 ask for it.
 const METADATA_VERSION: i16 = 5;
 
@@ -115,7 +115,7 @@ fn topic_by_the_old_tool(tutorial: &Tutorial) -> Vec<String> {
     let named = MetadataRequestTopic { name: Some("test".to_owned()), ..MetadataRequestTopic::default() };
     let request = MetadataRequest { topics: Some(vec![named].into()), ..MetadataRequest::default() };
     eventually(SOON, "a leader of test-0", || {
-        let answer = host.run(|| wire::call(&address, METADATA_VERSION, &request, PATIENCE)).unwrap()?;
+        let answer = host.run(|| wire::call(&address, METADATA_VERSION, &request, TIMEOUT)).unwrap()?;
         let leader = answer.topics.first().and_then(|topic| topic.partitions.first()).map(|it| it.leader_id);
         if leader == Some(1) { Ok(()) } else { Err(format!("{answer:?}")) }
     })

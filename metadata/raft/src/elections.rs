@@ -42,8 +42,8 @@ pub(crate) struct ElectionClock {
 impl ElectionClock {
     /// A voter that starts now. A leader that lives has time to find it; one that is alone has nobody to wait for.
     pub(crate) fn new(node_id: i32, voter_ids: Vec<i32>, timeouts: Timeouts, now: Instant) -> ElectionClock {
-        let patience = if voter_ids.len() > 1 { timeouts.election + timeouts.heartbeat } else { Duration::ZERO };
-        ElectionClock { node_id, voter_ids, timeouts, from: now + patience, heard_at: now, has_listened: false }
+        let timeout = if voter_ids.len() > 1 { timeouts.election + timeouts.heartbeat } else { Duration::ZERO };
+        ElectionClock { node_id, voter_ids, timeouts, from: now + timeout, heard_at: now, has_listened: false }
     }
 
     /// When it stands for the term after this one.
@@ -99,8 +99,8 @@ impl ElectionClock {
         }
         let is_late = self.voter_ids.len() > 1 && now > due + self.timeouts.heartbeat;
         let listens = is_late && !self.has_listened;
-        let patience = if listens { self.timeouts.heartbeat } else { self.timeouts.election };
-        (self.from, self.has_listened) = (now + patience, listens);
+        let timeout = if listens { self.timeouts.heartbeat } else { self.timeouts.election };
+        (self.from, self.has_listened) = (now + timeout, listens);
         !listens
     }
 }

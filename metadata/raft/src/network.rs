@@ -34,7 +34,7 @@ use crate::{
 const RETRY_PAUSE: Duration = Duration::from_millis(200);
 
 /// Time for an append of this size. A voter that has died is given up soon, one behind a slow link gets what was sent.
-pub(crate) fn patience(timeouts: &Timeouts, size_bytes: usize) -> Duration {
+pub(crate) fn time_limit(timeouts: &Timeouts, size_bytes: usize) -> Duration {
     timeouts.silence + Duration::from_secs(1) * size_bytes as u32 / APPEND_BYTES_PER_SECOND_MIN
 }
 
@@ -188,9 +188,9 @@ impl RaftNetwork<TypeConfig> for Connection {
             // openraft counts entries, we count bytes: half as many is at most log2 more attempts.
             return Err(PayloadTooLarge::new_entries_hint(request.entries.len() as u64 / 2).into());
         }
-        let patience = patience(&self.network.timeouts, bytes.len());
+        let time_limit = time_limit(&self.network.timeouts, bytes.len());
         let answer = tokio::select! {
-            answer = self.call(RaftRpc::Append, bytes, patience) => answer?,
+            answer = self.call(RaftRpc::Append, bytes, time_limit) => answer?,
             never = self.pulse(request.vote) => never,
         };
         self.network.note_append_answer(self.target, &answer);

@@ -544,7 +544,7 @@ fn openraft_config(config: &RaftNodeConfig) -> Config {
     Config {
         cluster_name: config.cluster_id.clone(),
         enable_tick: false,
-        heartbeat_interval: millis(network::patience(timeouts, RPC_SIZE_BYTES_MAX)),
+        heartbeat_interval: millis(network::time_limit(timeouts, RPC_SIZE_BYTES_MAX)),
         election_timeout_min: millis(timeouts.election).min(lease - 1),
         election_timeout_max: lease,
         install_snapshot_timeout: millis(timeouts.snapshot_chunk),

@@ -41,7 +41,7 @@ const IN_FLIGHT_MAX: usize = 512;
 /// Pause between two rounds through the ensemble's hosts. Kafka's client waits up to a second.
 const ROUND_PAUSE: Duration = Duration::from_millis(250);
 /// How long a host may take in the first round; in each further one it is twice as much, up to what the session allows.
-const HOST_PATIENCE: Duration = Duration::from_secs(1);
+const HOST_TIMEOUT: Duration = Duration::from_secs(1);
 /// Longest wait for a session's end to be told.
 const CLOSE_TIMEOUT: Duration = Duration::from_secs(2);
 /// Longest wait for a server's answer to `srvr`.
@@ -158,11 +158,11 @@ impl Ensemble {
         let mut hosts: Vec<&str> = self.hosts().split(',').collect();
         let random = RandomState::new();
         hosts.sort_by_cached_key(|host| random.hash_one(host));
-        let mut patience = HOST_PATIENCE;
+        let mut time_limit = HOST_TIMEOUT;
         loop {
             let mut failure = ZkError::NotConnected;
             for host in &hosts {
-                match timeout(patience, Connection::open(connector.clone(), host, &self.access)).await {
+                match timeout(time_limit, Connection::open(connector.clone(), host, &self.access)).await {
                     Ok(Ok((client, connection))) => return Ok((self.enter_chroot(client)?, connection)),
                     Ok(Err(error @ (Error::SessionExpired | Error::AuthFailed | Error::BadArguments(_)))) => {
                         return Err(classify(error));
@@ -175,7 +175,7 @@ impl Ensemble {
                 return Err(failure);
             }
             sleep(ROUND_PAUSE).await;
-            patience = (patience * 2).min(self.session_timeout / 3).max(HOST_PATIENCE);
+            time_limit = (time_limit * 2).min(self.session_timeout / 3).max(HOST_TIMEOUT);
         }
     }
 

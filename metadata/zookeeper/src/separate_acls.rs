@@ -21,7 +21,7 @@ use crate::{
 };
 
 /// Longest wait for an answer about ACLs: whoever asks has other work, too.
-const PATIENCE: Duration = Duration::from_secs(3);
+const TIMEOUT: Duration = Duration::from_secs(3);
 /// Pause between two attempts at a session.
 const RETRY_PAUSE: Duration = Duration::from_secs(1);
 /// Why a place without Kafka's znode is not read as one without ACLs, which may let everybody in.
@@ -157,8 +157,8 @@ fn refusal(error: ZkError) -> ZkError {
 }
 
 async fn in_time<T, E: From<ZkError>>(call: impl Future<Output = Result<T, E>>) -> Result<T, E> {
-    let late = |_| Err(ZkError::Unknown(format!("no answer within {PATIENCE:?}")).into());
-    timeout(PATIENCE, call).await.unwrap_or_else(late)
+    let late = |_| Err(ZkError::Unknown(format!("no answer within {TIMEOUT:?}")).into());
+    timeout(TIMEOUT, call).await.unwrap_or_else(late)
 }
 
 fn of_write(error: ZkError) -> ZkError {
@@ -295,7 +295,7 @@ impl<C: Follow + ?Sized> Follow for SeparateAcls<C> {
     async fn follow(&self) -> Option<Box<dyn Changes>> {
         let tree = self.tree.follow().await?;
         let Some(acls) = &self.acls else { return Some(tree) };
-        Some(Box::new(ChangesOfBoth { tree, acls: timeout(PATIENCE, acls.follow()).await.ok()?? }))
+        Some(Box::new(ChangesOfBoth { tree, acls: timeout(TIMEOUT, acls.follow()).await.ok()?? }))
     }
 }
 
@@ -307,7 +307,7 @@ struct ChangesOfBoth {
 #[async_trait]
 impl Changes for ChangesOfBoth {
     async fn take(&mut self) -> Option<BTreeSet<String>> {
-        let (here, there) = (self.tree.take().await?, timeout(PATIENCE, self.acls.take()).await.ok()??);
+        let (here, there) = (self.tree.take().await?, timeout(TIMEOUT, self.acls.take()).await.ok()??);
         let here = here.into_iter().filter(|path| !is_of_acls(path));
         Some(here.chain(there.into_iter().filter(|path| is_of_acls(path))).collect())
     }

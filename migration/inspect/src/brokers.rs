@@ -83,10 +83,10 @@ pub async fn describe(
     connector: &SharedConnector,
     broker_id: BrokerId,
     address: &str,
-    patience: Duration,
+    timeout: Duration,
 ) -> Result<Box<NodeDescription>, Silence> {
     let silence = |why, is_foreign| Err(Silence { why, is_foreign });
-    match call(connector, address, &NodeRequest::Describe, patience).await {
+    match call(connector, address, &NodeRequest::Describe, timeout).await {
         // The address of a broker that is gone may be another's by now.
         Ok(NodeReply::Described(node)) if node.node_id != broker_id => {
             silence(format!("{address} is node {}, not {broker_id}", node.node_id), false)

@@ -9,7 +9,7 @@ use tokio::{
     time::timeout,
 };
 
-const PATIENCE: Duration = Duration::from_secs(5);
+const TIMEOUT: Duration = Duration::from_secs(5);
 /// Some 50,000 connections.
 const ANSWER_BYTES_MAX: u64 = 16 << 20;
 
@@ -24,14 +24,14 @@ pub async fn by_address(ensemble: &Ensemble) -> (BTreeMap<String, usize>, BTreeM
         };
         let why = match ensemble.access.tls {
             Some(_) => "it is reached by TLS".to_owned(),
-            None => match timeout(PATIENCE, asked).await {
+            None => match timeout(TIMEOUT, asked).await {
                 Ok(Ok(answer)) if answer.contains("whitelist") => "cons is not in 4lw.commands.whitelist".to_owned(),
                 Ok(Ok(answer)) => {
                     addresses(&answer).for_each(|address| *sessions.entry(address.to_owned()).or_default() += 1);
                     continue;
                 }
                 Ok(Err(error)) => error.to_string(),
-                Err(_) => format!("no answer within {PATIENCE:?}"),
+                Err(_) => format!("no answer within {TIMEOUT:?}"),
             },
         };
         silent.insert(server.to_owned(), why);

@@ -88,50 +88,50 @@ pub fn ensemble(connect: &str, keys: &ListenerKeys, jvm_options: &str) -> Result
     Ok(Ensemble { connect, session_timeout: CALL_TIMEOUT, access })
 }
 
-/// Reads the tree, again after a failed pass as long as `patience` lasts.
+/// Reads the tree, again after a failed pass as long as `time_limit` lasts.
 ///
 /// # Errors
 /// Why the last pass failed.
-pub async fn read_tree(place: &Place, patience: Duration) -> Result<Summary, String> {
-    read_roots(place, &ROOTS, patience).await
+pub async fn read_tree(place: &Place, time_limit: Duration) -> Result<Summary, String> {
+    read_roots(place, &ROOTS, time_limit).await
 }
 
 /// As [`read_tree`], with the offsets that old consumers keep there.
 ///
 /// # Errors
 /// Why the last pass failed.
-pub async fn read_tree_and_offsets(place: &Place, patience: Duration) -> Result<Summary, String> {
-    read_roots(place, &[ROOTS.as_slice(), &[CONSUMERS]].concat(), patience).await
+pub async fn read_tree_and_offsets(place: &Place, time_limit: Duration) -> Result<Summary, String> {
+    read_roots(place, &[ROOTS.as_slice(), &[CONSUMERS]].concat(), time_limit).await
 }
 
 /// What consumers of ZooKeeper's time keep there, and nothing else.
 ///
 /// # Errors
 /// Why the last pass failed.
-pub async fn read_consumers(ensemble: &Ensemble, patience: Duration) -> Result<Summary, String> {
-    read_roots(&ensemble.clone().into(), &[CONSUMERS], patience).await
+pub async fn read_consumers(ensemble: &Ensemble, time_limit: Duration) -> Result<Summary, String> {
+    read_roots(&ensemble.clone().into(), &[CONSUMERS], time_limit).await
 }
 
 /// The cluster's id and its registered brokers, and nothing else.
 ///
 /// # Errors
 /// No server of `connect` answers, or why the last pass failed.
-pub async fn read_brokers(ensemble: &Ensemble, patience: Duration) -> Result<Summary, String> {
+pub async fn read_brokers(ensemble: &Ensemble, time_limit: Duration) -> Result<Summary, String> {
     probe(ensemble).await?;
-    read_roots(&ensemble.clone().into(), &[BROKER_IDS, "/cluster"], patience).await
+    read_roots(&ensemble.clone().into(), &[BROKER_IDS, "/cluster"], time_limit).await
 }
 
 /// Where the registered brokers listen, `host:port` each.
 ///
 /// # Errors
 /// No server of `connect` answers, or why the last pass failed.
-pub async fn broker_addresses(ensemble: &Ensemble, patience: Duration) -> Result<Vec<String>, String> {
-    Ok(read_brokers(ensemble, patience).await?.brokers.values().filter_map(address_of).collect())
+pub async fn broker_addresses(ensemble: &Ensemble, time_limit: Duration) -> Result<Vec<String>, String> {
+    Ok(read_brokers(ensemble, time_limit).await?.brokers.values().filter_map(address_of).collect())
 }
 
-async fn read_roots(place: &Place, roots: &[&str], patience: Duration) -> Result<Summary, String> {
+async fn read_roots(place: &Place, roots: &[&str], time_limit: Duration) -> Result<Summary, String> {
     let mut tree = RawTree::default();
-    read_place(place, Client::Own, roots, &mut tree, None, patience).await?;
+    read_place(place, Client::Own, roots, &mut tree, None, time_limit).await?;
     Ok(summarize(&tree))
 }
 
@@ -142,17 +142,17 @@ async fn read_place(
     roots: &[&str],
     tree: &mut RawTree,
     changed: Option<&BTreeSet<String>>,
-    patience: Duration,
+    time_limit: Duration,
 ) -> Result<(), String> {
     let Some(separate_acls) = &place.acls else {
-        return read_raw(&place.tree, client, roots, tree, changed, patience).await;
+        return read_raw(&place.tree, client, roots, tree, changed, time_limit).await;
     };
     let (there, here) = std::mem::take(&mut tree.nodes).into_iter().partition(|(path, _)| is_of_acls(path));
     for (ensemble, nodes, has_acls) in [(separate_acls, there, true), (&place.tree, here, false)] {
         let roots: Vec<&str> = roots.iter().copied().filter(|root| is_of_acls(root) == has_acls).collect();
         let changed = changed.map(|all| all.iter().filter(|path| is_of_acls(path) == has_acls).cloned().collect());
         let mut part = RawTree { nodes };
-        read_raw(ensemble, client, &roots, &mut part, changed.as_ref(), patience).await?;
+        read_raw(ensemble, client, &roots, &mut part, changed.as_ref(), time_limit).await?;
         tree.nodes.append(&mut part.nodes);
     }
     match tree.nodes.contains_key(ACLS[0]) {
@@ -162,26 +162,26 @@ async fn read_place(
 }
 
 /// Reads the roots with everything below them, or of a tree that was read before only what has `changed`. A pass lasts as long as
-/// it is answered: every call has a limit of its own. After one that failed there is another as long as `patience` lasts.
+/// it is answered: every call has a limit of its own. After one that failed there is another as long as `time_limit` lasts.
 async fn read_raw(
     ensemble: &Ensemble,
     client: Client,
     roots: &[&str],
     tree: &mut RawTree,
     changed: Option<&BTreeSet<String>>,
-    patience: Duration,
+    time_limit: Duration,
 ) -> Result<(), String> {
     let connect = &zookeeper_connect(&ensemble.connect).map_err(|problem| problem.to_string())?;
-    let deadline = Instant::now() + patience;
+    let deadline = Instant::now() + time_limit;
     // The second reader's library knows neither TLS nor SASL.
     if client == Client::Store || ensemble.access.is_secured() {
-        let read = read_as_the_store_does(ensemble, roots, tree, changed, patience).await;
+        let read = read_as_the_store_does(ensemble, roots, tree, changed, time_limit).await;
         if read.is_ok() || ensemble.access.is_secured() {
             return read;
         }
     }
     let roots = roots.iter().copied().map(str::to_owned).collect();
-    let mut options = ReadOptions { connect: connect.clone(), call_timeout: CALL_TIMEOUT.min(patience), roots };
+    let mut options = ReadOptions { connect: connect.clone(), call_timeout: CALL_TIMEOUT.min(time_limit), roots };
     loop {
         let pass = match changed {
             Some(changed) => kedge_tree_reader::read_changed(&options, tree, changed).await,
@@ -201,13 +201,13 @@ async fn read_as_the_store_does(
     roots: &[&str],
     tree: &mut RawTree,
     changed: Option<&BTreeSet<String>>,
-    patience: Duration,
+    time_limit: Duration,
 ) -> Result<(), String> {
     let roots: Vec<String> = match changed {
         Some(changed) => changed.iter().cloned().collect(),
         None => roots.iter().copied().map(str::to_owned).collect(),
     };
-    let ensemble = Ensemble { session_timeout: patience, ..ensemble.clone() };
+    let ensemble = Ensemble { session_timeout: time_limit, ..ensemble.clone() };
     let found = read_as_it_is(&ExistingTree(ensemble.clone()), &roots, changed.is_none()).await;
     let found = found.map_err(|problem| format!("ZooKeeper at {}: {problem}", ensemble.connect))?;
     match changed {

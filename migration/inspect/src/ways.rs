@@ -16,9 +16,9 @@ use kedge_net::{
 use tokio::task::JoinSet;
 
 /// How long a node may take for each step of letting another one in.
-const WAY_PATIENCE: Duration = Duration::from_secs(3);
+const WAY_TIMEOUT: Duration = Duration::from_secs(3);
 /// How long a node may take to try all its ways.
-const WAYS_PATIENCE: Duration = Duration::from_secs(20);
+const WAYS_TIMEOUT: Duration = Duration::from_secs(20);
 
 /// Lets nodes try ways, all at once: what each of those that answer finds closed.
 pub async fn ask(
@@ -30,7 +30,7 @@ pub async fn ask(
     for (node_id, address) in nodes.clone() {
         let (connector, request) = (connector.clone(), NodeRequest::Try(ways.clone()));
         asked.spawn(async move {
-            match call(&connector, &address, &request, WAYS_PATIENCE).await {
+            match call(&connector, &address, &request, WAYS_TIMEOUT).await {
                 Ok(NodeReply::Tried { closed }) => Some((node_id, closed)),
                 _ => None,
             }
@@ -52,10 +52,10 @@ pub async fn closed(connector: &SharedConnector, role: &str, nodes: &BTreeMap<Br
 
 async fn try_way(connector: SharedConnector, to: String, address: String) -> Option<ClosedWay> {
     // Every Kedge answers this, if only by a refusal.
-    if let Err(error) = call::<_, NodeReply>(&connector, &address, &NodeRequest::Describe, WAY_PATIENCE).await {
+    if let Err(error) = call::<_, NodeReply>(&connector, &address, &NodeRequest::Describe, WAY_TIMEOUT).await {
         return is_turned_away(&error).then(|| ClosedWay { to, why: error.to_string(), is_denied: false });
     }
-    let asked = call(&connector, &address, &NodeRequest::Try(Ways::default()), WAY_PATIENCE).await;
+    let asked = call(&connector, &address, &NodeRequest::Try(Ways::default()), WAY_TIMEOUT).await;
     let Ok(NodeReply::Refused { problems }) = asked else { return None };
     let denial = problems.into_iter().find(|problem| problem.code == codes::NOT_AUTHORIZED.to_string())?;
     Some(ClosedWay { to, why: denial.places.join(", "), is_denied: true })

@@ -21,7 +21,7 @@ use crate::{
 };
 
 /// How long the commit of an order is waited for. After it the outcome is not known.
-const ORDER_PATIENCE: Duration = Duration::from_secs(40);
+const ORDER_TIMEOUT: Duration = Duration::from_secs(40);
 
 /// What the runtime is asked.
 pub(super) enum Command {
@@ -106,9 +106,9 @@ impl MigrationHandle {
 
     async fn execute(&self, order: Order) -> Option<NodeReply> {
         // A finalization reads the whole tree first. The driver gives it up if ZooKeeper is silent, or its reign ends.
-        let patience = if order == Order::Finalize { Duration::MAX } else { ORDER_PATIENCE };
+        let time_limit = if order == Order::Finalize { Duration::MAX } else { ORDER_TIMEOUT };
         let answered = self.ask(|answer| Command::Order { order, answer });
-        Some(match tokio::time::timeout(patience, answered).await {
+        Some(match tokio::time::timeout(time_limit, answered).await {
             Ok(answered) => match answered? {
                 Answer::Done(text) => NodeReply::Done { text: text.to_owned() },
                 Answer::Refused(problems) => refused(&problems),
@@ -118,7 +118,7 @@ impl MigrationHandle {
                 }
             },
             Err(_) => {
-                let seconds = ORDER_PATIENCE.as_secs();
+                let seconds = ORDER_TIMEOUT.as_secs();
                 NodeReply::Unknown { text: format!("it was given, and is no committed fact after {seconds} s") }
             }
         })

@@ -26,7 +26,7 @@ use tokio::{
 use super::{admin::Refusable, decider::Decider, outcome};
 
 /// How long the names of hosts in one request may take to be looked up.
-const LOOKUP_PATIENCE: Duration = Duration::from_secs(5);
+const LOOKUP_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// DescribeClientQuotasRequest's match types.
 const EXACT: i8 = 0;
@@ -87,7 +87,7 @@ pub(super) async fn alter_client_quotas<D: Decider>(
     if !context.authorize(Operation::AlterConfigs, Resource::Cluster) {
         return request.refused(ErrorCode::CLUSTER_AUTHORIZATION_FAILED, "Cluster authorization failed.").into();
     }
-    let (mut nameless, deadline) = (Vec::new(), Instant::now() + LOOKUP_PATIENCE);
+    let (mut nameless, deadline) = (Vec::new(), Instant::now() + LOOKUP_TIMEOUT);
     for entry in &request.entries {
         nameless.push(host_without_address(entry, deadline).await);
     }

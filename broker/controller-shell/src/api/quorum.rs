@@ -39,7 +39,7 @@ pub trait Quorum: Send + Sync + Debug {
     /// progress; `replica_id` is −1 for a tool.
     fn fetch(&self, replica_id: BrokerId, ask: FetchAsk, max_bytes: usize) -> (FetchVerdict, Bytes, FetchState);
     /// Waits until the log ends beyond an offset or the leader changes, at most so long.
-    async fn wait_beyond(&self, offset: i64, patience: Duration);
+    async fn wait_beyond(&self, offset: i64, timeout: Duration);
     /// A piece of a snapshot: the whole size and the bytes at a position, or Kafka's code.
     fn read_snapshot(
         &self,

@@ -24,7 +24,7 @@ use tokio::{task::JoinSet, time::Instant};
 use tracing::debug;
 
 /// How long a broker may take to say what it holds.
-const PATIENCE: Duration = Duration::from_secs(10);
+const TIMEOUT: Duration = Duration::from_secs(10);
 
 /// The part of the node API that the balancer speaks with brokers.
 #[derive(Serialize, Deserialize)]
@@ -98,7 +98,7 @@ impl Gathering {
                 match ask(&connector, &address).await {
                     Ok(said) => {
                         let request = Node::Balance(Ask::Traffic);
-                        let counted = match node_api::call(&connector, &address, &request, PATIENCE).await {
+                        let counted = match node_api::call(&connector, &address, &request, TIMEOUT).await {
                             Ok(Node::Balance(Told::Traffic(counted))) => Some((Instant::now(), counted)),
                             _ => None,
                         };
@@ -153,8 +153,8 @@ fn rates((then, before): &(Instant, Counted), (now, counted): &(Instant, Counted
 }
 
 async fn ask(connector: &SharedConnector, address: &str) -> Result<DescribeLogDirsResponse, ClientError> {
-    let mut connection = NodeConnection::connect(connector, address, "kedge-balance", PATIENCE).await?;
-    connection.call_newest(1..=4, &DescribeLogDirsRequest { topics: None }, PATIENCE).await
+    let mut connection = NodeConnection::connect(connector, address, "kedge-balance", TIMEOUT).await?;
+    connection.call_newest(1..=4, &DescribeLogDirsRequest { topics: None }, TIMEOUT).await
 }
 
 fn load(said: DescribeLogDirsResponse, topics: &TopicsImage) -> BrokerLoad {

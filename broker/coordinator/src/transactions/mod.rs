@@ -69,7 +69,7 @@ impl TransactionCoordinator {
             groups,
             leaders: pool("kedge-markers"),
             clock: clock.clone(),
-            patience: positive(config.request_timeout_ms),
+            timeout: positive(config.request_timeout_ms),
         });
         let sender = markers.clone();
         let context = ShardContext {
@@ -79,7 +79,7 @@ impl TransactionCoordinator {
                 id_expiration_ms: config.transactional_id_expiration_ms.into(),
                 grace_ms: config.transaction_abort_timed_out_transaction_cleanup_interval_ms.into(),
             }),
-            append_timeout: markers.patience,
+            append_timeout: markers.timeout,
             expiry_interval: positive(config.transaction_remove_expired_transaction_cleanup_interval_ms),
             load_bytes: usize::try_from(config.transaction_state_log_load_buffer_size).unwrap_or(1),
             run_errand: Box::new(move |mut marking: Marking, tenure| {

@@ -93,7 +93,7 @@ impl TransactionCoordinator {
         let request = AddPartitionsToTxnRequest { transactions: vec![transaction], ..Default::default() };
         let answer = match self
             .coordinators
-            .call(&image, coordinator, 4..=5, &request, self.markers.patience.min(ANSWERED_WITHIN))
+            .call(&image, coordinator, 4..=5, &request, self.markers.timeout.min(ANSWERED_WITHIN))
             .await
         {
             Ok(answer) if answer.error_code == ErrorCode::NONE.0 => answer,

@@ -16,7 +16,7 @@ use kedge_real_parts::{JavaTool, KafkaConfig, TEST_CLUSTER_ID, TestSite, eventua
 use crate::support::{Rng, configure_all};
 
 const TOPIC: &str = "table";
-const PATIENCE: Duration = Duration::from_secs(60);
+const TIMEOUT: Duration = Duration::from_secs(60);
 
 fn open(dir: &Path) -> LogManager {
     let defaults = LogConfig {
@@ -162,7 +162,7 @@ fn apache_and_kedge_leave_the_same() {
         let text = std::fs::read_to_string(dir.join("cleaner-offset-checkpoint")).unwrap_or_default();
         text.lines().find_map(|line| line.strip_prefix(&format!("{TOPIC} {index} "))?.parse::<i64>().ok())
     };
-    eventually(PATIENCE, "Apache has cleaned its partition", || cleaned_to(1) == Some(end_offset)).unwrap();
+    eventually(TIMEOUT, "Apache has cleaned its partition", || cleaned_to(1) == Some(end_offset)).unwrap();
     let [ours, theirs] = [0, 1].map(|index| dir.join(partition(index).to_string()));
     assert_eq!(left(&ours), left(&theirs));
     assert_eq!(cleaned_to(0), Some(end_offset), "what we have cleaned stays clean");

@@ -21,7 +21,7 @@ use crate::{
     blocking::elsewhere,
     context::Principal,
     dispatch::{Handled, finish, read_header},
-    limits::{FREE_FRAME_BYTES, LOGIN_BUDGET_KIB, LOGIN_PATIENCE},
+    limits::{FREE_FRAME_BYTES, LOGIN_BUDGET_KIB, LOGIN_TIMEOUT},
     random::random_bytes,
     reply::Reply,
 };
@@ -72,8 +72,8 @@ enum Framing {
 impl Connection {
     /// Lets the client log in, for the first time or, by a `handshake` that has come already, again.
     pub(super) async fn log_in(&mut self, sasl: &SaslListener, handshake: Option<Bytes>) -> Result<(), Ended> {
-        let done = timeout(LOGIN_PATIENCE, self.exchange(sasl, handshake)).await;
-        done.unwrap_or_else(|_| Err(Ended::Refused(format!("it has not logged in within {LOGIN_PATIENCE:?}"))))
+        let done = timeout(LOGIN_TIMEOUT, self.exchange(sasl, handshake)).await;
+        done.unwrap_or_else(|_| Err(Ended::Refused(format!("it has not logged in within {LOGIN_TIMEOUT:?}"))))
     }
 
     async fn exchange(&mut self, sasl: &SaslListener, handshake: Option<Bytes>) -> Result<(), Ended> {

@@ -18,7 +18,7 @@ use super::{Connector, Opened, SharedConnector, Stream, host_of};
 use crate::{
     blocking::elsewhere,
     client::{ClientError, call_on},
-    limits::LOGIN_PATIENCE,
+    limits::LOGIN_TIMEOUT,
     random::random_bytes,
 };
 
@@ -49,8 +49,8 @@ impl Connector for SaslConnector {
         let login = self.login.borrow().clone();
         let mechanism = login.mechanism();
         let failed = |Failed(kind, what)| io::Error::new(kind, format!("log-in by {mechanism}: {what}"));
-        let done = timeout(LOGIN_PATIENCE, log_in(&mut stream, login, host_of(address).to_owned())).await;
-        let late = |_| Err(Failed(io::ErrorKind::TimedOut, format!("no end within {LOGIN_PATIENCE:?}")));
+        let done = timeout(LOGIN_TIMEOUT, log_in(&mut stream, login, host_of(address).to_owned())).await;
+        let late = |_| Err(Failed(io::ErrorKind::TimedOut, format!("no end within {LOGIN_TIMEOUT:?}")));
         let lifetime = done.unwrap_or_else(late).map_err(failed)?;
         // Before the peer thinks so, as the Java client does.
         let ends = lifetime.map(|lifetime| Instant::now() + lifetime * 85 / 100);

@@ -224,7 +224,7 @@ mod tests {
     };
 
     const WHO: ApiKey = ApiKey(30_001);
-    const PATIENCE: Duration = Duration::from_secs(5);
+    const TIMEOUT: Duration = Duration::from_secs(5);
     const NEAR: IpAddr = IpAddr::V4(std::net::Ipv4Addr::new(10, 0, 0, 1));
     const FAR: IpAddr = IpAddr::V4(std::net::Ipv4Addr::new(10, 0, 0, 2));
 
@@ -238,7 +238,7 @@ mod tests {
     }
 
     async fn ask(connection: &mut NodeConnection) -> Result<Bytes, ClientError> {
-        Ok(connection.exchange(WHO, 0, Bytes::new(), PATIENCE).await?.take_rest())
+        Ok(connection.exchange(WHO, 0, Bytes::new(), TIMEOUT).await?.take_rest())
     }
 
     #[tokio::test(start_paused = true)]
@@ -246,18 +246,18 @@ mod tests {
         let network = MemoryNetwork::new(|| Duration::from_millis(1));
         let _first = start(&network);
         let connector = network.connector(NEAR);
-        let mut connection = NodeConnection::connect(&connector, "10.0.0.2:9092", "1", PATIENCE).await.unwrap();
+        let mut connection = NodeConnection::connect(&connector, "10.0.0.2:9092", "1", TIMEOUT).await.unwrap();
         assert_eq!(ask(&mut connection).await.unwrap(), "10.0.0.1");
 
         network.cut(FAR, NEAR);
         assert!(matches!(ask(&mut connection).await, Err(ClientError::TimedOut(_))));
         network.mend(FAR, NEAR);
         // The answer that was given up arrives now, and is not taken for the next one's.
-        sleep(PATIENCE).await;
+        sleep(TIMEOUT).await;
         assert_eq!(ask(&mut connection).await.unwrap(), "10.0.0.1");
 
         network.close(FAR);
-        sleep(PATIENCE).await;
+        sleep(TIMEOUT).await;
         assert!(matches!(ask(&mut connection).await, Err(ClientError::Unreachable(_))));
         let _second = start(&network);
         assert_eq!(ask(&mut connection).await.unwrap(), "10.0.0.1");
@@ -268,12 +268,12 @@ mod tests {
         let network = MemoryNetwork::new(|| Duration::from_millis(1));
         let _far = start(&network);
         let connector = network.connector(NEAR);
-        let mut connection = NodeConnection::connect(&connector, "10.0.0.2:9092", "1", PATIENCE).await.unwrap();
+        let mut connection = NodeConnection::connect(&connector, "10.0.0.2:9092", "1", TIMEOUT).await.unwrap();
         network.refuse(FAR, NEAR);
         assert_eq!(ask(&mut connection).await.unwrap(), "10.0.0.1");
 
         network.refuse(NEAR, FAR);
-        sleep(PATIENCE).await;
+        sleep(TIMEOUT).await;
         assert!(matches!(ask(&mut connection).await, Err(ClientError::Unreachable(_))));
         network.admit(NEAR, FAR);
         assert_eq!(ask(&mut connection).await.unwrap(), "10.0.0.1");

@@ -17,7 +17,7 @@ use crate::{
     quotas::{Client, Kind, Quotas},
 };
 
-const PATIENCE: Duration = Duration::from_secs(60);
+const TIMEOUT: Duration = Duration::from_secs(60);
 const ADDRESS: &str = "127.0.0.1:9092";
 
 /// A listener under one default quota.
@@ -36,14 +36,14 @@ fn serve(entity_type: &str, key: &str, value: f64) -> (RunningListener, SharedCo
 
 /// For how long the client is told to rest; none if it is not served.
 async fn beat(connection: &mut NodeConnection) -> Option<i32> {
-    connection.call(4, &HeartbeatRequest::default(), PATIENCE).await.ok().map(|answer| answer.throttle_time_ms)
+    connection.call(4, &HeartbeatRequest::default(), TIMEOUT).await.ok().map(|answer| answer.throttle_time_ms)
 }
 
 #[tokio::test(start_paused = true)]
 async fn who_has_used_its_time_is_answered_at_once_and_then_not_heard_for_a_while() {
     let (_listener, connector, quotas) = serve("client-id", "request_percentage", 1.0);
-    let mut greedy = NodeConnection::connect(&connector, ADDRESS, "greedy", PATIENCE).await.unwrap();
-    let mut modest = NodeConnection::connect(&connector, ADDRESS, "modest", PATIENCE).await.unwrap();
+    let mut greedy = NodeConnection::connect(&connector, ADDRESS, "greedy", TIMEOUT).await.unwrap();
+    let mut modest = NodeConnection::connect(&connector, ADDRESS, "modest", TIMEOUT).await.unwrap();
     // A thread's second: this clock stands still while handlers work.
     quotas.charge(Kind::Request, Client { user: "ANONYMOUS", client_id: "greedy" }, 100.0);
     let began = Instant::now();
@@ -57,7 +57,7 @@ async fn who_has_used_its_time_is_answered_at_once_and_then_not_heard_for_a_whil
 async fn an_address_that_connects_too_often_is_turned_away_until_it_has_rested() {
     let (_listener, connector, _) = serve("ip", "connection_creation_rate", 1.0);
     let is_served = async || {
-        let mut connection = NodeConnection::connect(&connector, ADDRESS, "c", PATIENCE).await.unwrap();
+        let mut connection = NodeConnection::connect(&connector, ADDRESS, "c", TIMEOUT).await.unwrap();
         beat(&mut connection).await.is_some()
     };
     let mut served = 0;

@@ -105,10 +105,10 @@ impl Fetcher {
             topics.into_iter().map(|(name, partitions)| OffsetForLeaderTopic { topic: name.to_owned(), partitions });
         let request =
             OffsetForLeaderEpochRequest { replica_id: self.shared.context.broker_id, topics: topics.collect() };
-        let (spoken, patience) =
+        let (spoken, timeout) =
             (0..=OffsetForLeaderEpochRequest::MAX_VERSION, self.shared.config.replica_socket_timeout);
         let topics =
-            to_leader.connection.call_newest(spoken, &request, patience).await?.topics.into_iter().map(|topic| {
+            to_leader.connection.call_newest(spoken, &request, timeout).await?.topics.into_iter().map(|topic| {
                 let ends = topic.partitions.into_iter().map(|it| {
                     let end = EpochEndOffset { leader_epoch: it.leader_epoch, end_offset: it.end_offset };
                     (it.partition, if it.error_code == 0 { Ok(end) } else { Err(ErrorCode(it.error_code)) })
@@ -152,9 +152,8 @@ impl Fetcher {
         let topic = ListOffsetsTopic { name: asked.partition.topic_name().to_owned(), partitions: vec![partition] };
         let request =
             ListOffsetsRequest { replica_id: self.shared.context.broker_id, isolation_level: 0, topics: vec![topic] };
-        let patience = self.shared.config.replica_socket_timeout;
-        let response =
-            to_leader.connection.call_newest(1..=ListOffsetsRequest::MAX_VERSION, &request, patience).await?;
+        let timeout = self.shared.config.replica_socket_timeout;
+        let response = to_leader.connection.call_newest(1..=ListOffsetsRequest::MAX_VERSION, &request, timeout).await?;
         let answer = response.topics.into_iter().flat_map(|topic| topic.partitions).next();
         match answer {
             // −1 means "not found". Taken as the leader's log end, it would truncate the whole log.

@@ -4,7 +4,7 @@ use kedge_log::{OsFileSystem, TopicPartition};
 use tokio::time::{Instant, sleep};
 
 use super::{
-    replication::{PATIENCE, Pair, pair},
+    replication::{Pair, TIMEOUT, pair},
     *,
 };
 use crate::AppendOrigin;
@@ -24,13 +24,13 @@ async fn grown(mib: usize) -> Pair {
     let value = "v".repeat(MIB / 2 - 200);
     for _ in 0..mib * 2 {
         let manager = &pair.brokers[0].manager;
-        manager.append(id(0), batch(&[&value]), 1, AppendOrigin::Client, PATIENCE).await.unwrap();
+        manager.append(id(0), batch(&[&value]), 1, AppendOrigin::Client, TIMEOUT).await.unwrap();
     }
     pair
 }
 
 async fn until(what: &str, is_so: impl Fn() -> bool) {
-    let deadline = Instant::now() + PATIENCE;
+    let deadline = Instant::now() + TIMEOUT;
     while !is_so() {
         assert!(Instant::now() < deadline, "{what}");
         sleep(Duration::from_millis(5)).await;
@@ -78,7 +78,7 @@ async fn a_throttled_copy_takes_as_long_as_its_rate_says() {
         let value = "v".repeat(MIB / 2);
         let begun = Instant::now();
         for _ in 0..20 {
-            leader.append(id(0), batch(&[&value]), -1, AppendOrigin::Client, PATIENCE).await.unwrap();
+            leader.append(id(0), batch(&[&value]), -1, AppendOrigin::Client, TIMEOUT).await.unwrap();
         }
         assert!(begun.elapsed() < Duration::from_secs(2), "{side}: {:?}", begun.elapsed());
         pair.brokers.iter().for_each(|broker| broker.manager.fetchers.stop());
@@ -97,13 +97,13 @@ async fn a_replica_moves_to_another_log_directory_while_it_is_written_to() {
     let manager = &broker.manager;
     manager.start_background();
     broker.learn([with_replicas(&[1], state(id(0), 1, 1, &[1], 1))]);
-    let append = || manager.append(id(0), batch(&["v"; 100]), -1, AppendOrigin::Client, PATIENCE);
+    let append = || manager.append(id(0), batch(&["v"; 100]), -1, AppendOrigin::Client, TIMEOUT);
     for _ in 0..100 {
         append().await.unwrap();
     }
     let (orders, to) = (TopicPartition::new(TOPIC_NAME, 0), broker.dir.path().join("b"));
     assert_eq!(manager.alter_log_dir(&orders, &to), Ok(()));
-    let (mut last_offset, deadline) = (0, Instant::now() + PATIENCE);
+    let (mut last_offset, deadline) = (0, Instant::now() + TIMEOUT);
     while manager.logs().dir_of(&orders).as_ref() != Some(&to) {
         last_offset = append().await.unwrap().base_offset;
         sleep(Duration::from_millis(1)).await;
@@ -163,7 +163,7 @@ async fn a_replica_without_a_topic_id_moves_to_another_log_directory() {
         let topic_id = kedge_metadata_state::oldest_peer_version::provisional(TOPIC);
         let id = TopicIdPartition { topic_id, partition_id: 0 };
         broker.learn([topic(topic_id), with_replicas(&[1], state(id, 1, 0, &[1], 0))]);
-        manager.append(id, batch(&["v"]), -1, AppendOrigin::Client, PATIENCE).await.unwrap();
+        manager.append(id, batch(&["v"]), -1, AppendOrigin::Client, TIMEOUT).await.unwrap();
         let orders = TopicPartition::new(TOPIC_NAME, 0);
         let target = broker.dir.path().join("b");
         assert_eq!(manager.alter_log_dir(&orders, &target), Ok(()));

@@ -7,7 +7,7 @@ use kedge_protocol::messages::{
 use tokio::time::advance;
 
 use super::{
-    replication::{PATIENCE, Pair, led_by, pair},
+    replication::{Pair, TIMEOUT, led_by, pair},
     *,
 };
 use crate::AppendOrigin;
@@ -17,7 +17,7 @@ pub(super) async fn take(manager: &ReplicaManager, request: ProduceRequest) -> P
     let topic = request.topic_data.into_iter().next().unwrap();
     let Some(kedge_protocol::wire::Records::Bytes(records)) = topic.partition_data[0].records.clone() else { panic!() };
     let entries = vec![(id(0), records)];
-    let outcome = manager.append_all(entries, request.acks, AppendOrigin::Client, true, PATIENCE).await.pop().unwrap();
+    let outcome = manager.append_all(entries, request.acks, AppendOrigin::Client, true, TIMEOUT).await.pop().unwrap();
     let partition = match outcome {
         Ok(appended) => PartitionProduceResponse { base_offset: appended.base_offset, ..Default::default() },
         Err(failure) => PartitionProduceResponse { error_code: failure.code.0, ..Default::default() },
@@ -37,7 +37,7 @@ fn first_batch_of(producer_id: i64, values: &[&str]) -> Bytes {
 
 async fn produce(pair: &Pair, records: Bytes) -> Result<i64, ErrorCode> {
     let image = pair.brokers[0].image.lock().unwrap().clone();
-    let outcomes = pair.brokers[0].manager.produce(&image, vec![(id(0), records)], -1, PATIENCE).await;
+    let outcomes = pair.brokers[0].manager.produce(&image, vec![(id(0), records)], -1, TIMEOUT).await;
     let [outcome] = outcomes.try_into().unwrap();
     outcome.map(|appended| appended.base_offset).map_err(|failure| failure.code)
 }
@@ -86,7 +86,7 @@ async fn a_record_is_written_once_if_the_new_leader_does_not_answer() {
         produce(&pair, records.clone()).await.unwrap_err();
         pair.learn_both(&with_replicas(&[1, 2], state(id(0), 2, 1, &[1, 2], 2)));
         let leader = &pair.brokers[1];
-        let retried = leader.manager.append(id(0), records, -1, AppendOrigin::Client, PATIENCE).await;
+        let retried = leader.manager.append(id(0), records, -1, AppendOrigin::Client, TIMEOUT).await;
         assert_eq!((retried.unwrap().base_offset, leader.log_end_offset()), (0, 1));
     }
 }
@@ -95,7 +95,7 @@ async fn a_record_is_written_once_if_the_new_leader_does_not_answer() {
 async fn a_topic_may_be_deleted_while_its_records_are_on_their_way() {
     let before = TestBroker::start(1).with_cluster([1, 2, 3]).learn([led_by(2, 1, &[1, 2], 1)]);
     let broker = TestBroker::start(1);
-    let outcomes = broker.manager.produce(&before, vec![(id(0), first_batch_of(3, &["late"]))], -1, PATIENCE).await;
+    let outcomes = broker.manager.produce(&before, vec![(id(0), first_batch_of(3, &["late"]))], -1, TIMEOUT).await;
     assert_eq!(outcomes[0].as_ref().unwrap_err().code, ErrorCode::NOT_LEADER_OR_FOLLOWER);
 }
 

@@ -16,7 +16,7 @@ use crate::{
 };
 
 /// Longer than anything here takes; a hang fails, a slow machine does not.
-pub(super) const PATIENCE: Duration = Duration::from_secs(60);
+pub(super) const TIMEOUT: Duration = Duration::from_secs(60);
 
 pub(super) struct Pair {
     pub(super) brokers: [TestBroker; 2],
@@ -125,7 +125,7 @@ impl Pair {
 
     async fn append(&self, index: usize, value: &str, acks: i16) -> Result<i64, ErrorCode> {
         let manager = &self.brokers[index].manager;
-        let appended = manager.append(id(0), batch(&[value]), acks, AppendOrigin::Client, PATIENCE).await;
+        let appended = manager.append(id(0), batch(&[value]), acks, AppendOrigin::Client, TIMEOUT).await;
         appended.map(|appended| appended.base_offset)
     }
 
@@ -158,9 +158,9 @@ async fn an_apache_leader_that_knows_no_topic_id_is_asked_by_name_and_a_kedge_ne
         pair.learn(1, &led_by(1, 1, &[1, 2], 1));
     }
     let is_by_name = |versions: &Vec<i16>| versions.iter().any(|version| *version < 13);
-    timeout(PATIENCE, apache.fetches.subscribe().wait_for(is_by_name)).await.unwrap().unwrap();
+    timeout(TIMEOUT, apache.fetches.subscribe().wait_for(is_by_name)).await.unwrap().unwrap();
     let (so_far, mut fetches) = (kedge.fetches.borrow().len(), kedge.fetches.subscribe());
-    let versions = timeout(PATIENCE, fetches.wait_for(|all| all.len() > so_far + 1)).await.unwrap().unwrap();
+    let versions = timeout(TIMEOUT, fetches.wait_for(|all| all.len() > so_far + 1)).await.unwrap().unwrap();
     assert!(!is_by_name(&versions), "{versions:?}");
 }
 
@@ -240,14 +240,14 @@ async fn begins_at_the_leaders_log_start(values: &[&str]) {
     pair.learn(0, &led_by(1, 1, &[1], 1));
     for _ in 0..6 / values.len() {
         let manager = &pair.brokers[0].manager;
-        manager.append(id(0), batch(values), -1, AppendOrigin::Client, PATIENCE).await.unwrap();
+        manager.append(id(0), batch(values), -1, AppendOrigin::Client, TIMEOUT).await.unwrap();
     }
     let leader = pair.brokers[0].manager.find(id(0)).unwrap();
     leader.log().advance_log_start_offset(4).unwrap();
     let moved = Arc::new(Waiter::default());
     leader.high_watermark_moved.register(&moved, 0);
     pair.learn(1, &led_by(1, 1, &[1], 1));
-    timeout(PATIENCE, async {
+    timeout(TIMEOUT, async {
         // Woken by every ISR change.
         while leader.isr_gauges().is_none_or(|isr| isr.is_under_replicated()) {
             moved.notified().await;
@@ -276,15 +276,15 @@ async fn records_are_deleted_when_every_living_replica_has_done_so() {
     let delete = async |index: usize, offset, timeout| {
         pair.brokers[index].manager.delete_records(vec![(id(0), offset)], timeout).await[0]
     };
-    assert_eq!(delete(0, 2, PATIENCE).await, Ok(2));
+    assert_eq!(delete(0, 2, TIMEOUT).await, Ok(2));
     assert_eq!(pair.brokers[1].manager.find(id(0)).unwrap().log().log_start_offset(), 2);
-    assert_eq!(delete(0, 1, PATIENCE).await, Ok(2), "a log never starts earlier again");
-    assert_eq!(delete(0, 4, PATIENCE).await, Err(ErrorCode::OFFSET_OUT_OF_RANGE));
-    assert_eq!(delete(1, 2, PATIENCE).await, Err(ErrorCode::NOT_LEADER_OR_FOLLOWER));
+    assert_eq!(delete(0, 1, TIMEOUT).await, Ok(2), "a log never starts earlier again");
+    assert_eq!(delete(0, 4, TIMEOUT).await, Err(ErrorCode::OFFSET_OUT_OF_RANGE));
+    assert_eq!(delete(1, 2, TIMEOUT).await, Err(ErrorCode::NOT_LEADER_OR_FOLLOWER));
     pair.brokers[1].manager.shutdown().await;
     assert_eq!(delete(0, -1, Duration::from_millis(50)).await, Err(ErrorCode::REQUEST_TIMED_OUT));
     let (deleted, _) =
-        tokio::join!(biased; delete(0, -1, PATIENCE), async { pair.brokers[0].learn([registered(2, 12, 0, true)]) });
+        tokio::join!(biased; delete(0, -1, TIMEOUT), async { pair.brokers[0].learn([registered(2, 12, 0, true)]) });
     assert_eq!(deleted, Ok(3), "a broker that is dead is not waited for");
     pair.brokers[0].manager.shutdown().await;
 }

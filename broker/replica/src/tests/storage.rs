@@ -22,7 +22,7 @@ use tokio::time::{Instant, sleep, timeout};
 use super::{ReplicaConfig, TOPIC, TestBroker, batch, id, kraft, state, with_replicas};
 use crate::AppendOrigin;
 
-const PATIENCE: Duration = Duration::from_secs(20);
+const TIMEOUT: Duration = Duration::from_secs(20);
 
 impl TestBroker {
     fn lose_disk(&self, name: &str) {
@@ -33,7 +33,7 @@ impl TestBroker {
 
     async fn append_to(&self, partition_id: i32) -> Result<i64, ErrorCode> {
         let records = batch(&["v"]);
-        let appended = self.manager.append(id(partition_id), records, 1, AppendOrigin::Client, PATIENCE).await;
+        let appended = self.manager.append(id(partition_id), records, 1, AppendOrigin::Client, TIMEOUT).await;
         appended.map(|appended| appended.base_offset)
     }
 }
@@ -73,7 +73,7 @@ async fn a_failed_disk_costs_its_replicas_and_the_last_one_the_broker() {
     broker.lose_disk("a");
     let offline = Err(ErrorCode::KAFKA_STORAGE_ERROR);
     assert_eq!(broker.manager.read_committed_local(id(0), 0, 100).map(drop), offline);
-    let deadline = Instant::now() + PATIENCE;
+    let deadline = Instant::now() + TIMEOUT;
     while broker.manager.offline_directories().is_empty() {
         assert!(Instant::now() < deadline, "the directory stays online");
         sleep(Duration::from_millis(5)).await;
@@ -89,7 +89,7 @@ async fn a_failed_disk_costs_its_replicas_and_the_last_one_the_broker() {
     assert!(timeout(Duration::ZERO, broker.manager.storage_lost()).await.is_err());
     broker.lose_disk("b");
     assert_eq!(broker.append_to(1).await.map(drop), offline);
-    timeout(PATIENCE, broker.manager.storage_lost()).await.expect("nothing is left");
+    timeout(TIMEOUT, broker.manager.storage_lost()).await.expect("nothing is left");
 }
 
 #[tokio::test]
@@ -231,7 +231,7 @@ async fn a_stalled_sync_delays_only_the_isr_change_of_its_partition() {
 
     let proposed = || broker.link.asked.lock().unwrap().iter().map(|change| change.partition_id).collect::<Vec<_>>();
     let wait_for = async |expected: &[i32]| {
-        let deadline = Instant::now() + PATIENCE;
+        let deadline = Instant::now() + TIMEOUT;
         while proposed() != expected {
             assert!(Instant::now() < deadline, "proposed {:?}, expected {expected:?}", proposed());
             sleep(Duration::from_millis(5)).await;

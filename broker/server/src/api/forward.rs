@@ -13,7 +13,7 @@ use kedge_protocol::{
     messages::{CreateTopicsRequest, CreateTopicsResponse},
     wire::{Decoder, Encoder},
 };
-use kedge_replica::link::{LinkError, SHOWN_PATIENCE};
+use kedge_replica::link::{LinkError, SHOWN_TIMEOUT};
 use tokio::time::timeout;
 use tracing::warn;
 
@@ -30,7 +30,7 @@ pub(crate) async fn handle<R: Refusable + Sync>(
             // What a client was answered it looks for here next.
             if R::KEY != ApiKey::DESCRIBE_QUORUM {
                 let link = broker.link.load().link;
-                let _ = timeout(SHOWN_PATIENCE, link.catch_up(&broker.image)).await;
+                let _ = timeout(SHOWN_TIMEOUT, link.catch_up(&broker.image)).await;
             }
             response.into()
         }

@@ -55,7 +55,7 @@ mod versions {
 /// The quorum's log.
 const METADATA_TOPIC: &str = "__cluster_metadata";
 /// How long a registration is retried before the caller hears of it.
-const REGISTER_PATIENCE: Duration = Duration::from_secs(10);
+const REGISTER_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// The link to a KRaft quorum. Four ways, so that a slow admin request never holds a heartbeat up.
 #[derive(Debug)]
@@ -64,7 +64,7 @@ pub struct KRaftLink {
     cluster_id: String,
     /// Offset of our registration; −1 before it.
     broker_epoch: AtomicI64,
-    heartbeat_patience: Duration,
+    heartbeat_timeout: Duration,
     request_timeout: Duration,
     heartbeats: ControllerWay,
     isr_changes: ControllerWay,
@@ -97,7 +97,7 @@ impl KRaftLink {
             broker_id,
             cluster_id,
             broker_epoch: AtomicI64::new(BrokerEpoch::UNKNOWN_VALUE),
-            heartbeat_patience: session_timeout / 2,
+            heartbeat_timeout: session_timeout / 2,
             request_timeout,
             heartbeats: way(),
             isr_changes: way(),
@@ -154,7 +154,7 @@ impl ControllerLink for KRaftLink {
         };
         let spoken = versions::BROKER_REGISTRATION;
         let answer =
-            self.heartbeats.call(spoken, REGISTER_PATIENCE, |_| request.clone(), |response| response.error_code);
+            self.heartbeats.call(spoken, REGISTER_TIMEOUT, |_| request.clone(), |response| response.error_code);
         let response = answer.await?;
         self.broker_epoch.store(response.broker_epoch, Ordering::Release);
         Ok(response.broker_epoch)
@@ -169,8 +169,8 @@ impl ControllerLink for KRaftLink {
             want_shut_down: heartbeat.want_shut_down,
             offline_log_dirs: heartbeat.offline_log_dirs,
         };
-        let (spoken, patience) = (versions::BROKER_HEARTBEAT, self.heartbeat_patience);
-        let answer = self.heartbeats.call(spoken, patience, |_| request.clone(), |response| response.error_code);
+        let (spoken, timeout) = (versions::BROKER_HEARTBEAT, self.heartbeat_timeout);
+        let answer = self.heartbeats.call(spoken, timeout, |_| request.clone(), |response| response.error_code);
         let response = answer.await?;
         Ok(HeartbeatReply {
             is_caught_up: response.is_caught_up,
@@ -186,8 +186,8 @@ impl ControllerLink for KRaftLink {
             broker_epoch: self.broker_epoch(),
             topics: by_topic(&changes, api_version, |_| None).into(),
         };
-        let (spoken, patience) = (versions::ALTER_PARTITION, self.request_timeout);
-        let response = self.isr_changes.call(spoken, patience, request, |response| response.error_code).await?;
+        let (spoken, timeout) = (versions::ALTER_PARTITION, self.request_timeout);
+        let response = self.isr_changes.call(spoken, timeout, request, |response| response.error_code).await?;
         Ok(isr_replies(asked, response.topics, |_| None))
     }
 
@@ -198,21 +198,21 @@ impl ControllerLink for KRaftLink {
             broker_epoch: self.broker_epoch(),
             directories: by_directory(&assignments),
         };
-        let (spoken, patience) = (versions::ASSIGN_REPLICAS_TO_DIRS, self.request_timeout);
-        self.producer_ids.call(spoken, patience, |_| request.clone(), |response| response.error_code).await.map(drop)
+        let (spoken, timeout) = (versions::ASSIGN_REPLICAS_TO_DIRS, self.request_timeout);
+        self.producer_ids.call(spoken, timeout, |_| request.clone(), |response| response.error_code).await.map(drop)
     }
 
     async fn allocate_producer_ids(&self) -> Result<ProducerIdBlock, LinkError> {
         let request = |_| AllocateProducerIdsRequest { broker_id: self.broker_id, broker_epoch: self.broker_epoch() };
-        let (spoken, patience) = (versions::ALLOCATE_PRODUCER_IDS, self.request_timeout);
-        let response = self.producer_ids.call(spoken, patience, request, |response| response.error_code).await?;
+        let (spoken, timeout) = (versions::ALLOCATE_PRODUCER_IDS, self.request_timeout);
+        let response = self.producer_ids.call(spoken, timeout, request, |response| response.error_code).await?;
         Ok(ProducerIdBlock { first_producer_id: response.producer_id_start, size: response.producer_id_len })
     }
 
     async fn admin(&self, context: &RequestContext, body: Bytes) -> Result<Bytes, LinkError> {
         let request = envelope(context, &body)?;
-        let (spoken, patience) = (versions::ENVELOPE, self.request_timeout);
-        let answer = self.forwarding.call(spoken, patience, |_| request.clone(), |response| response.error_code);
+        let (spoken, timeout) = (versions::ENVELOPE, self.request_timeout);
+        let answer = self.forwarding.call(spoken, timeout, |_| request.clone(), |response| response.error_code);
         unwrap_envelope(context, answer.await?)
     }
 
@@ -224,8 +224,8 @@ impl ControllerLink for KRaftLink {
         let partitions = vec![describe_quorum_request::PartitionData { partition_index: 0 }];
         let topic = describe_quorum_request::TopicData { topic_name: METADATA_TOPIC.to_owned(), partitions };
         let request = |_| DescribeQuorumRequest { topics: vec![topic.clone()] };
-        let (spoken, patience) = (versions::DESCRIBE_QUORUM, self.request_timeout);
-        let answer = self.producer_ids.call(spoken, patience, request, |response| response.error_code).await;
+        let (spoken, timeout) = (versions::DESCRIBE_QUORUM, self.request_timeout);
+        let answer = self.producer_ids.call(spoken, timeout, request, |response| response.error_code).await;
         let topics = answer.map_or_else(|_| Vec::new(), |response| response.topics);
         let Some(log) = topics.into_iter().flat_map(|topic| topic.partitions).next() else { return };
         let has_it =

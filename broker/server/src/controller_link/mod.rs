@@ -21,7 +21,7 @@ use way::ControllerWay;
 /// Sends a CreateTopics to the controller as this broker's own. Bodies in `context.api_version`.
 async fn create_topics(
     way: &ControllerWay,
-    patience: Duration,
+    timeout: Duration,
     context: &RequestContext,
     body: Bytes,
 ) -> Result<Bytes, LinkError> {
@@ -34,7 +34,7 @@ async fn create_topics(
         let of_first = response.topics.first().map_or(ErrorCode::NONE.0, |topic| topic.error_code);
         if of_first == ErrorCode::NOT_CONTROLLER.0 { of_first } else { ErrorCode::NONE.0 }
     };
-    let response = way.call(0..=7, patience, |_| request.clone(), code).await?;
+    let response = way.call(0..=7, timeout, |_| request.clone(), code).await?;
     let mut answer = Encoder::new();
     response.encode(context.api_version, &mut answer).map_err(|error| unreadable(&error))?;
     Ok(answer.into_bytes())

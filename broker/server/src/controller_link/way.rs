@@ -53,11 +53,11 @@ impl ControllerWay {
     pub(super) async fn call<R: Request>(
         &self,
         spoken: RangeInclusive<i16>,
-        patience: Duration,
+        timeout: Duration,
         request: impl Fn(i16) -> R,
         error_code: impl Fn(&R::Response) -> i16,
     ) -> Result<R::Response, LinkError> {
-        let deadline = Instant::now() + patience;
+        let deadline = Instant::now() + timeout;
         loop {
             let answer = self.attempt(&spoken, deadline, &request).await;
             let problem = match answer.and_then(|answer| check(error_code(&answer)).map(|()| answer)) {
@@ -141,7 +141,7 @@ mod tests {
 
     use super::*;
 
-    const PATIENCE: Duration = Duration::from_secs(20);
+    const TIMEOUT: Duration = Duration::from_secs(20);
     const IDLE: Duration = Duration::from_millis(500);
 
     /// A controller that closes what is idle for a moment, as others do after `connections.max.idle.ms`.
@@ -156,7 +156,7 @@ mod tests {
 
     async fn allocate(way: &ControllerWay, spoken: RangeInclusive<i16>) -> Result<i32, LinkError> {
         let request = |_| AllocateProducerIdsRequest { broker_id: 1, broker_epoch: 1 };
-        let answer = way.call(spoken, PATIENCE, request, |response: &AllocateProducerIdsResponse| response.error_code);
+        let answer = way.call(spoken, TIMEOUT, request, |response: &AllocateProducerIdsResponse| response.error_code);
         answer.await.map(|response| response.producer_id_len)
     }
 

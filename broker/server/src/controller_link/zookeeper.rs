@@ -37,9 +37,7 @@ use kedge_protocol::{
 };
 use kedge_replica::{
     ImageCell, LinkCell,
-    link::{
-        ControllerLink, Heartbeat, HeartbeatReply, IsrChange, IsrReply, LinkError, ProducerIdBlock, SHOWN_PATIENCE,
-    },
+    link::{ControllerLink, Heartbeat, HeartbeatReply, IsrChange, IsrReply, LinkError, ProducerIdBlock, SHOWN_TIMEOUT},
 };
 use tokio::{
     sync::watch,
@@ -72,7 +70,7 @@ const SHUTDOWN_TRY_MIN: Duration = Duration::from_secs(5);
 /// Pause before a lost registration is tried again.
 const REGISTER_BACKOFF: Duration = Duration::from_secs(1);
 /// How long a request waits for this broker to rule when `/controller` names it already: clients were sent here by that.
-const ELECTED_PATIENCE: Duration = Duration::from_secs(5);
+const ELECTED_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// What a ZooKeeper link is made of.
 pub struct ZooKeeperLinkConfig {
@@ -255,8 +253,8 @@ impl ZooKeeperLink {
         }
         let (broker_id, broker_epoch) = (self.config.broker_id, self.broker_epoch());
         let request = |_| ControlledShutdownRequest { broker_id, broker_epoch };
-        let (spoken, patience) = (versions::CONTROLLED_SHUTDOWN, self.config.shutdown_backoff.max(SHUTDOWN_TRY_MIN));
-        let response = self.shutdown.call(spoken, patience, request, |response| response.error_code).await?;
+        let (spoken, time_limit) = (versions::CONTROLLED_SHUTDOWN, self.config.shutdown_backoff.max(SHUTDOWN_TRY_MIN));
+        let response = self.shutdown.call(spoken, time_limit, request, |response| response.error_code).await?;
         if !response.remaining_partitions.is_empty() {
             let left = response.remaining_partitions.len();
             info!(left, "the controller could not move all leaderships yet");
@@ -268,7 +266,7 @@ impl ZooKeeperLink {
     async fn on_own_controller(&self, context: &RequestContext, body: Bytes) -> Result<Bytes, LinkError> {
         let answer = serve(&self.config.controller_apis, context, body.clone()).await?;
         // What a client was answered it looks for here next.
-        let _ = timeout(SHOWN_PATIENCE, self.agree_with_controller(context, &body)).await;
+        let _ = timeout(SHOWN_TIMEOUT, self.agree_with_controller(context, &body)).await;
         Ok(answer)
     }
 
@@ -297,7 +295,7 @@ impl ZooKeeperLink {
             let mut znode = self.znode.subscribe();
             tokio::select! {
                 biased;
-                _ = timeout(ELECTED_PATIENCE, controller.until_active()) => {}
+                _ = timeout(ELECTED_TIMEOUT, controller.until_active()) => {}
                 _ = znode.wait_for(|znode| znode.controller_id != Some(self.config.broker_id)) => {}
             }
         }
@@ -317,8 +315,8 @@ impl ZooKeeperLink {
             broker_epoch: self.broker_epoch(),
             topics: by_topic(changes, api_version, name_of).into(),
         };
-        let patience = self.config.request_timeout;
-        let response = match self.isr_changes.call(spoken, patience, request, |response| response.error_code).await {
+        let time_limit = self.config.request_timeout;
+        let response = match self.isr_changes.call(spoken, time_limit, request, |response| response.error_code).await {
             Err(NOT_SERVED) => return self.change_isrs_in_tree(&image, changes).await,
             response => response?,
         };
@@ -444,8 +442,8 @@ impl ControllerLink for ZooKeeperLink {
     async fn allocate_producer_ids(&self) -> Result<ProducerIdBlock, LinkError> {
         let (broker_id, broker_epoch) = (self.config.broker_id, self.broker_epoch());
         let request = |_| AllocateProducerIdsRequest { broker_id, broker_epoch };
-        let (spoken, patience) = (versions::ALLOCATE_PRODUCER_IDS, self.config.request_timeout);
-        let response = match self.producer_ids.call(spoken, patience, request, |response| response.error_code).await {
+        let (spoken, time_limit) = (versions::ALLOCATE_PRODUCER_IDS, self.config.request_timeout);
+        let response = match self.producer_ids.call(spoken, time_limit, request, |response| response.error_code).await {
             Err(NOT_SERVED) => return self.take_producer_ids_from_tree().await,
             response => response?,
         };

@@ -46,7 +46,7 @@ use super::{MetadataSource, SourceEvent};
 const DELIVERIES_MAX: usize = 16;
 /// How long a ZooKeeper controller's push waits for a broker that has not changed its source back yet: the watch that tells it to is on
 /// its way.
-const WAY_BACK_PATIENCE: Duration = Duration::from_secs(10);
+const WAY_BACK_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// A push that is not to be answered: its controller sends it again only if the connection ends.
 pub const ASK_AGAIN: ErrorCode = ErrorCode::NETWORK_EXCEPTION;
@@ -129,7 +129,7 @@ impl RpcInlet {
     async fn open(&self, sender: &Sender) -> Result<Arc<Shared>, ErrorCode> {
         let mut sources = self.present.subscribe();
         let open = sources.wait_for(|shared| sender.is_kraft_controller || !shared.lock().is_stopped);
-        let shared = match timeout(WAY_BACK_PATIENCE, open).await {
+        let shared = match timeout(WAY_BACK_TIMEOUT, open).await {
             Ok(Ok(shared)) => shared.clone(),
             Ok(Err(_)) | Err(_) => return Err(ASK_AGAIN),
         };
@@ -141,7 +141,7 @@ impl RpcInlet {
             return Ok(shared);
         }
         let registered = links.wait_for(|linked| !is_unregistered(linked.broker_epoch));
-        match timeout(WAY_BACK_PATIENCE, registered).await {
+        match timeout(WAY_BACK_TIMEOUT, registered).await {
             // Without a broker epoch (before Kafka 2.2), only a repetition shows that the request is meant for this process.
             Ok(Ok(_)) if sender.broker_epoch != BrokerEpoch::UNKNOWN_VALUE => Ok(shared),
             _ => Err(ASK_AGAIN),

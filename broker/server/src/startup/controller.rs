@@ -279,8 +279,8 @@ impl Quorum for RaftQuorum {
         }
     }
 
-    async fn wait_beyond(&self, offset: i64, patience: Duration) {
-        self.log.wait_for_growth(offset, patience).await;
+    async fn wait_beyond(&self, offset: i64, time_limit: Duration) {
+        self.log.wait_for_growth(offset, time_limit).await;
     }
 
     fn read_snapshot(

@@ -30,7 +30,7 @@ pub(super) fn of_voter(
     if !config.kedge_fast_failover_enable {
         return Vec::new();
     }
-    let patience = settings::millis(config.broker_session_timeout_ms);
+    let timeout = settings::millis(config.broker_session_timeout_ms);
     let mut voters = config.controller_quorum_voters.clone();
     voters.remove(&config.node_id);
     let (config, log, stopping) = (config.clone(), raft.metadata_log().clone(), raft.clone());
@@ -42,7 +42,7 @@ pub(super) fn of_voter(
         loop {
             let seen = log.high_watermark();
             tell(&brokers, other_brokers(&log.image(), config.node_id, &config.inter_broker_listener_name));
-            log.wait_for_growth(seen, patience).await;
+            log.wait_for_growth(seen, timeout).await;
             if stopping.stopped().is_some() {
                 return;
             }
@@ -54,7 +54,7 @@ pub(super) fn of_voter(
     };
     let broker_ended = move |broker: Watched| {
         let controller = controller.clone();
-        async move { broker.report(&controller, patience, || ready(())).await }
+        async move { broker.report(&controller, timeout, || ready(())).await }
     };
     vec![
         tokio::spawn(watch(common.security.to_controllers.clone(), watched_voters, voter_ended)),
@@ -71,7 +71,7 @@ pub(super) fn of_member(
     member: Arc<dyn Member>,
     controller: ControllerHandle,
 ) -> Option<JoinHandle<()>> {
-    let (own, patience) = (config.clone(), settings::millis(config.zookeeper_session_timeout_ms));
+    let (own, timeout) = (config.clone(), settings::millis(config.zookeeper_session_timeout_ms));
     let (brokers, watched) = channel(BTreeMap::new());
     let follow = async move {
         let mut images = image.subscribe();
@@ -93,7 +93,7 @@ pub(super) fn of_member(
                     debug!(%error, broker_id = broker.node_id, "a broker that has ended may still hold /controller");
                 }
             };
-            broker.report(&controller, patience, depose).await;
+            broker.report(&controller, timeout, depose).await;
         }
     };
     let watching = watch(common.security.to_brokers.clone(), watched, ended);

@@ -53,17 +53,17 @@ use super::{
 use crate::{metadata_source::observer::records_in, metrics::MigrationView};
 
 /// How long a broker is waited for when it is asked who it is.
-const DESCRIBE_PATIENCE: Duration = Duration::from_secs(2);
+const DESCRIBE_TIMEOUT: Duration = Duration::from_secs(2);
 /// How long ZooKeeper may take to let this node in, when that is tried.
-const SESSION_PATIENCE: Duration = Duration::from_secs(10);
+const SESSION_TIMEOUT: Duration = Duration::from_secs(10);
 /// How long a take-over may last: a connection and a multi. Nobody decides meanwhile.
-const TAKE_OVER_PATIENCE: Duration = Duration::from_secs(10);
+const TAKE_OVER_TIMEOUT: Duration = Duration::from_secs(10);
 /// Most of the log that is looked through for what a former leader may have written: some seconds of a busy cluster.
 const LOG_SINCE_MAX_BYTES: usize = 4 * 1024 * 1024;
 /// A voter that has not answered for so long is shown as silent: several heartbeats.
 const VOTER_SILENCE_MS: i64 = 5_000;
 /// How long the second reader begins anew after a pass that failed.
-const TREE_PATIENCE: Duration = Duration::from_secs(20);
+const TREE_TIMEOUT: Duration = Duration::from_secs(20);
 
 /// Feeds the move from the controller runtime.
 #[derive(Debug)]
@@ -254,9 +254,9 @@ impl Nodes {
         }
         let sessions = self.place.sessions(Arc::new(ExistingTree(self.place.tree.clone())));
         let paths = [znodes::USER_CONFIGS, znodes::ACLS[0]].map(str::to_owned);
-        let why = match timeout(SESSION_PATIENCE, read_as_it_is(&sessions, &paths, false)).await {
+        let why = match timeout(SESSION_TIMEOUT, read_as_it_is(&sessions, &paths, false)).await {
             Ok(read) => read.err()?.to_string(),
-            Err(_) => format!("no session within {SESSION_PATIENCE:?}: it is down, or a certificate is not trusted"),
+            Err(_) => format!("no session within {SESSION_TIMEOUT:?}: it is down, or a certificate is not trusted"),
         };
         Some(ClosedWay { to: "ZooKeeper".to_owned(), why, is_denied: false })
     }
@@ -268,7 +268,7 @@ async fn describe_all(connector: &SharedConnector, nodes: BTreeMap<BrokerId, Str
     for (node_id, address) in nodes {
         let connector = connector.clone();
         asked.spawn(async move {
-            let answer = brokers::describe(&connector, node_id, &address, DESCRIBE_PATIENCE).await;
+            let answer = brokers::describe(&connector, node_id, &address, DESCRIBE_TIMEOUT).await;
             (node_id, answer.map(|node| *node))
         });
     }
@@ -317,7 +317,7 @@ impl FleetPort for Nodes {
 
     async fn read_ahead(&self, address: &str) {
         let request = NodeRequest::ReadAhead;
-        let read = node_api::call_while_alive::<_, NodeReply>(&self.to_brokers, address, &request, DESCRIBE_PATIENCE);
+        let read = node_api::call_while_alive::<_, NodeReply>(&self.to_brokers, address, &request, DESCRIBE_TIMEOUT);
         if let Err(error) = read.await {
             warn!(%error, "the successor has not read ahead: nobody decides while it reads the tree");
         }
@@ -332,14 +332,14 @@ impl FleetPort for Nodes {
     ) -> Result<(), ClaimError> {
         // A broker that is just starting takes connections and serves none; another one may take over at once.
         let described =
-            node_api::call::<_, NodeReply>(&self.to_brokers, address, &NodeRequest::Describe, DESCRIBE_PATIENCE);
+            node_api::call::<_, NodeReply>(&self.to_brokers, address, &NodeRequest::Describe, DESCRIBE_TIMEOUT);
         described.await.map_err(|error| ClaimError::Unavailable(error.to_string()))?;
         let request =
             NodeRequest::TakeOver { cluster_id: cluster_id.to_owned(), highest_stamp, controller_epoch_zk_version };
         let answer = match highest_stamp {
-            Some(_) => node_api::call(&self.to_brokers, address, &request, TAKE_OVER_PATIENCE).await,
+            Some(_) => node_api::call(&self.to_brokers, address, &request, TAKE_OVER_TIMEOUT).await,
             // The broker reads every `state` znode for it first.
-            None => node_api::call_while_alive(&self.to_brokers, address, &request, TAKE_OVER_PATIENCE).await,
+            None => node_api::call_while_alive(&self.to_brokers, address, &request, TAKE_OVER_TIMEOUT).await,
         };
         match answer {
             Ok(NodeReply::Done { .. }) => Ok(()),
@@ -381,7 +381,7 @@ impl SecondReader for TreeReader {
         brokers: BTreeMap<BrokerId, Option<NodeDescription>>,
         quorum: QuorumFindings,
     ) -> Result<Findings, String> {
-        let summary = self.followed.lock().await.inspect(&self.nodes.place, TREE_PATIENCE).await?;
+        let summary = self.followed.lock().await.inspect(&self.nodes.place, TREE_TIMEOUT).await?;
         let mut findings = tree::findings(&summary, &brokers, Some(quorum));
         let of_brokers = summary.configs.iter().filter(|(entity, _)| entity.starts_with("brokers/"));
         let encoded = of_brokers.flat_map(|(_, config)| config.values()).filter(|value| is_encoded(value));
@@ -390,11 +390,11 @@ impl SecondReader for TreeReader {
     }
 
     async fn tree_summary(&self) -> Result<TreeSummary, String> {
-        Ok(self.decoded(tree::tree_summary(&tree::read_tree(self.nodes.agreed_place()?, TREE_PATIENCE).await?)))
+        Ok(self.decoded(tree::tree_summary(&tree::read_tree(self.nodes.agreed_place()?, TREE_TIMEOUT).await?)))
     }
 
     async fn followed_summary(&self) -> Result<TreeSummary, String> {
-        Ok(self.decoded(self.followed.lock().await.for_proof(self.nodes.agreed_place()?, TREE_PATIENCE).await?))
+        Ok(self.decoded(self.followed.lock().await.for_proof(self.nodes.agreed_place()?, TREE_TIMEOUT).await?))
     }
 
     fn forget(&self) {
@@ -570,7 +570,7 @@ mod tests {
         let (network, mut table) = (MemoryNetwork::new(|| Duration::from_millis(1)), ApiTable::new());
         node_api::serve(&mut table, async |_, request: NodeRequest| {
             if matches!(request, NodeRequest::TakeOver { .. }) {
-                tokio::time::sleep(TAKE_OVER_PATIENCE * 10).await;
+                tokio::time::sleep(TAKE_OVER_TIMEOUT * 10).await;
             }
             NodeReply::Done { text: String::new() }
         });
@@ -595,7 +595,7 @@ mod tests {
         let began = Instant::now();
         let handed_over = nodes().hand_over(&address, "cluster", None, None).await;
         assert!(matches!(handed_over, Err(ClaimError::Unavailable(_))), "{handed_over:?}");
-        assert!(began.elapsed() <= 2 * DESCRIBE_PATIENCE, "{:?}", began.elapsed());
+        assert!(began.elapsed() <= 2 * DESCRIBE_TIMEOUT, "{:?}", began.elapsed());
         accepting.abort();
     }
 }

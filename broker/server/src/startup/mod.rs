@@ -365,7 +365,7 @@ impl Node {
             let _ = broker.stop.send(true);
             let _ = broker.heartbeats.await;
             if is_controlled {
-                broker.lifecycle.shut_down(settings::controlled_shutdown_patience(&self.config)).await;
+                broker.lifecycle.shut_down(settings::controlled_shutdown_timeout(&self.config)).await;
             }
             for listener in broker.listeners {
                 listener.stop(LISTENER_GRACE).await;

@@ -71,8 +71,8 @@ pub(super) async fn keep_registered(
         }
         let leader = log.leader_and_epoch().leader_id;
         let Some(address) = leader.and_then(|id| config.controller_quorum_voters.get(&id)) else { continue };
-        let patience = settings::millis(config.controller_quorum_request_timeout_ms);
-        match register(&connector, address, &own, patience).await {
+        let timeout = settings::millis(config.controller_quorum_request_timeout_ms);
+        match register(&connector, address, &own, timeout).await {
             Ok(ErrorCode::NONE) => info!(controller_id = own.controller_id, "registered with the active controller"),
             Ok(error_code) => debug!(%error_code, address, "the controller registration was not taken yet"),
             Err(error) => debug!(%error, address, "the active controller cannot be reached"),
@@ -84,7 +84,7 @@ async fn register(
     connector: &SharedConnector,
     address: &str,
     own: &ControllerRegistration,
-    patience: Duration,
+    timeout: Duration,
 ) -> Result<ErrorCode, ClientError> {
     let listener = |listener: &Endpoint| request::Listener {
         name: listener.listener_name.clone(),
@@ -104,6 +104,6 @@ async fn register(
         listeners: own.listeners.iter().map(listener).collect(),
         features: own.features.iter().map(feature).collect(),
     };
-    let mut connection = NodeConnection::connect(connector, address, "controller-registration", patience).await?;
-    Ok(ErrorCode(connection.call(0, &asked, patience).await?.error_code))
+    let mut connection = NodeConnection::connect(connector, address, "controller-registration", timeout).await?;
+    Ok(ErrorCode(connection.call(0, &asked, timeout).await?.error_code))
 }

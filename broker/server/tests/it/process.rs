@@ -17,7 +17,7 @@ use kedge_protocol::messages::{
 };
 use rustix::process::{Pid, Resource, Rlimit, Signal, kill_process, prlimit};
 
-const PATIENCE: Duration = Duration::from_secs(60);
+const TIMEOUT: Duration = Duration::from_secs(60);
 
 /// A port that nobody listened on a moment ago.
 fn free_port() -> u16 {
@@ -80,7 +80,7 @@ impl Running {
     }
 
     fn exit_code(mut self) -> Option<i32> {
-        let until = Instant::now() + PATIENCE;
+        let until = Instant::now() + TIMEOUT;
         while Instant::now() < until {
             if let Some(status) = self.0.try_wait().unwrap() {
                 return status.code();
@@ -100,7 +100,7 @@ impl Drop for Running {
 }
 
 fn wait_for_line(log: &Path, line: &str) {
-    let until = Instant::now() + PATIENCE;
+    let until = Instant::now() + TIMEOUT;
     loop {
         let text = fs::read_to_string(log).unwrap_or_default();
         if text.contains(line) {
@@ -284,10 +284,10 @@ fn create_topic(address: &str, name: &str, partitions: usize) {
 }
 
 /// Sends `count` records, one request each; whether all were acknowledged.
-fn produce(address: &str, topic: &str, count: usize, patience_ms: u32) -> bool {
+fn produce(address: &str, topic: &str, count: usize, timeout_ms: u32) -> bool {
     let mut producer = Command::new(env!("CARGO_BIN_EXE_kedge"));
     producer.args(["produce", "--sync", "--bootstrap-server", address, "--topic", topic]);
-    producer.args(["--producer-property", &format!("delivery.timeout.ms={patience_ms}")]);
+    producer.args(["--producer-property", &format!("delivery.timeout.ms={timeout_ms}")]);
     producer.args(["--producer-property", "request.timeout.ms=1000", "--property", "parse.key=true"]);
     let mut producer = producer.stdin(Stdio::piped()).stdout(Stdio::null()).stderr(Stdio::null()).spawn().unwrap();
     let lines: String = (0..count).map(|number| format!("k{number}\tv\n")).collect();
@@ -434,7 +434,7 @@ async fn the_offsets_topic_stays_small_and_keeps_every_offset() {
     let reset = groups(&["--group", "idle", "--reset-offsets", "--to-earliest", "--topic", "orders", "--execute"]);
     assert_eq!(reset.status.code(), Some(0), "{}", text(&reset.stderr));
 
-    let mut connection = NodeConnection::connect(&connector::plain(), &address, "test", PATIENCE).await.unwrap();
+    let mut connection = NodeConnection::connect(&connector::plain(), &address, "test", TIMEOUT).await.unwrap();
     for committed_offset in 0..=700 {
         let partition = OffsetCommitRequestPartition { committed_offset, ..Default::default() };
         let topic = OffsetCommitRequestTopic { name: "orders".to_owned(), partitions: vec![partition] };
@@ -443,11 +443,11 @@ async fn the_offsets_topic_stays_small_and_keeps_every_offset() {
             topics: [topic].into_iter().collect(),
             ..Default::default()
         };
-        let answer = connection.call(5, &commit, PATIENCE).await.unwrap();
+        let answer = connection.call(5, &commit, TIMEOUT).await.unwrap();
         assert_eq!(answer.topics[0].partitions[0].error_code, 0);
     }
     let partition = dir.path().join("data/__consumer_offsets-0");
-    let until = Instant::now() + PATIENCE;
+    let until = Instant::now() + TIMEOUT;
     while log_bytes(&partition) > 12_000 {
         assert!(Instant::now() < until, "{} bytes are left of some 80,000", log_bytes(&partition));
         std::thread::sleep(Duration::from_millis(50));

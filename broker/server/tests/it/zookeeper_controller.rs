@@ -18,7 +18,7 @@ use kedge_zookeeper::{
 };
 use tokio::sync::watch;
 
-const PATIENCE: Duration = Duration::from_secs(20);
+const TIMEOUT: Duration = Duration::from_secs(20);
 
 /// Keeps the controller's image as it was committed last, and who lost a log directory last.
 struct Committed(watch::Sender<Option<Arc<Image>>>, watch::Sender<Option<BrokerId>>);
@@ -65,7 +65,7 @@ impl Controller {
 
     async fn until(&mut self, what: &str, is_reached: impl Fn(&Image) -> bool) {
         let reached = self.image.wait_for(|image| image.as_ref().is_some_and(|image| is_reached(image)));
-        if tokio::time::timeout(PATIENCE, reached).await.is_err() {
+        if tokio::time::timeout(TIMEOUT, reached).await.is_err() {
             panic!("not in time: {what}; the image is {:#?}", self.image.borrow().as_deref());
         }
     }
@@ -137,7 +137,7 @@ async fn brokers_come_and_go_under_the_store() {
 
     second.log_dir_failed(2).await.expect("written");
     let heard = controller.log_dir_failed.wait_for(Option::is_some);
-    assert_eq!(*tokio::time::timeout(PATIENCE, heard).await.expect("heard").expect("it runs"), Some(2));
+    assert_eq!(*tokio::time::timeout(TIMEOUT, heard).await.expect("heard").expect("it runs"), Some(2));
 
     // A dead broker is forgotten, not kept because the store had forgotten it before the controller.
     cluster.expire(2);

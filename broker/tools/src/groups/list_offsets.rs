@@ -32,7 +32,7 @@ pub(crate) async fn log_offsets(
     partitions: &[TopicPartition],
     timestamp: i64,
 ) -> Result<Offsets, ToolError> {
-    let deadline = Instant::now() + client.patience;
+    let deadline = Instant::now() + client.timeout;
     let mut offsets = Offsets::new();
     let mut pending: BTreeSet<TopicPartition> = partitions.iter().cloned().collect();
     loop {

@@ -20,9 +20,9 @@ use super::{PlaceArgs, Places, view};
 use crate::{ToolError, servers};
 
 /// How long a broker may take.
-const BROKER_PATIENCE: Duration = Duration::from_secs(10);
+const BROKER_TIMEOUT: Duration = Duration::from_secs(10);
 /// How long the tree may take to be read.
-const TREE_PATIENCE: Duration = Duration::from_secs(60);
+const TREE_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Arguments of `kedge migrate census`.
 #[derive(Clone, Debug, Args)]
@@ -69,7 +69,7 @@ pub(super) async fn run(args: &CensusArgs, out: &mut impl Write) -> Result<u8, T
     let places = PlaceArgs { command_config: args.command_config.clone(), ..Default::default() }.resolve()?;
     let connector = places.connector();
     let brokers = brokers(&connector, &args.bootstrap_server).await?;
-    let ask = |address| node_api::call(&connector, address, &NodeRequest::Census, BROKER_PATIENCE);
+    let ask = |address| node_api::call(&connector, address, &NodeRequest::Census, BROKER_TIMEOUT);
     let mut report = Report { schema_version: 1, ..Default::default() };
     let mut heard = Vec::new();
     for (broker_id, reply) in brokers.keys().zip(join_all(brokers.values().map(|address| ask(address))).await) {
@@ -103,8 +103,8 @@ async fn brokers(connector: &SharedConnector, bootstrap: &str) -> Result<BTreeMa
     let mut problems = Vec::new();
     for address in servers::resolve(bootstrap)? {
         let asked = async {
-            let mut connection = NodeConnection::connect(connector, &address, "kedge", BROKER_PATIENCE).await?;
-            connection.call(1, &request, BROKER_PATIENCE).await
+            let mut connection = NodeConnection::connect(connector, &address, "kedge", BROKER_TIMEOUT).await?;
+            connection.call(1, &request, BROKER_TIMEOUT).await
         };
         match asked.await {
             Ok(answer) => {
@@ -121,7 +121,7 @@ async fn zookeeper_users(places: &Places, connect: &str) -> Result<ZooKeeperUser
     tree::probe(&ensemble).await.map_err(ToolError)?;
     // First: this tool's own session is none of them.
     let (sessions, not_asked) = sessions::by_address(&ensemble).await;
-    let summary = tree::read_consumers(&ensemble, TREE_PATIENCE).await.map_err(ToolError)?;
+    let summary = tree::read_consumers(&ensemble, TREE_TIMEOUT).await.map_err(ToolError)?;
     Ok(ZooKeeperUsers { members: summary.consumer_members, offsets: summary.consumer_offsets, sessions, not_asked })
 }
 

@@ -30,7 +30,7 @@ const ROUND_PAUSE: Duration = Duration::from_millis(300);
 pub struct Controllers {
     connector: SharedConnector,
     addresses: Vec<String>,
-    patience: Duration,
+    timeout: Duration,
 }
 
 /// The active controller.
@@ -43,9 +43,9 @@ pub struct Active {
 }
 
 impl Controllers {
-    /// Controllers by address; the search for the active one is given up after `patience`.
-    pub fn new(connector: SharedConnector, addresses: Vec<String>, patience: Duration) -> Controllers {
-        Controllers { connector, addresses, patience }
+    /// Controllers by address; the search for the active one is given up after `timeout`.
+    pub fn new(connector: SharedConnector, addresses: Vec<String>, timeout: Duration) -> Controllers {
+        Controllers { connector, addresses, timeout }
     }
 
     /// Finds the active controller, waiting out an election.
@@ -72,7 +72,7 @@ impl Controllers {
                 None => Heard::Problem(format!("{address}: knows no active controller")),
             }
         };
-        search(&self.addresses, self.patience, look).await?
+        search(&self.addresses, self.timeout, look).await?
     }
 
     /// Asks the active controller something that takes a while and changes nothing; asks anew if it has just been deposed.
@@ -80,7 +80,7 @@ impl Controllers {
     /// # Errors
     /// As [`Self::find_active`], or the question failed.
     pub async fn ask(&self, request: &NodeRequest) -> Result<NodeReply, ToolError> {
-        let deadline = Instant::now() + self.patience;
+        let deadline = Instant::now() + self.timeout;
         loop {
             let active = self.find_active().await?;
             match call_while_alive(&self.connector, &active.address, request, SILENCE_MAX).await {
@@ -101,7 +101,7 @@ impl Controllers {
     /// # Errors
     /// As [`Self::find_active`], or the outcome is not known: the order may then be given again.
     pub async fn order(&self, request: &NodeRequest) -> Result<NodeReply, ToolError> {
-        let deadline = Instant::now() + self.patience;
+        let deadline = Instant::now() + self.timeout;
         loop {
             let active = self.find_active().await?;
             match call_while_alive(&self.connector, &active.address, request, SILENCE_MAX).await {
@@ -134,10 +134,10 @@ pub(crate) enum Heard<T> {
 /// None answered as active in time: what each said.
 pub(crate) async fn search<T>(
     named: &[String],
-    patience: Duration,
+    timeout: Duration,
     look: impl AsyncFn(String) -> Heard<T>,
 ) -> Result<T, ToolError> {
-    let deadline = Instant::now() + patience;
+    let deadline = Instant::now() + timeout;
     loop {
         let (mut asked, mut problems) = (BTreeSet::new(), Vec::new());
         let mut queue: VecDeque<String> = named.iter().cloned().collect();

@@ -37,7 +37,7 @@ pub const USAGE: u8 = 64;
 /// Something blocks, or an order was refused.
 const BLOCKED: u8 = 3;
 /// How long the active controller is looked for: an election takes a few seconds.
-const SEARCH_PATIENCE: Duration = Duration::from_secs(15);
+const SEARCH_TIMEOUT: Duration = Duration::from_secs(15);
 
 /// Arguments of `kedge migrate`.
 #[derive(Debug, Subcommand)]
@@ -167,7 +167,7 @@ impl Places {
     /// No controller is named.
     pub fn find_controllers(&self) -> Result<Controllers, ToolError> {
         match self.controllers.is_empty() {
-            false => Ok(Controllers::new(self.connector(), self.controllers.clone(), SEARCH_PATIENCE)),
+            false => Ok(Controllers::new(self.connector(), self.controllers.clone(), SEARCH_TIMEOUT)),
             true => Err(ToolError::new(
                 "which quorum? give --bootstrap-controller HOST:PORT, or --from FILE with controller.quorum.voters",
             )),

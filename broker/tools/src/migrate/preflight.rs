@@ -32,10 +32,10 @@ use super::{
 use crate::ToolError;
 
 /// How long the tree may take to be read.
-const TREE_PATIENCE: Duration = Duration::from_secs(60);
+const TREE_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// How long a controller may take to say what its files hold.
-const FILES_PATIENCE: Duration = Duration::from_secs(5);
+const FILES_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Looks at a new leader until it knows its voters.
 const LOOKS_MAX: u32 = 10;
@@ -118,7 +118,7 @@ pub(super) async fn run(args: &PreflightArgs, out: &mut impl Write) -> Result<u8
         _ => places.voters.clone(),
     };
     for (controller_id, address) in voters {
-        let described = brokers::describe(&places.connector(), controller_id, &address, FILES_PATIENCE).await;
+        let described = brokers::describe(&places.connector(), controller_id, &address, FILES_TIMEOUT).await;
         findings.files.controllers.extend(described.ok().map(|node| (controller_id, node.files)));
     }
     findings.without_brokers = args.without_broker.iter().copied().collect();
@@ -144,7 +144,7 @@ async fn inspect(places: &Places, connect: &str) -> Result<(Summary, BTreeMap<Br
         for ensemble in [&place.tree].into_iter().chain(&place.acls) {
             tree::probe(ensemble).await?;
         }
-        tree::read_tree_and_offsets(place, TREE_PATIENCE).await
+        tree::read_tree_and_offsets(place, TREE_TIMEOUT).await
     };
     let mut place = Place::read(places.ensemble(connect)?, &places.keys, &jvm_options()).map_err(ToolError)?;
     let mut summary = read(&place).await.map_err(ToolError)?;

@@ -63,10 +63,10 @@ impl Target {
 pub async fn follow(
     controllers: &Controllers,
     target: Target,
-    patience: Duration,
+    timeout: Duration,
     out: &mut impl Write,
 ) -> Result<u8, ToolError> {
-    let deadline = Instant::now() + patience;
+    let deadline = Instant::now() + timeout;
     let mut last_line = String::new();
     let (mut has_left, mut looks_at_home, mut looks_at_blocked) = (false, 0, 0);
     loop {
@@ -99,9 +99,9 @@ pub async fn follow(
         }
         if Instant::now() >= deadline {
             if status.state == target.arrived {
-                writeln!(out, "not all brokers have followed after {patience:?}; see the line above")?;
+                writeln!(out, "not all brokers have followed after {timeout:?}; see the line above")?;
             } else {
-                writeln!(out, "not {} after {patience:?}; the move goes on by itself", target.arrived)?;
+                writeln!(out, "not {} after {timeout:?}; the move goes on by itself", target.arrived)?;
             }
             out.write_all(view::problems(&status.blocked).as_bytes())?;
             return Ok(BLOCKED);

@@ -124,14 +124,14 @@ fn by_broker<'a>(replicas: impl Iterator<Item = &'a Replica>) -> BTreeMap<i32, B
 }
 
 /// Has replicas moved to directories, and tells `started` of each that was begun. Those that do not exist yet are tried again for
-/// `patience`.
+/// `timeout`.
 pub(super) async fn move_to_log_dirs(
     client: &mut AdminClient,
     mut replicas: BTreeMap<Replica, String>,
-    patience: Duration,
+    timeout: Duration,
     mut started: impl FnMut(&Replica, &str) -> std::io::Result<()>,
 ) -> Result<(), Failure> {
-    let give_up_at = Instant::now() + patience;
+    let give_up_at = Instant::now() + timeout;
     loop {
         let mut begun = BTreeSet::new();
         for broker in replicas.keys().map(|(broker, _)| *broker).collect::<BTreeSet<i32>>() {

@@ -15,13 +15,13 @@ use kedge_inspect::tree;
 use kedge_security::ListenerKeys;
 
 /// How long ZooKeeper may take to tell: what the tool of 2.0 waits for a session.
-const PATIENCE: Duration = Duration::from_secs(30);
+const TIMEOUT: Duration = Duration::from_secs(30);
 
 /// A client of the brokers that are registered at `connect` (`host:port,…/chroot`), and a line that says what to write instead.
 pub(super) fn client(connect: &str, client_id: &str) -> Result<AdminClient, ToolError> {
     let jvm_options = std::env::var("KAFKA_OPTS").unwrap_or_default();
     let ensemble = tree::ensemble(connect, &ListenerKeys::default(), &jvm_options).map_err(ToolError)?;
-    let servers = block_on(async { tree::broker_addresses(&ensemble, PATIENCE).await.map_err(ToolError) })?.join(",");
+    let servers = block_on(async { tree::broker_addresses(&ensemble, TIMEOUT).await.map_err(ToolError) })?.join(",");
     if servers.is_empty() {
         return Err(ToolError(format!(
             "no broker is registered in ZooKeeper at {connect}: check the chroot, or name brokers by --bootstrap-server"

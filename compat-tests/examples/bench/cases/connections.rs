@@ -15,7 +15,7 @@ use super::{Case, Measure, Subject};
 use crate::{
     connection::{Connection, frame},
     nodes::Node,
-    partitions::{PATIENCE, seconds},
+    partitions::{TIMEOUT, seconds},
 };
 
 pub(crate) const CASE: Case = Case { name: "connections", rounds: 2, measure: Measure::Anew(measure) };
@@ -72,7 +72,7 @@ async fn connect_all(address: SocketAddr, clients: usize, request: &Arc<[u8]>) -
             ask(stream?, &request).await
         }
     });
-    let all = tokio::time::timeout(PATIENCE, clients.collect::<JoinSet<_>>().join_all()).await;
+    let all = tokio::time::timeout(TIMEOUT, clients.collect::<JoinSet<_>>().join_all()).await;
     all.expect("every client is answered").into_iter().collect::<io::Result<_>>().unwrap()
 }
 

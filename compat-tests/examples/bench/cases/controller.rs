@@ -18,7 +18,7 @@ use crate::{
 pub(crate) const CASE: Case = Case { name: "controller", rounds: 3, measure: Measure::Anew(measure) };
 
 /// A request that was passed on to the dead controller is not waited for.
-const ANSWER_PATIENCE: Duration = Duration::from_millis(100);
+const ANSWER_TIMEOUT: Duration = Duration::from_millis(100);
 
 fn measure(subject: &Subject) -> Vec<Figure> {
     Store::BOTH.map(|store| measure_on(subject, store)).into()
@@ -42,7 +42,7 @@ fn create_next(node: &str) -> Result<(), String> {
     let topic =
         CreatableTopic { name: "next".to_owned(), num_partitions: 1, replication_factor: 1, ..Default::default() };
     let request = CreateTopicsRequest { topics: vec![topic], timeout_ms: 1_000, ..Default::default() };
-    let answer = wire::call(node, CREATE_TOPICS_VERSION, &request, ANSWER_PATIENCE)?;
+    let answer = wire::call(node, CREATE_TOPICS_VERSION, &request, ANSWER_TIMEOUT)?;
     let is_there = [ErrorCode::NONE, ErrorCode::TOPIC_ALREADY_EXISTS].contains(&ErrorCode(answer.topics[0].error_code));
     if is_there { Ok(()) } else { Err(format!("{answer:?}")) }
 }

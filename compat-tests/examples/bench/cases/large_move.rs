@@ -17,10 +17,10 @@ use crate::{
         cluster::Shape,
         load::{Library, Load},
         migration::Move,
-        node_calls::{self, ASK_PATIENCE},
+        node_calls::{self, ASK_TIMEOUT},
     },
     nodes::wait_for_controller,
-    partitions::{PATIENCE, Producer, Topics, now_ms, poll, seconds},
+    partitions::{Producer, TIMEOUT, Topics, now_ms, poll, seconds},
 };
 
 pub(crate) const CASE: Case = Case { name: "large-move", rounds: 1, measure: Measure::Alone(measure) };
@@ -60,7 +60,7 @@ fn measure(subject: &Subject) -> Vec<Figure> {
     }
     let mut load = Load::new(&subject.site, &moving.cluster.bootstrap(), &loaded.names);
     load.add_producer(Library::Java, RECORDS_PER_SECOND);
-    load.wait_for_more(WARM_UP, PATIENCE);
+    load.wait_for_more(WARM_UP, TIMEOUT);
     wait_for_end_of(&moving, BACK);
 
     let names = [
@@ -69,7 +69,7 @@ fn measure(subject: &Subject) -> Vec<Figure> {
     ];
     let ways = [THERE, BACK].into_iter().zip(names);
     let figures = ways.flat_map(|(way, name)| go(&moving, &mut load, &topics.names[0], way, name)).collect();
-    load.stop_producers(PATIENCE);
+    load.stop_producers(TIMEOUT);
     figures
 }
 
@@ -83,7 +83,7 @@ fn go(moving: &Move, load: &mut Load, topic: &str, way: Way, name: String) -> [F
             moving.order(way.0);
             wait_for_end_of(moving, way);
         });
-        load.wait_for_more(STEADY_RECORDS, PATIENCE);
+        load.wait_for_more(STEADY_RECORDS, TIMEOUT);
         drop(going);
         [
             Figure::less(name, took),
@@ -120,9 +120,9 @@ fn longest_freeze(brokers: &[String], topic: &str, until: &Receiver<()>) -> Dura
     while until.try_recv() == Err(TryRecvError::Empty) {
         let began = Instant::now();
         poll("a change of a config", || {
-            set_retention(brokers.next().expect("there are brokers"), &names, now_ms(), ASK_PATIENCE)
+            set_retention(brokers.next().expect("there are brokers"), &names, now_ms(), ASK_TIMEOUT)
         });
-        poll("a decision", || validate_topic(brokers.next().expect("there are brokers"), "next", ASK_PATIENCE));
+        poll("a decision", || validate_topic(brokers.next().expect("there are brokers"), "next", ASK_TIMEOUT));
         longest = longest.max(began.elapsed());
         std::thread::sleep(PAUSE);
     }

@@ -7,7 +7,7 @@ use super::{Case, Measure, Subject};
 use crate::{
     changes::{set_retention, validate_topic},
     common::wire,
-    partitions::{PATIENCE, Topics, poll, seconds},
+    partitions::{TIMEOUT, Topics, poll, seconds},
 };
 
 pub(crate) const CASE: Case = Case { name: "many-topics", rounds: 1, measure: Measure::Anew(measure) };
@@ -23,7 +23,7 @@ fn measure(subject: &Subject) -> Vec<Figure> {
     // A name with a dot must not be another's with an underscore.
     let topics = Topics::named("bench.tenant", subject.part_of(TOPICS), 1);
     let created = topics.seconds_to_create(&node);
-    let configured = seconds(|| set_retention(&node, &topics.names, 60_000, PATIENCE).unwrap());
+    let configured = seconds(|| set_retention(&node, &topics.names, 60_000, TIMEOUT).unwrap());
     let deleted = seconds(|| delete(&node, &topics.names));
     vec![
         Figure::less(format!("{} topics on ZooKeeper: created and usable, s", grouped(topics.names.len())), created),
@@ -33,11 +33,11 @@ fn measure(subject: &Subject) -> Vec<Figure> {
 }
 
 fn delete(node: &str, names: &[String]) {
-    let timeout_ms = PATIENCE.as_millis() as i32;
+    let timeout_ms = TIMEOUT.as_millis() as i32;
     let request = DeleteTopicsRequest { topic_names: names.to_vec(), timeout_ms, ..Default::default() };
-    let answer = wire::call(node, DELETE_TOPICS_VERSION, &request, PATIENCE).unwrap();
+    let answer = wire::call(node, DELETE_TOPICS_VERSION, &request, TIMEOUT).unwrap();
     assert_eq!(answer.responses.iter().find(|it| it.error_code != 0), None);
     for name in names.iter().step_by(SAMPLE_STEP) {
-        poll("a name that is free", || validate_topic(node, name, PATIENCE));
+        poll("a name that is free", || validate_topic(node, name, TIMEOUT));
     }
 }

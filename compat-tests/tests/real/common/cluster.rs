@@ -7,7 +7,7 @@ use kedge_real_parts::{
     KafkaConfig, PartsError, Properties, TEST_CLUSTER_ID, TestSite, ZooKeeperEnsemble, ZooKeeperVersion, eventually,
 };
 
-use super::{Kedge, SOON, migration::Move, node_calls::ASK_PATIENCE, wire};
+use super::{Kedge, SOON, migration::Move, node_calls::ASK_TIMEOUT, wire};
 
 /// Where the cluster keeps its metadata.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -196,7 +196,7 @@ pub fn ask_each<R: Request<Response: std::fmt::Debug>, T>(
     pick: impl Fn(&R::Response) -> Option<T>,
 ) -> Result<T, PartsError> {
     eventually(SOON, format!("good answer to {:?}", R::KEY), || {
-        let answers: Vec<_> = bootstrap.split(',').map(|it| wire::call(it, version, request, ASK_PATIENCE)).collect();
+        let answers: Vec<_> = bootstrap.split(',').map(|it| wire::call(it, version, request, ASK_TIMEOUT)).collect();
         answers.iter().flatten().find_map(&pick).ok_or_else(|| format!("{answers:?}"))
     })
 }

@@ -204,7 +204,7 @@ impl Conductor {
         let voters: BTreeMap<i32, &String> = (FIRST_CONTROLLER_ID..).zip(&self.controllers).collect();
         let request = json!({ "arm": { "cluster_id": self.subject.cluster_id, "voters": voters } });
         for broker in &self.subject.cluster.brokers {
-            let answer = node_calls::call(&broker.bootstrap(), &request, node_calls::ORDER_PATIENCE).unwrap();
+            let answer = node_calls::call(&broker.bootstrap(), &request, node_calls::ORDER_TIMEOUT).unwrap();
             assert_eq!(answer["done"]["text"], "armed", "{answer}");
         }
     }

@@ -11,7 +11,7 @@ use std::{
 
 use kedge_protocol::messages::{CreateTopicsRequest, create_topics_request::CreatableTopic};
 
-use super::{node_calls::ASK_PATIENCE, wire};
+use super::{node_calls::ASK_TIMEOUT, wire};
 
 const CREATE_TOPICS_VERSION: i16 = 4;
 const TOPIC_ALREADY_EXISTS: i16 = 36;
@@ -53,6 +53,6 @@ fn makes_topic(address: &str, name: &str) -> bool {
     let topic =
         CreatableTopic { name: name.to_owned(), num_partitions: 1, replication_factor: 1, ..Default::default() };
     let request = CreateTopicsRequest { topics: vec![topic], timeout_ms: 1_000, ..Default::default() };
-    let answer = wire::call(address, CREATE_TOPICS_VERSION, &request, ASK_PATIENCE);
+    let answer = wire::call(address, CREATE_TOPICS_VERSION, &request, ASK_TIMEOUT);
     answer.is_ok_and(|answer| matches!(answer.topics[0].error_code, 0 | TOPIC_ALREADY_EXISTS))
 }

@@ -24,7 +24,7 @@ use kedge_real_parts::eventually;
 use super::SOON;
 
 const PAUSE: Duration = Duration::from_millis(100);
-const PATIENCE: Duration = Duration::from_secs(10);
+const TIMEOUT: Duration = Duration::from_secs(10);
 /// So many questions go over one connection: log-ins are to work all the time too.
 const QUESTIONS_A_CONNECTION: usize = 20;
 const CLIENT_ID: &str = "guard";
@@ -42,8 +42,8 @@ struct Session(TcpStream);
 impl Session {
     fn open(address: &str, login: Login) -> io::Result<Session> {
         let address: SocketAddr = address.parse().map_err(io::Error::other)?;
-        let stream = TcpStream::connect_timeout(&address, PATIENCE)?;
-        stream.set_read_timeout(Some(PATIENCE))?;
+        let stream = TcpStream::connect_timeout(&address, TIMEOUT)?;
+        stream.set_read_timeout(Some(TIMEOUT))?;
         let mut session = Session(stream);
         let answer = session.call(1, &SaslHandshakeRequest { mechanism: "PLAIN".to_owned() })?;
         checked(answer.error_code)?;

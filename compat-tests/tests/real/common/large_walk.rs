@@ -11,7 +11,7 @@ use super::{
 };
 
 const SHAPE: Shape = Shape { n_zookeeper_servers: 1, n_controllers: 3, n_brokers: 3 };
-const PATIENCE: Duration = Duration::from_secs(240);
+const TIMEOUT: Duration = Duration::from_secs(240);
 
 /// Walks so many partitions in topics of three; fails if there was no controller for longer than that.
 pub fn large_walk(name: &str, n_topics: usize, longest: Duration) {
@@ -24,7 +24,7 @@ pub fn large_walk(name: &str, n_topics: usize, longest: Duration) {
     create_topics(&site, &bootstrap, "a-topic-with-a-name-as-long-as-they-are", n_topics, 3, 1);
     create_topic(&site, &bootstrap, "load", 6, 3);
     let mut load = Load::start(&site, &bootstrap, "load", 1, 100);
-    load.wait_for_more(300, PATIENCE);
+    load.wait_for_more(300, TIMEOUT);
 
     let before = n_requests(&subject);
     let preview = subject.command("start", &[]);
@@ -37,10 +37,10 @@ pub fn large_walk(name: &str, n_topics: usize, longest: Duration) {
         let watch = ControllerWatch::start(&bootstrap, &format!("made-in-round-{round}"));
         let began = Instant::now();
         subject.order(order);
-        let status = subject.wait_for_state(&[arrived], PATIENCE, |_| ());
-        subject.wait_until_brokers_are(*arrived == "dual", PATIENCE);
+        let status = subject.wait_for_state(&[arrived], TIMEOUT, |_| ());
+        subject.wait_until_brokers_are(*arrived == "dual", TIMEOUT);
         let took = began.elapsed().as_secs_f32();
-        load.wait_for_more(100, PATIENCE);
+        load.wait_for_more(100, TIMEOUT);
         let gap = watch.stop();
         println!("{order}: {took:.1} s, no controller for {gap:.1?} at most; {}", status.document()["copy"]);
         for line in status.document()["timeline"].as_array().into_iter().flatten() {
@@ -49,7 +49,7 @@ pub fn large_walk(name: &str, n_topics: usize, longest: Duration) {
         gaps.push(gap);
     }
     assert_eq!(subject.verify().0, 0, "both sides are equal");
-    assert_eq!(load.stop_and_judge(PATIENCE).faults, []);
+    assert_eq!(load.stop_and_judge(TIMEOUT).faults, []);
     assert!(gaps.iter().all(|gap| *gap <= longest), "without a controller: {gaps:?}");
     subject.cluster.stop();
 }

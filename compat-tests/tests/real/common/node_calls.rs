@@ -10,16 +10,16 @@ use super::wire;
 /// The private key that ApiVersions lists to a Kedge alone.
 const NODE_API: i16 = 32_001;
 /// For questions that are answered from memory.
-pub const ASK_PATIENCE: Duration = Duration::from_secs(2);
+pub const ASK_TIMEOUT: Duration = Duration::from_secs(2);
 /// An order's commit, or a comparison with five attempts.
-pub const ORDER_PATIENCE: Duration = Duration::from_secs(30);
+pub const ORDER_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Asks one node. The error says who did not answer, and how.
-pub fn call(address: &str, request: &Value, patience: Duration) -> Result<Value, String> {
-    exchange(address, request, patience).map_err(|error| format!("{address}: {error}"))
+pub fn call(address: &str, request: &Value, timeout: Duration) -> Result<Value, String> {
+    exchange(address, request, timeout).map_err(|error| format!("{address}: {error}"))
 }
 
-fn exchange(address: &str, request: &Value, patience: Duration) -> std::io::Result<Value> {
+fn exchange(address: &str, request: &Value, timeout: Duration) -> std::io::Result<Value> {
     // Request header v1: api key, api version, correlation id, client id.
     let (correlation_id, client_id) = (7_i32, b"test");
     let mut frame = Vec::new();
@@ -29,14 +29,14 @@ fn exchange(address: &str, request: &Value, patience: Duration) -> std::io::Resu
     frame.extend((client_id.len() as i16).to_be_bytes());
     frame.extend(client_id);
     frame.extend(serde_json::to_vec(request)?);
-    let answer = wire::exchange(address, &frame, patience)?;
+    let answer = wire::exchange(address, &frame, timeout)?;
     let body = answer.get(4..).ok_or_else(|| std::io::Error::other("an answer without correlation id"))?;
     Ok(serde_json::from_slice(body)?)
 }
 
 /// `kedge migrate status` of the active controller: who says so with the highest epoch. With its address.
 pub fn active_status(controllers: &[String]) -> Result<(String, Value), String> {
-    let answers = controllers.iter().map(|address| (address, call(address, &json!("status"), ASK_PATIENCE)));
+    let answers = controllers.iter().map(|address| (address, call(address, &json!("status"), ASK_TIMEOUT)));
     let (mut active, mut silent) = (Vec::new(), Vec::new());
     for (address, answer) in answers {
         match answer {
@@ -55,14 +55,14 @@ pub fn active_status(controllers: &[String]) -> Result<(String, Value), String> 
 
 /// `Describe` of one node.
 pub fn describe(address: &str) -> Result<Value, String> {
-    let answer = call(address, &json!("describe"), ASK_PATIENCE)?;
+    let answer = call(address, &json!("describe"), ASK_TIMEOUT)?;
     answer.get("described").cloned().ok_or_else(|| format!("{address} answered {answer}"))
 }
 
 /// Gives an order to one controller: carried out, or why not.
 pub fn order(address: &str, cluster_id: &str, order: &str) -> Result<String, Refusal> {
     let request = json!({ "order": { "cluster_id": cluster_id, "execute": true, "order": { "order": order } } });
-    let answer = call(address, &request, ORDER_PATIENCE).map_err(Refusal::NoAnswer)?;
+    let answer = call(address, &request, ORDER_TIMEOUT).map_err(Refusal::NoAnswer)?;
     match answer["done"]["text"].as_str() {
         Some(text) => Ok(text.to_owned()),
         None => Err(Refusal::Refused(answer.to_string())),
@@ -80,7 +80,7 @@ pub enum Refusal {
 
 /// The second reader's verdict (`equal`, `different`, `not-comparable`) and its proof.
 pub fn verify(address: &str) -> Result<(String, Value), String> {
-    let answer = call(address, &json!("verify"), ORDER_PATIENCE)?;
+    let answer = call(address, &json!("verify"), ORDER_TIMEOUT)?;
     let proof = &answer["verified"]["proof"];
     match proof["verdict"].as_str() {
         Some(verdict) => Ok((verdict.to_owned(), proof.clone())),

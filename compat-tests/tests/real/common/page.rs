@@ -57,8 +57,8 @@ impl Page {
     /// Runs a command, once for each node if it says so, and compares what it prints.
     pub fn run(&self, block: &Block) {
         for block in block.copies() {
-            let patience = if block.attribute("again").is_some() { SOON } else { Duration::ZERO };
-            eventually(patience, "the page's words", || self.try_block(&block)).unwrap();
+            let timeout = if block.attribute("again").is_some() { SOON } else { Duration::ZERO };
+            eventually(timeout, "the page's words", || self.try_block(&block)).unwrap();
         }
     }
 

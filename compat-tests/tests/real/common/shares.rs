@@ -13,7 +13,7 @@ use std::{
 use kedge_compat_tests::report::{Share, Shares};
 use kedge_protocol::messages::{DescribeLogDirsRequest, MetadataRequest, MetadataResponse};
 
-use super::{node_calls::ASK_PATIENCE, recorder::now_ms, wire};
+use super::{node_calls::ASK_TIMEOUT, recorder::now_ms, wire};
 
 const METADATA_VERSION: i16 = 9;
 const LOG_DIRS_VERSION: i16 = 4;
@@ -22,7 +22,7 @@ const PAUSE: Duration = Duration::from_secs(1);
 /// Metadata, as the first of these addresses that answers has it.
 pub fn all_topics(bootstrap: &str) -> Result<MetadataResponse, String> {
     let request = MetadataRequest { topics: None, ..MetadataRequest::default() };
-    let answers = bootstrap.split(',').map(|address| wire::call(address, METADATA_VERSION, &request, ASK_PATIENCE));
+    let answers = bootstrap.split(',').map(|address| wire::call(address, METADATA_VERSION, &request, ASK_TIMEOUT));
     answers.reduce(Result::or).ok_or("no address")?
 }
 
@@ -34,7 +34,7 @@ pub fn shares(bootstrap: &str) -> Result<Shares, String> {
         let address = format!("{}:{}", broker.host, broker.port);
         let request = DescribeLogDirsRequest { topics: None };
         // One that has just died is still in the metadata.
-        if let Ok(directories) = wire::call(&address, LOG_DIRS_VERSION, &request, ASK_PATIENCE) {
+        if let Ok(directories) = wire::call(&address, LOG_DIRS_VERSION, &request, ASK_TIMEOUT) {
             let topics = directories.results.iter().flat_map(|directory| &directory.topics);
             let bytes =
                 topics.flat_map(|topic| &topic.partitions).map(|partition| partition.partition_size as u64).sum();

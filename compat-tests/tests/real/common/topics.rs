@@ -12,7 +12,7 @@ use kedge_protocol::{
 };
 use kedge_real_parts::{JavaTool, PartsError, TestSite, eventually};
 
-use super::{SOON, cluster::ask_each, node_calls::ASK_PATIENCE, wire};
+use super::{SOON, cluster::ask_each, node_calls::ASK_TIMEOUT, wire};
 
 /// The first that asks without making the topic: Kafka 0.11 has it.
 const METADATA_VERSION: i16 = 4;
@@ -146,7 +146,7 @@ pub fn describe(bootstrap: &str, topic: &str) -> Result<Vec<PartitionLine>, Stri
     };
     let mut silent = Vec::new();
     for address in bootstrap.split(',') {
-        match wire::call(address, METADATA_VERSION, &request, ASK_PATIENCE) {
+        match wire::call(address, METADATA_VERSION, &request, ASK_TIMEOUT) {
             Ok(answer) => return partition_lines(answer),
             Err(error) => silent.push(error),
         }

@@ -13,18 +13,18 @@ use kedge_protocol::{
 };
 
 /// Nodes are near: one that does not answer a connection is dead or stopped.
-const CONNECT_PATIENCE: Duration = Duration::from_millis(500);
+const CONNECT_TIMEOUT: Duration = Duration::from_millis(500);
 const CORRELATION_ID: i32 = 7;
 
 /// Sends what stands behind the length of a request, and returns what stands behind the length of its response.
-pub fn exchange(address: &str, request: &[u8], patience: Duration) -> io::Result<Vec<u8>> {
+pub fn exchange(address: &str, request: &[u8], timeout: Duration) -> io::Result<Vec<u8>> {
     let mut stream = Err(io::ErrorKind::NotFound.into());
     for address in address.to_socket_addrs()? {
-        stream = stream.or_else(|_| TcpStream::connect_timeout(&address, CONNECT_PATIENCE));
+        stream = stream.or_else(|_| TcpStream::connect_timeout(&address, CONNECT_TIMEOUT));
     }
     let mut stream = stream?;
-    stream.set_read_timeout(Some(patience))?;
-    stream.set_write_timeout(Some(patience))?;
+    stream.set_read_timeout(Some(timeout))?;
+    stream.set_write_timeout(Some(timeout))?;
     stream.write_all(&(request.len() as u32).to_be_bytes())?;
     stream.write_all(request)?;
     let mut length = [0; 4];
@@ -39,7 +39,7 @@ pub fn call<R: Request>(
     address: &str,
     api_version: i16,
     request: &R,
-    patience: Duration,
+    timeout: Duration,
 ) -> Result<R::Response, String> {
     let answer = || -> io::Result<R::Response> {
         let client_id = Some("test".to_owned());
@@ -48,7 +48,7 @@ pub fn call<R: Request>(
         let mut out = Encoder::new();
         header::encode_request_header(&header, &mut out).map_err(io::Error::other)?;
         request.encode(api_version, &mut out).map_err(io::Error::other)?;
-        let mut input = Decoder::new(exchange(address, &out.into_bytes(), patience)?.into());
+        let mut input = Decoder::new(exchange(address, &out.into_bytes(), timeout)?.into());
         header::decode_response_header(R::KEY, api_version, &mut input).map_err(io::Error::other)?;
         R::Response::decode(api_version, &mut input).map_err(io::Error::other)
     };

@@ -15,9 +15,9 @@ use kedge_metadata_store::{CommitError, Held, Outcome, Position, Unit};
 use super::Actor;
 use crate::{
     executor::{ExecuteError, execute},
-    patient::Patient,
     plan::{Multi, Plan, ZNODE_BYTES_MAX},
     reader::Reader,
+    retrying::Retrying,
     security,
     store::can_hold,
     tree::{self, Tree},
@@ -64,7 +64,7 @@ impl Actor {
             }
         }
         let unavailable = |error: ZkError| CommitError::Unavailable(error.to_string());
-        let zk: Arc<dyn Zk> = Arc::new(Patient(self.zk().map_err(unavailable)?));
+        let zk: Arc<dyn Zk> = Arc::new(Retrying(self.zk().map_err(unavailable)?));
         for _ in 0..WRITES_MAX {
             // The epoch first: a claim after this read changes it, one before shows in `/controller`.
             let (_, epoch_stat) = match zk.get(znodes::CONTROLLER_EPOCH, false).await {

@@ -19,7 +19,7 @@ const KEPT: Duration = Duration::from_secs(600);
 impl Actor {
     /// Whatever fails here is left to the load.
     pub(super) async fn read_ahead(&mut self, ensemble: &dyn Follow) {
-        let Some(zk) = self.impatient_zk.clone() else { return };
+        let Some(zk) = self.zk_without_retries.clone() else { return };
         let mut tree = self.ahead.take().map_or_else(Followed::default, |(_, tree)| tree);
         let read = async {
             if tree.read_changes(&zk, |_| true).await?.is_none() {

@@ -10,7 +10,7 @@
 //! - `observe.rs`: watches that fired, into absolute records and events.
 //! - `commit.rs`: units, into fenced multis; `runs.rs`: which of them go together.
 //!
-//! A lost connection is waited out within the session ([`Patient`]); only the session's end is the end of a reign.
+//! A lost connection is waited out within the session ([`Retrying`]); only the session's end is the end of a reign.
 
 mod ahead;
 mod claim;
@@ -47,9 +47,9 @@ use crate::{
     follow::Follow,
     followed::Followed,
     notices::Handled,
-    patient::Patient,
     plan,
     reader::{Armed, Reader},
+    retrying::Retrying,
     takeover,
     tasks::{answer, outcome},
     topic_ids,
@@ -236,7 +236,7 @@ struct Actor {
     known_ids: KnownTopicIds,
     zk: Option<Arc<dyn Zk>>,
     /// The same session for what has to be done soon or not at all.
-    impatient_zk: Option<Arc<dyn Zk>>,
+    zk_without_retries: Option<Arc<dyn Zk>>,
     events: Option<ZkEvents>,
     connecting: Option<JoinHandle<Session>>,
     armed: Armed,
@@ -265,7 +265,7 @@ impl Actor {
             connector,
             known_ids,
             zk: None,
-            impatient_zk: None,
+            zk_without_retries: None,
             events: None,
             connecting: None,
             armed: Armed::default(),
@@ -351,7 +351,7 @@ impl Actor {
     /// Not from the shadow: the states may have been stamped by a quorum since, and a `state` is not watched.
     async fn highest_stamp(&mut self) -> Result<i32, LoadError> {
         let unavailable = |error: ZkError| LoadError::Unavailable(error.to_string());
-        let zk = self.impatient_zk.clone().ok_or(LoadError::Unavailable("no session".to_owned()))?;
+        let zk = self.zk_without_retries.clone().ok_or(LoadError::Unavailable("no session".to_owned()))?;
         zk.sync().await.map_err(unavailable)?;
         let mut found = Tree::new();
         let mut reader = Reader { zk: &zk, armed: None };
@@ -366,7 +366,7 @@ impl Actor {
         highest_stamp: i32,
         controller_epoch_zk_version: Option<i32>,
     ) -> Result<Reign, ClaimError> {
-        let Some(zk) = self.impatient_zk.clone() else {
+        let Some(zk) = self.zk_without_retries.clone() else {
             return Err(ClaimError::Unavailable("no session".to_owned()));
         };
         let key = takeover::take_over(&zk, broker_id, highest_stamp, controller_epoch_zk_version, now_ms()).await?;
@@ -376,8 +376,8 @@ impl Actor {
     }
 
     async fn session_opened(&mut self, (zk, events): Session) {
-        self.zk = Some(Arc::new(Patient(zk.clone())));
-        self.impatient_zk = Some(zk);
+        self.zk = Some(Arc::new(Retrying(zk.clone())));
+        self.zk_without_retries = Some(zk);
         self.events = Some(events);
         self.armed.clear();
         self.settle().await;
@@ -437,7 +437,7 @@ impl Actor {
             self.tell(Observed::Deposed { controller_epoch });
         }
         self.zk = None;
-        self.impatient_zk = None;
+        self.zk_without_retries = None;
         self.events = None;
         self.ahead = None;
         self.armed.clear();
@@ -609,7 +609,7 @@ impl Actor {
     async fn resign(&mut self, key: FenceKey) {
         self.reign = None;
         let deadline = Instant::now() + RESIGN_TIMEOUT;
-        while let Some(zk) = self.impatient_zk.clone() {
+        while let Some(zk) = self.zk_without_retries.clone() {
             let (path, zk_version) = fence_of(key);
             let ops = vec![Op::Check { path, zk_version }, Op::delete(znodes::CONTROLLER, None)];
             match zk.multi(ops).await {

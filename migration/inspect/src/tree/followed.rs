@@ -28,9 +28,9 @@ impl FollowedTree {
     ///
     /// # Errors
     /// Why the last pass failed.
-    pub async fn inspect(&mut self, place: &Place, patience: Duration) -> Result<Summary, String> {
+    pub async fn inspect(&mut self, place: &Place, timeout: Duration) -> Result<Summary, String> {
         self.proved = None;
-        self.read(place, Client::Store, patience).await?;
+        self.read(place, Client::Store, timeout).await?;
         Ok(may_block(|| summarize(&self.raw)))
     }
 
@@ -38,12 +38,12 @@ impl FollowedTree {
     ///
     /// # Errors
     /// Why the last pass failed.
-    pub async fn for_proof(&mut self, place: &Place, patience: Duration) -> Result<TreeSummary, String> {
+    pub async fn for_proof(&mut self, place: &Place, timeout: Duration) -> Result<TreeSummary, String> {
         let known = self.proved.take();
         if known.is_none() {
             self.changes = None;
         }
-        let changed = self.read(place, Client::Own, patience).await?;
+        let changed = self.read(place, Client::Own, timeout).await?;
         Ok(may_block(|| {
             let summary = match (known, changed) {
                 (Some(known), Some(changed)) if known.unreadable.is_empty() => {
@@ -60,7 +60,7 @@ impl FollowedTree {
         &mut self,
         place: &Place,
         client: Client,
-        patience: Duration,
+        timeout: Duration,
     ) -> Result<Option<BTreeSet<String>>, String> {
         // After a read that failed, or was given up, nothing is known of what it was to read.
         let mut changes = self.changes.take();
@@ -73,7 +73,7 @@ impl FollowedTree {
         }
         // Servers that tell of no changes are down, or too old to take many reads in a request.
         let client = if changes.is_some() { client } else { Client::Own };
-        read_place(place, client, &ROOTS, &mut self.raw, changed.as_ref(), patience).await?;
+        read_place(place, client, &ROOTS, &mut self.raw, changed.as_ref(), timeout).await?;
         self.changes = changes;
         Ok(changed)
     }

@@ -25,7 +25,7 @@ use crate::{
 };
 
 const WHO: ApiKey = ApiKey(30_001);
-const PATIENCE: Duration = Duration::from_secs(60);
+const TIMEOUT: Duration = Duration::from_secs(60);
 const DELAY: Duration = Duration::from_millis(100);
 const NEAR: IpAddr = IpAddr::V4(Ipv4Addr::new(10, 0, 0, 1));
 const FAR: &str = "10.0.0.2:9092";
@@ -74,7 +74,7 @@ fn connector(network: &MemoryNetwork, login: ClientLogin) -> SharedConnector {
 }
 
 async fn who(connection: &mut NodeConnection) -> Result<Bytes, ClientError> {
-    Ok(connection.exchange(WHO, 0, Bytes::new(), PATIENCE).await?.take_rest())
+    Ok(connection.exchange(WHO, 0, Bytes::new(), TIMEOUT).await?.take_rest())
 }
 
 #[tokio::test(start_paused = true)]
@@ -89,7 +89,7 @@ async fn who_has_logged_in_is_served_under_that_name() {
         })
     };
     for login in [plain("alice", "tiger"), scram("tiger")] {
-        let mut connection = NodeConnection::connect(&connector(&network, login), FAR, "1", PATIENCE).await.unwrap();
+        let mut connection = NodeConnection::connect(&connector(&network, login), FAR, "1", TIMEOUT).await.unwrap();
         assert_eq!(who(&mut connection).await.unwrap(), "alice");
     }
     let sha512 = ClientLogin::Scram(ScramLogin {
@@ -101,7 +101,7 @@ async fn who_has_logged_in_is_served_under_that_name() {
     let mut told = String::new();
     for login in [plain("alice", "lion"), plain("carol", "tiger"), scram("lion"), sha512] {
         let started = Instant::now();
-        let refused = NodeConnection::connect(&connector(&network, login), FAR, "1", PATIENCE).await.unwrap_err();
+        let refused = NodeConnection::connect(&connector(&network, login), FAR, "1", TIMEOUT).await.unwrap_err();
         assert!(started.elapsed() >= DELAY, "guessing costs time");
         told.push_str(&format!("{refused}\n"));
     }
@@ -124,7 +124,7 @@ async fn authenticate(stream: &mut Stream, token: &[u8]) -> Result<(i16, Option<
 }
 
 async fn is_closed(stream: &mut Stream) -> bool {
-    matches!(timeout(PATIENCE, stream.read_u8()).await, Ok(Err(_)))
+    matches!(timeout(TIMEOUT, stream.read_u8()).await, Ok(Err(_)))
 }
 
 /// Nothing else is served before, and nobody stays who does nothing.
@@ -134,7 +134,7 @@ async fn nobody_is_served_who_has_not_logged_in() {
     let mut silent = open(&network).await;
     let started = Instant::now();
     call_on(&mut silent, 0, &ApiVersionsRequest::default()).await.unwrap();
-    assert!(is_closed(&mut silent).await && started.elapsed() <= LOGIN_PATIENCE + DELAY);
+    assert!(is_closed(&mut silent).await && started.elapsed() <= LOGIN_TIMEOUT + DELAY);
 
     let mut hasty = open(&network).await;
     hasty.write_all(&[0, 0, 0, 10, 0x75, 0x31, 0, 0, 0, 0, 0, 1, 0xff, 0xff]).await.unwrap();
@@ -214,7 +214,7 @@ async fn a_session_ends_unless_it_is_renewed_by_the_same_client() {
 async fn a_node_connects_anew_before_its_session_ends() {
     let (network, _listener) = listen(Some(SESSION));
     let connector = connector(&network, plain("bob", "lion"));
-    let mut connection = NodeConnection::connect(&connector, FAR, "1", PATIENCE).await.unwrap();
+    let mut connection = NodeConnection::connect(&connector, FAR, "1", TIMEOUT).await.unwrap();
     for _ in 0..10 {
         sleep(SESSION / 3).await;
         assert_eq!(who(&mut connection).await.unwrap(), "bob");

@@ -19,7 +19,7 @@ use kedge_protocol::{
     },
     wire::{Decoder, Encoder},
 };
-use kedge_replica::link::{LinkError, SHOWN_PATIENCE};
+use kedge_replica::link::{LinkError, SHOWN_TIMEOUT};
 use tokio::time::timeout;
 
 use super::{ZooKeeperLink, shown::Named};
@@ -156,7 +156,7 @@ impl ZooKeeperLink {
         let named = Named::configs(touched.configs.into_iter().collect());
         let expected = named.shown_by(&after);
         let mut images = self.config.image.subscribe();
-        let _ = timeout(SHOWN_PATIENCE, images.wait_for(|now| named.shown_by(&now.image) == expected)).await;
+        let _ = timeout(SHOWN_TIMEOUT, images.wait_for(|now| named.shown_by(&now.image) == expected)).await;
     }
 }
 

@@ -18,7 +18,7 @@ use kedge_replica::link::LinkError;
 use tokio::time::{Instant, sleep};
 use tracing::debug;
 
-use super::{ELECTED_PATIENCE, ZooKeeperLink, find_controller};
+use super::{ELECTED_TIMEOUT, ZooKeeperLink, find_controller};
 use crate::controller_link::kraft::{envelope, unwrap_envelope};
 
 /// Pause between attempts while a controller is being elected.
@@ -30,7 +30,7 @@ impl ZooKeeperLink {
     /// Returns the body of the controller's response. A request that may have been carried out is not sent again.
     pub(super) async fn forward(&self, context: &RequestContext, body: Bytes) -> Result<Bytes, LinkError> {
         let request = envelope(context, &body)?;
-        let deadline = Instant::now() + ELECTED_PATIENCE;
+        let deadline = Instant::now() + ELECTED_TIMEOUT;
         loop {
             match self.send_envelope(context, &request).await {
                 Err(error @ (LinkError::Unavailable(_) | LinkError::NotController)) => {
@@ -56,10 +56,10 @@ impl ZooKeeperLink {
         let (controller_id, address) = controller.map_err(LinkError::Unavailable)?;
         let unreachable = |error: ClientError| LinkError::Unavailable(format!("controller {controller_id}: {error}"));
         let client_id = config.broker_id.to_string();
-        let connection = NodeConnection::connect(&config.connector, &address, &client_id, ELECTED_PATIENCE).await;
+        let connection = NodeConnection::connect(&config.connector, &address, &client_id, ELECTED_TIMEOUT).await;
         let mut connection = connection.map_err(unreachable)?.meant_for(controller_id);
         // Apache Kafka advertises Envelope but accepts it only during its own migration. An older Kedge does not advertise it.
-        let served = node_api::served(&mut connection, ELECTED_PATIENCE).await.map_err(unreachable)?;
+        let served = node_api::served(&mut connection, ELECTED_TIMEOUT).await.map_err(unreachable)?;
         if ![NODE_API, ApiKey::ENVELOPE].iter().all(|key| served.iter().any(|api| api.api_key == key.0)) {
             return Err(NOT_FORWARDED);
         }

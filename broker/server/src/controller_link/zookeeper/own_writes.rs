@@ -7,7 +7,7 @@ use kedge_controller_shell::{api::decider::Decider, runtime::ControllerError};
 use kedge_metadata_state::{Image, Record, image::security::client_quota_key, records::MetadataRecord};
 use kedge_metadata_store::{CommitError, Member, Outcome, Unit};
 use kedge_net::{clock::SharedClock, random::random_seed};
-use kedge_replica::{ImageCell, link::SHOWN_PATIENCE};
+use kedge_replica::{ImageCell, link::SHOWN_TIMEOUT};
 use tokio::time::timeout;
 use tracing::warn;
 
@@ -40,7 +40,7 @@ impl Decider for OwnWrites {
             // Whoever changed them looks for them here next.
             let mut images = self.image.subscribe();
             let shown = images.wait_for(|now| records.iter().all(|record| is_shown(&now.image, record)));
-            let _ = timeout(SHOWN_PATIENCE, shown).await;
+            let _ = timeout(SHOWN_TIMEOUT, shown).await;
         }
         Ok(decision.response)
     }

@@ -42,7 +42,7 @@ use crate::{
 };
 
 const LISTENER: &str = "PLAINTEXT";
-const PATIENCE: Duration = Duration::from_secs(20);
+const TIMEOUT: Duration = Duration::from_secs(20);
 
 /// A session whose tree nobody else writes.
 #[derive(Default)]
@@ -291,7 +291,7 @@ async fn ask<R: kedge_protocol::Request>(
 
 async fn until(broker: &Broker, is_reached: impl Fn(&Image) -> bool) {
     let mut images = broker.image.subscribe();
-    timeout(PATIENCE, images.wait_for(|published| is_reached(&published.image)))
+    timeout(TIMEOUT, images.wait_for(|published| is_reached(&published.image)))
         .await
         .expect("the image gets there in time")
         .expect("the image cell lives");
@@ -342,7 +342,7 @@ async fn start_cluster_serving(extra_apis: &[ApiKey]) -> Cluster {
     for broker in &brokers {
         broker.tell.send(Notice::Controller(znode.clone())).unwrap();
         let mut seen = broker.link.tree();
-        timeout(PATIENCE, seen.wait_for(|seen| seen.controller.controller_id.is_some())).await.unwrap().unwrap();
+        timeout(TIMEOUT, seen.wait_for(|seen| seen.controller.controller_id.is_some())).await.unwrap().unwrap();
     }
     Cluster { tree, brokers, ruler }
 }
@@ -373,7 +373,7 @@ async fn a_topic_is_pushed_to_both_brokers_and_deleted_when_both_have_acknowledg
     let own = cluster.brokers[cluster.ruler].image.load().image;
     let orders = own.topics.get("orders").filter(|topic| !own.sidecar.topic_deletions.contains(&topic.topic_id));
     assert_eq!(orders, None, "what a broker has answered it shows");
-    let deadline = Instant::now() + PATIENCE;
+    let deadline = Instant::now() + TIMEOUT;
     while cluster.tree.image().topics.by_name.contains_key("orders") {
         assert!(Instant::now() < deadline, "the deletion is never acknowledged");
         sleep(Duration::from_millis(5)).await;
@@ -471,7 +471,7 @@ async fn a_failed_log_directory_costs_its_replicas_isr_and_leadership() {
         .into_iter()
         .map(|(id, leader, isr)| if id == lost { (id, ruler_id, vec![ruler_id]) } else { (id, leader, isr) })
         .collect();
-    let deadline = Instant::now() + PATIENCE;
+    let deadline = Instant::now() + TIMEOUT;
     while partitions() != expected {
         assert!(Instant::now() < deadline, "{:?}, not {expected:?}", partitions());
         sleep(Duration::from_millis(5)).await;

@@ -21,7 +21,7 @@ impl LogWitness {
     }
 
     /// ZkMigrationState at the present end; none if that is not reached in time.
-    pub async fn present_state(&mut self, patience: Duration) -> Option<ZkMigrationState> {
+    pub async fn present_state(&mut self, time_limit: Duration) -> Option<ZkMigrationState> {
         // An end that was told before may be none any more.
         while let Ok(event) = timeout(Duration::ZERO, self.observed.source.next()).await {
             self.take_in(event);
@@ -36,7 +36,7 @@ impl LogWitness {
             }
             true
         };
-        let is_caught_up = timeout(patience, caught_up).await.unwrap_or(false);
+        let is_caught_up = timeout(time_limit, caught_up).await.unwrap_or(false);
         is_caught_up.then_some(self.observed.image.features.zk_migration_state)
     }
 

@@ -27,14 +27,14 @@ use crate::{
 };
 
 /// How long each witness may take per round.
-const WITNESS_PATIENCE: Duration = Duration::from_secs(3);
+const WITNESS_TIMEOUT: Duration = Duration::from_secs(3);
 /// How often a start that waits says so.
 const WORD_EVERY: Duration = Duration::from_secs(2);
 /// Pause between two rounds.
 const ROUND_PAUSE: Duration = Duration::from_millis(500);
 
 /// How long a server may take to accept a connection that only tells what is wrong with it.
-const PROBE_PATIENCE: Duration = Duration::from_millis(500);
+const PROBE_TIMEOUT: Duration = Duration::from_millis(500);
 
 /// `zookeeper.connection.timeout.ms`, by default the session timeout.
 pub(super) fn connection_timeout(config: &KafkaConfig) -> Duration {
@@ -71,19 +71,19 @@ pub(super) async fn broker_id(config: &KafkaConfig) -> Result<BrokerId, StartupE
     Ok(generated)
 }
 
-/// Asks until ZooKeeper answers, at most for `patience`, and says every two seconds what it waits for: `zookeeper.connection.timeout.ms`
+/// Asks until ZooKeeper answers, at most for `time_limit`, and says every two seconds what it waits for: `zookeeper.connection.timeout.ms`
 /// may be a quarter of an hour.
 pub(super) async fn wait_for_zookeeper<T, F: Future<Output = Result<T, MemberError>>>(
     connect: &str,
-    patience: Duration,
+    time_limit: Duration,
     ask: impl Fn() -> F,
 ) -> Result<T, String> {
-    wait_for(connect, patience, ask, || causes(connect)).await
+    wait_for(connect, time_limit, ask, || causes(connect)).await
 }
 
 async fn wait_for<T, F: Future<Output = Result<T, MemberError>>, C: Future<Output = String>>(
     connect: &str,
-    patience: Duration,
+    time_limit: Duration,
     ask: impl Fn() -> F,
     causes: impl Fn() -> C,
 ) -> Result<T, String> {
@@ -96,7 +96,7 @@ async fn wait_for<T, F: Future<Output = Result<T, MemberError>>, C: Future<Outpu
             }
         }
     };
-    let mut answered = pin!(timeout(patience, answered));
+    let mut answered = pin!(timeout(time_limit, answered));
     loop {
         let word = async {
             sleep(WORD_EVERY).await;
@@ -108,13 +108,13 @@ async fn wait_for<T, F: Future<Output = Result<T, MemberError>>, C: Future<Outpu
                 Ok(answer) => answer.map_err(|error| error.to_string()),
                 Err(_) => {
                     let causes = causes().await;
-                    Err(format!("ZooKeeper at {connect} does not answer within {patience:?} ({causes})"))
+                    Err(format!("ZooKeeper at {connect} does not answer within {time_limit:?} ({causes})"))
                 }
             },
             causes = word => warn!(
                 "waiting for ZooKeeper at {connect}: no answer for {} s, giving up after {} s (zookeeper.connection.timeout.ms): {causes}",
                 started.elapsed().as_secs(),
-                patience.as_secs()
+                time_limit.as_secs()
             ),
         }
     }
@@ -124,10 +124,10 @@ async fn wait_for<T, F: Future<Output = Result<T, MemberError>>, C: Future<Outpu
 async fn causes(connect: &str) -> String {
     let mut causes = Vec::new();
     for host in hosts_of(connect).split(',') {
-        let cause = match timeout(PROBE_PATIENCE, TcpStream::connect(host)).await {
+        let cause = match timeout(PROBE_TIMEOUT, TcpStream::connect(host)).await {
             Ok(Ok(_)) => "it accepts connections and opens no session".to_owned(),
             Ok(Err(error)) => error.to_string(),
-            Err(_) => format!("no connection within {PROBE_PATIENCE:?}"),
+            Err(_) => format!("no connection within {PROBE_TIMEOUT:?}"),
         };
         causes.push(format!("{host}: {cause}"));
     }
@@ -145,8 +145,8 @@ pub(super) fn voters(config: &KafkaConfig, files: &SourceFiles) -> BTreeMap<Brok
 /// The log says that the move is final. Nothing that ZooKeeper could say changes that, so it is not asked. A node that never followed the
 /// log waits no longer than a quorum that is there takes: after a rollback there may be none.
 pub(super) async fn is_final(log: &mut LogWitness, followed_log: bool) -> bool {
-    let patience = if followed_log { WITNESS_PATIENCE } else { ROUND_PAUSE };
-    log.present_state(patience).await == Some(ZkMigrationState::PostMigration)
+    let time_limit = if followed_log { WITNESS_TIMEOUT } else { ROUND_PAUSE };
+    log.present_state(time_limit).await == Some(ZkMigrationState::PostMigration)
 }
 
 /// Decides, waiting as long as nothing is certain. `log` is there if the node knows the voters.
@@ -164,7 +164,7 @@ pub(super) async fn decide(
         let is_armed = log.is_some();
         let (tree, log) = tokio::join!(tree(config, member, disk, &mut told_of_loss), async {
             match &mut log {
-                Some(log) => log.present_state(WITNESS_PATIENCE).await,
+                Some(log) => log.present_state(WITNESS_TIMEOUT).await,
                 None => None,
             }
         });
@@ -207,7 +207,7 @@ async fn tree(
 ) -> Result<Option<TreeRule>, ConfigError> {
     let refusal = |in_tree| disk.refusal(config.zookeeper_connect.as_deref().unwrap_or_default(), in_tree, None);
     let asked = async { Some((member.cluster_id(None).await.ok()?, member.controller().await.ok()?)) };
-    let Some((in_tree, controller)) = timeout(WITNESS_PATIENCE, asked).await.ok().flatten() else { return Ok(None) };
+    let Some((in_tree, controller)) = timeout(WITNESS_TIMEOUT, asked).await.ok().flatten() else { return Ok(None) };
     let Some(in_tree) = in_tree else {
         if !std::mem::replace(told_of_loss, true) {
             warn!("{}", refusal(None));
@@ -296,13 +296,13 @@ mod tests {
             sleep(Duration::from_secs(30)).await;
             Err::<(), _>(MemberError::Unavailable("no session".to_owned()))
         };
-        let patience = Duration::from_millis(1_000_000);
+        let time_limit = Duration::from_millis(1_000_000);
         let started = Instant::now();
         let causes = || async { "zk1:2181: refused".to_owned() };
-        let given_up = wait_for("zk1:2181,zk2:2181", patience, never, causes).await;
+        let given_up = wait_for("zk1:2181,zk2:2181", time_limit, never, causes).await;
         let expected = "ZooKeeper at zk1:2181,zk2:2181 does not answer within 1000s (zk1:2181: refused)";
         assert_eq!(given_up.unwrap_err(), expected);
-        assert_eq!((started.elapsed(), calls.get()), (patience, 33));
+        assert_eq!((started.elapsed(), calls.get()), (time_limit, 33));
         let told = lines.text();
         assert_eq!(told.lines().count(), 499, "a word every two seconds");
         assert!(told.contains("waiting for ZooKeeper at zk1:2181,zk2:2181: no answer for 2 s, giving up after 1000 s"));
@@ -312,8 +312,8 @@ mod tests {
             sleep(Duration::from_secs(3)).await;
             Ok(7)
         };
-        assert_eq!(wait_for("zk", patience, late, causes).await, Ok(7));
+        assert_eq!(wait_for("zk", time_limit, late, causes).await, Ok(7));
         let bad = || async { Err::<(), _>(MemberError::Bad("/cluster/id: no JSON".to_owned())) };
-        assert_eq!(wait_for("zk", patience, bad, causes).await.unwrap_err(), "/cluster/id: no JSON");
+        assert_eq!(wait_for("zk", time_limit, bad, causes).await.unwrap_err(), "/cluster/id: no JSON");
     }
 }

@@ -21,7 +21,7 @@ use super::boot::{connection_timeout, wait_for_zookeeper};
 use crate::startup::{StartupError, holds_logs, meta_properties};
 
 /// How long the search for a cluster's path may take.
-const SEARCH_PATIENCE: Duration = Duration::from_secs(5);
+const SEARCH_TIMEOUT: Duration = Duration::from_secs(5);
 /// Most paths looked at, those near the root first.
 const SEARCHED_MAX: usize = 200;
 
@@ -146,7 +146,7 @@ pub(super) async fn cluster_id(
                 session.close().await;
                 found
             };
-            let elsewhere = timeout(SEARCH_PATIENCE, search).await.ok().flatten();
+            let elsewhere = timeout(SEARCH_TIMEOUT, search).await.ok().flatten();
             Err(disk.refusal(connect, in_tree.as_deref(), elsewhere))
         }
     }

@@ -113,11 +113,11 @@ impl Clients {
         self.command("finish", SOON)
     }
 
-    fn command(&mut self, command: &str, patience: Duration) -> Result<(), Anomaly> {
+    fn command(&mut self, command: &str, timeout: Duration) -> Result<(), Anomaly> {
         let failed = |error: &dyn std::error::Error| Anomaly::ClientFailed(format!("{command}: {error}"));
         let mark = self.process.log_mark();
         writeln!(self.commands, "{command}").map_err(|error| failed(&error))?;
-        let echo = self.process.wait_for_log_line_after(mark, &[&format!("done {command}")], patience);
+        let echo = self.process.wait_for_log_line_after(mark, &[&format!("done {command}")], timeout);
         echo.map(drop).map_err(|error| failed(&error))
     }
 }

@@ -29,7 +29,7 @@ use crate::common::{
 /// The resource type of a topic in the config APIs.
 pub(super) const TOPIC_RESOURCE: i8 = 2;
 pub(super) const LIMIT_KEY: &str = "max.message.bytes";
-const PATIENCE: Duration = Duration::from_secs(5);
+const TIMEOUT: Duration = Duration::from_secs(5);
 
 /// The error says which broker gave no usable answer.
 pub(super) fn views(cluster: &Cluster) -> Result<Views, String> {
@@ -44,7 +44,7 @@ fn view(address: &str) -> Result<BrokerView, String> {
         configuration_keys: Some(vec![LIMIT_KEY.to_owned()]),
     });
     let request = DescribeConfigsRequest { resources: resources.collect::<Vec<_>>().into(), ..Default::default() };
-    let described = wire::call(address, 4, &request, PATIENCE)?;
+    let described = wire::call(address, 4, &request, TIMEOUT)?;
     let partition = |it: &MetadataResponsePartition| {
         let isr = it.isr_nodes.iter().copied().collect();
         (it.partition_index, PartitionView { leader: it.leader_id, replicas: it.replica_nodes.clone(), isr })
@@ -94,7 +94,7 @@ fn produce(leader: &Kedge, topic: &str, size_bytes: usize) -> Result<ErrorCode, 
     let partition_data = vec![PartitionProduceData { index: 0, records: Some(Records::Bytes(records)) }];
     let topic_data = vec![TopicProduceData { name: topic.to_owned(), partition_data }];
     let request = ProduceRequest { transactional_id: None, acks: -1, timeout_ms: 2_000, topic_data };
-    let answer = wire::call(&leader.bootstrap(), 9, &request, PATIENCE)?;
+    let answer = wire::call(&leader.bootstrap(), 9, &request, TIMEOUT)?;
     Ok(ErrorCode(answer.responses[0].partition_responses[0].error_code))
 }
 

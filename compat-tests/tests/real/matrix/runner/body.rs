@@ -12,7 +12,7 @@ use kedge_compat_tests::{
 use kedge_real_parts::eventually;
 
 use super::{
-    driver::{Driver, PATIENCE},
+    driver::{Driver, TIMEOUT},
     probe::Probe,
 };
 
@@ -245,7 +245,7 @@ impl Body<'_> {
         self.has(verb).then_some(())?;
         self.step(&format!("admin {verb}"), |body| {
             let mut last = String::new();
-            let answered = eventually(PATIENCE, verb, || {
+            let answered = eventually(TIMEOUT, verb, || {
                 let order = body.driver.order(verb, name, if verb == "offsets" { name } else { "" });
                 match body.driver.end_of(&order) {
                     Ok(answer) if answer == wanted => return Some(Ok(OK.to_owned())),

@@ -17,7 +17,7 @@ use kedge_compat_tests::{
 use kedge_real_parts::{ManagedProcess, TestSite, eventually};
 
 /// Longer than the session of a member that went without a word.
-pub const PATIENCE: Duration = Duration::from_secs(60);
+pub const TIMEOUT: Duration = Duration::from_secs(60);
 /// The exit code of `scripts/clients.sh` for a machine without the runtime.
 const LACKS_RUNTIME: i32 = 3;
 
@@ -114,7 +114,7 @@ impl Driver {
 
     /// Waits until `found` finds something. The end of the process, or the failure of one of `orders`, ends the wait.
     pub fn wait<T>(&mut self, what: &str, orders: &[&str], found: impl Fn(&Driver) -> Option<T>) -> Result<T, String> {
-        let waited = eventually(PATIENCE, what, || {
+        let waited = eventually(TIMEOUT, what, || {
             let exit_status = self.process.exit_status();
             for line in self.follower.lines() {
                 let Some((name, words)) = line.split_once(' ') else { continue };
@@ -124,7 +124,7 @@ impl Driver {
             let failure = failure.or(exit_status.map(|status| format!("the client ended with {status}")));
             failure.map(Err).or_else(|| found(self).map(Ok))
         });
-        waited.unwrap_or_else(|_| Err(format!("no {what} in {} s", PATIENCE.as_secs())))
+        waited.unwrap_or_else(|_| Err(format!("no {what} in {} s", TIMEOUT.as_secs())))
     }
 
     /// Waits until more than `count` further records of a producer are acknowledged.

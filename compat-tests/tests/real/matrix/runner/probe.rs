@@ -15,7 +15,7 @@ use kedge_real_parts::{PartsError, eventually};
 use crate::common::{
     SOON,
     cluster::ask_each,
-    node_calls::ASK_PATIENCE,
+    node_calls::ASK_TIMEOUT,
     topics::{create_on_the_wire, describe},
     wire,
 };
@@ -99,7 +99,7 @@ impl Probe {
         let topic = FetchTopic { topic: topic.to_owned(), partitions: vec![partition], ..Default::default() };
         let request = FetchRequest { topics: vec![topic], ..Default::default() };
         let served = |broker, version| {
-            let data = wire::call(broker, version, &request, ASK_PATIENCE)
+            let data = wire::call(broker, version, &request, ASK_TIMEOUT)
                 .ok()?
                 .responses
                 .into_vec()

@@ -43,7 +43,7 @@ pub(super) const CONTROLLERS: [BrokerId; 2] = [100, 101];
 const BROKERS: [BrokerId; 3] = [1, 2, 3];
 const DEADLINE: Duration = Duration::from_secs(300);
 /// How long the second reader tries.
-const TREE_PATIENCE: Duration = Duration::from_secs(20);
+const TREE_TIMEOUT: Duration = Duration::from_secs(20);
 
 /// What every controller of the cluster sees.
 pub(super) struct Shared {
@@ -246,7 +246,7 @@ impl SecondReader for Reader {
     }
     async fn tree_summary(&self) -> Result<TreeSummary, String> {
         if !self.0.zookeeper.is_available() {
-            tokio::time::sleep(TREE_PATIENCE).await;
+            tokio::time::sleep(TREE_TIMEOUT).await;
             return Err("ZooKeeper does not answer".to_owned());
         }
         let pass = self.0.next_pass.lock().unwrap().take();

@@ -10,9 +10,9 @@ use crate::zk::{CreateKind, Found, MultiError, Op, OpResult, Read, Stat, Zk, ZkE
 const LOST_ANSWERS_MAX: usize = 10;
 
 /// Reads are asked again, writes are sent once: a lost answer of theirs is the caller's to settle.
-pub(crate) struct Patient(pub(crate) Arc<dyn Zk>);
+pub(crate) struct Retrying(pub(crate) Arc<dyn Zk>);
 
-impl Patient {
+impl Retrying {
     async fn read<T, F: Future<Output = Result<T, ZkError>>>(&self, ask: impl Fn() -> F) -> Result<T, ZkError> {
         let mut n_lost = 0;
         loop {
@@ -27,7 +27,7 @@ impl Patient {
 }
 
 #[async_trait]
-impl Zk for Patient {
+impl Zk for Retrying {
     fn session_id(&self) -> i64 {
         self.0.session_id()
     }

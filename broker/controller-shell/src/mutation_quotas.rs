@@ -10,7 +10,7 @@ use kedge_net::quotas::{Client, Kind, Limits, TokenBucket, Windows};
 /// Buckets that are kept before the first look for full ones.
 const BUCKETS_MIN: usize = 1024;
 
-/// What clients have left. It dies with the reign: nobody starts overdrawn.
+/// What clients have left. It dies with the term: nobody starts overdrawn.
 #[derive(Debug, Default)]
 pub struct MutationQuotas {
     limits: Limits,

@@ -55,11 +55,11 @@ pub(crate) struct ShardContext<M: Machine> {
     pub(crate) anchor: (i64, Instant),
 }
 
-type RunErrand<M> = dyn Fn(<M as Machine>::Errand, Tenure) -> BoxFuture<'static, Event<M>> + Send + Sync;
+type RunErrand<M> = dyn Fn(<M as Machine>::Errand, ShardTerm) -> BoxFuture<'static, Event<M>> + Send + Sync;
 
 /// Under which leader epoch a shard serves, and since when.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Tenure {
+pub(crate) struct ShardTerm {
     pub(crate) leader_epoch: i32,
     pub(crate) since: Instant,
 }
@@ -366,11 +366,11 @@ impl<M: Machine> Shard<M> {
 
     /// Runs the machine's errands side by side, until the shard is closed.
     async fn run_errands(&self) {
-        let tenure = Tenure { leader_epoch: self.leader_epoch, since: Instant::now() };
+        let term = ShardTerm { leader_epoch: self.leader_epoch, since: Instant::now() };
         let mut running = FuturesUnordered::new();
         loop {
             let Ok(errands) = self.lock().active().map(|active| std::mem::take(&mut active.errands)) else { return };
-            running.extend(errands.into_iter().map(|errand| (self.context.run_errand)(errand, tenure)));
+            running.extend(errands.into_iter().map(|errand| (self.context.run_errand)(errand, term)));
             tokio::select! {
                 biased;
                 () = self.has_errands.notified() => {}

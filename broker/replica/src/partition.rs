@@ -77,7 +77,7 @@ struct State {
     /// Topic config `min.insync.replicas`.
     min_insync_replicas: usize,
     /// Counts the times leadership was lost; an acknowledgement that spans one is void.
-    tenure: u64,
+    term: u64,
 }
 
 /// An append that was made as leader.
@@ -85,7 +85,7 @@ struct State {
 pub(crate) struct LeaderAppend {
     /// Where it went.
     pub(crate) info: LogAppendInfo,
-    tenure: u64,
+    term: u64,
 }
 
 impl LeaderAppend {
@@ -158,7 +158,7 @@ impl Partition {
             is_throttled: IsThrottled::default(),
             log: RwLock::new(log),
             context,
-            state: RwLock::new(State { role: Role::Idle, min_insync_replicas, tenure: 0 }),
+            state: RwLock::new(State { role: Role::Idle, min_insync_replicas, term: 0 }),
             log_end_moved: Waiters::default(),
             high_watermark_moved: Waiters::default(),
         }
@@ -263,7 +263,7 @@ impl Partition {
         let own_id = self.context.broker_id;
         let is_added = image.adding_replicas.contains(&own_id);
         state.role = Role::Follower { leader: image.leader, leader_epoch: image.leader_epoch, is_added };
-        state.tenure += 1;
+        state.term += 1;
         if image.leader == PartitionImage::NO_LEADER {
             fetchers.unfollow(self.id);
             // Apache's words: operators look for them.
@@ -296,7 +296,7 @@ impl Partition {
         // Config changes no longer reach this log, so it must not go on with outdated ones.
         self.log().forget_config();
         state.role = Role::Idle;
-        state.tenure += 1;
+        state.term += 1;
         drop(state);
         self.wake_all();
     }
@@ -387,7 +387,7 @@ impl Partition {
         let appended = checked.and_then(|batch| self.log().append_checked(&batch, leader.leader_epoch(), guard));
         let info = appended.map_err(AppendFailure::Log)?;
         let moved = self.advance_high_watermark(leader, state.min_insync_replicas);
-        let tenure = state.tenure;
+        let term = state.term;
         drop(state);
         ReplicaMetrics::add(&self.bytes_in, info.size_bytes as u64);
         if !info.is_duplicate {
@@ -396,7 +396,7 @@ impl Partition {
         if moved {
             self.high_watermark_moved.wake();
         }
-        Ok(LeaderAppend { info, tenure })
+        Ok(LeaderAppend { info, term })
     }
 
     /// Lets the log start at `offset`, or at the high watermark for −1, which is returned. Followers hear of it with their next fetch.
@@ -426,7 +426,7 @@ impl Partition {
     pub(crate) fn check_replicated(&self, append: &LeaderAppend) -> Option<ErrorCode> {
         let state = self.read_state();
         let Role::Leader(leader) = &state.role else { return Some(ErrorCode::NOT_LEADER_OR_FOLLOWER) };
-        if state.tenure != append.tenure {
+        if state.term != append.term {
             return Some(ErrorCode::NOT_LEADER_OR_FOLLOWER);
         }
         if self.log().high_watermark() <= append.info.last_offset {

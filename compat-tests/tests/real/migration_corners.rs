@@ -46,12 +46,12 @@ fn a_high_raft_epoch_and_orderly_stops_do_no_harm() {
     stop_in_order_and_start_again(&bootstrap, &mut subject.cluster.brokers[2], &mut load);
 
     // The next ZooKeeper controller must not be refused for an epoch that the quorum has left behind.
-    let ruling = controller_id(subject.cluster.zookeeper.as_ref().unwrap()).expect("a broker rules");
-    let index = usize::try_from(ruling - 1).unwrap();
+    let active_controller = controller_id(subject.cluster.zookeeper.as_ref().unwrap()).expect("a broker rules");
+    let index = usize::try_from(active_controller - 1).unwrap();
     subject.cluster.brokers[index].kill();
     let others = subject.cluster.brokers[(index + 1) % 3].bootstrap();
     wait_for_partitions(&others, "load", "leaders among the others", SOON, |line| {
-        line.leader.is_some_and(|leader| leader != ruling)
+        line.leader.is_some_and(|leader| leader != active_controller)
     });
     load.wait_for_more(300, SOON);
     subject.cluster.brokers[index].restart();

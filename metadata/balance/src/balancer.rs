@@ -72,7 +72,7 @@ struct Progress {
     since: TimestampMs,
 }
 
-/// The memory of a reign.
+/// The memory of a term.
 #[derive(Clone, Debug, Default)]
 pub struct Balancer {
     load: Load,

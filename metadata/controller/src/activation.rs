@@ -1,4 +1,4 @@
-//! The first decision of a reign.
+//! The first decision of a term.
 
 use kedge_metadata_state::{
     Authority,

@@ -10,8 +10,8 @@
 //!    conflict, too large) can be put beside the right item of the response. Units of one decision are committed in
 //!    order, and every prefix of them is a state the cluster may be in.
 //! 3. Soft state lives outside the image and is passed in: [`liveness::Liveness`] (heartbeats) and
-//!    [`deletion::TopicDeletions`] (acknowledgements). It is built at activation and dies with the reign; whoever loses
-//!    the commit of a decision that touched it has lost the reign too.
+//!    [`deletion::TopicDeletions`] (acknowledgements). It is built at activation and dies with the term; whoever loses
+//!    the commit of a decision that touched it has lost the term too.
 //! 4. The two authorities differ by [`kedge_metadata_state::Dialect`] alone. Registrations and fences are records in
 //!    both; a ZooKeeper store has no place for them (the ephemeral is the registration), so its runtime replays units of
 //!    [`Subject::Broker`] into its image without committing them.

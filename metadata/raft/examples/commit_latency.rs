@@ -51,13 +51,13 @@ async fn main() -> Result<(), Box<dyn std::error::Error>> {
         tokio::time::sleep(Duration::from_millis(20)).await;
     };
     let store = Arc::new(leader.store());
-    let reign = store.campaign(Candidate { node_id: leader.node_id(), at: 0 }).await?;
+    let term = store.campaign(Candidate { node_id: leader.node_id(), at: 0 }).await?;
 
     let mut latencies = Vec::new();
     let start = Instant::now();
     for number in 0..1_000 {
         let began = Instant::now();
-        store.commit(Fence::Reign(&reign), vec![unit(number)]).await?;
+        store.commit(Fence::ControllerTerm(&term), vec![unit(number)]).await?;
         latencies.push(began.elapsed());
     }
     report("one stream", latencies, start.elapsed());
@@ -70,7 +70,7 @@ async fn main() -> Result<(), Box<dyn std::error::Error>> {
                 batch.push(next);
             }
             let (units, waiting): (Vec<_>, Vec<_>) = batch.into_iter().unzip();
-            if store.commit(Fence::Reign(&reign), units).await.is_err() {
+            if store.commit(Fence::ControllerTerm(&term), units).await.is_err() {
                 return;
             }
             for client in waiting {

@@ -1,7 +1,7 @@
 //! From openraft's leadership to Kafka's: a leader rules once its own LeaderChange record has been applied.
 //!
 //! ```text
-//! follower ──wins a term──▶ elected ──blank entry applied──▶ proposes LeaderChange ──applied──▶ established ──▶ may reign
+//! follower ──wins a term──▶ elected ──blank entry applied──▶ proposes LeaderChange ──applied──▶ established ──▶ may term
 //!     ▲                                                                                             │
 //!     └──────────────── another term ◀──────────────────────────────────────────────────────────────┘
 //! ```
@@ -37,7 +37,7 @@ use crate::{
 
 type Metrics = watch::Receiver<RaftMetrics<u64, openraft::EmptyNode>>;
 
-/// Who leads, who reigns, and who was heard from.
+/// Who leads, who is the active controller, and who was heard from.
 pub(crate) struct Leadership {
     pub(crate) node_id: i32,
     pub(crate) voter_ids: Vec<i32>,
@@ -45,8 +45,8 @@ pub(crate) struct Leadership {
     pub(crate) clock: Clock,
     /// The epoch whose LeaderChange by this process has been applied.
     pub(crate) established: watch::Sender<Option<i32>>,
-    /// The epoch of the one reign of this process.
-    pub(crate) reign: Mutex<Option<i32>>,
+    /// The epoch of the one term of this process.
+    pub(crate) controller_term: Mutex<Option<i32>>,
     /// Held by a proposal until its outcome is known; never released while an entry of ours may still apply unnoticed.
     pub(crate) proposing: Arc<tokio::sync::Mutex<()>>,
     pub(crate) shutting_down: AtomicBool,
@@ -102,16 +102,16 @@ impl Leadership {
         self.standing_back.lock().expect("no panic while locked").is_some()
     }
 
-    /// The reign of this process.
-    pub(crate) fn reign(&self) -> Option<i32> {
-        *self.reign.lock().expect("no panic while locked")
+    /// The term of this process.
+    pub(crate) fn controller_term(&self) -> Option<i32> {
+        *self.controller_term.lock().expect("no panic while locked")
     }
 
-    /// Ends the reign of an epoch, if it lasts.
-    pub(crate) fn end_reign(&self, leader_epoch: i32) {
-        let mut reign = self.reign.lock().expect("no panic while locked");
-        if *reign == Some(leader_epoch) {
-            *reign = None;
+    /// Ends the term of an epoch, if it lasts.
+    pub(crate) fn end_term(&self, leader_epoch: i32) {
+        let mut controller_term = self.controller_term.lock().expect("no panic while locked");
+        if *controller_term == Some(leader_epoch) {
+            *controller_term = None;
         }
     }
 
@@ -240,15 +240,15 @@ impl Housekeeping {
         }
     }
 
-    /// Tells everyone who listens that the reign is over, once this node no longer leads.
+    /// Tells everyone who listens that the term is over, once this node no longer leads.
     fn depose(&self, term: u64) {
-        let Some(reign) = self.leadership.reign() else { return };
-        if self.leadership.raft_leads(reign) {
+        let Some(controller_term) = self.leadership.controller_term() else { return };
+        if self.leadership.raft_leads(controller_term) {
             return;
         }
-        self.leadership.end_reign(reign);
+        self.leadership.end_term(controller_term);
         let controller_epoch = leader_epoch_of(term).unwrap_or(i32::MAX);
-        tracing::info!(reign, controller_epoch, "deposed");
+        tracing::info!(controller_term, controller_epoch, "deposed");
         self.shared.core().tell(Observed::Deposed { controller_epoch });
     }
 

@@ -12,7 +12,7 @@
 //! - [`crash_points`]: where tests stop a node.
 //!
 //! Inside: `core` (what applied entries lead to), `derived` (the metadata log's files), `snapshot` (the two files of one),
-//! `foreign` (a log that Apache Kafka wrote), `leadership` (from a won term to a reign), `newcomer` (a voter with
+//! `foreign` (a log that Apache Kafka wrote), `leadership` (from a won term to a term), `newcomer` (a voter with
 //! an empty directory), `check_quorum` (when a leader resigns), `state_machine`, `network` and `rpc` (openraft's sides of these).
 //!
 //! ```text

@@ -256,7 +256,7 @@ impl RaftNode {
             metrics: raft.metrics(),
             clock,
             established: watch::Sender::new(None),
-            reign: Mutex::new(None),
+            controller_term: Mutex::new(None),
             proposing: Arc::default(),
             shutting_down: AtomicBool::new(false),
             contacts,
@@ -289,7 +289,7 @@ impl RaftNode {
         &self.inner.log
     }
 
-    /// The store of the controller runtime. One per process: it holds the process's one reign.
+    /// The store of the controller runtime. One per process: it holds the process's one term.
     pub fn store(&self) -> RaftStore {
         let inner = &self.inner;
         RaftStore::new(inner.raft.clone(), inner.shared.clone(), inner.leadership.clone(), inner.config.timeouts)
@@ -305,7 +305,7 @@ impl RaftNode {
         self.inner.config.node_id
     }
 
-    /// Offset that the next record will get: what a leader writes as broker epoch. Exact while a reign lasts and nothing is
+    /// Offset that the next record will get: what a leader writes as broker epoch. Exact while a term lasts and nothing is
     /// being committed.
     pub fn next_offset(&self) -> i64 {
         self.inner.log.high_watermark()

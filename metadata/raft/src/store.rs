@@ -11,8 +11,8 @@ use std::{
 use async_trait::async_trait;
 use kedge_metadata_state::{Image, MetadataVersion, Record, records::MetadataRecord};
 use kedge_metadata_store::{
-    CampaignError, Candidate, CommitError, Fence, Held, LoadError, MetadataStore, Observations, Outcome, Position,
-    Reign, StoreFence, Unit,
+    CampaignError, Candidate, CommitError, ControllerTerm, Fence, Held, LoadError, MetadataStore, Observations,
+    Outcome, Position, StoreFence, Unit,
 };
 use tokio::sync::OwnedMutexGuard;
 
@@ -53,15 +53,15 @@ pub struct Faults {
     pub refuse_commit: std::sync::atomic::AtomicBool,
 }
 
-/// A reign that nobody holds yet: it ends with a campaign that fails or is given up.
-struct BegunReign<'a> {
+/// A term that nobody holds yet: it ends with a campaign that fails or is given up.
+struct BegunTerm<'a> {
     leadership: &'a Leadership,
     leader_epoch: i32,
 }
 
-impl Drop for BegunReign<'_> {
+impl Drop for BegunTerm<'_> {
     fn drop(&mut self) {
-        self.leadership.end_reign(self.leader_epoch);
+        self.leadership.end_term(self.leader_epoch);
     }
 }
 
@@ -186,14 +186,14 @@ impl RaftStore {
     }
 
     /// An AbortTransactionRecord, if a controller before us left a transaction open: nobody else will end it.
-    async fn abort_open_transaction(&self, reign: &Reign, at: i64) -> Result<(), CampaignError> {
+    async fn abort_open_transaction(&self, controller_term: &ControllerTerm, at: i64) -> Result<(), CampaignError> {
         if !self.shared.core().is_in_transaction() {
             return Ok(());
         }
         let abort =
             kedge_metadata_state::records::AbortTransactionRecord { reason: Some("Controller failover".to_owned()) };
         let unit = Unit { records: vec![MetadataRecord::AbortTransaction(abort).into()], at };
-        self.commit(Fence::Reign(reign), vec![unit])
+        self.commit(Fence::ControllerTerm(controller_term), vec![unit])
             .await
             .map(|_| ())
             .map_err(|error| CampaignError::Unavailable(error.to_string()))
@@ -219,10 +219,10 @@ impl RaftStore {
         }
     }
 
-    /// The epoch a reign could begin in, if it could now.
-    fn can_reign(&self) -> Option<i32> {
+    /// The epoch a term could begin in, if it could now.
+    fn can_be_active(&self) -> Option<i32> {
         let leader_epoch = (*self.leadership.established.borrow())?;
-        let free = self.leadership.reign().is_none() && !self.leadership.stands_back();
+        let free = self.leadership.controller_term().is_none() && !self.leadership.stands_back();
         (free && self.leadership.raft_leads(leader_epoch)).then_some(leader_epoch)
     }
 }
@@ -304,7 +304,7 @@ impl MetadataStore for RaftStore {
     }
 
     /// Voters only, and who wins cannot be commanded: the call waits until this node leads.
-    async fn campaign(&self, candidate: Candidate) -> Result<Reign, CampaignError> {
+    async fn campaign(&self, candidate: Candidate) -> Result<ControllerTerm, CampaignError> {
         if candidate.node_id != self.leadership.node_id {
             let problem = format!("node {} campaigns through voter {}", candidate.node_id, self.leadership.node_id);
             return Err(CampaignError::Ineligible(problem));
@@ -317,17 +317,18 @@ impl MetadataStore for RaftStore {
             }
             // For the end of a resignation, which nothing announces.
             let pause = Duration::from_millis(if self.leadership.stands_back() { 50 } else { 1_000 });
-            if self.can_reign().is_some() {
+            if self.can_be_active().is_some() {
                 let _settled = self.settled().await.map_err(CampaignError::Unavailable)?;
-                let Some(leader_epoch) = self.can_reign() else { continue };
-                *self.leadership.reign.lock().expect("no panic while locked") = Some(leader_epoch);
+                let Some(leader_epoch) = self.can_be_active() else { continue };
+                *self.leadership.controller_term.lock().expect("no panic while locked") = Some(leader_epoch);
                 drop(_settled);
-                let begun = BegunReign { leadership: &self.leadership, leader_epoch };
-                let reign = Reign { controller_epoch: leader_epoch, fence: StoreFence::Raft { leader_epoch } };
-                self.abort_open_transaction(&reign, candidate.at).await?;
-                // The caller holds the reign from here on.
+                let begun = BegunTerm { leadership: &self.leadership, leader_epoch };
+                let controller_term =
+                    ControllerTerm { controller_epoch: leader_epoch, fence: StoreFence::Raft { leader_epoch } };
+                self.abort_open_transaction(&controller_term, candidate.at).await?;
+                // The caller holds the term from here on.
                 std::mem::forget(begun);
-                return Ok(reign);
+                return Ok(controller_term);
             }
             tokio::select! {
                 _ = established.changed() => {}
@@ -338,15 +339,15 @@ impl MetadataStore for RaftStore {
     }
 
     async fn commit(&self, fence: Fence<'_>, units: Vec<Unit>) -> Result<Vec<Outcome>, CommitError> {
-        let Fence::Reign(Reign { fence: StoreFence::Raft { leader_epoch }, .. }) = fence else {
+        let Fence::ControllerTerm(ControllerTerm { fence: StoreFence::Raft { leader_epoch }, .. }) = fence else {
             return Err(CommitError::Unavailable("a quorum takes writes from its active controller only".to_owned()));
         };
         let leader_epoch = *leader_epoch;
-        if self.leadership.reign() != Some(leader_epoch) {
+        if self.leadership.controller_term() != Some(leader_epoch) {
             return Err(CommitError::Fenced);
         }
         let proposing = self.settled().await.map_err(CommitError::Unavailable)?;
-        if self.leadership.reign() != Some(leader_epoch) || !self.leadership.raft_leads(leader_epoch) {
+        if self.leadership.controller_term() != Some(leader_epoch) || !self.leadership.raft_leads(leader_epoch) {
             return Err(CommitError::Fenced);
         }
         #[cfg(feature = "test-util")]
@@ -364,11 +365,11 @@ impl MetadataStore for RaftStore {
         match proposed {
             Proposed::All => {}
             Proposed::RefusedAt(0) => {
-                self.leadership.end_reign(leader_epoch);
+                self.leadership.end_term(leader_epoch);
                 return Err(CommitError::Fenced);
             }
             Proposed::RefusedAt(entry) => {
-                self.leadership.end_reign(leader_epoch);
+                self.leadership.end_term(leader_epoch);
                 let cause = "the rest was refused: its offsets were taken".to_owned();
                 return Err(CommitError::Unknown { from_unit: first_unit(entry), cause });
             }
@@ -386,11 +387,11 @@ impl MetadataStore for RaftStore {
         Ok(outcomes.into_iter().map(|outcome| outcome.expect("every unit was planned or refused")).collect())
     }
 
-    /// Nothing of the reign applies after this: it waits for what is under way. Then other voters get the time of two elections
-    /// to win; only if none does may this node reign again. Without a majority it does not wait: the next leader decides an open commit.
-    async fn resign(&self, reign: Reign) {
-        let StoreFence::Raft { leader_epoch } = reign.fence else { return };
-        self.leadership.end_reign(leader_epoch);
+    /// Nothing of the term applies after this: it waits for what is under way. Then other voters get the time of two elections
+    /// to win; only if none does may this node term again. Without a majority it does not wait: the next leader decides an open commit.
+    async fn resign(&self, controller_term: ControllerTerm) {
+        let StoreFence::Raft { leader_epoch } = controller_term.fence else { return };
+        self.leadership.end_term(leader_epoch);
         let settled = tokio::select! {
             biased;
             settled = self.settled() => settled.map(drop),

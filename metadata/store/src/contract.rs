@@ -18,7 +18,7 @@ pub struct Position(pub i64);
 ///
 /// Not `Clone`: whoever holds it is the one writer.
 #[derive(Debug, PartialEq, Eq)]
-pub struct Reign {
+pub struct ControllerTerm {
     /// `/controller_epoch` in ZooKeeper, the Raft term in KRaft. The two are never converted into each other.
     pub controller_epoch: i32,
     /// What the store checks at every commit.
@@ -59,7 +59,7 @@ pub struct Unit {
 #[derive(Clone, Copy, Debug)]
 pub enum Fence<'a> {
     /// The controller's own writes.
-    Reign(&'a Reign),
+    ControllerTerm(&'a ControllerTerm),
     /// Config, quota, ACL and token writes by any broker; ZooKeeper only, through [`crate::Member`].
     Member(BrokerId),
 }
@@ -94,7 +94,7 @@ pub enum Observed {
     },
     /// An admin request that arrived as a znode.
     AdminNode(AdminNodeRequest),
-    /// Another controller rules now; every reign of this process is over.
+    /// Another controller rules now; every term of this process is over.
     Deposed {
         /// The controller epoch that was seen.
         controller_epoch: i32,
@@ -172,7 +172,7 @@ pub enum Outcome {
 /// Why a whole commit failed.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum CommitError {
-    /// The reign is over; nothing was applied after that.
+    /// The term is over; nothing was applied after that.
     #[error("another controller rules")]
     Fenced,
     /// The store could not be reached; nothing was applied.
@@ -209,7 +209,7 @@ pub struct BadContent {
     pub problem: String,
 }
 
-/// Why a campaign ended without a reign.
+/// Why a campaign ended without a term.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum CampaignError {
     /// The store could not be reached; nothing was claimed.
@@ -258,7 +258,7 @@ impl Registration {
 /// What implementers owe, beyond each method's text:
 /// - the stream starts no later than the first read of `load`, so nothing falls between the two;
 /// - a unit is all or nothing to anyone who loads; neighbours of a refused unit are unaffected;
-/// - after a reign has been lost or resigned, no write under it can apply, however late it arrives;
+/// - after a term has been lost or resigned, no write under it can apply, however late it arrives;
 /// - an error that is not a definite answer is [`CommitError::Unknown`], never a guess.
 #[async_trait]
 pub trait MetadataStore: Send + Sync {
@@ -269,9 +269,9 @@ pub trait MetadataStore: Send + Sync {
     async fn load(&self) -> Result<(Arc<Image>, Position, Observations), LoadError>;
 
     /// Waits while another controller rules, then claims. A claim of our own whose reply was lost counts as won.
-    async fn campaign(&self, candidate: Candidate) -> Result<Reign, CampaignError>;
+    async fn campaign(&self, candidate: Candidate) -> Result<ControllerTerm, CampaignError>;
 
-    /// Commits units in order, returning when they are durable: one outcome per unit. One call in flight per reign.
+    /// Commits units in order, returning when they are durable: one outcome per unit. One call in flight per term.
     async fn commit(&self, fence: Fence<'_>, units: Vec<Unit>) -> Result<Vec<Outcome>, CommitError>;
 
     /// How many units a commit should hold at most, so that the first are announced before the last are written. All, where a
@@ -280,6 +280,6 @@ pub trait MetadataStore: Send + Sync {
         usize::MAX
     }
 
-    /// Ends a reign. After it returns, no write under the reign can apply.
-    async fn resign(&self, reign: Reign);
+    /// Ends a term. After it returns, no write under the term can apply.
+    async fn resign(&self, term: ControllerTerm);
 }

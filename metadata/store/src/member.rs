@@ -15,7 +15,7 @@ use kedge_metadata_state::{
 };
 use tokio::sync::mpsc;
 
-use crate::contract::{CommitError, LoadError, Outcome, Registration, Reign, Unit};
+use crate::contract::{CommitError, ControllerTerm, LoadError, Outcome, Registration, Unit};
 
 /// What happens in the tree that a broker which does not rule must hear of.
 #[derive(Clone, Debug, PartialEq)]
@@ -381,5 +381,5 @@ pub trait Takeover: Send + Sync {
         broker_id: BrokerId,
         highest_stamp: i32,
         controller_epoch_zk_version: Option<i32>,
-    ) -> Result<Reign, ClaimError>;
+    ) -> Result<ControllerTerm, ClaimError>;
 }

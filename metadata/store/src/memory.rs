@@ -13,8 +13,8 @@ use kedge_metadata_state::{BrokerId, Delta, Image, MetadataVersion, Record, reco
 use tokio::sync::{mpsc, watch};
 
 use crate::contract::{
-    CampaignError, Candidate, CommitError, Fence, Held, LoadError, MetadataStore, Observations, Observed, Outcome,
-    Position, Reign, StoreFence, Unit,
+    CampaignError, Candidate, CommitError, ControllerTerm, Fence, Held, LoadError, MetadataStore, Observations,
+    Observed, Outcome, Position, StoreFence, Unit,
 };
 
 /// Largest unit the memory store takes, in bytes of Kafka's record frames. Small, so that tests can exceed it.
@@ -31,7 +31,7 @@ pub enum MemoryFault {
     LoseClaimReply,
     /// The next commit is refused as a whole, as if a newer controller had been seen.
     RefuseCommit,
-    /// The session ends now: a reign is over, streams restart with a [`Observed::Reset`].
+    /// The session ends now: a term is over, streams restart with a [`Observed::Reset`].
     ExpireSession,
     /// Somebody else's records apply in the middle of the next load, after its first read.
     EditDuringLoad(Vec<Record>),
@@ -165,7 +165,7 @@ impl Shared {
         self.publish(NOBODY, at, records);
     }
 
-    /// Ends the reign of whoever rules and tells them.
+    /// Ends the term of whoever rules and tells them.
     fn depose(&mut self, controller_epoch: i32) {
         if let Some(ruler) = self.ruler.take() {
             self.process(ruler.node_id).send(Observed::Deposed { controller_epoch });
@@ -184,8 +184,8 @@ impl Shared {
     fn fence_holds(&self, fence: &Fence<'_>, node_id: BrokerId) -> bool {
         match fence {
             Fence::Member(_) => true,
-            Fence::Reign(reign) => {
-                let claim = match reign.fence {
+            Fence::ControllerTerm(term) => {
+                let claim = match term.fence {
                     StoreFence::Memory { claim } => claim,
                     StoreFence::ZooKeeper { .. } | StoreFence::Raft { .. } => return false,
                 };
@@ -289,7 +289,7 @@ impl MetadataStore for MemoryStore {
         Ok((image, at, observations))
     }
 
-    async fn campaign(&self, candidate: Candidate) -> Result<Reign, CampaignError> {
+    async fn campaign(&self, candidate: Candidate) -> Result<ControllerTerm, CampaignError> {
         let mut changed = self.cluster.rule_changed.subscribe();
         loop {
             changed.mark_unchanged();
@@ -304,7 +304,7 @@ impl MetadataStore for MemoryStore {
                         shared.take_fault(self.node_id, |fault| *fault == MemoryFault::LoseClaimReply).is_some();
                     // A claim whose reply was lost is settled by reading back who rules: it is this claim.
                     assert!(!reply_lost || shared.ruler == Some(ruler), "nobody moved under the lock");
-                    return Ok(Reign {
+                    return Ok(ControllerTerm {
                         controller_epoch: shared.controller_epoch,
                         fence: StoreFence::Memory { claim: ruler.claim },
                     });
@@ -335,9 +335,9 @@ impl MetadataStore for MemoryStore {
         if fault == Some(MemoryFault::LoseCommitReply) { Err(unknown()) } else { Ok(outcomes) }
     }
 
-    async fn resign(&self, reign: Reign) {
+    async fn resign(&self, term: ControllerTerm) {
         let mut shared = self.cluster.lock();
-        if shared.fence_holds(&Fence::Reign(&reign), self.node_id) {
+        if shared.fence_holds(&Fence::ControllerTerm(&term), self.node_id) {
             shared.ruler = None;
             drop(shared);
             self.cluster.signal();

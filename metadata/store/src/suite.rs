@@ -25,7 +25,7 @@ use self::world::{
     election_unit, eventually, eventually_loads, leader_unit, partition_record, skipped, topic_id, topic_unit, unit,
     within,
 };
-use crate::contract::{CommitError, Fence, Held, MetadataStore, Outcome, Reign};
+use crate::contract::{CommitError, ControllerTerm, Fence, Held, MetadataStore, Outcome};
 
 /// How long a case waits for something that must come. Generous: real servers on a busy machine.
 pub const DEADLINE: Duration = Duration::from_secs(60);
@@ -102,8 +102,8 @@ pub trait Harness: Sized + Send + Sync {
         1
     }
 
-    /// Ends the ruling node's reign without its help and names the node that can win next.
-    async fn depose(&self, ruling: BrokerId) -> BrokerId;
+    /// Ends the ruling node's term without its help and names the node that can win next.
+    async fn depose(&self, active_controller: BrokerId) -> BrokerId;
 
     /// A unit with more content than this many bytes is too large for the store.
     fn oversize_bytes(&self) -> usize;
@@ -130,7 +130,7 @@ macro_rules! contract_suite {
             a_campaign_waits_while_another_rules,
             a_claim_with_a_lost_reply_is_won,
             a_commit_after_resigning_is_fenced,
-            a_deposed_reign_writes_nothing,
+            a_deposed_term_writes_nothing,
             a_commit_with_a_lost_reply_is_settled_by_load,
             a_lost_commit_is_settled_by_load,
             a_refused_commit_applies_nothing,
@@ -139,7 +139,7 @@ macro_rules! contract_suite {
             a_foreign_edit_during_load_is_seen,
             a_commit_decided_on_stale_content_conflicts,
             of_many_elections_only_the_stale_one_conflicts,
-            a_reign_outlives_a_server,
+            a_term_outlives_a_server,
             a_server_killed_during_commits_loses_nothing,
             a_server_killed_during_a_campaign_is_survived,
             a_reopened_store_loads_everything,
@@ -307,18 +307,18 @@ pub async fn a_campaign_waits_while_another_rules<H: Harness>() {
         return skipped::<H>("a resignation does not hand over");
     }
     let ruler = Ruler::crown(harness).await;
-    let first_epoch = ruler.reign.controller_epoch;
+    let first_epoch = ruler.term.controller_epoch;
     let other_node = ruler.other_node();
     let other = ruler.harness.open(other_node).await;
     let campaign = tokio::spawn(async move { other.campaign(candidate(other_node)).await });
     tokio::time::sleep(Duration::from_millis(200)).await;
     assert!(!campaign.is_finished(), "a second reign began while the first lasted");
-    ruler.store.resign(ruler.reign).await;
-    let reign = within("the waiting campaign is won", campaign).await.expect("no panic").expect("the campaign is won");
-    assert!(reign.controller_epoch > first_epoch);
+    ruler.store.resign(ruler.term).await;
+    let term = within("the waiting campaign is won", campaign).await.expect("no panic").expect("the campaign is won");
+    assert!(term.controller_epoch > first_epoch);
 }
 
-/// A claim that was applied counts as won although its reply was lost, and its reign can write.
+/// A claim that was applied counts as won although its reply was lost, and its term can write.
 pub async fn a_claim_with_a_lost_reply_is_won<H: Harness>() {
     let harness = H::start().await;
     if !harness.supports(Ability::LoseClaimReply) {
@@ -329,31 +329,31 @@ pub async fn a_claim_with_a_lost_reply_is_won<H: Harness>() {
     ruler.commit_all(vec![topic_unit(1, "orders", 1)]).await;
 }
 
-/// After `resign` has returned, nothing under that reign applies.
+/// After `resign` has returned, nothing under that term applies.
 pub async fn a_commit_after_resigning_is_fenced<H: Harness>() {
     let mut ruler = Ruler::crown(H::start().await).await;
     ruler.commit_all(vec![topic_unit(1, "orders", 1)]).await;
-    let stale = Reign { controller_epoch: ruler.reign.controller_epoch, fence: ruler.reign.fence };
-    ruler.store.resign(Reign { controller_epoch: stale.controller_epoch, fence: stale.fence }).await;
-    let answer = ruler.store.commit(Fence::Reign(&stale), vec![topic_unit(2, "late", 1)]).await;
+    let stale = ControllerTerm { controller_epoch: ruler.term.controller_epoch, fence: ruler.term.fence };
+    ruler.store.resign(ControllerTerm { controller_epoch: stale.controller_epoch, fence: stale.fence }).await;
+    let answer = ruler.store.commit(Fence::ControllerTerm(&stale), vec![topic_unit(2, "late", 1)]).await;
     assert_eq!(answer, Err(CommitError::Fenced));
     eventually_loads(&*ruler.store, &ruler.expected).await;
 }
 
-/// Two reigns at once: the older one writes nothing, hears that it is over, and the newer one has the higher epoch.
-pub async fn a_deposed_reign_writes_nothing<H: Harness>() {
+/// Two terms at once: the older one writes nothing, hears that it is over, and the newer one has the higher epoch.
+pub async fn a_deposed_term_writes_nothing<H: Harness>() {
     let mut old = Ruler::crown(H::start().await).await;
     let mut follower = Follower::start(&*old.store).await;
     old.commit_all(vec![topic_unit(1, "orders", 1)]).await;
     let next = old.harness.depose(old.node_id).await;
     let new_store = old.harness.open(next).await;
-    let new_reign = within("the next campaign is won", new_store.campaign(candidate(next))).await.expect("a reign");
-    assert!(new_reign.controller_epoch > old.reign.controller_epoch);
+    let new_term = within("the next campaign is won", new_store.campaign(candidate(next))).await.expect("a reign");
+    assert!(new_term.controller_epoch > old.term.controller_epoch);
 
-    let late = old.store.commit(Fence::Reign(&old.reign), vec![topic_unit(2, "late", 1)]).await;
+    let late = old.store.commit(Fence::ControllerTerm(&old.term), vec![topic_unit(2, "late", 1)]).await;
     assert!(late.is_err(), "a deposed reign committed: {late:?}");
     eventually_loads(&*new_store, &old.expected).await;
-    commit_all(&*new_store, &new_reign, &mut old.expected, vec![topic_unit(3, "under the new reign", 1)]).await;
+    commit_all(&*new_store, &new_term, &mut old.expected, vec![topic_unit(3, "under the new reign", 1)]).await;
     eventually_loads(&*new_store, &old.expected).await;
     follower.hear_deposed().await;
 }
@@ -519,8 +519,8 @@ pub async fn of_many_elections_only_the_stale_one_conflicts<H: Harness>() {
     eventually_loads(&*ruler.store, &ruler.expected).await;
 }
 
-/// A server that dies, or a connection that is lost, is not the end of a reign: what is committed right then is committed.
-pub async fn a_reign_outlives_a_server<H: Harness>() {
+/// A server that dies, or a connection that is lost, is not the end of a term: what is committed right then is committed.
+pub async fn a_term_outlives_a_server<H: Harness>() {
     let harness = H::start().await;
     if !harness.supports(Ability::KillServer) {
         return skipped::<H>("servers cannot be killed");
@@ -562,7 +562,7 @@ pub async fn a_server_killed_during_commits_loses_nothing<H: Harness>() {
     eventually_loads(&*other, &ruler.expected).await;
 }
 
-/// A campaign during which a server dies is won in the end, and its reign can write.
+/// A campaign during which a server dies is won in the end, and its term can write.
 pub async fn a_server_killed_during_a_campaign_is_survived<H: Harness>() {
     let harness = H::start().await;
     if !harness.supports(Ability::KillServer) {
@@ -575,8 +575,8 @@ pub async fn a_server_killed_during_a_campaign_is_survived<H: Harness>() {
     harness.inject(Fault::KillServer).await;
     tokio::time::sleep(Duration::from_millis(100)).await;
     harness.inject(Fault::Heal).await;
-    let reign = within("the campaign is won", campaign).await.expect("no panic");
-    let mut ruler = Ruler { harness, store, node_id, reign, expected: (*base).clone() };
+    let term = within("the campaign is won", campaign).await.expect("no panic");
+    let mut ruler = Ruler { harness, store, node_id, term, expected: (*base).clone() };
     ruler.commit_through_trouble(topic_unit(1, "orders", 1)).await;
     eventually_loads(&*ruler.store, &ruler.expected).await;
 }

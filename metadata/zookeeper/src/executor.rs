@@ -69,7 +69,7 @@ pub(crate) async fn execute(
     Ok(())
 }
 
-/// The error that says least about what applied, or that ends a reign, wins.
+/// The error that says least about what applied, or that ends a term, wins.
 fn worse(left: Option<ExecuteError>, right: Option<ExecuteError>) -> Option<ExecuteError> {
     let rank = |error: &Option<ExecuteError>| match error {
         None => 0,

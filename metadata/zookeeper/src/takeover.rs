@@ -1,5 +1,5 @@
 //! `/controller` taken from another: the successor broker's half of a rollback (`docs/decisions/0004-the-switch.md`, Back5), and the
-//! end of a dead broker's reign. One multi each.
+//! end of a dead broker's term. One multi each.
 
 use std::sync::Arc;
 

@@ -13,8 +13,8 @@ use kedge_metadata_state::{
     records::{AbortTransactionRecord, MetadataRecord},
 };
 use kedge_metadata_store::{
-    CampaignError, Candidate, CommitError, Fence, Held, LoadError, MetadataStore, Observations, Observed, Outcome,
-    Position, Reign, StoreFence, Unit,
+    CampaignError, Candidate, CommitError, ControllerTerm, Fence, Held, LoadError, MetadataStore, Observations,
+    Observed, Outcome, Position, StoreFence, Unit,
 };
 use tokio::sync::{mpsc, watch};
 
@@ -42,8 +42,8 @@ pub struct QuorumCluster {
 #[derive(Debug)]
 struct Shared {
     quorum: Quorum,
-    /// The leader's process reigns.
-    is_reigned: bool,
+    /// The leader's process is the active controller.
+    has_active_controller: bool,
     /// It has resigned in this leader epoch, and gives the others time to be elected.
     resigned_epoch: Option<i32>,
     streams: Vec<(BrokerId, mpsc::UnboundedSender<Observed>)>,
@@ -55,16 +55,16 @@ impl QuorumCluster {
     pub fn new(quorum: Quorum) -> QuorumCluster {
         let elected = watch::Sender::new(quorum.leader_epoch());
         let (streams, faults) = (Vec::new(), BTreeMap::new());
-        let shared = Shared { quorum, is_reigned: false, resigned_epoch: None, streams, faults };
+        let shared = Shared { quorum, has_active_controller: false, resigned_epoch: None, streams, faults };
         QuorumCluster { shared: Arc::new(Mutex::new(shared)), elected: Arc::new(elected) }
     }
 
-    /// The store of one voter's process. What an earlier process of it had is gone, a reign included.
+    /// The store of one voter's process. What an earlier process of it had is gone, a term included.
     pub fn open(&self, node_id: BrokerId) -> QuorumStore {
         let mut shared = self.lock();
         shared.streams.retain(|(owner, _)| *owner != node_id);
         shared.faults.remove(&node_id);
-        let lost_leader = shared.is_reigned && shared.quorum.leader == node_id;
+        let lost_leader = shared.has_active_controller && shared.quorum.leader == node_id;
         drop(shared);
         if lost_leader {
             self.elect(node_id);
@@ -72,10 +72,10 @@ impl QuorumCluster {
         QuorumStore { cluster: self.clone(), node_id }
     }
 
-    /// The voters elect this one. Whoever reigned does so no longer, and hears of it.
+    /// The voters elect this one. The active controller loses its role, and hears of it.
     pub fn elect(&self, node_id: BrokerId) {
         let mut shared = self.lock();
-        let deposed = std::mem::take(&mut shared.is_reigned).then_some(shared.quorum.leader);
+        let deposed = std::mem::take(&mut shared.has_active_controller).then_some(shared.quorum.leader);
         shared.quorum.elect(node_id);
         let controller_epoch = shared.quorum.leader_epoch();
         shared.tell(|owner| (Some(owner) == deposed).then_some(Observed::Deposed { controller_epoch }));
@@ -103,8 +103,8 @@ impl Shared {
         self.streams.retain(|(owner, stream)| event(*owner).is_none_or(|event| stream.send(event).is_ok()));
     }
 
-    fn reigns(&self, node_id: BrokerId, leader_epoch: i32) -> bool {
-        self.is_reigned && self.quorum.leader == node_id && self.quorum.leader_epoch() == leader_epoch
+    fn is_active(&self, node_id: BrokerId, leader_epoch: i32) -> bool {
+        self.has_active_controller && self.quorum.leader == node_id && self.quorum.leader_epoch() == leader_epoch
     }
 
     fn commit_unit(&mut self, unit: &Unit) -> Outcome {
@@ -150,22 +150,25 @@ impl MetadataStore for QuorumStore {
     }
 
     /// Waits until this voter leads. A transaction that a leader before left open is aborted first.
-    async fn campaign(&self, candidate: Candidate) -> Result<Reign, CampaignError> {
+    async fn campaign(&self, candidate: Candidate) -> Result<ControllerTerm, CampaignError> {
         let mut elected = self.cluster.elected.subscribe();
         loop {
             elected.mark_unchanged();
             {
                 let mut shared = self.cluster.lock();
                 let leader_epoch = shared.quorum.leader_epoch();
-                let may_reign = !shared.is_reigned && shared.resigned_epoch != Some(leader_epoch);
-                if shared.quorum.leader == self.node_id && may_reign {
-                    shared.is_reigned = true;
+                let may_activate = !shared.has_active_controller && shared.resigned_epoch != Some(leader_epoch);
+                if shared.quorum.leader == self.node_id && may_activate {
+                    shared.has_active_controller = true;
                     if shared.quorum.is_in_transaction() {
                         let abort = AbortTransactionRecord { reason: Some("Controller failover".to_owned()) };
                         let records = vec![MetadataRecord::AbortTransaction(abort).into()];
                         shared.commit_unit(&Unit { records, at: candidate.at });
                     }
-                    return Ok(Reign { controller_epoch: leader_epoch, fence: StoreFence::Raft { leader_epoch } });
+                    return Ok(ControllerTerm {
+                        controller_epoch: leader_epoch,
+                        fence: StoreFence::Raft { leader_epoch },
+                    });
                 }
             }
             if elected.changed().await.is_err() {
@@ -175,11 +178,11 @@ impl MetadataStore for QuorumStore {
     }
 
     async fn commit(&self, fence: Fence<'_>, units: Vec<Unit>) -> Result<Vec<Outcome>, CommitError> {
-        let Fence::Reign(Reign { fence: StoreFence::Raft { leader_epoch }, .. }) = fence else {
+        let Fence::ControllerTerm(ControllerTerm { fence: StoreFence::Raft { leader_epoch }, .. }) = fence else {
             return Err(CommitError::Unavailable("a quorum takes writes from its active controller only".to_owned()));
         };
         let mut shared = self.cluster.lock();
-        if !shared.reigns(self.node_id, *leader_epoch) {
+        if !shared.is_active(self.node_id, *leader_epoch) {
             return Err(CommitError::Fenced);
         }
         let unknown = |cause: &str| Err(CommitError::Unknown { from_unit: 0, cause: cause.to_owned() });
@@ -187,7 +190,7 @@ impl MetadataStore for QuorumStore {
         match fault {
             Some(CommitFault::LoseRequest) => return unknown("the request was lost"),
             Some(CommitFault::Refuse) => {
-                shared.is_reigned = false;
+                shared.has_active_controller = false;
                 return Err(CommitError::Fenced);
             }
             Some(CommitFault::LoseReply) | None => {}
@@ -196,12 +199,12 @@ impl MetadataStore for QuorumStore {
         if fault.is_some() { unknown("the reply was lost") } else { Ok(outcomes) }
     }
 
-    /// Nobody reigns until the voters have elected somebody.
-    async fn resign(&self, reign: Reign) {
+    /// Nobody is the active controller until the voters have elected somebody.
+    async fn resign(&self, term: ControllerTerm) {
         let mut shared = self.cluster.lock();
-        if shared.reigns(self.node_id, reign.controller_epoch) {
-            shared.is_reigned = false;
-            shared.resigned_epoch = Some(reign.controller_epoch);
+        if shared.is_active(self.node_id, term.controller_epoch) {
+            shared.has_active_controller = false;
+            shared.resigned_epoch = Some(term.controller_epoch);
         }
     }
 }

@@ -16,8 +16,8 @@ use kedge_metadata_state::{
     records::MetadataRecord,
 };
 use kedge_metadata_store::{
-    Candidate, ClaimError, CommitReply, ControllerZnode, Fence, KRaftEpoch, LoadError, MetadataStore, Mirror, Outcome,
-    Reign, Unit,
+    Candidate, ClaimError, CommitReply, ControllerTerm, ControllerZnode, Fence, KRaftEpoch, LoadError, MetadataStore,
+    Mirror, Outcome, Unit,
     membership::Step,
     planted::{PlantedBug, with_bug},
 };
@@ -240,7 +240,7 @@ impl World {
         for controller_id in CONTROLLERS {
             self.boot_controller(controller_id);
         }
-        self.begin_reign(CONTROLLERS[0])?;
+        self.begin_term(CONTROLLERS[0])?;
         BROKERS.into_iter().try_for_each(|broker_id| self.refresh_broker(broker_id))?;
         for _ in 0..4 {
             self.create_topic()?;
@@ -288,7 +288,7 @@ impl World {
         let leader = self.log().leader;
         for controller_id in CONTROLLERS {
             // Faults that were not hit yet go with the process.
-            if controller_id != leader && self.controllers[&controller_id].reign.is_some() {
+            if controller_id != leader && self.controllers[&controller_id].term.is_some() {
                 self.depose(controller_id);
             }
         }
@@ -344,7 +344,7 @@ impl World {
         read_controller(&self.raw_tree()).expect("we wrote it")
     }
 
-    fn ruling_image(&self) -> Image {
+    fn active_image(&self) -> Image {
         let log = self.log();
         if log.rules() { log.image } else { self.tree() }
     }
@@ -394,7 +394,7 @@ impl World {
             }
             2 => {
                 let leader = self.log().leader;
-                let is_late = |id: &BrokerId| self.controllers[id].reign.is_some() && *id != leader;
+                let is_late = |id: &BrokerId| self.controllers[id].term.is_some() && *id != leader;
                 if let Some(controller_id) = CONTROLLERS.into_iter().find(is_late) {
                     self.note(format!("controller {controller_id} hears that it is deposed"));
                     self.depose(controller_id);
@@ -463,15 +463,15 @@ impl World {
         }
         self.highest_controller_epoch = controller_epoch;
         self.check_foreign_writes()?;
-        let ruling = self.ruling_image();
-        if let Some(problem) = check::lost(&self.agreed, &ruling) {
+        let active_controller = self.active_image();
+        if let Some(problem) = check::lost(&self.agreed, &active_controller) {
             return Err(problem);
         }
-        self.check_inherited_roles(&ruling)?;
-        self.agreed = ruling;
+        self.check_inherited_roles(&active_controller)?;
+        self.agreed = active_controller;
         let leader = self.leader();
         let status = leader.driver.status();
-        let is_settled = leader.reign.is_some() && leader.driver.state() == DriverState::Dual && self.is_at_rest();
+        let is_settled = leader.term.is_some() && leader.driver.state() == DriverState::Dual && self.is_at_rest();
         if is_settled && self.is_up && status.mirror_lag == Some(0) && status.zk_controller_epoch.is_some() {
             return check::disagreement(&self.tree(), &log.image).map_or(Ok(()), Err);
         }

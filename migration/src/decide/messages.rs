@@ -101,8 +101,8 @@ impl fmt::Display for Order {
     }
 }
 
-/// What the quorum holds. No metadata transaction is open in it: the store aborts one before a reign begins, and a commit that
-/// breaks off ends the reign.
+/// What the quorum holds. No metadata transaction is open in it: the store aborts one before a term begins, and a commit that
+/// breaks off ends the term.
 #[derive(Clone, Debug)]
 pub struct Loaded {
     /// The image, the facts in its sidecar.
@@ -295,7 +295,7 @@ pub enum Work {
     },
     /// Lets the second reader read the whole tree: a [`Work::Verify`] soon after it reads only what has changed.
     ReadAhead {
-        /// A broker that is to do the same for its reign, beside it. If it does not, the freeze is longer, and that is all.
+        /// A broker that is to do the same for its term, beside it. If it does not, the freeze is longer, and that is all.
         successor: Option<BrokerId>,
     },
     /// Lets the second reader compare tree and quorum.

@@ -302,7 +302,7 @@ impl Driver {
 
     /// Everything this process only remembered is void. What was begun elsewhere may still be answered: nobody listens.
     fn stand_by(&mut self) {
-        self.answer_orders_of_an_ended_reign();
+        self.answer_orders_of_an_ended_term();
         let fresh = Driver::new(self.settings);
         let driver = std::mem::replace(self, fresh);
         self.fleet = driver.fleet;
@@ -313,7 +313,7 @@ impl Driver {
     }
 
     /// What was handed to the log may be a fact or become one; the rest was not begun.
-    fn answer_orders_of_an_ended_reign(&mut self) {
+    fn answer_orders_of_an_ended_term(&mut self) {
         let sent = self.log_work.map(|(_, log_work)| self.orders_of(log_work)).unwrap_or_default();
         let of_state = self.state_order.take().map(|(order_number, _)| order_number);
         let queued = std::mem::take(&mut self.orders).into_iter().map(|(order_number, _)| order_number);
@@ -336,7 +336,7 @@ impl Driver {
                 self.waiting = Some("this cluster was born in KRaft".to_owned());
             }
             Some(state) => {
-                // A claim of this reign may stand; it is made sure of again, which is idempotent.
+                // A claim of this term may stand; it is made sure of again, which is idempotent.
                 self.claim = None;
                 // A work that was begun under it is not awaited. It ends before the next one begins.
                 self.zk_work = None;

@@ -390,7 +390,7 @@ fn only_what_changed_is_left_for_the_freeze() {
 }
 
 #[test]
-fn a_late_reply_of_another_reign_is_not_heard() {
+fn a_late_reply_of_another_term_is_not_heard() {
     let mut world = World::new();
     world.elect();
     world.order(Order::Start { without_brokers: BTreeSet::new() });

@@ -105,7 +105,7 @@ impl MigrationHandle {
     }
 
     async fn execute(&self, order: Order) -> Option<NodeReply> {
-        // A finalization reads the whole tree first. The driver gives it up if ZooKeeper is silent, or its reign ends.
+        // A finalization reads the whole tree first. The driver gives it up if ZooKeeper is silent, or its term ends.
         let time_limit = if order == Order::Finalize { Duration::MAX } else { ORDER_TIMEOUT };
         let answered = self.ask(|answer| Command::Order { order, answer });
         Some(match tokio::time::timeout(time_limit, answered).await {

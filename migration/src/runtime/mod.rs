@@ -96,7 +96,7 @@ pub fn start(config: MigrationConfig) -> (MigrationHandle, JoinHandle<()>) {
         driver,
         worker,
         feed: config.feed,
-        reigns: 0,
+        terms: 0,
         heard: None,
         commands,
         board,
@@ -141,9 +141,9 @@ struct MigrationRuntime {
     driver: Driver,
     worker: Worker,
     feed: watch::Receiver<Feed>,
-    /// The reign that the driver knows of.
-    reigns: u64,
-    /// How many changes of the reign the driver has heard of; none while it does not lead.
+    /// The term that the driver knows of.
+    terms: u64,
+    /// How many changes of the term the driver has heard of; none while it does not lead.
     heard: Option<u64>,
     commands: mpsc::Receiver<Command>,
     board: Arc<Mutex<Board>>,
@@ -234,25 +234,25 @@ impl MigrationRuntime {
     /// Tells the driver what the quorum has become.
     async fn follow_feed(&mut self) {
         let feed = self.feed.borrow_and_update().clone();
-        let is_new = feed.reigns != self.reigns;
-        if self.heard.is_some() && (is_new || feed.reign.is_none()) {
+        let is_new = feed.terms != self.terms;
+        if self.heard.is_some() && (is_new || feed.term.is_none()) {
             self.depose().await;
         }
-        self.reigns = feed.reigns;
-        let Some(reign) = feed.reign else { return };
-        let loaded = Loaded { image: reign.image.clone(), at: reign.at };
-        let before = self.heard.replace(reign.changes);
+        self.terms = feed.terms;
+        let Some(term) = feed.term else { return };
+        let loaded = Loaded { image: term.image.clone(), at: term.at };
+        let before = self.heard.replace(term.changes);
         match before {
             None => {
-                self.worker.kraft_epoch = reign.kraft_epoch;
+                self.worker.kraft_epoch = term.kraft_epoch;
                 self.board().is_active = true;
                 let now = self.now();
-                self.board().note(format!("active controller, epoch {}", reign.kraft_epoch.0), now);
-                self.tell(Event::Elected { kraft_epoch: reign.kraft_epoch, loaded }).await;
+                self.board().note(format!("active controller, epoch {}", term.kraft_epoch.0), now);
+                self.tell(Event::Elected { kraft_epoch: term.kraft_epoch, loaded }).await;
                 self.fleet_timer.reset_immediately();
             }
-            Some(changes) if changes != reign.changes => {
-                self.tell(Event::Committed { image: reign.image, at: reign.at }).await;
+            Some(changes) if changes != term.changes => {
+                self.tell(Event::Committed { image: term.image, at: term.at }).await;
             }
             Some(_) => {}
         }
@@ -393,7 +393,7 @@ impl MigrationRuntime {
         if is_resting && self.previewed_at.take_if(|at| at.elapsed() > PREVIEW_KEPT).is_some() {
             self.worker.ports.second_reader.forget();
         }
-        let Some(reign) = self.feed.borrow().reign.clone() else { return };
+        let Some(term) = self.feed.borrow().term.clone() else { return };
         if self.driver.state() == DriverState::Standby {
             return;
         }
@@ -403,7 +403,7 @@ impl MigrationRuntime {
         }
         if self.gathering.is_empty() {
             let (ports, ephemerals) = (self.worker.ports.clone(), self.ephemerals.clone());
-            self.gathering.spawn(async move { fleet::gather(&ports, &reign.image, &ephemerals).await });
+            self.gathering.spawn(async move { fleet::gather(&ports, &term.image, &ephemerals).await });
         }
     }
 

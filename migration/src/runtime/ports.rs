@@ -19,9 +19,9 @@ use crate::{
     verify::TreeSummary,
 };
 
-/// A reign of this process over the quorum, and how far it has come.
+/// A term of this process over the quorum, and how far it has come.
 #[derive(Clone, Debug)]
-pub struct FedReign {
+pub struct TermProgress {
     /// Its leader epoch.
     pub kraft_epoch: KRaftEpoch,
     /// The image as last committed, metadata transactions as a whole.
@@ -35,17 +35,17 @@ pub struct FedReign {
 /// What the runtime hears of the quorum: always the latest, nothing in between, so it needs no room.
 #[derive(Clone, Debug, Default)]
 pub struct Feed {
-    /// How many reigns this process has had: a new one may have the epoch of the last, in a quorum of one voter.
-    pub reigns: u64,
+    /// How many terms this process has had: a new one may have the epoch of the last, in a quorum of one voter.
+    pub terms: u64,
     /// The present one.
-    pub reign: Option<FedReign>,
+    pub term: Option<TermProgress>,
 }
 
 /// The end at which the controller runtime tells what it committed.
 #[derive(Debug)]
 pub struct FeedSender {
     feed: watch::Sender<Feed>,
-    /// A reign over a log that does not say what it is for begins with its first records: the controller's first decision
+    /// A term over a log that does not say what it is for begins with its first records: the controller's first decision
     /// may make it the log of a move.
     begun: std::sync::Mutex<Option<KRaftEpoch>>,
 }
@@ -61,7 +61,7 @@ impl FeedSender {
         self.begun.lock().unwrap_or_else(std::sync::PoisonError::into_inner)
     }
 
-    /// A reign began on this image.
+    /// A term began on this image.
     pub fn activated(&self, kraft_epoch: KRaftEpoch, image: &Arc<Image>, position: Position) {
         *self.begun() = Some(kraft_epoch);
         if image.features.zk_migration_state != ZkMigrationState::None {
@@ -75,31 +75,31 @@ impl FeedSender {
         self.feed.send_modify(|feed| {
             if let Some(kraft_epoch) = begun {
                 let at = LogPosition { leader_epoch: kraft_epoch.0, last_offset: position.0 };
-                feed.reigns += 1;
-                feed.reign = Some(FedReign { kraft_epoch, image: image.clone(), at, changes: 0 });
-            } else if let Some(reign) = &mut feed.reign {
-                reign.image = image.clone();
-                reign.at.last_offset = position.0;
-                reign.changes += 1;
+                feed.terms += 1;
+                feed.term = Some(TermProgress { kraft_epoch, image: image.clone(), at, changes: 0 });
+            } else if let Some(term) = &mut feed.term {
+                term.image = image.clone();
+                term.at.last_offset = position.0;
+                term.changes += 1;
             }
         });
     }
 
-    /// The reign is over.
+    /// The term is over.
     pub fn resigned(&self) {
         *self.begun() = None;
-        self.feed.send_modify(|feed| feed.reign = None);
+        self.feed.send_modify(|feed| feed.term = None);
     }
 }
 
 /// The quorum, through the controller runtime of this process.
 #[async_trait]
 pub trait QuorumPort: Send + Sync {
-    /// The controller of that reign decides nothing from the return on. Nothing happens if it is over.
+    /// The controller of that term decides nothing from the return on. Nothing happens if it is over.
     async fn freeze(&self, kraft_epoch: KRaftEpoch);
     /// It decides again.
     async fn thaw(&self, kraft_epoch: KRaftEpoch);
-    /// Commits entries in order. Unless all of it is committed, the reign is over when this returns.
+    /// Commits entries in order. Unless all of it is committed, the term is over when this returns.
     async fn commit(&self, kraft_epoch: KRaftEpoch, batches: Vec<Vec<Record>>) -> CommitReply;
     /// A majority says, asked after the call, that this process leads in that epoch.
     async fn confirm(&self, kraft_epoch: KRaftEpoch) -> bool;
@@ -201,25 +201,25 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_reign_begins_with_the_first_records_of_an_empty_log() {
+    fn a_term_begins_with_the_first_records_of_an_empty_log() {
         let (sender, receiver) = feed();
-        let reign = || receiver.borrow().reign.clone().map(|reign| (reign.kraft_epoch.0, reign.at.last_offset));
+        let term = || receiver.borrow().term.clone().map(|term| (term.kraft_epoch.0, term.at.last_offset));
         let empty = Arc::new(Image::empty(Dialect::kraft(MetadataVersion::LATEST)));
         sender.activated(KRaftEpoch(1), &empty, Position(0));
-        assert_eq!(reign(), None);
+        assert_eq!(term(), None);
         let mut image = (*empty).clone();
         image.features.zk_migration_state = ZkMigrationState::PreMigration;
         let image = Arc::new(image);
         sender.committed(&image, Position(4));
-        assert_eq!(reign(), Some((1, 4)));
+        assert_eq!(term(), Some((1, 4)));
         sender.committed(&image, Position(9));
-        assert_eq!((reign(), receiver.borrow().reigns), (Some((1, 9)), 1));
+        assert_eq!((term(), receiver.borrow().terms), (Some((1, 9)), 1));
         sender.resigned();
-        assert_eq!(reign(), None);
-        // What a deposed reign commits late is nobody's.
+        assert_eq!(term(), None);
+        // What a deposed term commits late is nobody's.
         sender.committed(&image, Position(10));
-        assert_eq!(reign(), None);
+        assert_eq!(term(), None);
         sender.activated(KRaftEpoch(1), &image, Position(12));
-        assert_eq!((reign(), receiver.borrow().reigns), (Some((1, 12)), 2));
+        assert_eq!((term(), receiver.borrow().terms), (Some((1, 12)), 2));
     }
 }

@@ -12,7 +12,7 @@ use tokio::sync::watch;
 use super::{
     board::Board,
     fleet,
-    ports::{FedReign, Feed, Ports},
+    ports::{Feed, Ports, TermProgress},
 };
 use crate::{
     decide::{Inspection, Listing, Loaded, Reply, Staged, Work},
@@ -39,8 +39,8 @@ pub(super) struct Worker {
 }
 
 impl Worker {
-    fn reign(&self) -> Option<FedReign> {
-        self.feed.borrow().reign.clone()
+    fn term(&self) -> Option<TermProgress> {
+        self.feed.borrow().term.clone()
     }
 
     pub(super) async fn perform(&self, work: Work) -> Reply {
@@ -109,7 +109,7 @@ impl Worker {
     /// What the second reader and the brokers say.
     pub(super) async fn findings(&self) -> Result<Findings, LoadError> {
         let over = || LoadError::Unavailable("this controller is not active any more".to_owned());
-        let image = self.reign().ok_or_else(over)?.image;
+        let image = self.term().ok_or_else(over)?.image;
         let inspected = self.ports.mirror.inspect().await;
         let in_tree = inspected.as_ref().map(|control| control.brokers.clone()).unwrap_or_default();
         let mut brokers = fleet::addresses(&self.ports, &image, &in_tree);
@@ -133,12 +133,12 @@ impl Worker {
     }
 
     fn reload(&self) -> Option<Loaded> {
-        let reign = self.reign().filter(|reign| reign.kraft_epoch == self.kraft_epoch)?;
-        Some(Loaded { image: reign.image, at: reign.at })
+        let term = self.term().filter(|term| term.kraft_epoch == self.kraft_epoch)?;
+        Some(Loaded { image: term.image, at: term.at })
     }
 
     async fn read_ahead(&self, successor: Option<BrokerId>) -> Result<(), String> {
-        let address = successor.zip(self.reign()).and_then(|(id, reign)| fleet::address(&self.ports, &reign.image, id));
+        let address = successor.zip(self.term()).and_then(|(id, term)| fleet::address(&self.ports, &term.image, id));
         let by_successor = async {
             if let Some(address) = address {
                 self.ports.fleet.read_ahead(&address).await;
@@ -151,7 +151,7 @@ impl Worker {
     /// In a freeze: a proof is only made of what differs.
     async fn is_equal(&self) -> bool {
         let tree = self.ports.second_reader.followed_summary().await;
-        tree.is_ok_and(|tree| self.reign().is_some_and(|reign| verify::are_equal(&tree, &reign.image)))
+        tree.is_ok_and(|tree| self.term().is_some_and(|term| verify::are_equal(&tree, &term.image)))
     }
 
     /// Tree and quorum by the second reader; `is_frozen` lets it read only what changed since it read ahead. The error says why
@@ -160,7 +160,7 @@ impl Worker {
         let mut attempt = 0;
         loop {
             attempt += 1;
-            let before = self.reign().ok_or("this controller is not active")?;
+            let before = self.term().ok_or("this controller is not active")?;
             match before.image.features.zk_migration_state {
                 ZkMigrationState::Migration => {}
                 ZkMigrationState::PostMigration => {
@@ -174,7 +174,7 @@ impl Worker {
                 true => self.ports.second_reader.followed_summary().await?,
                 false => self.ports.second_reader.tree_summary().await?,
             };
-            let after = self.reign().ok_or("this controller is not active any more")?;
+            let after = self.term().ok_or("this controller is not active any more")?;
             let proof = verify::compare(&tree, &after.image, before.at != after.at);
             if proof.verdict == Verdict::Equal || attempt == VERIFY_ATTEMPTS_MAX {
                 return Ok(if is_mirrored { proof } else { proof.with_lagging_mirror() });
@@ -194,7 +194,7 @@ impl Worker {
         controller_epoch_zk_version: Option<i32>,
     ) -> Result<(), ClaimError> {
         let unknown = || ClaimError::Unavailable(format!("no address of broker {successor} is known"));
-        let image = self.reign().ok_or_else(unknown)?.image;
+        let image = self.term().ok_or_else(unknown)?.image;
         let address = fleet::address(&self.ports, &image, successor).ok_or_else(unknown)?;
         self.ports.fleet.hand_over(&address, &self.cluster_id, highest_stamp, controller_epoch_zk_version).await
     }

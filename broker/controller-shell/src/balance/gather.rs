@@ -51,7 +51,7 @@ pub(super) struct Gathering {
     /// What came of it since it was taken.
     traffic: BTreeMap<TopicIdPartition, Traffic>,
     due: Instant,
-    /// Brokers that were asked in this reign.
+    /// Brokers that were asked in this term.
     known: Vec<BrokerId>,
     has_been_complete: bool,
 }
@@ -75,7 +75,7 @@ impl Gathering {
         self.asked.is_empty()
     }
 
-    /// In this reign every broker that was asked has answered once, or would not.
+    /// In this term every broker that was asked has answered once, or would not.
     pub(super) fn has_been_complete(&self) -> bool {
         self.has_been_complete
     }

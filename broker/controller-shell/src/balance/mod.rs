@@ -96,7 +96,7 @@ async fn run(config: Arc<BalanceConfig>, mut queue: mpsc::Receiver<(Ask, oneshot
             },
         }
         let Some(epoch) = config.controller.active_epoch() else { continue };
-        if !Reign::new(config.clone(), epoch).last(&mut queue).await {
+        if !ControllerTerm::new(config.clone(), epoch).last(&mut queue).await {
             return;
         }
     }
@@ -105,8 +105,8 @@ async fn run(config: Arc<BalanceConfig>, mut queue: mpsc::Receiver<(Ask, oneshot
 /// A partition and its replicas to be; none to take a move back.
 type Change = (TopicIdPartition, Option<Vec<BrokerId>>);
 
-/// A reign of this node's controller.
-struct Reign {
+/// A term of this node's controller.
+struct ControllerTerm {
     config: Arc<BalanceConfig>,
     epoch: i32,
     balancer: Balancer,
@@ -122,10 +122,10 @@ struct Reign {
     given_up: VecDeque<String>,
 }
 
-impl Reign {
-    fn new(config: Arc<BalanceConfig>, epoch: i32) -> Reign {
+impl ControllerTerm {
+    fn new(config: Arc<BalanceConfig>, epoch: i32) -> ControllerTerm {
         let gathering = Gathering::new(config.connector.clone(), config.listener_name.clone());
-        Reign {
+        ControllerTerm {
             config,
             epoch,
             balancer: Balancer::default(),
@@ -139,7 +139,7 @@ impl Reign {
         }
     }
 
-    /// Until the reign ends; false when the node stops.
+    /// Until the term ends; false when the node stops.
     async fn last(mut self, queue: &mut mpsc::Receiver<(Ask, oneshot::Sender<Told>)>) -> bool {
         let mut beat = interval(BEAT);
         beat.set_missed_tick_behavior(MissedTickBehavior::Delay);
@@ -171,7 +171,7 @@ impl Reign {
         true
     }
 
-    /// The image as the controller has it. An error while it decides nothing: the cluster moves, or the reign is over.
+    /// The image as the controller has it. An error while it decides nothing: the cluster moves, or the term is over.
     async fn image(&self) -> Result<Image, ControllerError> {
         self.config.controller.image().await
     }
@@ -284,7 +284,7 @@ impl Reign {
     }
 }
 
-impl Reign {
+impl ControllerTerm {
     /// Begins reassignments, or takes them back; what was refused, with the reason.
     async fn reassign(&self, image: &Image, changes: Vec<Change>) -> Vec<(TopicIdPartition, String)> {
         let partitions: Vec<TopicIdPartition> = changes.iter().map(|(at, _)| *at).collect();

@@ -48,7 +48,7 @@ pub enum PushEvent {
         /// What it deleted.
         replicas: Vec<TopicIdPartition>,
     },
-    /// It could not delete a replica; it is asked again when it comes back, or by the next reign.
+    /// It could not delete a replica; it is asked again when it comes back, or by the next term.
     DeletionFailed {
         /// The broker.
         broker_id: BrokerId,
@@ -86,7 +86,7 @@ pub struct PushConfig {
 pub struct BrokerPush {
     config: PushConfig,
     events: PushEvents,
-    reign: Mutex<Option<Reigning>>,
+    term: Mutex<Option<ActivePushes>>,
 }
 
 impl std::fmt::Debug for BrokerPush {
@@ -95,8 +95,8 @@ impl std::fmt::Debug for BrokerPush {
     }
 }
 
-/// A reign's pushes. Dropped with it, and its workers with it.
-struct Reigning {
+/// A term's pushes. Dropped with it, and its workers with it.
+struct ActivePushes {
     pusher: Arc<Pusher>,
     /// The image as last committed: what a broker that missed something is sent.
     image: watch::Sender<Arc<Image>>,
@@ -118,26 +118,26 @@ impl Drop for Channel {
 }
 
 impl BrokerPush {
-    /// Pushes nothing until a reign begins.
+    /// Pushes nothing until a term begins.
     pub fn new(config: PushConfig, events: PushEvents) -> BrokerPush {
-        BrokerPush { config, events, reign: Mutex::new(None) }
+        BrokerPush { config, events, term: Mutex::new(None) }
     }
 
     fn push(&self, before: &Arc<Image>, after: &Arc<Image>, touched: &Touched, origin: Origin) {
-        self.with_reign(|reign| {
-            let Some(reigning) = reign else { return };
+        self.with_term(|term| {
+            let Some(active) = term else { return };
             let many = touched.partitions.len();
-            let pushes = may_take_long(many, || plan::change(&reigning.pusher, before, after, touched, origin));
-            reigning.image.send_replace(after.clone());
+            let pushes = may_take_long(many, || plan::change(&active.pusher, before, after, touched, origin));
+            active.image.send_replace(after.clone());
             if !touched.brokers.is_empty() {
-                reigning.open_and_close(&self.config, &self.events, None);
+                active.open_and_close(&self.config, &self.events, None);
             }
-            reigning.post(pushes);
+            active.post(pushes);
         });
     }
 
-    fn with_reign(&self, act: impl FnOnce(&mut Option<Reigning>)) {
-        act(&mut self.reign.lock().unwrap_or_else(PoisonError::into_inner));
+    fn with_term(&self, act: impl FnOnce(&mut Option<ActivePushes>)) {
+        act(&mut self.term.lock().unwrap_or_else(PoisonError::into_inner));
     }
 }
 
@@ -149,9 +149,9 @@ impl CommitListener for BrokerPush {
             inter_broker_listener_name: self.config.inter_broker_listener_name.clone(),
         });
         let first = Arc::new(Resync::new(pusher.clone(), image.clone()));
-        let mut reigning = Reigning { pusher, image: watch::Sender::new(image.clone()), channels: BTreeMap::new() };
-        reigning.open_and_close(&self.config, &self.events, Some(&first));
-        self.with_reign(|reign| *reign = Some(reigning));
+        let mut active = ActivePushes { pusher, image: watch::Sender::new(image.clone()), channels: BTreeMap::new() };
+        active.open_and_close(&self.config, &self.events, Some(&first));
+        self.with_term(|term| *term = Some(active));
     }
 
     fn committed(&self, before: &Arc<Image>, after: &Arc<Image>, touched: &Touched, _position: Position) {
@@ -163,20 +163,20 @@ impl CommitListener for BrokerPush {
     }
 
     fn resigned(&self) {
-        self.with_reign(|reign| *reign = None);
+        self.with_term(|term| *term = None);
     }
 
     fn log_dir_failed(&self, broker_id: BrokerId) {
         warn!(broker_id, "[Controller] a broker has lost a log directory: asking it for its replicas");
-        self.with_reign(|reign| {
-            if let Some(channel) = reign.as_ref().and_then(|reigning| reigning.channels.get(&broker_id)) {
+        self.with_term(|term| {
+            if let Some(channel) = term.as_ref().and_then(|active| active.channels.get(&broker_id)) {
                 channel.mailbox.post_everything();
             }
         });
     }
 }
 
-impl Reigning {
+impl ActivePushes {
     /// One channel per broker that is pushed to; a broker that came back, or elsewhere, gets a new one, which begins with
     /// `first`.
     fn open_and_close(&mut self, config: &PushConfig, events: &PushEvents, first: Option<&Arc<Resync>>) {
@@ -253,7 +253,7 @@ impl DeletionFeedback {
                     let decided = controller
                         .decide(move |context, soft| soft.deletions.acknowledged(context, broker_id, &replicas));
                     if let Err(error) = decided.await {
-                        // The next reign asks again.
+                        // The next term asks again.
                         debug!(broker_id, %error, "an acknowledged deletion was not taken");
                     }
                 });
@@ -268,7 +268,7 @@ impl DeletionFeedback {
                     let decided =
                         controller.decide(move |context, _| election::replicas_offline(context, broker_id, &replicas));
                     if let Err(error) = decided.await {
-                        // The next reign asks every broker for its replicas.
+                        // The next term asks every broker for its replicas.
                         debug!(broker_id, %error, "replicas on a failed log directory were not taken out");
                     }
                 });

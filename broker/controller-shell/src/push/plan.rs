@@ -83,7 +83,7 @@ fn is_target(broker: &BrokerRegistration) -> bool {
 type Told = LazyArray<UpdateMetadataTopicState>;
 
 /// Everything that brokers have to know of an image, for those that have been pushed to before or may have been, by whomever. A new
-/// reign begins with it.
+/// term begins with it.
 #[derive(Debug)]
 pub struct Resync {
     pusher: Arc<Pusher>,
@@ -514,7 +514,7 @@ impl Stops {
     }
 }
 
-/// Deletions that this broker has not acknowledged to this reign, as far as the image knows: asking again is harmless.
+/// Deletions that this broker has not acknowledged to this term, as far as the image knows: asking again is harmless.
 fn outstanding_deletions(pusher: &Pusher, image: &Image, broker: &BrokerRegistration) -> Vec<PushRequest> {
     let mut stops = Stops::default();
     for topic in image.sidecar.topic_deletions.iter().filter_map(|topic_id| image.topics.by_id.get(topic_id)) {

@@ -41,7 +41,7 @@ pub(super) struct Worker {
 }
 
 impl Worker {
-    /// Serves the mailbox until it is aborted: when the broker goes or the reign ends. Before that it tells the broker all of `first`:
+    /// Serves the mailbox until it is aborted: when the broker goes or the term ends. Before that it tells the broker all of `first`:
     /// the requests are built here, so that the controller decides meanwhile.
     pub(super) async fn run(self, first: Option<Arc<Resync>>) {
         let mut connection = None;

@@ -1,4 +1,4 @@
-//! What the move's driver asks of a reign: freeze, thaw, and commits of its own.
+//! What the move's driver asks of a term: freeze, thaw, and commits of its own.
 
 use kedge_controller::liveness::Liveness;
 use kedge_metadata_state::{Delta, Record};
@@ -6,10 +6,10 @@ use kedge_metadata_store::{CommitError, CommitReply, Fence, Outcome, Unit};
 use tokio::sync::oneshot;
 use tracing::info;
 
-use super::{Ruling, Runtime, catch_up_scans, gate::Control, replay};
+use super::{ActiveTerm, Runtime, catch_up_scans, gate::Control, replay};
 use crate::crash_points;
 
-/// A commit that ended the reign.
+/// A commit that ended the term.
 pub(super) struct FailedCommit {
     done: oneshot::Sender<CommitReply>,
     outcome: CommitReply,
@@ -23,64 +23,65 @@ impl FailedCommit {
 }
 
 impl Runtime {
-    /// Obeys, unless it is meant for another reign. An error ends this one.
-    pub(super) async fn on_control(&mut self, ruling: &mut Ruling, control: Control) -> Result<(), String> {
-        if control.controller_epoch() != ruling.reign.controller_epoch {
+    /// Obeys, unless it is meant for another term. An error ends this one.
+    pub(super) async fn on_control(&mut self, active_term: &mut ActiveTerm, control: Control) -> Result<(), String> {
+        if control.controller_epoch() != active_term.term.controller_epoch {
             control.refuse();
             return Ok(());
         }
         match control {
             Control::Freeze { is_frozen, done, .. } => {
-                self.set_frozen(ruling, is_frozen);
+                self.set_frozen(active_term, is_frozen);
                 let _ = done.send(true);
                 Ok(())
             }
-            Control::Commit { batches, done, .. } => match self.commit_batches(ruling, batches).await {
+            Control::Commit { batches, done, .. } => match self.commit_batches(active_term, batches).await {
                 Ok(()) => {
                     let _ = done.send(CommitReply::Committed);
                     Ok(())
                 }
                 Err((outcome, reason)) => {
-                    ruling.failed_commit = Some(FailedCommit { done, outcome });
+                    active_term.failed_commit = Some(FailedCommit { done, outcome });
                     Err(format!("a commit of the move failed: {reason}"))
                 }
             },
         }
     }
 
-    fn set_frozen(&self, ruling: &mut Ruling, is_frozen: bool) {
-        if ruling.soft.is_frozen == is_frozen {
+    fn set_frozen(&self, active_term: &mut ActiveTerm, is_frozen: bool) {
+        if active_term.soft.is_frozen == is_frozen {
             return;
         }
-        ruling.soft.is_frozen = is_frozen;
+        active_term.soft.is_frozen = is_frozen;
         info!(node_id = self.config.node_id, is_frozen, "[Controller] the move's driver");
         if !is_frozen {
             // Nobody was fenced meanwhile, whether he was heard of or not: everybody begins a new session.
             let session_timeout_ms = self.config.settings.broker_session_timeout_ms;
             let now_ms = self.config.clock.now_ms();
-            ruling.soft.liveness = Liveness::activate(&ruling.image, session_timeout_ms, now_ms, ruling.position.0);
+            active_term.soft.liveness =
+                Liveness::activate(&active_term.image, session_timeout_ms, now_ms, active_term.position.0);
             // What was committed meanwhile was not looked at.
-            ruling.scans.extend(catch_up_scans());
+            active_term.scans.extend(catch_up_scans());
         }
     }
 
     /// One entry per batch. The image and the listener see all of it at once.
     async fn commit_batches(
         &mut self,
-        ruling: &mut Ruling,
+        active_term: &mut ActiveTerm,
         batches: Vec<Vec<Record>>,
     ) -> Result<(), (CommitReply, String)> {
         let at = self.config.clock.now_ms();
-        let mut delta = Delta::new(&ruling.image);
-        let mut position = ruling.position;
+        let mut delta = Delta::new(&active_term.image);
+        let mut position = active_term.position;
         let batches = crash_points::cut_copy(batches);
         let (is_copy, n_entries) = (crash_points::is_copy(&batches), batches.len());
         for (index, records) in batches.into_iter().enumerate() {
             // Of an entry that was refused nothing was applied; but a transaction may stand open then, which only the next
-            // reign closes.
+            // term closes.
             let refused = if index == 0 { CommitReply::Refused } else { CommitReply::Unknown };
             let unit = Unit { records: records.clone(), at };
-            let outcomes = self.config.store.commit(Fence::Reign(&ruling.reign), vec![unit]).await;
+            let outcomes = self.config.store.commit(Fence::ControllerTerm(&active_term.term), vec![unit]).await;
             match outcomes {
                 Ok(outcomes) => match outcomes.as_slice() {
                     [Outcome::Committed(committed)] => position = *committed,
@@ -96,7 +97,7 @@ impl Runtime {
                 _ => {}
             }
         }
-        self.advance(ruling, delta, position);
+        self.advance(active_term, delta, position);
         Ok(())
     }
 }

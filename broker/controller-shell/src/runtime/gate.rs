@@ -53,7 +53,7 @@ impl Gate {
     }
 }
 
-/// What the move's driver asks of the reign it belongs to.
+/// What the move's driver asks of the term it belongs to.
 pub(super) enum Control {
     /// Freeze or thaw.
     Freeze { controller_epoch: i32, is_frozen: bool, done: oneshot::Sender<bool> },
@@ -62,14 +62,14 @@ pub(super) enum Control {
 }
 
 impl Control {
-    /// The reign it is for.
+    /// The term it is for.
     pub(super) fn controller_epoch(&self) -> i32 {
         match self {
             Control::Freeze { controller_epoch, .. } | Control::Commit { controller_epoch, .. } => *controller_epoch,
         }
     }
 
-    /// That reign is over. Whoever asked may have given up.
+    /// That term is over. Whoever asked may have given up.
     pub(super) fn refuse(self) {
         match self {
             Control::Freeze { done, .. } => drop(done.send(false)),

@@ -259,13 +259,13 @@ impl ControllerHandle {
         answered.await.map_err(|_| ControllerError::Unknown)?
     }
 
-    /// From the return on, the reign of this epoch decides nothing but [`ControllerHandle::commit_batches`]; what was
-    /// under way is committed. False if that reign is over.
+    /// From the return on, the term of this epoch decides nothing but [`ControllerHandle::commit_batches`]; what was
+    /// under way is committed. False if that term is over.
     pub async fn freeze(&self, controller_epoch: i32) -> bool {
         self.set_frozen(controller_epoch, true).await
     }
 
-    /// Ends a freeze: the reign decides again, and every broker that was alive has a full session. False if it is over.
+    /// Ends a freeze: the term decides again, and every broker that was alive has a full session. False if it is over.
     pub async fn thaw(&self, controller_epoch: i32) -> bool {
         self.set_frozen(controller_epoch, false).await
     }
@@ -277,7 +277,7 @@ impl ControllerHandle {
     }
 
     /// Commits what the move's driver decided, one entry per batch, frozen or not. A metadata transaction may span several
-    /// of them; listeners see it as a whole. If anything fails the reign is over when this returns.
+    /// of them; listeners see it as a whole. If anything fails the term is over when this returns.
     pub async fn commit_batches(&self, controller_epoch: i32, batches: Vec<Vec<Record>>) -> CommitReply {
         let (done, answered) = oneshot::channel();
         match self.control.send(Control::Commit { controller_epoch, batches, done }).await {

@@ -1,8 +1,8 @@
 //! While active: event → controller → commit → replay. The shell around `kedge_controller`, the same in every mode.
 //!
-//! One task owns the image, the soft state and the reign. Whatever waits in the queue is decided in turn, each request on
+//! One task owns the image, the soft state and the term. Whatever waits in the queue is decided in turn, each request on
 //! the scratch image left by the one before, and committed as one batch: one batch is in flight at a time, and no answer
-//! is given before its units are durable. Losing the store in any way ends the reign: soft state and scratch image are
+//! is given before its units are durable. Losing the store in any way ends the term: soft state and scratch image are
 //! dropped and built anew from what was really committed.
 
 mod driver;
@@ -33,8 +33,8 @@ use kedge_metadata_state::{
     Authority, BrokerId, Delta, Image, Record, TopicIdPartition, Touched, records::MetadataRecord,
 };
 use kedge_metadata_store::{
-    AdminNodeRequest, Candidate, CommitError, Fence, Held, MetadataStore, Observations, Observed, Outcome, Position,
-    Reign, Unit,
+    AdminNodeRequest, Candidate, CommitError, ControllerTerm, Fence, Held, MetadataStore, Observations, Observed,
+    Outcome, Position, Unit,
 };
 use tokio::sync::{mpsc, watch};
 use tracing::{debug, error, info, warn};
@@ -57,12 +57,12 @@ const CONTROL_QUEUE_MAX: usize = 8;
 const COMMIT_RECORDS_MAX: usize = 10_000;
 /// Requests decided together at most.
 const COMMIT_REQUESTS_MAX: usize = 512;
-/// Pause after a reign that could not begin or was lost to an unreachable store.
+/// Pause after a term that could not begin or was lost to an unreachable store.
 const RETRY_BACKOFF: Duration = Duration::from_millis(200);
 /// How often a request is decided anew after somebody else changed what it was decided upon.
 const CONFLICT_RETRIES_MAX: u8 = 3;
 
-/// Soft state of a reign: never committed, rebuilt at activation.
+/// Soft state of a term: never committed, rebuilt at activation.
 #[derive(Debug)]
 pub struct SoftState {
     /// Heartbeats (KRaft).
@@ -92,7 +92,7 @@ impl SoftState {
 /// Hears of every image the controller committed, in order: what pushes to ZooKeeper-mode brokers, feeds the move and metrics.
 /// Called from the controller's own task; must not block.
 pub trait CommitListener: Send + Sync {
-    /// A reign began with this image. Its first decision (a new log's first records) is not in it yet.
+    /// A term began with this image. Its first decision (a new log's first records) is not in it yet.
     fn activated(&self, controller_epoch: i32, image: &Arc<Image>, position: Position);
     /// The image changed; a metadata transaction counts as one change. Told before whoever asked for it is answered.
     /// Records that change nothing (NoOp) move the position without being told.
@@ -101,7 +101,7 @@ pub trait CommitListener: Send + Sync {
     fn observed(&self, before: &Arc<Image>, after: &Arc<Image>, touched: &Touched, position: Position) {
         self.committed(before, after, touched, position);
     }
-    /// The reign is over. Told before a commit of the move's driver that ended it is answered.
+    /// The term is over. Told before a commit of the move's driver that ended it is answered.
     fn resigned(&self);
     /// A broker in ZooKeeper mode has lost a log directory; which replicas went with it only the broker can tell.
     fn log_dir_failed(&self, _broker_id: BrokerId) {}
@@ -149,9 +149,9 @@ struct Runtime {
     unclean_elections: Arc<AtomicU64>,
 }
 
-/// A reign in progress.
-struct Ruling {
-    reign: Reign,
+/// A term in progress.
+struct ActiveTerm {
+    term: ControllerTerm,
     image: Arc<Image>,
     position: Position,
     observations: Observations,
@@ -160,11 +160,11 @@ struct Ruling {
     again: Vec<Box<dyn Item>>,
     /// Scans that have more to do. What waits in the queue comes first: it may be the heartbeat of a broker that looks silent.
     scans: Vec<Box<dyn Item>>,
-    /// A driver's commit that ended the reign, answered when everybody has heard of the end.
+    /// A driver's commit that ended the term, answered when everybody has heard of the end.
     failed_commit: Option<driver::FailedCommit>,
 }
 
-impl Ruling {
+impl ActiveTerm {
     /// What the item decided is durable.
     fn committed(&mut self, item: Box<dyn Item>) {
         match item.is_unfinished() {
@@ -174,7 +174,7 @@ impl Ruling {
     }
 }
 
-/// Why a reign ended.
+/// Why a term ended.
 enum End {
     Lost(String),
     NodeStops,
@@ -183,9 +183,9 @@ enum End {
 impl Runtime {
     async fn run(mut self) {
         loop {
-            let Some(reign) = self.campaign().await else { return };
-            info!(node_id = self.config.node_id, controller_epoch = reign.controller_epoch, "[Controller] active");
-            match self.rule(reign).await {
+            let Some(term) = self.campaign().await else { return };
+            info!(node_id = self.config.node_id, controller_epoch = term.controller_epoch, "[Controller] active");
+            match self.rule(term).await {
                 End::NodeStops => return,
                 End::Lost(reason) => warn!(node_id = self.config.node_id, reason, "[Controller] no longer active"),
             }
@@ -194,7 +194,7 @@ impl Runtime {
     }
 
     /// Waits for the controllership; whoever asks meanwhile is told that we do not have it. None when the node stops.
-    async fn campaign(&mut self) -> Option<Reign> {
+    async fn campaign(&mut self) -> Option<ControllerTerm> {
         loop {
             let candidate = Candidate { node_id: self.config.node_id, at: self.config.clock.now_ms() };
             let store = self.config.store.clone();
@@ -208,7 +208,7 @@ impl Runtime {
                 }
             };
             match result {
-                Ok(reign) => return Some(reign),
+                Ok(term) => return Some(term),
                 Err(error) => {
                     debug!(%error, "campaign failed");
                     tokio::time::sleep(RETRY_BACKOFF).await;
@@ -217,11 +217,11 @@ impl Runtime {
         }
     }
 
-    async fn rule(&mut self, reign: Reign) -> End {
+    async fn rule(&mut self, term: ControllerTerm) -> End {
         let (image, position, observations) = match self.config.store.load().await {
             Ok(loaded) => loaded,
             Err(error) => {
-                self.config.store.resign(reign).await;
+                self.config.store.resign(term).await;
                 return End::Lost(format!("the metadata cannot be loaded: {error}"));
             }
         };
@@ -231,51 +231,52 @@ impl Runtime {
         let soft = SoftState::new(liveness);
         // A move may have arrived while nobody ruled, and an old tool may have asked for one.
         let (again, scans) = (Vec::new(), catch_up_scans());
-        let mut ruling = Ruling { reign, image, position, observations, soft, again, scans, failed_commit: None };
-        ruling.soft.deletions.follow(&ruling.image);
-        self.config.listener.activated(ruling.reign.controller_epoch, &ruling.image, ruling.position);
-        let end = self.rule_until_the_end(&mut ruling).await;
+        let mut active_term =
+            ActiveTerm { term, image, position, observations, soft, again, scans, failed_commit: None };
+        active_term.soft.deletions.follow(&active_term.image);
+        self.config.listener.activated(active_term.term.controller_epoch, &active_term.image, active_term.position);
+        let end = self.rule_until_the_end(&mut active_term).await;
         self.active.send_replace(None);
         self.config.listener.resigned();
-        ruling.failed_commit.into_iter().for_each(driver::FailedCommit::answer);
-        for item in ruling.again {
+        active_term.failed_commit.into_iter().for_each(driver::FailedCommit::answer);
+        for item in active_term.again {
             item.settle(Settled::NotController);
         }
-        self.config.store.resign(ruling.reign).await;
+        self.config.store.resign(active_term.term).await;
         end
     }
 
-    async fn rule_until_the_end(&mut self, ruling: &mut Ruling) -> End {
+    async fn rule_until_the_end(&mut self, active_term: &mut ActiveTerm) -> End {
         let activate = item::internal(Kind::Membership, |context, _| {
             let users = context.settings.bootstrap_scram_users.iter().cloned().map(MetadataRecord::UserScramCredential);
             let log = LogState { bootstrap_records: users.collect(), ..LogState::default() };
             activation::activate(context, log)
         });
         let first: Vec<Box<dyn Item>> = vec![activate];
-        if let Err(reason) = self.decide_and_commit(ruling, first).await {
+        if let Err(reason) = self.decide_and_commit(active_term, first).await {
             return End::Lost(reason);
         }
-        self.active.send_replace(Some(ruling.reign.controller_epoch));
+        self.active.send_replace(Some(active_term.term.controller_epoch));
         let settings = &self.config.settings;
         let token_check_ms = settings.token_key.as_ref().map(|_| settings.token_lifetimes.check_interval_ms);
         let token_check_interval = token_check_ms.map(|ms| Duration::from_millis(ms.max(1).unsigned_abs()));
         let mut timers =
             Timers::new(self.config.rebalance_interval, self.config.max_idle_interval, token_check_interval);
         loop {
-            let mut items = std::mem::take(&mut ruling.again);
+            let mut items = std::mem::take(&mut active_term.again);
             if items.is_empty() {
                 tokio::select! {
                     biased;
-                    observed = ruling.observations.next() => match observed {
+                    observed = active_term.observations.next() => match observed {
                         None => return End::NodeStops,
-                        Some(event) => match self.on_observed(ruling, event) {
+                        Some(event) => match self.on_observed(active_term, event) {
                             Ok(item) => items.extend(item),
                             Err(reason) => return End::Lost(reason),
                         },
                     },
                     control = self.control.recv() => match control {
                         None => return End::NodeStops,
-                        Some(control) => match self.on_control(ruling, control).await {
+                        Some(control) => match self.on_control(active_term, control).await {
                             Ok(()) => continue,
                             Err(reason) => return End::Lost(reason),
                         },
@@ -284,9 +285,9 @@ impl Runtime {
                         None => return End::NodeStops,
                         Some(item) => items.push(item),
                     },
-                    () = std::future::ready(()), if !ruling.scans.is_empty() => {}
-                    () = timers.wait(ruling.image.dialect.authority, ruling.position) => {
-                        items.extend(timers.due(&ruling.image, &ruling.soft, self.config.clock.now_ms()));
+                    () = std::future::ready(()), if !active_term.scans.is_empty() => {}
+                    () = timers.wait(active_term.image.dialect.authority, active_term.position) => {
+                        items.extend(timers.due(&active_term.image, &active_term.soft, self.config.clock.now_ms()));
                     }
                 }
             }
@@ -296,33 +297,33 @@ impl Runtime {
                     Err(_) => break,
                 }
             }
-            items.append(&mut ruling.scans);
-            if let Err(reason) = self.decide_and_commit(ruling, items).await {
+            items.append(&mut active_term.scans);
+            if let Err(reason) = self.decide_and_commit(active_term, items).await {
                 return End::Lost(reason);
             }
         }
     }
 
     /// What the store saw that we did not write.
-    fn on_observed(&mut self, ruling: &mut Ruling, event: Observed) -> Result<Option<Box<dyn Item>>, String> {
+    fn on_observed(&mut self, active_term: &mut ActiveTerm, event: Observed) -> Result<Option<Box<dyn Item>>, String> {
         match event {
             // What we committed has been replayed when its commit returned.
             Observed::Batch { own: true, .. } => Ok(None),
             Observed::Batch { at, records, own: false } => {
-                let mut delta = Delta::new(&ruling.image);
+                let mut delta = Delta::new(&active_term.image);
                 replay(&mut delta, &records);
-                self.apply(ruling, delta, at, Origin::External);
+                self.apply(active_term, delta, at, Origin::External);
                 // A partition that an old tool wrote into the tree waits for its first election.
                 let is_partition = |it: &Record| matches!(it, Record::Metadata(MetadataRecord::Partition(_)));
                 let elect = || item::internal(Kind::Content, |context, _| election::elect_new_partitions(context));
                 Ok(records.iter().any(is_partition).then(elect))
             }
             Observed::Reset { at, image } => {
-                let mut delta = Delta::new(&ruling.image);
+                let mut delta = Delta::new(&active_term.image);
                 delta.replace(&image);
-                self.apply(ruling, delta, at, Origin::External);
+                self.apply(active_term, delta, at, Origin::External);
                 // Brokers may have come and gone unseen.
-                ruling.soft.presumed_dead = PresumedDead::default();
+                active_term.soft.presumed_dead = PresumedDead::default();
                 Ok(Some(item::internal(Kind::Content, |context, _| activation::revisit(context))))
             }
             Observed::BrokerUp(registration) => Ok(Some(item::internal(Kind::Membership, move |context, soft| {
@@ -344,13 +345,17 @@ impl Runtime {
         }
     }
 
-    /// Decides items in turn, commits what they decided as one batch, and answers them. An error ends the reign.
-    async fn decide_and_commit(&mut self, ruling: &mut Ruling, items: Vec<Box<dyn Item>>) -> Result<(), String> {
-        let mut delta = Delta::new(&ruling.image);
-        let mut next_offset = ruling.position.0 + 1;
+    /// Decides items in turn, commits what they decided as one batch, and answers them. An error ends the term.
+    async fn decide_and_commit(
+        &mut self,
+        active_term: &mut ActiveTerm,
+        items: Vec<Box<dyn Item>>,
+    ) -> Result<(), String> {
+        let mut delta = Delta::new(&active_term.image);
+        let mut next_offset = active_term.position.0 + 1;
         let mut records_count = 0;
         let mut decided: Vec<(Box<dyn Item>, Vec<DecisionUnit>)> = Vec::with_capacity(items.len());
-        let gate = Gate::of(&ruling.image, ruling.soft.is_frozen);
+        let gate = Gate::of(&active_term.image, active_term.soft.is_frozen);
         let mut waiting = items.into_iter();
         for mut item in waiting.by_ref() {
             if !gate.admits(item.kind()) {
@@ -368,7 +373,7 @@ impl Runtime {
             };
             // A broker that comes or goes has every partition looked at, and the quorum's heartbeats must not wait for that.
             let partitions = (!item.is_brief()).then(|| context.image.topics.partitions()).into_iter().flatten();
-            let units = may_take_long_over(partitions, || item.decide(&mut context, &mut ruling.soft));
+            let units = may_take_long_over(partitions, || item.decide(&mut context, &mut active_term.soft));
             may_take_long(units.len(), || {
                 for record in units.iter().flat_map(|unit| &unit.records) {
                     replay(&mut delta, std::slice::from_ref(record));
@@ -381,13 +386,13 @@ impl Runtime {
                 break;
             }
         }
-        ruling.again.extend(waiting);
-        self.commit(ruling, delta, decided).await
+        active_term.again.extend(waiting);
+        self.commit(active_term, delta, decided).await
     }
 
     async fn commit(
         &mut self,
-        ruling: &mut Ruling,
+        active_term: &mut ActiveTerm,
         scratch: Delta,
         decided: Vec<(Box<dyn Item>, Vec<DecisionUnit>)>,
     ) -> Result<(), String> {
@@ -397,7 +402,7 @@ impl Runtime {
         let at_once = self.config.store.units_at_once();
         while outcomes.len() < units.len() {
             let some = &units[outcomes.len()..][..at_once.min(units.len() - outcomes.len())];
-            match self.commit_some(ruling, some).await {
+            match self.commit_some(active_term, some).await {
                 Ok(more) => outcomes.extend(more),
                 Err(error) => {
                     let settled = match &error {
@@ -411,17 +416,17 @@ impl Runtime {
             }
             // The last ones are announced with the answers.
             if outcomes.len() < units.len() && outcomes.iter().all(is_committed) {
-                let mut delta = Delta::new(&ruling.image);
+                let mut delta = Delta::new(&active_term.image);
                 some.iter().for_each(|unit| replay(&mut delta, &unit.records));
-                self.advance(ruling, delta, ruling.position);
+                self.advance(active_term, delta, active_term.position);
                 n_announced = outcomes.len();
             }
         }
         if n_announced == 0 && outcomes.iter().all(is_committed) {
-            self.advance(ruling, scratch, ruling.position);
-            decided.into_iter().for_each(|(item, _)| ruling.committed(item));
+            self.advance(active_term, scratch, active_term.position);
+            decided.into_iter().for_each(|(item, _)| active_term.committed(item));
         } else {
-            self.settle_in_part(ruling, decided, outcomes, n_announced);
+            self.settle_in_part(active_term, decided, outcomes, n_announced);
         }
         Ok(())
     }
@@ -429,7 +434,7 @@ impl Runtime {
     /// One outcome per unit; none for one that only the image takes.
     async fn commit_some(
         &self,
-        ruling: &mut Ruling,
+        active_term: &mut ActiveTerm,
         decided: &[&DecisionUnit],
     ) -> Result<Vec<Option<Outcome>>, CommitError> {
         let at = self.config.clock.now_ms();
@@ -438,14 +443,14 @@ impl Runtime {
         let units: Vec<Unit> = stored.map(|(unit, _)| Unit { records: unit.records.clone(), at }).collect();
         let mut outcomes = Vec::new();
         if !units.is_empty() {
-            outcomes = self.config.store.commit(Fence::Reign(&ruling.reign), units).await?;
-            ruling.soft.liveness.excuse_silence(at, self.config.clock.now_ms());
+            outcomes = self.config.store.commit(Fence::ControllerTerm(&active_term.term), units).await?;
+            active_term.soft.liveness.excuse_silence(at, self.config.clock.now_ms());
         }
         let last = outcomes.iter().rev().find_map(|outcome| match outcome {
             Outcome::Committed(position) => Some(*position),
             _ => None,
         });
-        ruling.position = last.unwrap_or(ruling.position);
+        active_term.position = last.unwrap_or(active_term.position);
         let mut outcomes = outcomes.into_iter();
         Ok(is_stored.into_iter().map(|is_stored| if is_stored { outcomes.next() } else { None }).collect())
     }
@@ -454,12 +459,12 @@ impl Runtime {
     /// others wrote; conflicts are decided anew.
     fn settle_in_part(
         &mut self,
-        ruling: &mut Ruling,
+        active_term: &mut ActiveTerm,
         decided: Vec<(Box<dyn Item>, Vec<DecisionUnit>)>,
         outcomes: Vec<Option<Outcome>>,
         n_announced: usize,
     ) {
-        let mut delta = Delta::new(&ruling.image);
+        let mut delta = Delta::new(&active_term.image);
         let mut outcomes = outcomes.into_iter().enumerate();
         for (mut item, units) in decided {
             let mut settled = Settled::Committed;
@@ -479,15 +484,15 @@ impl Runtime {
                 }
             }
             if settled == Settled::Conflict && item.conflicts() < CONFLICT_RETRIES_MAX {
-                ruling.again.push(item);
+                active_term.again.push(item);
             } else if settled == Settled::Committed {
-                ruling.committed(item);
+                active_term.committed(item);
             } else {
                 item.settle(settled);
             }
         }
-        let position = ruling.position;
-        self.advance(ruling, delta, position);
+        let position = active_term.position;
+        self.advance(active_term, delta, position);
     }
 
     /// A ZooKeeper tree has no place for registrations: the ephemeral is the registration, the image alone takes them.
@@ -496,28 +501,32 @@ impl Runtime {
             && unit.records.iter().all(|record| self.config.store.can_hold(record) == Held::No)
     }
 
-    fn advance(&self, ruling: &mut Ruling, delta: Delta, position: Position) {
-        self.apply(ruling, delta, position, Origin::Controller);
+    fn advance(&self, active_term: &mut ActiveTerm, delta: Delta, position: Position) {
+        self.apply(active_term, delta, position, Origin::Controller);
     }
 
-    fn apply(&self, ruling: &mut Ruling, delta: Delta, position: Position, origin: Origin) {
+    fn apply(&self, active_term: &mut ActiveTerm, delta: Delta, position: Position, origin: Origin) {
         let (image, touched) = delta.apply();
-        ruling.position = ruling.position.max(position);
+        active_term.position = active_term.position.max(position);
         if touched.is_empty() {
             return;
         }
-        let before = std::mem::replace(&mut ruling.image, Arc::new(image));
-        ruling.soft.deletions.follow(&ruling.image);
-        if election::calls_for_unclean_elections(&ruling.image, &touched) {
-            ruling.scans.push(item::scan(Kind::Content, |context, _| election::elect_unclean_leaders(context)));
+        let before = std::mem::replace(&mut active_term.image, Arc::new(image));
+        active_term.soft.deletions.follow(&active_term.image);
+        if election::calls_for_unclean_elections(&active_term.image, &touched) {
+            active_term.scans.push(item::scan(Kind::Content, |context, _| election::elect_unclean_leaders(context)));
         }
-        if reassignment::calls_for_a_look(&ruling.image, &touched) {
-            ruling.scans.push(look_after_moves());
+        if reassignment::calls_for_a_look(&active_term.image, &touched) {
+            active_term.scans.push(look_after_moves());
         }
-        self.unclean_elections.fetch_add(unclean_elections(&before, &ruling.image, &touched), Ordering::Relaxed);
+        self.unclean_elections.fetch_add(unclean_elections(&before, &active_term.image, &touched), Ordering::Relaxed);
         match origin {
-            Origin::Controller => self.config.listener.committed(&before, &ruling.image, &touched, ruling.position),
-            Origin::External => self.config.listener.observed(&before, &ruling.image, &touched, ruling.position),
+            Origin::Controller => {
+                self.config.listener.committed(&before, &active_term.image, &touched, active_term.position)
+            }
+            Origin::External => {
+                self.config.listener.observed(&before, &active_term.image, &touched, active_term.position)
+            }
         }
     }
 }

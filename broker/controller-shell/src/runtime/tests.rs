@@ -24,8 +24,8 @@ use kedge_metadata_state::{
     sidecar::{MigrationFacts, MigrationPhase},
 };
 use kedge_metadata_store::{
-    CampaignError, Candidate, CommitError, CommitReply, Fence, Held, LoadError, MetadataStore, Observations, Observed,
-    Outcome, Position, Reign, StoreFence, Unit,
+    CampaignError, Candidate, CommitError, CommitReply, ControllerTerm, Fence, Held, LoadError, MetadataStore,
+    Observations, Observed, Outcome, Position, StoreFence, Unit,
 };
 
 use super::*;
@@ -80,11 +80,11 @@ impl MetadataStore for FakeLog {
         Ok((Arc::new(state.image.clone()), Position(state.end_offset - 1), observations))
     }
 
-    async fn campaign(&self, _: Candidate) -> Result<Reign, CampaignError> {
+    async fn campaign(&self, _: Candidate) -> Result<ControllerTerm, CampaignError> {
         let mut state = self.state.lock().unwrap();
         state.epoch += 1;
         let leader_epoch = state.epoch;
-        Ok(Reign { controller_epoch: leader_epoch, fence: StoreFence::Raft { leader_epoch } })
+        Ok(ControllerTerm { controller_epoch: leader_epoch, fence: StoreFence::Raft { leader_epoch } })
     }
 
     async fn commit(&self, _: Fence<'_>, units: Vec<Unit>) -> Result<Vec<Outcome>, CommitError> {
@@ -116,7 +116,7 @@ impl MetadataStore for FakeLog {
         1000
     }
 
-    async fn resign(&self, _: Reign) {}
+    async fn resign(&self, _: ControllerTerm) {}
 }
 
 /// What a listener heard.
@@ -499,7 +499,7 @@ async fn a_copy_of_several_entries_is_told_as_one_change() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_copy_that_breaks_off_ends_the_reign_before_it_is_answered() {
+async fn a_copy_that_breaks_off_ends_the_term_before_it_is_answered() {
     let world = world(ZkMigrationState::PreMigration).await;
     world.log.state.lock().unwrap().fail_at_entry = Some(1);
     assert_eq!(world.handle.commit_batches(1, copy()).await, CommitReply::Unknown);

@@ -19,7 +19,7 @@ use super::{
 const BEAT: Duration = Duration::from_millis(500);
 /// A NoOp record that is due so soon after a beat is written with it: one wake-up, not two.
 const EARLY_NO_OP: Duration = Duration::from_millis(50);
-/// The first balance of a reign comes early: brokers have just come back.
+/// The first balance of a term comes early: brokers have just come back.
 const FIRST_REBALANCE: Duration = Duration::from_secs(5);
 /// How often a quorum's controller looks for leaderless partitions that may be led uncleanly (Kafka's internal key
 /// `unclean.leader.election.interval.ms`).

@@ -18,7 +18,7 @@ use tokio::time::{Instant, sleep, timeout};
 use tracing::{info, warn};
 
 use super::{core::Marking, transaction::Partitions};
-use crate::{groups::GroupCoordinator, internal_topics::GROUP_METADATA_TOPIC, machine::Marker, shard::Tenure};
+use crate::{groups::GroupCoordinator, internal_topics::GROUP_METADATA_TOPIC, machine::Marker, shard::ShardTerm};
 
 /// The first pause before a marker is sent again, and the longest.
 const PAUSES: (Duration, Duration) = (Duration::from_millis(5), Duration::from_millis(500));
@@ -66,13 +66,13 @@ impl Markers {
     }
 
     /// Returns when every partition has its marker or is gone. No refusal ends it: if this coordinator is the former one, its shard is closed.
-    pub(super) async fn send(&self, marking: &mut Marking, tenure: Tenure) {
+    pub(super) async fn send(&self, marking: &mut Marking, term: ShardTerm) {
         let marker =
-            Marker { producer: marking.producer, is_commit: marking.is_commit, coordinator_epoch: tenure.leader_epoch };
+            Marker { producer: marking.producer, is_commit: marking.is_commit, coordinator_epoch: term.leader_epoch };
         let (mut pause, mut late_at) = (PAUSES.0, Instant::now() + LATE_AFTER);
         loop {
             let image = self.image.load().image;
-            let by_leader = by_leader(&image, marking, tenure.since.elapsed() >= METADATA_DELAY_MAX);
+            let by_leader = by_leader(&image, marking, term.since.elapsed() >= METADATA_DELAY_MAX);
             let sent = by_leader.iter().map(|(leader, partitions)| async {
                 tokio::select! {
                     biased;

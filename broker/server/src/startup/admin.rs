@@ -41,11 +41,11 @@ pub(super) async fn start(
     registry.add(move |page| metrics::collect_requests(&requests, page));
     // Of a quorum, or of the tree: there a broker may be the controller.
     let in_tree = broker.and_then(|broker| broker.zookeeper.as_ref()).map(|parts| &parts.controller);
-    let ruling = controller.map(|controller| &controller.handle).or(in_tree).cloned();
-    if let Some(handle) = ruling.clone() {
+    let own_controller = controller.map(|controller| &controller.handle).or(in_tree).cloned();
+    if let Some(handle) = own_controller.clone() {
         registry.add(move |page| page.count(&families::UNCLEAN_ELECTIONS, &[], handle.unclean_elections()));
     }
-    let is_active = move || ruling.as_ref().is_some_and(|handle| handle.active_epoch().is_some());
+    let is_active = move || own_controller.as_ref().is_some_and(|handle| handle.active_epoch().is_some());
     let health: Box<dyn Fn() -> Health + Send + Sync> = match (broker, controller) {
         (Some(broker), _) => {
             let (services, lifecycle) = (broker.services.clone(), broker.lifecycle.clone());

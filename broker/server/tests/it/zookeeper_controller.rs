@@ -160,7 +160,7 @@ async fn a_deletion_survives_a_failover() {
     cluster.outside_write(&[Op::create("/admin/delete_topics/doomed", "")]).expect("kafka-topics --delete");
     controller.until("it is queued", |image| image.sidecar.topic_deletions.len() == 1).await;
 
-    // The session of the controller ends; the next reign asks every replica again.
+    // The session of the controller ends; the next term asks every replica again.
     cluster.expire(101);
     controller.image.wait_for(Option::is_none).await.expect("it runs");
     controller.until("it is still queued", |image| image.sidecar.topic_deletions.len() == 1).await;

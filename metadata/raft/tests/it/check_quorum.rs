@@ -8,18 +8,18 @@ use crate::support::{Cluster, DEADLINE, commit, topic_unit, until};
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn an_isolated_leader_refuses_fetches_and_commits() {
     let cluster = Cluster::start(&[1, 2, 3]).await;
-    let (leader_id, store, reign) = cluster.crown().await;
+    let (leader_id, store, term) = cluster.crown().await;
     let log = cluster.node(leader_id).metadata_log().clone();
     cluster.network.isolate(leader_id);
     until("the resignation", || log.leader_and_epoch().leader_id.is_none().then_some(())).await;
     let ask = FetchAsk {
-        current_leader_epoch: reign.controller_epoch,
+        current_leader_epoch: term.controller_epoch,
         fetch_offset: 0,
         last_fetched_epoch: 0,
         max_wait_ms: 0,
     };
     assert_eq!(log.fetch_verdict(ask).0, FetchVerdict::Error(ErrorCode::NOT_LEADER_OR_FOLLOWER));
-    let refused = store.commit(Fence::Reign(&reign), vec![topic_unit(1)]).await;
+    let refused = store.commit(Fence::ControllerTerm(&term), vec![topic_unit(1)]).await;
     assert!(matches!(refused, Err(CommitError::Fenced)), "{refused:?}");
 }
 
@@ -31,8 +31,8 @@ async fn a_leader_whose_listener_is_blocked_is_replaced() {
     cluster.network.block_listener(old.node_id());
     cluster.leader_but(&[old.node_id()]).await;
     until("the resignation", || old.established_epoch().is_none().then_some(())).await;
-    let (_, store, reign) = cluster.crown().await;
-    commit(&store, &reign, vec![topic_unit(1)]).await;
+    let (_, store, term) = cluster.crown().await;
+    commit(&store, &term, vec![topic_unit(1)]).await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -44,18 +44,18 @@ async fn the_quorum_recovers_when_a_voter_returns_to_a_resigned_leader() {
     cluster.kill(follower_id).await;
     until("the resignation", || cluster.node(leader_id).established_epoch().is_none().then_some(())).await;
     cluster.start_node(follower_id).await;
-    let (_, store, reign) = cluster.crown().await;
-    commit(&store, &reign, vec![topic_unit(1)]).await;
+    let (_, store, term) = cluster.crown().await;
+    commit(&store, &term, vec![topic_unit(1)]).await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_commit_in_progress_does_not_delay_the_resignation() {
     let cluster = Cluster::start_with(&[1, 2, 3], |config| config.timeouts.commit = DEADLINE * 10).await;
-    let (leader_id, store, reign) = cluster.crown().await;
+    let (leader_id, store, term) = cluster.crown().await;
     cluster.network.isolate(leader_id);
     let given_up = async {
-        store.commit(Fence::Reign(&reign), vec![topic_unit(1)]).await.expect_err("there is no majority");
-        store.resign(reign).await;
+        store.commit(Fence::ControllerTerm(&term), vec![topic_unit(1)]).await.expect_err("there is no majority");
+        store.resign(term).await;
     };
     tokio::time::timeout(DEADLINE, given_up).await.expect("neither call waits for the commit timeout");
 }

@@ -14,10 +14,10 @@ use crate::support::{Cluster, commit, eventually, large_unit, read_all, topic_id
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_thousand_units_are_the_same_bytes_on_three_voters() {
     let cluster = Cluster::start(&[1, 2, 3]).await;
-    let (_, store, reign) = cluster.crown().await;
+    let (_, store, term) = cluster.crown().await;
     let mut positions = Vec::new();
     for chunk in 0..100 {
-        positions.extend(commit(&store, &reign, (0..10).map(|n| topic_unit(chunk * 10 + n)).collect()).await);
+        positions.extend(commit(&store, &term, (0..10).map(|n| topic_unit(chunk * 10 + n)).collect()).await);
     }
     assert!(positions.windows(2).all(|pair| pair[1].0 == pair[0].0 + 2), "two records a unit, no hole");
     let end = cluster.converge().await;
@@ -59,9 +59,9 @@ async fn a_single_voter_works_alone_and_leads_in_a_new_epoch_after_each_start() 
             cluster.shutdown(7).await
         }
         cluster.start_node(7).await;
-        let (_, store, reign) = cluster.crown().await;
-        commit(&store, &reign, vec![topic_unit(number)]).await;
-        epochs.push(reign.controller_epoch);
+        let (_, store, term) = cluster.crown().await;
+        commit(&store, &term, vec![topic_unit(number)]).await;
+        epochs.push(term.controller_epoch);
     }
     assert!(epochs.windows(2).all(|pair| pair[0] < pair[1]), "{epochs:?}");
     let (image, _, _) = cluster.store(7).load().await.unwrap();
@@ -73,7 +73,7 @@ async fn a_single_voter_works_alone_and_leads_in_a_new_epoch_after_each_start() 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn observers_may_ask_while_the_leader_commits() {
     let cluster = Cluster::start(&[1]).await;
-    let (node_id, store, reign) = cluster.crown().await;
+    let (node_id, store, term) = cluster.crown().await;
     let log = cluster.nodes.lock().unwrap()[&node_id].metadata_log().clone();
     let stop = std::sync::Arc::new(std::sync::atomic::AtomicBool::new(false));
     let askers: Vec<_> = (0..4)
@@ -96,7 +96,7 @@ async fn observers_may_ask_while_the_leader_commits() {
         }
     });
     for number in 0..200 {
-        commit(&store, &reign, vec![topic_unit(number)]).await;
+        commit(&store, &term, vec![topic_unit(number)]).await;
     }
     done.send(()).unwrap();
     watchdog.join().unwrap();
@@ -113,7 +113,7 @@ async fn outcomes_are_truthful_across_leader_changes() {
     let (mut committed, mut fenced, mut unknown) = (BTreeSet::new(), BTreeSet::new(), BTreeSet::new());
     let mut number = 0;
     for round in 0..4 {
-        let (node_id, store, reign) = cluster.crown().await;
+        let (node_id, store, term) = cluster.crown().await;
         for step in 0..30 {
             if step == 20 {
                 cluster.network.isolate(node_id);
@@ -127,7 +127,7 @@ async fn outcomes_are_truthful_across_leader_changes() {
                 }
             }
             number += 1;
-            match store.commit(Fence::Reign(&reign), vec![topic_unit(number)]).await {
+            match store.commit(Fence::ControllerTerm(&term), vec![topic_unit(number)]).await {
                 Ok(outcomes) => assert!(matches!(outcomes[..], [Outcome::Committed(_)]), "{outcomes:?}"),
                 Err(CommitError::Fenced) => {
                     fenced.insert(number);
@@ -142,12 +142,12 @@ async fn outcomes_are_truthful_across_leader_changes() {
             committed.insert(number);
         }
         cluster.network.heal();
-        // If nobody else was elected in time, the reign still lasts.
-        store.resign(reign).await;
+        // If nobody else was elected in time, the term still lasts.
+        store.resign(term).await;
     }
     cluster.network.disturb(0, 0);
-    let (_, store, reign) = cluster.crown().await;
-    commit(&store, &reign, vec![topic_unit(100_000)]).await;
+    let (_, store, term) = cluster.crown().await;
+    commit(&store, &term, vec![topic_unit(100_000)]).await;
     cluster.converge().await;
     let (image, _, _) = store.load().await.unwrap();
     let held = |number: &u64| image.topics.by_id.contains_key(&topic_id(*number));
@@ -169,22 +169,22 @@ async fn outcomes_are_truthful_across_leader_changes() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_voter_that_was_away_gets_the_snapshot() {
     let cluster = Cluster::start(&[1, 2, 3]).await;
-    let (leader, store, reign) = cluster.crown().await;
+    let (leader, store, term) = cluster.crown().await;
     let away = [1, 2, 3].into_iter().find(|node_id| *node_id != leader).unwrap();
-    commit(&store, &reign, vec![topic_unit(1)]).await;
+    commit(&store, &term, vec![topic_unit(1)]).await;
     cluster.converge().await;
     cluster.kill(away).await;
     for number in 2..200 {
-        commit(&store, &reign, vec![topic_unit(number)]).await;
+        commit(&store, &term, vec![topic_unit(number)]).await;
     }
-    commit(&store, &reign, vec![unit(vec![SidecarRecord::TopicDeletionQueued { topic_id: topic_id(5) }.into()])]).await;
+    commit(&store, &term, vec![unit(vec![SidecarRecord::TopicDeletionQueued { topic_id: topic_id(5) }.into()])]).await;
     let node = cluster.node(leader);
     let end = node.metadata_log().high_watermark();
     node.trigger_snapshot().await.unwrap();
     let snapshot = eventually("the snapshot", async || node.metadata_log().latest_snapshot_id()).await;
-    assert_eq!(snapshot, OffsetAndEpoch { end_offset: end, leader_epoch: reign.controller_epoch });
+    assert_eq!(snapshot, OffsetAndEpoch { end_offset: end, leader_epoch: term.controller_epoch });
     cluster.purge(&node).await;
-    commit(&store, &reign, vec![topic_unit(500)]).await;
+    commit(&store, &term, vec![topic_unit(500)]).await;
 
     // What is left of the absent voter's directory is behind; it must not be asked to diverge, only to start over.
     let back = cluster.start_node(away).await;
@@ -221,9 +221,9 @@ async fn snapshots_are_cut_by_size_and_old_ones_go() {
         config.retention.retention_size_bytes_max = 150_000;
     })
     .await;
-    let (_, store, reign) = cluster.crown().await;
+    let (_, store, term) = cluster.crown().await;
     for number in 0..600 {
-        commit(&store, &reign, vec![topic_unit(number)]).await;
+        commit(&store, &term, vec![topic_unit(number)]).await;
     }
     let log = cluster.node(1).metadata_log().clone();
     eventually("old snapshots are deleted", async || (log.log_start_offset() > 0).then_some(())).await;
@@ -242,18 +242,18 @@ async fn snapshots_are_cut_by_size_and_old_ones_go() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_transaction_is_seen_at_its_end_or_never() {
     let cluster = Cluster::start(&[1, 2, 3]).await;
-    let (leader, store, reign) = cluster.crown().await;
+    let (leader, store, term) = cluster.crown().await;
     let begin = || unit(vec![MetadataRecord::BeginTransaction(Default::default()).into()]);
     let end = || unit(vec![MetadataRecord::EndTransaction(Default::default()).into()]);
     let (_, _, mut observed) = store.load().await.unwrap();
-    commit(&store, &reign, vec![begin(), topic_unit(1)]).await;
-    commit(&store, &reign, vec![topic_unit(2)]).await;
+    commit(&store, &term, vec![begin(), topic_unit(1)]).await;
+    commit(&store, &term, vec![topic_unit(2)]).await;
     let (image, _, _) = store.load().await.unwrap();
     assert!(image.topics.by_id.is_empty());
     assert!(observed.try_next().is_none());
     // A snapshot may not lie inside: it is that of the state before.
     cluster.node(leader).trigger_snapshot().await.unwrap();
-    commit(&store, &reign, vec![topic_unit(3), end()]).await;
+    commit(&store, &term, vec![topic_unit(3), end()]).await;
     let Some(Observed::Batch { records, own: true, at }) = observed.try_next() else { panic!("one batch") };
     assert_eq!(records.len(), 6, "the whole transaction, without its markers");
     let (image, position, _) = store.load().await.unwrap();
@@ -261,11 +261,11 @@ async fn a_transaction_is_seen_at_its_end_or_never() {
     let snapshot = cluster.node(leader).metadata_log().latest_snapshot_id();
     assert!(snapshot.is_none_or(|id| id.end_offset == 1 || id.end_offset == position.0 + 1), "{snapshot:?}");
 
-    commit(&store, &reign, vec![begin(), topic_unit(4)]).await;
+    commit(&store, &term, vec![begin(), topic_unit(4)]).await;
     cluster.kill(leader).await;
     cluster.start_node(leader).await;
-    let (_, store, reign) = cluster.crown().await;
-    commit(&store, &reign, vec![topic_unit(5)]).await;
+    let (_, store, term) = cluster.crown().await;
+    commit(&store, &term, vec![topic_unit(5)]).await;
     let (image, _, _) = store.load().await.unwrap();
     let numbers: Vec<bool> = (1..=5).map(|n| image.topics.by_id.contains_key(&topic_id(n))).collect();
     assert_eq!(numbers, [true, true, true, false, true]);
@@ -276,15 +276,15 @@ async fn a_transaction_is_seen_at_its_end_or_never() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_refused_entry_leaves_no_byte() {
     let cluster = Cluster::start(&[1, 2, 3]).await;
-    let (leader, store, reign) = cluster.crown().await;
-    commit(&store, &reign, vec![topic_unit(1)]).await;
+    let (leader, store, term) = cluster.crown().await;
+    commit(&store, &term, vec![topic_unit(1)]).await;
     let end = cluster.converge().await;
     store.faults().refuse_commit.store(true, std::sync::atomic::Ordering::SeqCst);
-    assert_eq!(store.commit(Fence::Reign(&reign), vec![topic_unit(2)]).await, Err(CommitError::Fenced));
+    assert_eq!(store.commit(Fence::ControllerTerm(&term), vec![topic_unit(2)]).await, Err(CommitError::Fenced));
     assert_eq!(cluster.node(leader).refused_entries(), 1);
     assert_eq!(cluster.converge().await, end);
-    let (_, store, reign) = cluster.crown().await;
-    commit(&store, &reign, vec![topic_unit(3)]).await;
+    let (_, store, term) = cluster.crown().await;
+    commit(&store, &term, vec![topic_unit(3)]).await;
     let (image, _, _) = store.load().await.unwrap();
     assert_eq!(image.topics.by_id.len(), 2);
     cluster.converge().await;
@@ -294,7 +294,7 @@ async fn a_refused_entry_leaves_no_byte() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn units_that_cannot_go_leave_their_neighbours_alone() {
     let cluster = Cluster::start(&[1]).await;
-    let (_, store, reign) = cluster.crown().await;
+    let (_, store, term) = cluster.crown().await;
     let gone = MetadataRecord::RemoveTopic(RemoveTopicRecord { topic_id: topic_id(9) });
     let clear_elr = MetadataRecord::ClearElr(Default::default());
     let units = vec![
@@ -307,7 +307,7 @@ async fn units_that_cannot_go_leave_their_neighbours_alone() {
         large_unit("larger", 5 << 20),
         unit(vec![SidecarRecord::TopicDeletionQueued { topic_id: topic_id(1) }.into()]),
     ];
-    let outcomes = store.commit(Fence::Reign(&reign), units).await.unwrap();
+    let outcomes = store.commit(Fence::ControllerTerm(&term), units).await.unwrap();
     let shown: Vec<String> = outcomes.iter().map(|outcome| format!("{outcome:?}").chars().take(60).collect()).collect();
     insta::assert_snapshot!(shown.join("\n"));
     let bytes = read_all(&cluster.node(1), 0);
@@ -316,18 +316,18 @@ async fn units_that_cannot_go_leave_their_neighbours_alone() {
 }
 
 /// Configs of so many bytes.
-/// After a resignation somebody else wins, under a higher epoch, and the resigned reign writes nothing.
+/// After a resignation somebody else wins, under a higher epoch, and the resigned term writes nothing.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_resignation_lets_another_voter_win() {
     let cluster = Cluster::start(&[1, 2, 3]).await;
-    let (first, store, reign) = cluster.crown().await;
-    commit(&store, &reign, vec![topic_unit(1)]).await;
-    let epoch = reign.controller_epoch;
-    store.resign(reign).await;
+    let (first, store, term) = cluster.crown().await;
+    commit(&store, &term, vec![topic_unit(1)]).await;
+    let epoch = term.controller_epoch;
+    store.resign(term).await;
     let next = cluster.leader_but(&[first]).await;
     assert!(next.established_epoch() > Some(epoch));
-    let (_, store, reign) = cluster.crown().await;
-    commit(&store, &reign, vec![topic_unit(2)]).await;
+    let (_, store, term) = cluster.crown().await;
+    commit(&store, &term, vec![topic_unit(2)]).await;
     cluster.converge().await;
     cluster.shared_bytes();
 }
@@ -336,10 +336,10 @@ async fn a_resignation_lets_another_voter_win() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn observers_follow_the_leader_and_nobody_else() {
     let cluster = Cluster::start(&[1, 2, 3]).await;
-    let (leader, store, reign) = cluster.crown().await;
-    commit(&store, &reign, vec![topic_unit(1)]).await;
+    let (leader, store, term) = cluster.crown().await;
+    commit(&store, &term, vec![topic_unit(1)]).await;
     cluster.converge().await;
-    let epoch = reign.controller_epoch;
+    let epoch = term.controller_epoch;
     let ask = |current_leader_epoch, fetch_offset, last_fetched_epoch| FetchAsk {
         current_leader_epoch,
         fetch_offset,
@@ -372,7 +372,7 @@ async fn observers_follow_the_leader_and_nobody_else() {
             log.high_watermark()
         }
     });
-    commit(&store, &reign, vec![topic_unit(2)]).await;
+    commit(&store, &term, vec![topic_unit(2)]).await;
     assert_eq!(tokio::time::timeout(Duration::from_secs(20), parked).await.unwrap().unwrap(), 5);
     cluster.converge().await;
     let description = eventually("the voters catch up", async || {
@@ -403,15 +403,15 @@ async fn observers_follow_the_leader_and_nobody_else() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn observers_fetch_snapshots_in_pieces() {
     let cluster = Cluster::start(&[1]).await;
-    let (_, store, reign) = cluster.crown().await;
+    let (_, store, term) = cluster.crown().await;
     for number in 0..50 {
-        commit(&store, &reign, vec![topic_unit(number)]).await;
+        commit(&store, &term, vec![topic_unit(number)]).await;
     }
     let node = cluster.node(1);
     let log = node.metadata_log();
     node.trigger_snapshot().await.unwrap();
     let id = eventually("the snapshot", async || log.latest_snapshot_id()).await;
-    let epoch = reign.controller_epoch;
+    let epoch = term.controller_epoch;
     let mut bytes = Vec::new();
     loop {
         let (chunk, _) = log.read_snapshot(epoch, id, bytes.len() as i64, 1_000).unwrap();

@@ -92,13 +92,13 @@ impl Harness for Quorum {
         self.cluster.leader().await.node_id()
     }
 
-    async fn depose(&self, ruling: BrokerId) -> BrokerId {
-        self.cluster.network.isolate(ruling);
-        let next = self.cluster.leader_but(&[ruling]).await;
+    async fn depose(&self, active_controller: BrokerId) -> BrokerId {
+        self.cluster.network.isolate(active_controller);
+        let next = self.cluster.leader_but(&[active_controller]).await;
         self.cluster.network.heal();
         let epoch = next.established_epoch();
         until("the deposed leader follows", || {
-            let deposed = self.cluster.node(ruling);
+            let deposed = self.cluster.node(active_controller);
             (deposed.metadata_log().leader_and_epoch().leader_epoch >= epoch.unwrap_or(0)).then_some(())
         })
         .await;

@@ -9,7 +9,7 @@ use crate::support::{Cluster, commit, eventually, topic_unit};
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_voter_stopped_anywhere_comes_back_with_the_same_bytes() {
     let cluster = Cluster::start_with(&[1, 2, 3], |config| config.snapshot_interval_bytes = 4_000).await;
-    let (mut leader, mut store, mut reign) = cluster.crown().await;
+    let (mut leader, mut store, mut term) = cluster.crown().await;
     let mut number = 0;
     for name in NAMES.into_iter().filter(|name| !name.starts_with("install.")) {
         let victim = [1, 2, 3].into_iter().find(|node_id| *node_id != leader).unwrap();
@@ -17,8 +17,8 @@ async fn a_voter_stopped_anywhere_comes_back_with_the_same_bytes() {
             cluster.crash_points[&victim].arm(name, passes);
             eventually(name, async || {
                 number += 1;
-                if store.commit(Fence::Reign(&reign), vec![topic_unit(number)]).await.is_err() {
-                    (leader, store, reign) = cluster.crown().await;
+                if store.commit(Fence::ControllerTerm(&term), vec![topic_unit(number)]).await.is_err() {
+                    (leader, store, term) = cluster.crown().await;
                     assert_ne!(leader, victim);
                 }
                 // The state is written down at snapshots and now and then; ask for one to get there soon.
@@ -42,14 +42,14 @@ async fn a_voter_stopped_anywhere_comes_back_with_the_same_bytes() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_voter_stopped_while_it_installs_a_snapshot_comes_back() {
     let cluster = Cluster::start(&[1, 2, 3]).await;
-    let (leader, store, reign) = cluster.crown().await;
+    let (leader, store, term) = cluster.crown().await;
     let victim = [1, 2, 3].into_iter().find(|node_id| *node_id != leader).unwrap();
     let mut number = 0;
     for name in ["install.files-written", "install.log-started", "snapshot.checkpoint-written", "applied.written"] {
         cluster.kill(victim).await;
         for _ in 0..20 {
             number += 1;
-            commit(&store, &reign, vec![topic_unit(number)]).await;
+            commit(&store, &term, vec![topic_unit(number)]).await;
         }
         let node = cluster.node(leader);
         let before = node.metadata_log().latest_snapshot_id();
@@ -57,7 +57,7 @@ async fn a_voter_stopped_while_it_installs_a_snapshot_comes_back() {
         eventually("a newer snapshot", async || (node.metadata_log().latest_snapshot_id() > before).then_some(()))
             .await;
         cluster.purge(&node).await;
-        commit(&store, &reign, vec![topic_unit(10_000 + number)]).await;
+        commit(&store, &term, vec![topic_unit(10_000 + number)]).await;
 
         cluster.crash_points[&victim].arm(name, 0);
         cluster.start_node(victim).await;
@@ -77,7 +77,7 @@ async fn a_voter_stopped_while_it_installs_a_snapshot_comes_back() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn damage_to_what_is_derived_heals() {
     let cluster = Cluster::start(&[1, 2, 3]).await;
-    let (leader, store, reign) = cluster.crown().await;
+    let (leader, store, term) = cluster.crown().await;
     let victim = [1, 2, 3].into_iter().find(|node_id| *node_id != leader).unwrap();
     let mut random = 11_u64;
     let mut draw = |below: usize| {
@@ -86,7 +86,7 @@ async fn damage_to_what_is_derived_heals() {
     };
     for round in 0..12 {
         for number in 0..10 {
-            commit(&store, &reign, vec![topic_unit(round * 10 + number)]).await;
+            commit(&store, &term, vec![topic_unit(round * 10 + number)]).await;
         }
         cluster.converge().await;
         if round == 6 {

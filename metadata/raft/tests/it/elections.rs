@@ -39,12 +39,12 @@ async fn fifty_dead_leaders_are_replaced_soon_each_time() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_voter_behind_a_slow_link_catches_up_and_deposes_nobody() {
     let cluster = Cluster::start(&[1, 2, 3]).await;
-    let (leader, store, reign) = cluster.crown().await;
+    let (leader, store, term) = cluster.crown().await;
     let away = (1..=3).find(|node_id| *node_id != leader).expect("there are three");
     cluster.converge().await;
     cluster.kill(away).await;
-    commit(&store, &reign, vec![crate::support::large_unit("large", 3 << 20)]).await;
-    commit(&store, &reign, vec![topic_unit(1)]).await;
+    commit(&store, &term, vec![crate::support::large_unit("large", 3 << 20)]).await;
+    commit(&store, &term, vec![topic_unit(1)]).await;
     cluster.network.narrow(1 << 20);
     cluster.start_node(away).await;
     until("the absent voter has all", || {
@@ -52,5 +52,5 @@ async fn a_voter_behind_a_slow_link_catches_up_and_deposes_nobody() {
         (ends[0] == ends[1]).then_some(())
     })
     .await;
-    assert_eq!(cluster.node(leader).established_epoch(), Some(reign.controller_epoch), "it led throughout");
+    assert_eq!(cluster.node(leader).established_epoch(), Some(term.controller_epoch), "it led throughout");
 }

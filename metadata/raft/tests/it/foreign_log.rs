@@ -138,15 +138,15 @@ async fn a_single_voter_goes_on_with_apaches_log_and_apache_with_its_own() {
     assert!(fs::read(partition.join(FIRST_SEGMENT)).unwrap() == apaches, "as Apache left it");
 
     let node = cluster.start_node(1).await;
-    let (_, store, reign) = cluster.crown().await;
-    assert!(reign.controller_epoch > 7, "{reign:?}");
-    let epoch = format!("\"leaderEpoch\":{},", reign.controller_epoch);
+    let (_, store, term) = cluster.crown().await;
+    assert!(term.controller_epoch > 7, "{term:?}");
+    let epoch = format!("\"leaderEpoch\":{},", term.controller_epoch);
     let is_noted = || fs::read_to_string(partition.join("quorum-state")).ok()?.contains(&epoch).then_some(());
     crate::support::until("quorum-state, which Apache counts on from", is_noted).await;
     assert!(read_all(&node, 0).starts_with(&apaches), "observers go on where they were");
     let (image, _, _) = store.load().await.unwrap();
     assert!(image.topics.get("orders").is_some(), "{:?}", image.topics);
-    commit(&store, &reign, vec![topic_unit(1)]).await;
+    commit(&store, &term, vec![topic_unit(1)]).await;
 
     // Killed, so that the last state was not written down; then Apache's turn, which ends inside a transaction.
     cluster.kill(1).await;
@@ -155,7 +155,7 @@ async fn a_single_voter_goes_on_with_apaches_log_and_apache_with_its_own() {
     };
     let begin = MetadataRecord::BeginTransaction(BeginTransactionRecord { name: None });
     let leader_epoch = apache_appends(&partition, &[vec![topic("apaches", 2)], vec![begin.into(), topic("half", 3)]]);
-    assert!(leader_epoch > reign.controller_epoch);
+    assert!(leader_epoch > term.controller_epoch);
     for restart in ["after Apache", "on its own log"] {
         cluster.start_node(1).await;
         let (_, store, again) = cluster.crown().await;

@@ -33,10 +33,10 @@ fn begin() -> Record {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn facts_outlive_snapshots_and_restarts() {
     let cluster = Cluster::start(&[1, 2, 3]).await;
-    let (leader, store, reign) = cluster.crown().await;
-    let positions = commit(&store, &reign, vec![unit(vec![facts(1, MigrationPhase::Joining)])]).await;
+    let (leader, store, term) = cluster.crown().await;
+    let positions = commit(&store, &term, vec![unit(vec![facts(1, MigrationPhase::Joining)])]).await;
     let before = positions[0].0;
-    let positions = commit(&store, &reign, vec![unit(vec![facts(1, MigrationPhase::Copying)])]).await;
+    let positions = commit(&store, &term, vec![unit(vec![facts(1, MigrationPhase::Copying)])]).await;
     assert_eq!(positions[0].0, before + 1, "facts alone take one offset, so that everybody hears of them");
     let expected = store.load().await.unwrap().0.sidecar.clone();
     assert_eq!(expected.migration.as_ref().map(|facts| facts.phase), Some(MigrationPhase::Copying));
@@ -57,18 +57,18 @@ async fn facts_outlive_snapshots_and_restarts() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_copy_that_breaks_off_leaves_nothing() {
     let cluster = Cluster::start(&[1, 2, 3]).await;
-    let (leader, store, reign) = cluster.crown().await;
-    commit(&store, &reign, vec![topic_unit(1), unit(vec![facts(1, MigrationPhase::Copying)])]).await;
+    let (leader, store, term) = cluster.crown().await;
+    commit(&store, &term, vec![topic_unit(1), unit(vec![facts(1, MigrationPhase::Copying)])]).await;
     let agreed = store.load().await.unwrap().0;
     let mut first = vec![begin()];
     first.extend(topic_unit(2).records);
-    commit(&store, &reign, vec![unit(first)]).await;
+    commit(&store, &term, vec![unit(first)]).await;
     let mut second = topic_unit(3).records;
     second.push(facts(1, MigrationPhase::Dual));
-    commit(&store, &reign, vec![unit(second)]).await;
+    commit(&store, &term, vec![unit(second)]).await;
     assert_eq!(store.load().await.unwrap().0, agreed, "nothing of an open transaction is shown");
     cluster.kill(leader).await;
-    let (next, store, reign) = cluster.crown().await;
+    let (next, store, term) = cluster.crown().await;
     assert_ne!(next, leader);
     let image = store.load().await.unwrap().0;
     assert_eq!((&image.topics, &image.sidecar), (&agreed.topics, &agreed.sidecar));
@@ -77,7 +77,7 @@ async fn a_copy_that_breaks_off_leaves_nothing() {
     whole.extend(topic_unit(4).records);
     whole.push(facts(1, MigrationPhase::Dual));
     whole.push(MetadataRecord::EndTransaction(EndTransactionRecord {}).into());
-    commit(&store, &reign, vec![unit(whole)]).await;
+    commit(&store, &term, vec![unit(whole)]).await;
     let image = store.load().await.unwrap().0;
     assert_eq!(image.topics.by_id.len(), 2);
     assert_eq!(image.sidecar.migration.as_ref().map(|facts| facts.phase), Some(MigrationPhase::Dual));
@@ -86,18 +86,18 @@ async fn a_copy_that_breaks_off_leaves_nothing() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn only_who_has_a_majority_confirms_that_it_leads() {
     let cluster = Cluster::start(&[1, 2, 3]).await;
-    let (leader, _, reign) = cluster.crown().await;
+    let (leader, _, term) = cluster.crown().await;
     let node = cluster.node(leader);
-    assert!(node.confirm_leadership(reign.controller_epoch).await);
-    assert!(!node.confirm_leadership(reign.controller_epoch - 1).await);
+    assert!(node.confirm_leadership(term.controller_epoch).await);
+    assert!(!node.confirm_leadership(term.controller_epoch - 1).await);
     let starts = node.metadata_log().leader_epochs();
-    assert_eq!(starts.last().map(|(epoch, _)| *epoch), Some(reign.controller_epoch));
+    assert_eq!(starts.last().map(|(epoch, _)| *epoch), Some(term.controller_epoch));
     cluster.network.isolate(leader);
-    assert!(!node.confirm_leadership(reign.controller_epoch).await, "it does not know yet that another may lead");
+    assert!(!node.confirm_leadership(term.controller_epoch).await, "it does not know yet that another may lead");
     let other = cluster.leader_but(&[leader]).await;
     let epoch = other.established_epoch().expect("it leads");
     assert!(other.confirm_leadership(epoch).await);
     cluster.network.heal();
     eventually("the old leader hears of it", async || node.established_epoch().is_none().then_some(())).await;
-    assert!(!node.confirm_leadership(reign.controller_epoch).await);
+    assert!(!node.confirm_leadership(term.controller_epoch).await);
 }

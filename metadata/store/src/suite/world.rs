@@ -1,4 +1,4 @@
-//! What the cases share: a ruler with its reign, a follower of a stream, records to commit, waiting with a deadline.
+//! What the cases share: a ruler with its term, a follower of a stream, records to commit, waiting with a deadline.
 
 use std::{future::Future, sync::Arc, time::Duration};
 
@@ -11,16 +11,16 @@ use kedge_metadata_state::{
 
 use super::{DEADLINE, Harness};
 use crate::contract::{
-    Candidate, CommitError, Fence, MetadataStore, Observations, Observed, Outcome, Position, Reign, Unit,
+    Candidate, CommitError, ControllerTerm, Fence, MetadataStore, Observations, Observed, Outcome, Position, Unit,
 };
 
-// ---- the ruler of a case: a store with a reign, and what its commits must have led to -------------------------------
+// ---- the ruler of a case: a store with a term, and what its commits must have led to -------------------------------
 
 pub(super) struct Ruler<H> {
     pub(super) harness: H,
     pub(super) store: Arc<dyn MetadataStore>,
     pub(super) node_id: BrokerId,
-    pub(super) reign: Reign,
+    pub(super) term: ControllerTerm,
     pub(super) expected: Image,
 }
 
@@ -28,9 +28,9 @@ impl<H: Harness> Ruler<H> {
     pub(super) async fn crown(harness: H) -> Ruler<H> {
         let node_id = harness.candidate().await;
         let store = harness.open(node_id).await;
-        let reign = within("the first campaign is won", store.campaign(candidate(node_id))).await.expect("a reign");
+        let term = within("the first campaign is won", store.campaign(candidate(node_id))).await.expect("a reign");
         let (image, _, _) = store.load().await.expect("the cluster loads");
-        Ruler { harness, store, node_id, reign, expected: (*image).clone() }
+        Ruler { harness, store, node_id, term, expected: (*image).clone() }
     }
 
     pub(super) fn other_node(&self) -> BrokerId {
@@ -38,11 +38,11 @@ impl<H: Harness> Ruler<H> {
     }
 
     pub(super) async fn commit(&self, units: Vec<Unit>) -> Result<Vec<Outcome>, CommitError> {
-        within("a commit answers", self.store.commit(Fence::Reign(&self.reign), units)).await
+        within("a commit answers", self.store.commit(Fence::ControllerTerm(&self.term), units)).await
     }
 
     pub(super) async fn commit_all(&mut self, units: Vec<Unit>) -> Vec<Position> {
-        commit_all(&*self.store, &self.reign, &mut self.expected, units).await
+        commit_all(&*self.store, &self.term, &mut self.expected, units).await
     }
 
     pub(super) fn expect_units(&mut self, units: &[Unit]) {
@@ -66,7 +66,7 @@ impl<H: Harness> Ruler<H> {
                         break;
                     }
                 }
-                Err(CommitError::Fenced) => self.reign = campaign_until_won(self.store.clone(), self.node_id).await,
+                Err(CommitError::Fenced) => self.term = campaign_until_won(self.store.clone(), self.node_id).await,
             }
         }
         self.expect_units(&[topic]);
@@ -74,11 +74,11 @@ impl<H: Harness> Ruler<H> {
 }
 
 /// A loop of its own, and an owned store: it also runs as a task.
-pub(super) async fn campaign_until_won(store: Arc<dyn MetadataStore>, node_id: BrokerId) -> Reign {
+pub(super) async fn campaign_until_won(store: Arc<dyn MetadataStore>, node_id: BrokerId) -> ControllerTerm {
     let deadline = tokio::time::Instant::now() + DEADLINE;
     loop {
         match tokio::time::timeout_at(deadline, store.campaign(candidate(node_id))).await {
-            Ok(Ok(reign)) => return reign,
+            Ok(Ok(term)) => return term,
             Ok(Err(_)) => tokio::time::sleep(Duration::from_millis(20)).await,
             Err(_) => panic!("no campaign was won within {DEADLINE:?}"),
         }
@@ -87,7 +87,7 @@ pub(super) async fn campaign_until_won(store: Arc<dyn MetadataStore>, node_id: B
 
 pub(super) async fn commit_all(
     store: &dyn MetadataStore,
-    reign: &Reign,
+    term: &ControllerTerm,
     expected: &mut Image,
     units: Vec<Unit>,
 ) -> Vec<Position> {
@@ -95,7 +95,7 @@ pub(super) async fn commit_all(
         return Vec::new();
     }
     let outcomes =
-        within("a commit answers", store.commit(Fence::Reign(reign), units.clone())).await.expect("committed");
+        within("a commit answers", store.commit(Fence::ControllerTerm(term), units.clone())).await.expect("committed");
     assert_eq!(outcomes.len(), units.len(), "one outcome per unit");
     *expected = replayed(expected, &units);
     outcomes

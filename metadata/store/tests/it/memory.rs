@@ -50,9 +50,9 @@ impl Harness for Memory {
         }
     }
 
-    async fn depose(&self, ruling: BrokerId) -> BrokerId {
-        self.0.inject(ruling, MemoryFault::ExpireSession);
-        ruling % 3 + 1
+    async fn depose(&self, active_controller: BrokerId) -> BrokerId {
+        self.0.inject(active_controller, MemoryFault::ExpireSession);
+        active_controller % 3 + 1
     }
 
     fn oversize_bytes(&self) -> usize {

@@ -1,4 +1,4 @@
-//! The successor of a rollback reads the tree while the quorum still decides, so that its reign begins with what has changed since.
+//! The successor of a rollback reads the tree while the quorum still decides, so that its term begins with what has changed since.
 
 use std::{sync::Arc, time::Duration};
 
@@ -13,7 +13,7 @@ use crate::{
     zk::{Zk, ZkError},
 };
 
-/// How long what was read waits for a reign: the rollback may have been given up, or have chosen another broker.
+/// How long what was read waits for a term: the rollback may have been given up, or have chosen another broker.
 const KEPT: Duration = Duration::from_secs(600);
 
 impl Actor {

@@ -26,7 +26,7 @@ const PLANS_MAX: usize = 4;
 
 impl Actor {
     pub(super) async fn commit(&mut self, key: FenceKey, units: Vec<Unit>) -> Result<Vec<Outcome>, CommitError> {
-        if self.reign != Some(key) {
+        if self.term != Some(key) {
             return Err(CommitError::Fenced);
         }
         if !self.loaded && self.reload(false).await.is_err() {

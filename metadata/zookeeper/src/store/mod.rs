@@ -1,16 +1,16 @@
 //! [`ZooKeeperStore`]: the contract on Kafka's tree.
 //!
 //! One task per store owns the session, the shadow and the image, and serves one call or one burst of events after the
-//! other; the store itself is a handle that sends it commands. That is what "one call in flight per reign" and "no write
+//! other; the store itself is a handle that sends it commands. That is what "one call in flight per term" and "no write
 //! after `resign`" rest on. When a session ends the task opens another, reads everything again and tells every stream a
 //! [`Observed::Reset`].
 //!
-//! - `ahead.rs`: the tree, read before the reign.
+//! - `ahead.rs`: the tree, read before the term.
 //! - `claim.rs`: an attempt at `/controller`.
 //! - `observe.rs`: watches that fired, into absolute records and events.
 //! - `commit.rs`: units, into fenced multis; `runs.rs`: which of them go together.
 //!
-//! A lost connection is waited out within the session ([`Retrying`]); only the session's end is the end of a reign.
+//! A lost connection is waited out within the session ([`Retrying`]); only the session's end is the end of a term.
 
 mod ahead;
 mod claim;
@@ -32,8 +32,8 @@ use kedge_metadata_state::{
     records::MetadataRecord,
 };
 use kedge_metadata_store::{
-    BadContent, CampaignError, Candidate, ClaimError, CommitError, Fence, Held, LoadError, MetadataStore, Observations,
-    Observed, Outcome, Position, Reign, StoreFence, Takeover, Unit,
+    BadContent, CampaignError, Candidate, ClaimError, CommitError, ControllerTerm, Fence, Held, LoadError,
+    MetadataStore, Observations, Observed, Outcome, Position, StoreFence, Takeover, Unit,
 };
 use tokio::{
     sync::{mpsc, oneshot},
@@ -78,12 +78,12 @@ pub struct ZooKeeperStore {
 
 enum Command {
     Load(oneshot::Sender<Result<Loaded, LoadError>>),
-    Campaign(Candidate, oneshot::Sender<Result<Reign, CampaignError>>),
+    Campaign(Candidate, oneshot::Sender<Result<ControllerTerm, CampaignError>>),
     Commit(FenceKey, Vec<Unit>, oneshot::Sender<Result<Vec<Outcome>, CommitError>>),
     Resign(FenceKey, oneshot::Sender<()>),
     HighestStamp(oneshot::Sender<Result<i32, LoadError>>),
     ReadAhead(Arc<dyn Follow>, oneshot::Sender<()>),
-    TakeOver(BrokerId, i32, Option<i32>, oneshot::Sender<Result<Reign, ClaimError>>),
+    TakeOver(BrokerId, i32, Option<i32>, oneshot::Sender<Result<ControllerTerm, ClaimError>>),
 }
 
 type Loaded = (Arc<Image>, Position, Observations);
@@ -91,7 +91,7 @@ type Loaded = (Arc<Image>, Position, Observations);
 /// A topic's id by its name, as the process last heard of it.
 pub type KnownTopicIds = Arc<dyn Fn(&str) -> Option<TopicId> + Send + Sync>;
 
-/// A reign as it travels to the task: (controller epoch, dataVersion of `/controller_epoch`).
+/// A term as it travels to the task: (controller epoch, dataVersion of `/controller_epoch`).
 type FenceKey = (i32, i32);
 
 impl ZooKeeperStore {
@@ -189,14 +189,16 @@ impl MetadataStore for ZooKeeperStore {
         self.ask(Command::Load).await
     }
 
-    async fn campaign(&self, candidate: Candidate) -> Result<Reign, CampaignError> {
+    async fn campaign(&self, candidate: Candidate) -> Result<ControllerTerm, CampaignError> {
         self.ask(|reply| Command::Campaign(candidate, reply)).await
     }
 
     async fn commit(&self, fence: Fence<'_>, units: Vec<Unit>) -> Result<Vec<Outcome>, CommitError> {
         // A broker that does not rule writes through its Member; under a foreign fence nothing applies here.
-        let Fence::Reign(Reign { controller_epoch, fence: StoreFence::ZooKeeper { controller_epoch_zk_version } }) =
-            fence
+        let Fence::ControllerTerm(ControllerTerm {
+            controller_epoch,
+            fence: StoreFence::ZooKeeper { controller_epoch_zk_version },
+        }) = fence
         else {
             return Err(CommitError::Fenced);
         };
@@ -208,9 +210,9 @@ impl MetadataStore for ZooKeeperStore {
         UNITS_AT_ONCE
     }
 
-    async fn resign(&self, reign: Reign) {
-        if let StoreFence::ZooKeeper { controller_epoch_zk_version } = reign.fence {
-            let key = (reign.controller_epoch, controller_epoch_zk_version);
+    async fn resign(&self, term: ControllerTerm) {
+        if let StoreFence::ZooKeeper { controller_epoch_zk_version } = term.fence {
+            let key = (term.controller_epoch, controller_epoch_zk_version);
             self.ask(|reply| Command::Resign(key, reply)).await;
         }
     }
@@ -223,7 +225,7 @@ impl Takeover for ZooKeeperStore {
         broker_id: BrokerId,
         highest_stamp: i32,
         controller_epoch_zk_version: Option<i32>,
-    ) -> Result<Reign, ClaimError> {
+    ) -> Result<ControllerTerm, ClaimError> {
         self.ask(|reply| Command::TakeOver(broker_id, highest_stamp, controller_epoch_zk_version, reply)).await
     }
 }
@@ -250,10 +252,10 @@ struct Actor {
     loaded: bool,
     position: i64,
     streams: Vec<mpsc::UnboundedSender<Observed>>,
-    reign: Option<FenceKey>,
-    /// The reign for which the tree was tidied up.
+    term: Option<FenceKey>,
+    /// The term for which the tree was tidied up.
     tidied: Option<FenceKey>,
-    campaigns: Vec<(Candidate, oneshot::Sender<Result<Reign, CampaignError>>)>,
+    campaigns: Vec<(Candidate, oneshot::Sender<Result<ControllerTerm, CampaignError>>)>,
     /// Loads that wait for a session, and until when.
     loads: VecDeque<(Instant, oneshot::Sender<Result<Loaded, LoadError>>)>,
     notices: Handled,
@@ -276,7 +278,7 @@ impl Actor {
             loaded: false,
             position: 0,
             streams: Vec::new(),
-            reign: None,
+            term: None,
             tidied: None,
             campaigns: Vec::new(),
             loads: VecDeque::new(),
@@ -330,7 +332,7 @@ impl Actor {
                 let _ = reply.send(outcomes);
             }
             Command::Resign(key, reply) => {
-                if self.reign == Some(key) {
+                if self.term == Some(key) {
                     self.resign(key).await;
                 }
                 let _ = reply.send(());
@@ -365,14 +367,14 @@ impl Actor {
         broker_id: BrokerId,
         highest_stamp: i32,
         controller_epoch_zk_version: Option<i32>,
-    ) -> Result<Reign, ClaimError> {
+    ) -> Result<ControllerTerm, ClaimError> {
         let Some(zk) = self.zk_without_retries.clone() else {
             return Err(ClaimError::Unavailable("no session".to_owned()));
         };
         let key = takeover::take_over(&zk, broker_id, highest_stamp, controller_epoch_zk_version, now_ms()).await?;
-        self.reign = Some(key);
+        self.term = Some(key);
         let fence = StoreFence::ZooKeeper { controller_epoch_zk_version: key.1 };
-        Ok(Reign { controller_epoch: key.0, fence })
+        Ok(ControllerTerm { controller_epoch: key.0, fence })
     }
 
     async fn session_opened(&mut self, (zk, events): Session) {
@@ -431,9 +433,9 @@ impl Actor {
         }
     }
 
-    /// Everything of the session is gone: its reign first, then its watches, then what was known.
+    /// Everything of the session is gone: its term first, then its watches, then what was known.
     fn session_over(&mut self) {
-        if let Some((controller_epoch, _)) = self.reign.take() {
+        if let Some((controller_epoch, _)) = self.term.take() {
             self.tell(Observed::Deposed { controller_epoch });
         }
         self.zk = None;
@@ -445,10 +447,10 @@ impl Actor {
     }
 
     fn depose(&mut self) {
-        if let Some((reigned, _)) = self.reign.take() {
+        if let Some((own_epoch, _)) = self.term.take() {
             let seen = self.shadow.get(znodes::CONTROLLER_EPOCH);
             let seen = seen.and_then(|node| znodes::decode_controller_epoch(&node.data).ok());
-            self.tell(Observed::Deposed { controller_epoch: seen.unwrap_or(reigned).max(reigned) });
+            self.tell(Observed::Deposed { controller_epoch: seen.unwrap_or(own_epoch).max(own_epoch) });
         }
     }
 
@@ -457,8 +459,8 @@ impl Actor {
     async fn load(&mut self, reply: oneshot::Sender<Result<Loaded, LoadError>>) {
         let was_loaded = self.loaded;
         let before = self.image.clone();
-        let begins_reign = self.reign.is_some() && self.tidied != self.reign;
-        let result = match self.reload(begins_reign).await {
+        let begins_term = self.term.is_some() && self.tidied != self.term;
+        let result = match self.reload(begins_term).await {
             Ok(()) => {
                 self.tell_differences(&before, was_loaded);
                 let (events, observations) = Observations::channel();
@@ -469,8 +471,8 @@ impl Actor {
         };
         let is_loaded = result.is_ok();
         let _ = reply.send(result);
-        if is_loaded && begins_reign {
-            self.tidied = self.reign;
+        if is_loaded && begins_term {
+            self.tidied = self.term;
             self.take_up_requests().await;
         }
     }
@@ -508,11 +510,11 @@ impl Actor {
         self.tell_brokers(&before.cluster, &cluster);
     }
 
-    /// Reads everything; a topic without an id gets one if this process rules. At the begin of a reign the tree is tidied
+    /// Reads everything; a topic without an id gets one if this process rules. At the begin of a term the tree is tidied
     /// up first: what a notice of before was about is then read, and what comes after is heard of.
-    async fn reload(&mut self, begins_reign: bool) -> Result<(), LoadError> {
+    async fn reload(&mut self, begins_term: bool) -> Result<(), LoadError> {
         let unavailable = |error: ZkError| LoadError::Unavailable(error.to_string());
-        if begins_reign {
+        if begins_term {
             self.tidy_up().await.map_err(unavailable)?;
         }
         let mut read = None;
@@ -529,7 +531,7 @@ impl Actor {
             };
             let names = tree_read.topics_without_id.clone();
             read = Some(tree_read);
-            if names.is_empty() || self.reign.is_none() || !self.give_topic_ids(&names).await {
+            if names.is_empty() || self.term.is_none() || !self.give_topic_ids(&names).await {
                 break;
             }
         }
@@ -557,7 +559,7 @@ impl Actor {
             let path = znodes::topic_path(name);
             let Some(node) = self.shadow.get(&path) else { continue };
             let Ok(mut topic) = znodes::TopicZnode::decode(&node.data) else { continue };
-            let known = self.image.topics.by_name.get(name).copied().or_else(|| self.id_before_the_reign(name));
+            let known = self.image.topics.by_name.get(name).copied().or_else(|| self.id_before_the_term(name));
             topic.topic_id = Some(known.unwrap_or(*found));
             ops.push(Op::set(path, topic.encode(), Some(node.stat.zk_version)));
         }
@@ -565,7 +567,7 @@ impl Actor {
     }
 
     /// A topic with a `state` had a controller, so it had an id; one without is new, whatever its name was before.
-    fn id_before_the_reign(&self, topic_name: &str) -> Option<TopicId> {
+    fn id_before_the_term(&self, topic_name: &str) -> Option<TopicId> {
         let below = self.shadow.below(&znodes::partitions_path(topic_name));
         if !below.iter().any(|path| path.ends_with("/state")) {
             return None;
@@ -573,19 +575,19 @@ impl Actor {
         (self.known_ids)(topic_name).filter(|topic_id| !self.image.topics.by_id.contains_key(topic_id))
     }
 
-    // ---- reign -------------------------------------------------------------------------------------------------------
+    // ---- term -------------------------------------------------------------------------------------------------------
 
     async fn try_campaigns(&mut self) {
         let Some(zk) = self.zk.clone() else { return };
         self.campaigns.retain(|(_, reply)| !reply.is_closed());
-        while !self.campaigns.is_empty() && self.reign.is_none() {
+        while !self.campaigns.is_empty() && self.term.is_none() {
             let candidate = self.campaigns[0].0.clone();
             match claim(&zk, &mut self.armed, &candidate).await {
                 Ok(Claim::Won(key)) => {
                     let (_, reply) = self.campaigns.remove(0);
-                    self.reign = Some(key);
+                    self.term = Some(key);
                     let fence = StoreFence::ZooKeeper { controller_epoch_zk_version: key.1 };
-                    if reply.send(Ok(Reign { controller_epoch: key.0, fence })).is_err() {
+                    if reply.send(Ok(ControllerTerm { controller_epoch: key.0, fence })).is_err() {
                         self.resign(key).await;
                     }
                 }
@@ -607,7 +609,7 @@ impl Actor {
 
     /// Deletes `/controller` under the fence. Commits go through the same session in order, so none applies after it.
     async fn resign(&mut self, key: FenceKey) {
-        self.reign = None;
+        self.term = None;
         let deadline = Instant::now() + RESIGN_TIMEOUT;
         while let Some(zk) = self.zk_without_retries.clone() {
             let (path, zk_version) = fence_of(key);
@@ -627,9 +629,9 @@ impl Actor {
         }
     }
 
-    /// A small write of the store's own under the reign's fence, outside any unit.
+    /// A small write of the store's own under the term's fence, outside any unit.
     async fn fenced_write(&mut self, ops: Vec<Op>) -> Result<(), ()> {
-        let (Some(zk), Some(key)) = (self.zk.clone(), self.reign) else { return Err(()) };
+        let (Some(zk), Some(key)) = (self.zk.clone(), self.term) else { return Err(()) };
         let multis = ops.chunks(plan::OPS_MAX).map(<[Op]>::to_vec).collect();
         let plan = plan::Plan { stages: vec![multis] };
         crate::executor::execute(&zk, &[fence_of(key)], plan, &mut self.shadow).await.map_err(|_| ())

@@ -119,7 +119,7 @@ impl Actor {
             node.is_some_and(|node| TopicZnode::decode(&node.data).is_ok_and(|topic| topic.topic_id.is_none()))
         };
         let without_id: Vec<String> = names.iter().filter(is_without_id).cloned().collect();
-        if self.reign.is_some() && !without_id.is_empty() {
+        if self.term.is_some() && !without_id.is_empty() {
             self.give_topic_ids(&without_id).await;
         }
 
@@ -350,7 +350,7 @@ impl Actor {
 
     /// A request to delete a topic that does not exist is done. Only the controller may say so.
     pub(super) async fn drop_vain_deletions(&mut self) -> Result<(), ZkError> {
-        let Some(zk) = self.zk.clone().filter(|_| self.reign.is_some()) else { return Ok(()) };
+        let Some(zk) = self.zk.clone().filter(|_| self.term.is_some()) else { return Ok(()) };
         let mut vain = Vec::new();
         for name in self.shadow.children(znodes::DELETE_TOPICS) {
             let is_known = self.image.topics.by_name.contains_key(&name);
@@ -414,7 +414,7 @@ impl Actor {
                 Err(problem) => tracing::warn!(path, problem, "an ISR notice cannot be read"),
             }
         }
-        if self.reign.is_some() && !notices.is_empty() {
+        if self.term.is_some() && !notices.is_empty() {
             self.tell(Observed::AdminNode(AdminNodeRequest::IsrChanged(partitions)));
             self.remove_notices(notices).await;
         }
@@ -423,7 +423,7 @@ impl Actor {
 
     async fn log_dir_notices(&mut self) -> Result<(), ZkError> {
         let notices = self.take_notices(znodes::LOG_DIR_NOTICES).await?;
-        if self.reign.is_none() || notices.is_empty() {
+        if self.term.is_none() || notices.is_empty() {
             return Ok(());
         }
         for (path, data) in &notices {

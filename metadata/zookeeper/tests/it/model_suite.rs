@@ -80,9 +80,9 @@ impl<const CREATES_IN_MULTI: bool> Harness for Model<CREATES_IN_MULTI> {
         }
     }
 
-    async fn depose(&self, ruling: BrokerId) -> BrokerId {
-        self.0.expire(ruling);
-        ruling % 3 + 1
+    async fn depose(&self, active_controller: BrokerId) -> BrokerId {
+        self.0.expire(active_controller);
+        active_controller % 3 + 1
     }
 
     fn oversize_bytes(&self) -> usize {

@@ -10,9 +10,9 @@ use kedge_metadata_state::{
     sidecar::TreeChange,
 };
 use kedge_metadata_store::{
-    CampaignError, Candidate, Claim, ClaimError, CommitError, ConsumerPartition, ControllerZnode, EntityConfigs, Fence,
-    KRaftEpoch, LoadError, Member, MemberError, MetadataStore, MigrationZnode, Mirror, MirrorPlan, Notice, Notices,
-    Observed, Outcome, PartitionPad, Progress, Registration, Reign, Takeover, Unit,
+    CampaignError, Candidate, Claim, ClaimError, CommitError, ConsumerPartition, ControllerTerm, ControllerZnode,
+    EntityConfigs, Fence, KRaftEpoch, LoadError, Member, MemberError, MetadataStore, MigrationZnode, Mirror,
+    MirrorPlan, Notice, Notices, Observed, Outcome, PartitionPad, Progress, Registration, Takeover, Unit,
 };
 use kedge_zookeeper::{
     ZooKeeperMember, ZooKeeperMirror, ZooKeeperStore,
@@ -101,13 +101,13 @@ async fn seize(quorum: &ZooKeeperMirror, controller_id: i32, kraft_epoch: i32) -
 }
 
 /// A tree that broker 1 rules, with the topic `orders`.
-async fn ruled(creates_in_multi: bool) -> (ModelCluster, ZooKeeperStore, Reign) {
+async fn ruled(creates_in_multi: bool) -> (ModelCluster, ZooKeeperStore, ControllerTerm) {
     let cluster = cluster(creates_in_multi);
     let broker = store(&cluster, 1);
-    let reign = broker.campaign(candidate(1)).await.expect("a reign");
+    let term = broker.campaign(candidate(1)).await.expect("a reign");
     broker.load().await.expect("loaded");
-    broker.commit(Fence::Reign(&reign), vec![unit(topic())]).await.expect("committed");
-    (cluster, broker, reign)
+    broker.commit(Fence::ControllerTerm(&term), vec![unit(topic())]).await.expect("committed");
+    (cluster, broker, term)
 }
 
 /// Forward to the mirror, dual for a while, and back into a broker's own session.
@@ -116,26 +116,26 @@ async fn a_cluster_is_seized_mirrored_padded_and_taken_back() {
     for creates_in_multi in [true, false] {
         let cluster = cluster(creates_in_multi);
         let broker = store(&cluster, 1);
-        let old_reign = broker.campaign(candidate(1)).await.expect("a reign");
+        let old_term = broker.campaign(candidate(1)).await.expect("a reign");
         let (_, _, mut observations) = broker.load().await.expect("loaded");
-        broker.commit(Fence::Reign(&old_reign), vec![unit(topic())]).await.expect("committed");
+        broker.commit(Fence::ControllerTerm(&old_term), vec![unit(topic())]).await.expect("committed");
 
         let quorum = mirror(&cluster, 3000);
         let staged = quorum.stage().await.expect("staged");
         assert!(staged.image.topics.get("orders").is_some());
-        assert_eq!(staged.highest_stamp, old_reign.controller_epoch);
+        assert_eq!(staged.highest_stamp, old_term.controller_epoch);
         let control = quorum.inspect().await.expect("inspected");
         assert_eq!(control.controller, ControllerZnode { controller_id: Some(1), kraft_controller_epoch: -1 });
-        assert_eq!(control.controller_epoch, Some(old_reign.controller_epoch));
+        assert_eq!(control.controller_epoch, Some(old_term.controller_epoch));
         assert_eq!(control.migration, MigrationZnode::Absent);
         let mut claim = seize(&quorum, 3000, 4).await.expect("seized");
-        assert_eq!(claim.zk_controller_epoch, old_reign.controller_epoch + 1);
-        let late = broker.commit(Fence::Reign(&old_reign), vec![unit(vec![elect(2)])]).await;
+        assert_eq!(claim.zk_controller_epoch, old_term.controller_epoch + 1);
+        let late = broker.commit(Fence::ControllerTerm(&old_term), vec![unit(vec![elect(2)])]).await;
         assert_eq!(late, Err(CommitError::Fenced), "the old controller is fenced by the claim");
         loop {
             match observations.next().await.expect("the stream goes on") {
                 Observed::Deposed { controller_epoch } => {
-                    assert!(controller_epoch >= old_reign.controller_epoch);
+                    assert!(controller_epoch >= old_term.controller_epoch);
                     break;
                 }
                 _ => continue,
@@ -200,13 +200,14 @@ async fn a_cluster_is_seized_mirrored_padded_and_taken_back() {
         assert_eq!(broker.highest_stamp().await, Ok(claim.zk_controller_epoch));
         quorum.close().await;
         assert!(data_at(&cluster, znodes::CONTROLLER).is_some(), "a claim outlives its session");
-        let reign = broker.take_over(1, 40, Some(claim.controller_epoch_zk_version)).await.expect("taken over");
-        assert_eq!(reign.controller_epoch, 41, "above every stamp");
+        let term = broker.take_over(1, 40, Some(claim.controller_epoch_zk_version)).await.expect("taken over");
+        assert_eq!(term.controller_epoch, 41, "above every stamp");
         assert_eq!(data_at(&cluster, znodes::MIGRATION), None);
         assert!(cluster.tree().node(znodes::CONTROLLER).expect("there").stat.ephemeral_owner != 0);
         assert_eq!(quorum.set_progress(&mut claim, progress).await, Err(CommitError::Fenced));
         broker.load().await.expect("loaded");
-        let outcomes = broker.commit(Fence::Reign(&reign), vec![unit(vec![elect(1)])]).await.expect("committed");
+        let outcomes =
+            broker.commit(Fence::ControllerTerm(&term), vec![unit(vec![elect(1)])]).await.expect("committed");
         assert!(matches!(outcomes[..], [Outcome::Committed(_)]));
     }
 }
@@ -243,11 +244,11 @@ async fn a_take_over_is_not_fenced_by_its_own_first_attempt() {
 async fn a_claim_with_a_lost_reply_is_read_back() {
     let cluster = cluster(true);
     let broker = store(&cluster, 1);
-    let reign = broker.campaign(candidate(1)).await.expect("a reign");
+    let term = broker.campaign(candidate(1)).await.expect("a reign");
     let quorum = mirror(&cluster, 3000);
     cluster.fail_write(3000, WriteFault::LoseReply { path_prefix: znodes::CONTROLLER.to_owned() });
     let claim = seize(&quorum, 3000, 1).await.expect("seized");
-    assert_eq!(claim.zk_controller_epoch, reign.controller_epoch + 1, "it claimed once");
+    assert_eq!(claim.zk_controller_epoch, term.controller_epoch + 1, "it claimed once");
     cluster.fail_write(3000, WriteFault::LoseReply { path_prefix: znodes::MIGRATION.to_owned() });
     let mut claim = claim;
     quorum.set_progress(&mut claim, znodes::NO_PROGRESS).await.expect("settled by reading");
@@ -278,7 +279,7 @@ async fn a_topic_without_an_id_gets_one_under_the_claim() {
     let broker = store(&cluster, 1);
     let (image, _, _) = broker.load().await.expect("loaded");
     assert!(image.topics.get("old").is_none(), "nobody rules, so nobody gives it an id");
-    let _reign = broker.campaign(candidate(1)).await.expect("a reign");
+    let _term = broker.campaign(candidate(1)).await.expect("a reign");
     let (image, _, _) = broker.load().await.expect("loaded");
     let topic = image.topics.get("old").expect("it has an id now");
     let partition = &topic.partitions[&0];
@@ -365,9 +366,9 @@ async fn heard_configs(notices: &mut Notices) -> Vec<String> {
 async fn a_member_writes_configs_while_a_broker_rules_and_everyone_hears() {
     let cluster = cluster(true);
     let controller = store(&cluster, 1);
-    let reign = controller.campaign(candidate(1)).await.expect("a reign");
+    let term = controller.campaign(candidate(1)).await.expect("a reign");
     let (_, _, mut observations) = controller.load().await.expect("loaded");
-    controller.commit(Fence::Reign(&reign), vec![unit(topic())]).await.expect("committed");
+    controller.commit(Fence::ControllerTerm(&term), vec![unit(topic())]).await.expect("committed");
     assert!(matches!(observations.next().await, Some(Observed::Batch { own: true, .. })));
     let member = ZooKeeperMember::open(Arc::new(cluster.connector(2)));
     let mut notices = member.notices().await.expect("notices");
@@ -399,17 +400,18 @@ async fn a_member_writes_configs_while_a_broker_rules_and_everyone_hears() {
 #[tokio::test]
 async fn a_claim_is_fenced_by_the_version_that_was_seen() {
     for creates_in_multi in [true, false] {
-        let (cluster, broker, reign) = ruled(creates_in_multi).await;
+        let (cluster, broker, term) = ruled(creates_in_multi).await;
         let quorum = mirror(&cluster, 3000);
         let seen = quorum.inspect().await.expect("inspected").controller_epoch_zk_version.expect("there");
-        broker.resign(reign).await;
+        broker.resign(term).await;
         let other = store(&cluster, 2);
-        let reign = other.campaign(candidate(2)).await.expect("another reign");
+        let term = other.campaign(candidate(2)).await.expect("another reign");
         other.load().await.expect("loaded");
         let raced = quorum.seize(3000, KRaftEpoch(1), seen).await;
         assert!(matches!(raced, Err(ClaimError::Raced(_))), "{raced:?}");
         assert_eq!(data_at(&cluster, znodes::MIGRATION), None, "a lost claim leaves nothing");
-        let outcomes = other.commit(Fence::Reign(&reign), vec![unit(vec![elect(2)])]).await.expect("it rules on");
+        let outcomes =
+            other.commit(Fence::ControllerTerm(&term), vec![unit(vec![elect(2)])]).await.expect("it rules on");
         assert!(matches!(outcomes[..], [Outcome::Committed(_)]));
 
         // An election right between the look and the multi is the same race.
@@ -428,12 +430,12 @@ async fn a_claim_is_fenced_by_the_version_that_was_seen() {
 #[tokio::test]
 async fn a_claim_survives_a_controller_that_comes_or_goes_under_the_same_epoch() {
     for creates_in_multi in [true, false] {
-        let (cluster, _broker, reign) = ruled(creates_in_multi).await;
+        let (cluster, _broker, term) = ruled(creates_in_multi).await;
         let quorum = mirror(&cluster, 3000);
         let seen = quorum.inspect().await.expect("inspected").controller_epoch_zk_version.expect("there");
         cluster.edit_after_read(3000, znodes::CONTROLLER, vec![Op::delete(znodes::CONTROLLER, None)]);
         let claim = quorum.seize(3000, KRaftEpoch(1), seen).await.expect("seized");
-        assert_eq!(claim.zk_controller_epoch, reign.controller_epoch + 1);
+        assert_eq!(claim.zk_controller_epoch, term.controller_epoch + 1);
         let controller = data_at(&cluster, znodes::CONTROLLER).expect("there");
         assert!(controller.contains("\"brokerid\":3000") && controller.contains("\"kraftControllerEpoch\":1"));
         assert_eq!(cluster.tree().node(znodes::CONTROLLER).expect("there").stat.ephemeral_owner, 0);
@@ -444,7 +446,7 @@ async fn a_claim_survives_a_controller_that_comes_or_goes_under_the_same_epoch()
 #[tokio::test]
 async fn a_former_leader_s_claim_is_replaced_or_adopted() {
     for creates_in_multi in [true, false] {
-        let (cluster, broker, reign) = ruled(creates_in_multi).await;
+        let (cluster, broker, term) = ruled(creates_in_multi).await;
         let (former, leader) = (mirror(&cluster, 3000), mirror(&cluster, 3001));
         let refused = leader.adopt(3001, KRaftEpoch(2)).await;
         assert!(matches!(refused, Err(ClaimError::Refused(_))), "a broker rules: {refused:?}");
@@ -459,7 +461,7 @@ async fn a_former_leader_s_claim_is_replaced_or_adopted() {
         former.set_progress(&mut old_claim, progress).await.expect("progress");
 
         let claim = seize(&leader, 3001, 3).await.expect("the older claim is replaced");
-        assert_eq!(claim.zk_controller_epoch, reign.controller_epoch + 2);
+        assert_eq!(claim.zk_controller_epoch, term.controller_epoch + 2);
         assert_eq!(former.set_progress(&mut old_claim, progress).await, Err(CommitError::Fenced));
         let superseded = former.adopt(3000, KRaftEpoch(2)).await;
         assert_eq!(superseded, Err(ClaimError::Superseded { kraft_controller_epoch: 3 }));
@@ -497,7 +499,7 @@ async fn a_claim_survives_each_lost_message() {
     for creates_in_multi in [true, false] {
         for prefix in [znodes::CONTROLLER_EPOCH, znodes::CONTROLLER, znodes::MIGRATION] {
             for is_reply in [true, false] {
-                let (cluster, _broker, reign) = ruled(creates_in_multi).await;
+                let (cluster, _broker, term) = ruled(creates_in_multi).await;
                 let path_prefix = prefix.to_owned();
                 let fault = match is_reply {
                     true => WriteFault::LoseReply { path_prefix },
@@ -512,7 +514,7 @@ async fn a_claim_survives_each_lost_message() {
                     Err(error) => panic!("{fault:?}: {error}"),
                 };
                 if creates_in_multi {
-                    assert_eq!(claim.zk_controller_epoch, reign.controller_epoch + 1, "{fault:?}");
+                    assert_eq!(claim.zk_controller_epoch, term.controller_epoch + 1, "{fault:?}");
                 }
                 quorum.set_progress(&mut claim, znodes::NO_PROGRESS).await.expect("the claim holds");
                 quorum.barrier_and_relist(&claim).await.expect("and lists");
@@ -608,7 +610,7 @@ async fn a_new_session_registers_before_it_reads_configs_and_a_new_connection_re
 /// Kafka writes no notice with a new topic, so a broker asks. A read that fails is an error, not "no overrides".
 #[tokio::test]
 async fn a_member_reads_the_configs_of_new_topics() {
-    let (cluster, broker, reign) = ruled(true).await;
+    let (cluster, broker, term) = ruled(true).await;
     let member = ZooKeeperMember::open(Arc::new(cluster.connector(2)));
     let mut notices = member.notices().await.expect("notices");
     assert!(matches!(notices.next().await, Some(Notice::Controller(_))));
@@ -624,14 +626,17 @@ async fn a_member_reads_the_configs_of_new_topics() {
         }))
     };
     records.push(named("retention.ms", Some("5")));
-    broker.commit(Fence::Reign(&reign), vec![unit(records)]).await.expect("committed");
+    broker.commit(Fence::ControllerTerm(&term), vec![unit(records)]).await.expect("committed");
     cluster.outside_write(&[Op::create("/config/topics/bad", r#"{"version":1,"config":{"a":1}}"#)]).expect("new");
     cluster.outside_write(&[Op::create("/config/topics/torn", r#"{"version":1,"con"#)]).expect("new");
     let topics =
         ["fresh", "absent", "bad", "torn"].map(|name| znodes::config_resource(&format!("topics/{name}")).unwrap());
     let read = member.configs(topics.to_vec()).await.expect("read");
     assert_eq!(shown(&read), [r#"fresh {"retention.ms": "5"}"#, "absent {}"]);
-    broker.commit(Fence::Reign(&reign), vec![unit(vec![named("retention.ms", None)])]).await.expect("committed");
+    broker
+        .commit(Fence::ControllerTerm(&term), vec![unit(vec![named("retention.ms", None)])])
+        .await
+        .expect("committed");
     assert_eq!(heard_configs(&mut notices).await, ["fresh {}"]);
     cluster.set_available(false);
     assert!(matches!(member.configs(topics.to_vec()).await, Err(MemberError::Unavailable(_))));

@@ -9,7 +9,7 @@ use kedge_metadata_state::{
         AccessControlEntryRecord, ClientQuotaRecord, ConfigRecord, MetadataRecord, client_quota_record::EntityData,
     },
 };
-use kedge_metadata_store::{Candidate, Fence, LoadError, Member, MetadataStore, Mirror, Outcome, Reign, Unit};
+use kedge_metadata_store::{Candidate, ControllerTerm, Fence, LoadError, Member, MetadataStore, Mirror, Outcome, Unit};
 use kedge_zookeeper::{ZooKeeperMember, ZooKeeperMirror, ZooKeeperStore, model_client::ModelCluster, zk::Op, znodes};
 
 const TOPIC_CONFIG: &str = "/config/topics/orders";
@@ -33,16 +33,16 @@ fn cluster_with(path: &str, data: &str) -> ModelCluster {
     cluster
 }
 
-async fn controller(cluster: &ModelCluster) -> (ZooKeeperStore, Reign, Arc<Image>) {
+async fn controller(cluster: &ModelCluster) -> (ZooKeeperStore, ControllerTerm, Arc<Image>) {
     let store = ZooKeeperStore::open(Arc::new(cluster.connector(1)));
-    let reign = store.campaign(Candidate { node_id: 1, at: 1 }).await.expect("elected");
+    let term = store.campaign(Candidate { node_id: 1, at: 1 }).await.expect("elected");
     let (image, ..) = store.load().await.expect("loaded");
-    (store, reign, image)
+    (store, term, image)
 }
 
-async fn commit(store: &ZooKeeperStore, reign: &Reign, record: Record) -> Outcome {
+async fn commit(store: &ZooKeeperStore, term: &ControllerTerm, record: Record) -> Outcome {
     let units = vec![Unit { records: vec![record], at: 1 }];
-    store.commit(Fence::Reign(reign), units).await.expect("an outcome").remove(0)
+    store.commit(Fence::ControllerTerm(term), units).await.expect("an outcome").remove(0)
 }
 
 fn data_at(cluster: &ModelCluster, path: &str) -> Vec<u8> {
@@ -104,16 +104,16 @@ async fn a_controller_changes_an_undecodable_config_only_after_its_repair() {
     }));
     for data in UNDECODABLE {
         let cluster = cluster_with(TOPIC_CONFIG, data);
-        let (store, reign, _) = controller(&cluster).await;
+        let (store, term, _) = controller(&cluster).await;
         for _ in 0..2 {
-            assert!(matches!(commit(&store, &reign, change.clone()).await, Outcome::Conflict { .. }), "{data}");
+            assert!(matches!(commit(&store, &term, change.clone()).await, Outcome::Conflict { .. }), "{data}");
         }
         assert_eq!(data_at(&cluster, TOPIC_CONFIG), data.as_bytes());
 
         let repaired = r#"{"version":1,"config":{"retention.ms":"-1"}}"#;
         cluster.outside_write(&[Op::set(TOPIC_CONFIG, repaired, None)]).expect("without a notification");
-        assert!(matches!(commit(&store, &reign, change.clone()).await, Outcome::Conflict { .. }));
-        assert!(matches!(commit(&store, &reign, change.clone()).await, Outcome::Committed(_)));
+        assert!(matches!(commit(&store, &term, change.clone()).await, Outcome::Conflict { .. }));
+        assert!(matches!(commit(&store, &term, change.clone()).await, Outcome::Committed(_)));
         let config = znodes::decode_config(&data_at(&cluster, TOPIC_CONFIG)).expect("valid");
         assert_eq!(config.into_keys().collect::<Vec<_>>(), ["retention.ms", "segment.ms"]);
     }
@@ -143,8 +143,8 @@ fn security_changes() -> [(&'static str, Record); 2] {
 async fn a_controller_starts_beside_undecodable_acls_and_quotas_and_does_not_overwrite_them() {
     for (path, change) in security_changes() {
         let cluster = cluster_with(path, "{");
-        let (store, reign, _) = controller(&cluster).await;
-        assert!(matches!(commit(&store, &reign, change).await, Outcome::Conflict { .. }), "{path}");
+        let (store, term, _) = controller(&cluster).await;
+        assert!(matches!(commit(&store, &term, change).await, Outcome::Conflict { .. }), "{path}");
         assert_eq!(data_at(&cluster, path), b"{");
     }
 }

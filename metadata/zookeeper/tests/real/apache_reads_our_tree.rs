@@ -62,14 +62,14 @@ async fn an_apache_39_broker_rules_a_tree_that_kedge_wrote() {
     let member = ZooKeeperMember::open(ensemble.clone());
     assert_eq!(member.cluster_id(Some(TEST_CLUSTER_ID)).await.unwrap().as_deref(), Some(TEST_CLUSTER_ID));
     let store = ZooKeeperStore::open(ensemble);
-    let reign = store.campaign(Candidate { node_id: 9, at: AT_MS }).await.unwrap();
+    let term = store.campaign(Candidate { node_id: 9, at: AT_MS }).await.unwrap();
     store.load().await.unwrap();
     for records in [topic_with_a_config(), partitions(1)] {
-        let outcomes = store.commit(Fence::Reign(&reign), vec![Unit { records, at: AT_MS }]).await.unwrap();
+        let outcomes = store.commit(Fence::ControllerTerm(&term), vec![Unit { records, at: AT_MS }]).await.unwrap();
         assert!(matches!(outcomes[..], [Outcome::Committed(_)]), "{outcomes:?}");
     }
-    let kedges_epoch = reign.controller_epoch;
-    store.resign(reign).await;
+    let kedges_epoch = term.controller_epoch;
+    store.resign(term).await;
 
     tokio::task::block_in_place(|| {
         let mut broker = KafkaConfig::zookeeper_broker(&site, 1, &connect).unwrap().start().unwrap();
@@ -100,7 +100,7 @@ async fn an_apache_39_broker_rules_a_tree_that_kedge_wrote() {
     let ours = image.topics.get("written-by-kedge").expect("our topic is still there");
     assert_eq!((ours.topic_id, ours.partitions.len()), (topic_id(), N_PARTITIONS as usize));
     assert!(ours.partitions.values().all(|partition| partition.leader_epoch >= 1 && partition.isr == [1]));
-    let reign = store.campaign(Candidate { node_id: 9, at: AT_MS }).await.unwrap();
-    assert!(reign.controller_epoch > kedges_epoch + 1, "Apache ruled in between: {}", reign.controller_epoch);
-    store.resign(reign).await;
+    let term = store.campaign(Candidate { node_id: 9, at: AT_MS }).await.unwrap();
+    assert!(term.controller_epoch > kedges_epoch + 1, "Apache ruled in between: {}", term.controller_epoch);
+    store.resign(term).await;
 }

@@ -177,9 +177,9 @@ impl<const VERSION: usize> Harness for Real<VERSION> {
         }
     }
 
-    async fn depose(&self, ruling: BrokerId) -> BrokerId {
-        self.expire(ruling).await;
-        ruling % 3 + 1
+    async fn depose(&self, active_controller: BrokerId) -> BrokerId {
+        self.expire(active_controller).await;
+        active_controller % 3 + 1
     }
 
     fn oversize_bytes(&self) -> usize {

@@ -109,11 +109,11 @@ async fn move_there_and_back(version: ZooKeeperVersion) {
     let member = ZooKeeperMember::open(ensemble.clone());
     member.cluster_id(Some("sEUuMxlBQ_WiQ237kbOW6w")).await.unwrap();
     let broker = ZooKeeperStore::open(ensemble.clone());
-    let reign = broker.campaign(Candidate { node_id: 1, at: AT_MS }).await.unwrap();
+    let term = broker.campaign(Candidate { node_id: 1, at: AT_MS }).await.unwrap();
     broker.load().await.unwrap();
     let topic = TopicRecord { name: "orders".to_owned(), topic_id: topic_id() };
     let records = vec![MetadataRecord::Topic(topic).into(), config("9"), partition(0), partition(1)];
-    let outcomes = broker.commit(Fence::Reign(&reign), unit(records)).await.unwrap();
+    let outcomes = broker.commit(Fence::ControllerTerm(&term), unit(records)).await.unwrap();
     assert!(matches!(outcomes[..], [Outcome::Committed(_)]), "{outcomes:?}");
     // A partition that its controller has not led yet.
     let (outsider, _events) = ensemble.connect().await.unwrap();
@@ -123,15 +123,15 @@ async fn move_there_and_back(version: ZooKeeperVersion) {
     // Forward.
     let quorum = ZooKeeperMirror::new(ensemble.clone());
     let staged = quorum.stage().await.unwrap();
-    assert_eq!((staged.highest_stamp, staged.image.topics.by_id.len()), (reign.controller_epoch, 1));
+    assert_eq!((staged.highest_stamp, staged.image.topics.by_id.len()), (term.controller_epoch, 1));
     let control = quorum.inspect().await.unwrap();
     assert_eq!(control.migration, MigrationZnode::Absent);
     let seen = control.controller_epoch_zk_version.unwrap();
     let raced = quorum.seize(3000, KRaftEpoch(4), seen + 1).await;
     assert!(matches!(raced, Err(ClaimError::Raced(_))), "{raced:?}");
     let claim = quorum.seize(3000, KRaftEpoch(4), seen).await.unwrap();
-    assert_eq!(claim.zk_controller_epoch, reign.controller_epoch + 1);
-    let late = broker.commit(Fence::Reign(&reign), unit(vec![elect(2)])).await;
+    assert_eq!(claim.zk_controller_epoch, term.controller_epoch + 1);
+    let late = broker.commit(Fence::ControllerTerm(&term), unit(vec![elect(2)])).await;
     assert_eq!(late, Err(CommitError::Fenced));
     let refused = broker.campaign(Candidate { node_id: 1, at: AT_MS }).await;
     assert_eq!(refused, Err(CampaignError::KRaftRules { kraft_controller_epoch: 4 }));
@@ -177,13 +177,13 @@ async fn move_there_and_back(version: ZooKeeperVersion) {
     broker.read_ahead(ensemble.clone()).await;
     next.set_progress(&mut adopted, progress).await.unwrap();
     let highest_stamp = broker.highest_stamp().await.unwrap();
-    let reign = broker.take_over(1, highest_stamp + 100, None).await.unwrap();
-    assert_eq!(reign.controller_epoch, highest_stamp + 101);
+    let term = broker.take_over(1, highest_stamp + 100, None).await.unwrap();
+    assert_eq!(term.controller_epoch, highest_stamp + 101);
     assert_eq!(data_at(&*outsider, znodes::MIGRATION).await, None);
     assert_eq!(next.set_progress(&mut adopted, progress).await, Err(CommitError::Fenced));
     let (image, _, _) = broker.load().await.unwrap();
     assert!(diff(&image, &wanted, DiffScope::Shared).is_empty());
-    let outcomes = broker.commit(Fence::Reign(&reign), unit(vec![elect(1)])).await.unwrap();
+    let outcomes = broker.commit(Fence::ControllerTerm(&term), unit(vec![elect(1)])).await.unwrap();
     assert!(matches!(outcomes[..], [Outcome::Committed(_)]), "{outcomes:?}");
-    broker.resign(reign).await;
+    broker.resign(term).await;
 }

@@ -106,7 +106,7 @@ impl World {
     pub(super) fn kill_broker(&mut self, broker_id: BrokerId) {
         self.note(format!("broker {broker_id} dies"));
         let has_znode = self.raw_tree().contains(&znodes::broker_path(broker_id));
-        let truncated = self.ruling_image().topics.partitions().map(|(at, _, _)| at).collect();
+        let truncated = self.active_image().topics.partitions().map(|(at, _, _)| at).collect();
         let broker = self.brokers.get_mut(&broker_id).expect("there are three");
         broker.process = None;
         broker.truncated = truncated;
@@ -230,9 +230,9 @@ impl World {
     }
 
     /// A registered broker can be elected wherever it is in the ISR.
-    pub(super) fn check_inherited_roles(&mut self, ruling: &Image) -> Checked {
+    pub(super) fn check_inherited_roles(&mut self, active_controller: &Image) -> Checked {
         for (broker_id, broker) in &mut self.brokers {
-            broker.truncated.retain(|at| is_in_sync_with_others(ruling, at, *broker_id));
+            broker.truncated.retain(|at| is_in_sync_with_others(active_controller, at, *broker_id));
             if let Some(at) = broker.truncated.first().filter(|_| broker.is_registered()) {
                 return Err(format!("broker {broker_id} counts as in sync with a truncated log of {at:?}"));
             }

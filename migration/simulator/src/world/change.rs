@@ -29,7 +29,7 @@ impl World {
         if !self.zookeeper_rules() && !self.log().rules() {
             return self.zombie_allocates();
         }
-        let topics: Vec<Arc<TopicImage>> = self.ruling_image().topics.by_id.values().cloned().collect();
+        let topics: Vec<Arc<TopicImage>> = self.active_image().topics.by_id.values().cloned().collect();
         let kind = self.random.below(10);
         if topics.is_empty() || (kind == 0 && topics.len() < TOPICS_MAX) {
             return self.create_topic();
@@ -105,7 +105,7 @@ impl World {
     }
 
     fn allocate_producer_ids(&mut self) -> Checked {
-        let brokers = self.ruling_image().cluster.brokers;
+        let brokers = self.active_image().cluster.brokers;
         let Some((&broker_id, registration)) = brokers.iter().next() else { return Ok(()) };
         let broker_epoch = registration.broker_epoch;
         match self.decide(|context| allocate_producer_ids(context, broker_id, broker_epoch))? {
@@ -150,7 +150,7 @@ impl World {
 
     /// The leader of a partition wants everybody who is there in the ISR.
     fn restore_isr(&mut self, topic: &TopicImage) -> Checked {
-        let image = self.ruling_image();
+        let image = self.active_image();
         let (partition_id, partition) = self.some_partition(topic);
         let Some(leader) = image.cluster.brokers.get(&partition.leader) else { return Ok(()) };
         let is_there = |replica: &&BrokerId| self.brokers[replica].is_registered();
@@ -248,7 +248,7 @@ impl World {
         self.decide_in_tree(activation::revisit).map(drop)
     }
 
-    /// A controller of the quorum decides and commits under its reign; nothing if it does not rule, or is frozen.
+    /// A controller of the quorum decides and commits under its term; nothing if it does not rule, or is frozen.
     pub(super) fn decide_in_quorum<T>(
         &mut self,
         controller_id: BrokerId,
@@ -271,10 +271,10 @@ impl World {
         if decision.is_empty() {
             return Ok(Some(decision.response));
         }
-        let reign = controller.reign.as_ref().expect("it rules");
-        let epoch = check::Epoch::Quorum(reign.controller_epoch);
+        let term = controller.term.as_ref().expect("it rules");
+        let epoch = check::Epoch::Quorum(term.controller_epoch);
         let units = decision.units.into_iter().map(|unit| Unit { records: unit.records, at: *now }).collect();
-        let committed = runtime.block_on(controller.store.commit(Fence::Reign(reign), units));
+        let committed = runtime.block_on(controller.store.commit(Fence::ControllerTerm(term), units));
         if self.log().rules() {
             self.agreed = self.log().image;
         }

@@ -1,4 +1,4 @@
-//! Controllers: processes, elections, reigns, and the driver in each.
+//! Controllers: processes, elections, terms, and the driver in each.
 
 use super::*;
 
@@ -10,7 +10,7 @@ pub(super) struct Controller {
     pub(super) works: VecDeque<(Ticket, Work)>,
     pub(super) is_frozen: bool,
     /// It believes that it rules.
-    pub(super) reign: Option<Reign>,
+    pub(super) term: Option<ControllerTerm>,
     pub(super) liveness: Liveness,
 }
 
@@ -34,7 +34,7 @@ impl World {
             store: self.quorum.open(controller_id),
             works: VecDeque::new(),
             is_frozen: false,
-            reign: None,
+            term: None,
             liveness: self.no_contacts(),
         };
         self.controllers.insert(controller_id, controller);
@@ -49,28 +49,28 @@ impl World {
     pub(super) fn elect(&mut self, controller_id: BrokerId) -> Checked {
         self.note(format!("controller {controller_id} is elected"));
         self.quorum.elect(controller_id);
-        self.begin_reign(controller_id)
+        self.begin_term(controller_id)
     }
 
     /// As the controller runtime does: campaign, load, the first decision, and only then the driver hears of it.
-    pub(super) fn begin_reign(&mut self, controller_id: BrokerId) -> Checked {
+    pub(super) fn begin_term(&mut self, controller_id: BrokerId) -> Checked {
         if self.log().is_in_transaction() {
             self.note("an open transaction is aborted");
         }
         let liveness = self.no_contacts();
         let candidate = Candidate { node_id: controller_id, at: self.now };
         let controller = self.controllers.get_mut(&controller_id).expect("there are three");
-        let reign = self.runtime.block_on(controller.store.campaign(candidate)).map_err(|error| error.to_string())?;
-        let kraft_epoch = KRaftEpoch(reign.controller_epoch);
-        controller.reign = Some(reign);
+        let term = self.runtime.block_on(controller.store.campaign(candidate)).map_err(|error| error.to_string())?;
+        let kraft_epoch = KRaftEpoch(term.controller_epoch);
+        controller.term = Some(term);
         controller.liveness = liveness;
         controller.works.clear();
         self.decide_in_quorum(controller_id, |context, _| {
             controller::activation::activate(context, controller::activation::LogState::default())
         })?;
-        // A commit without an answer has ended the reign already.
+        // A commit without an answer has ended the term already.
         let still_rules =
-            self.controllers[&controller_id].reign.as_ref().is_some_and(|it| it.controller_epoch == kraft_epoch.0);
+            self.controllers[&controller_id].term.as_ref().is_some_and(|it| it.controller_epoch == kraft_epoch.0);
         let Some(loaded) = self.loaded(controller_id).filter(|_| still_rules) else { return Ok(()) };
         let fleet = self.fleet(controller_id);
         self.tell(controller_id, Event::Fleet(fleet));
@@ -85,20 +85,20 @@ impl World {
             return None;
         }
         let (image, position, _) = self.runtime.block_on(controller.store.load()).ok()?;
-        let leader_epoch = controller.reign.as_ref()?.controller_epoch;
+        let leader_epoch = controller.term.as_ref()?.controller_epoch;
         let at = LogPosition { leader_epoch, last_offset: position.0 };
         Some(Loaded { image, at })
     }
 
-    /// The quorum would confirm this controller's reign.
+    /// The quorum would confirm this controller's term.
     pub(super) fn rules(&self, controller_id: BrokerId) -> bool {
         let log = self.log();
-        let reign = &self.controllers[&controller_id].reign;
-        log.leader == controller_id && reign.as_ref().is_some_and(|it| it.controller_epoch == log.leader_epoch())
+        let term = &self.controllers[&controller_id].term;
+        log.leader == controller_id && term.as_ref().is_some_and(|it| it.controller_epoch == log.leader_epoch())
     }
 
     pub(super) fn depose(&mut self, controller_id: BrokerId) {
-        self.controller(controller_id).reign = None;
+        self.controller(controller_id).term = None;
         self.controller(controller_id).works.clear();
         self.tell(controller_id, Event::Deposed);
     }
@@ -133,7 +133,7 @@ impl World {
     pub(super) fn tick(&mut self) -> Checked {
         self.now += 50 + self.random.below(2000) as i64;
         for controller_id in CONTROLLERS {
-            if self.controllers[&controller_id].reign.is_some() {
+            if self.controllers[&controller_id].term.is_some() {
                 let fleet = self.fleet(controller_id);
                 self.tell(controller_id, Event::Fleet(fleet));
                 self.tell(controller_id, Event::Tick);
@@ -161,9 +161,9 @@ impl World {
         self.note(format!("controller {controller_id} does {kind}"));
         let reply = self.perform(controller_id, work)?;
         self.works_done += 1;
-        let reign_is_over = matches!(reply, Reply::Commit(CommitReply::Refused | CommitReply::Unknown));
+        let term_is_over = matches!(reply, Reply::Commit(CommitReply::Refused | CommitReply::Unknown));
         self.tell(controller_id, Event::Reply { ticket, reply });
-        if reign_is_over {
+        if term_is_over {
             self.depose(controller_id);
             // Somebody has to rule; if the quorum has a newer leader, it does.
             if self.log().leader == controller_id {

@@ -59,7 +59,7 @@ impl World {
         })
     }
 
-    /// Entries one by one: a leader may die, and a reply be lost, between any two. Unless all of it is committed, the reign is
+    /// Entries one by one: a leader may die, and a reply be lost, between any two. Unless all of it is committed, the term is
     /// over.
     fn commit(&mut self, controller_id: BrokerId, batches: Vec<Vec<Record>>) -> Result<CommitReply, String> {
         let entries: Vec<Vec<Record>> = batches.into_iter().flat_map(|batch| self.cut(batch)).collect();
@@ -69,10 +69,10 @@ impl World {
                 return Ok(CommitReply::Unknown);
             }
             let refused = if index == 0 { CommitReply::Refused } else { CommitReply::Unknown };
-            let Some(reign) = &self.controllers[&controller_id].reign else { return Ok(refused) };
-            let epoch = check::Epoch::Quorum(reign.controller_epoch);
+            let Some(term) = &self.controllers[&controller_id].term else { return Ok(refused) };
+            let epoch = check::Epoch::Quorum(term.controller_epoch);
             let unit = Unit { records, at: self.now };
-            let committed = self.controllers[&controller_id].store.commit(Fence::Reign(reign), vec![unit]);
+            let committed = self.controllers[&controller_id].store.commit(Fence::ControllerTerm(term), vec![unit]);
             match self.runtime.block_on(committed) {
                 Ok(outcomes) if matches!(outcomes[..], [Outcome::Committed(_)]) => self.wrote(epoch, controller_id)?,
                 Ok(outcomes) => return Err(format!("the log does not take what the driver commits: {outcomes:?}")),

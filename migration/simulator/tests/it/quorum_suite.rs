@@ -51,8 +51,8 @@ impl Harness for Simulated {
         }
     }
 
-    async fn depose(&self, ruling: BrokerId) -> BrokerId {
-        let next = ruling % 3 + 1;
+    async fn depose(&self, active_controller: BrokerId) -> BrokerId {
+        let next = active_controller % 3 + 1;
         self.0.elect(next);
         next
     }

@@ -106,7 +106,7 @@ impl World {
         let kraft_epoch = self.epochs.len() as i32 + 1;
         self.epochs.push((kraft_epoch, self.log_end));
         self.works.clear();
-        // As the store does before a reign begins.
+        // As the store does before a term begins.
         if self.transaction.is_in_transaction() {
             self.append(vec![MetadataRecord::AbortTransaction(AbortTransactionRecord::default()).into()]);
         }

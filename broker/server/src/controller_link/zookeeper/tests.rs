@@ -584,7 +584,7 @@ async fn whoever_is_asked_writes_quotas() {
 
 /// A request that reached the former controller just as a quorum claimed the tree waited five seconds for it to rule again.
 #[tokio::test]
-async fn a_deposed_broker_does_not_wait_for_its_reign_once_it_hears_of_another() {
+async fn a_deposed_broker_does_not_wait_for_its_term_once_it_hears_of_another() {
     let cluster = start_cluster().await;
     let link = &cluster.brokers[1 - cluster.ruler].link;
     let named = |controller_id, kraft_controller_epoch| ControllerZnode { controller_id, kraft_controller_epoch };

@@ -46,7 +46,7 @@ use self::{
     cluster::OnDisk,
     former::NotedSessions,
     node::NodeServices,
-    session::{RulingStore, Sessions},
+    session::{CandidateStore, Sessions},
     source_file::SourceFiles,
 };
 use super::{
@@ -231,9 +231,9 @@ struct Found {
 }
 
 /// This broker as the tree's controller, and its way to whoever is.
-struct Ruling {
+struct EmbeddedController {
     controller: ControllerHandle,
-    store: Arc<RulingStore>,
+    store: Arc<CandidateStore>,
     link: Arc<ZooKeeperLink>,
 }
 
@@ -351,7 +351,7 @@ impl Found {
     }
 
     /// Starts the controller that this broker is while it rules the tree.
-    fn rule(&self, config: &Arc<KafkaConfig>, common: &Common) -> Ruling {
+    fn rule(&self, config: &Arc<KafkaConfig>, common: &Common) -> EmbeddedController {
         let feedback = Arc::new(DeletionFeedback::default());
         let push = BrokerPush::new(
             PushConfig {
@@ -365,7 +365,7 @@ impl Found {
         let image = self.image.clone();
         let known_ids = move |name: &str| image.load().image.topics.by_name.get(name).copied();
         let store = ZooKeeperStore::open_knowing(self.sessions.clone(), Arc::new(known_ids));
-        let store = Arc::new(RulingStore::new(store, self.image.clone(), self.membership.clone()));
+        let store = Arc::new(CandidateStore::new(store, self.image.clone(), self.membership.clone()));
         let controller_settings = settings::controller_settings(config, &self.cluster_id);
         let controller = controller_runtime::start(ControllerConfig {
             store: store.clone(),
@@ -397,11 +397,11 @@ impl Found {
             let broker_epoch = self.link.load().broker_epoch;
             self.link.store(Linked { link: link.clone(), broker_epoch });
         }
-        Ruling { controller, store, link }
+        EmbeddedController { controller, store, link }
     }
 
     /// Starts to follow whoever is the authority now, and to watch for a change.
-    async fn follow(&mut self, services: &Arc<Broker>, ruling: &Ruling, common: &Common) -> Following {
+    async fn follow(&mut self, services: &Arc<Broker>, embedded: &EmbeddedController, common: &Common) -> Following {
         let (broker_id, authorizer) = (services.broker_id, &common.broker_authorizer);
         let topics: Arc<dyn TopicsInTree> = Arc::new(MemberTopics(self.member.clone()));
         let base = self.image.load().image;
@@ -411,7 +411,7 @@ impl Found {
         }
         let (pushes, inlet) = RpcSource::start(broker_id, &base, self.link.clone(), Some(topics));
         let tree = Arc::new(Tree {
-            link: ruling.link.clone(),
+            link: embedded.link.clone(),
             member: self.member.clone(),
             cell: self.link.clone(),
             inlet: inlet.clone(),
@@ -460,14 +460,14 @@ impl Found {
     /// Starts the tasks that keep both stores informed of this process. Each acts when the state machine allows it.
     fn stay_registered(
         &self,
-        ruling: &Ruling,
+        embedded: &EmbeddedController,
         registration: &Registration,
         progress: Arc<SwitchProgress>,
         heartbeat_interval: Duration,
     ) -> Vec<JoinHandle<()>> {
         let znode = create_znode_when_needed(
             self.membership.clone(),
-            ruling.link.clone(),
+            embedded.link.clone(),
             self.link.clone(),
             registration.clone(),
         );
@@ -517,7 +517,7 @@ pub(super) async fn broker_id(config: &KafkaConfig) -> Result<BrokerId, StartupE
 /// Starts the node.
 pub(super) async fn start(config: &Arc<KafkaConfig>, common: &Common) -> Result<RunningBroker, StartupError> {
     let mut found = Found::gather(config, common).await?;
-    let ruling = common.controller_threads.adopt(async { found.rule(config, common) }).await;
+    let embedded = common.controller_threads.adopt(async { found.rule(config, common) }).await;
     let mut sockets = Vec::new();
     for listener in settings::broker_listeners(config) {
         sockets.push((listener, bind(listener, config, common).await?));
@@ -525,7 +525,7 @@ pub(super) async fn start(config: &Arc<KafkaConfig>, common: &Common) -> Result<
     let declared = registration(config, common, &sockets, &found.logs);
     let (logs, image, link) = (found.logs.clone(), found.image.clone(), found.link.clone());
     let services = services(config, &found.cluster_id, common, logs, image, link);
-    let Following { inlet, progress, publisher, peers, mut loaded } = found.follow(&services, &ruling, common).await;
+    let Following { inlet, progress, publisher, peers, mut loaded } = found.follow(&services, &embedded, common).await;
     // A killed process of this broker keeps its znode for a session.
     let registration_timeout = settings::millis(config.initial_broker_registration_timeout_ms)
         .max(settings::millis(config.zookeeper_session_timeout_ms) * 2);
@@ -535,7 +535,7 @@ pub(super) async fn start(config: &Arc<KafkaConfig>, common: &Common) -> Result<
         cluster_id: found.cluster_id.clone(),
         started_ms: common.clock.now_ms(),
         link: found.link.clone(),
-        zookeeper_link: ruling.link.clone(),
+        zookeeper_link: embedded.link.clone(),
         inlet: inlet.clone(),
         progress: progress.clone(),
         logs: found.logs.clone(),
@@ -543,11 +543,11 @@ pub(super) async fn start(config: &Arc<KafkaConfig>, common: &Common) -> Result<
         security: node_keys::files(config, &common.zookeeper),
         arming: found.arming.clone(),
         quorum: found.quorum.clone(),
-        store: ruling.store.clone(),
+        store: embedded.store.clone(),
         ensemble: Arc::new(common.zookeeper.tree()),
-        tree: ruling.link.tree(),
+        tree: embedded.link.tree(),
         image: found.image.clone(),
-        balance: balance::start(config, &ruling.controller, common),
+        balance: balance::start(config, &embedded.controller, common),
         replicas: services.replicas.clone(),
         census: common.broker_census.clone(),
     });
@@ -556,21 +556,21 @@ pub(super) async fn start(config: &Arc<KafkaConfig>, common: &Common) -> Result<
     for (listener, socket) in sockets {
         let mut table = api::broker_apis(&services);
         let hosted: Arc<dyn HostedReplicas> = services.replicas.clone();
-        serve_zookeeper_apis(&mut table, &inlet, &hosted, &ruling.controller);
+        serve_zookeeper_apis(&mut table, &inlet, &hosted, &embedded.controller);
         if listener.name == config.inter_broker_listener_name {
-            controller_api::serve_forwarded_zookeeper_apis(&mut table, &ruling.controller);
+            controller_api::serve_forwarded_zookeeper_apis(&mut table, &embedded.controller);
         }
         node.serve(&mut table, &listener.name);
         table.hold_until(loaded.clone(), SERVED_FIRST);
         listeners.push(serve(socket, listener, table, config, common)?);
     }
-    let mut tasks = found.stay_registered(&ruling, &declared, progress, lifecycle.heartbeat_interval);
+    let mut tasks = found.stay_registered(&embedded, &declared, progress, lifecycle.heartbeat_interval);
     tasks.push(peers);
     let admission = Admission {
         membership: &found.membership,
         lifecycle: &lifecycle,
         member: &found.member,
-        zookeeper: &ruling.link,
+        zookeeper: &embedded.link,
         quorum: found.quorum.subscribe(),
         registration: &declared,
     };
@@ -587,9 +587,9 @@ pub(super) async fn start(config: &Arc<KafkaConfig>, common: &Common) -> Result<
     services.replicas.start_background();
     lifecycle.unfence().await;
 
-    tasks.extend(crash_detectors::of_member(config, common, found.image, found.member, ruling.controller.clone()));
+    tasks.extend(crash_detectors::of_member(config, common, found.image, found.member, embedded.controller.clone()));
     let (stop, heartbeats) = stay_alive(&lifecycle);
-    let controller = ruling.controller.clone();
+    let controller = embedded.controller.clone();
     let zookeeper = Some(ZooKeeperParts { controller, sessions: found.sessions, tasks });
     let connector = common.security.to_brokers.clone();
     Ok(RunningBroker { services, lifecycle, connector, listeners, stop, heartbeats, publisher, zookeeper })

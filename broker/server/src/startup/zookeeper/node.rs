@@ -20,7 +20,7 @@ use kedge_zookeeper::follow::Follow;
 use tokio::sync::watch;
 use tracing::{info, warn};
 
-use super::{Arming, boot, session::RulingStore, source_file::SourceFiles, write_meta_properties};
+use super::{Arming, boot, session::CandidateStore, source_file::SourceFiles, write_meta_properties};
 use crate::{
     controller_link::zookeeper::ZooKeeperLink,
     metadata_source::{
@@ -43,7 +43,7 @@ pub(super) struct NodeServices {
     pub(super) security: FileSecurity,
     pub(super) arming: Arc<Arming>,
     pub(super) quorum: watch::Sender<Option<QuorumSide>>,
-    pub(super) store: Arc<RulingStore>,
+    pub(super) store: Arc<CandidateStore>,
     pub(super) ensemble: Arc<dyn Follow>,
     pub(super) tree: watch::Receiver<TreeView>,
     pub(super) image: Arc<ImageCell>,

@@ -12,8 +12,8 @@ use async_trait::async_trait;
 use kedge_controller_shell::crash_points;
 use kedge_metadata_state::{BrokerId, Record};
 use kedge_metadata_store::{
-    CampaignError, Candidate, ClaimError, CommitError, Fence, Held, LoadError, MetadataStore, Observations, Outcome,
-    Position, Reign, Takeover, Unit, membership::Membership,
+    CampaignError, Candidate, ClaimError, CommitError, ControllerTerm, Fence, Held, LoadError, MetadataStore,
+    Observations, Outcome, Position, Takeover, Unit, membership::Membership,
 };
 use kedge_replica::ImageCell;
 use kedge_zookeeper::{
@@ -134,19 +134,19 @@ impl ZkConnector for Sessions {
 }
 
 /// The store of a broker that may rule the tree. It campaigns only while [`Membership::may_campaign`] allows it.
-pub(super) struct RulingStore {
+pub(super) struct CandidateStore {
     store: ZooKeeperStore,
     image: Arc<ImageCell>,
     membership: SharedMembership,
     /// What the broker's own session says of `/controller`, once it is known who tells.
     tree: OnceLock<watch::Receiver<TreeView>>,
-    /// A reign that [`RulingStore::take_over`] won, for the runtime to take up.
-    taken: watch::Sender<Option<Arc<Mutex<Option<Reign>>>>>,
+    /// A term that [`CandidateStore::take_over`] won, for the runtime to take up.
+    taken: watch::Sender<Option<Arc<Mutex<Option<ControllerTerm>>>>>,
 }
 
-impl RulingStore {
-    pub(super) fn new(store: ZooKeeperStore, image: Arc<ImageCell>, membership: SharedMembership) -> RulingStore {
-        RulingStore { store, image, membership, tree: OnceLock::new(), taken: watch::Sender::new(None) }
+impl CandidateStore {
+    pub(super) fn new(store: ZooKeeperStore, image: Arc<ImageCell>, membership: SharedMembership) -> CandidateStore {
+        CandidateStore { store, image, membership, tree: OnceLock::new(), taken: watch::Sender::new(None) }
     }
 
     /// Campaigns that meet a quorum's claim wait for a change of `/controller` from here on.
@@ -156,7 +156,7 @@ impl RulingStore {
     }
 
     /// Campaigns; while a quorum holds the tree, again after each change that the broker's own session sees.
-    async fn campaign_without_quorum(&self, candidate: &Candidate) -> Result<Reign, CampaignError> {
+    async fn campaign_without_quorum(&self, candidate: &Candidate) -> Result<ControllerTerm, CampaignError> {
         loop {
             let mut tree = self.tree.get().cloned();
             // What changes from here on is not missed, whatever the campaign read.
@@ -178,7 +178,7 @@ impl RulingStore {
         membership.may_campaign(self.image.load().image.features.zk_migration_state)
     }
 
-    /// Back1: the tree is read for a reign that is to come.
+    /// Back1: the tree is read for a term that is to come.
     pub(super) async fn read_ahead(&self, ensemble: Arc<dyn Follow>) {
         self.store.read_ahead(ensemble).await;
     }
@@ -195,20 +195,20 @@ impl RulingStore {
             None => self.store.highest_stamp().await.map_err(|error| ClaimError::Unavailable(error.to_string()))?,
         };
         crash_points::hit(crash_points::BROKER_BEFORE_TAKE_OVER);
-        let reign = self.store.take_over(broker_id, highest_stamp, controller_epoch_zk_version).await?;
+        let term = self.store.take_over(broker_id, highest_stamp, controller_epoch_zk_version).await?;
         crash_points::hit(crash_points::BROKER_TOOK_OVER);
-        self.taken.send_replace(Some(Arc::new(Mutex::new(Some(reign)))));
+        self.taken.send_replace(Some(Arc::new(Mutex::new(Some(term)))));
         Ok(())
     }
 
-    fn take_reign(&self) -> Option<Reign> {
+    fn take_term(&self) -> Option<ControllerTerm> {
         let taken = self.taken.borrow().clone()?;
         taken.lock().unwrap_or_else(PoisonError::into_inner).take()
     }
 }
 
 #[async_trait]
-impl MetadataStore for RulingStore {
+impl MetadataStore for CandidateStore {
     fn can_hold(&self, record: &Record) -> Held {
         self.store.can_hold(record)
     }
@@ -217,13 +217,13 @@ impl MetadataStore for RulingStore {
         self.store.load().await
     }
 
-    async fn campaign(&self, candidate: Candidate) -> Result<Reign, CampaignError> {
+    async fn campaign(&self, candidate: Candidate) -> Result<ControllerTerm, CampaignError> {
         let mut images = self.image.subscribe();
         let mut taken = self.taken.subscribe();
         loop {
             taken.borrow_and_update();
-            if let Some(reign) = self.take_reign() {
-                return Ok(reign);
+            if let Some(term) = self.take_term() {
+                return Ok(term);
             }
             images.borrow_and_update();
             let may_campaign = self.may_campaign(&self.membership.get());
@@ -244,7 +244,7 @@ impl MetadataStore for RulingStore {
             };
             tokio::select! {
                 biased;
-                reign = campaign => return reign,
+                term = campaign => return term,
                 () = gate_moved => {}
                 _ = taken.changed() => {}
             }
@@ -259,8 +259,8 @@ impl MetadataStore for RulingStore {
         self.store.units_at_once()
     }
 
-    async fn resign(&self, reign: Reign) {
-        self.store.resign(reign).await;
+    async fn resign(&self, term: ControllerTerm) {
+        self.store.resign(term).await;
     }
 }
 
@@ -276,7 +276,7 @@ mod tests {
     use super::*;
 
     /// An unregistered broker on a tree of its own that has only Kafka's top level.
-    fn store_on(cluster: &ModelCluster) -> Arc<RulingStore> {
+    fn store_on(cluster: &ModelCluster) -> Arc<CandidateStore> {
         for path in znodes::TOP_LEVEL {
             let _ = cluster.outside_write(&[Op::create(path, "")]);
         }
@@ -285,10 +285,10 @@ mod tests {
         let stamp = SourceStamp { authority: Authority::ZooKeeper, controller_epoch: -1, metadata_offset: -1 };
         let image = Arc::new(Image::empty(Dialect::ZOOKEEPER));
         let image = Arc::new(ImageCell::new(Published { image, stamp }));
-        Arc::new(RulingStore::new(ZooKeeperStore::open(Arc::new(cluster.connector(1))), image, membership))
+        Arc::new(CandidateStore::new(ZooKeeperStore::open(Arc::new(cluster.connector(1))), image, membership))
     }
 
-    fn campaign(store: &Arc<RulingStore>) -> JoinHandle<Result<Reign, CampaignError>> {
+    fn campaign(store: &Arc<CandidateStore>) -> JoinHandle<Result<ControllerTerm, CampaignError>> {
         let store = store.clone();
         tokio::spawn(async move { store.campaign(Candidate { node_id: 1, at: 1 }).await })
     }
@@ -343,8 +343,8 @@ mod tests {
         tokio::time::sleep(Duration::from_secs(60)).await;
         assert!(!campaign.is_finished());
         store.membership.update(Membership::on_registered_in_zookeeper);
-        let reign = tokio::time::timeout(Duration::from_secs(5), campaign).await.expect("in time").expect("no panic");
-        assert_eq!(reign.expect("nobody else wants it").controller_epoch, 1);
+        let term = tokio::time::timeout(Duration::from_secs(5), campaign).await.expect("in time").expect("no panic");
+        assert_eq!(term.expect("nobody else wants it").controller_epoch, 1);
     }
 
     /// A campaign that fails at once is tried five times a second for as long as a quorum rules.
@@ -369,7 +369,7 @@ mod tests {
         assert!(!campaign.is_finished());
         cluster.outside_write(&[Op::delete(znodes::CONTROLLER, None)]).expect("given back");
         telling.send_replace(view(None, -1));
-        let reign = tokio::time::timeout(Duration::from_secs(5), campaign).await.expect("in time").expect("no panic");
-        assert_eq!(reign.expect("nobody else wants it").controller_epoch, 2);
+        let term = tokio::time::timeout(Duration::from_secs(5), campaign).await.expect("in time").expect("no panic");
+        assert_eq!(term.expect("nobody else wants it").controller_epoch, 2);
     }
 }

@@ -12,7 +12,7 @@ use std::{
 };
 
 use kedge_metadata_state::{Record, records::*};
-use kedge_metadata_store::{Candidate, Fence, MetadataStore, Outcome, Position, Reign, Unit};
+use kedge_metadata_store::{Candidate, ControllerTerm, Fence, MetadataStore, Outcome, Position, Unit};
 use kedge_protocol::Uuid;
 use kedge_raft::{
     Clock, RaftNode, RaftNodeConfig, RaftStore, Timeouts, crash_points::CrashPoints, in_process::InProcessNetwork,
@@ -148,14 +148,14 @@ impl Cluster {
         self.leader_but(&[]).await
     }
 
-    /// A reign on whoever leads.
-    pub async fn crown(&self) -> (i32, Arc<RaftStore>, Reign) {
+    /// A term on whoever leads.
+    pub async fn crown(&self) -> (i32, Arc<RaftStore>, ControllerTerm) {
         eventually("a reign", async || {
             let node_id = self.leader().await.node_id();
             let store = self.store(node_id);
             let campaign = store.campaign(Candidate { node_id, at: FIRST_TIMESTAMP_MS });
-            let reign = tokio::time::timeout(Duration::from_secs(2), campaign).await.ok()?.ok()?;
-            Some((node_id, store, reign))
+            let term = tokio::time::timeout(Duration::from_secs(2), campaign).await.ok()?.ok()?;
+            Some((node_id, store, term))
         })
         .await
     }
@@ -261,8 +261,8 @@ pub fn unit(records: Vec<Record>) -> Unit {
 }
 
 /// Commits units that must all be taken and returns their positions.
-pub async fn commit(store: &RaftStore, reign: &Reign, units: Vec<Unit>) -> Vec<Position> {
-    let outcomes = store.commit(Fence::Reign(reign), units).await.expect("the commit is answered");
+pub async fn commit(store: &RaftStore, term: &ControllerTerm, units: Vec<Unit>) -> Vec<Position> {
+    let outcomes = store.commit(Fence::ControllerTerm(term), units).await.expect("the commit is answered");
     let position = |outcome| match outcome {
         Outcome::Committed(position) => position,
         other => panic!("{other:?}"),

@@ -354,7 +354,7 @@ impl World {
     pub(super) fn elect(&self, id: BrokerId) {
         let old = self.shared.quorum().leader;
         self.controllers[&old].0.feed.resigned();
-        // The frozen controller goes with its reign.
+        // The frozen controller goes with its term.
         self.shared.is_frozen.store(false, Ordering::SeqCst);
         let mut quorum = self.shared.quorum();
         quorum.elect(id);

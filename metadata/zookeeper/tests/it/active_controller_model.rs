@@ -15,7 +15,8 @@ use kedge_metadata_state::{
     sidecar::ReassignmentRequest,
 };
 use kedge_metadata_store::{
-    AdminNodeRequest, Candidate, Fence, Held, Member, MetadataStore, Observations, Observed, Outcome, Reign, Unit,
+    AdminNodeRequest, Candidate, ControllerTerm, Fence, Held, Member, MetadataStore, Observations, Observed, Outcome,
+    Unit,
 };
 use kedge_zookeeper::{
     ZooKeeperMember, ZooKeeperStore,
@@ -37,11 +38,11 @@ fn cluster_of(creates_in_multi: bool) -> ModelCluster {
     cluster
 }
 
-async fn ruling(cluster: &ModelCluster) -> (ZooKeeperStore, Reign, Observations) {
+async fn active_controller(cluster: &ModelCluster) -> (ZooKeeperStore, ControllerTerm, Observations) {
     let store = ZooKeeperStore::open(Arc::new(cluster.connector(1)));
-    let reign = store.campaign(Candidate { node_id: 1, at: 1 }).await.expect("a reign");
+    let term = store.campaign(Candidate { node_id: 1, at: 1 }).await.expect("a reign");
     let (_, _, observations) = store.load().await.expect("loaded");
-    (store, reign, observations)
+    (store, term, observations)
 }
 
 fn unit(records: Vec<Record>) -> Vec<Unit> {
@@ -88,7 +89,7 @@ async fn next_foreign(observations: &mut Observations) -> Vec<Record> {
 async fn the_controller_znode_has_the_time_of_the_election() {
     let cluster = cluster();
     let before_ms = SystemTime::now().duration_since(UNIX_EPOCH).expect("after 1970").as_millis();
-    let _ruling = ruling(&cluster).await;
+    let active_controller = active_controller(&cluster).await;
     let controller = data_at(&cluster, znodes::CONTROLLER).expect("somebody rules");
     let (_, timestamp) = controller.split_once("\"timestamp\":\"").expect("it has one");
     let timestamp: u128 = timestamp.split('"').next().and_then(|text| text.parse().ok()).expect("a number");
@@ -111,7 +112,7 @@ async fn a_new_controller_tidies_up_before_it_reads() {
     reader.load().await.expect("loaded");
     assert!(writes.iter().all(|op| cluster.tree().node(op.path()).is_some()));
 
-    let (_store, _reign, mut observations) = ruling(&cluster).await;
+    let (_store, _term, mut observations) = active_controller(&cluster).await;
     let elect = AdminNodeRequest::PreferredElection(vec![("orders".to_owned(), 0)]);
     assert_eq!(observations.next().await, Some(Observed::AdminNode(elect)));
     // What follows the request in the store's queue is done once the next call is answered.
@@ -140,11 +141,11 @@ async fn an_old_tool_s_reassignment_is_in_the_image_until_it_is_taken_out() {
         Record::Sidecar(SidecarRecord::ReassignmentRequests { partitions })
     };
     cluster.outside_write(&[Op::create(znodes::REASSIGN_PARTITIONS, document(&[0, 1]))]).expect("written");
-    let (store, reign, mut observations) = ruling(&cluster).await;
+    let (store, term, mut observations) = active_controller(&cluster).await;
     let (image, ..) = store.load().await.expect("loaded");
     assert_eq!(image.sidecar.reassignment_requests.len(), 2);
     for left in [&[1][..], &[]] {
-        let outcomes = store.commit(Fence::Reign(&reign), unit(vec![ordered(left)])).await.expect("committed");
+        let outcomes = store.commit(Fence::ControllerTerm(&term), unit(vec![ordered(left)])).await.expect("committed");
         assert!(matches!(outcomes[..], [Outcome::Committed(_)]), "{outcomes:?}");
         let expected = (!left.is_empty()).then(|| document(left));
         assert_eq!(data_at(&cluster, znodes::REASSIGN_PARTITIONS), expected);
@@ -158,7 +159,7 @@ async fn an_old_tool_s_reassignment_is_in_the_image_until_it_is_taken_out() {
 #[tokio::test]
 async fn an_old_tool_s_topic_gets_an_id_and_keeps_it() {
     let cluster = cluster();
-    let (store, reign, mut observations) = ruling(&cluster).await;
+    let (store, term, mut observations) = active_controller(&cluster).await;
     let document = |partitions: &str| format!(r#"{{"version":1,"partitions":{{{partitions}}}}}"#).into_bytes();
     let path = znodes::topic_path("old");
     cluster.outside_write(&[Op::create(&path, document(r#""0":[1,2]"#))]).expect("kafka-topics --zookeeper --create");
@@ -175,7 +176,7 @@ async fn an_old_tool_s_topic_gets_an_id_and_keeps_it() {
     // The controller's first election creates the state.
     let elected = PartitionRecord { isr: vec![1, 2], leader: 1, leader_epoch: 0, partition_epoch: 0, ..first.clone() };
     let commit = unit(vec![MetadataRecord::Partition(elected).into()]);
-    let outcomes = store.commit(Fence::Reign(&reign), commit).await.expect("committed");
+    let outcomes = store.commit(Fence::ControllerTerm(&term), commit).await.expect("committed");
     assert!(matches!(outcomes[..], [Outcome::Committed(_)]), "{outcomes:?}");
     let state = data_at(&cluster, &znodes::state_path("old", 0)).expect("created");
     assert!(state.contains(r#""leader":1"#) && state.contains(r#""leader_epoch":0"#), "{state}");
@@ -195,7 +196,7 @@ async fn an_old_tool_s_topic_gets_an_id_and_keeps_it() {
 async fn a_deletion_is_told_after_the_topic_it_names() {
     for is_disturbed in [false, true] {
         let cluster = cluster();
-        let (_store, _reign, mut observations) = ruling(&cluster).await;
+        let (_store, _term, mut observations) = active_controller(&cluster).await;
         let path = znodes::topic_path("short-lived");
         if is_disturbed {
             let path_prefix = znodes::TOPICS.to_owned();
@@ -216,8 +217,8 @@ async fn a_deletion_is_told_after_the_topic_it_names() {
 #[tokio::test]
 async fn config_changes_arrive_by_notices_of_every_version() {
     let cluster = cluster();
-    let (store, reign, mut observations) = ruling(&cluster).await;
-    store.commit(Fence::Reign(&reign), unit(orders())).await.expect("committed");
+    let (store, term, mut observations) = active_controller(&cluster).await;
+    store.commit(Fence::ControllerTerm(&term), unit(orders())).await.expect("committed");
     let config = |entry: &str| format!(r#"{{"version":1,"config":{{{entry}}}}}"#);
     let mut number = 100;
     let mut write = |notice: &str, entity: &str, entry: &str| {
@@ -257,11 +258,11 @@ async fn config_changes_arrive_by_notices_of_every_version() {
 /// The controller dies, an old tool adds a partition, and another broker takes over: it knows the topic's id as a broker does.
 /// A topic that is new gets a fresh one, though there was one of its name.
 #[tokio::test]
-async fn an_id_wiped_between_two_reigns_is_the_old_one_again() {
+async fn an_id_wiped_between_two_terms_is_the_old_one_again() {
     let cluster = cluster();
-    let (store, reign, _observations) = ruling(&cluster).await;
-    store.commit(Fence::Reign(&reign), unit(orders())).await.expect("committed");
-    store.resign(reign).await;
+    let (store, term, _observations) = active_controller(&cluster).await;
+    store.commit(Fence::ControllerTerm(&term), unit(orders())).await.expect("committed");
+    store.resign(term).await;
     let writes = [
         Op::set(znodes::topic_path("orders"), r#"{"version":1,"partitions":{"0":[1],"1":[1]}}"#, None),
         Op::create(znodes::topic_path("again"), r#"{"version":1,"partitions":{"0":[1]}}"#),
@@ -272,7 +273,7 @@ async fn an_id_wiped_between_two_reigns_is_the_old_one_again() {
         _ => Some(TopicId::from_bytes([8; 16])),
     };
     let next = ZooKeeperStore::open_knowing(Arc::new(cluster.connector(2)), Arc::new(knows));
-    let _reign = next.campaign(Candidate { node_id: 2, at: 1 }).await.expect("a reign");
+    let _term = next.campaign(Candidate { node_id: 2, at: 1 }).await.expect("a reign");
     let (image, _, _) = next.load().await.expect("loaded");
     let id_of = |name: &str| image.topics.get(name).map(|topic| topic.topic_id);
     assert_eq!(id_of("orders"), Some(TOPIC_ID));
@@ -302,12 +303,12 @@ fn lives_of_topics(count: u128) -> [Vec<Unit>; 4] {
 #[tokio::test]
 async fn small_topics_come_change_and_go_many_in_a_request() {
     let cluster = cluster();
-    let (store, reign, _observations) = ruling(&cluster).await;
+    let (store, term, _observations) = active_controller(&cluster).await;
     for (units, root) in
         lives_of_topics(320).into_iter().zip([znodes::TOPICS, znodes::CONFIG_CHANGES, znodes::DELETE_TOPICS, ""])
     {
         let before = cluster.n_requests();
-        let outcomes = store.commit(Fence::Reign(&reign), units).await.expect("committed");
+        let outcomes = store.commit(Fence::ControllerTerm(&term), units).await.expect("committed");
         assert!(outcomes.iter().all(|outcome| matches!(outcome, Outcome::Committed(_))), "{outcomes:?}");
         assert!(cluster.n_requests() - before < 80, "{root}: {}", cluster.n_requests() - before);
         assert!(root.is_empty() || cluster.tree().known().children(root).len() == 320, "{root}");
@@ -325,9 +326,9 @@ async fn topics_that_go_together_have_each_their_own_outcome() {
         [true, false].into_iter().flat_map(|it| faults("/brokers/topics/t3".to_owned()).map(|fault| (it, fault)))
     {
         let cluster = cluster_of(creates_in_multi);
-        let (store, reign, _observations) = ruling(&cluster).await;
+        let (store, term, _observations) = active_controller(&cluster).await;
         let committed = async |units| -> Vec<bool> {
-            let outcomes = store.commit(Fence::Reign(&reign), units).await.expect("settled");
+            let outcomes = store.commit(Fence::ControllerTerm(&term), units).await.expect("settled");
             outcomes.iter().map(|outcome| matches!(outcome, Outcome::Committed(_))).collect()
         };
         let [create, configure, queue, finish] = lives_of_topics(3);
@@ -347,16 +348,16 @@ async fn topics_that_go_together_have_each_their_own_outcome() {
 #[tokio::test]
 async fn a_deletion_ends_in_one_unit_with_its_request() {
     let cluster = cluster();
-    let (store, reign, _observations) = ruling(&cluster).await;
+    let (store, term, _observations) = active_controller(&cluster).await;
     let queued = Record::Sidecar(SidecarRecord::TopicDeletionQueued { topic_id: TOPIC_ID });
     let units = [orders(), vec![queued]].into_iter().flat_map(unit).collect();
-    store.commit(Fence::Reign(&reign), units).await.expect("committed");
+    store.commit(Fence::ControllerTerm(&term), units).await.expect("committed");
     assert!(data_at(&cluster, "/admin/delete_topics/orders").is_some());
     let finished = vec![
         MetadataRecord::RemoveTopic(RemoveTopicRecord { topic_id: TOPIC_ID }).into(),
         Record::Sidecar(SidecarRecord::TopicDeletionFinished { topic_id: TOPIC_ID }),
     ];
-    let outcomes = store.commit(Fence::Reign(&reign), unit(finished)).await.expect("committed");
+    let outcomes = store.commit(Fence::ControllerTerm(&term), unit(finished)).await.expect("committed");
     assert!(matches!(outcomes[..], [Outcome::Committed(_)]), "{outcomes:?}");
     let tree = cluster.tree();
     let left: Vec<&String> = tree.nodes().map(|(path, _)| path).filter(|path| path.contains("orders")).collect();
@@ -389,12 +390,12 @@ fn registrations_are_no_commits() {
     }
 }
 
-/// What became of an election whose answer was lost is read from its znode: the reign goes on, and nothing is written twice.
+/// What became of an election whose answer was lost is read from its znode: the term goes on, and nothing is written twice.
 #[tokio::test]
-async fn lost_answers_and_lost_elections_are_settled_within_the_reign() {
+async fn lost_answers_and_lost_elections_are_settled_within_the_term() {
     let cluster = cluster();
-    let (store, reign, mut observations) = ruling(&cluster).await;
-    store.commit(Fence::Reign(&reign), unit(orders())).await.expect("committed");
+    let (store, term, mut observations) = active_controller(&cluster).await;
+    store.commit(Fence::ControllerTerm(&term), unit(orders())).await.expect("committed");
     let path_prefix = "/brokers/topics/orders/partitions/0".to_owned();
     let faults = [WriteFault::LoseReply { path_prefix: path_prefix.clone() }, WriteFault::LoseRequest { path_prefix }];
     for (partition_epoch, fault) in (1..).zip(faults) {
@@ -406,7 +407,7 @@ async fn lost_answers_and_lost_elections_are_settled_within_the_reign() {
             ..PartitionChangeRecord::default()
         };
         let change = unit(vec![MetadataRecord::PartitionChange(change).into()]);
-        let outcomes = store.commit(Fence::Reign(&reign), change).await.expect("settled");
+        let outcomes = store.commit(Fence::ControllerTerm(&term), change).await.expect("settled");
         assert!(matches!(&outcomes[..], [Outcome::Committed(_)]), "{outcomes:?}");
         let stat = cluster.tree().node("/brokers/topics/orders/partitions/0/state").expect("it exists").stat;
         assert_eq!(stat.zk_version, partition_epoch);
@@ -421,14 +422,14 @@ async fn a_member_deposes_the_broker_that_it_names_and_nobody_else() {
     let cluster = cluster();
     let member = ZooKeeperMember::open(Arc::new(cluster.connector(2)));
     member.depose(1).await.expect("nobody rules");
-    let (store, reign, _observations) = ruling(&cluster).await;
+    let (store, term, _observations) = active_controller(&cluster).await;
     member.depose(3).await.expect("another one rules");
     assert!(data_at(&cluster, znodes::CONTROLLER).is_some());
     member.depose(1).await.expect("deposed");
     assert_eq!(data_at(&cluster, znodes::CONTROLLER), None);
     let next = ZooKeeperStore::open(Arc::new(cluster.connector(3)));
     next.campaign(Candidate { node_id: 3, at: 2 }).await.expect("no session has to end");
-    assert!(store.commit(Fence::Reign(&reign), unit(orders())).await.is_err(), "it lived, and is fenced");
+    assert!(store.commit(Fence::ControllerTerm(&term), unit(orders())).await.is_err(), "it lived, and is fenced");
 
     let claim =
         [Op::delete(znodes::CONTROLLER, None), Op::create(znodes::CONTROLLER, znodes::encode_controller(1, 0, 4))];

@@ -19,7 +19,7 @@ use rdkafka::{
     producer::{FutureProducer, FutureRecord},
 };
 
-const PATIENCE: Duration = Duration::from_secs(30);
+const TIMEOUT: Duration = Duration::from_secs(30);
 
 type Answer = Result<String, Box<dyn Error>>;
 
@@ -65,14 +65,14 @@ impl Order {
         let consumer: BaseConsumer = self.config.set("group.id", group).create()?;
         let mut partitions = TopicPartitionList::new();
         partitions.add_partition_range(topic, 0, 1);
-        let committed = consumer.committed_offsets(partitions, PATIENCE)?;
+        let committed = consumer.committed_offsets(partitions, TIMEOUT)?;
         Ok(committed.elements().iter().filter_map(|it| it.offset().to_raw()).sum::<i64>().to_string())
     }
 
     fn call(&self, verb: &str, name: &str) -> Answer {
         let admin: AdminClient<_> = self.config.create()?;
-        let (options, topic) = (&AdminOptions::new().operation_timeout(Some(PATIENCE)), ResourceSpecifier::Topic(name));
-        let groups = |only| admin.inner().fetch_group_list(only, PATIENCE);
+        let (options, topic) = (&AdminOptions::new().operation_timeout(Some(TIMEOUT)), ResourceSpecifier::Topic(name));
+        let groups = |only| admin.inner().fetch_group_list(only, TIMEOUT);
         let error = match verb {
             "create" => block_on(admin.create_topics([&NewTopic::new(name, 2, TopicReplication::Fixed(1))], options))?,
             "delete" => block_on(admin.delete_topics(&[name], options))?,
@@ -87,7 +87,7 @@ impl Order {
                 return Ok(described.get("retention.ms").and_then(|it| it.value.clone()).unwrap_or_default());
             }
             "describe" => {
-                return Ok(admin.inner().fetch_metadata(Some(name), PATIENCE)?.topics()[0]
+                return Ok(admin.inner().fetch_metadata(Some(name), TIMEOUT)?.topics()[0]
                     .partitions()
                     .len()
                     .to_string());

@@ -29,7 +29,7 @@ impl fmt::Display for Store {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
         out.write_str(match self {
             Store::ZooKeeper => "on ZooKeeper",
-            Store::Quorum => "on a quorum",
+            Store::Quorum => "in KRaft mode",
         })
     }
 }

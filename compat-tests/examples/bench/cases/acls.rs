@@ -53,7 +53,7 @@ fn begin(subject: Subject) -> Turn {
         let requests = subject.part_of(REQUESTS);
         let seconds = node.cpu_seconds(|bootstrap| (0..requests).for_each(|_| sees_half(bootstrap).unwrap()));
         let count = grouped(subject.part_of(TOPICS));
-        let name = format!("Metadata of {count} topics under {count} ACLs, ms of the broker's CPU");
+        let name = format!("Metadata request for {count} topics with {count} ACLs, ms of broker CPU");
         vec![Figure::less(name, seconds * 1000.0 / requests as f64)]
     };
     turn();

@@ -49,10 +49,10 @@ fn measure(subject: &Subject) -> Vec<Figure> {
     let among_many = microseconds(&mut node);
     let words = grouped(idle.len());
     vec![
-        Figure::less(format!("{words} clients connect at once, until each has an answer, s"), connected),
-        Figure::less("resident memory with them, MB", resident as f64 / 1e6),
+        Figure::less(format!("{words} clients connect at once, until each has a response, s"), connected),
+        Figure::less("resident memory with these connections, MB", resident as f64 / 1e6),
         Figure::less("CPU per request with 10 connections, µs", among_few),
-        Figure::less(format!("the same with {words} idle ones beside them, µs"), among_many),
+        Figure::less(format!("the same with {words} additional idle connections, µs"), among_many),
     ]
 }
 

@@ -25,10 +25,7 @@ fn begin(subject: Subject) -> Turn {
             (0..PASSES).for_each(|_| consume(&subject.site, bootstrap, &topics.names[0], records, &[]));
         });
         let megabytes = (PASSES * records * RECORD_SIZE) as f64 / 1e6;
-        vec![
-            Figure::more("MB given out per CPU-second of the broker", megabytes / seconds)
-                .bounded_by(&[Limit::Sendfile]),
-        ]
+        vec![Figure::more("MB consumed per broker CPU-second", megabytes / seconds).bounded_by(&[Limit::Sendfile])]
     };
     turn();
     Box::new(turn)

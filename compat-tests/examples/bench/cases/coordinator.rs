@@ -23,7 +23,10 @@ fn measure(subject: &Subject) -> Vec<Figure> {
     nodes.remove(coordinator_id as usize - 1).process().kill_hard();
     let began = Instant::now();
     coordinator_of(&id, &nodes);
-    vec![Figure::less("from kill -9 of a coordinator until its ids are served, s", began.elapsed().as_secs_f64())]
+    vec![Figure::less(
+        "from kill -9 of a transaction coordinator until InitProducerId succeeds, s",
+        began.elapsed().as_secs_f64(),
+    )]
 }
 
 /// Waits until a producer gets an epoch for the id, and tells from whom.

@@ -46,9 +46,9 @@ fn measure_on(subject: &Subject, store: Store) -> [Figure; 2] {
     let words = grouped(topics.n_partitions());
     [
         Figure::less(
-            format!("{store}: from kill -9 of the leader of {words} partitions until it is noticed, s"),
+            format!("{store}: from kill -9 of the leader of {words} partitions until the failure is detected, s"),
             noticed,
         ),
-        Figure::less(format!("{store}: from there until all have a leader that answers, s"), led),
+        Figure::less(format!("{store}: from detection until every partition has a working leader, s"), led),
     ]
 }

@@ -36,7 +36,7 @@ fn measure(subject: &Subject) -> Vec<Figure> {
         Figure::less(format!("{words} partitions on three nodes: created and usable, s"), created),
         Figure::less("start after kill -9 of all three, s", started),
         Figure::less("resident memory of the largest node, MB", before.max(largest_megabytes(&mut nodes))),
-        Figure::less("the busiest node when idle, % of a core", idle),
+        Figure::less("CPU of the busiest node when idle, % of a core", idle),
     ]
 }
 

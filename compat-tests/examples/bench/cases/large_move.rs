@@ -64,7 +64,7 @@ fn measure(subject: &Subject) -> Vec<Figure> {
     wait_for_end_of(&moving, BACK);
 
     let names = [
-        format!("{} partitions of three brokers: from the order to `dual`, s", grouped(topics.n_partitions())),
+        format!("{} partitions on three brokers: from `migrate start` to `dual`, s", grouped(topics.n_partitions())),
         "the whole rollback, s".to_owned(),
     ];
     let ways = [THERE, BACK].into_iter().zip(names);
@@ -87,8 +87,8 @@ fn go(moving: &Move, load: &mut Load, topic: &str, way: Way, name: String) -> [F
         drop(going);
         [
             Figure::less(name, took),
-            Figure::less("metadata frozen meanwhile, s", watch.join().unwrap().as_secs_f64()),
-            Figure::less("the slowest record meanwhile, ms", load.slowest_ms_since(since_ms) as f64),
+            Figure::less("metadata changes paused meanwhile, s", watch.join().unwrap().as_secs_f64()),
+            Figure::less("maximum produce latency meanwhile, ms", load.slowest_ms_since(since_ms) as f64),
         ]
     })
 }

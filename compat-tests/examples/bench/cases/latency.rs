@@ -38,10 +38,10 @@ fn begin(subject: Subject) -> Turn {
         waits.sort();
         let ms = |thousandths: usize| waits[(waits.len() - 1) * thousandths / 1000].as_secs_f64() * 1000.0;
         vec![
-            Figure::less("acks=all of three nodes, 300 records/s: p50, ms", ms(500)),
+            Figure::less("produce latency with acks=all, three nodes, 300 records/s: p50, ms", ms(500)),
             Figure::less("the same: p99, ms", ms(990)),
             Figure::less("the same: p99.9, ms", ms(999)),
-            Figure::less("the same: the slowest, ms", ms(1000)),
+            Figure::less("the same: maximum, ms", ms(1000)),
             Figure::less("CPU of all three nodes per record, ms", seconds * 1000.0 / waits.len() as f64),
         ]
     })

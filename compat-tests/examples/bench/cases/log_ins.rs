@@ -29,8 +29,8 @@ fn begin(subject: Subject) -> Turn {
         "security.protocol=SASL_PLAINTEXT\nsasl.mechanism=SCRAM-SHA-256\nsasl.jaas.config={SCRAM_MODULE} username=ann password=tiger;"
     );
     let ways = [
-        ("whole TLS handshakes per CPU-second of the broker", tls, std::fs::read_to_string(client).unwrap()),
-        ("log-ins by SCRAM-SHA-256 per CPU-second of the broker", scram, by_scram),
+        ("full TLS handshakes per broker CPU-second", tls, std::fs::read_to_string(client).unwrap()),
+        ("SCRAM-SHA-256 authentications per broker CPU-second", scram, by_scram),
     ];
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
     let mut turn = move || {

@@ -27,8 +27,8 @@ fn measure(subject: &Subject) -> Vec<Figure> {
     let deleted = seconds(|| delete(&node, &topics.names));
     vec![
         Figure::less(format!("{} topics on ZooKeeper: created and usable, s", grouped(topics.names.len())), created),
-        Figure::less("a config of each changed, s", configured),
-        Figure::less("deleted, until their names are free, s", deleted),
+        Figure::less("one config changed on each topic, s", configured),
+        Figure::less("all deleted, until their names can be reused, s", deleted),
     ]
 }
 

@@ -62,8 +62,8 @@ fn under_load(site: &TestSite, bootstrap: &str, topics: &Topics, forward: impl F
     load.stop_producers(SOON);
     let words = grouped(topics.n_partitions());
     vec![
-        Figure::less(format!("{words} partitions of three brokers, from ZooKeeper to a quorum, s"), seconds),
-        Figure::less("a producer's longest wait for acks=all meanwhile, ms", slowest_ms as f64),
+        Figure::less(format!("{words} partitions on three brokers, migrated from ZooKeeper to KRaft, s"), seconds),
+        Figure::less("maximum produce latency with acks=all meanwhile, ms", slowest_ms as f64),
     ]
 }
 

@@ -45,8 +45,11 @@ fn begin(subject: Subject) -> Turn {
             .cpu_seconds(|address| VERSIONS.into_iter().for_each(|it| read(address, &topics.names[0], it, records)));
         let megabytes = (VERSIONS.len() * records * RECORD_SIZE) as f64 / 1e6;
         vec![
-            Figure::more("MB converted and given out per CPU-second of the broker", megabytes / seconds),
-            Figure::less("its resident memory afterwards, MB", node.process().resident_bytes().unwrap() as f64 / 1e6),
+            Figure::more("MB down-converted and consumed per broker CPU-second", megabytes / seconds),
+            Figure::less(
+                "resident memory of the broker afterwards, MB",
+                node.process().resident_bytes().unwrap() as f64 / 1e6,
+            ),
         ]
     };
     turn();

@@ -34,7 +34,7 @@ fn begin(subject: Subject) -> Turn {
             let seconds = node.cpu_seconds(|bootstrap| {
                 produce_sized(&subject.site, bootstrap, &topics.names[0], (records, size), batch_size, &[]);
             });
-            let name = format!("MB taken in per CPU-second of the broker, {words}");
+            let name = format!("MB produced per broker CPU-second, {words}");
             Figure::more(name, (records * size) as f64 / 1e6 / seconds).bounded_by(WORK)
         });
         figures.into()

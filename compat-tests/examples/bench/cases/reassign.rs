@@ -56,11 +56,14 @@ fn begin(subject: Subject) -> Turn {
         let meanwhile = latencies_ms(producer)[1];
         vec![
             Figure::less(
-                format!("{} MB in four partitions move to another broker, s", grouped(records / 1000)),
+                format!("{} MB in four partitions reassigned to another broker, s", grouped(records / 1000)),
                 seconds,
             ),
-            Figure::less("bytes over the network for each byte moved", sent as f64 / (records * RECORD_SIZE) as f64),
-            Figure::less("p99 of another producer meanwhile, as a multiple of the steady one", meanwhile / steady),
+            Figure::less("network bytes per byte reassigned", sent as f64 / (records * RECORD_SIZE) as f64),
+            Figure::less(
+                "p99 latency of another producer meanwhile, as a multiple of its usual p99",
+                meanwhile / steady,
+            ),
         ]
     })
 }

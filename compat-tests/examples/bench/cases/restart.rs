@@ -35,10 +35,10 @@ fn measure(subject: &Subject) -> Vec<Figure> {
     let (count, words) = (topics.n_partitions() as f64, grouped(topics.n_partitions()));
     vec![
         Figure::more(format!("{words} partitions on one node: created and usable per second"), count / created),
-        Figure::less("the first record into each, ms per partition", written * 1000.0 / count),
-        Figure::less("idle, % of a core", idle),
-        Figure::less("clean stop, s", stopped),
-        Figure::less("start after a clean stop, s", after_stop),
+        Figure::less("first record written to each, ms per partition", written * 1000.0 / count),
+        Figure::less("CPU when idle, % of a core", idle),
+        Figure::less("clean shutdown, s", stopped),
+        Figure::less("start after a clean shutdown, s", after_stop),
         Figure::less("start after kill -9, s", after_kill),
     ]
 }

@@ -26,5 +26,5 @@ fn measure(subject: &Subject) -> Vec<Figure> {
     wait_for(records);
     let seconds = node.cpu_seconds(|_| wait_for(2 * records));
     assert_eq!(application.log_lines(&["SMOKE-TEST-CLIENT-EXCEPTION"]).unwrap(), Vec::<String>::new());
-    vec![Figure::more("records through `StreamsSmokeTest` per CPU-second of the broker", records as f64 / seconds)]
+    vec![Figure::more("records through `StreamsSmokeTest` per broker CPU-second", records as f64 / seconds)]
 }

@@ -28,8 +28,8 @@ fn begin(subject: Subject) -> Turn {
         let given = node.cpu_seconds(|_| consume(site, &tls, topic, records, &["--consumer.config", client]));
         let megabytes = (records * RECORD_SIZE) as f64 / 1e6;
         vec![
-            Figure::more("MB taken in over TLS per CPU-second of the broker, batches of 16 KiB", megabytes / taken),
-            Figure::more("MB given out over TLS per CPU-second of the broker", megabytes / given),
+            Figure::more("MB produced over TLS per broker CPU-second, batches of 16 KiB", megabytes / taken),
+            Figure::more("MB consumed over TLS per broker CPU-second", megabytes / given),
         ]
     };
     turn(WARM_UP * RECORDS);

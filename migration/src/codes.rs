@@ -1,7 +1,9 @@
-//! Every `KM` code: what it means, why it happens, what to do. Pure.
+//! The `KM` codes: the problems that a migration can report, each with its cause and fix. Pure.
 //!
-//! KM1xx the tree · KM2xx brokers · KM3xx the quorum · KM4xx what this version cannot carry · KM5xx during the move ·
-//! KM6xx the way back and the end · KM7xx what nodes ask of each other. A number is never given to something else. `docs/km-codes.md` is [`markdown`].
+//! `kedge explain` prints this table, and [`markdown`] generates `docs/km-codes.md` from it. A number is never reused.
+//!
+//! Declare a code `pub(crate)` unless another crate needs it: the compiler then rejects a code that nothing uses.
+#![deny(dead_code)]
 
 use std::fmt;
 
@@ -15,228 +17,295 @@ impl fmt::Display for Code {
     }
 }
 
-/// What a code does to the move.
+/// The effect of a problem on the migration.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Severity {
-    /// Worth knowing; the move goes on.
+    /// The migration continues.
     Warn,
-    /// The move does not go on.
+    /// The migration stops, or the command is refused.
     Block,
-    /// This version never says it: what earlier ones could not do, it does. The number stays taken.
-    Retired,
 }
 
-/// What is known about a code.
+impl fmt::Display for Severity {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.pad(match self {
+            Severity::Warn => "warning",
+            Severity::Block => "blocking",
+        })
+    }
+}
+
+/// The description of a code.
 #[derive(Clone, Copy, Debug)]
 pub struct Row {
     /// The code.
     pub code: Code,
-    /// What it does.
+    /// Its effect on the migration.
     pub severity: Severity,
-    /// What is the case.
+    /// What is wrong.
     pub title: &'static str,
-    /// Why it matters.
+    /// Why it happens, or why it matters.
     pub cause: &'static str,
     /// What to do.
     pub fix: &'static str,
 }
 
 macro_rules! codes {
-    ($($name:ident $number:literal $severity:ident, $title:literal, $cause:literal, $fix:literal;)*) => {
-        $(#[doc = $title] pub const $name: Code = Code($number);)*
+    ($($vis:vis $name:ident $number:literal $severity:ident, $title:literal, $cause:literal, $fix:literal;)*) => {
+        $(#[doc = $title] $vis const $name: Code = Code($number);)*
 
-        /// Every code, by number.
+        /// Every code in use, ordered by number.
+        // The rows must not name the constants: that would count as a use and hide an unused code from the compiler.
         pub const TABLE: &[Row] = &[$(Row {
-            code: $name, severity: Severity::$severity, title: $title, cause: $cause, fix: $fix,
+            code: Code($number), severity: Severity::$severity, title: $title, cause: $cause, fix: $fix,
         }),*];
-
-        #[cfg(test)]
-        const NAMES: &[&str] = &[$(stringify!($name)),*];
     };
 }
 
+/// Codes that this version never reports. Their numbers stay reserved.
+pub const RETIRED: &[Code] = &[Code(401), Code(402), Code(403), Code(404), Code(405), Code(407), Code(408)];
+
 codes! {
-    BAD_ZNODES 101 Block, "znodes that cannot be read",
-        "The copy would have to guess what they mean; Kafka's own migration stops its controller at the first.",
-        "Repair every znode listed, then run preflight again.";
-    EMPTY_MIGRATION 102 Block, "/migration exists without content",
-        "zookeeper-security-migration was run without a path check and created it empty (KAFKA-19480).",
-        "Delete /migration.";
-    STALE_MIGRATION 103 Block, "/migration was written by another quorum",
-        "A former attempt left it behind. Kafka would skip the copy and then empty the tree to match its log.",
-        "Make sure that no other quorum runs, then delete /migration.";
-    NO_CONTROLLER_EPOCH 104 Block, "/controller_epoch is missing",
-        "No ZooKeeper controller has ever run here: this is no Kafka cluster, or the chroot is wrong.",
-        "Check zookeeper.connect, its chroot included.";
-    STAMP_ABOVE_EPOCH 105 Warn, "state znodes carry a controller epoch above /controller_epoch",
-        "An earlier rollback left KRaft epochs in the tree (KAFKA-20488). A ZooKeeper controller refuses such partitions.",
-        "Nothing: the mirror stamps with ZooKeeper epochs, and a rollback goes above the highest stamp.";
-    META_PROPERTIES_V1 106 Block, "a log directory holds meta.properties of version 1",
-        "A broker in ZooKeeper mode insists on version 0, so the way back would be closed.",
-        "Rewrite the file with version=0, broker.id and the cluster id.";
-    TOPIC_WITHOUT_ID 108 Block, "topics without a topic id",
-        "KRaft knows a topic by its id. A ZooKeeper controller at IBP 2.8 or above gives one to each topic.",
-        "Let a Kedge or Kafka 2.8+ controller be elected once; it writes the ids.";
-    BROKER_NOT_ARMED 201 Block, "brokers that are not armed",
-        "A broker follows the move only once it knows the voters and was allowed to.",
-        "kedge migrate start arms them; a broker that is down must come back or be named with --without-broker.";
-    BROKER_NOT_KEDGE 202 Block, "brokers that are not Kedge of this version",
-        "This version moves only brokers that can change their metadata source while they run.",
-        "Replace or upgrade the brokers listed.";
-    BROKER_ID_INVALID 203 Block, "broker ids that were generated or are out of range",
-        "A generated id lies above reserved.broker.max.id and is refused at the next start.",
-        "Keep the id: put broker.id=ID and broker.id.generation.enable=false into its file and restart it.";
-    DEAD_BROKER 205 Block, "replicas on brokers that are not alive",
-        "The quorum would wait for such a broker for ever, or leave it behind unseen.",
-        "Start the broker, or accept it with --without-broker N.";
-    CONTROLLER_ID_CLASH 206 Block, "a controller's node id is also a broker's",
-        "Brokers and controllers share one number space; such a broker takes itself for the active controller.",
-        "Format the controller with another node.id.";
-    UNDER_REPLICATED 207 Block, "under-replicated or leaderless partitions",
-        "Another failure during the move could take them offline.",
-        "Wait until every ISR is full, or name the dead broker with --without-broker N.";
-    OLD_LISTENER_KEYS 208 Warn, "listeners given by port, host.name and their like",
-        "Apache Kafka 3.x drops these keys without a word and listens on 9092: an upgrade or a swap back would move the broker.",
-        "Put the line shown into the broker's file, in place of the old keys.";
-    QUORUM_STATE_NONE 301 Block, "the quorum was started without the migration flag",
-        "Its log says it was born in KRaft, and brokers, topics or configs are in it by now.",
-        "Set zookeeper.metadata.migration.enable=true on a quorum that nobody has used, or format the controllers again with it.";
-    CONTROLLER_NOT_READY 302 Block, "controllers that are not ready for a migration",
-        "A voter without the flag or without registration cannot go on if it is elected.",
-        "Start every voter with zookeeper.metadata.migration.enable=true and the same voters.";
-    METADATA_VERSION 303 Block, "metadata.version lies outside what every broker supports",
-        "Brokers register their range; the quorum refuses one that cannot run at the finalized level.",
-        "Format the quorum at a metadata.version that all brokers list.";
-    CLUSTER_ID 304 Block, "the quorum has another cluster id",
-        "The controllers were formatted with an id of their own instead of the one in /cluster/id.",
-        "Format the controllers with the cluster id shown.";
-    NO_QUORUM_LEADER 305 Block, "the quorum has no leader",
-        "Fewer than half of the voters can reach each other.",
-        "Start the controllers and check controller.quorum.voters and the controller listener.";
-    CARRY_ACLS 401 Retired, "ACLs",
-        "Earlier versions could not carry them. Now they are in force in every step, in both directions.", "Nothing.";
-    CARRY_QUOTAS 402 Retired, "client quotas",
-        "Earlier versions could not carry them. Now they go along, in both directions.", "Nothing.";
-    CARRY_SCRAM 403 Retired, "SCRAM users",
-        "Earlier versions could not carry them. Now they go along, in both directions.", "Nothing.";
-    CARRY_TOKENS 404 Retired, "delegation tokens",
-        "Earlier versions could not carry them. Now they go along, in both directions.", "Nothing.";
-    CARRY_REASSIGNMENTS 405 Retired, "reassignments in flight",
-        "Earlier versions could not carry a reassignment across. Now it goes on, in both directions.", "Nothing.";
-    CARRY_DELETIONS 406 Block, "queued topic deletions",
-        "A deletion that waits for a dead replica cannot be carried.",
-        "Bring the brokers that hold the topics back. If one is gone for good: delete the children of /admin/delete_topics, then /controller. The next controller has the topics again; accept the broker with --without-broker N.";
-    CARRY_TRANSACTIONS 407 Retired, "__transaction_state",
-        "Earlier versions did not coordinate transactions. Now those that are open go on, in both directions.", "Nothing.";
-    CARRY_ENCODED_CONFIGS 408 Retired, "broker configs encoded with password.encoder",
-        "Earlier versions could not decode them. Now they go along, in both directions.", "Nothing.";
-    ZOOKEEPER_OFFSETS 409 Warn, "groups that keep their offsets in ZooKeeper",
-        "They commit by version 0 of OffsetCommit, which brokers refuse once a quorum rules. Their znodes stay as they are.",
-        "Let these consumers commit to Kafka first (offsets.storage=kafka), or set their offsets by kafka-consumer-groups.";
-    PASSWORDS_UNREADABLE 410 Block, "passwords in broker configs that the active controller cannot decode",
-        "Copied as they are, listeners would fail to load their key stores (KAFKA-14801).",
-        "Give every controller the password.encoder.secret of the brokers and restart it.";
-    POLICY_DIFFERS 411 Block, "nodes that judge by different rules",
-        "authorizer.class.name and allow.everyone.if.no.acl.found stand in each node's file. After the move the controllers judge what brokers judged before.",
-        "Give every node the same values and restart those that differ.";
-    SUPER_USERS_MISSING 412 Block, "super users of the brokers that a controller does not know",
-        "super.users stands in each node's file. These users would lose their rights over the cluster with the move.",
-        "Add them to super.users of the controllers, or take them from that of the brokers, and restart these nodes.";
-    BROKERS_REFUSED 413 Block, "brokers that a controller denies ClusterAction",
-        "It judges them by its own ACLs, and those of ZooKeeper are not there before the copy: without ClusterAction they cannot register.",
-        "Add them to super.users of the controllers, or allow them ClusterAction there with kafka-acls --bootstrap-controller.";
-    SECRETS_DIFFER 414 Block, "secrets that are not the same on all nodes",
-        "They stand in each node's file. Tokens, passwords of brokers' configs or users of PLAIN would be refused by some nodes after the move.",
-        "Give every node the same value and restart those that differ.";
-    ACL_PLACE_DIFFERS 415 Block, "nodes that look for ACLs in different places",
-        "authorizer.zookeeper.url stands in each node's file. The quorum would copy, and write back, other ACLs than those in force.",
-        "Give every node, controllers too, the same hosts and path, and restart those that differ.";
-    WAY_CLOSED 416 Block, "nodes that are not let in where the move needs them",
-        "Each has tried with its own key store, trust store and log-in: brokers at controllers, controllers at brokers, each other and ZooKeeper.",
-        "See the reason beside it. Brokers need controller.listener.names, controllers inter.broker.listener.name, each with that listener's protocol and keys; controllers belong in super.users of all nodes.";
-    ZNODES_OPEN 417 Block, "controllers that would leave znodes open which brokers protect",
-        "zookeeper.set.acl stands in each node's file. Anybody could read the users and change the ACLs that the mirror creates.",
+    pub(crate) BAD_ZNODES 101 Block, "znodes that cannot be read",
+        "The content of these znodes is malformed, so Kedge cannot copy it to the metadata log.",
+        "Repair every listed znode, then run kedge migrate preflight again.";
+    pub(crate) EMPTY_MIGRATION 102 Block, "the /migration znode is empty",
+        "Kafka's zookeeper-security-migration tool creates an empty /migration znode when it runs without a path \
+         check (KAFKA-19480).",
+        "Delete the /migration znode.";
+    pub(crate) STALE_MIGRATION 103 Block, "/migration was written by another quorum",
+        "An earlier migration attempt left the znode behind, or another KRaft quorum uses it. Apache Kafka would \
+         skip the copy and then erase the metadata in ZooKeeper to match its own metadata log.",
+        "Make sure that no other KRaft quorum is running for this cluster, then delete the /migration znode.";
+    pub(crate) NO_CONTROLLER_EPOCH 104 Block, "/controller_epoch is missing",
+        "No Kafka controller has ever run at this ZooKeeper path. Either the path holds no Kafka cluster, or the \
+         chroot is wrong.",
+        "Check zookeeper.connect, including its chroot.";
+    pub(crate) STAMP_ABOVE_EPOCH 105 Warn, "partition state znodes have a controller epoch above /controller_epoch",
+        "An earlier rollback left KRaft epochs in ZooKeeper (KAFKA-20488). A ZooKeeper controller refuses to update \
+         such partitions.",
+        "No action is needed. Dual-write uses ZooKeeper controller epochs, and a rollback raises /controller_epoch \
+         above the highest epoch found.";
+    pub(crate) META_PROPERTIES_V1 106 Block, "a log directory has a meta.properties file of version 1",
+        "A broker in ZooKeeper mode requires version 0, so a rollback would be impossible.",
+        "Rewrite the file with version=0, broker.id and cluster.id.";
+    pub(crate) TOPIC_WITHOUT_ID 108 Block, "topics without a topic ID",
+        "KRaft identifies a topic by its ID. A ZooKeeper controller assigns topic IDs only with \
+         inter.broker.protocol.version 2.8 or later.",
+        "Let a Kedge broker, or an Apache Kafka broker with protocol version 2.8 or later, become the controller \
+         once. It assigns the missing IDs.";
+    pub BROKER_NOT_ARMED 201 Block, "brokers without the migration settings",
+        "A broker takes part in the migration only after it has received the migration settings, which include the \
+         quorum's voters.",
+        "Run kedge migrate start with --zookeeper, which sends the settings. If a broker is down, start it or \
+         exclude it with --without-broker ID.";
+    pub BROKER_NOT_KEDGE 202 Block, "brokers that do not run this version of Kedge",
+        "The migration requires brokers that can switch their metadata source without a restart. The listed brokers \
+         run other software or another version, or did not answer.",
+        "Replace the listed brokers with Kedge, or upgrade them. If they already run this version, check that they \
+         are reachable.";
+    pub(crate) BROKER_ID_INVALID 203 Block, "broker IDs that were generated or are out of range",
+        "A generated ID is above reserved.broker.max.id, and the broker would be rejected at its next start.",
+        "To keep the ID, set broker.id=ID and broker.id.generation.enable=false in the broker's properties file and \
+         restart the broker.";
+    pub(crate) DEAD_BROKER 205 Block, "replicas on brokers that are down",
+        "The quorum would wait for such a broker indefinitely, or migrate without it unnoticed.",
+        "Start the broker, or exclude it with --without-broker ID.";
+    pub CONTROLLER_ID_CLASH 206 Block, "a controller has the same node ID as a broker",
+        "Brokers and controllers share one range of IDs. A broker with a controller's ID would mistake itself for \
+         the active controller.",
+        "Give the controller another node.id and format it again.";
+    pub(crate) UNDER_REPLICATED 207 Block, "under-replicated or leaderless partitions",
+        "Another failure during the migration could take under-replicated partitions offline.",
+        "Wait until all replicas are in sync. If a broker is permanently down, exclude it with --without-broker ID.";
+    pub(crate) OLD_LISTENER_KEYS 208 Warn, "listeners configured with port, host.name or similar old keys",
+        "Apache Kafka 3.x silently ignores these keys and listens on port 9092. If the broker were later replaced \
+         with Apache Kafka 3.x, its address would change.",
+        "In the broker's properties file, replace the old keys with the line shown.";
+    pub QUORUM_STATE_NONE 301 Block, "the quorum was created in KRaft mode",
+        "The controllers were first started without zookeeper.metadata.migration.enable=true. Such a quorum cannot \
+         take over a ZooKeeper cluster once it holds brokers, topics or configs.",
+        "A cluster that already runs on this quorum needs no migration. If the quorum is unused, set \
+         zookeeper.metadata.migration.enable=true and zookeeper.connect on every controller and restart it. \
+         Otherwise, format new controllers with these settings.";
+    pub(crate) CONTROLLER_NOT_READY 302 Block, "controllers that are not ready for a migration",
+        "These voters have not registered with the quorum, or run without zookeeper.metadata.migration.enable=true. \
+         If one of them became the active controller, it could not continue the migration.",
+        "Start every controller with zookeeper.metadata.migration.enable=true and the same \
+         controller.quorum.voters.";
+    pub(crate) METADATA_VERSION 303 Block, "brokers that do not support the quorum's metadata.version",
+        "The quorum rejects the registration of a broker that does not support the finalized metadata.version.",
+        "Format the controllers with a metadata.version that all brokers support.";
+    pub(crate) CLUSTER_ID 304 Block, "the quorum has a different cluster ID",
+        "The controllers were formatted with a cluster ID other than the one in the /cluster/id znode.",
+        "Format the controllers again with the cluster ID from /cluster/id.";
+    pub(crate) NO_QUORUM_LEADER 305 Block, "the quorum has no leader",
+        "No controller answers as the active controller. An election requires a majority of the voters to be \
+         running and able to reach each other.",
+        "Start the controllers. Check controller.quorum.voters and the controller listener.";
+    pub(crate) CARRY_DELETIONS 406 Block, "pending topic deletions",
+        "A topic deletion that is still pending, for example because a replica is offline, cannot be copied to the \
+         metadata log.",
+        "Start the brokers that host the topics, so that the deletions complete. If a broker is permanently lost, \
+         delete the children of /admin/delete_topics and then /controller. The next controller keeps the topics. \
+         Then exclude the broker with --without-broker ID.";
+    pub(crate) ZOOKEEPER_OFFSETS 409 Warn, "consumer groups that store their offsets in ZooKeeper",
+        "These consumers commit with version 0 of OffsetCommit, which brokers reject once the KRaft quorum is in \
+         control. The offsets in ZooKeeper are neither copied nor changed.",
+        "Before the migration, configure these consumers to commit to Kafka (offsets.storage=kafka), or set their \
+         offsets with kafka-consumer-groups.";
+    pub PASSWORDS_UNREADABLE 410 Block, "passwords in broker configs that the active controller cannot decode",
+        "If the passwords were copied in encoded form, listeners would fail to load their keystores (KAFKA-14801).",
+        "Set the brokers' password.encoder.secret on every controller and restart it.";
+    pub(crate) POLICY_DIFFERS 411 Block, "nodes with different authorization settings",
+        "authorizer.class.name or allow.everyone.if.no.acl.found differs between nodes. After the migration, the \
+         controllers authorize requests that the brokers authorized before.",
+        "Set the same values on every node, and restart the nodes that you changed.";
+    pub SUPER_USERS_MISSING 412 Block, "super users of the brokers that are missing on a controller",
+        "super.users is set in each node's properties file. The listed users would lose their permissions on the \
+         cluster after the migration.",
+        "Add the users to super.users on the controllers, or remove them from super.users on the brokers. Restart \
+         the nodes that you changed.";
+    pub BROKERS_REFUSED 413 Block, "brokers that lack the ClusterAction permission on a controller",
+        "A broker needs ClusterAction to register with the quorum. The controllers do not have the ACLs from \
+         ZooKeeper until the metadata has been copied.",
+        "Add the brokers' principals to super.users on the controllers, or grant them ClusterAction with kafka-acls \
+         --bootstrap-controller.";
+    pub(crate) SECRETS_DIFFER 414 Block, "secrets that differ between nodes",
+        "These secrets are set in each node's properties file. After the migration, some nodes would reject \
+         delegation tokens, passwords in broker configs or SASL/PLAIN users.",
+        "Set the same value on every node, and restart the nodes that you changed.";
+    pub(crate) ACL_PLACE_DIFFERS 415 Block, "nodes that read ACLs from different ZooKeeper locations",
+        "authorizer.zookeeper.url differs between nodes. The quorum would copy and update ACLs other than those \
+         that the brokers enforce.",
+        "Set the same hosts and path on every broker and controller, and restart the nodes that you changed.";
+    pub WAY_CLOSED 416 Block, "nodes that cannot make a connection that the migration needs",
+        "Each node tested its connections with its own keystore, truststore and credentials. Brokers must reach the \
+         controllers. Controllers must reach the brokers, each other and ZooKeeper.",
+        "See the reason shown for each connection. Brokers need controller.listener.names and controllers need \
+         inter.broker.listener.name, each with that listener's security protocol and credentials. Add the \
+         controllers' principals to super.users on all nodes.";
+    pub ZNODES_OPEN 417 Block, "controllers that would create unprotected znodes",
+        "The brokers set zookeeper.set.acl=true, but these controllers do not. Anyone could read the user \
+         credentials and change the ACLs that they write to ZooKeeper.",
         "Set zookeeper.set.acl=true on the controllers and restart them.";
-    SETTINGS_DIFFER 418 Warn, "settings that would change with the migration",
-        "After the migration these settings come from the active controller's file, not from a broker's. New topics could get fewer replicas, for example.",
-        "Copy the brokers' values to every controller and restart it, unless the change is intended.";
-    NODES_UNCHECKED 419 Warn, "nodes that did not answer the security checks",
-        "The checks of settings and connections cover only nodes that answer. An unchecked controller could later become active without an authorizer, for example.",
-        "Start these nodes or make them reachable from the active controller, then run preflight again. To migrate without one, compare its file with the others before it returns.";
-    CONTROL_LOST 501 Block, "another KRaft controller holds /controller",
-        "A later leader of this quorum, which ends this one in a moment, or another quorum on the same tree.",
-        "If it lasts: find the other quorum and stop it. Once it is gone for good, delete /controller.";
-    CONTRADICTION 502 Block, "ZkMigrationState and the migration facts contradict each other",
-        "The log was not written by Kedge alone, or its sidecar was lost.",
-        "Keep the log directories and report it; do not remove znodes.";
-    MIRROR_REFUSED 503 Block, "ZooKeeper refuses what is to be mirrored",
-        "A document is larger than a znode may be, or the tree is changed behind the mirror's back again and again.",
-        "See the record or znode named; stop whoever else writes the tree.";
-    SWITCH_REPLICA 504 Block, "a switch would remove or re-identify a local replica",
-        "The new source does not know a topic that this broker stores, or knows another topic by its name.",
-        "kedge migrate verify shows the difference; the broker goes on with its present source. If there is none, the broker has missed the topic's deletion: restart it.";
-    SWITCH_EPOCH 505 Block, "a switch would lower a leader epoch",
-        "The new source is older than what this broker has seen.",
-        "It clears when the source has caught up; otherwise see kedge migrate verify.";
-    SWITCH_CONFIG 506 Block, "a switch would drop a config",
-        "The new source does not have a config that this broker applies.",
-        "kedge migrate verify shows the difference.";
-    CHANGED_SINCE_STAGING 507 Block, "something that cannot be carried appeared just before the claim",
-        "Between the last look and the claim the old controller or a tool wrote it. The cluster was handed back.",
-        "Run preflight, clear what it lists, start again.";
-    FOREIGN_WRITE 508 Warn, "somebody else wrote ZooKeeper's tree while the quorum rules",
-        "A tool with --zookeeper, or a hand. The quorum rules: what it wrote over the metadata was put right again and is lost; requests under /admin are not served.",
-        "Stop the tool, make the change through the brokers, then: kedge migrate acknowledge.";
-    ZOOKEEPER_MODE_BROKER 509 Warn, "Apache Kafka brokers in ZooKeeper mode while the quorum is in control",
-        "The quorum sends no LeaderAndIsr or UpdateMetadata requests, so it refuses their registration and they serve nothing.",
+    pub SETTINGS_DIFFER 418 Warn, "settings that would change with the migration",
+        "After the migration, these settings come from the active controller's properties file instead of a \
+         broker's. For example, new topics could get fewer replicas.",
+        "Unless the change is intended, copy the brokers' values to every controller and restart it.";
+    pub NODES_UNCHECKED 419 Warn, "nodes that did not answer the security checks",
+        "The checks of settings and connections cover only nodes that answer. For example, an unchecked controller \
+         could later become active without an authorizer.",
+        "Start these nodes or make them reachable from the active controller, then run kedge migrate preflight \
+         again. To migrate without a node, compare its properties file with the others before it returns.";
+    pub(crate) CONTROL_LOST 501 Block, "another KRaft controller holds /controller",
+        "Either this quorum has just elected a new active controller, and the problem clears in a moment, or \
+         another quorum uses the same ZooKeeper path.",
+        "If the problem persists, find the other quorum and stop it permanently. Then delete the /controller znode.";
+    pub(crate) CONTRADICTION 502 Block, "ZkMigrationState contradicts Kedge's migration state",
+        "Other software has written to the metadata log, or the migration state that Kedge stores with the log was \
+         lost.",
+        "Keep the controllers' log directories and report the problem. Do not delete any znodes.";
+    pub(crate) MIRROR_REFUSED 503 Block, "metadata cannot be written to ZooKeeper",
+        "A record is too large for a znode or cannot be stored in ZooKeeper, or another program keeps changing the \
+         same znodes.",
+        "Check the record or znode shown. Stop any other program that writes Kafka's metadata in ZooKeeper.";
+    pub(crate) SWITCH_REPLICA 504 Block,
+        "switching the metadata source would remove a local replica or change its topic ID",
+        "The new metadata source lacks a topic that this broker stores, or has a different topic with the same \
+         name. The broker keeps its current source.",
+        "Run kedge migrate verify to see the difference. If there is none, the broker missed the deletion of the \
+         topic: restart the broker.";
+    pub(crate) SWITCH_EPOCH 505 Block, "switching the metadata source would lower a leader epoch",
+        "The new metadata source is behind the metadata that this broker already has.",
+        "Wait for the new source to catch up. If the problem persists, run kedge migrate verify.";
+    pub(crate) SWITCH_CONFIG 506 Block, "switching the metadata source would drop a config",
+        "The new metadata source lacks a config that this broker uses.",
+        "Run kedge migrate verify to see the difference.";
+    pub CHANGED_SINCE_STAGING 507 Block, "metadata that cannot be copied appeared after the last check",
+        "The ZooKeeper controller or a tool wrote it just before the quorum claimed the controller role in \
+         ZooKeeper. The quorum has returned the role to a broker.",
+        "Run kedge migrate preflight, fix the problems that it lists, then run kedge migrate start again.";
+    pub(crate) FOREIGN_WRITE 508 Warn, "external writes to ZooKeeper during dual-write",
+        "A tool with --zookeeper, or a person, changed ZooKeeper directly while the KRaft quorum was in control. \
+         The quorum overwrites such changes to the metadata, so they are lost. Requests under /admin are not \
+         processed.",
+        "Stop the tool and repeat the change through the brokers. Then run kedge migrate acknowledge to clear this \
+         warning.";
+    pub(crate) ZOOKEEPER_MODE_BROKER 509 Warn, "Apache Kafka brokers in ZooKeeper mode while the quorum is in control",
+        "The quorum sends no LeaderAndIsr or UpdateMetadata requests. It rejects the registration of these brokers, \
+         and they serve no partitions.",
         "Run Kedge on these brokers, restart them in KRaft mode, or roll back.";
-    EPHEMERAL_MISSING 601 Block, "brokers without a znode under /brokers/ids",
-        "The ZooKeeper controller would take them for dead.",
-        "Wait until their sessions are back, or accept them with --without-broker N.";
-    MIRROR_BEHIND 602 Block, "the mirror is behind and does not go on, or not claimed",
-        "What is not in the tree yet would be lost.", "See in status what it waits for.";
-    NOT_EQUAL 603 Block, "tree and quorum differ",
-        "The differences would be lost or come back.", "kedge migrate verify lists them; the mirror repairs its own.";
-    WOULD_BE_LOST 604 Block, "metadata that ZooKeeper cannot hold",
-        "It was created since the quorum rules.", "Remove it, or accept the loss with --accept-loss.";
-    NO_SUCCESSOR 605 Block, "no broker can take the controllership over",
-        "Only a live broker with a session of its own can.", "Start a broker.";
-    NOT_SWITCHED 606 Block, "brokers that do not follow the quorum yet",
-        "They would get no leadership changes once the mirror is closed (KAFKA-20960).",
-        "Wait for them. One that died since the start must come back, or go back and start again with --without-broker N.";
-    HELD 607 Block, "an operator holds the move", "kedge migrate hold was given.", "kedge migrate resume.";
-    WRONG_STATE 608 Block, "the order does not fit the state",
-        "It is a fact already, or can only be given in another state.",
-        "kedge migrate status shows the state; the runbook says which order comes next.";
-    FREEZE_TOO_LONG 609 Block, "ZooKeeper did not answer within the freeze",
-        "Nobody may decide while the controllership changes hands, so the attempt was given up and the quorum rules on.",
-        "See that ZooKeeper answers, then give the order again.";
-    NOT_COMPARABLE 610 Block, "tree and quorum could not be compared",
-        "The second reader could not read the tree, metadata changed under it, or the quorum keeps no copy of the tree in this state.",
-        "See the reason beside it, then ask again. Both sides are kept equal in dual alone.";
-    ZOOKEEPER_SILENT 611 Block, "ZooKeeper does not answer",
-        "Way back and end both begin with a comparison with its tree, and nobody may decide until that is over.",
-        "Start ZooKeeper, or see why the active controller cannot reach it, then give the order again.";
-    CONTROLLER_EPOCH_TOO_LOW 612 Block, "the ZooKeeper controller has an outdated controller epoch",
-        "ZooKeeper lost data or was restored during the rollback, and a broker was elected there. Brokers may reject its requests, and its metadata may be out of date.",
-        "Restore the latest ZooKeeper data. If there is none, set /controller_epoch to the required epoch and delete /controller.";
-    KRAFT_MODE_BROKER 613 Block, "brokers that run in KRaft mode",
-        "With process.roles=broker they cannot follow a ZooKeeper controller, and would keep serving outdated leaderships.",
-        "Restart them as Kedge with their ZooKeeper-mode properties, or stop them and pass --without-broker N.";
-    ARM_REFUSED 701 Block, "a broker cannot be armed as asked",
-        "It belongs to another cluster, knows another quorum, or was given voters that cannot be.",
-        "Name its cluster and the quorum's own controller.quorum.voters. A broker whose properties name others: correct them and restart it.";
-    NO_MOVE_HERE 702 Block, "the active controller drives no move",
-        "zookeeper.metadata.migration.enable is not set on it, so it knows no ZooKeeper.",
-        "Set it, with zookeeper.connect, on every controller, restart them and ask again. Remove it only after kedge migrate finalize.";
-    WRONG_ROLE 703 Block, "the request is for a node of another role",
-        "Brokers are armed and take the tree over; controllers drive the move.", "Ask a node that has the role.";
-    TAKE_OVER_FAILED 704 Block, "a broker could not take the tree over",
-        "ZooKeeper did not let it, or it belongs to another cluster: see the reason beside it.",
-        "None needed: another broker is asked, or this one again.";
-    NOT_AUTHORIZED 705 Block, "the cluster's rules do not let you ask this",
-        "A node with an authorizer wants Alter on the cluster for orders, Describe for questions, and ClusterAction of other nodes.",
-        "Give the principal that is named the right by kedge acls, or ask as one of super.users.";
+    pub(crate) EPHEMERAL_MISSING 601 Block, "brokers without a znode under /brokers/ids",
+        "After a rollback, the ZooKeeper controller would treat these brokers as down.",
+        "Wait until the brokers have registered in ZooKeeper again, or exclude them with --without-broker ID.";
+    pub(crate) MIRROR_BEHIND 602 Block, "dual-write to ZooKeeper is stalled",
+        "The active controller cannot write the latest changes to ZooKeeper, or has not claimed the controller role \
+         there. A rollback would lose those changes. Both rollback and finalize require ZooKeeper to be up to date.",
+        "Run kedge migrate status to see what dual-write is waiting for.";
+    pub(crate) NOT_EQUAL 603 Block, "the metadata in ZooKeeper and in the quorum differs",
+        "Continuing would lose the metadata that differs, or bring back outdated metadata.",
+        "Run kedge migrate verify to list the differences. Dual-write repairs ZooKeeper automatically, so try again \
+         afterwards.";
+    pub(crate) WOULD_BE_LOST 604 Block, "metadata that ZooKeeper cannot store",
+        "This metadata was created after the KRaft quorum took control. A rollback would lose it.",
+        "Remove the metadata, or accept the loss with --accept-loss.";
+    pub(crate) NO_SUCCESSOR 605 Block, "no broker can become the ZooKeeper controller",
+        "A rollback needs a running broker that has its own ZooKeeper session.",
+        "Start a broker.";
+    pub(crate) NOT_SWITCHED 606 Block, "brokers that have not switched to the metadata log",
+        "After the migration is finalized, these brokers would receive no leadership changes (KAFKA-20960).",
+        "Wait for the brokers to switch. If a broker has failed since the migration started, restart it, or roll \
+         back and start again with --without-broker ID.";
+    pub(crate) HELD 607 Block, "the migration is on hold",
+        "An operator ran kedge migrate hold.",
+        "Run kedge migrate resume.";
+    pub WRONG_STATE 608 Block, "the command is not valid in the current state",
+        "The command has already taken effect, or it requires another migration state.",
+        "Run kedge migrate status to see the state. The runbook shows which command comes next.";
+    pub(crate) FREEZE_TOO_LONG 609 Block, "ZooKeeper stopped answering while metadata changes were paused",
+        "Metadata changes are paused during the last step of a rollback or finalization. To end the pause, the \
+         attempt was abandoned. The KRaft quorum remains in control.",
+        "Make sure that ZooKeeper is available, then run the command again.";
+    pub NOT_COMPARABLE 610 Block, "the metadata in ZooKeeper and in the quorum could not be compared",
+        "ZooKeeper could not be read, the metadata changed during the comparison, or the cluster is not in the dual \
+         state. The two copies are kept equal only in that state.",
+        "Check the reason shown, then run the command again.";
+    pub(crate) ZOOKEEPER_SILENT 611 Block, "ZooKeeper does not answer",
+        "Both rollback and finalize must compare the quorum's metadata with ZooKeeper first.",
+        "Start ZooKeeper, or find out why the active controller cannot reach it. Then run the command again.";
+    pub(crate) CONTROLLER_EPOCH_TOO_LOW 612 Block, "the ZooKeeper controller has an outdated controller epoch",
+        "ZooKeeper lost data or was restored during the rollback, and a broker was elected controller there. \
+         Brokers may reject its requests, and its metadata may be out of date.",
+        "Restore the latest ZooKeeper data. If there is none, set /controller_epoch to the required epoch and \
+         delete /controller.";
+    pub(crate) KRAFT_MODE_BROKER 613 Block, "brokers that run in KRaft mode",
+        "A broker with process.roles=broker cannot follow a ZooKeeper controller. After a rollback, it would keep \
+         acting on outdated partition leadership.",
+        "Restart these brokers as Kedge with their ZooKeeper-mode properties, or stop them and pass \
+         --without-broker ID.";
+    pub ARM_REFUSED 701 Block, "a broker rejected the migration settings",
+        "The broker belongs to another cluster, is configured for another quorum, received an invalid list of \
+         voters, or could not save the settings.",
+        "Check the reason shown, the cluster ID and the quorum's controller.quorum.voters. If the broker's \
+         properties file lists other voters, correct the file and restart the broker.";
+    pub NO_MOVE_HERE 702 Block, "migration is not enabled on the active controller",
+        "zookeeper.metadata.migration.enable is not set on this controller, so it does not connect to ZooKeeper.",
+        "Set zookeeper.metadata.migration.enable=true and zookeeper.connect on every controller, restart the \
+         controllers, and run the command again. Remove the settings only after kedge migrate finalize.";
+    pub WRONG_ROLE 703 Block, "the request was sent to a node with the wrong role",
+        "Controllers run the migration and accept its commands. Brokers receive the migration settings and take \
+         over as the ZooKeeper controller.",
+        "Send the request to a node with the right role. Check that --bootstrap-controller names a controller and \
+         --bootstrap-server a broker.";
+    pub TAKE_OVER_FAILED 704 Block, "a broker could not become the ZooKeeper controller",
+        "ZooKeeper rejected the broker's attempt, or the broker belongs to another cluster. The reason is shown \
+         with the code.",
+        "No action is needed. The active controller retries with this broker or another one.";
+    pub NOT_AUTHORIZED 705 Block, "the principal is not authorized for this request",
+        "A node with an authorizer requires a permission on the cluster resource: Alter for migration commands, \
+         Describe for queries, and ClusterAction for requests from other nodes.",
+        "Grant the permission to the principal shown with kedge acls, or authenticate as one of super.users.";
 }
 
 /// The row of a code.
@@ -249,19 +318,38 @@ pub fn find(text: &str) -> Option<&'static Row> {
     TABLE.iter().find(|row| row.code.to_string().eq_ignore_ascii_case(text))
 }
 
+/// The headings of the page, for KM1xx to KM7xx.
+const SECTIONS: [&str; 7] = [
+    "Metadata in ZooKeeper",
+    "Brokers",
+    "The KRaft quorum",
+    "Pending operations, security and settings",
+    "During the migration",
+    "Rollback and finalization",
+    "Rejected requests",
+];
+
+const PAGE_HEAD: &str = "\
+# Migration problem codes (KM codes)
+
+<!-- Generated from migration/src/codes.rs. Do not edit. -->
+
+The `kedge migrate` commands and the server log identify each migration problem by a code. A **blocking** problem stops the
+migration, or makes Kedge refuse the command. A **warning** does not. The [runbook](runbook.md) describes the migration itself.
+
+To look up a code in a terminal, run `kedge explain KM102`. Numbers that are missing below are not in use.
+";
+
 /// `docs/km-codes.md`.
 pub fn markdown() -> String {
-    let mut page = String::from(
-        "# KM codes\n\nGenerated from `migration/src/codes.rs`; do not edit.\n\n\
-         | code | does | what | cause | fix |\n|---|---|---|---|---|\n",
-    );
-    for row in TABLE {
-        let severity = match row.severity {
-            Severity::Warn => "warns",
-            Severity::Block => "blocks",
-            Severity::Retired => "retired",
-        };
-        page.push_str(&format!("| {} | {severity} | {} | {} | {} |\n", row.code, row.title, row.cause, row.fix));
+    let mut page = String::from(PAGE_HEAD);
+    for rows in TABLE.chunk_by(|a, b| a.code.0 / 100 == b.code.0 / 100) {
+        let hundred = usize::from(rows[0].code.0 / 100);
+        page.push_str(&format!("\n## KM{hundred}xx: {}\n\n", SECTIONS[hundred - 1]));
+        page.push_str("| Code | Severity | Problem | Cause | Fix |\n|---|---|---|---|---|\n");
+        for Row { code, severity, title, cause, fix } in rows {
+            page.push_str(&format!("| {code} | {severity} | {title} | {cause} | {fix} |\n"));
+        }
     }
     page
 }
@@ -277,26 +365,11 @@ mod tests {
     }
 
     #[test]
-    fn every_code_is_used_by_a_check() {
-        let sources = [
-            include_str!("readiness.rs"),
-            include_str!("files.rs"),
-            include_str!("../../broker/server/src/startup/authorizer.rs"),
-            include_str!("../../broker/server/src/startup/migration.rs"),
-            include_str!("../../broker/server/src/startup/zookeeper/node.rs"),
-            include_str!("runtime/board.rs"),
-            include_str!("rollback.rs"),
-            include_str!("switch.rs"),
-            include_str!("decide/mod.rs"),
-            include_str!("decide/ahead.rs"),
-            include_str!("decide/forward.rs"),
-            include_str!("decide/mirror.rs"),
-            include_str!("decide/back.rs"),
-            include_str!("decide/finalize.rs"),
-        ];
-        let given = NAMES.iter().zip(TABLE).filter(|(_, row)| row.severity != Severity::Retired);
-        let unused: Vec<_> = given.filter(|(name, _)| !sources.iter().any(|source| source.contains(**name))).collect();
-        assert!(unused.is_empty(), "{unused:?}");
+    fn retired_numbers_are_neither_reused_nor_listed() {
+        let page = markdown();
+        for code in RETIRED.iter().map(Code::to_string) {
+            assert!(find(&code).is_none() && !page.contains(&code), "{code}");
+        }
     }
 
     #[test]

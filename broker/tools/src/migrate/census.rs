@@ -118,10 +118,10 @@ async fn brokers(connector: &SharedConnector, bootstrap: &str) -> Result<BTreeMa
 
 async fn zookeeper_users(places: &Places, connect: &str) -> Result<ZooKeeperUsers, ToolError> {
     let ensemble = places.ensemble(connect)?;
-    tree::probe(&ensemble).await.map_err(ToolError)?;
+    tree::probe(&ensemble).await.map_err(ToolError::new)?;
     // First: this tool's own session is none of them.
     let (sessions, not_asked) = sessions::by_address(&ensemble).await;
-    let summary = tree::read_consumers(&ensemble, TREE_TIMEOUT).await.map_err(ToolError)?;
+    let summary = tree::read_consumers(&ensemble, TREE_TIMEOUT).await.map_err(ToolError::new)?;
     Ok(ZooKeeperUsers { members: summary.consumer_members, offsets: summary.consumer_offsets, sessions, not_asked })
 }
 

@@ -138,7 +138,7 @@ impl Places {
     /// # Errors
     /// What its keys lack.
     pub fn ensemble(&self, connect: &str) -> Result<tree::Ensemble, ToolError> {
-        tree::ensemble(connect, &self.keys, &jvm_options()).map_err(ToolError)
+        tree::ensemble(connect, &self.keys, &jvm_options()).map_err(ToolError::new)
     }
 
     /// The ways to brokers, which need not have a listener of the controllers' protocol. None of the further ones shows a password

@@ -118,7 +118,7 @@ pub(super) async fn start(args: &StartArgs, out: &mut impl Write) -> Result<u8, 
     let brokers = match args.zookeeper.clone().or(places.zookeeper.clone()) {
         Some(connect) => {
             let ensemble = places.ensemble(&connect)?;
-            let summary = tree::read_brokers(&ensemble, TREE_TIMEOUT).await.map_err(ToolError)?;
+            let summary = tree::read_brokers(&ensemble, TREE_TIMEOUT).await.map_err(ToolError::new)?;
             if let Some(other) = summary.cluster_id.as_ref().filter(|id| **id != active.status.cluster_id) {
                 writeln!(out, "refused: the tree at {connect} is that of cluster {other}, nothing was done")?;
                 return Ok(BLOCKED);

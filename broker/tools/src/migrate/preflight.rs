@@ -146,8 +146,8 @@ async fn inspect(places: &Places, connect: &str) -> Result<(Summary, BTreeMap<Br
         }
         tree::read_tree_and_offsets(place, TREE_TIMEOUT).await
     };
-    let mut place = Place::read(places.ensemble(connect)?, &places.keys, &jvm_options()).map_err(ToolError)?;
-    let mut summary = read(&place).await.map_err(ToolError)?;
+    let mut place = Place::read(places.ensemble(connect)?, &places.keys, &jvm_options()).map_err(ToolError::new)?;
+    let mut summary = read(&place).await.map_err(ToolError::new)?;
     let brokers = brokers::ask_brokers(&places.to_brokers(), &summary).await;
     for (broker_id, broker) in &summary.brokers {
         let is_secured = broker.endpoints.iter().any(|endpoint| endpoint.security_protocol != "PLAINTEXT");
@@ -158,8 +158,8 @@ async fn inspect(places: &Places, connect: &str) -> Result<(Summary, BTreeMap<Br
     let told = brokers.values().find_map(|asked| asked.answer.as_ref().ok()).map(|node| &node.files.acl_place);
     if let Some(told) = told.filter(|told| **told != place.acl_place()) {
         let acls = told.as_ref().map(|url| tree::acl_ensemble(&place.tree, url, &places.keys, &jvm_options()));
-        place.acls = acls.transpose().map_err(ToolError)?;
-        summary = read(&place).await.map_err(ToolError)?;
+        place.acls = acls.transpose().map_err(ToolError::new)?;
+        summary = read(&place).await.map_err(ToolError::new)?;
     }
     Ok((summary, brokers))
 }
@@ -255,9 +255,7 @@ fn report(
     };
     let version = |asked: &AskedBroker| asked.answer.as_ref().ok().map(|node| node.kedge_version.clone());
     let is_quorum_checked = findings.quorum.is_some();
-    let looked_at = codes::TABLE
-        .iter()
-        .filter(|row| row.severity != codes::Severity::Retired && is_looked_at(row.code, is_quorum_checked));
+    let looked_at = codes::TABLE.iter().filter(|row| is_looked_at(row.code, is_quorum_checked));
     let passed = looked_at.filter(|row| problems.iter().all(|problem| problem.code != row.code.to_string()));
     Report {
         schema_version: 1,
@@ -431,7 +429,7 @@ pub(crate) mod tests {
     fn what_the_quorum_alone_knows_is_listed_too() {
         let mut active = active("c");
         active.status.blocked =
-            vec![ProblemView::from(&readiness::Problem::new(codes::CONTRADICTION, ["x".to_owned()]))];
+            vec![ProblemView::from(&readiness::Problem::new(codes::Code(502), ["x".to_owned()]))];
         assert_eq!(shown(&nodes(), &[1, 2], Some(&active)).0, 3);
     }
 }

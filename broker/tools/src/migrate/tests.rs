@@ -191,7 +191,7 @@ async fn an_order_is_only_shown_without_execute() {
 
 #[tokio::test]
 async fn what_stands_in_the_way_is_shown_and_blocks() {
-    let problems = vec![problem(codes::EPHEMERAL_MISSING, "broker 2"), problem(codes::STAMP_ABOVE_EPOCH, "stamp 9")];
+    let problems = vec![problem(codes::Code(601), "broker 2"), problem(codes::Code(105), "stamp 9")];
     let node = FakeNode::active(&["dual"], steps(&["freeze the controller"], problems)).await;
     let (code, text) = kedge_migrate(&node, "rollback --successor 3 --without-broker 2 --accept-loss").await;
     assert_eq!(code, 3);
@@ -238,7 +238,7 @@ async fn an_order_is_followed_until_it_is_through() {
 /// Brokers are armed only for a move that can begin.
 #[tokio::test]
 async fn a_start_that_is_not_possible_is_not_ordered() {
-    let reply = steps(&[], vec![problem(codes::CARRY_DELETIONS, "50 found")]);
+    let reply = steps(&[], vec![problem(codes::Code(406), "50 found")]);
     let node = FakeNode::active(&["prepared"], reply).await;
     let (code, text) = kedge_migrate(&node, &format!("start --execute --cluster {CLUSTER}")).await;
     assert!(code == 3 && text.starts_with("refused, nothing was done:") && text.contains("KM406"), "{text}");
@@ -257,7 +257,7 @@ async fn a_start_that_is_not_possible_is_not_ordered() {
 
 #[tokio::test]
 async fn a_refusal_is_shown() {
-    let reply = NodeReply::Refused { problems: vec![problem(codes::NOT_SWITCHED, "broker 2")] };
+    let reply = NodeReply::Refused { problems: vec![problem(codes::Code(606), "broker 2")] };
     let node = FakeNode::active(&["dual"], reply).await;
     let (code, text) = kedge_migrate(&node, &format!("finalize --execute --cluster {CLUSTER}")).await;
     assert_eq!(code, 3);

@@ -19,6 +19,17 @@ use crate::{
 /// Proofs that may differ under one freeze before the rollback is given up.
 pub(super) const PROOFS_FAILED_MAX: u32 = 3;
 
+/// What the driver remembers during a rollback.
+#[derive(Clone, Debug, Default)]
+pub(super) struct RollbackState {
+    /// Back3: the leader epochs were bumped.
+    is_evened: bool,
+    /// Back3: comparisons that did not end as equal.
+    proofs_failed: u32,
+    /// Back5: the last request to the successor failed.
+    successor_failed: bool,
+}
+
 impl Driver {
     /// Back0, from any state before `final`.
     pub(super) fn order_rollback(&mut self, order_number: u64, order: RollbackOrder) {
@@ -71,7 +82,7 @@ impl Driver {
     /// `/controller` back. Only a claim that succeeds fences the earlier ones. While ZooKeeper's content blocks that, the rollback
     /// is the operator's only way out, so it does not wait.
     pub(super) fn must_claim_before_rollback(&self) -> bool {
-        self.state == DriverState::Seizing && self.may_have_sent_claim && self.blocked.is_empty()
+        self.state == DriverState::Seizing && self.claiming.may_have_sent && self.blocked.is_empty()
     }
 
     /// The epoch that the next ZooKeeper controller must exceed. ZooKeeper alone cannot say: it may have been restored from a backup.
@@ -96,8 +107,8 @@ impl Driver {
         let successor = rollback::successor(&self.fleet, order.successor, None);
         let without = order.without_brokers.iter().copied().collect();
         self.begin_ahead();
-        self.is_evened = false;
-        self.proofs_failed = 0;
+        self.rollback.is_evened = false;
+        self.rollback.proofs_failed = 0;
         self.commit_and_go(DriverState::GoingBack, None, |facts| {
             // Facts that an earlier version wrote do not say it.
             facts.has_copied |= facts.phase == MigrationPhase::Dual;
@@ -112,7 +123,7 @@ impl Driver {
     pub(super) fn pump_draining(&mut self) {
         self.pump_mirror();
         if self.is_drained() {
-            self.go(if self.is_evened { DriverState::Padding } else { DriverState::Evening });
+            self.go(if self.rollback.is_evened { DriverState::Padding } else { DriverState::Evening });
             self.pump();
         }
     }
@@ -145,7 +156,7 @@ impl Driver {
         let uneven = reconcile::uneven_partitions(self.latest(), &listing.tree);
         self.mirror.listed(listing.tree.clone());
         self.report(format!("{} partitions get a new leader epoch", uneven.len()));
-        self.is_evened = true;
+        self.rollback.is_evened = true;
         self.to_commit = reconcile::evening(self.latest(), &uneven);
     }
 
@@ -184,8 +195,8 @@ impl Driver {
                 });
             }
             (DriverState::Proving, verdict) => {
-                self.proofs_failed += 1;
-                if self.proofs_failed >= PROOFS_FAILED_MAX {
+                self.rollback.proofs_failed += 1;
+                if self.rollback.proofs_failed >= PROOFS_FAILED_MAX {
                     return self.abandon(not_proved(verdict, why));
                 }
                 self.mirror.distrust();
@@ -231,7 +242,7 @@ impl Driver {
                     return self.block(codes::CONTROLLER_EPOCH_TOO_LOW, place);
                 }
                 // The tree cannot tell a dead one before its session is over, nor can another broker take its place.
-                self.report(match self.successor_failed {
+                self.report(match self.rollback.successor_failed {
                     false => format!("broker {controller_id} rules"),
                     true => format!(
                         "broker {controller_id} took /controller over and did not answer: if it died, another broker rules once its \
@@ -252,16 +263,16 @@ impl Driver {
 
     fn ask_successor(&mut self, controller_epoch_zk_version: Option<i32>) {
         let named = self.facts().successor;
-        let failed = named.filter(|_| self.successor_failed);
+        let failed = named.filter(|_| self.rollback.successor_failed);
         match rollback::successor(&self.fleet, named, failed) {
             None => self.retry_later(codes::row(codes::NO_SUCCESSOR).title),
             Some(successor) if named == Some(successor) => {
-                self.successor_failed = false;
+                self.rollback.successor_failed = false;
                 let highest_stamp = self.highest_zk_controller_epoch();
                 self.send_zk(Work::HandOver { successor, highest_stamp, controller_epoch_zk_version });
             }
             Some(successor) => {
-                self.successor_failed = false;
+                self.rollback.successor_failed = false;
                 self.report(format!("broker {successor} is to take over"));
                 self.commit_facts(None, |facts| facts.successor = Some(successor));
             }
@@ -270,7 +281,7 @@ impl Driver {
 
     pub(super) fn handed_over(&mut self, result: Result<(), ClaimError>) {
         if let Err(error) = result {
-            self.successor_failed = true;
+            self.rollback.successor_failed = true;
             self.retry_later(error.to_string());
         }
     }

@@ -9,6 +9,15 @@ use super::{
 };
 use crate::{codes, readiness::Problem, state::DriverState, verify::Verdict};
 
+/// What the driver remembers while it finalizes.
+#[derive(Clone, Debug, Default)]
+pub(super) struct FinalizeState {
+    /// The command that waits for the outcome.
+    pub(super) order: Option<u64>,
+    /// Comparisons that had to be repeated.
+    proofs_failed: u32,
+}
+
 impl Driver {
     /// Refused with everything that is missing.
     pub(super) fn order_finalize(&mut self, order_number: u64) {
@@ -22,8 +31,7 @@ impl Driver {
         if !problems.is_empty() {
             return self.refuse(order_number, problems);
         }
-        self.finalize_order = Some(order_number);
-        self.proofs_failed = 0;
+        self.finalize = FinalizeState { order: Some(order_number), proofs_failed: 0 };
         self.begin_ahead();
         self.go(DriverState::ClosingAhead);
     }
@@ -67,8 +75,8 @@ impl Driver {
                 });
             }
             // A change that was in flight when the freeze began has been committed since the drain.
-            _ if !self.mirror.is_drained() && self.proofs_failed + 1 < PROOFS_FAILED_MAX => {
-                self.proofs_failed += 1;
+            _ if !self.mirror.is_drained() && self.finalize.proofs_failed + 1 < PROOFS_FAILED_MAX => {
+                self.finalize.proofs_failed += 1;
                 self.go(DriverState::ClosingDrain);
             }
             Verdict::Different | Verdict::NotComparable => self.finalize_failed(not_proved(verdict, why)),
@@ -80,7 +88,7 @@ impl Driver {
         self.zk_work = None;
         self.mirror.distrust();
         self.go(DriverState::Dual);
-        if let Some(order_number) = self.finalize_order.take() {
+        if let Some(order_number) = self.finalize.order.take() {
             self.refuse(order_number, vec![problem]);
         }
     }
@@ -89,7 +97,7 @@ impl Driver {
         self.actions.push(Action::CloseMirror);
         self.claim = None;
         self.mirror.forget();
-        if let Some(order_number) = self.finalize_order.take() {
+        if let Some(order_number) = self.finalize.order.take() {
             self.accept(order_number, "finalized");
         }
     }

@@ -126,7 +126,7 @@ impl Driver {
         }
         let Staged { mut findings, tree } = match staged {
             Ok(staged) => *staged,
-            Err(LoadError::Unavailable(reason)) => return self.retry_later(reason),
+            Err(LoadError::Unavailable(reason) | LoadError::Refused(reason)) => return self.retry_later(reason),
             Err(LoadError::Bad(bad)) => {
                 Staged { findings: Findings { bad_znodes: bad, ..Findings::default() }, tree: None }
             }

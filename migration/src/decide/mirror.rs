@@ -6,7 +6,7 @@ use kedge_metadata_store::{
     planted::{PlantedBug, has_bug},
 };
 
-use super::{ClaimStep, Driver, Inspection, Listing, LogWork, Work};
+use super::{Driver, Inspection, Listing, LogWork, Work};
 use crate::{
     codes::{self, Code},
     readiness::{MigrationZnode, Problem, is_our_progress},
@@ -15,6 +15,27 @@ use crate::{
 
 /// How much of a refused record is shown: it may have been refused for its size.
 const RECORD_CHARS_MAX: usize = 300;
+
+/// The next step of claiming the controller role in ZooKeeper.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(super) enum ClaimStep {
+    #[default]
+    Inspect,
+    Confirm {
+        controller_epoch_zk_version: i32,
+    },
+    Seize {
+        controller_epoch_zk_version: i32,
+    },
+}
+
+/// What the driver remembers while it claims the controller role.
+#[derive(Clone, Debug, Default)]
+pub(super) struct ClaimState {
+    pub(super) step: ClaimStep,
+    /// In `Seizing`: this controller, or one before it, may have sent a claim that ZooKeeper has not applied yet.
+    pub(super) may_have_sent: bool,
+}
 
 impl Driver {
     /// Inspect, confirm, seize. From Back1 on nobody claims: the claim that stands is adopted.
@@ -26,8 +47,8 @@ impl Driver {
         if self.facts().phase == MigrationPhase::RollingBack {
             return self.send_zk(Work::Adopt { kraft_epoch });
         }
-        self.may_have_sent_claim |= matches!(self.claim_step, ClaimStep::Seize { .. });
-        self.send_zk(match self.claim_step {
+        self.claiming.may_have_sent |= matches!(self.claiming.step, ClaimStep::Seize { .. });
+        self.send_zk(match self.claiming.step {
             ClaimStep::Inspect => Work::Inspect,
             ClaimStep::Confirm { .. } => Work::Confirm,
             ClaimStep::Seize { controller_epoch_zk_version } => {
@@ -63,30 +84,30 @@ impl Driver {
         if self.kraft_epoch.is_some_and(|own| inspection.controller.kraft_controller_epoch < own.0) {
             self.blocked.retain(|problem| problem.code != codes::CONTROL_LOST);
         }
-        self.claim_step = ClaimStep::Confirm { controller_epoch_zk_version };
+        self.claiming.step = ClaimStep::Confirm { controller_epoch_zk_version };
     }
 
     pub(super) fn confirmed(&mut self, is_leader: bool) {
-        match self.claim_step {
+        match self.claiming.step {
             ClaimStep::Confirm { controller_epoch_zk_version } if is_leader => {
-                self.claim_step = ClaimStep::Seize { controller_epoch_zk_version };
+                self.claiming.step = ClaimStep::Seize { controller_epoch_zk_version };
             }
             _ => {
-                self.claim_step = ClaimStep::Inspect;
+                self.claiming.step = ClaimStep::Inspect;
                 self.retry_later("a majority of the quorum does not confirm this leader");
             }
         }
     }
 
     pub(super) fn claimed(&mut self, claimed: Result<Claim, ClaimError>) {
-        self.claim_step = ClaimStep::Inspect;
+        self.claiming.step = ClaimStep::Inspect;
         match claimed {
             Ok(claim) => {
                 self.blocked.clear();
                 self.retry_ms = 0;
                 self.report(format!("claimed ZooKeeper, controller epoch {}", claim.zk_controller_epoch));
                 self.claim = Some(claim);
-                self.may_have_sent_claim = false;
+                self.claiming.may_have_sent = false;
                 self.mirror.forget();
                 if self.state == DriverState::Seizing {
                     self.go(DriverState::Relisting);
@@ -100,7 +121,7 @@ impl Driver {
             // A foreign `/migration` is seen by the next inspection, which has a code of its own.
             Err(ClaimError::Refused(reason)) => {
                 // ZooKeeper would refuse an earlier claim too. A rollback must not wait for one that can never succeed.
-                self.may_have_sent_claim = false;
+                self.claiming.may_have_sent = false;
                 self.retry_later(reason);
             }
         }
@@ -196,7 +217,7 @@ impl Driver {
         let listing = match listed {
             Ok(listing) => listing,
             // The barrier may have failed because the claim is over: it is made sure of again, which is idempotent.
-            Err(LoadError::Unavailable(reason)) => return self.lose_claim(reason),
+            Err(LoadError::Unavailable(reason) | LoadError::Refused(reason)) => return self.lose_claim(reason),
             Err(LoadError::Bad(bad)) => {
                 let problem = Problem::new(codes::BAD_ZNODES, bad.iter().map(ToString::to_string));
                 return match self.state {
@@ -290,7 +311,7 @@ impl Driver {
 
     fn lose_claim(&mut self, reason: String) {
         self.claim = None;
-        self.claim_step = ClaimStep::Inspect;
+        self.claiming.step = ClaimStep::Inspect;
         self.mirror.forget();
         self.retry_later(reason);
     }

@@ -41,21 +41,13 @@ use kedge_metadata_store::{Claim, CommitReply, KRaftEpoch};
 pub use crate::fleet::{BrokerStatus, Fleet};
 pub use messages::{Action, Answer, Event, Inspection, Listing, Loaded, Order, Reply, Settings, Staged, Ticket, Work};
 
-use self::{ahead::Ahead, forward::HandBack};
+use self::{ahead::Ahead, back::RollbackState, finalize::FinalizeState, forward::HandBack, mirror::ClaimState};
 use crate::{
     codes,
     readiness::Problem,
     reconcile::{LogPosition, MirrorQueue, zk_migration_state},
     state::{DriverState, Word, resumed},
 };
-
-/// How a claim comes about.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum ClaimStep {
-    Inspect,
-    Confirm { controller_epoch_zk_version: i32 },
-    Seize { controller_epoch_zk_version: i32 },
-}
 
 /// What a commit in flight is for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -77,9 +69,7 @@ pub struct Driver {
     /// The latest image of the log is in here, and with it the facts.
     mirror: MirrorQueue,
     claim: Option<Claim>,
-    claim_step: ClaimStep,
-    /// In `Seizing`: this controller, or one before it, may have sent a claim that ZooKeeper has not applied yet.
-    may_have_sent_claim: bool,
+    claiming: ClaimState,
     /// When the tree was last listed.
     listed_at: TimestampMs,
     /// Highest controller epoch in a `state` then.
@@ -96,8 +86,6 @@ pub struct Driver {
     orders: VecDeque<(u64, Order)>,
     /// The order that the state's commit makes a fact, and what it is answered then.
     state_order: Option<(u64, &'static str)>,
-    /// The order to finalize that is being carried out.
-    finalize_order: Option<u64>,
     /// Problems that stop the move now.
     blocked: Vec<Problem>,
     /// Why nothing happens, for the status.
@@ -116,10 +104,8 @@ pub struct Driver {
     setbacks: u32,
     retry_ms: i64,
     wake_at: Option<TimestampMs>,
-    /// Back3: the leader epochs were bumped.
-    is_evened: bool,
-    proofs_failed: u32,
-    successor_failed: bool,
+    rollback: RollbackState,
+    finalize: FinalizeState,
     actions: Vec<Action>,
     now: TimestampMs,
 }
@@ -163,8 +149,7 @@ impl Driver {
             fleet: Fleet::default(),
             mirror: MirrorQueue::default(),
             claim: None,
-            claim_step: ClaimStep::Inspect,
-            may_have_sent_claim: false,
+            claiming: ClaimState::default(),
             listed_at: 0,
             highest_stamp: None,
             foreign_writes: Vec::new(),
@@ -175,7 +160,6 @@ impl Driver {
             to_commit: Vec::new(),
             orders: VecDeque::new(),
             state_order: None,
-            finalize_order: None,
             blocked: Vec::new(),
             waiting: None,
             given_up: None,
@@ -187,9 +171,8 @@ impl Driver {
             setbacks: 0,
             retry_ms: 0,
             wake_at: None,
-            is_evened: false,
-            proofs_failed: 0,
-            successor_failed: false,
+            rollback: RollbackState::default(),
+            finalize: FinalizeState::default(),
             actions: Vec::new(),
             now: 0,
         }
@@ -317,7 +300,7 @@ impl Driver {
         let sent = self.log_work.map(|(_, log_work)| self.orders_of(log_work)).unwrap_or_default();
         let of_state = self.state_order.take().map(|(order_number, _)| order_number);
         let queued = std::mem::take(&mut self.orders).into_iter().map(|(order_number, _)| order_number);
-        let kept = of_state.into_iter().chain(self.finalize_order.take()).chain(queued);
+        let kept = of_state.into_iter().chain(self.finalize.order.take()).chain(queued);
         let unknown = sent.into_iter().map(|order_number| (order_number, Answer::Unknown));
         for (order_number, answer) in
             unknown.chain(kept.map(|order_number| (order_number, Answer::NotActive))).collect::<Vec<_>>()
@@ -341,8 +324,7 @@ impl Driver {
                 // A work that was begun under it is not awaited. It ends before the next one begins.
                 self.zk_work = None;
                 self.mirror.forget();
-                self.claim_step = ClaimStep::Inspect;
-                self.may_have_sent_claim = state == DriverState::Seizing;
+                self.claiming = ClaimState { may_have_sent: state == DriverState::Seizing, ..ClaimState::default() };
                 self.go(state);
                 if state == DriverState::Final {
                     self.actions.push(Action::CloseMirror);
@@ -487,7 +469,7 @@ impl Driver {
             LogWork::Facts(order) => order.into_iter().collect(),
             LogWork::State => {
                 let of_state = self.state_order.take().map(|(order_number, _)| order_number);
-                of_state.into_iter().chain(self.finalize_order.take()).collect()
+                of_state.into_iter().chain(self.finalize.order.take()).collect()
             }
             LogWork::Reload => Vec::new(),
         }
@@ -516,10 +498,7 @@ impl Driver {
             self.accept(order_number, answer);
         }
         match next {
-            Seizing => {
-                self.claim_step = ClaimStep::Inspect;
-                self.may_have_sent_claim = false;
-            }
+            Seizing => self.claiming = ClaimState::default(),
             Prepared => {
                 self.claim = None;
                 self.mirror.forget();

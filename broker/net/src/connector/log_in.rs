@@ -8,7 +8,10 @@ use kedge_protocol::{
     ErrorCode, Message, Request,
     messages::{ApiVersionsRequest, SaslAuthenticateRequest, SaslHandshakeRequest},
 };
-use kedge_security::sasl::client::{ClientExchange, ClientLogin};
+use kedge_security::sasl::{
+    SaslError,
+    client::{ClientExchange, ClientLogin},
+};
 use tokio::{
     sync::watch,
     time::{Instant, timeout},
@@ -36,6 +39,12 @@ impl From<String> for Failed {
     }
 }
 
+impl From<SaslError> for Failed {
+    fn from(error: SaslError) -> Failed {
+        error.to_string().into()
+    }
+}
+
 #[derive(Debug)]
 struct SaslConnector {
     inner: SharedConnector,
@@ -48,9 +57,10 @@ impl Connector for SaslConnector {
         let Opened { mut stream, until } = self.inner.connect(address).await?;
         let login = self.login.borrow().clone();
         let mechanism = login.mechanism();
-        let failed = |Failed(kind, what)| io::Error::new(kind, format!("log-in by {mechanism}: {what}"));
+        let failed =
+            |Failed(kind, what)| io::Error::new(kind, format!("authentication with {mechanism} failed: {what}"));
         let done = timeout(LOGIN_TIMEOUT, log_in(&mut stream, login, host_of(address).to_owned())).await;
-        let late = |_| Err(Failed(io::ErrorKind::TimedOut, format!("no end within {LOGIN_TIMEOUT:?}")));
+        let late = |_| Err(Failed(io::ErrorKind::TimedOut, format!("timed out after {LOGIN_TIMEOUT:?}")));
         let lifetime = done.unwrap_or_else(late).map_err(failed)?;
         // Before the peer thinks so, as the Java client does.
         let ends = lifetime.map(|lifetime| Instant::now() + lifetime * 85 / 100);
@@ -68,10 +78,10 @@ async fn log_in(stream: &mut Stream, login: ClientLogin, host: String) -> Result
     let api_version = newest.min(SaslAuthenticateRequest::MAX_VERSION);
     let handshake = call(stream, 1, &SaslHandshakeRequest { mechanism: mechanism.to_owned() }).await?;
     if handshake.error_code != 0 {
-        return Err(format!("the peer offers {} alone", handshake.mechanisms.join(", ")).into());
+        return Err(format!("the peer offers only {}", handshake.mechanisms.join(", ")).into());
     }
     let nonce = format!("{:032x}", u128::from_be_bytes(random_bytes()));
-    let failed = |_| "it has failed within this node".to_owned();
+    let failed = |_| "internal error".to_owned();
     let (mut exchange, mut token) =
         elsewhere(move || ClientExchange::begin(login, &host, nonce)).await.map_err(failed)??;
     loop {
@@ -96,7 +106,7 @@ async fn log_in(stream: &mut Stream, login: ClientLogin, host: String) -> Result
 async fn call<R: Request>(stream: &mut Stream, api_version: i16, request: &R) -> Result<R::Response, Failed> {
     call_on(stream, api_version, request).await.map_err(|problem: ClientError| match problem {
         ClientError::Io(error) if error.kind() == io::ErrorKind::UnexpectedEof => {
-            Failed(error.kind(), "the peer has closed the connection; does this listener speak SASL?".to_owned())
+            Failed(error.kind(), "the peer closed the connection; check that its listener uses SASL".to_owned())
         }
         ClientError::Io(error) => Failed(error.kind(), error.to_string()),
         other => Failed(io::ErrorKind::Other, other.to_string()),

@@ -1,7 +1,7 @@
 //! The client's side of one log-in.
 
 use super::{
-    Mechanism,
+    Mechanism, SaslError,
     kerberos::{Initiating, KerberosLogin},
     scram::{self, ScramLogin},
 };
@@ -58,7 +58,7 @@ enum State {
 
 impl ClientExchange {
     /// Begins a log-in at `host`; the nonce has no comma, and nobody can guess it. Returns the first token too. It may wait for a KDC.
-    pub fn begin(login: ClientLogin, host: &str, nonce: String) -> Result<(ClientExchange, Vec<u8>), String> {
+    pub fn begin(login: ClientLogin, host: &str, nonce: String) -> Result<(ClientExchange, Vec<u8>), SaslError> {
         let (state, token) = match &login {
             ClientLogin::Plain { name, password } => (State::Sent, format!("\0{name}\0{}", password.reveal())),
             ClientLogin::Scram(scram) => {
@@ -76,7 +76,7 @@ impl ClientExchange {
     }
 
     /// Answers what the server has sent; None once both sides are satisfied. It may take milliseconds.
-    pub fn answer(&mut self, challenge: &[u8]) -> Result<Option<Vec<u8>>, String> {
+    pub fn answer(&mut self, challenge: &[u8]) -> Result<Option<Vec<u8>>, SaslError> {
         match (&mut self.state, &self.login) {
             (State::ScramFirst(first), ClientLogin::Scram(login)) => {
                 let (token, owed) = scram::client_final(login, first, &self.nonce, challenge)?;
@@ -88,7 +88,7 @@ impl ClientExchange {
                     self.state = State::Sent;
                     Ok(None)
                 }
-                false => Err("it does not prove that it knows the password".to_owned()),
+                false => Err(SaslError::authentication("it does not prove that it knows the password")),
             },
             (State::Kerberos(initiating), _) => {
                 let (token, is_last) = initiating.answer(challenge)?;
@@ -100,7 +100,7 @@ impl ClientExchange {
             // Acknowledges the error that the server explains; its refusal follows.
             (State::Sent, ClientLogin::OauthBearer(_)) if !challenge.is_empty() => Ok(Some(vec![1])),
             _ if challenge.is_empty() => Ok(None),
-            _ => Err("it goes on after the end of the log-in".to_owned()),
+            _ => Err(SaslError::authentication("it goes on after the end of the log-in")),
         }
     }
 }

@@ -3,7 +3,7 @@
 use std::{collections::BTreeMap, time::Duration};
 
 use super::{
-    Mechanism,
+    Mechanism, SaslError,
     client::ClientLogin,
     jaas::{self, LoginModule},
     jaas_file,
@@ -28,27 +28,28 @@ pub type JaasSections = BTreeMap<String, Vec<LoginModule>>;
 ///
 /// # Errors
 /// A sentence that names the file and what is wrong, without a value.
-pub fn jaas_sections(jvm_options: &str) -> Result<JaasSections, String> {
-    let Some(path) = jaas_file::path(jvm_options)? else { return Ok(BTreeMap::new()) };
-    let bytes = std::fs::read(&path).map_err(|problem| format!("JAAS file {path} cannot be read: {problem}"))?;
+pub fn jaas_sections(jvm_options: &str) -> Result<JaasSections, SaslError> {
+    let Some(path) = jaas_file::path(jvm_options).map_err(SaslError::Config)? else { return Ok(BTreeMap::new()) };
+    let bytes = std::fs::read(&path)
+        .map_err(|problem| SaslError::Config(format!("JAAS file {path} cannot be read: {problem}")))?;
     if bytes.contains(&0) {
-        return Err(format!("JAAS file {path} is UTF-16, or no text: save it as UTF-8"));
+        return Err(SaslError::Config(format!("JAAS file {path} is UTF-16, or no text: save it as UTF-8")));
     }
     jaas::parse_file(String::from_utf8_lossy(&bytes).trim_start_matches('\u{feff}'), |name| {
         jaas_file::system_property(jvm_options, name)
     })
-    .map_err(|problem| format!("JAAS file {path}, {problem}"))
+    .map_err(|problem| SaslError::Config(format!("JAAS file {path}, {problem}")))
 }
 
 /// The mechanisms that a listener offers.
 ///
 /// # Errors
 /// One of them is not there in this program.
-pub fn enabled_mechanisms(keys: &ListenerKeys) -> Result<Vec<Mechanism>, String> {
+pub fn enabled_mechanisms(keys: &ListenerKeys) -> Result<Vec<Mechanism>, SaslError> {
     let names = keys.get("sasl.enabled.mechanisms").unwrap_or(KERBEROS).split(',').map(str::trim);
     let mechanisms = names.filter(|name| !name.is_empty()).map(|name| mechanism("sasl.enabled.mechanisms", name));
     match mechanisms.collect::<Result<Vec<_>, _>>()? {
-        none if none.is_empty() => Err("sasl.enabled.mechanisms is empty: nobody could log in".to_owned()),
+        none if none.is_empty() => Err(SaslError::config("sasl.enabled.mechanisms is empty: nobody could log in")),
         mechanisms => Ok(mechanisms),
     }
 }
@@ -57,7 +58,7 @@ pub fn enabled_mechanisms(keys: &ListenerKeys) -> Result<Vec<Mechanism>, String>
 ///
 /// # Errors
 /// It is not there in this program.
-pub fn chosen_mechanism(keys: &ListenerKeys, key: &str) -> Result<Mechanism, String> {
+pub fn chosen_mechanism(keys: &ListenerKeys, key: &str) -> Result<Mechanism, SaslError> {
     mechanism(key, keys.get(key).unwrap_or(KERBEROS).trim())
 }
 
@@ -65,22 +66,25 @@ pub fn chosen_mechanism(keys: &ListenerKeys, key: &str) -> Result<Mechanism, Str
 ///
 /// # Errors
 /// It is not supported, is not enabled, or needs a Java class.
-pub fn login_mechanism(keys: &ListenerKeys, key: &str, must_be_enabled: bool) -> Result<Mechanism, String> {
+pub fn login_mechanism(keys: &ListenerKeys, key: &str, must_be_enabled: bool) -> Result<Mechanism, SaslError> {
     let mechanism = chosen_mechanism(keys, key)?;
     if must_be_enabled && !enabled_mechanisms(keys)?.contains(&mechanism) {
-        return Err(format!("{key} is {mechanism}, which is not among its sasl.enabled.mechanisms"));
+        return Err(SaslError::Config(format!("{key} is {mechanism}, which is not among its sasl.enabled.mechanisms")));
     }
     refuse_login_classes(keys, mechanism)?;
     Ok(mechanism)
 }
 
-fn mechanism(key: &str, name: &str) -> Result<Mechanism, String> {
+fn mechanism(key: &str, name: &str) -> Result<Mechanism, SaslError> {
     match Mechanism::from_name(name) {
         Some(Mechanism::Gssapi) if cfg!(not(feature = "kerberos")) => {
-            Err(format!("{key} is GSSAPI, its default if it is not set: {}", kerberos::ABSENT))
+            Err(SaslError::Config(format!("{key} is GSSAPI, its default if it is not set: {}", kerberos::ABSENT)))
         }
         known => known.ok_or_else(|| {
-            format!("{key}: there is no SASL mechanism {name}, only {}", Mechanism::ALL.map(Mechanism::name).join(", "))
+            SaslError::Config(format!(
+                "{key}: there is no SASL mechanism {name}, only {}",
+                Mechanism::ALL.map(Mechanism::name).join(", ")
+            ))
         }),
     }
 }
@@ -94,13 +98,13 @@ pub fn server_modules(
     listener: &str,
     mechanism: Mechanism,
     sections: &JaasSections,
-) -> Result<Vec<LoginModule>, String> {
+) -> Result<Vec<LoginModule>, SaslError> {
     if let Some(text) = keys.of_mechanism(mechanism.name(), JAAS) {
         let (listener, mechanism) = (listener.to_lowercase(), mechanism.name().to_lowercase());
         let module = jaas::parse_property(text.reveal());
         return module
             .map(|module| vec![module])
-            .map_err(|problem| format!("listener.name.{listener}.{mechanism}.{JAAS}, {problem}"));
+            .map_err(|problem| SaslError::Config(format!("listener.name.{listener}.{mechanism}.{JAAS}, {problem}")));
     }
     let own = format!("{}.KafkaServer", listener.to_lowercase());
     Ok(sections.get(&own).or_else(|| sections.get("KafkaServer")).cloned().unwrap_or_default())
@@ -110,11 +114,11 @@ pub fn server_modules(
 ///
 /// # Errors
 /// The text cannot be read.
-pub fn client_modules(keys: &ListenerKeys, sections: &JaasSections) -> Result<Vec<LoginModule>, String> {
+pub fn client_modules(keys: &ListenerKeys, sections: &JaasSections) -> Result<Vec<LoginModule>, SaslError> {
     match keys.secret(JAAS) {
         Some(text) => jaas::parse_property(text.reveal())
             .map(|module| vec![module])
-            .map_err(|problem| format!("{JAAS}, {problem}")),
+            .map_err(|problem| SaslError::Config(format!("{JAAS}, {problem}"))),
         None => Ok(sections.get("KafkaClient").cloned().unwrap_or_default()),
     }
 }
@@ -150,21 +154,26 @@ pub struct TokenRequest {
 ///
 /// # Errors
 /// There is none; the sentence says what is missing.
-pub fn login_source(mechanism: Mechanism, modules: &[LoginModule], keys: &ListenerKeys) -> Result<LoginSource, String> {
+pub fn login_source(
+    mechanism: Mechanism,
+    modules: &[LoginModule],
+    keys: &ListenerKeys,
+) -> Result<LoginSource, SaslError> {
     if mechanism == Mechanism::Gssapi {
         return Ok(LoginSource::Known(ClientLogin::Gssapi(KerberosLogin::read(modules, keys)?)));
     }
     let known = modules.iter().filter(|module| [PLAIN_MODULE, SCRAM_MODULE, BEARER_MODULE].contains(&&*module.class));
     let option = |name: &str| known.clone().find_map(|module| module.option(name));
     let wanted = |name: &str| {
-        option(name)
-            .ok_or_else(|| format!("the login module for {mechanism} has no {name}: this node could not log in"))
+        option(name).ok_or_else(|| {
+            SaslError::Config(format!("the login module for {mechanism} has no {name}: this node could not log in"))
+        })
     };
     if mechanism == Mechanism::OauthBearer {
         const ENDPOINT: &str = "sasl.oauthbearer.token.endpoint.url";
         let url = keys
             .most_specific(mechanism.name(), ENDPOINT)
-            .ok_or_else(|| format!("{ENDPOINT} is not set: this node could not get a token"))?;
+            .ok_or_else(|| SaslError::Config(format!("{ENDPOINT} is not set: this node could not get a token")))?;
         let is_file = url.starts_with("file:");
         return Ok(LoginSource::Provider(TokenRequest {
             url: url.to_owned(),
@@ -187,35 +196,35 @@ pub fn login_source(mechanism: Mechanism, modules: &[LoginModule], keys: &Listen
 ///
 /// # Errors
 /// One is named.
-pub fn refuse_callbacks(keys: &ListenerKeys, mechanism: Mechanism) -> Result<(), String> {
+pub fn refuse_callbacks(keys: &ListenerKeys, mechanism: Mechanism) -> Result<(), SaslError> {
     refuse_classes(keys, mechanism, &["sasl.server.callback.handler.class", "sasl.oauthbearer.jwt.validator.class"])?;
     refuse_login_classes(keys, mechanism)
 }
 
 /// The part of [`refuse_callbacks`] that also applies to a listener to which the node only connects.
-fn refuse_login_classes(keys: &ListenerKeys, mechanism: Mechanism) -> Result<(), String> {
+fn refuse_login_classes(keys: &ListenerKeys, mechanism: Mechanism) -> Result<(), SaslError> {
     // Malformed text is reported by `server_modules`.
     if let Some(Ok(module)) = keys.of_mechanism(mechanism.name(), JAAS).map(|text| jaas::parse_property(text.reveal()))
         && ![PLAIN_MODULE, SCRAM_MODULE, BEARER_MODULE].contains(&&*module.class)
         && !module.class.ends_with(".Krb5LoginModule")
     {
-        return Err(format!(
+        return Err(SaslError::Config(format!(
             "{JAAS} for {mechanism} names a login module that is not Kafka's own: a Java class cannot be run"
-        ));
+        )));
     }
     refuse_classes(keys, mechanism, &["sasl.login.class", "sasl.login.callback.handler.class"])
 }
 
-fn refuse_classes(keys: &ListenerKeys, mechanism: Mechanism, class_keys: &[&str]) -> Result<(), String> {
+fn refuse_classes(keys: &ListenerKeys, mechanism: Mechanism, class_keys: &[&str]) -> Result<(), SaslError> {
     for key in class_keys.iter().filter(|key| mechanism == Mechanism::OauthBearer || !key.contains("oauthbearer")) {
         let class = keys.most_specific(mechanism.name(), key);
         let is_known = |class: &str| {
             class.strip_prefix("org.apache.kafka.common.security.").is_some_and(|name| is_built_in(mechanism, name))
         };
         if let Some(class) = class.filter(|class| !is_known(class)) {
-            return Err(format!(
+            return Err(SaslError::Config(format!(
                 "{key} names {class}: a Java class cannot be run, and {mechanism} would not be checked by it"
-            ));
+            )));
         }
     }
     Ok(())
@@ -245,10 +254,10 @@ fn is_built_in(mechanism: Mechanism, class: &str) -> bool {
 ///
 /// # Errors
 /// The key has no number.
-pub fn session_max(keys: &ListenerKeys, mechanism: Mechanism) -> Result<Option<Duration>, String> {
+pub fn session_max(keys: &ListenerKeys, mechanism: Mechanism) -> Result<Option<Duration>, SaslError> {
     const KEY: &str = "connections.max.reauth.ms";
     let text = keys.most_specific(mechanism.name(), KEY).unwrap_or("0");
-    let max_ms: i64 = text.trim().parse().map_err(|_| format!("{KEY}: {text} is no number"))?;
+    let max_ms: i64 = text.trim().parse().map_err(|_| SaslError::Config(format!("{KEY}: {text} is no number")))?;
     Ok(u64::try_from(max_ms).ok().filter(|max_ms| *max_ms > 0).map(Duration::from_millis))
 }
 
@@ -256,22 +265,22 @@ pub fn session_max(keys: &ListenerKeys, mechanism: Mechanism) -> Result<Option<D
 ///
 /// # Errors
 /// There are none: Apache Kafka believes unsigned tokens then.
-pub fn token_rules(keys: &ListenerKeys) -> Result<(String, TokenRules, Duration), String> {
+pub fn token_rules(keys: &ListenerKeys) -> Result<(String, TokenRules, Duration), SaslError> {
     let key = |name: &str| {
         let value = keys.most_specific(Mechanism::OauthBearer.name(), &format!("sasl.oauthbearer.{name}"));
         value.map(str::trim).filter(|value| !value.is_empty())
     };
     let url = key("jwks.endpoint.url").ok_or_else(|| {
-        format!(
+        SaslError::Config(format!(
             "OAUTHBEARER needs sasl.oauthbearer.jwks.endpoint.url, and {BEARER_VALIDATOR} on Apache Kafka: without the keys of an \
              identity provider anybody could write a token"
-        )
+        ))
     })?;
     let number = |name: &str, default: u32| match key(name) {
         None => Ok(default),
-        Some(text) => {
-            text.parse().map_err(|_| format!("sasl.oauthbearer.{name}: {text} is no number that it can have"))
-        }
+        Some(text) => text
+            .parse()
+            .map_err(|_| SaslError::Config(format!("sasl.oauthbearer.{name}: {text} is no number that it can have"))),
     };
     let rules = TokenRules {
         issuer: key("expected.issuer").map(str::to_owned),
@@ -316,7 +325,8 @@ mod tests {
             login_source(Mechanism::OauthBearer, &[], &none).unwrap_err(),
             login_source(Mechanism::OauthBearer, &[], &provider).unwrap_err(),
         ];
-        let told = refusals.join("\n");
+        assert!(refusals.iter().all(|error| matches!(error, SaslError::Config(_))));
+        let told = refusals.map(String::from).join("\n");
         assert!(!told.contains("tiger"), "{told}");
         insta::assert_snapshot!(told);
     }
@@ -325,9 +335,10 @@ mod tests {
     fn kerberos_is_the_default_and_a_build_without_it_says_so() {
         let expected = match cfg!(feature = "kerberos") {
             true => Ok(vec![Mechanism::Gssapi]),
-            false => {
-                Err(format!("sasl.enabled.mechanisms is GSSAPI, its default if it is not set: {}", kerberos::ABSENT))
-            }
+            false => Err(SaslError::Config(format!(
+                "sasl.enabled.mechanisms is GSSAPI, its default if it is not set: {}",
+                kerberos::ABSENT
+            ))),
         };
         assert_eq!(enabled_mechanisms(&keys(&[])), expected);
         assert_eq!(chosen_mechanism(&keys(&[]), "sasl.mechanism").is_ok(), expected.is_ok());
@@ -345,7 +356,7 @@ mod tests {
         assert_eq!(read(format!("\u{feff}{}", text.replace('\n', "\r\n")).as_bytes()), clean);
         assert_eq!(read(&[b"// f\xfcr ZooKeeper\n", text.as_bytes()].concat()), clean);
         let wide: Vec<u8> = text.encode_utf16().flat_map(u16::to_le_bytes).collect();
-        assert!(read(&wide).unwrap_err().contains("is UTF-16"));
+        assert!(read(&wide).unwrap_err().to_string().contains("is UTF-16"));
     }
 
     #[test]

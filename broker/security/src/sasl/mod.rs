@@ -2,6 +2,7 @@
 //! [`ScramUsers`], the text of [`jaas`] and the keys of [`oauth`]. Only [`kerberos`] asks the machine.
 
 pub mod client;
+mod error;
 pub mod jaas;
 mod jaas_file;
 pub mod kerberos;
@@ -13,6 +14,7 @@ pub mod server;
 
 use std::fmt;
 
+pub use error::SaslError;
 pub use scram::{ScramCredential, ScramHash, ScramUsers, TokenCredential};
 
 /// A way to log in that this program knows.
@@ -76,18 +78,25 @@ pub struct Denied {
     /// What may be told to them: nothing by which names could be probed. None is Kafka's one sentence for all of it.
     pub told: Option<String>,
     /// What the log says.
-    pub reason: String,
+    pub reason: SaslError,
 }
 
 impl Denied {
     /// For a reason that may be told.
     pub fn told(text: impl Into<String>) -> Denied {
-        let reason = text.into();
-        Denied { told: Some(reason.clone()), reason }
+        let text = text.into();
+        Denied { told: Some(text.clone()), reason: SaslError::Authentication(text) }
     }
 
     fn hushed(reason: impl Into<String>) -> Denied {
-        Denied { told: None, reason: reason.into() }
+        SaslError::authentication(reason).into()
+    }
+}
+
+/// The client receives only Kafka's generic message, whatever the kind of the error.
+impl From<SaslError> for Denied {
+    fn from(reason: SaslError) -> Denied {
+        Denied { told: None, reason }
     }
 }
 

@@ -13,7 +13,7 @@ use jsonwebtoken::{
 use serde_json::Value;
 use tokio::sync::Notify;
 
-use super::{Denied, Login, shown};
+use super::{Denied, Login, SaslError, shown};
 
 /// What a client is told of a token that does not hold.
 pub(super) const INVALID_TOKEN: &str = "{\"status\":\"invalid_token\"}";
@@ -52,11 +52,12 @@ impl BearerTokens {
     }
 
     /// Reads a document of keys, which must have one that can be used.
-    pub fn parse_keys(document: &[u8]) -> Result<JwkSet, String> {
-        let keys: JwkSet = serde_json::from_slice(document).map_err(|_| "it is no JSON Web Key Set".to_owned())?;
+    pub fn parse_keys(document: &[u8]) -> Result<JwkSet, SaslError> {
+        let keys: JwkSet =
+            serde_json::from_slice(document).map_err(|_| SaslError::config("it is no JSON Web Key Set"))?;
         match keys.keys.iter().any(|key| algorithms(key).is_some()) {
             true => Ok(keys),
-            false => Err("it has no key that can be used: RSA, P-256, P-384 and Ed25519 are".to_owned()),
+            false => Err(SaslError::config("it has no key that can be used: RSA, P-256, P-384 and Ed25519 are")),
         }
     }
 
@@ -71,7 +72,11 @@ impl BearerTokens {
     }
 
     /// The token's subject, if the token holds; else why not, without a word of the token.
-    pub fn check(&self, token: &str, now_ms: i64) -> Result<Login, String> {
+    pub fn check(&self, token: &str, now_ms: i64) -> Result<Login, SaslError> {
+        self.verify(token, now_ms).map_err(SaslError::Authentication)
+    }
+
+    fn verify(&self, token: &str, now_ms: i64) -> Result<Login, String> {
         let header = jsonwebtoken::decode_header(token).map_err(|_| "its token is unsigned, or no token at all")?;
         if header.crit.as_ref().is_some_and(|names| !names.is_empty()) {
             return Err("its token has a critical header parameter that is not supported".to_owned());
@@ -187,7 +192,7 @@ pub(super) fn server_answer(
     tokens: &BearerTokens,
     message: &[u8],
     now_ms: i64,
-) -> Result<Result<Login, String>, Denied> {
+) -> Result<Result<Login, SaslError>, Denied> {
     let broken = || Denied::hushed("its OAUTHBEARER message does not parse");
     let message = str::from_utf8(message).map_err(|_| broken())?;
     let (header, pairs) = message.split_once('\x01').ok_or_else(broken)?;
@@ -289,7 +294,7 @@ mod tests {
             check(&strict, json!({"iss": "other", "aud": "kafka"})),
             check(&strict, json!({"iss": "idp", "aud": ["x"]})),
         ];
-        insta::assert_snapshot!(refused.map(Result::unwrap_err).join("\n"));
+        insta::assert_snapshot!(refused.map(Result::unwrap_err).map(String::from).join("\n"));
     }
 
     /// The default of Apache Kafka believes the first of these.

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use aws_lc_rs::{constant_time, digest};
 
-use super::{Denied, Login, jaas::LoginModule, shown};
+use super::{Denied, Login, SaslError, jaas::LoginModule, shown};
 use crate::Secret;
 
 /// How options of the login module begin that are users.
@@ -44,7 +44,10 @@ impl PlainUsers {
                 Some(_) => format!("the password of user {} is wrong", shown(name)),
                 None => format!("there is no user {}", shown(name)),
             };
-            return Err(Denied { reason, ..Denied::told("Authentication failed: Invalid username or password") });
+            return Err(Denied {
+                reason: SaslError::Authentication(reason),
+                ..Denied::told("Authentication failed: Invalid username or password")
+            });
         }
         if !authorization_id.is_empty() && authorization_id != name {
             return Err(Denied::told(OTHER_AUTHORIZATION_ID));

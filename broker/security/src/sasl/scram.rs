@@ -6,7 +6,7 @@ use std::{collections::BTreeMap, fmt::Debug, num::NonZeroU32, sync::Arc};
 use aws_lc_rs::{constant_time, digest, hmac, pbkdf2};
 use base64::{Engine, engine::general_purpose::STANDARD as BASE64};
 
-use super::{Denied, Login, plain::OTHER_AUTHORIZATION_ID, shown};
+use super::{Denied, Login, SaslError, plain::OTHER_AUTHORIZATION_ID, shown};
 use crate::Secret;
 
 /// Below this a stored credential is not believed, and a server's wish not followed.
@@ -299,20 +299,20 @@ pub(super) fn client_final(
     first: &str,
     nonce: &str,
     challenge: &[u8],
-) -> Result<(Vec<u8>, Vec<u8>), String> {
-    let broken = || "its first SCRAM message does not parse".to_owned();
+) -> Result<(Vec<u8>, Vec<u8>), SaslError> {
+    let broken = || SaslError::authentication("its first SCRAM message does not parse");
     let challenge = str::from_utf8(challenge).map_err(|_| broken())?;
     let named: BTreeMap<_, _> = attributes(challenge).ok_or_else(broken)?.into_iter().collect();
     let (Some(both), Some(salt), Some(iterations)) = (named.get("r"), named.get("s"), named.get("i")) else {
         return Err(broken());
     };
     if !both.starts_with(nonce) || both.len() == nonce.len() {
-        return Err("its nonce does not go on from this node's".to_owned());
+        return Err(SaslError::authentication("its nonce does not go on from this node's"));
     }
     let salt = BASE64.decode(salt).map_err(|_| broken())?;
     let iterations: u32 = iterations.parse().map_err(|_| broken())?;
     let rounds = NonZeroU32::new(iterations).filter(|_| (ITERATIONS_MIN..=ITERATIONS_MAX).contains(&iterations));
-    let rounds = rounds.ok_or_else(|| format!("it asks for {iterations} iterations"))?;
+    let rounds = rounds.ok_or_else(|| SaslError::Authentication(format!("it asks for {iterations} iterations")))?;
     let salted = login.hash.salted_password(login.password.reveal(), &salt, rounds);
     let credential = ScramCredential::of_salted_password(login.hash, &salted, salt, iterations);
     let without_proof = format!("c={},r={both}", BASE64.encode("n,,"));

@@ -100,7 +100,7 @@ impl ServerExchange {
                 self.state = State::Kerberos(Accepting::begin(acceptor.clone())?);
                 self.answer(token, now_ms)
             }
-            (State::Kerberos(mut accepting), _) => match accepting.answer(token).map_err(Denied::hushed)? {
+            (State::Kerberos(mut accepting), _) => match accepting.answer(token)? {
                 (last, Some(login)) => Ok(Answer::Done(login, last)),
                 (challenge, None) => {
                     self.state = State::Kerberos(accepting);

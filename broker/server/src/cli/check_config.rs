@@ -4,7 +4,7 @@ use std::{collections::BTreeSet, fmt::Write as _, io::Write, path::Path, process
 
 use kedge_config::{ConfigError, JudgedLine, KafkaConfig, Properties, SecurityProtocol, Verdict, judge_lines};
 use kedge_security::{
-    sasl::{Mechanism, kerberos::Acceptor, keys},
+    sasl::{Mechanism, SaslError, kerberos::Acceptor, keys},
     tls::{ClientTls, ServerTls, TlsError},
 };
 use kedge_tools::ToolError;
@@ -172,7 +172,7 @@ fn check_logins(config: &KafkaConfig) -> Result<(), ConfigError> {
                 keys::token_rules(&own)?;
             }
         }
-        Ok::<(), String>(())
+        Ok::<(), SaslError>(())
     };
     for listener in &config.listeners {
         if matches!(listener.security_protocol, SecurityProtocol::SaslPlaintext | SecurityProtocol::SaslSsl) {
@@ -215,11 +215,9 @@ fn check_zookeeper_tls(config: &KafkaConfig) -> Result<(), ConfigError> {
         return Ok(());
     }
     let jvm_options = std::env::var("KAFKA_OPTS").unwrap_or_default();
-    Access::check_tls(&config.listener_keys(""), &jvm_options).map_err(|problem| {
-        match problem.split_once(": ").filter(|(key, _)| !key.contains(' ')) {
-            Some((key, problem)) => ConfigError::new(key, problem),
-            None => ConfigError::new("zookeeper.ssl.client.enable", problem),
-        }
+    Access::check_tls(&config.listener_keys(""), &jvm_options).map_err(|error| match error {
+        kedge_zookeeper::AccessError::Tls { key, problem } => ConfigError::new(key, problem),
+        error => ConfigError::new("zookeeper.ssl.client.enable", error),
     })
 }
 

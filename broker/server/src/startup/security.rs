@@ -60,7 +60,7 @@ fn has_sasl(protocol: SecurityProtocol) -> bool {
 /// Reads everything that secures the node, before it does anything: what is missing must stop it.
 pub(super) async fn read(config: &KafkaConfig, clock: &SharedClock) -> Result<Security, StartupError> {
     let jvm_options = std::env::var("KAFKA_OPTS").unwrap_or_default();
-    let reader = Reader { config, sections: keys::jaas_sections(&jvm_options), clock };
+    let reader = Reader { config, sections: keys::jaas_sections(&jvm_options).map_err(String::from), clock };
     let all = config.listener_keys("");
     let token_key = all.secret("delegation.token.secret.key").or_else(|| all.secret("delegation.token.master.key"));
     let token_key = token_key.filter(|key| !key.reveal().is_empty()).map(TokenKey::new);
@@ -100,7 +100,7 @@ struct Reader<'a> {
 
 impl Reader<'_> {
     fn modules(&self, keys: &ListenerKeys, listener: &str, mechanism: Mechanism) -> Result<Vec<LoginModule>, String> {
-        keys::server_modules(keys, listener, mechanism, self.sections.as_ref().map_err(Clone::clone)?)
+        Ok(keys::server_modules(keys, listener, mechanism, self.sections.as_ref().map_err(Clone::clone)?)?)
     }
 
     async fn listener(
@@ -127,7 +127,11 @@ impl Reader<'_> {
             let verifier = match mechanism {
                 Mechanism::Plain => {
                     let module = keys::plain_module(&modules).ok_or_else(|| {
-                        format!("PLAIN has no users: there is neither listener.name.{}.plain.sasl.jaas.config nor a section KafkaServer with a PlainLoginModule", name.to_lowercase())
+                        format!(
+                            "no users are configured for PLAIN: set listener.name.{}.plain.sasl.jaas.config, or add \
+                             a PlainLoginModule to the KafkaServer section of the JAAS file",
+                            name.to_lowercase()
+                        )
                     })?;
                     Verifier::Plain(PlainUsers::listed(module))
                 }
@@ -177,7 +181,7 @@ impl Reader<'_> {
             return Ok(below);
         }
         let is_own = mechanism_key == BETWEEN_BROKERS && self.config.listeners.iter().any(|own| own.name == *listener);
-        let mechanism = keys::login_mechanism(&keys, mechanism_key, is_own).map_err(refused)?;
+        let mechanism = keys::login_mechanism(&keys, mechanism_key, is_own).map_err(|error| refused(error.into()))?;
         let voters = self.config.controller_quorum_voters.len();
         if mechanism_key == TO_CONTROLLERS
             && self.config.process_roles.controller
@@ -185,8 +189,10 @@ impl Reader<'_> {
             && matches!(mechanism, Mechanism::Scram(_))
         {
             return Err(refused(format!(
-                "{TO_CONTROLLERS} is {mechanism}: controllers could not log in to each other, as the users of SCRAM stand in the very log \
-                 that they need each other for. Use PLAIN or client certificates between controllers; brokers may log in to them by SCRAM"
+                "{TO_CONTROLLERS} is {mechanism}, but controllers cannot authenticate to each other with SCRAM: the \
+                 credentials are stored in the metadata log, which is unavailable until the controllers are \
+                 connected. Use PLAIN or client certificates between controllers. Brokers can still use SCRAM to \
+                 authenticate to controllers"
             )));
         }
         let modules = self.modules(&keys, listener, mechanism).map_err(refused)?;

@@ -11,7 +11,7 @@ use std::{fmt::Debug, sync::Arc};
 
 use self::names::LocalNames;
 pub use self::system::prepare_process;
-use super::{Denied, Login, jaas::LoginModule, shown};
+use super::{Login, SaslError, jaas::LoginModule, shown};
 use crate::ListenerKeys;
 
 /// Of either maker of JDKs.
@@ -26,13 +26,13 @@ pub(super) const ABSENT: &str =
 /// One end of GSS-API's security context.
 trait Context: Debug + Send {
     /// Takes the peer's token and gives the next, which may be empty.
-    fn step(&mut self, token: &[u8]) -> Result<Vec<u8>, String>;
+    fn step(&mut self, token: &[u8]) -> Result<Vec<u8>, SaslError>;
     /// Whether both ends know each other.
     fn is_complete(&self) -> bool;
     /// The client's principal.
-    fn client(&self) -> Result<String, String>;
-    fn wrap(&mut self, message: &[u8]) -> Result<Vec<u8>, String>;
-    fn unwrap(&mut self, token: &[u8]) -> Result<Vec<u8>, String>;
+    fn client(&self) -> Result<String, SaslError>;
+    fn wrap(&mut self, message: &[u8]) -> Result<Vec<u8>, SaslError>;
+    fn unwrap(&mut self, token: &[u8]) -> Result<Vec<u8>, SaslError>;
 }
 
 /// Who somebody is to Kerberos: what a Krb5LoginModule says.
@@ -64,9 +64,10 @@ impl Identity {
     ///
     /// # Errors
     /// There is none, or it would ask for a password.
-    pub fn read(modules: &[LoginModule]) -> Result<Identity, String> {
+    pub fn read(modules: &[LoginModule]) -> Result<Identity, SaslError> {
         let module = modules.iter().find(|module| MODULES.contains(&&*module.class));
-        let module = module.ok_or_else(|| format!("GSSAPI needs JAAS text with a {}", MODULES[0]))?;
+        let module =
+            module.ok_or_else(|| SaslError::Config(format!("GSSAPI needs JAAS text with a {}", MODULES[0])))?;
         let is_set = |name| module.option(name).is_some_and(|value| value.eq_ignore_ascii_case("true"));
         let file = |name| module.option(name).map(|file| file.strip_prefix("file:").unwrap_or(file).to_owned());
         let keytab = is_set("useKeyTab").then(|| file("keyTab").unwrap_or_else(|| "/etc/krb5.keytab".to_owned()));
@@ -76,10 +77,9 @@ impl Identity {
             (_, principal) if is_set("useTicketCache") => {
                 Ok(Identity::TicketCache { principal, file: file("ticketCache") })
             }
-            _ => {
-                Err("the Krb5LoginModule needs useKeyTab=true with keyTab and principal, or useTicketCache=true"
-                    .to_owned())
-            }
+            _ => Err(SaslError::config(
+                "the Krb5LoginModule needs useKeyTab=true with keyTab and principal, or useTicketCache=true",
+            )),
         }
     }
 
@@ -87,7 +87,7 @@ impl Identity {
     ///
     /// # Errors
     /// Why it gets none.
-    pub fn log_in(&self) -> Result<(), String> {
+    pub fn log_in(&self) -> Result<(), SaslError> {
         system::log_in(self)
     }
 }
@@ -105,14 +105,16 @@ impl Acceptor {
     ///
     /// # Errors
     /// The keytab has no key of the principal, or a rule cannot be read.
-    pub fn new(modules: &[LoginModule], keys: &ListenerKeys) -> Result<Acceptor, String> {
+    pub fn new(modules: &[LoginModule], keys: &ListenerKeys) -> Result<Acceptor, SaslError> {
         const RULES: &str = "sasl.kerberos.principal.to.local.rules";
         let Identity::Keytab { principal, file: keytab } = Identity::read(modules)? else {
-            return Err("tickets cannot be checked without keys: the Krb5LoginModule needs useKeyTab=true".to_owned());
+            return Err(SaslError::config(
+                "tickets cannot be checked without keys: the Krb5LoginModule needs useKeyTab=true",
+            ));
         };
         system::accept(&principal, &keytab)?;
         let names = LocalNames::parse(keys.get(RULES).unwrap_or("DEFAULT"), system::default_realm());
-        Ok(Acceptor { principal, keytab, names: names.map_err(|problem| format!("{RULES}: {problem}"))? })
+        Ok(Acceptor { principal, keytab, names: names.map_err(|problem| SaslError::Config(problem).context(RULES))? })
     }
 }
 
@@ -126,19 +128,22 @@ pub(super) struct Accepting {
 }
 
 impl Accepting {
-    pub(super) fn begin(acceptor: Arc<Acceptor>) -> Result<Accepting, Denied> {
-        let context = system::accept(&acceptor.principal, &acceptor.keytab).map_err(Denied::hushed)?;
+    pub(super) fn begin(acceptor: Arc<Acceptor>) -> Result<Accepting, SaslError> {
+        let context = system::accept(&acceptor.principal, &acceptor.keytab)?;
         Ok(Accepting { acceptor, context, has_offered: false })
     }
 
     /// The answer to the client's token, and who it is if that was its last.
-    pub(super) fn answer(&mut self, token: &[u8]) -> Result<(Vec<u8>, Option<Login>), String> {
+    pub(super) fn answer(&mut self, token: &[u8]) -> Result<(Vec<u8>, Option<Login>), SaslError> {
         if self.has_offered {
             // Behind the choice stands for whom the client would like to act. As in Kafka, the ticket alone counts.
             without_layer(&self.context.unwrap(token)?)?;
             let client = self.context.client()?;
             let name = self.acceptor.names.of(&client).ok_or_else(|| {
-                format!("no rule of sasl.kerberos.principal.to.local.rules makes a plain name of {}", shown(&client))
+                SaslError::Authentication(format!(
+                    "no rule of sasl.kerberos.principal.to.local.rules makes a plain name of {}",
+                    shown(&client)
+                ))
             })?;
             return Ok((Vec::new(), Some(Login { name, by_token: false, expires_at_ms: None })));
         }
@@ -154,10 +159,10 @@ impl Accepting {
     }
 }
 
-fn without_layer(layers: &[u8]) -> Result<(), String> {
+fn without_layer(layers: &[u8]) -> Result<(), SaslError> {
     match layers {
         [layers, _, _, _, ..] if layers & NO_LAYER[0] != 0 => Ok(()),
-        _ => Err("the peer wants Kerberos to protect the connection; SASL_SSL does that".to_owned()),
+        _ => Err(SaslError::authentication("the peer wants Kerberos to protect the connection; SASL_SSL does that")),
     }
 }
 
@@ -171,13 +176,17 @@ pub struct KerberosLogin {
 }
 
 impl KerberosLogin {
-    pub(super) fn read(modules: &[LoginModule], keys: &ListenerKeys) -> Result<KerberosLogin, String> {
+    pub(super) fn read(modules: &[LoginModule], keys: &ListenerKeys) -> Result<KerberosLogin, SaslError> {
         const KEY: &str = "sasl.kerberos.service.name";
         let identity = Identity::read(modules)?;
         match (modules.iter().find_map(|module| module.option("serviceName")), keys.get(KEY)) {
-            (Some(own), Some(key)) if own != key => Err(format!("{KEY} is {key}, and serviceName in JAAS is {own}")),
+            (Some(own), Some(key)) if own != key => {
+                Err(SaslError::Config(format!("{KEY} is {key}, and serviceName in JAAS is {own}")))
+            }
             (Some(service), _) | (_, Some(service)) => Ok(KerberosLogin { identity, service: service.to_owned() }),
-            (None, None) => Err(format!("{KEY} is not set, nor serviceName in JAAS; it is usually kafka")),
+            (None, None) => {
+                Err(SaslError::Config(format!("{KEY} is not set, nor serviceName in JAAS; it is usually kafka")))
+            }
         }
     }
 }
@@ -188,13 +197,13 @@ pub(super) struct Initiating(Box<dyn Context>);
 
 impl Initiating {
     /// Gets a ticket for the server on `host`, which may wait for the KDC. Returns the first token too.
-    pub(super) fn begin(login: &KerberosLogin, host: &str) -> Result<(Initiating, Vec<u8>), String> {
+    pub(super) fn begin(login: &KerberosLogin, host: &str) -> Result<(Initiating, Vec<u8>), SaslError> {
         let (context, token) = system::initiate(&login.identity, &login.service, host)?;
         Ok((Initiating(context), token))
     }
 
     /// The answer to the server's token, and whether it is the last.
-    pub(super) fn answer(&mut self, token: &[u8]) -> Result<(Vec<u8>, bool), String> {
+    pub(super) fn answer(&mut self, token: &[u8]) -> Result<(Vec<u8>, bool), SaslError> {
         if !self.0.is_complete() {
             return Ok((self.0.step(token)?, false));
         }

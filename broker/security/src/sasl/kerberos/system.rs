@@ -22,7 +22,7 @@ use libgssapi::{
 use libgssapi_sys as sys;
 
 use super::{Context, Identity};
-use crate::sasl::jaas::jvm_property;
+use crate::sasl::{SaslError, jaas::jvm_property};
 
 /// Where Java looks for what `kinit` has got.
 static USERS_CACHE: LazyLock<String> = LazyLock::new(|| {
@@ -65,36 +65,40 @@ pub(super) fn default_realm() -> Option<String> {
     Some(name.to_string().split_once('@')?.1.to_owned())
 }
 
-pub(super) fn log_in(identity: &Identity) -> Result<(), String> {
+pub(super) fn log_in(identity: &Identity) -> Result<(), SaslError> {
     tickets(identity).map(drop)
 }
 
-fn tickets(identity: &Identity) -> Result<Cred, String> {
+fn tickets(identity: &Identity) -> Result<Cred, SaslError> {
     let (keytab, cache) = stores(identity);
     let acquired =
         |principal| acquire(principal, sys::GSS_C_INITIATE, &[(c"client_keytab", &keytab), (c"ccache", &cache)]);
     match identity {
         Identity::Keytab { principal, file } => readable(file)
             .and_then(|()| acquired(Some(principal)))
-            .map_err(|problem| format!("{principal} gets no ticket with keytab {file}: {problem}")),
+            .map_err(|error| error.context(&format!("{principal} gets no ticket with keytab {file}"))),
         Identity::TicketCache { principal, .. } => acquired(principal.as_deref())
-            .map_err(|problem| format!("there is no ticket in {cache}, run kinit: {problem}")),
+            .map_err(|error| error.context(&format!("there is no ticket in {cache}, run kinit"))),
     }
 }
 
 /// The library takes a keytab that it may not read for an empty one.
-fn readable(keytab: &str) -> Result<(), String> {
-    File::open(keytab).map(drop).map_err(|problem| problem.to_string())
+fn readable(keytab: &str) -> Result<(), SaslError> {
+    File::open(keytab).map(drop).map_err(|problem| SaslError::Config(problem.to_string()))
 }
 
-pub(super) fn accept(principal: &str, keytab: &str) -> Result<Box<dyn Context>, String> {
+pub(super) fn accept(principal: &str, keytab: &str) -> Result<Box<dyn Context>, SaslError> {
     let keys = readable(keytab)
         .and_then(|()| acquire(Some(principal), sys::GSS_C_ACCEPT, &[(c"keytab", &format!("FILE:{keytab}"))]))
-        .map_err(|problem| format!("no key of {principal} in keytab {keytab}: {problem}"))?;
+        .map_err(|error| error.context(&format!("no key of {principal} in keytab {keytab}")))?;
     Ok(Box::new(End { context: ServerCtx::new(Some(keys)), step: |context, token| context.step(token, None) }))
 }
 
-pub(super) fn initiate(identity: &Identity, service: &str, host: &str) -> Result<(Box<dyn Context>, Vec<u8>), String> {
+pub(super) fn initiate(
+    identity: &Identity,
+    service: &str,
+    host: &str,
+) -> Result<(Box<dyn Context>, Vec<u8>), SaslError> {
     let tickets = tickets(identity)?;
     let begin = |server: String, kind| {
         let (server, flags) =
@@ -105,14 +109,14 @@ pub(super) fn initiate(identity: &Identity, service: &str, host: &str) -> Result
     // The host as it was named, as Java asks; then what DNS and `domain_realm` make of it.
     let (context, token) = begin(format!("{service}/{}", host.to_lowercase()), GSS_NT_KRB5_PRINCIPAL)
         .or_else(|_| begin(format!("{service}@{host}"), GSS_NT_HOSTBASED_SERVICE))
-        .map_err(|error| format!("no ticket for {service}/{host}: {}", said(error)))?;
+        .map_err(|error| credential_error(error).context(&format!("no ticket for {service}/{host}")))?;
     Ok((Box::new(End { context, step: |context, token| context.step(Some(token), None) }), token))
 }
 
 /// `gss_acquire_cred_from`, which the crate does not wrap: without it a process has one keytab and one cache.
-fn acquire(principal: Option<&str>, usage: u32, store: &[(&CStr, &str)]) -> Result<Cred, String> {
+fn acquire(principal: Option<&str>, usage: u32, store: &[(&CStr, &str)]) -> Result<Cred, SaslError> {
     let values = store.iter().map(|(_, value)| CString::new(*value)).collect::<Result<Vec<_>, _>>();
-    let values = values.map_err(|problem| problem.to_string())?;
+    let values = values.map_err(|problem| SaslError::Config(problem.to_string()))?;
     let mut elements: Vec<_> = std::iter::zip(store, &values)
         .map(|((key, _), value)| sys::gss_key_value_element_desc { key: key.as_ptr(), value: value.as_ptr() })
         .collect();
@@ -148,9 +152,30 @@ fn acquire(principal: Option<&str>, usage: u32, store: &[(&CStr, &str)]) -> Resu
         }
         match major {
             sys::GSS_S_COMPLETE => Ok(Cred::from_c(acquired)),
-            _ => Err(said(Error { major: MajorFlags::from_bits_retain(major), minor })),
+            _ => Err(credential_error(Error { major: MajorFlags::from_bits_retain(major), minor })),
         }
     }
+}
+
+/// Classifies a failure to get keys or a ticket by its minor status, which is an error code of `krb5.h`.
+fn credential_error(error: Error) -> SaslError {
+    /// The codes that a KDC sends (RFC 4120, section 7.5.9) are counted from here.
+    const BASE: i32 = -1_765_328_384;
+    const S_PRINCIPAL_UNKNOWN: i32 = 7;
+    const SVC_UNAVAILABLE: i32 = 29;
+    const KDC_UNREACH: i32 = 156;
+    const REALM_CANT_RESOLVE: i32 = 220;
+    let kind = match error.minor.cast_signed().wrapping_sub(BASE) {
+        SVC_UNAVAILABLE | KDC_UNREACH | REALM_CANT_RESOLVE => SaslError::Unavailable,
+        code @ 1..=127 if code != S_PRINCIPAL_UNKNOWN => SaslError::Authentication,
+        _ => SaslError::Config,
+    };
+    kind(said(error))
+}
+
+/// A failure while tokens are exchanged with the peer.
+fn exchange_error(error: Error) -> SaslError {
+    SaslError::Authentication(said(error))
 }
 
 /// The library's words, on the thread that met the error. They may hold names that a peer has sent.
@@ -174,24 +199,39 @@ struct End<C> {
 }
 
 impl<C: SecurityContext + Debug + Send> Context for End<C> {
-    fn step(&mut self, token: &[u8]) -> Result<Vec<u8>, String> {
-        (self.step)(&mut self.context, token).map(bytes).map_err(said)
+    fn step(&mut self, token: &[u8]) -> Result<Vec<u8>, SaslError> {
+        (self.step)(&mut self.context, token).map(bytes).map_err(exchange_error)
     }
 
     fn is_complete(&self) -> bool {
         self.context.is_complete()
     }
 
-    fn client(&self) -> Result<String, String> {
-        let name = self.context.source_name().and_then(|name| name.display_name()).map_err(said)?;
-        String::from_utf8(name.to_vec()).map_err(|_| "its principal is no UTF-8".to_owned())
+    fn client(&self) -> Result<String, SaslError> {
+        let name = self.context.source_name().and_then(|name| name.display_name()).map_err(exchange_error)?;
+        String::from_utf8(name.to_vec()).map_err(|_| SaslError::authentication("its principal is no UTF-8"))
     }
 
-    fn wrap(&mut self, message: &[u8]) -> Result<Vec<u8>, String> {
-        Ok(self.context.wrap(false, message).map_err(said)?.to_vec())
+    fn wrap(&mut self, message: &[u8]) -> Result<Vec<u8>, SaslError> {
+        Ok(self.context.wrap(false, message).map_err(exchange_error)?.to_vec())
     }
 
-    fn unwrap(&mut self, token: &[u8]) -> Result<Vec<u8>, String> {
-        Ok(self.context.unwrap(token).map_err(said)?.to_vec())
+    fn unwrap(&mut self, token: &[u8]) -> Result<Vec<u8>, SaslError> {
+        Ok(self.context.unwrap(token).map_err(exchange_error)?.to_vec())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn errors_are_classified_by_their_kerberos_code() {
+        let of = |code: i32| credential_error(Error { major: MajorFlags::GSS_S_FAILURE, minor: code.cast_unsigned() });
+        let [kdc_unreach, preauth_failed, unknown_server] = [-1_765_328_228, -1_765_328_360, -1_765_328_377].map(of);
+        assert!(kdc_unreach.is_retriable());
+        assert!(matches!(preauth_failed, SaslError::Authentication(_)));
+        assert!(matches!(unknown_server, SaslError::Config(_)));
+        assert!(matches!(accept("kafka@ACME", "/no/such/keytab"), Err(SaslError::Config(_))));
     }
 }

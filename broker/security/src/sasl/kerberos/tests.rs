@@ -33,13 +33,14 @@ fn the_first_rule_that_applies_names_the_user() {
 fn what_cannot_work_is_named() {
     let login = |options: &str, more: &str| {
         let module = parse_property(&format!("{} required {options};", MODULES[0])).unwrap();
-        KerberosLogin::read(&[module], &keys(more)).unwrap_err()
+        let Err(SaslError::Config(message)) = KerberosLogin::read(&[module], &keys(more)) else { panic!("{options}") };
+        message
     };
     let told = [
         names("RULE:[1:$1]s/a/b").unwrap_err(),
         names("RULE:[1:$2]").unwrap_err(),
         names("RULE:[1:$1]s/[//").unwrap_err(),
-        Identity::read(&[]).unwrap_err(),
+        Identity::read(&[]).unwrap_err().to_string(),
         login("useKeyTab=true keyTab=\"/a\"", ""),
         login("useTicketCache=true", ""),
         login("useTicketCache=true serviceName=a", "sasl.kerberos.service.name=b"),
@@ -55,7 +56,7 @@ struct Model {
 }
 
 impl Context for Model {
-    fn step(&mut self, _: &[u8]) -> Result<Vec<u8>, String> {
+    fn step(&mut self, _: &[u8]) -> Result<Vec<u8>, SaslError> {
         self.is_complete = true;
         Ok(self.proof.to_vec())
     }
@@ -64,16 +65,16 @@ impl Context for Model {
         self.is_complete
     }
 
-    fn client(&self) -> Result<String, String> {
+    fn client(&self) -> Result<String, SaslError> {
         Ok("ann@ACME".to_owned())
     }
 
-    fn wrap(&mut self, message: &[u8]) -> Result<Vec<u8>, String> {
+    fn wrap(&mut self, message: &[u8]) -> Result<Vec<u8>, SaslError> {
         Ok([b"#", message].concat())
     }
 
-    fn unwrap(&mut self, token: &[u8]) -> Result<Vec<u8>, String> {
-        Ok(token.strip_prefix(b"#").ok_or("it is not signed")?.to_vec())
+    fn unwrap(&mut self, token: &[u8]) -> Result<Vec<u8>, SaslError> {
+        Ok(token.strip_prefix(b"#").ok_or(SaslError::authentication("it is not signed"))?.to_vec())
     }
 }
 

@@ -100,7 +100,7 @@ fn only_the_password_lets_in() {
         reason(client(hash, odd().name, odd().password, true), 1000),
     ];
     assert!(denied.iter().all(|denied| denied.told.is_none()), "{denied:?}");
-    insta::assert_snapshot!(denied.map(|denied| denied.reason).join("\n"));
+    insta::assert_snapshot!(denied.map(|denied| denied.reason.to_string()).join("\n"));
 }
 
 /// KAFKA's KIP-48: the owner's name becomes the principal, and the session ends with the token.
@@ -143,7 +143,7 @@ fn a_first_message_is_taken_at_its_word_only_where_it_may() {
     }
     let weak = One { iterations: 4095, ..pencil() };
     let denied = server(ScramHash::Sha256, weak, "s").answer(b"n,,n=user,r=x", 0).unwrap_err();
-    assert!(denied.reason.contains("too few iterations"));
+    assert!(denied.reason.to_string().contains("too few iterations"));
 }
 
 /// Each final message is proven by the right password; what it says is wrong. CVE-2024-56128: a nonce that only ends like the expected one
@@ -213,6 +213,6 @@ fn an_oversized_first_message_is_not_kept() {
             server(ScramHash::Sha256, pencil(), SERVER_NONCE).answer(message.as_bytes(), 0)
         };
         assert!(answer(1000).is_ok());
-        assert!(answer(5000).unwrap_err().reason.contains("longer than"));
+        assert!(answer(5000).unwrap_err().reason.to_string().contains("longer than"));
     }
 }

@@ -35,244 +35,265 @@ macro_rules! families {
 }
 
 families! {
-    "Every node" {
-        INFO = Gauge "kedge_info" ["cluster_id", "node_id", "version"] "Always 1; the labels say who this is.", "";
-        CPU_SECONDS = Counter "process_cpu_seconds_total" [] "Processor time used.", "";
-        RESIDENT_BYTES = Gauge "process_resident_memory_bytes" [] "Memory in use.", "";
-        THREADS = Gauge "process_threads" [] "Threads.", "";
-        OPEN_FDS = Gauge "process_open_fds" [] "Open file descriptors.", "";
-        MAX_FDS = Gauge "process_max_fds" [] "Most file descriptors that may be open.", "";
+    "All nodes" {
+        INFO = Gauge "kedge_info" ["cluster_id", "node_id", "version"]
+            "Always 1. The labels identify the cluster, the node and the Kedge version.", "";
+        CPU_SECONDS = Counter "process_cpu_seconds_total" [] "CPU time used by the process, in seconds.", "";
+        RESIDENT_BYTES = Gauge "process_resident_memory_bytes" [] "Resident memory of the process, in bytes.", "";
+        THREADS = Gauge "process_threads" [] "Number of threads in the process.", "";
+        OPEN_FDS = Gauge "process_open_fds" [] "Number of open file descriptors.", "";
+        MAX_FDS = Gauge "process_max_fds" [] "Maximum number of open file descriptors.", "";
         DISK_READ_BYTES = Gauge "kafka_server_kafkaserver_linux_disk_read_bytes" []
-            "Bytes that this process had read from disks.", "kafka.server:type=KafkaServer,name=linux-disk-read-bytes";
+            "Bytes that the process has read from disk.", "kafka.server:type=KafkaServer,name=linux-disk-read-bytes";
         DISK_WRITE_BYTES = Gauge "kafka_server_kafkaserver_linux_disk_write_bytes" []
-            "Bytes that this process had written to disks.", "kafka.server:type=KafkaServer,name=linux-disk-write-bytes";
+            "Bytes that the process has written to disk.", "kafka.server:type=KafkaServer,name=linux-disk-write-bytes";
         NETWORK_IDLE = Gauge "kafka_network_socketserver_networkprocessoravgidle_percent" []
-            "Idle share, 0 to 1, of the threads that serve sockets. The same threads handle requests.",
+            "Fraction of time (0 to 1) that the network threads are idle. The same threads handle requests.",
             "kafka.network:type=SocketServer,name=NetworkProcessorAvgIdlePercent";
         HANDLER_IDLE = Gauge "kafka_server_kafkarequesthandlerpool_requesthandleravgidle_percent" []
-            "Idle share, 0 to 1, of the threads that handle requests.",
+            "Fraction of time (0 to 1) that the request handler threads are idle.",
             "kafka.server:type=KafkaRequestHandlerPool,name=RequestHandlerAvgIdlePercent";
         CONNECTIONS = Gauge "kafka_server_socket_server_metrics_connection_count" ["listener"]
-            "Connections that came in and are open.", "kafka.server:type=socket-server-metrics#connection-count";
+            "Number of open inbound connections.", "kafka.server:type=socket-server-metrics#connection-count";
         REQUESTS = Counter "kafka_network_requestmetrics_requests_total" ["request"]
             "Requests answered.", "kafka.network:type=RequestMetrics,name=RequestsPerSec";
         REQUEST_TIMES_COUNT = Counter "kafka_network_requestmetrics_totaltimems_count" ["request"]
-            "Requests timed.", "kafka.network:type=RequestMetrics,name=TotalTimeMs";
+            "Requests whose total time was measured.", "kafka.network:type=RequestMetrics,name=TotalTimeMs";
         REQUEST_TIMES_SUM = Counter "kafka_network_requestmetrics_totaltimems_sum" ["request"]
-            "Milliseconds from a request's last byte to its response.", "kafka.network:type=RequestMetrics,name=TotalTimeMs";
+            "Sum of request times in milliseconds, each from the last byte of the request to the response.",
+            "kafka.network:type=RequestMetrics,name=TotalTimeMs";
         REQUEST_TIMES_MAX = Gauge "kafka_network_requestmetrics_totaltimems_max" ["request"]
-            "Milliseconds of the longest since the start.", "kafka.network:type=RequestMetrics,name=TotalTimeMs";
+            "Longest request time since startup, in milliseconds.",
+            "kafka.network:type=RequestMetrics,name=TotalTimeMs";
         REQUESTS_CLOSED = Counter "kedge_network_requests_closed_total" ["request"]
-            "Requests that ended their connection.", "";
+            "Requests that caused the node to close the connection.", "";
         REQUESTS_NOT_SERVED = Counter "kedge_network_requests_not_served_total" []
-            "Requests for an API or a version that their listener does not serve; each ended its connection.", "";
+            "Requests for an API or version that the listener does not support. The node closes the connection.", "";
         HANDSHAKES_FAILED = Counter "kedge_network_handshakes_failed_total" ["listener"]
-            "Connections that ended before their TLS handshake was done.", "";
+            "Connections that closed before the TLS handshake completed.", "";
         CERTIFICATE_DAYS = Gauge "kedge_tls_certificate_expiry_days" ["listener"]
-            "Days until the certificate of a listener expires; negative once it has.", "";
-        RESPONSE_BYTES = Counter "kedge_network_response_bytes_total" ["request"] "Bytes of responses sent.", "";
+            "Days until the listener's certificate expires. Negative if it has expired.", "";
+        RESPONSE_BYTES = Counter "kedge_network_response_bytes_total" ["request"] "Response bytes sent.", "";
         SENDFILE_BYTES = Counter "kedge_network_sendfile_bytes_total" []
-            "Those of them that went from the page cache to the socket by sendfile: records that were fetched.", "";
+            "Response bytes (fetched records) sent from the page cache with sendfile.", "";
     }
 
     "Brokers: state and topics" {
         BROKER_STATE = Gauge "kafka_server_kafkaserver_brokerstate" []
-            "1 starting, 2 recovery, 3 running, 6 handing leaderships over, 7 shutting down.",
+            "Broker state: 1 starting, 2 recovery, 3 running, 6 pending controlled shutdown, 7 shutting down.",
             "kafka.server:type=KafkaServer,name=BrokerState";
         MESSAGES_IN = Counter "kafka_server_brokertopicmetrics_messagesin_total" ["topic"]
-            "Records appended for clients.", "kafka.server:type=BrokerTopicMetrics,name=MessagesInPerSec";
+            "Records appended for producers.", "kafka.server:type=BrokerTopicMetrics,name=MessagesInPerSec";
         BYTES_IN = Counter "kafka_server_brokertopicmetrics_bytesin_total" ["topic"]
-            "Their bytes.", "kafka.server:type=BrokerTopicMetrics,name=BytesInPerSec";
+            "Bytes appended for producers.", "kafka.server:type=BrokerTopicMetrics,name=BytesInPerSec";
         BYTES_OUT = Counter "kafka_server_brokertopicmetrics_bytesout_total" ["topic"]
             "Bytes sent to consumers.", "kafka.server:type=BrokerTopicMetrics,name=BytesOutPerSec";
         PRODUCE_REQUESTS = Counter "kafka_server_brokertopicmetrics_totalproducerequests_total" ["topic"]
-            "Produce requests, one for each partition in them.",
+            "Produce requests, counted once for each partition in the request.",
             "kafka.server:type=BrokerTopicMetrics,name=TotalProduceRequestsPerSec";
         FAILED_PRODUCE_REQUESTS = Counter "kafka_server_brokertopicmetrics_failedproducerequests_total" ["topic"]
-            "Those refused, unless the client asked the wrong broker, sent too much or damaged records, or the disk failed.",
+            "Failed produce requests. Excludes requests to the wrong broker, oversized or corrupt records, and disk errors.",
             "kafka.server:type=BrokerTopicMetrics,name=FailedProduceRequestsPerSec";
         FETCH_REQUESTS = Counter "kafka_server_brokertopicmetrics_totalfetchrequests_total" ["topic"]
-            "Fetch requests of consumers and followers, one for each partition looked at: in a session those that have changed.",
+            "Consumer and follower fetch requests, counted once per partition. In a fetch session, only changed partitions count.",
             "kafka.server:type=BrokerTopicMetrics,name=TotalFetchRequestsPerSec";
         FAILED_FETCH_REQUESTS = Counter "kafka_server_brokertopicmetrics_failedfetchrequests_total" ["topic"]
-            "Those that failed, unless the reader asked the wrong broker or for an offset that is not there, or the disk failed.",
+            "Failed fetch requests. Excludes requests to the wrong broker, out-of-range offsets and disk errors.",
             "kafka.server:type=BrokerTopicMetrics,name=FailedFetchRequestsPerSec";
         REPLICATION_BYTES_IN = Counter "kafka_server_brokertopicmetrics_replicationbytesin_total" []
-            "Bytes appended as follower.", "kafka.server:type=BrokerTopicMetrics,name=ReplicationBytesInPerSec";
+            "Bytes appended to follower replicas on this broker.",
+            "kafka.server:type=BrokerTopicMetrics,name=ReplicationBytesInPerSec";
         REPLICATION_BYTES_OUT = Counter "kafka_server_brokertopicmetrics_replicationbytesout_total" []
             "Bytes sent to followers.", "kafka.server:type=BrokerTopicMetrics,name=ReplicationBytesOutPerSec";
         REASSIGNMENT_BYTES_IN = Counter "kafka_server_brokertopicmetrics_reassignmentbytesin_total" []
-            "Those of replicas that a reassignment adds here.",
+            "Replication bytes received for replicas that a reassignment is adding to this broker.",
             "kafka.server:type=BrokerTopicMetrics,name=ReassignmentBytesInPerSec";
         REASSIGNMENT_BYTES_OUT = Counter "kafka_server_brokertopicmetrics_reassignmentbytesout_total" []
-            "Those sent to replicas that a reassignment adds.",
+            "Replication bytes sent to replicas that a reassignment is adding.",
             "kafka.server:type=BrokerTopicMetrics,name=ReassignmentBytesOutPerSec";
         LEADER_THROTTLED = Gauge "kafka_server_leaderreplication_byte_rate" []
-            "Bytes a second sent for replicas in leader.replication.throttled.replicas.",
+            "Bytes per second sent for replicas in leader.replication.throttled.replicas.",
             "kafka.server:type=LeaderReplication#byte-rate";
         FOLLOWER_THROTTLED = Gauge "kafka_server_followerreplication_byte_rate" []
-            "Bytes a second fetched for replicas in follower.replication.throttled.replicas.",
+            "Bytes per second fetched for replicas in follower.replication.throttled.replicas.",
             "kafka.server:type=FollowerReplication#byte-rate";
         LOG_DIRS_THROTTLED = Gauge "kafka_server_alterlogdirsreplication_byte_rate" []
-            "Bytes a second copied between log directories.",
-            "kafka.server:type=AlterLogDirsReplication#byte-rate";
-        PRODUCED_BATCHES = Counter "kedge_server_produced_batches_total" [] "Batches appended for clients.", "";
+            "Bytes per second copied between log directories.", "kafka.server:type=AlterLogDirsReplication#byte-rate";
+        PRODUCED_BATCHES = Counter "kedge_server_produced_batches_total" []
+            "Record batches appended for producers.", "";
         DUPLICATE_BATCHES = Counter "kedge_server_duplicate_batches_total" []
-            "Batches of idempotent producers that were stored already.", "";
+            "Batches from idempotent producers that were duplicates of stored batches.", "";
         FETCH_LOOKS = Counter "kedge_server_fetch_looks_total" []
-            "As kafka_server_brokertopicmetrics_totalfetchrequests_total, over all topics.", "";
+            "Same as kafka_server_brokertopicmetrics_totalfetchrequests_total, summed over all topics.", "";
         FOLLOWER_LOOKS = Counter "kedge_server_follower_looks_total" []
-            "Partitions that this broker's fetchers looked at to make their requests.", "";
+            "Partitions that this broker's replica fetchers examined to build their fetch requests.", "";
     }
 
     "Brokers: replicas" {
         PARTITIONS = Gauge "kafka_server_replicamanager_partitioncount" []
-            "Partitions with a replica here.", "kafka.server:type=ReplicaManager,name=PartitionCount";
+            "Partitions with a replica on this broker.", "kafka.server:type=ReplicaManager,name=PartitionCount";
         LEADERS = Gauge "kafka_server_replicamanager_leadercount" []
-            "Partitions led here.", "kafka.server:type=ReplicaManager,name=LeaderCount";
+            "Partitions that this broker leads.", "kafka.server:type=ReplicaManager,name=LeaderCount";
         UNDER_REPLICATED = Gauge "kafka_server_replicamanager_underreplicatedpartitions" []
-            "Led partitions whose ISR lacks a replica; those that a reassignment adds are not missed.",
+            "Partitions led by this broker with a replica outside the ISR. Replicas that a reassignment is adding do not count.",
             "kafka.server:type=ReplicaManager,name=UnderReplicatedPartitions";
         UNDER_MIN_ISR = Gauge "kafka_server_replicamanager_underminisrpartitioncount" []
-            "Led partitions below min.insync.replicas.", "kafka.server:type=ReplicaManager,name=UnderMinIsrPartitionCount";
+            "Partitions led by this broker whose ISR is smaller than min.insync.replicas.",
+            "kafka.server:type=ReplicaManager,name=UnderMinIsrPartitionCount";
         AT_MIN_ISR = Gauge "kafka_server_replicamanager_atminisrpartitioncount" []
-            "Led partitions just at min.insync.replicas.", "kafka.server:type=ReplicaManager,name=AtMinIsrPartitionCount";
+            "Partitions led by this broker whose ISR size equals min.insync.replicas.",
+            "kafka.server:type=ReplicaManager,name=AtMinIsrPartitionCount";
         REASSIGNING = Gauge "kafka_server_replicamanager_reassigningpartitions" []
-            "Led partitions that a reassignment moves.", "kafka.server:type=ReplicaManager,name=ReassigningPartitions";
+            "Partitions led by this broker that are being reassigned.",
+            "kafka.server:type=ReplicaManager,name=ReassigningPartitions";
         OFFLINE_REPLICAS = Gauge "kafka_server_replicamanager_offlinereplicacount" []
-            "Replicas whose log cannot be used.", "kafka.server:type=ReplicaManager,name=OfflineReplicaCount";
+            "Offline replicas on this broker.", "kafka.server:type=ReplicaManager,name=OfflineReplicaCount";
         ISR_SHRINKS = Counter "kafka_server_replicamanager_isrshrinks_total" []
-            "ISRs that lost a replica.", "kafka.server:type=ReplicaManager,name=IsrShrinksPerSec";
+            "Times that an ISR shrank.", "kafka.server:type=ReplicaManager,name=IsrShrinksPerSec";
         ISR_EXPANDS = Counter "kafka_server_replicamanager_isrexpands_total" []
-            "ISRs that got one.", "kafka.server:type=ReplicaManager,name=IsrExpandsPerSec";
+            "Times that an ISR expanded.", "kafka.server:type=ReplicaManager,name=IsrExpandsPerSec";
         FAILED_ISR_UPDATES = Counter "kafka_server_replicamanager_failedisrupdates_total" []
-            "ISR changes that the controller refused.", "kafka.server:type=ReplicaManager,name=FailedIsrUpdatesPerSec";
+            "ISR changes that the controller rejected.", "kafka.server:type=ReplicaManager,name=FailedIsrUpdatesPerSec";
         PARTITION_REPLICAS = Gauge "kafka_cluster_partition_replicascount" ["topic", "partition"]
-            "Replicas; 0 where it is not led.", "kafka.cluster:type=Partition,name=ReplicasCount";
+            "Number of replicas, or 0 if this broker is not the leader.",
+            "kafka.cluster:type=Partition,name=ReplicasCount";
         PARTITION_IN_SYNC = Gauge "kafka_cluster_partition_insyncreplicascount" ["topic", "partition"]
-            "Replicas in sync; 0 where it is not led.", "kafka.cluster:type=Partition,name=InSyncReplicasCount";
+            "Number of in-sync replicas, or 0 if this broker is not the leader.",
+            "kafka.cluster:type=Partition,name=InSyncReplicasCount";
         PARTITION_UNDER_REPLICATED = Gauge "kafka_cluster_partition_underreplicated" ["topic", "partition"]
-            "1 if it is led here and its ISR lacks a replica.", "kafka.cluster:type=Partition,name=UnderReplicated";
+            "1 if this broker is the leader and the partition is under-replicated.",
+            "kafka.cluster:type=Partition,name=UnderReplicated";
         PARTITION_UNDER_MIN_ISR = Gauge "kafka_cluster_partition_underminisr" ["topic", "partition"]
-            "1 if it is led here and below min.insync.replicas.", "kafka.cluster:type=Partition,name=UnderMinIsr";
+            "1 if this broker is the leader and the ISR is smaller than min.insync.replicas.",
+            "kafka.cluster:type=Partition,name=UnderMinIsr";
         PARTITION_AT_MIN_ISR = Gauge "kafka_cluster_partition_atminisr" ["topic", "partition"]
-            "1 if it is led here and just at min.insync.replicas.", "kafka.cluster:type=Partition,name=AtMinIsr";
+            "1 if this broker is the leader and the ISR size equals min.insync.replicas.",
+            "kafka.cluster:type=Partition,name=AtMinIsr";
         PARTITION_STABLE_LAG = Gauge "kafka_cluster_partition_laststableoffsetlag" ["topic", "partition"]
-            "Offsets that open transactions keep from read_committed consumers.",
+            "Number of offsets that read_committed consumers cannot read yet because of open transactions.",
             "kafka.cluster:type=Partition,name=LastStableOffsetLag";
         LOG_SIZE = Gauge "kafka_log_log_size" ["topic", "partition"]
-            "Bytes of the replica's log.", "kafka.log:type=Log,name=Size";
+            "Size of the replica's log, in bytes.", "kafka.log:type=Log,name=Size";
         LOG_START_OFFSET = Gauge "kafka_log_log_logstartoffset" ["topic", "partition"]
-            "Its first offset.", "kafka.log:type=Log,name=LogStartOffset";
+            "First offset in the replica's log.", "kafka.log:type=Log,name=LogStartOffset";
         LOG_END_OFFSET = Gauge "kafka_log_log_logendoffset" ["topic", "partition"]
-            "The offset that its next record gets.", "kafka.log:type=Log,name=LogEndOffset";
+            "Offset of the next record to be appended to the replica's log.", "kafka.log:type=Log,name=LogEndOffset";
         FETCH_SESSIONS = Gauge "kafka_server_fetchsessioncache_numincrementalfetchsessions" []
-            "Fetch sessions.", "kafka.server:type=FetchSessionCache,name=NumIncrementalFetchSessions";
+            "Number of incremental fetch sessions.",
+            "kafka.server:type=FetchSessionCache,name=NumIncrementalFetchSessions";
         FETCH_SESSION_PARTITIONS = Gauge "kafka_server_fetchsessioncache_numincrementalfetchpartitionscached" []
-            "Partitions in them.", "kafka.server:type=FetchSessionCache,name=NumIncrementalFetchPartitionsCached";
+            "Partitions cached in incremental fetch sessions.",
+            "kafka.server:type=FetchSessionCache,name=NumIncrementalFetchPartitionsCached";
         FETCH_SESSION_EVICTIONS = Counter "kafka_server_fetchsessioncache_incrementalfetchsessionevictions_total" []
-            "Sessions that had to make room.",
+            "Fetch sessions evicted from the cache.",
             "kafka.server:type=FetchSessionCache,name=IncrementalFetchSessionEvictionsPerSec";
         FAILED_REPLICA_FETCHES = Counter "kedge_server_replica_fetch_failures_total" []
-            "Fetches of this broker's followers that failed.", "";
-        TRUNCATIONS = Counter "kedge_server_truncations_total" [] "Truncations after a leader change.", "";
+            "Failed fetch requests of this broker's replica fetchers.", "";
+        TRUNCATIONS = Counter "kedge_server_truncations_total" [] "Log truncations after a leader change.", "";
         TRUNCATIONS_BELOW_HIGH_WATERMARK = Counter "kedge_server_truncations_below_high_watermark_total" []
             "Truncations that removed committed records from a follower.", "";
     }
 
-    "Brokers: disks and cleaner" {
+    "Brokers: log directories and log cleaner" {
         OFFLINE_DIRECTORIES = Gauge "kafka_log_logmanager_offlinelogdirectorycount" []
-            "Log directories that failed.", "kafka.log:type=LogManager,name=OfflineLogDirectoryCount";
+            "Number of offline log directories.", "kafka.log:type=LogManager,name=OfflineLogDirectoryCount";
         DIRECTORY_OFFLINE = Gauge "kafka_log_logmanager_logdirectoryoffline" ["logDirectory"]
-            "1 if it failed.", "kafka.log:type=LogManager,name=LogDirectoryOffline";
+            "1 if the log directory is offline.", "kafka.log:type=LogManager,name=LogDirectoryOffline";
         MAX_DIRTY = Gauge "kafka_log_logcleanermanager_max_dirty_percent" []
-            "Share of bytes to clean in the compacted log that has the largest, 0 to 100.",
+            "Highest percentage (0 to 100) of uncleaned bytes in any compacted log.",
             "kafka.log:type=LogCleanerManager,name=max-dirty-percent";
         SINCE_LAST_RUN = Gauge "kafka_log_logcleanermanager_time_since_last_run_ms" []
-            "Time since the cleaner looked for a log to clean.",
+            "Milliseconds since the log cleaner last looked for a log to clean.",
             "kafka.log:type=LogCleanerManager,name=time-since-last-run-ms";
         UNCLEANABLE = Gauge "kafka_log_logcleanermanager_uncleanable_partitions_count" ["logDirectory"]
-            "Partitions that could not be cleaned and grow until the next start.",
+            "Partitions that the log cleaner failed to clean. They are not compacted until the broker restarts.",
             "kafka.log:type=LogCleanerManager,name=uncleanable-partitions-count";
     }
 
-    "Brokers: groups that they coordinate" {
+    "Brokers: consumer groups" {
         GROUPS = Gauge "kafka_coordinator_group_groupmetadatamanager_numgroups" []
-            "Groups.", "kafka.coordinator.group:type=GroupMetadataManager,name=NumGroups";
+            "Groups that this broker coordinates.", "kafka.coordinator.group:type=GroupMetadataManager,name=NumGroups";
         GROUPS_PREPARING = Gauge "kafka_coordinator_group_groupmetadatamanager_numgroupspreparingrebalance" []
-            "Those whose members rejoin.",
+            "Groups in the PreparingRebalance state: members are rejoining.",
             "kafka.coordinator.group:type=GroupMetadataManager,name=NumGroupsPreparingRebalance";
         GROUPS_COMPLETING = Gauge "kafka_coordinator_group_groupmetadatamanager_numgroupscompletingrebalance" []
-            "Those that wait for their leader's assignment.",
+            "Groups in the CompletingRebalance state: members are waiting for the leader's assignment.",
             "kafka.coordinator.group:type=GroupMetadataManager,name=NumGroupsCompletingRebalance";
         GROUPS_STABLE = Gauge "kafka_coordinator_group_groupmetadatamanager_numgroupsstable" []
-            "Those that consume.", "kafka.coordinator.group:type=GroupMetadataManager,name=NumGroupsStable";
+            "Groups in the Stable state.", "kafka.coordinator.group:type=GroupMetadataManager,name=NumGroupsStable";
         GROUPS_DEAD = Gauge "kafka_coordinator_group_groupmetadatamanager_numgroupsdead" []
-            "Those being deleted.", "kafka.coordinator.group:type=GroupMetadataManager,name=NumGroupsDead";
+            "Groups in the Dead state: they are being deleted.",
+            "kafka.coordinator.group:type=GroupMetadataManager,name=NumGroupsDead";
         GROUPS_EMPTY = Gauge "kafka_coordinator_group_groupmetadatamanager_numgroupsempty" []
-            "Those without members.", "kafka.coordinator.group:type=GroupMetadataManager,name=NumGroupsEmpty";
+            "Groups in the Empty state: they have no members.",
+            "kafka.coordinator.group:type=GroupMetadataManager,name=NumGroupsEmpty";
     }
 
-    "The controller" {
+    "Controller" {
         ACTIVE_CONTROLLER = Gauge "kafka_controller_kafkacontroller_activecontrollercount" []
-            "1 on the node that rules, else 0.", "kafka.controller:type=KafkaController,name=ActiveControllerCount";
+            "1 on the active controller, otherwise 0.",
+            "kafka.controller:type=KafkaController,name=ActiveControllerCount";
         OFFLINE_PARTITIONS = Gauge "kafka_controller_kafkacontroller_offlinepartitionscount" []
             "Partitions without a leader.", "kafka.controller:type=KafkaController,name=OfflinePartitionsCount";
         PREFERRED_IMBALANCE = Gauge "kafka_controller_kafkacontroller_preferredreplicaimbalancecount" []
-            "Partitions led by another replica than the first.",
+            "Partitions whose leader is not the preferred replica.",
             "kafka.controller:type=KafkaController,name=PreferredReplicaImbalanceCount";
         GLOBAL_TOPICS = Gauge "kafka_controller_kafkacontroller_globaltopiccount" []
-            "Topics.", "kafka.controller:type=KafkaController,name=GlobalTopicCount";
+            "Number of topics in the cluster.", "kafka.controller:type=KafkaController,name=GlobalTopicCount";
         GLOBAL_PARTITIONS = Gauge "kafka_controller_kafkacontroller_globalpartitioncount" []
-            "Partitions.", "kafka.controller:type=KafkaController,name=GlobalPartitionCount";
+            "Number of partitions in the cluster.", "kafka.controller:type=KafkaController,name=GlobalPartitionCount";
         ACTIVE_BROKERS = Gauge "kafka_controller_kafkacontroller_activebrokercount" []
-            "Brokers that may serve.", "kafka.controller:type=KafkaController,name=ActiveBrokerCount";
+            "Number of active (unfenced) brokers.", "kafka.controller:type=KafkaController,name=ActiveBrokerCount";
         FENCED_BROKERS = Gauge "kafka_controller_kafkacontroller_fencedbrokercount" []
-            "Brokers that may not.", "kafka.controller:type=KafkaController,name=FencedBrokerCount";
+            "Number of fenced brokers.", "kafka.controller:type=KafkaController,name=FencedBrokerCount";
         MIGRATING_BROKERS = Gauge "kafka_controller_kafkacontroller_migratingzkbrokercount" []
-            "Registered brokers still in ZooKeeper mode.",
+            "Registered brokers that are still in ZooKeeper mode.",
             "kafka.controller:type=KafkaController,name=MigratingZkBrokerCount";
         ZK_MIGRATION_STATE = Gauge "kafka_controller_kafkacontroller_zkmigrationstate" []
-            "0 none, 1 migration, 2 pre-migration, 3 post-migration, 4 ZooKeeper.",
+            "Kafka's migration state: 0 none, 1 migration, 2 pre-migration, 3 post-migration, 4 ZooKeeper.",
             "kafka.controller:type=KafkaController,name=ZkMigrationState";
         ZK_WRITE_BEHIND_LAG = Gauge "kafka_controller_kafkacontroller_zkwritebehindlag" []
-            "As kedge_migration_mirror_lag.", "kafka.controller:type=KafkaController,name=ZkWriteBehindLag";
+            "Same as kedge_migration_mirror_lag.", "kafka.controller:type=KafkaController,name=ZkWriteBehindLag";
         UNCLEAN_ELECTIONS = Counter "kafka_controller_controllerstats_uncleanleaderelections_total" []
-            "Leaders that this node chose from outside an ISR.",
+            "Unclean leader elections (of a replica outside the ISR) that this node performed.",
             "kafka.controller:type=ControllerStats,name=UncleanLeaderElectionsPerSec";
     }
 
-    "Voters of a quorum" {
+    "KRaft quorum voters" {
         RAFT_STATE = Gauge "kafka_server_raftmetrics_current_state" ["current_state"]
-            "Always 1; the label says leader, candidate, follower or unattached.",
+            "Always 1. The label is leader, candidate, follower or unattached.",
             "kafka.server:type=raft-metrics#current-state";
         RAFT_LEADER = Gauge "kafka_server_raftmetrics_current_leader" []
-            "Id of the leader, -1 while none is known.", "kafka.server:type=raft-metrics#current-leader";
+            "ID of the quorum leader, or -1 if it is not known.", "kafka.server:type=raft-metrics#current-leader";
         RAFT_VOTE = Gauge "kafka_server_raftmetrics_current_vote" []
-            "Whom this node voted for in it, -1 if nobody.", "kafka.server:type=raft-metrics#current-vote";
+            "ID of the node that this node voted for in the current epoch, or -1 if it has not voted.",
+            "kafka.server:type=raft-metrics#current-vote";
         RAFT_EPOCH = Gauge "kafka_server_raftmetrics_current_epoch" []
-            "The quorum's present epoch.", "kafka.server:type=raft-metrics#current-epoch";
+            "Current epoch of the quorum.", "kafka.server:type=raft-metrics#current-epoch";
         RAFT_HIGH_WATERMARK = Gauge "kafka_server_raftmetrics_high_watermark" []
-            "End of what is committed, as this node knows it.", "kafka.server:type=raft-metrics#high-watermark";
+            "High watermark of the metadata log, as known to this node.",
+            "kafka.server:type=raft-metrics#high-watermark";
         RAFT_LOG_END = Gauge "kafka_server_raftmetrics_log_end_offset" []
-            "End of this node's metadata log, which holds committed records only.",
+            "End offset of this node's metadata log, which contains only committed records.",
             "kafka.server:type=raft-metrics#log-end-offset";
     }
 
-    "The move, on controllers" {
-        MOVE_STATE = Gauge "kedge_migration_state" ["state"] "Always 1; the label says the state of the move.", "";
-        MOVE_GENERATION = Gauge "kedge_migration_generation" [] "Which attempt.", "";
-        MOVE_BROKERS = Gauge "kedge_migration_brokers" [] "Brokers that take part in the move.", "";
-        MOVE_BROKERS_ON_LOG = Gauge "kedge_migration_brokers_on_log" [] "Brokers that follow the quorum's log.", "";
+    "Migration (on controllers)" {
+        MOVE_STATE = Gauge "kedge_migration_state" ["state"] "Always 1. The label is the migration state.", "";
+        MOVE_GENERATION = Gauge "kedge_migration_generation" [] "Number of the current migration attempt.", "";
+        MOVE_BROKERS = Gauge "kedge_migration_brokers" [] "Brokers that take part in the migration.", "";
+        MOVE_BROKERS_ON_LOG = Gauge "kedge_migration_brokers_on_log" []
+            "Brokers that read their metadata from the metadata log.", "";
         FOREIGN_WRITES = Counter "kedge_migration_foreign_writes_total" []
-            "Writes to ZooKeeper's tree by others than the quorum, found since the quorum was formed.", "";
+            "External writes to ZooKeeper (writes not made by the quorum) detected since the quorum was formed.", "";
         FOREIGN_WRITES_NEW = Gauge "kedge_migration_foreign_writes_unacknowledged" []
-            "Those that no operator has acknowledged.", "";
+            "External writes to ZooKeeper that no operator has acknowledged.", "";
         MOVE_FAULTS = Counter "kedge_migration_faults_total" ["side"]
-            "Reads, writes and commits of the move that failed on this controller; they are tried again.", "";
-        MIRROR_LAG = Gauge "kedge_migration_mirror_lag" [] "Records of the log that the tree does not hold yet.", "";
+            "Migration reads, writes and commits that failed on this controller and are retried. The side is zookeeper or quorum.", "";
+        MIRROR_LAG = Gauge "kedge_migration_mirror_lag" []
+            "Records in the metadata log that have not been written to ZooKeeper yet.", "";
         COPY_FROZEN = Gauge "kedge_migration_copy_frozen_seconds" []
-            "How long the controller stood still for the last copy.", "";
+            "Seconds for which metadata changes were paused during the last metadata copy.", "";
     }
 }
 
@@ -338,7 +359,7 @@ mod tests {
     fn tables() -> String {
         let mut text = String::new();
         for (who, families) in FAMILIES {
-            text.push_str(&format!("\n## {who}\n\n| metric | what | in Kafka |\n|---|---|---|\n"));
+            text.push_str(&format!("\n## {who}\n\n| Metric | Description | Kafka MBean |\n|---|---|---|\n"));
             for Family { name, labels, help, bean, .. } in *families {
                 let labels = if labels.is_empty() { String::new() } else { format!(" by {}", labels.join(", ")) };
                 let bean = if bean.is_empty() { String::new() } else { format!("`{bean}`") };

@@ -1,8 +1,11 @@
-//! Notices within a moment that another node's process has ended (`docs/decisions/0019-refused-means-ended.md`).
+//! Detects that another node's process has exited, without waiting for its session to expire
+//! (`docs/decisions/0019-refused-means-ended.md`). Begin with [`watch`].
 //!
-//! One idle connection is kept to each node. When it closes and new ones are *refused*, the machine is there and the process is not.
-//! Silence proves nothing, nor does the refusal of a node that was never reached, or of all at once: those are left to sessions and
-//! heartbeats.
+//! The detector keeps one idle connection to each node. If that connection closes and new connections are *refused*,
+//! the host is up but the process is not running.
+//!
+//! Three cases are not treated as a crash and are left to sessions and heartbeats: a node does not respond, a node that
+//! was never reached refuses connections, or all nodes refuse connections at once.
 
 use std::{collections::BTreeMap, io, time::Duration};
 
@@ -50,7 +53,7 @@ pub fn other_brokers(image: &Image, own_id: BrokerId, listener_name: &str) -> BT
     others.filter_map(|broker| Some((broker.broker_id, broker.listeners.iter().find(lets_in)?.address()))).collect()
 }
 
-/// Watches whom `all` names, for as long as that has a sender, and runs `ended` each time that the process of one has.
+/// Calls `ended` whenever the process of a node in `all` exits. Returns when the sender of `all` is dropped.
 pub async fn watch<F: Future<Output = ()> + Send>(
     connector: SharedConnector,
     mut all: Receiver<BTreeMap<BrokerId, String>>,
@@ -136,7 +139,8 @@ impl Watched {
         }
     }
 
-    /// Takes the broker out of the cluster, if this node rules or comes to within `time_limit`, and the broker still refuses then.
+    /// Removes the broker from the cluster if this node is or becomes the active controller within `time_limit`, and
+    /// the broker still refuses connections then.
     /// `meanwhile` is done after each refusal while it does not rule.
     pub async fn report<F: Future<Output = ()>>(
         &self,
@@ -165,7 +169,10 @@ impl Watched {
                             brokers::process_ended(context, liveness, presumed_dead, broker, presumed_dead_ms);
                         // Here, since nobody watches a broker that has left, and so nobody hears the answer.
                         if decision.response {
-                            info!(broker_id, address, "[Controller] a broker refuses connections: it has ended");
+                            info!(
+                                broker_id,
+                                address, "[Controller] a broker refuses connections; treating it as crashed"
+                            );
                         }
                         decision
                     });

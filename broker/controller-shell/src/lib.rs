@@ -1,7 +1,11 @@
-//! The shell around the pure controller (`kedge_controller`), the same in every mode.
+//! Runs the controller and connects it to the metadata store and the network. The decisions themselves are made by
+//! `kedge_controller`, which does no I/O. The same code runs in ZooKeeper mode and in KRaft mode.
 //!
-//! [`runtime`] runs it: one task that decides, commits and replays. [`api`] is what a controller serves, [`push`] how the controller of a
-//! ZooKeeper cluster tells the brokers, [`balance`] how it spreads the partitions by itself, [`crash_detector`] how it sees that a process has ended.
+//! - [`runtime`]: the task that turns requests into records, commits them and applies them. Begin reading here.
+//! - [`api`]: the handlers for the requests that a controller serves.
+//! - [`push`]: sends metadata to brokers in ZooKeeper mode.
+//! - [`balance`]: automatic rebalancing of partitions.
+//! - [`crash_detector`]: detects that another node's process has exited, for fast failover.
 
 pub mod api;
 pub mod balance;

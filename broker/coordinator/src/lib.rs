@@ -1,8 +1,13 @@
-//! Coordinators: what a broker keeps in the partitions of an internal topic that it leads, and hands out. `shards` has one `shard` for each
-//! partition, which runs a [`machine`].
+//! The group coordinator and the transaction coordinator.
 //!
-//! [`groups`]: consumer groups and their offsets. [`transactions`]: transactional ids, and the markers that end their transactions.
-//! [`producer_ids`]: blocks of ids for producers. [`internal_topics`]: which topics these are, and how they are created.
+//! Each coordinator stores its state in an internal topic, and a broker serves the partitions of that topic that it
+//! leads. `shards` runs one `shard` task for each such partition, and each shard drives a state machine. Begin reading
+//! with the interface of these state machines, in [`machine`].
+//!
+//! - [`groups`]: consumer groups and their committed offsets.
+//! - [`transactions`]: transactional IDs, and the markers that complete their transactions.
+//! - [`producer_ids`]: assigns producer IDs from blocks that the controller allocates.
+//! - [`internal_topics`]: identifies the internal topics and defines how they are created.
 
 pub mod groups;
 pub mod internal_topics;

@@ -76,7 +76,7 @@ impl Blocks {
                 Ok(())
             }
             Err(error) => {
-                warn!(%error, "[ProducerIds] no block of producer ids");
+                warn!(%error, "[ProducerIds] failed to get a block of producer IDs from the controller");
                 Err(ErrorCode::COORDINATOR_LOAD_IN_PROGRESS)
             }
         }

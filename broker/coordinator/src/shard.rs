@@ -1,7 +1,8 @@
-//! One partition of an internal topic that this broker leads: loads its machine, parks requests, keeps time and writes.
+//! Serves one partition of an internal topic that this broker leads. A shard loads the state machine from the
+//! partition, holds requests until they can be answered, runs timers and appends records.
 //!
-//! One task per shard. Records reach the log in the order in which the machine decided them, because only that task
-//! appends and it has one append in flight; what gathers meanwhile goes into the next.
+//! Each shard is one task. Only that task appends, and it has one append in flight at a time, so records reach the log
+//! in the order in which the state machine produced them. Records produced in the meantime go into the next append.
 
 use std::{
     collections::{BTreeMap, VecDeque},
@@ -251,7 +252,10 @@ impl<M: Machine> Shard<M> {
                 Ok(Ok((false, _))) if has_bug(PlantedBug::GroupsAreReadInPart) => return Some(loader),
                 Ok(Ok((false, skipped))) => {
                     for error in skipped {
-                        warn!(partition = self.id.partition_id, %error, "[{}] skipped while loading {}", M::NAME, M::TOPIC);
+                        warn!(
+                            partition = self.id.partition_id, %error,
+                            "[{}] skipped unreadable data while loading {}", M::NAME, M::TOPIC
+                        );
                     }
                 }
                 Ok(Err(error)) => {

@@ -70,7 +70,7 @@ impl<M: Machine> Shards<M> {
     pub(crate) fn resigned(&self, partition: i32) {
         let mut directory = self.directory();
         if directory.elected.remove(&partition).is_some() {
-            info!(partition, "[{}] unloads {}", M::NAME, M::TOPIC);
+            info!(partition, "[{}] unloading {}", M::NAME, M::TOPIC);
         }
         if let Some(shard) = directory.shards.remove(&partition) {
             shard.close();

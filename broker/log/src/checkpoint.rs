@@ -108,7 +108,7 @@ fn parse_entries<T>(path: &Path, text: &str, parse: impl Fn(&[&str]) -> Option<T
         entries.push(parse(&fields).ok_or_else(|| invalid(format!("malformed entry {line:?}")))?);
     }
     if entries.len() != count {
-        return Err(invalid(format!("{count} entries announced, {} found", entries.len())));
+        return Err(invalid(format!("the header declares {count} entries, but the file has {}", entries.len())));
     }
     Ok(entries)
 }
@@ -118,7 +118,7 @@ pub fn read_partition_metadata(file_system: &dyn FileSystem, path: &Path) -> Res
     let Some(text) = read_optional(file_system, path)? else { return Ok(None) };
     let field = |name: &str| {
         let value = text.lines().find_map(|line| line.strip_prefix(name)?.trim_start().strip_prefix(':'));
-        value.map(str::trim).ok_or_else(|| LogError::invalid_file(path, format!("no field {name}")))
+        value.map(str::trim).ok_or_else(|| LogError::invalid_file(path, format!("the field {name} is missing")))
     };
     if field("version")? != "0" {
         return Err(LogError::invalid_file(path, format!("version {:?}, expected 0", field("version")?)));
@@ -126,7 +126,7 @@ pub fn read_partition_metadata(file_system: &dyn FileSystem, path: &Path) -> Res
     let topic_id: Uuid =
         field("topic_id")?.parse().map_err(|error| LogError::invalid_file(path, format!("{error}")))?;
     if topic_id == Uuid::ZERO {
-        return Err(LogError::invalid_file(path, "topic_id is the zero id"));
+        return Err(LogError::invalid_file(path, "topic_id is the all-zero ID"));
     }
     Ok(Some(topic_id))
 }

@@ -146,7 +146,7 @@ struct ConfigValue<'a> {
 
 impl ConfigValue<'_> {
     fn boolean(&self) -> Result<bool> {
-        self.value.to_ascii_lowercase().parse().map_err(|_| self.invalid("true or false"))
+        self.value.to_ascii_lowercase().parse().map_err(|_| self.invalid("expected true or false"))
     }
 
     fn invalid(&self, what: &'static str) -> LogError {

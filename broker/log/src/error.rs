@@ -39,7 +39,7 @@ pub enum LogError {
         source: BatchError,
     },
     /// A fetch or lookup outside `log_start_offset..=log_end_offset`.
-    #[error("offset {requested_offset} is outside {log_start_offset}..={log_end_offset}")]
+    #[error("offset {requested_offset} is outside the range {log_start_offset} to {log_end_offset}")]
     OffsetOutOfRange {
         /// What was asked for.
         requested_offset: i64,
@@ -55,10 +55,10 @@ pub enum LogError {
     #[error(transparent)]
     Producer(#[from] ProducerStateError),
     /// A replicated batch does not parse or its CRC is wrong.
-    #[error("replicated batch refused: {0}")]
+    #[error("rejected a replicated batch: {0}")]
     ReplicatedBatch(BatchError),
     /// A replicated batch starts below the log's end, or offsets inside the set do not increase.
-    #[error("replicated batch starts at offset {first_offset}, the log ends at {log_end_offset}")]
+    #[error("the replicated batch starts at offset {first_offset}, but the log ends at {log_end_offset}")]
     UnexpectedAppendOffset {
         /// Offset of the offending batch.
         first_offset: i64,
@@ -68,7 +68,7 @@ pub enum LogError {
         log_end_offset: i64,
     },
     /// The partition's directory belongs to another topic id.
-    #[error("{} holds topic id {stored}, not {expected}", path.display())]
+    #[error("{} has topic ID {stored}, expected {expected}", path.display())]
     InconsistentTopicId {
         /// Directory of the partition.
         path: PathBuf,
@@ -85,7 +85,8 @@ pub enum LogError {
     },
     /// A directory inside a log directory is no partition (the classic victim is `lost+found`).
     #[error(
-        "{} is not a partition directory; log.dirs must hold nothing else: on a volume, let it name a folder below the root",
+        "{} is not a partition directory, and a log directory must contain nothing else. If the log directory is the \
+         root of a volume, set log.dirs to a subdirectory",
         path.display()
     )]
     NotAPartition {

@@ -539,7 +539,9 @@ impl LogFile {
 
     /// Sets the time of the last modification, in milliseconds since 1970.
     pub fn set_modified(&self, modified_ms: i64) -> Result<()> {
-        self.get()?.set_modified(modified_ms).map_err(|error| LogError::storage("set the time of", &self.path())(error))
+        self.get()?
+            .set_modified(modified_ms)
+            .map_err(|error| LogError::storage("set the modification time of", &self.path())(error))
     }
 
     /// Makes the file durable.

@@ -1,32 +1,38 @@
-//! A partition's log on disk, byte-compatible with Apache Kafka 3.9's (`tests/real/apache.rs` has both sides open what the other closed).
+//! Stores partition logs on disk, in a format that is byte-compatible with Apache Kafka 3.9. In `tests/real/apache.rs`,
+//! each implementation opens logs that the other wrote.
 //!
-//! # Map
-//! - [`LogManager`]: all `log.dirs` of a broker. Opens and recovers, creates and deletes partitions, writes checkpoints, runs the
-//!   periodic passes (retention, flush, idle, deletion), stops cleanly.
-//! - [`PartitionLog`]: one partition. Append as leader or follower, read a [`FetchSlice`], truncate, look up timestamps and leader
-//!   epochs. Usable without a manager (the derived metadata log).
-//! - `cleaner`: compaction; its first page has the protocol with everything that runs beside it.
-//! - [`MetaProperties`], [`checkpoint`]: the small files beside the logs.
-//! - [`FileSystem`], [`RawFile`]: the seam where fault tests stand; [`FileCache`]: the bounded cache of descriptors.
+//! # Where to begin
+//! - [`PartitionLog`]: one partition. It appends as leader or follower, reads a [`FetchSlice`], truncates, and looks up
+//!   timestamps and leader epochs. It can be used without a manager, as it is for the metadata log.
+//! - [`LogManager`]: all `log.dirs` of a broker. It opens and recovers logs, creates and deletes partitions, writes
+//!   checkpoints, runs the periodic passes (retention, flush, idle, deletion) and shuts down cleanly.
+//! - `cleaner`: log compaction. Its module documentation explains how it coordinates with concurrent operations.
+//! - [`MetaProperties`], [`checkpoint`]: `meta.properties` and the checkpoint files.
+//! - [`FileSystem`], [`RawFile`]: the interfaces through which tests inject faults.
+//! - [`FileCache`]: a bounded cache of file descriptors.
 //!
 //! # Threads
-//! Everything takes `&self`, blocks on the disk and knows no async runtime: the server decides on threads. One lock per partition is
-//! held by appends, rolls, retention and truncation; readers never wait for it. Offsets are atomics: log start ≤ high watermark ≤ log
-//! end, recovery point ≤ log end.
+//! All methods take `&self` and block on disk I/O. The crate uses no async runtime, so the caller chooses the threads.
+//! Appends, segment rolls, retention and truncation hold one lock per partition; readers never wait for it. Offsets are
+//! atomic values with these invariants: log start offset ≤ high watermark ≤ log end offset, and recovery point ≤ log
+//! end offset.
 //!
-//! # What a caller owes
-//! - The topic's configs, through [`LogManager::create_partition`]. Until then a loaded log refuses appends, and retention and
-//!   compaction skip it.
-//! - `append_as_leader` only while it leads with the epoch it passes; `append_as_follower` with what the leader sent.
-//! - `set_high_watermark` from one place; it only rises. Truncation lowers it.
-//! - A [`LogError`] with [`LogError::is_storage`] takes the log directory offline ([`LogManager::take_dir_offline`]).
-//! - Call the passes: `retention_pass` (5 min), `flush_pass`, `idle_pass`, `deletion_pass` (1 s), the three `checkpoint_…` (60 s; high
-//!   watermarks 5 s), and `shutdown_clean` last.
+//! # What the caller must do
+//! - Provide the topic's configs through [`LogManager::create_partition`]. Until then, a loaded log rejects appends,
+//!   and retention and compaction skip it.
+//! - Call `append_as_leader` only while the broker is the leader in the given epoch, and `append_as_follower` only with
+//!   data from the leader.
+//! - Call `set_high_watermark` from one place. It only raises the high watermark; truncation can lower it.
+//! - Take the log directory offline ([`LogManager::take_dir_offline`]) after a [`LogError`] for which
+//!   [`LogError::is_storage`] is true.
+//! - Run the periodic passes: `retention_pass` (every 5 min), `flush_pass`, `idle_pass`, `deletion_pass` (every second)
+//!   and the three `checkpoint_…` methods (every 60 s; high watermarks every 5 s). Call `shutdown_clean` last.
 //!
-//! # Formats v0 and v1
-//! Such messages are read, served and replicated as they are. What the cleaner writes anew is of format v2.
+//! # Message formats v0 and v1
+//! Messages in these formats are read, served and replicated unchanged. Records that the cleaner rewrites use format
+//! v2.
 //!
-//! # What is absent
+//! # Not supported
 //! Tiered storage.
 
 pub mod checkpoint;

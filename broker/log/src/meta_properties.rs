@@ -61,7 +61,7 @@ impl MetaProperties {
         };
         // The first hundred ids mean other things than a directory (DirectoryId.java).
         if directory_id.is_some_and(|id| u128::from_be_bytes(*id.as_bytes()) < 100) {
-            return Err("directory.id is a reserved id".to_owned());
+            return Err("directory.id is a reserved ID".to_owned());
         }
         Ok(MetaProperties { format_version, cluster_id, node_id, directory_id })
     }
@@ -117,14 +117,14 @@ pub fn verify_meta_properties(
         if let Some(found) = properties.node_id {
             let expected = *expected_node.get_or_insert(found);
             if found != expected {
-                return Err(LogError::invalid_file(&file, format!("node id is {found}, expected {expected}")));
+                return Err(LogError::invalid_file(&file, format!("node ID is {found}, expected {expected}")));
             }
         }
         let twin = dirs[..index]
             .iter()
             .find(|(_, other)| properties.directory_id.is_some() && other.directory_id == properties.directory_id);
         if let Some((other, _)) = twin {
-            let what = format!("directory.id is also that of {}; was the directory copied?", other.display());
+            let what = format!("directory.id is the same as in {}; was the directory copied?", other.display());
             return Err(LogError::invalid_file(&file, what));
         }
     }
@@ -252,10 +252,10 @@ mod tests {
         let verify = |dirs: &[_], cluster, node| verify_meta_properties(dirs, cluster, node).map_err(|e| e.to_string());
         assert_eq!(verify(&[dir("a", 1, "c", 500), dir("b", 1, "c", 501)], Some("c"), Some(1)), Ok(()));
         for (dirs, expected) in [
-            ([dir("a", 1, "c", 500), dir("b", 2, "c", 501)], "b/meta.properties: node id is 2, expected 1"),
+            ([dir("a", 1, "c", 500), dir("b", 2, "c", 501)], "b/meta.properties: node ID is 2, expected 1"),
             ([dir("a", 1, "c", 500), dir("b", 1, "d", 501)], "b/meta.properties: cluster.id is d, expected c"),
-            ([dir("a", 1, "c", 500), dir("b", 1, "c", 500)], "directory.id is also that of a"),
-            ([dir("a", 9, "c", 500), dir("b", 9, "c", 501)], "a/meta.properties: node id is 9, expected 1"),
+            ([dir("a", 1, "c", 500), dir("b", 1, "c", 500)], "directory.id is the same as in a"),
+            ([dir("a", 9, "c", 500), dir("b", 9, "c", 501)], "a/meta.properties: node ID is 9, expected 1"),
         ] {
             let error = verify(&dirs, None, Some(1)).unwrap_err();
             assert!(error.contains(expected), "{error}");

@@ -32,7 +32,7 @@ pub struct EndedTransaction {
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum ProducerStateError {
     /// An older instance of the producer is still writing.
-    #[error("producer {producer_id} wrote with epoch {producer_epoch}, its current epoch is {current_epoch}")]
+    #[error("producer {producer_id} wrote with epoch {producer_epoch}, but its current epoch is {current_epoch}")]
     InvalidProducerEpoch {
         /// The producer.
         producer_id: i64,
@@ -56,19 +56,22 @@ pub enum ProducerStateError {
         expected_sequence: i32,
     },
     /// A plain batch while a transaction of the same producer is open.
-    #[error("producer {producer_id} wrote outside its open transaction")]
+    #[error("producer {producer_id} wrote a non-transactional batch while its transaction is open")]
     InvalidTxnState {
         /// The producer.
         producer_id: i64,
     },
     /// A marker has come since the coordinator was asked.
-    #[error("the transaction of producer {producer_id} may have ended, its coordinator has to be asked again")]
+    #[error("the transaction of producer {producer_id} may have ended and must be verified with the coordinator again")]
     Unverified {
         /// The producer.
         producer_id: i64,
     },
     /// A transaction marker of an older coordinator.
-    #[error("marker of coordinator epoch {coordinator_epoch} for producer {producer_id}, current is {current_epoch}")]
+    #[error(
+        "the transaction marker for producer {producer_id} has coordinator epoch {coordinator_epoch}, but the \
+         current epoch is {current_epoch}"
+    )]
     TransactionCoordinatorFenced {
         /// The producer.
         producer_id: i64,
@@ -365,7 +368,8 @@ impl ProducerState {
 
     /// Reads a `.snapshot` file that describes the log as of `end_offset`. The error says what is wrong with it.
     pub fn from_snapshot(bytes: &[u8], end_offset: i64) -> Result<ProducerState, &'static str> {
-        let (head, body) = bytes.split_first_chunk::<SNAPSHOT_HEADER_BYTES>().ok_or("shorter than its header")?;
+        let (head, body) =
+            bytes.split_first_chunk::<SNAPSHOT_HEADER_BYTES>().ok_or("the file is shorter than its header")?;
         if i16::from_be_bytes([head[0], head[1]]) != SNAPSHOT_VERSION {
             return Err("unknown version");
         }

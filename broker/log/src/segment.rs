@@ -339,7 +339,10 @@ impl Segment {
         match result {
             Ok(batch) if is_plausible => Ok(batch),
             Ok(_) | Err(LogError::Corrupt { .. }) => {
-                tracing::warn!("index of {} does not agree with the log: rebuilding it", self.log.path().display());
+                tracing::warn!(
+                    "the offset index of {} does not match the log: rebuilding it",
+                    self.log.path().display()
+                );
                 self.rebuild_indexes(&LogConfig::default())?;
                 self.scan(0, |header| header.last_offset() >= record_offset)
             }
@@ -378,10 +381,7 @@ impl Segment {
             None => self.base_offset,
             Some(entry) if self.agrees(&entry)? => self.base_offset + i64::from(entry.relative_offset),
             Some(_) => {
-                tracing::warn!(
-                    "time index of {} does not agree with the log: rebuilding it",
-                    self.log.path().display()
-                );
+                tracing::warn!("the time index of {} does not match the log: rebuilding it", self.log.path().display());
                 self.rebuild_indexes(&LogConfig::default())?;
                 self.base_offset
             }

@@ -35,7 +35,7 @@ pub enum ClientError {
     #[error("{0}")]
     Unreachable(Box<ClientError>),
     /// The peer serves no version that this node speaks: nothing was sent.
-    #[error("the peer serves {key} in {}, this node speaks v{} to v{}", listed(served), spoken.start(), spoken.end())]
+    #[error("the peer supports {key} in {}, but this node needs v{} to v{}", listed(served), spoken.start(), spoken.end())]
     NotServed {
         /// The API.
         key: ApiKey,
@@ -57,7 +57,7 @@ pub enum ClientError {
     #[error("{0}")]
     Encode(#[from] EncodeError),
     /// The answer belongs to another request, or claims an impossible length.
-    #[error("the peer broke the protocol: {0}")]
+    #[error("protocol error: {0}")]
     Protocol(String),
 }
 
@@ -202,7 +202,7 @@ async fn exchange(stream: &mut Stream, header: &RequestHeader, body: &Bytes) -> 
     header::encode_request_header(header, &mut head)?;
     let head = head.into_bytes();
     let size_bytes = u32::try_from(head.len() + body.len())
-        .map_err(|_| ClientError::Protocol("a request above 4 GiB".to_owned()))?;
+        .map_err(|_| ClientError::Protocol("the request is larger than 4 GiB".to_owned()))?;
     let mut out = BytesMut::with_capacity(4 + head.len());
     out.extend_from_slice(&size_bytes.to_be_bytes());
     out.extend_from_slice(&head);
@@ -238,7 +238,7 @@ async fn read_frame(stream: &mut Stream, correlation_id: i32) -> Result<Bytes, C
             (Ok(1..), _) => {}
             // An alert of TLS, which has seven bytes.
             (_, [0x15, 3, ..]) => {
-                let problem = "the peer speaks TLS: security.protocol must be SSL or SASL_SSL";
+                let problem = "the peer uses TLS: security.protocol must be SSL or SASL_SSL";
                 return Err(io::Error::new(io::ErrorKind::InvalidData, problem).into());
             }
             (read, _) => return Err(read.err().unwrap_or_else(|| io::ErrorKind::UnexpectedEof.into()).into()),
@@ -248,7 +248,9 @@ async fn read_frame(stream: &mut Stream, correlation_id: i32) -> Result<Bytes, C
     // Whoever does not speak Kafka's protocol shows it here, before the length that its first bytes spell is waited for.
     let size_bytes = usize::try_from(claimed).ok().filter(|size| *size >= frame.len() && echoed == correlation_id);
     let size_bytes = size_bytes.ok_or_else(|| {
-        ClientError::Protocol(format!("response {echoed} of {claimed} bytes to request {correlation_id}"))
+        ClientError::Protocol(format!(
+            "invalid response (correlation ID {echoed}, {claimed} bytes) to request {correlation_id}"
+        ))
     })?;
     frame.reserve(size_bytes.min(1024 * 1024) - frame.len());
     let mut limited = stream.take((size_bytes - frame.len()) as u64);

@@ -68,10 +68,10 @@ pub(super) enum Ended {
     #[error("{0}")]
     Refused(String),
     /// What its log-in was good for has passed.
-    #[error("its session has ended")]
+    #[error("the SASL session expired")]
     SessionOver,
     /// The kernel has encrypted as much as one key is good for.
-    #[error("its TLS key is used up")]
+    #[error("the TLS key reached its usage limit")]
     KeySpent,
     /// The peer asked for what this node does not serve, which clients and other brokers do all the time (KAFKA-14698).
     #[error("{0}")]
@@ -122,7 +122,7 @@ impl FrameBudget {
             return Ok(held);
         }
         let more = self.take(size_bytes).await;
-        let more = more.ok_or_else(|| Ended::Refused("no memory left for more request bytes".to_owned()))?;
+        let more = more.ok_or_else(|| Ended::Refused("no memory is available to read the request".to_owned()))?;
         Ok(Some(match held {
             Some(mut held) => {
                 held.merge(more);
@@ -289,7 +289,9 @@ impl Connection {
             }
             if self.wrong_node.hears(api_key, is_elsewhere) {
                 return Ended::Refused(
-                    "all that it asks for is led elsewhere: it may take this node for another one".to_owned(),
+                    "the client keeps requesting only partitions or groups that other brokers lead; it may have \
+                     reached this node through a stale address"
+                        .to_owned(),
                 );
             }
         }
@@ -312,7 +314,9 @@ impl Connection {
         if let (Some(addressee), Some(own)) = (header.addressee, self.shared.node_id)
             && addressee != own
         {
-            return Err(Ended::Refused(format!("a request for node {addressee}, which had this address")));
+            return Err(Ended::Refused(format!(
+                "the request is meant for node {addressee}, which previously had this address"
+            )));
         }
         let context = RequestContext {
             principal: self.principal.clone(),
@@ -369,11 +373,11 @@ impl Connection {
                     "TLS on a plaintext port: the client's security.protocol must be PLAINTEXT or SASL_PLAINTEXT here"
                         .to_owned()
                 }
-                false => format!("frame of {claimed} bytes; {key} is {most}"),
+                false => format!("invalid request size of {claimed} bytes; {key} is {most}"),
             })
         })?;
         if frame_bytes < bounds.least {
-            return Err(Ended::Refused(format!("frame of {frame_bytes} bytes is no Kafka request")));
+            return Err(Ended::Refused(format!("a frame of {frame_bytes} bytes is too short to be a Kafka request")));
         }
         let at_once = frame_bytes.min(bounds.trusted);
         if at_once > FREE_FRAME_BYTES && !bounds.budget.can_advance(at_once) {
@@ -404,7 +408,7 @@ impl Connection {
                 biased;
                 read = self.read_some(&mut frame, frame_bytes) => read?,
                 () = bounds.budget.exhausted_after(deadline), if permit.is_some() => {
-                    return Err(Ended::Refused("its request has stalled, and other requests need the memory".to_owned()));
+                    return Err(Ended::Refused("the request stalled, and other requests need its memory".to_owned()));
                 }
             }
         }
@@ -558,7 +562,7 @@ async fn copy_file(stream: &mut Stream, range: FileRange, idle: Duration) -> io:
 
 /// The log was cut under us: the frame's length has been announced, so the connection cannot go on.
 fn cut_short() -> io::Error {
-    io::Error::new(io::ErrorKind::UnexpectedEof, "log file is shorter than announced")
+    io::Error::new(io::ErrorKind::UnexpectedEof, "the log file was truncated while the response was being sent")
 }
 
 #[cfg(test)]

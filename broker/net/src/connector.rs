@@ -90,9 +90,9 @@ impl Connector for PlainConnector {
                 }
             }
             if !is_silent {
-                return Err(
-                    refused.unwrap_or_else(|| io::Error::new(io::ErrorKind::NotFound, "the name has no address"))
-                );
+                return Err(refused.unwrap_or_else(|| {
+                    io::Error::new(io::ErrorKind::NotFound, "the host name resolves to no address")
+                }));
             }
         }
     }

@@ -197,7 +197,7 @@ impl ApiTable {
         self.serve_private_checked_by_handler(key, move |context, body| {
             let answer = match context.authorize(operation, Resource::Cluster) {
                 true => Ok(handler(context, body)),
-                false => Err(format!("{key} needs {operation:?} on the cluster")),
+                false => Err(format!("{key} needs the {operation:?} permission on the cluster")),
             };
             async move { answer?.await }
         });
@@ -252,20 +252,26 @@ impl ApiTable {
         if let Some(mut ready) = context.authorizer.not_ready(&context.principal)
             && !matches!(timeout(AUTHORIZER_TIMEOUT, ready.wait_for(|ready| *ready)).await, Ok(Ok(_)))
         {
-            return Handled::Close(format!("the ACLs are not loaded, and {} is no super user", context.principal));
+            return Handled::Close(format!(
+                "the ACLs are not loaded yet, and {} is not a super user",
+                context.principal
+            ));
         }
         match self.entry(context.api_key) {
             Some(entry) if entry.versions.contains(&context.api_version) => (entry.handler)(context, input).await,
             Some(ApiEntry { versions, .. }) => {
                 let (name, asked) = (context.api_key.name(), context.api_version);
                 let age = if asked < *versions.start() { "too old" } else { "too new" };
-                let reason =
-                    format!("{name} v{asked} is {age}, served are v{} to v{}", versions.start(), versions.end());
+                let reason = format!(
+                    "{name} v{asked} is {age}; the supported versions are v{} to v{}",
+                    versions.start(),
+                    versions.end()
+                );
                 context.tell_refusal(&reason);
                 Handled::Close(reason)
             }
             None => {
-                let reason = format!("{} is not served on listener {}", context.api_key, context.listener_name);
+                let reason = format!("{} is not supported on listener {}", context.api_key, context.listener_name);
                 // What only controllers and brokers ask of each other is asked wherever a cluster changes its mode.
                 if context.api_key.info().is_some_and(|info| info.broker) {
                     context.tell_refusal(&reason);
@@ -283,7 +289,7 @@ impl ApiTable {
         } else {
             match ApiVersionsRequest::decode(context.api_version, &mut input) {
                 Err(error) => {
-                    return Handled::Close(format!("ApiVersions v{} does not parse: {error}", context.api_version));
+                    return Handled::Close(format!("cannot parse ApiVersions v{}: {error}", context.api_version));
                 }
                 Ok(request) if context.api_version >= 3 && !is_software_identity_valid(&request) => {
                     (context.api_version, self.api_versions(ErrorCode::INVALID_REQUEST, false, &|_| false))
@@ -339,7 +345,7 @@ where
         let request = match R::decode(context.api_version, &mut input) {
             Ok(request) => request,
             Err(error) => {
-                let reason = format!("{} v{} does not parse: {error}", R::NAME, context.api_version);
+                let reason = format!("cannot parse {} v{}: {error}", R::NAME, context.api_version);
                 return Box::pin(async move { Handled::Close(reason) });
             }
         };
@@ -415,14 +421,15 @@ where
     match body.encode(api_version, &mut out) {
         Ok(()) => Handled::Reply(Reply { is_elsewhere: is_elsewhere(&body), ..Reply::new(out, files) }),
         // A handler built a response this version cannot carry: our mistake, and the client must not wait for ever.
-        Err(error) => Handled::Close(format!("response of {} v{api_version} does not encode: {error}", R::NAME)),
+        Err(error) => Handled::Close(format!("cannot encode the response to {} v{api_version}: {error}", R::NAME)),
     }
 }
 
 /// Reads the header of a request frame.
 pub fn read_header(frame: Bytes) -> Result<(RequestHeader, Decoder), String> {
     let mut input = Decoder::new(frame);
-    let header = header::decode_request_header(&mut input).map_err(|error| format!("request header: {error}"))?;
+    let header = header::decode_request_header(&mut input)
+        .map_err(|error| format!("cannot parse the request header: {error}"))?;
     Ok((header, input))
 }
 

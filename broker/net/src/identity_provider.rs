@@ -55,7 +55,7 @@ pub async fn bearer_tokens(
                     pause = refresh;
                 }
                 Err(problem) => {
-                    warn!("the keys of the identity provider cannot be renewed, the old ones hold: {problem}");
+                    warn!("cannot refresh the identity provider's keys; the previous keys stay in use: {problem}");
                     pause = if pause == refresh { RETRY_MIN } else { (pause * 2).min(RETRY_MAX) };
                 }
             }
@@ -91,12 +91,12 @@ pub async fn own_token(
                 }
                 match fetch_token(&connector, &request).await {
                     Ok(token) => {
-                        info!("the identity provider has given this node a new token");
+                        info!("received a new token for this node from the identity provider");
                         sender.send_replace(ClientLogin::OauthBearer(token));
                         break;
                     }
                     Err(problem) => {
-                        warn!("this node's token cannot be renewed: {problem}");
+                        warn!("cannot refresh this node's token: {problem}");
                         pause = RETRY_MAX;
                     }
                 }
@@ -109,12 +109,13 @@ pub async fn own_token(
 async fn fetch_token(connector: &SharedConnector, request: &TokenRequest) -> Result<Secret, String> {
     let TokenRequest { url, client_id, client_secret, scope } = request;
     let answer = ask(connector, url, Some((client_id, client_secret, scope.as_deref()))).await?;
-    let text = str::from_utf8(&answer).map_err(|_| format!("{url}: its answer is no text"))?;
+    let text = str::from_utf8(&answer).map_err(|_| format!("{url}: the response is not UTF-8 text"))?;
     if url.starts_with("file:") {
         return Ok(Secret::new(text.trim()));
     }
-    let answer: serde_json::Value = serde_json::from_str(text).map_err(|_| format!("{url}: its answer is no JSON"))?;
-    let token = answer["access_token"].as_str().ok_or_else(|| format!("{url}: its answer has no access_token"))?;
+    let answer: serde_json::Value =
+        serde_json::from_str(text).map_err(|_| format!("{url}: the response is not JSON"))?;
+    let token = answer["access_token"].as_str().ok_or_else(|| format!("{url}: the response has no access_token"))?;
     Ok(Secret::new(token))
 }
 
@@ -133,9 +134,9 @@ async fn ask(
     }
     let uri: Uri = url.parse().map_err(|problem| failed(&problem))?;
     if uri.scheme_str() != Some("https") {
-        return Err(failed(&"only https: and file: are read"));
+        return Err(failed(&"only https: and file: URLs are supported"));
     }
-    let host = uri.host().ok_or_else(|| failed(&"it has no host"))?;
+    let host = uri.host().ok_or_else(|| failed(&"the URL has no host"))?;
     let address = format!("{host}:{}", uri.port_u16().unwrap_or(443));
     let path = uri.path_and_query().map_or("/", |path| path.as_str());
     let mut request = Request::get(path).header(header::HOST, uri.authority().map_or(host, |part| part.as_str()));
@@ -164,7 +165,7 @@ async fn ask(
         tokio::spawn(connection);
         let response = sender.send_request(request).await.map_err(|problem| failed(&problem))?;
         if !response.status().is_success() {
-            return Err(failed(&format!("it answers {}", response.status())));
+            return Err(failed(&format!("the server responded with {}", response.status())));
         }
         let body = Limited::new(response.into_body(), ANSWER_BYTES_MAX).collect().await;
         body.map(|body| body.to_bytes()).map_err(|problem| failed(&problem))

@@ -132,7 +132,8 @@ fn set_option(socket: &TcpStream, level: i32, name: i32, value: &[u8]) -> io::Re
     let is_passing = matches!(error.kind(), io::ErrorKind::NotConnected | io::ErrorKind::OutOfMemory);
     if !is_passing && !IS_MISSING.swap(true, Ordering::Relaxed) {
         info!(
-            "this process encrypts for consumers itself: the kernel's module tls is not loaded, or too old ({error})"
+            "kernel TLS is not available, so fetch responses are encrypted in this process: the tls kernel module is \
+             not loaded or is too old ({error})"
         );
     }
     Err(error)

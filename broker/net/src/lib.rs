@@ -1,8 +1,15 @@
-//! A request's way in and out, and the way to another node.
+//! The network layer: serves Kafka requests, and sends requests to other nodes.
 //!
-//! In: [`listener`] accepts, [`connection`] reads a frame, [`dispatch`] finds the handler of (API key, version) and gives it a
-//! [`context`], and a [`reply`] goes out in order, within bounds that nothing unauthenticated can push. To another node: [`client`], by a
-//! [`connector`].
+//! To follow an incoming request, read these modules in order:
+//!
+//! - [`listener`] accepts the connection.
+//! - [`connection`] reads the request frame.
+//! - [`dispatch`] selects the handler by API key and version, and passes it a [`context`].
+//! - [`reply`] holds the response. Responses are sent in request order.
+//!
+//! The resources that an unauthenticated peer can make a node use are bounded.
+//!
+//! For outgoing requests, [`client`] uses a connection that a [`connector`] opens.
 
 pub mod blocking;
 pub mod client;

@@ -61,7 +61,7 @@ pub struct SocketOptions {
 
 /// Binds the first of the addresses that `host:port` stands for and can be bound. Accepted connections have the socket's buffers.
 pub async fn bind(address: &str, options: SocketOptions) -> io::Result<TcpListener> {
-    let mut last = io::Error::new(io::ErrorKind::AddrNotAvailable, "the name stands for no address");
+    let mut last = io::Error::new(io::ErrorKind::AddrNotAvailable, "the host name resolves to no address");
     for address in tokio::net::lookup_host(address).await? {
         match bind_one(address, options) {
             Ok(socket) => return Ok(socket),
@@ -91,7 +91,7 @@ fn bind_one(address: SocketAddr, options: SocketOptions) -> io::Result<TcpListen
 fn tell_clamp(key: &str, bound: &str, asked: u32, granted: u32) {
     if granted / 2 < asked {
         let granted = granted / 2;
-        info!("{key}={asked}: the system grants {granted}; net.core.{bound} is its bound");
+        info!("{key} is {asked}, but the operating system granted only {granted}; the limit is net.core.{bound}");
     }
 }
 
@@ -190,7 +190,7 @@ impl Census {
         let oldest = (0..clients.len()).min_by_key(|place| clients[*place].last_request_ms.load(Ordering::Relaxed));
         if let Some(oldest) = oldest {
             clients.swap_remove(oldest).task.abort();
-            info!("max.connections reached: the longest idle client was closed to let a broker in");
+            info!("max.connections reached: closed the longest-idle client connection to accept a broker connection");
         }
     }
 
@@ -322,17 +322,23 @@ async fn accept_loop(mut incoming: Incoming, shared: Arc<ListenerShared>, mut st
             Ok(accepted) => accepted,
             Err(error) => {
                 // Out of descriptors, mostly: a pause lets connections end instead of spinning on the same error.
-                warn!(listener = %shared.listener_name, %error, "accept failed");
+                warn!(listener = %shared.listener_name, %error, "failed to accept a connection");
                 tokio::time::sleep(Duration::from_millis(100)).await;
                 continue;
             }
         };
         let Some(seat) = shared.census.admit(peer.ip(), &shared.limits, shared.is_protected) else {
-            info!(listener = %shared.listener_name, %peer, "connection refused: as many as max.connections, max.connections.per.ip or the limit of open files allow are there");
+            info!(
+                listener = %shared.listener_name, %peer,
+                "rejected a connection: max.connections, max.connections.per.ip or the open file limit is reached"
+            );
             continue;
         };
         if let Some(held) = shared.quotas.connected(peer.ip()) {
-            debug!(listener = %shared.listener_name, %peer, "one connection too many for its address: closed in a moment");
+            debug!(
+                listener = %shared.listener_name, %peer,
+                "the address exceeded its connection rate quota; the connection will be closed after a delay"
+            );
             connections.spawn(async move {
                 sleep(held).await;
                 drop((stream, seat));

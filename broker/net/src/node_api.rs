@@ -43,7 +43,7 @@ pub enum NodeCallError {
         source: ClientError,
     },
     /// It answered something else than JSON of ours: not a Kedge of this version.
-    #[error("{address} does not answer as a Kedge of this version: {problem}")]
+    #[error("{address} is not a Kedge node of a compatible version: {problem}")]
     Foreign {
         /// Who was asked.
         address: String,
@@ -92,7 +92,7 @@ fn parse<Q: DeserializeOwned>(context: &RequestContext, body: &[u8]) -> Result<Q
         && !rights.iter().any(|right| context.would_authorize(*right, Resource::Cluster))
     {
         return Err(format!(
-            "node API request of {size} bytes from {}, who has no right on the cluster",
+            "node API request of {size} bytes from {}, who has no permission on the cluster",
             context.principal
         ));
     }
@@ -132,7 +132,7 @@ pub async fn call<Q: Serialize, A: DeserializeOwned>(
         served => served.map_err(failed)?,
     };
     if served.api_keys.iter().all(|api| api.api_key != NODE_API.0) {
-        return Err(foreign("it lists Kafka's own APIs alone".to_owned()));
+        return Err(foreign("it supports only the standard Kafka APIs".to_owned()));
     }
     let mut answer = connection.exchange(NODE_API, 0, Bytes::from(body), timeout).await.map_err(failed)?;
     serde_json::from_slice(&answer.take_rest()).map_err(|problem| foreign(problem.to_string()))

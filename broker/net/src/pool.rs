@@ -56,7 +56,7 @@ impl ConnectionPool {
         deadline: Duration,
     ) -> Result<R::Response, ClientError> {
         let unreachable = |error| ClientError::Unreachable(Box::new(error));
-        let no_address = || unreachable(std::io::Error::other("metadata has no address for it").into());
+        let no_address = || unreachable(std::io::Error::other("the metadata has no address for this broker").into());
         let peer = self.peer(image, broker_id).ok_or_else(no_address)?;
         let permit = timeout(deadline, peer.at_once.acquire()).await;
         let _permit = permit.map_err(|_| unreachable(ClientError::TimedOut(deadline)))?;

@@ -58,7 +58,7 @@ impl RequestContext {
         let mut named = self.refusals.named.lock().unwrap_or_else(PoisonError::into_inner);
         if named.is_news((self.client_address, client_id.clone(), self.api_key), self.received_at) {
             let software = self.client_software.as_deref().unwrap_or("unknown");
-            warn!(client_id, client = %self.client_address, software, "a client is refused: {reason}");
+            warn!(client_id, client = %self.client_address, software, "rejected a client request: {reason}");
         }
     }
 }

@@ -1,8 +1,9 @@
-//! Clients that ask the wrong node for good.
+//! Detects clients that are stuck on a connection to the wrong node.
 //!
-//! For some seconds a name may lead to a node that was given the address of another one. Who connects then is told that what it asks for is
-//! led elsewhere, learns from the metadata that it is led by the node that it takes this one for, and asks again on the same connection.
-//! Only a new connection looks the name up anew.
+//! For a few seconds, a broker's host name can resolve to an address that has been given to another node. A client that
+//! connects then receives errors saying that this node is not the leader. It refreshes its metadata, which names the
+//! broker that the client believes it is connected to, and retries on the same connection. Only a new connection
+//! resolves the name again, so the node closes the connection.
 
 use std::{any::Any, time::Duration};
 

@@ -1,4 +1,8 @@
-//! The Kafka wire: messages of every API version we serve, headers, error codes, record batches. Pure.
+//! Encodes and decodes the Kafka protocol, in every API version that Kedge supports. The crate does no I/O. Pure.
+//!
+//! Begin with [`wire`], which has the encoder, the decoder and the [`Message`] trait. [`messages`] has the request and
+//! response types, which are generated from `schemas/`. [`header`] has the request and response headers, [`error`] the
+//! error codes, and [`batch`] the record batch format.
 
 pub mod api;
 pub mod batch;

@@ -46,7 +46,7 @@ impl fmt::Debug for Uuid {
 
 /// Text that is not 22 characters of URL-safe base64 (or carries bits beyond the 128).
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("not a Kafka id (22 characters of URL-safe base64): {0:?}")]
+#[error("not a Kafka ID (22 characters of URL-safe base64): {0:?}")]
 pub struct UuidParseError(pub String);
 
 impl FromStr for Uuid {

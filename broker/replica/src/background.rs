@@ -101,7 +101,7 @@ impl ReplicaManager {
         tasks.push(self.every(config.retention_check_interval, |manager| {
             let (removed, problems) = manager.logs.retention_pass();
             if removed > 0 {
-                info!(segments = removed, "retention removed segments");
+                info!(segments = removed, "deleted segments due to retention");
             }
             for (partition, problem) in problems {
                 manager.maintenance_failed("apply retention to", &partition, &problem);
@@ -110,7 +110,7 @@ impl ReplicaManager {
         let awaits_deletion = |manager: &ReplicaManager| manager.logs.awaits_deletion();
         tasks.push(self.every_if(DELETION_INTERVAL, awaits_deletion, |manager| {
             if let Err(problem) = manager.logs.deletion_pass() {
-                error!(%problem, "cannot remove what was deleted");
+                error!(%problem, "cannot remove the files of deleted logs");
             }
         }));
         if config.cleaner.is_enabled {
@@ -148,7 +148,7 @@ impl ReplicaManager {
                 }
                 let work = work.clone();
                 if let Err(panic) = elsewhere(move || work(&manager)).await {
-                    error!(%panic, "periodic work of the replica manager panicked");
+                    error!(%panic, "a periodic task of the replica manager panicked");
                 }
             }
         })

@@ -134,7 +134,7 @@ async fn clean_one(manager: Weak<ReplicaManager>, config: CleanerConfig, throttl
     let Some(manager) = manager.upgrade() else { return };
     let cleaned = elsewhere(move || manager.clean_filthiest(&config, &throttle)).await;
     let has_cleaned = cleaned.unwrap_or_else(|panic| {
-        error!(%panic, "the log cleaner panicked; the partition is left alone from now on");
+        error!(%panic, "the log cleaner panicked; the partition will not be cleaned until the next start");
         false
     });
     if !has_cleaned {
@@ -165,11 +165,14 @@ impl ReplicaManager {
                 false
             }
             Some((partition, Err(problem))) if problem.is_out_of_descriptors() => {
-                warn!(%partition, %problem, "[LogCleaner] cleaning is put off");
+                warn!(%partition, %problem, "[LogCleaner] cleaning is postponed: out of file descriptors");
                 false
             }
             Some((partition, Err(problem))) => {
-                error!(%partition, %problem, "[LogCleaner] this log cannot be cleaned and is left alone until the next start");
+                error!(
+                    %partition, %problem,
+                    "[LogCleaner] cannot clean this log; it will be skipped until the next start"
+                );
                 false
             }
             Some((_, Ok(None))) | None => false,

@@ -81,8 +81,8 @@ impl ReplicaManager {
         }
         let count = assignments.len();
         match linked.link.assign_directories(assignments).await {
-            Ok(()) => info!(count, "told the controller in which log directories replicas are"),
-            Err(error) => debug!(%error, count, "the controller did not take directory assignments"),
+            Ok(()) => info!(count, "reported the log directories of replicas to the controller"),
+            Err(error) => debug!(%error, count, "failed to report the log directories of replicas to the controller"),
         }
         false
     }

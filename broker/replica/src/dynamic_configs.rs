@@ -68,7 +68,7 @@ pub(super) fn log_config(
             invalid.remove(key);
         }
         Err(problem) => {
-            error!(topic_name, %problem, "config ignored");
+            error!(topic_name, %problem, "ignoring an invalid config");
             invalid.insert(key.to_owned());
         }
     };
@@ -114,12 +114,17 @@ fn reason(name: &str) -> Option<&'static str> {
         return None;
     }
     if READ_ONLY_RETENTION.iter().any(|(key, _)| *key == name) {
-        return Some("Kafka ignores it, and here it can only lengthen the retention; set log.retention.ms instead");
+        return Some(
+            "Kafka ignores it as a dynamic config, and Kedge uses it only to lengthen the retention; set \
+             log.retention.ms instead",
+        );
     }
-    let Some(effect) = effect(name) else { return Some("Kafka defines no such config, and no plugin runs here") };
+    let Some(effect) = effect(name) else {
+        return Some("Kafka does not define this config, and Kedge runs no plugins that could read it");
+    };
     match effect {
         Effect::Honoured if is_applied(name) => None,
-        Effect::Honoured => Some("this version reads it from the properties file, at the start"),
+        Effect::Honoured => Some("this version reads it only from the properties file, at startup"),
         Effect::NoEffect(why) | Effect::Later(why) | Effect::Refused(why) => Some(why),
     }
 }

@@ -329,11 +329,13 @@ impl Fetcher {
             return Ok(0);
         }
         if code != ErrorCode::NONE {
-            return Err(ClientError::Protocol(format!("fetch answered {code}")));
+            return Err(ClientError::Protocol(format!("Fetch returned {code}")));
         }
         if to_leader.refuses_ids(&response) {
             self.knows_no_ids.store(true, Ordering::Relaxed);
-            return Err(ClientError::Protocol("the leader knows no topic ids: it is asked by name".to_owned()));
+            return Err(ClientError::Protocol(
+                "the leader does not know the topic IDs; fetching by topic name instead".to_owned(),
+            ));
         }
         let (size_bytes, lost) = self.take(session, response);
         for asked in lost {
@@ -424,7 +426,7 @@ impl Fetcher {
             fetch_version = fetch_version.min(FETCH_VERSION_TOPIC_IDS - 1);
         }
         let ids_deadline = may_lack_ids.then(|| Instant::now() + IDS_TIMEOUT);
-        info!(leader = self.leader, address, fetch_version, "fetches from");
+        info!(leader = self.leader, address, fetch_version, "fetching from the leader");
         Ok(LeaderConnection { connection, fetch_version, ids_deadline })
     }
 
@@ -470,7 +472,7 @@ impl Fetcher {
             ErrorCode::NONE => {}
             ErrorCode::OFFSET_OUT_OF_RANGE => return Taken::OutOfRange,
             _ => {
-                self.set_back(asked, &format!("the leader answers {code}"));
+                self.set_back(asked, &format!("the leader returned {code}"));
                 return Taken::Nothing;
             }
         }
@@ -535,7 +537,12 @@ impl Fetcher {
         let failures = self.followed().failed(asked.partition.id(), asked.leader_epoch, longest, Instant::now());
         if failures == Some(3) {
             // Not before: a new leader may need a moment to learn of its role.
-            warn!(partition = asked.partition.name(), leader = self.leader, reason, "cannot follow the leader yet");
+            warn!(
+                partition = asked.partition.name(),
+                leader = self.leader,
+                reason,
+                "cannot replicate from the leader yet"
+            );
         }
     }
 }

@@ -143,9 +143,9 @@ pub(crate) async fn send(context: &ReplicaContext, proposals: &[(Arc<Partition>,
         Err(error) => {
             let level = matches!(error, LinkError::Refused(_));
             if level {
-                info!(%error, "ISR changes wait")
+                info!(%error, "failed to send ISR changes to the controller, trying again")
             } else {
-                debug!(%error, "ISR changes wait")
+                debug!(%error, "failed to send ISR changes to the controller, trying again")
             }
             return asked.into_iter().map(|(partition, _)| partition.id()).collect();
         }

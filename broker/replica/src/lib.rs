@@ -1,17 +1,27 @@
-//! The partitions this broker has replicas of: appends, reads, replication, roles.
+//! Manages the partition replicas on this broker: appends, reads, replication and leadership changes.
 //!
-//! - [`ReplicaManager`]: all of them; what handlers, coordinators and the metadata publisher call.
-//! - `partition`: one replica with its change lock. `leader` (pure): progress of followers, high watermark, ISR proposals.
-//! - `isr`: proposals to the controller. `fetchers`, `fetcher`: the follower's side. `roles`: metadata into roles.
-//! - `throttle`, `pace`: what holds replication back, by order and by itself.
-//! - `cleaner`: the threads that compact logs. `last_replica`: the sync that protects a partition with one in-sync replica left.
-//! - `produce`, `fetch`: a request over many partitions, and how it waits. `relay`: records for another leader.
-//! - `transactions`: what they need of partitions. `delete_records`: a later start for a log, on all its replicas.
-//! - [`api`]: what others ask of a leader. [`link`]: what this broker asks of the controller.
+//! Begin with [`ReplicaManager`], which owns all replicas. Request handlers, coordinators and the metadata publisher
+//! call it.
 //!
-//! Nothing here knows ZooKeeper or Raft: metadata comes as images, the controller is a [`link::ControllerLink`].
-//! A switch of the metadata source changes no leader epoch, and an equal leader epoch changes nothing here but ISR and partition
-//! epoch, so a switch is not felt.
+//! - `partition`: one replica, and the lock that serializes changes to it.
+//! - `leader`: the leader's state, without I/O: follower progress, the high watermark and proposed ISR changes.
+//! - `isr`: sends proposed ISR changes to the controller.
+//! - `fetchers`, `fetcher`: replicate from leaders.
+//! - `roles`: makes replicas leaders or followers when the metadata changes.
+//! - `throttle`, `pace`: limit the replication rate, by configured throttles and automatically.
+//! - `cleaner`: the log compaction threads.
+//! - `last_replica`: syncs a partition to disk when only one in-sync replica is left.
+//! - `produce`, `fetch`: handle a request that covers many partitions, including its waiting.
+//! - `relay`: forwards produced records to a partition's leader on another broker.
+//! - `transactions`: the partition operations that transactions need.
+//! - `delete_records`: advances the log start offset on all replicas.
+//! - [`api`]: handlers for requests to a leader.
+//! - [`link`]: this broker's requests to the controller.
+//!
+//! This crate does not depend on ZooKeeper or Raft. It receives metadata as images and reaches the controller through a
+//! [`link::ControllerLink`]. Switching the metadata source does not change any leader epoch, and an update with the
+//! same leader epoch changes only the ISR and the partition epoch. A migration therefore does not interrupt clients or
+//! replication.
 
 pub mod api;
 mod background;

@@ -29,19 +29,19 @@ pub enum LinkError {
     #[error("no controller can be reached: {0}")]
     Unavailable(String),
     /// The node asked does not rule (any more); try again.
-    #[error("the node asked is not the controller")]
+    #[error("the node that received the request is not the active controller")]
     NotController,
     /// The controller refused, with a Kafka code.
-    #[error("the controller refused: {}", .0.name())]
+    #[error("the controller rejected the request: {}", .0.name())]
     Refused(ErrorCode),
     /// Another broker with this id is registered in ZooKeeper; its own words. Nothing but its end cures it.
     #[error("{0}")]
     DuplicateBroker(String),
     /// ZooKeeper still holds the registration of this broker's process before, for a session time-out at most; its own words.
-    #[error("{0}: waiting for the session of this broker's process before to end")]
+    #[error("{0}: waiting for the ZooKeeper session of this broker's previous process to expire")]
     FormerSelf(String),
     /// The request was sent and the answer lost.
-    #[error("outcome unknown: {0}")]
+    #[error("the outcome of the request is unknown: {0}")]
     Unknown(String),
 }
 

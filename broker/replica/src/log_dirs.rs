@@ -174,7 +174,10 @@ impl ReplicaManager {
             }
             if !is_promised {
                 if let Err(problem) = self.promise(partition).await {
-                    debug!(partition = partition.name(), %problem, "the controller is still to hear of a replica's new directory");
+                    debug!(
+                        partition = partition.name(), %problem,
+                        "failed to report a replica's new log directory to the controller, trying again"
+                    );
                     tokio::time::sleep(RETRY_INTERVAL).await;
                     continue;
                 }
@@ -183,7 +186,10 @@ impl ReplicaManager {
             let (manager, source, target) = (self.clone(), partition.clone(), future.clone());
             if in_turn(move || source.change_directory(&manager.logs, &target, STEP_BYTES)).await? {
                 let directory = partition.log().directory();
-                info!(partition = partition.name(), directory = %directory.display(), "the replica has moved");
+                info!(
+                    partition = partition.name(), directory = %directory.display(),
+                    "moved the replica to another log directory"
+                );
             }
         }
         Ok(())

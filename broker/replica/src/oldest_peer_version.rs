@@ -1,4 +1,5 @@
-//! What replicas hold back for the oldest Apache Kafka that may follow them, or take their directories back.
+//! Restricts what replicas write to what the oldest peer version can read. That is the oldest Apache Kafka version that
+//! may replicate from this broker or take over its log directories.
 
 use kedge_log::{LogConfig, LogError, PartitionLog, TopicPartition};
 use kedge_metadata_state::{
@@ -29,11 +30,11 @@ impl ReplicaManager {
         }
         self.context.set_oldest_peer_version(oldest_peer_version);
         info!(
-            "[Floor] nothing is written that Apache Kafka {oldest_peer_version} cannot read ({})",
+            "[PeerVersion] writing only data that Apache Kafka {oldest_peer_version} can read (see {})",
             oldest_peer_version::APACHE_RELEASE
         );
         if let Err(problem) = self.logs.keep_for_old_kafka(oldest_peer_version < Release::CURRENT) {
-            error!(%problem, "[Floor] meta.properties cannot be written anew");
+            error!(%problem, "[PeerVersion] cannot rewrite meta.properties");
         }
     }
 
@@ -48,7 +49,7 @@ impl ReplicaManager {
     pub(super) fn write_topic_ids(&self) {
         for partition in self.online() {
             if let Err(problem) = self.logs.set_topic_id(partition.log().topic_partition(), partition.id().topic_id) {
-                error!(partition = partition.name(), %problem, "cannot write the topic's id");
+                error!(partition = partition.name(), %problem, "cannot write the topic ID to partition.metadata");
                 self.fail_directory_of(&problem);
             }
         }

@@ -208,7 +208,12 @@ impl Partition {
         if let Some(leader_epoch) = state.role.leader_epoch()
             && image.leader_epoch < leader_epoch
         {
-            warn!(partition = self.name(), leader_epoch, older = image.leader_epoch, "older leader epoch ignored");
+            warn!(
+                partition = self.name(),
+                leader_epoch,
+                older = image.leader_epoch,
+                "ignoring a partition state with an older leader epoch"
+            );
             return RoleChange::Unchanged;
         }
         let leads = image.leader == self.context.broker_id;
@@ -250,7 +255,10 @@ impl Partition {
         };
         state.role = Role::Leader(leader);
         ReplicaMetrics::add(&self.context.metrics.became_leader, 1);
-        info!(partition = self.name(), leader_epoch = image.leader_epoch, log_end_offset, isr = ?image.isr, "leads");
+        info!(
+            partition = self.name(), leader_epoch = image.leader_epoch, log_end_offset, isr = ?image.isr,
+            "this broker leads"
+        );
         RoleChange::Leader(image.leader_epoch)
     }
 
@@ -272,7 +280,12 @@ impl Partition {
         } else {
             self.forget_uncommitted_without_epochs();
             fetchers.follow(self, image.leader, image.leader_epoch, is_added && !image.isr.contains(&own_id));
-            info!(partition = self.name(), leader = image.leader, leader_epoch = image.leader_epoch, "follows");
+            info!(
+                partition = self.name(),
+                leader = image.leader,
+                leader_epoch = image.leader_epoch,
+                "this broker follows"
+            );
         }
         ReplicaMetrics::add(&self.context.metrics.became_follower, 1);
         RoleChange::Follower
@@ -474,7 +487,7 @@ impl Partition {
         let isr = proposes.then(|| leader.isr().to_vec());
         drop(state);
         if let Some(isr) = isr {
-            info!(partition = self.name(), ?isr, "proposes to shrink the ISR");
+            info!(partition = self.name(), ?isr, "proposing to shrink the ISR");
             self.context.isr_queue.push(self.id);
         }
         if moved {
@@ -505,7 +518,7 @@ impl Partition {
             }
             ProposalOutcome::Rejected | ProposalOutcome::AwaitsMetadata => {
                 ReplicaMetrics::add(&metrics.failed_isr_changes, 1);
-                info!(partition = self.name(), ?answer, "ISR change refused");
+                info!(partition = self.name(), ?answer, "the controller rejected an ISR change");
             }
             ProposalOutcome::Retry | ProposalOutcome::Stale => {}
         }

@@ -236,7 +236,7 @@ impl ReplicaManager {
                 Hosted::Online(Arc::new(Partition::new(id, log, settings.min_insync_replicas, self.context.clone())))
             }
             Err(problem) => {
-                error!(partition = %topic_partition, %problem, "cannot host a replica");
+                error!(partition = %topic_partition, %problem, "cannot create or open the log of a replica");
                 if problem.is_out_of_descriptors() {
                     self.context.without_descriptors().insert(id);
                     Hosted::Offline(NO_DESCRIPTORS)
@@ -290,7 +290,7 @@ impl ReplicaManager {
             }
             let topic_partition = TopicPartition::new(topic.name.as_str(), id.partition_id);
             if let Err(problem) = self.set_other_topic_aside(&topic_partition) {
-                error!(partition = %topic_partition, %problem, "cannot set a stray replica aside");
+                error!(partition = %topic_partition, %problem, "cannot mark a log as stray");
                 self.fail_directory_of(&problem);
             }
             self.apply_partition(&image, id, EpochOrder::Same, &mut SettingsByTopic::new());
@@ -300,7 +300,10 @@ impl ReplicaManager {
 
     fn set_other_topic_aside(&self, topic_partition: &TopicPartition) -> Result<(), LogError> {
         let path = self.logs.mark_stray(topic_partition)?;
-        warn!(partition = %topic_partition, path = %path.display(), "log of another topic id set aside");
+        warn!(
+            partition = %topic_partition, path = %path.display(),
+            "marked a log as stray, because it has a different topic ID"
+        );
         Ok(())
     }
 
@@ -411,7 +414,7 @@ impl ReplicaManager {
     /// Takes a log directory, and every replica in it, out of use. The caller holds `roles`: a replica that is being created there
     /// would be missed.
     pub(super) fn directory_failed(&self, directory: &Path) {
-        error!(directory = %directory.display(), "log directory goes offline");
+        error!(directory = %directory.display(), "taking a log directory offline");
         let gone: BTreeSet<TopicPartition> = self.logs.take_dir_offline(directory).into_iter().collect();
         for partition in self.online() {
             if gone.contains(partition.log().topic_partition()) {
@@ -440,7 +443,7 @@ impl ReplicaManager {
             return;
         }
         if image.topics.by_id.is_empty() {
-            warn!(logs = logs.len(), "the cluster has no topics but this broker has logs; they are left alone");
+            warn!(logs = logs.len(), "the cluster has no topics, but this broker has logs; leaving them unchanged");
             return;
         }
         let is_ours = |topic_partition: &TopicPartition, log: &PartitionLog| {
@@ -454,14 +457,19 @@ impl ReplicaManager {
             if !is_ours(&topic_partition, &future)
                 && let Err(problem) = self.logs.delete_future(&topic_partition)
             {
-                error!(partition = %topic_partition, %problem, "cannot delete the copy of a stray replica");
+                error!(partition = %topic_partition, %problem, "cannot delete the future log of a stray replica");
             }
         }
         for (topic_partition, log) in logs {
             if !is_ours(&topic_partition, &log) {
                 match self.logs.mark_stray(&topic_partition) {
-                    Ok(path) => warn!(partition = %topic_partition, path = %path.display(), "stray replica set aside"),
-                    Err(problem) => error!(partition = %topic_partition, %problem, "cannot set a stray replica aside"),
+                    Ok(path) => {
+                        warn!(
+                            partition = %topic_partition, path = %path.display(),
+                            "marked a log as stray, because the metadata does not assign it to this broker"
+                        )
+                    }
+                    Err(problem) => error!(partition = %topic_partition, %problem, "cannot mark a log as stray"),
                 }
             }
         }

@@ -1,4 +1,8 @@
-//! Reads the schema files of `broker/protocol/schemas/`: one line per message or field, nesting by two spaces, `#` comments.
+//! Parses the Kafka message definitions in `broker/protocol/schemas/`, from which the protocol code is generated. Begin
+//! with [`parse`].
+//!
+//! Each line defines one message or field. Two spaces of indentation make one level of nesting, and `#` starts a
+//! comment.
 //!
 //! ```text
 //! request FetchRequest key=1 versions=0-17 flexible=12+ listeners=zkBroker,broker,controller

@@ -102,7 +102,11 @@ pub async fn start(listen: AdminListen, admin: Arc<Admin>) -> io::Result<Option<
     let listener = match TcpListener::bind(listen.address).await {
         Ok(listener) => listener,
         Err(error) if !listen.explicit && error.kind() == io::ErrorKind::AddrInUse => {
-            warn!("admin port {} is in use: no /metrics here; set kedge.admin.listen", listen.address);
+            warn!(
+                "admin port {} is in use, so this node does not serve /metrics; set kedge.admin.listen to a free \
+                 address",
+                listen.address
+            );
             return Ok(None);
         }
         Err(error) => return Err(error),
@@ -125,7 +129,7 @@ async fn accept(listener: TcpListener, admin: Arc<Admin>) {
                 });
             }
             Err(error) => {
-                warn!(%error, "admin port: accept failed");
+                warn!(%error, "failed to accept a connection on the admin port");
                 sleep(ACCEPT_BACKOFF).await;
             }
         }
@@ -144,7 +148,7 @@ async fn serve(socket: TcpStream, admin: Arc<Admin>) {
         .max_headers(HEADERS_MAX)
         .serve_connection(TokioIo::new(socket), service);
     if let Ok(Err(error)) = timeout(CONNECTION_MAX_AGE, connection).await {
-        debug!(%error, "admin port: connection ended");
+        debug!(%error, "a connection to the admin port ended with an error");
     }
 }
 

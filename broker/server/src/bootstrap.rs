@@ -124,7 +124,7 @@ fn decode(snapshot: &[u8], path: &str) -> Result<Bootstrap, BootstrapError> {
         }
         for record in batch.records().map_err(|error| damaged(error.to_string()))? {
             let record = record.map_err(|error| damaged(error.to_string()))?;
-            let value = record.value.ok_or_else(|| damaged("a record without a value".to_owned()))?;
+            let value = record.value.ok_or_else(|| damaged("a record has no value".to_owned()))?;
             let (record, _) = MetadataRecord::decode_frame(Bytes::copy_from_slice(value))
                 .map_err(|error| damaged(error.to_string()))?;
             match record {
@@ -132,7 +132,8 @@ fn decode(snapshot: &[u8], path: &str) -> Result<Bootstrap, BootstrapError> {
                     let version = MetadataVersion::from_level(level.feature_level).ok_or_else(|| {
                         let (lowest, highest) = (MetadataVersion::MIN, MetadataVersion::LATEST);
                         unsupported(format!(
-                            "metadata.version is {}, and Kedge runs at {} ({lowest}) to {} ({highest}); format with --release-version",
+                            "metadata.version is {}, but Kedge supports only {} ({lowest}) to {} ({highest}); format \
+                             the directory with a supported --release-version",
                             level.feature_level,
                             lowest.feature_level(),
                             highest.feature_level()
@@ -149,11 +150,13 @@ fn decode(snapshot: &[u8], path: &str) -> Result<Bootstrap, BootstrapError> {
                     )));
                 }
                 MetadataRecord::UserScramCredential(user) => scram_users.push(user),
-                other => return Err(unsupported(format!("{} cannot be taken from it yet", other.name()))),
+                other => {
+                    return Err(unsupported(format!("{} is not supported in the bootstrap metadata", other.name())));
+                }
             }
         }
     }
-    let metadata_version = found.ok_or_else(|| damaged("it has no metadata.version".to_owned()))?;
+    let metadata_version = found.ok_or_else(|| damaged("the file does not set metadata.version".to_owned()))?;
     Ok(Bootstrap { metadata_version, scram_users })
 }
 
@@ -222,7 +225,8 @@ mod tests {
         let ours = || level(METADATA_VERSION_FEATURE, 21);
         assert_eq!(
             problem(&file(&[level(METADATA_VERSION_FEATURE, 14)])),
-            "FILE: metadata.version is 14, and Kedge runs at 17 (3.7-IV2) to 21 (3.9-IV0); format with --release-version"
+            "FILE: metadata.version is 14, but Kedge supports only 17 (3.7-IV2) to 21 (3.9-IV0); format the directory \
+             with a supported --release-version"
         );
         assert_eq!(
             problem(&file(&[ours(), level("kraft.version", 1)])),
@@ -230,8 +234,8 @@ mod tests {
         );
         assert!(decode(&file(&[ours(), level("kraft.version", 0)]), "FILE").is_ok());
         let topic = MetadataRecord::Topic(Default::default());
-        assert_eq!(problem(&file(&[ours(), topic])), "FILE: TopicRecord cannot be taken from it yet");
-        assert_eq!(problem(&[]), "FILE: it has no metadata.version; format the directory again");
+        assert_eq!(problem(&file(&[ours(), topic])), "FILE: TopicRecord is not supported in the bootstrap metadata");
+        assert_eq!(problem(&[]), "FILE: the file does not set metadata.version; format the directory again");
         let mut torn = Bootstrap::default().encode(5);
         torn[100] ^= 1;
         assert!(problem(&torn).ends_with("; format the directory again"), "{}", problem(&torn));

@@ -42,7 +42,7 @@ pub fn raise_limit() {
         return;
     }
     if let Err(error) = setrlimit(Resource::Nofile, Rlimit { current: maximum, maximum }) {
-        warn!(?current, ?maximum, %error, "the limit of open files (ulimit -n) cannot be raised");
+        warn!(?current, ?maximum, %error, "cannot raise the open file limit (ulimit -n)");
     }
 }
 

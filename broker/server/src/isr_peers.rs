@@ -57,7 +57,7 @@ impl IsrPeers<'_> {
         let mut has_warned = false;
         while !silent.is_empty() {
             if !has_warned && started.elapsed() > SHORT_WAIT {
-                warn!("the shutdown waits for brokers {:?} to answer or to leave the ISR", silent.keys());
+                warn!("shutdown is waiting for brokers {:?} to respond or to leave the ISR", silent.keys());
                 has_warned = true;
             }
             tokio::select! {

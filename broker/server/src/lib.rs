@@ -1,7 +1,14 @@
-//! The broker behind the binary `kedge`: puts a node together from the other rooms.
+//! The `kedge` binary: assembles a broker, a controller or both from the other crates, and runs the node.
 //!
-//! A request's way: `kedge_net` reads a frame and finds its handler by (API key, version), one file per API under [`api`] answers
-//! it from [`services`] that know neither ZooKeeper nor Raft. Only [`startup`] names a concrete metadata store.
+//! To see how a node starts, begin with [`startup`]. It is the only part of a running node that names a concrete
+//! metadata store (ZooKeeper or Raft).
+//!
+//! To follow a request, begin with [`api`], which has one file per Kafka API. `kedge_net` reads the request and selects
+//! the handler by API key and version. The handler answers it using [`services`], which do not depend on the kind of
+//! metadata store.
+//!
+//! A broker receives metadata through [`metadata_source`] and sends requests to the controller through
+//! [`controller_link`].
 
 pub mod admin_http;
 pub mod api;

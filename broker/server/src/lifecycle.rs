@@ -51,7 +51,7 @@ const REGISTER_BACKOFF: Duration = Duration::from_millis(500);
 #[derive(Debug, thiserror::Error)]
 pub enum LifecycleError {
     /// No controller took the registration in time.
-    #[error("the broker was not registered within {waited:?}: {last}")]
+    #[error("the broker could not register within {waited:?}: {last}")]
     NotRegistered {
         /// `initial.broker.registration.timeout.ms`.
         waited: Duration,
@@ -59,10 +59,10 @@ pub enum LifecycleError {
         last: LinkError,
     },
     /// Another broker has this one's id.
-    #[error("{0}; another broker with this broker.id is alive: give one of them another id")]
+    #[error("{0}; another running broker has the same broker.id: give one of them a different ID")]
     DuplicateBroker(String),
     /// The controller will never take it.
-    #[error("the controller refuses this broker: {}", .0.name())]
+    #[error("the controller rejected this broker's registration: {}", .0.name())]
     Refused(ErrorCode),
 }
 
@@ -129,8 +129,9 @@ impl Lifecycle {
                 warn!(error = %last, "[BrokerLifecycleManager] registration failed, trying again");
                 if last == LinkError::Refused(ErrorCode::BROKER_ID_NOT_REGISTERED) {
                     warn!(
-                        "the quorum accepts no broker in KRaft mode while the cluster is on ZooKeeper: if process.roles is set, \
-                         remove it and restart this broker; kedge migrate start migrates it without a change to its file"
+                        "the quorum does not accept KRaft-mode brokers while the cluster is on ZooKeeper. If \
+                         process.roles is set, remove it and restart this broker; kedge migrate start migrates the \
+                         broker without changes to its properties file"
                     );
                 }
                 told = Some(last);
@@ -170,7 +171,10 @@ impl Lifecycle {
         self.state.send_replace(BrokerState::PendingControlledShutdown);
         let handed_over = self.beat_until(SHUTDOWN_INTERVAL, false, true, |reply| reply.should_shut_down);
         if timeout(time_limit, handed_over).await.is_err() {
-            warn!("[BrokerLifecycleManager] leaderships could not all be handed over in time, stopping anyway");
+            warn!(
+                "[BrokerLifecycleManager] controlled shutdown timed out before all leaderships were transferred; \
+                 shutting down anyway"
+            );
         }
         self.state.send_replace(BrokerState::ShuttingDown);
     }

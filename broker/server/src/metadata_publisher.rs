@@ -93,11 +93,12 @@ impl Publisher {
                 SourceEvent::OtherLog { reason } => {
                     error!(
                         reason,
-                        "[MetadataLoader] the quorum has another log than this broker follows: it goes on with its last image"
+                        "[MetadataLoader] the quorum's metadata log is not the one that this broker was following; \
+                         the broker keeps serving with its last known metadata"
                     );
                 }
                 SourceEvent::Unreadable { reason } => {
-                    panic!("the cluster's metadata cannot be followed any further: {reason}")
+                    panic!("cannot continue to read the cluster metadata: {reason}")
                 }
             }
             if !*self.is_loaded.borrow() {

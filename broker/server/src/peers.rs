@@ -1,5 +1,5 @@
 //! Finds out which Apache Kafka the other brokers of a ZooKeeper cluster are, and which one this broker has replaced, and writes it down:
-//! the [floor](kedge_metadata_state::floor) follows from that.
+//! the [oldest peer version](kedge_metadata_state::oldest_peer_version) follows from that.
 
 use std::{collections::BTreeMap, ops::RangeInclusive, path::PathBuf, sync::Arc, time::Duration};
 
@@ -60,7 +60,10 @@ impl Predecessor {
         };
         for file in &files {
             if let Err(problem) = write_atomically(&OsFileSystem, file, oldest.to_string().as_bytes()) {
-                warn!(path = %file.display(), %problem, "[Floor] cannot be written");
+                warn!(
+                    path = %file.display(), %problem,
+                    "[PeerVersion] cannot record which Apache Kafka version last used this log directory"
+                );
             }
         }
         let newest = if oldest == Release::OLDEST { Release(2, 3) } else { Release(3, 6) };
@@ -118,7 +121,10 @@ impl Peers {
                         answered.insert(broker.broker_id, Arc::clone(broker));
                     }
                     Err(problem) => {
-                        debug!(broker.broker_id, %problem, "[Floor] a broker does not say which Kafka it is");
+                        debug!(
+                            broker.broker_id, %problem,
+                            "[PeerVersion] cannot determine the Kafka version of a broker"
+                        );
                         is_complete = false;
                     }
                 }
@@ -149,7 +155,9 @@ impl Peers {
     /// What others have written down; the notices that bring all configs may take long.
     async fn read_notes(&self) -> bool {
         let read = self.member.broker_configs().await;
-        let Ok(mut notes) = read.inspect_err(|error| warn!(%error, "[Floor] broker configs cannot be read yet")) else {
+        let Ok(mut notes) =
+            read.inspect_err(|error| warn!(%error, "[PeerVersion] cannot read the broker configs from ZooKeeper yet"))
+        else {
             return false;
         };
         notes.retain(
@@ -172,7 +180,7 @@ impl Peers {
         if release < Release::OLDEST {
             error!(
                 broker.broker_id,
-                "[Floor] a broker is older than Apache Kafka {}: Kedge cannot work beside it",
+                "[PeerVersion] a broker is older than Apache Kafka {}; Kedge cannot run in the same cluster with it",
                 Release::OLDEST
             );
         }
@@ -184,7 +192,8 @@ impl Peers {
         let is_written = matches!(written.as_deref(), Ok([Outcome::Committed(_)]));
         for (broker_id, release) in releases.iter().filter(|_| is_written) {
             info!(
-                "[Floor] broker {broker_id} is, or was, Apache Kafka {release}: written down as its {APACHE_RELEASE}"
+                "[PeerVersion] broker {broker_id} runs or ran Apache Kafka {release}; recorded in its \
+                 {APACHE_RELEASE} config"
             );
         }
         is_written

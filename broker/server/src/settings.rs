@@ -121,7 +121,9 @@ fn per_ip_overrides(config: &KafkaConfig) -> BTreeMap<IpAddr, usize> {
             Ok(addresses) => {
                 by_address.extend(addresses.map(|address| (address.ip(), usize::try_from(*connections).unwrap_or(0))));
             }
-            Err(error) => warn!(host, %error, "max.connections.per.ip.overrides: the name has no address, ignored"),
+            Err(error) => {
+                warn!(host, %error, "ignoring a host in max.connections.per.ip.overrides that cannot be resolved")
+            }
         }
     }
     by_address

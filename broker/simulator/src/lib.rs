@@ -1,19 +1,27 @@
-//! The data path, simulated: three brokers, two controllers and their clients on one thread, from one seed, on a clock of their own, with
-//! everything going wrong that can.
+//! A simulator for the data path. It runs three brokers, two controllers and their clients on one thread with a
+//! simulated clock, and injects faults that are chosen from a seed.
 //!
-//! Production code under test: the handlers of `kedge-server`, its dispatch, connections, replicas, coordinators and controllers, and
-//! `kedge-log` on real files. Models: the network ([`MemoryNetwork`](kedge_net::connector::memory::MemoryNetwork)), the store that the
-//! controllers agree by (`MemoryCluster`), clients. A process is a runtime ([`process`]): dropped where it stands, it was killed. What clients
-//! are told goes to the [`oracle`].
+//! The production code under test is the request handlers of `kedge-server`, request dispatch, connections, replicas,
+//! coordinators, controllers, and `kedge-log` on real files. The network
+//! ([`MemoryNetwork`](kedge_net::connector::memory::MemoryNetwork)), the controllers' metadata store (`MemoryCluster`)
+//! and the clients are models.
 //!
-//! Files survive a crash whole, as after `kill -9`. A power loss also drops any unsynced suffix of each file ([`disk`]). File operations
-//! can fail ([`failing_disk`]).
+//! Begin with [`process`] and [`oracle`]. Each simulated process is an async runtime, and dropping the runtime
+//! simulates killing the process. The oracle checks the responses that clients receive.
 //!
-//! In ZooKeeper mode ([`zookeeper`]) the brokers are started by the server's own code, on a model of the ensemble. There topics can also have
-//! retention and compaction configs that differ from the brokers' defaults ([`topic_owner`], checked by [`retained`]). A seed
-//! always has the same faults, but in this mode a replay can differ: tokio wakes the waiters of a `watch` channel in a random order.
+//! A crash leaves files intact, as `kill -9` does. A power loss also discards any unsynced data at the end of each file
+//! ([`disk`]). File operations can fail ([`failing_disk`]).
 //!
-//! `KEDGE_SIMULATOR_SEED=<n> cargo test -p kedge-broker-simulator one_seed -- --nocapture` replays a seed with its trace and the brokers' log.
+//! In ZooKeeper mode ([`zookeeper`]), the server's own startup code starts the brokers against a model of the ensemble.
+//! In this mode, topics can also have retention and compaction configs that differ from the brokers' defaults
+//! ([`topic_owner`], checked by [`retained`]). A seed always produces the same faults, but a replay in this mode can
+//! differ, because tokio wakes the waiters of a `watch` channel in random order.
+//!
+//! To replay a seed with its trace and the brokers' log, run:
+//!
+//! ```sh
+//! KEDGE_SIMULATOR_SEED=<n> cargo test -p kedge-broker-simulator one_seed -- --nocapture
+//! ```
 
 #![cfg(test)]
 

@@ -74,8 +74,10 @@ pub(crate) async fn broker_registration(
 fn check_can_be_served(state: ZkMigrationState, request: &brokers::RegisterBrokerRequest) -> ApiResult<()> {
     let has_one_version = request.features.get(METADATA_VERSION_FEATURE).is_some_and(|(min, max)| min == max);
     if state == ZkMigrationState::Migration && request.is_migrating_zk_broker && has_one_version {
-        let why =
-            format!("broker {} is Apache Kafka in ZooKeeper mode, which this quorum cannot serve", request.broker_id);
+        let why = format!(
+            "broker {} runs Apache Kafka in ZooKeeper mode, which this quorum does not support",
+            request.broker_id
+        );
         return Err(ApiError::new(ErrorCode::BROKER_ID_NOT_REGISTERED, why));
     }
     Ok(())

@@ -19,7 +19,8 @@ use crate::{api::admin::Refusable, runtime::ControllerHandle};
 
 /// The resource a request names, or why it cannot be changed.
 pub fn resource(context: &RequestContext, code: i8, name: &str) -> Result<ConfigResource, ApiError> {
-    let none_here = || ApiError::new(ErrorCode::INVALID_REQUEST, format!("resource type {code} has no configs here"));
+    let none_here =
+        || ApiError::new(ErrorCode::INVALID_REQUEST, format!("configs of resource type {code} are not supported"));
     let resource_type = ConfigResourceType::from_code(code).ok_or_else(none_here)?;
     let (guarded, refusal) = match resource_type {
         ConfigResourceType::Topic => (Resource::Topic(name), ErrorCode::TOPIC_AUTHORIZATION_FAILED),

@@ -36,7 +36,9 @@ pub(crate) async fn handle(
             if context.api_version == 0 { ErrorCode::INVALID_REQUEST } else { ErrorCode::MISMATCHED_ENDPOINT_TYPE };
         return DescribeClusterResponse {
             error_code: error.0,
-            error_message: Some("this listener belongs to a controller".to_owned()),
+            error_message: Some(
+                "the request was sent to a controller listener, but it asks for another endpoint type".to_owned(),
+            ),
             ..Default::default()
         }
         .into();

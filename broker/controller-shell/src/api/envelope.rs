@@ -34,7 +34,7 @@ pub(crate) async fn handle(
     let (inner, input) = match open(&context, &request) {
         Ok(opened) => opened,
         Err((error, reason)) => {
-            debug!(reason, "envelope refused");
+            debug!(reason, "rejected an Envelope request");
             return refused(error);
         }
     };
@@ -51,7 +51,7 @@ pub(crate) async fn handle(
         }
         Handled::Nothing => refused(ErrorCode::UNKNOWN_SERVER_ERROR),
         Handled::Close(reason) => {
-            debug!(reason, "forwarded request does not parse");
+            debug!(reason, "cannot parse a forwarded request");
             refused(ErrorCode::UNSUPPORTED_VERSION)
         }
     }
@@ -68,11 +68,14 @@ fn open(outer: &RequestContext, request: &EnvelopeRequest) -> Result<(RequestCon
     let principal = match &request.request_principal {
         Some(bytes) => read_principal(bytes).map_err(|error| (ErrorCode::PRINCIPAL_DESERIALIZATION_FAILURE, error))?,
         None => {
-            return Err((ErrorCode::PRINCIPAL_DESERIALIZATION_FAILURE, "an envelope without a principal".to_owned()));
+            return Err((
+                ErrorCode::PRINCIPAL_DESERIALIZATION_FAILURE,
+                "the Envelope request has no principal".to_owned(),
+            ));
         }
     };
     let client_address = read_address(&request.client_host_address)
-        .ok_or_else(|| (ErrorCode::INVALID_REQUEST, "the client address has neither 4 nor 16 bytes".to_owned()))?;
+        .ok_or_else(|| (ErrorCode::INVALID_REQUEST, "the client address is not 4 or 16 bytes long".to_owned()))?;
     let inner = RequestContext {
         principal,
         client_address,
@@ -91,7 +94,7 @@ fn read_principal(bytes: &Bytes) -> Result<Principal, String> {
     let mut input = Decoder::new(bytes.clone());
     let data_version = input.i16();
     if data_version != 0 {
-        return Err(format!("principal of version {data_version}"));
+        return Err(format!("unsupported principal version {data_version}"));
     }
     let data = DefaultPrincipalData::decode(data_version, &mut input).map_err(|error| error.to_string())?;
     let token_authenticated = data.token_authenticated;

@@ -105,7 +105,7 @@ impl Gathering {
                         Some(Said { broker_id, load: load(said, &topics), counted })
                     }
                     Err(problem) => {
-                        debug!(broker_id, address, %problem, "[Balance] a broker does not say what it holds");
+                        debug!(broker_id, address, %problem, "[Balance] cannot get the replica sizes from a broker");
                         None
                     }
                 }

@@ -212,7 +212,7 @@ impl ControllerTerm {
         let (cancel, begin) = (cancel.clone(), begin.clone());
         orders::write_down(&self.config.controller, image, self.balancer.under_way()).await;
         for at in &cancel {
-            self.give_up(name(image, *at), "cancelled: the copy made no progress");
+            self.give_up(name(image, *at), "cancelled: the reassignment made no progress");
         }
         for (at, problem) in self.reassign(image, changes).await {
             if !cancel.contains(&at) {
@@ -221,7 +221,7 @@ impl ControllerTerm {
             }
         }
         for Move { partition, goal, from, to, bytes, .. } in &begin {
-            info!(partition = name(image, *partition), from, to, bytes, "[Balance] moving: {goal}");
+            info!(partition = name(image, *partition), from, to, bytes, "[Balance] reassigning a partition: {goal}");
         }
         if !elections.is_empty() {
             let request =
@@ -248,7 +248,7 @@ impl ControllerTerm {
                     waits_for: Some(Wait::Migration),
                     ..Status::default()
                 })),
-                _ => Told::Refused(format!("{}; the controller decides nothing now", Wait::Migration)),
+                _ => Told::Refused(format!("{}; metadata changes are paused", Wait::Migration)),
             };
             let _ = answer.send(told);
             return;
@@ -264,7 +264,7 @@ impl ControllerTerm {
             Ask::Status => Told::Status(Box::new(self.status(&image))),
             Ask::Plan { drain } => Told::Plan(Box::new(self.plan(&image, drain))),
             // Brokers answer this one.
-            Ask::Traffic => Told::Refused("this is a controller".to_owned()),
+            Ask::Traffic => Told::Refused("this node is a controller; only brokers report traffic".to_owned()),
             Ask::Start { drain } => {
                 self.is_planned = false;
                 orders::start(&self.config.controller, &image, drain).await

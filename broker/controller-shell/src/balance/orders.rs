@@ -69,7 +69,7 @@ pub(super) async fn write_down(
     if !news.is_empty()
         && let Told::Refused(problem) = alter(controller, news, String::new()).await
     {
-        warn!(problem, "[Balance] cannot write down what moves");
+        warn!(problem, "[Balance] cannot record the reassignments in progress");
     }
 }
 
@@ -99,8 +99,12 @@ pub(super) fn of(image: &Image, in_file: &Orders) -> Orders {
 pub(super) async fn start(controller: &ControllerHandle, image: &Image, drain: Vec<BrokerId>) -> Told {
     if drain.is_empty() {
         let on = change("", ENABLE, Some("true"));
-        return alter(controller, vec![on], "spreading is on: kedge balance status shows what it does".to_owned())
-            .await;
+        return alter(
+            controller,
+            vec![on],
+            "automatic rebalancing is on; kedge balance status shows its progress".to_owned(),
+        )
+        .await;
     }
     if let Some(unknown) = drain.iter().find(|id| !image.cluster.brokers.contains_key(*id)) {
         return Told::Refused(format!("broker {unknown} is not registered"));
@@ -110,7 +114,10 @@ pub(super) async fn start(controller: &ControllerHandle, image: &Image, drain: V
     if enable.is_some_and(|value| value.trim().eq_ignore_ascii_case("false")) {
         changes.push(change("", ENABLE, None));
     }
-    let done = format!("{} gets no new partitions, and those that it has leave it", brokers(&drain));
+    let done = format!(
+        "draining {}: existing partitions will be reassigned to other brokers, and no new ones will be assigned",
+        brokers(&drain)
+    );
     alter(controller, changes, done).await
 }
 
@@ -118,11 +125,20 @@ pub(super) async fn start(controller: &ControllerHandle, image: &Image, drain: V
 pub(super) async fn stop(controller: &ControllerHandle, drain: Vec<BrokerId>) -> Told {
     if drain.is_empty() {
         let off = change("", ENABLE, Some("false"));
-        return alter(controller, vec![off], "nothing begins any more; what is under way ends by itself".to_owned())
-            .await;
+        return alter(
+            controller,
+            vec![off],
+            "rebalancing and drains are paused; reassignments in progress continue".to_owned(),
+        )
+        .await;
     }
     let changes = drain.iter().map(|id| change(id, CORDONED_LOG_DIRS, None)).collect();
-    alter(controller, changes, format!("{} stays, and may get partitions again", brokers(&drain))).await
+    alter(
+        controller,
+        changes,
+        format!("cancelled the drain of {}: partitions can be assigned there again", brokers(&drain)),
+    )
+    .await
 }
 
 fn change(resource_name: impl Display, key: &str, value: Option<&str>) -> ResourceChanges {

@@ -1,13 +1,14 @@
-//! A ZooKeeper controller's pushes: LeaderAndIsr, UpdateMetadata and StopReplica to every broker that takes its metadata from
-//! them, Apache's and Kedge's alike.
+//! Sends LeaderAndIsr, UpdateMetadata and StopReplica requests ("pushes") from the controller to brokers in ZooKeeper
+//! mode, both Apache Kafka and Kedge.
 //!
-//! - [`plan`]: from a change of the image to requests per broker. Pure.
-//! - `versions`: the same requests as older brokers take them. Pure.
-//! - [`mailbox`]: what waits for one broker, bounded.
-//! - `worker`: one task, one connection and one request in flight per broker, tried for ever.
+//! Begin with [`BrokerPush`], which is notified of every commit and never blocks the controller. For an unreachable
+//! broker it keeps a single marker instead of a growing queue, and sends everything that the broker missed once it is
+//! reachable again.
 //!
-//! [`BrokerPush`] hears of every commit of the controller and never makes it wait. A broker that cannot be reached costs one marker:
-//! what it missed is sent as a whole when it can be reached again.
+//! - [`plan`]: computes the requests for each broker from a metadata change. Pure.
+//! - `versions`: converts these requests for older brokers. Pure.
+//! - [`mailbox`]: the bounded queue of requests for one broker.
+//! - `worker`: one task per broker, with one connection and one request in flight. It retries indefinitely.
 
 pub mod mailbox;
 pub mod plan;
@@ -167,7 +168,10 @@ impl CommitListener for BrokerPush {
     }
 
     fn log_dir_failed(&self, broker_id: BrokerId) {
-        warn!(broker_id, "[Controller] a broker has lost a log directory: asking it for its replicas");
+        warn!(
+            broker_id,
+            "[Controller] a broker reported a log directory failure; checking which of its replicas are offline"
+        );
         self.with_term(|term| {
             if let Some(channel) = term.as_ref().and_then(|active| active.channels.get(&broker_id)) {
                 channel.mailbox.post_everything();
@@ -188,7 +192,8 @@ impl ActivePushes {
                 None => warn!(
                     broker_id = broker.broker_id,
                     listener = config.inter_broker_listener_name,
-                    "[Controller] a broker has no such listener: it cannot be told of metadata"
+                    "[Controller] cannot send metadata to a broker, because it does not advertise the inter-broker \
+                     listener"
                 ),
             }
         }
@@ -200,7 +205,7 @@ impl ActivePushes {
             if self.channels.contains_key(&broker_id) {
                 continue;
             }
-            info!(broker_id, broker_epoch, address, "[Controller] pushing metadata to broker");
+            info!(broker_id, broker_epoch, address, "[Controller] sending metadata to a broker");
             let mailbox = Arc::new(Mailbox::default());
             let worker = Worker {
                 broker_id,
@@ -254,7 +259,7 @@ impl DeletionFeedback {
                         .decide(move |context, soft| soft.deletions.acknowledged(context, broker_id, &replicas));
                     if let Err(error) = decided.await {
                         // The next term asks again.
-                        debug!(broker_id, %error, "an acknowledged deletion was not taken");
+                        debug!(broker_id, %error, "failed to record an acknowledged replica deletion");
                     }
                 });
             }
@@ -269,7 +274,7 @@ impl DeletionFeedback {
                         controller.decide(move |context, _| election::replicas_offline(context, broker_id, &replicas));
                     if let Err(error) = decided.await {
                         // The next term asks every broker for its replicas.
-                        debug!(broker_id, %error, "replicas on a failed log directory were not taken out");
+                        debug!(broker_id, %error, "failed to mark the replicas on a failed log directory as offline");
                     }
                 });
             }

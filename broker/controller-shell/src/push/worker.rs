@@ -54,7 +54,7 @@ impl Worker {
                 Mail::Everything(missed) => {
                     let image = self.image.borrow().clone();
                     let Some(broker) = image.cluster.brokers.get(&self.broker_id) else { continue };
-                    info!(broker_id = self.broker_id, "[Controller] sending a broker everything it missed");
+                    info!(broker_id = self.broker_id, "[Controller] sending a broker the metadata that it missed");
                     for request in may_block(|| missed.requests(&self.pusher, &image, broker)) {
                         self.deliver(&mut connection, request).await;
                     }
@@ -90,14 +90,20 @@ impl Worker {
             match self.attempt(connection, request).await {
                 Ok(response) => return Some(response),
                 Err(ClientError::Encode(problem)) => {
-                    error!(broker_id = self.broker_id, api = R::NAME, %problem, "[Controller] a push cannot be encoded");
+                    error!(
+                        broker_id = self.broker_id, api = R::NAME, %problem,
+                        "[Controller] cannot encode a request to a broker"
+                    );
                     return None;
                 }
                 Err(problem) => {
                     *connection = None;
                     if failures % FAILURES_PER_WARNING == 0 {
                         let (broker_id, address) = (self.broker_id, &self.address);
-                        warn!(broker_id, address, api = R::NAME, %problem, "[Controller] push failed, trying again");
+                        warn!(
+                            broker_id, address, api = R::NAME, %problem,
+                            "[Controller] metadata push failed, trying again"
+                        );
                     }
                     failures += 1;
                     sleep(RETRY_PAUSE).await;
@@ -127,7 +133,12 @@ impl Worker {
     /// reach the controller by ZooKeeper.
     fn report(&self, api: &str, error_code: i16) {
         if error_code != ErrorCode::NONE.0 {
-            info!(broker_id = self.broker_id, api, error = ErrorCode(error_code).name(), "[Controller] push refused");
+            info!(
+                broker_id = self.broker_id,
+                api,
+                error = ErrorCode(error_code).name(),
+                "[Controller] a broker rejected a metadata push"
+            );
         }
     }
 
@@ -145,7 +156,10 @@ impl Worker {
             ErrorCode::KAFKA_STORAGE_ERROR => offline.push(TopicIdPartition { topic_id, partition_id }),
             refused => {
                 let (broker_id, error) = (self.broker_id, refused.name());
-                warn!(broker_id, %topic_id, partition_id, error, "[Controller] a broker refused a role");
+                warn!(
+                    broker_id, %topic_id, partition_id, error,
+                    "[Controller] a broker rejected LeaderAndIsr for a partition"
+                );
             }
         };
         for partition in &response.partition_errors {
@@ -155,7 +169,7 @@ impl Worker {
         for topic in &response.topics {
             topic.partition_errors.iter().for_each(|it| take(topic.topic_id, it.partition_index, it.error_code));
         }
-        debug!(broker_id = self.broker_id, topics = request.topic_states.len(), "LeaderAndIsr answered");
+        debug!(broker_id = self.broker_id, topics = request.topic_states.len(), "received a LeaderAndIsr response");
         if !offline.is_empty() {
             (self.events)(PushEvent::ReplicasOffline { broker_id: self.broker_id, replicas: offline });
         }

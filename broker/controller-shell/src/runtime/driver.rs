@@ -42,7 +42,7 @@ impl Runtime {
                 }
                 Err((outcome, reason)) => {
                     active_term.failed_commit = Some(FailedCommit { done, outcome });
-                    Err(format!("a commit of the move failed: {reason}"))
+                    Err(format!("a migration commit failed: {reason}"))
                 }
             },
         }
@@ -53,7 +53,10 @@ impl Runtime {
             return;
         }
         active_term.soft.is_frozen = is_frozen;
-        info!(node_id = self.config.node_id, is_frozen, "[Controller] the move's driver");
+        info!(
+            node_id = self.config.node_id,
+            is_frozen, "[Controller] the migration paused or resumed metadata changes"
+        );
         if !is_frozen {
             // Nobody was fenced meanwhile, whether he was heard of or not: everybody begins a new session.
             let session_timeout_ms = self.config.settings.broker_session_timeout_ms;

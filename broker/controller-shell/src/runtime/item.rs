@@ -26,19 +26,19 @@ pub enum ControllerError {
     #[error("this node is not the active controller")]
     NotController,
     /// It was sent to the store and the answer lost.
-    #[error("the outcome is not known")]
+    #[error("it is not known whether the change was committed")]
     Unknown,
     /// The metadata store did not answer.
     #[error("the metadata store cannot be reached")]
     Unavailable,
     /// Somebody else keeps changing what it is decided upon.
-    #[error("somebody else keeps changing the same metadata")]
+    #[error("the change conflicted repeatedly with concurrent changes to the same metadata")]
     Conflict,
     /// More than the store commits atomically.
-    #[error("the change is larger than the metadata store takes at once")]
+    #[error("the change is too large for the metadata store to commit atomically")]
     TooLarge,
     /// The authority cannot hold it.
-    #[error("the metadata store has no place for this change")]
+    #[error("the metadata store does not support this kind of change")]
     NotHeld,
 }
 

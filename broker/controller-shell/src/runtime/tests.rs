@@ -276,7 +276,7 @@ async fn a_frozen_controller_acknowledges_heartbeats_and_does_nothing_else() {
     assert!(!world.heartbeat(1, epoch).await.expect("known").is_fenced);
     let entries = world.log.entries().len();
     let end_offset = world.log.state.lock().unwrap().end_offset;
-    assert!(!world.handle.freeze(99).await, "another reign");
+    assert!(!world.handle.freeze(99).await, "another term");
     assert!(world.handle.freeze(1).await);
     // The session is long over; nobody is fenced, no NoOp is written, no request decided.
     world.later(60_000);

@@ -76,7 +76,7 @@ impl Timers {
         }
     }
 
-    /// Waits for the next beat, or for the end of the log's patience at `position`. Cancel-safe.
+    /// Waits for the next beat, or for the log's idle timeout at `position`. Cancel-safe.
     pub(super) async fn wait(&mut self, authority: Authority, position: Position) {
         let idle_ends = self.idle.ends_at(position).filter(|_| heartbeats_count(authority));
         tokio::select! {

@@ -1,7 +1,7 @@
 //! The records of `__consumer_offsets`: what Kedge writes, and loading what any broker wrote. Pure.
 //!
 //! Written as Kafka 3.9 does: offset keys version 1, values version 3, or 1 if the commit carries an expiry; group keys
-//! version 2, values version 3. Under an older floor, values as that release writes them: at one of a later version it drops
+//! version 2, values version 3. For an older peer version, values as that release writes them: at one of a later version it drops
 //! all groups of the partition, and serves on. Read: every version Kafka ever wrote. Those of the consumer protocol are in
 //! `consumer/records.rs`. Keys of other kinds (share groups) are skipped and left alone.
 

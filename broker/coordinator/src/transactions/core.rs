@@ -18,7 +18,7 @@ use crate::{
     machine::{self, Framing, Loader, Machine, Producer, WaiterId, Write},
 };
 
-/// How long a call waits for its turn before it is told to come again. Far below any client's patience: a call that its client has given
+/// How long a call waits for its turn before it is told to come again. Far below any client's timeout: a call that its client has given
 /// up must not be carried out.
 const TURN_MS: i64 = 250;
 /// Before a write that nobody waits for is tried again.

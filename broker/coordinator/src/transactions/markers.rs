@@ -92,7 +92,8 @@ impl Markers {
                 warn!(
                     transactional_id,
                     ?partitions,
-                    "[TransactionCoordinator] a transaction cannot end: no leader takes its markers"
+                    "[TransactionCoordinator] cannot complete a transaction yet: the leaders of these partitions \
+                     have not accepted its markers"
                 );
                 late_at = Instant::now() + LATE_AFTER;
             }
@@ -159,7 +160,8 @@ fn by_leader(image: &Image, marking: &mut Marking, is_complete: bool) -> BTreeMa
             None if is_complete => {
                 info!(
                     marking.transactional_id,
-                    "[TransactionCoordinator] {topic}-{partition} was deleted, and gets no marker"
+                    "[TransactionCoordinator] skipping the transaction marker for {topic}-{partition}, which was \
+                     deleted"
                 );
                 false
             }

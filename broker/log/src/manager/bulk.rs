@@ -1,6 +1,8 @@
-//! Many logs made or closed with two waits for the disk in all ([`crate::Volume`]), not with several for each.
+//! Creates or closes many logs at once with two file system syncs in total ([`crate::Volume`]), instead of several
+//! syncs per log.
 //!
-//! Both are short cuts: whatever goes wrong is done again log by log, and fails there with the name of its file.
+//! Both operations are only optimizations. After a failure the work is repeated for each log separately, so that an
+//! error names the affected file.
 
 use std::num::NonZero;
 use std::path::{Path, PathBuf};
@@ -106,7 +108,7 @@ impl LogManager {
             renamed.into_iter().collect::<Result<()>>()?;
             dir.sync_volume()
         };
-        write_all().inspect_err(|error| tracing::warn!("{error}; going on log by log")).is_ok()
+        write_all().inspect_err(|error| tracing::warn!("{error}; falling back to handling each log separately")).is_ok()
     }
 }
 

@@ -1,11 +1,13 @@
-//! Two logs of one partition.
+//! Decides which log to keep when two log directories contain the same partition. There are two cases.
 //!
-//! Of different topics: a log directory fails, a topic in it is deleted and created again, and its partition goes to another directory.
-//! Once the first is repaired, a start finds both logs. Metadata knows which topic there is: its log stays, the other is set aside, as
-//! Kafka does in KRaft mode.
+//! The logs belong to different topics. A log directory failed, one of its topics was deleted and created again, and
+//! the new partition was placed in another directory. After the first directory is repaired, the broker finds both logs
+//! at startup. It keeps the log of the topic that is in the metadata and marks the other as stray, as Kafka does in
+//! KRaft mode.
 //!
-//! Of one topic: the broker ended, or a directory failed, while a replica that had moved to another directory took the place of the one it
-//! was copied from. Both had the same records then, and only one was written to since: it has the newer leader epoch, or more records.
+//! The logs belong to the same topic. The broker stopped, or a directory failed, while a replica that had been copied
+//! to another directory was replacing the original. Both logs had the same records at that time, and only one has been
+//! written to since. The broker keeps that one, which has the newer leader epoch or more records.
 
 use std::sync::{MutexGuard, PoisonError};
 
@@ -35,13 +37,13 @@ impl LogManager {
             let is_copy = kept.as_ref().is_some_and(|kept| is_of_topic(&other) && kept.log.has_all_of(&other.log));
             match self.rename(&other, if is_copy { "delete" } else { "stray" }) {
                 Ok(path) => {
-                    tracing::warn!("another log of {topic_partition} is set aside: {}", path.display());
+                    tracing::warn!("renamed a duplicate log of {topic_partition} to {}", path.display());
                     if is_copy {
                         self.delete_later(path);
                     }
                 }
                 // Found again at the next start.
-                Err(problem) => tracing::error!("cannot set another log of {topic_partition} aside: {problem}"),
+                Err(problem) => tracing::error!("cannot rename a duplicate log of {topic_partition}: {problem}"),
             }
         }
         if let Some(placed) = kept {

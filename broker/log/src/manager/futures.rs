@@ -140,7 +140,10 @@ impl LogManager {
             dir.set_cleaned_offset(self.file_system(), topic_partition, cleaned_to, false, || true, is_hosted)?;
         }
         if let Err(problem) = self.discard(&present) {
-            tracing::error!("{topic_partition} has moved, but what it left stays until the next start: {problem}");
+            tracing::error!(
+                "{topic_partition} moved to another log directory, but its old log cannot be deleted until the next \
+                 start: {problem}"
+            );
         }
         Ok(Some(future.log))
     }

@@ -182,7 +182,7 @@ impl KnownCheckpoint {
     fn read(&self, file_system: &dyn FileSystem) -> Result<BTreeMap<TopicPartition, i64>> {
         let offsets = match read_offset_checkpoint(file_system, &self.path) {
             Err(LogError::InvalidFile { path, what }) => {
-                tracing::warn!("{}: {what}; starting all its partitions at 0", path.display());
+                tracing::warn!("{}: {what}; using offset 0 for all partitions in this checkpoint file", path.display());
                 BTreeMap::new()
             }
             result => result?,

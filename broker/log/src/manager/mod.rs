@@ -204,10 +204,12 @@ impl LogManager {
                     self.delete_later(path);
                 }
                 Some(DirectoryKind::Stray) => {
-                    tracing::warn!("leaving {} alone: no replica of this broker", path.display());
+                    tracing::warn!("ignoring {}: it is a stray log, not a replica of this broker", path.display());
                 }
                 Some(DirectoryKind::Foreign) => {}
-                None if path.is_symlink() => tracing::warn!("ignoring the link {}: not a partition", path.display()),
+                None if path.is_symlink() => {
+                    tracing::warn!("ignoring the symbolic link {}: it is not a partition directory", path.display())
+                }
                 None => return Err(LogError::NotAPartition { path }),
             }
         }
@@ -459,7 +461,7 @@ impl LogManager {
         placed.log.move_to(path.clone())?;
         match self.file_system().sync_dir(dir).map_err(LogError::storage("sync", dir)) {
             // The rename has happened: a log that stayed would be taken for the next partition of that name.
-            Err(error) if error.is_out_of_descriptors() => tracing::warn!("{error}; going on"),
+            Err(error) if error.is_out_of_descriptors() => tracing::warn!("{error}; continuing"),
             synced => synced?,
         }
         placed.log.release();

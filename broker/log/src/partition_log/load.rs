@@ -260,7 +260,7 @@ impl Loader {
             }
             if !kinds.contains(&FileKind::Log) {
                 for kind in kinds.into_iter().filter(|kind| *kind != FileKind::ProducerSnapshot) {
-                    tracing::warn!("{} has no log: removing it", kind.file_name(base_offset));
+                    tracing::warn!("{} has no matching .log file: removing it", kind.file_name(base_offset));
                     self.remove(&kind.file_name(base_offset))?;
                 }
                 continue;
@@ -334,7 +334,10 @@ impl Loader {
                 Ok(log_end_offset) => return Ok(log_end_offset),
                 Err(LogError::Corrupt { path, position, source }) => {
                     // The marker promised better; believe the bytes.
-                    tracing::warn!("{} at byte {position}: {source} in spite of a clean stop", path.display());
+                    tracing::warn!(
+                        "{} is corrupt at byte {position} despite a clean shutdown: {source}",
+                        path.display()
+                    );
                 }
                 Err(error) => return Err(error),
             }
@@ -413,7 +416,10 @@ impl Loader {
         let checkpointed = self.open.log_start_offset.max(0);
         if self.segments.is_empty() || log_end_offset < checkpointed {
             for segment in std::mem::take(&mut self.segments).into_values() {
-                tracing::warn!("{} ends below the log start {checkpointed}: removing it", segment.log.path().display());
+                tracing::warn!(
+                    "{} ends below the log start offset {checkpointed}: removing it",
+                    segment.log.path().display()
+                );
                 segment.release();
                 self.remove_segment(segment.base_offset)?;
             }
@@ -474,7 +480,7 @@ impl Loader {
                     break;
                 }
                 Err(what) => {
-                    tracing::warn!("{}: {what}; trying an older one", path.display());
+                    tracing::warn!("{}: {what}; trying an older producer snapshot", path.display());
                     self.remove(&name)?;
                     self.snapshots.remove(&offset);
                 }

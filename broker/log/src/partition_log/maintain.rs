@@ -164,7 +164,7 @@ impl PartitionLog {
         self.replace_segments(kept.to_vec());
         // Should one of the renames fail, its files are found again at the next start, below the log start.
         for segment in gone {
-            tracing::info!("deleting {}: retention", segment.log.path().display());
+            tracing::info!("deleting {} due to retention", segment.log.path().display());
             self.remove_segment_files(segment, &mut appender.snapshots, config.file_delete_delay_ms)?;
         }
         Ok(expired)
@@ -407,7 +407,7 @@ impl PartitionLog {
     pub(crate) fn written_out(&self) {
         self.recovery_point.fetch_max(self.log_end_offset(), Ordering::AcqRel);
         if let Err(problem) = self.remove_roll_markers(|_| true) {
-            tracing::warn!("{problem}; the next start removes it");
+            tracing::warn!("{problem}; the file will be removed at the next start");
         }
     }
 

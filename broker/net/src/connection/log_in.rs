@@ -73,7 +73,9 @@ impl Connection {
     /// Lets the client log in, for the first time or, by a `handshake` that has come already, again.
     pub(super) async fn log_in(&mut self, sasl: &SaslListener, handshake: Option<Bytes>) -> Result<(), Ended> {
         let done = timeout(LOGIN_TIMEOUT, self.exchange(sasl, handshake)).await;
-        done.unwrap_or_else(|_| Err(Ended::Refused(format!("it has not logged in within {LOGIN_TIMEOUT:?}"))))
+        done.unwrap_or_else(|_| {
+            Err(Ended::Refused(format!("the client did not authenticate within {LOGIN_TIMEOUT:?}")))
+        })
     }
 
     async fn exchange(&mut self, sasl: &SaslListener, handshake: Option<Bytes>) -> Result<(), Ended> {
@@ -95,7 +97,10 @@ impl Connection {
                 Framing::Requests => {
                     let (header, mut input) = read_header(frame).map_err(Ended::Refused)?;
                     if header.api_key != ApiKey::SASL_AUTHENTICATE {
-                        return Err(Ended::Refused(format!("it asks for {} while it logs in", header.api_key)));
+                        return Err(Ended::Refused(format!(
+                            "unexpected {} request during SASL authentication",
+                            header.api_key
+                        )));
                     }
                     let request: SaslAuthenticateRequest = parse(&header, &mut input)?;
                     (Some(header), request.auth_bytes)
@@ -115,7 +120,7 @@ impl Connection {
                 None => {
                     let (answered, back) = elsewhere(move || (exchange.answer(&token, now_ms), exchange))
                         .await
-                        .map_err(|_| Ended::Refused("its log-in has failed within this node".to_owned()))?;
+                        .map_err(|_| Ended::Refused("authentication failed because of an internal error".to_owned()))?;
                     exchange = back;
                     answered
                 }
@@ -154,7 +159,7 @@ impl Connection {
                         answer::<SaslAuthenticateRequest>(&header, response)
                     });
                     return Err(self
-                        .turn_away(sasl, response, format!("{again} by {mechanism} failed: {reason}"))
+                        .turn_away(sasl, response, format!("{again} with {mechanism} failed: {reason}"))
                         .await);
                 }
             }
@@ -194,7 +199,7 @@ impl Connection {
                             .await);
                     };
                     if !verifier.is_ready() {
-                        return Err(Ended::Refused("this node does not know the users yet".to_owned()));
+                        return Err(Ended::Refused("this node has not loaded the user credentials yet".to_owned()));
                     }
                     self.send(answer::<SaslHandshakeRequest>(&header, response)).await?;
                     let framing = if header.api_version == 0 { Framing::Raw } else { Framing::Requests };
@@ -202,7 +207,8 @@ impl Connection {
                 }
                 other => {
                     return Err(Ended::Refused(format!(
-                        "it asks for {other} before it has logged in; does it use SASL?"
+                        "unexpected {other} request before SASL authentication; check that the client is configured \
+                         for SASL"
                     )));
                 }
             }
@@ -276,9 +282,9 @@ fn session_lifetime(login: &Login, session_max: Option<Duration>, now_ms: i64) -
 fn parse<R: Request>(header: &RequestHeader, input: &mut kedge_protocol::wire::Decoder) -> Result<R, Ended> {
     let (name, version) = (R::NAME, header.api_version);
     if !(R::MIN_VERSION..=R::MAX_VERSION).contains(&version) {
-        return Err(Ended::Refused(format!("{name} v{version} is not served")));
+        return Err(Ended::Refused(format!("{name} v{version} is not supported")));
     }
-    R::decode(version, input).map_err(|error| Ended::Refused(format!("{name} v{version} does not parse: {error}")))
+    R::decode(version, input).map_err(|error| Ended::Refused(format!("cannot parse {name} v{version}: {error}")))
 }
 
 fn answer<R: Request>(header: &RequestHeader, response: R::Response) -> Handled

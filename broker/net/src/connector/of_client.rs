@@ -25,7 +25,9 @@ pub fn of_client(keys: &ListenerKeys, jvm_options: &str) -> Result<SharedConnect
         "SASL_PLAINTEXT" => (false, true),
         "SASL_SSL" => (true, true),
         other => {
-            return Err(format!("security.protocol: {other:?} is none of PLAINTEXT, SSL, SASL_PLAINTEXT and SASL_SSL"));
+            return Err(format!(
+                "security.protocol: {other:?} is not one of PLAINTEXT, SSL, SASL_PLAINTEXT and SASL_SSL"
+            ));
         }
     };
     let below = match is_tls {

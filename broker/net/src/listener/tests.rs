@@ -154,7 +154,11 @@ async fn a_frame_above_the_bound_closes_its_connection_and_is_logged() {
     let listener = serve(ApiTable::new(), Arc::default()).await;
     assert_eq!(answer_until_the_end(listener.local_address, &1025_i32.to_be_bytes()).await, 0);
     listener.stop(Duration::from_secs(5)).await;
-    assert!(lines.text().contains("frame of 1025 bytes; socket.request.max.bytes is 1024"), "{}", lines.text());
+    assert!(
+        lines.text().contains("invalid request size of 1025 bytes; socket.request.max.bytes is 1024"),
+        "{}",
+        lines.text()
+    );
 }
 
 #[derive(Debug)]

@@ -183,7 +183,7 @@ impl Quotas {
 fn resolve(host: &str) -> Option<Vec<IpAddr>> {
     let found = (host, 0).to_socket_addrs();
     let found =
-        found.inspect_err(|error| warn!(host, %error, "a connection quota does not hold: its host has no address"));
+        found.inspect_err(|error| warn!(host, %error, "ignoring a connection quota whose host cannot be resolved"));
     Some(found.ok()?.map(|address| address.ip()).collect())
 }
 

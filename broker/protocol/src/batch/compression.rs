@@ -233,7 +233,8 @@ impl<'a> SnappyReader<'a> {
     fn next_block(&mut self) -> io::Result<()> {
         let invalid = |what: &str| io::Error::new(io::ErrorKind::InvalidData, what);
         let compressed = if self.framed {
-            let (length, rest) = self.input.split_first_chunk::<4>().ok_or_else(|| invalid("torn block length"))?;
+            let (length, rest) =
+                self.input.split_first_chunk::<4>().ok_or_else(|| invalid("the block length is truncated"))?;
             let length = usize::try_from(i32::from_be_bytes(*length)).map_err(|_| invalid("negative block length"))?;
             let (block, rest) = rest.split_at_checked(length).ok_or_else(|| invalid("block exceeds the input"))?;
             self.input = rest;
@@ -244,7 +245,7 @@ impl<'a> SnappyReader<'a> {
         let size = snap::raw::decompress_len(compressed).map_err(io::Error::other)?;
         // Snappy cannot expand a byte to more than 64/3; a larger claim is a lie and must not allocate.
         if size > SNAPPY_BLOCK_BYTES_MAX || size / 32 > compressed.len() {
-            return Err(invalid("block claims an impossible size"));
+            return Err(invalid("the block declares an invalid size"));
         }
         self.block = snap::raw::Decoder::new().decompress_vec(compressed).map_err(io::Error::other)?;
         self.position = 0;

@@ -54,7 +54,7 @@ fn inner<'a>(
     messages.map(move |message| {
         let message = message?;
         if message.header.magic != magic || message.header.compression() != Compression::None {
-            return Err(malformed("a message inside another is compressed, or of another format"));
+            return Err(malformed("an inner message is compressed or has a different format"));
         }
         Ok(message)
     })
@@ -77,18 +77,18 @@ pub(super) fn unpack(message: &BatchView<'_>, limit_bytes: usize) -> Result<Unpa
     let (wrapper, plain) = (&message.header, unwrapped(message, limit_bytes)?);
     let mut offsets = inner(BatchIter::of_any_format(&plain), wrapper)
         .map(|message| message.map(|message| message.header.base_offset));
-    let first = offsets.next().ok_or(malformed("a compressed message holds none"))??;
+    let first = offsets.next().ok_or(malformed("a compressed message contains no messages"))??;
     let span = offsets.last().transpose()?.map_or(0, |last| last - first);
     // In v1 inner offsets are relative, in v0 they are not: either way the last is the wrapper's.
     let base_offset = wrapper.base_offset.checked_sub(span).filter(|base_offset| *base_offset >= 0);
-    let base_offset = base_offset.ok_or(malformed("its messages begin below offset 0"))?;
+    let base_offset = base_offset.ok_or(malformed("the inner messages start below offset 0"))?;
     // Apache's followers refuse a batch without a leader epoch.
     let mut batch = BatchBuilder::new(base_offset).partition_leader_epoch(0).timestamp_type(wrapper.timestamp_type());
     let mut last_delta = -1;
     for message in inner(BatchIter::of_any_format(&plain), wrapper) {
         let message = message?;
         let delta = i32::try_from(message.header.base_offset - first).ok().filter(|delta| *delta > last_delta);
-        last_delta = delta.ok_or(malformed("the offsets of its messages do not rise"))?;
+        last_delta = delta.ok_or(malformed("the offsets of the inner messages do not increase"))?;
         let timestamp_ms = match wrapper.timestamp_type() {
             TimestampType::CreateTime => message.header.max_timestamp,
             TimestampType::LogAppendTime => wrapper.max_timestamp,
@@ -107,7 +107,7 @@ pub fn up_convert(messages: &[u8], limit_bytes: usize) -> Result<Vec<u8>, BatchE
     for wrapper in BatchIter::by(messages, BatchHeader::parse_produced) {
         let wrapper = wrapper?;
         if !wrapper.header.is_legacy() {
-            return Err(malformed("a record batch stands among messages"));
+            return Err(malformed("a message set contains a record batch"));
         }
         wrapper.validate_crc()?;
         let plain = unwrapped(&wrapper, left_bytes)?;
@@ -126,7 +126,7 @@ pub fn up_convert(messages: &[u8], limit_bytes: usize) -> Result<Vec<u8>, BatchE
         }
     }
     if batch.records_count() == 0 {
-        return Err(malformed("there is no message"));
+        return Err(malformed("the message set is empty"));
     }
     let Unpacked { header, body } = batch.unpacked(compression);
     Ok(assemble(header, &compress(compression, &body)))

@@ -25,13 +25,13 @@ pub enum BatchError {
         remaining: usize,
     },
     /// The length field is smaller than a header or negative.
-    #[error("record batch length {batch_length} is impossible")]
+    #[error("invalid record batch length {batch_length}")]
     InvalidLength {
         /// The field as read.
         batch_length: i32,
     },
     /// Magic 0 or 1.
-    #[error("a message of format v{magic}, where a record batch is due")]
+    #[error("expected a record batch, but found a message of format v{magic}")]
     UnsupportedMagic {
         /// 0 or 1.
         magic: i8,
@@ -43,7 +43,7 @@ pub enum BatchError {
         magic: i8,
     },
     /// The stored CRC-32C does not match the bytes.
-    #[error("record batch CRC is {stored:#010x}, the bytes say {computed:#010x}")]
+    #[error("the stored CRC of the record batch is {stored:#010x}, but the computed CRC is {computed:#010x}")]
     Crc {
         /// The header's value.
         stored: u32,
@@ -51,7 +51,7 @@ pub enum BatchError {
         computed: u32,
     },
     /// A header field has a value no batch can have.
-    #[error("record batch field {field} has the impossible value {value}")]
+    #[error("record batch field {field} has the invalid value {value}")]
     InvalidField {
         /// Kafka's name of the field.
         field: &'static str,
@@ -70,7 +70,7 @@ pub enum BatchError {
     #[error("records are compressed with {0}")]
     Compressed(Compression),
     /// The compressed block does not decode.
-    #[error("{compression} block does not decompress: {detail}")]
+    #[error("cannot decompress a {compression} block: {detail}")]
     Decompress {
         /// The codec.
         compression: Compression,

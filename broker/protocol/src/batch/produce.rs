@@ -102,7 +102,7 @@ pub enum ProduceError {
         limit_bytes: usize,
     },
     /// zstd from a client that speaks Produce below v7, or for brokers that do not know it.
-    #[error("zstd needs Produce v7, and brokers of Kafka 2.1 or later")]
+    #[error("zstd requires Produce v7 or later, and all brokers to be Kafka 2.1 or later")]
     ZstdNotAllowed,
 }
 
@@ -170,11 +170,11 @@ fn check_header(header: &BatchHeader, limits: &ProduceLimits) -> Result<(), Prod
     } else if header.is_control() {
         "clients may not write control records"
     } else if header.has_producer_id() && header.base_sequence < 0 {
-        "a batch with a producer id needs a sequence"
+        "a batch with a producer ID needs a sequence number"
     } else if header.has_producer_id() && header.producer_epoch < 0 {
-        "a batch with a producer id needs a producer epoch"
+        "a batch with a producer ID needs a producer epoch"
     } else if header.is_transactional() && !header.has_producer_id() {
-        "a transactional batch needs a producer id"
+        "a transactional batch needs a producer ID"
     } else if header.delete_horizon_ms().is_some() {
         "clients may not set a delete horizon"
     } else {

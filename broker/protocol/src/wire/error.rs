@@ -42,7 +42,7 @@ pub enum DecodeError {
         remaining: usize,
     },
     /// A negative length (other than null), a string over 32767 bytes, or more elements than the remaining bytes can hold.
-    #[error("{place}: impossible length {length}")]
+    #[error("{place}: invalid length {length}")]
     InvalidLength {
         /// Where.
         place: Place,
@@ -94,7 +94,10 @@ pub enum DecodeError {
         expected_end: usize,
     },
     /// Decoding would allocate more than 4 × the frame and 64 KiB.
-    #[error("{place}: {wanted_bytes} bytes of memory wanted, {budget_left_bytes} left in the frame's budget")]
+    #[error(
+        "{place}: decoding needs {wanted_bytes} bytes of memory, but only {budget_left_bytes} are left in the \
+         frame's budget"
+    )]
     TooLarge {
         /// Where.
         place: Place,
@@ -112,7 +115,7 @@ pub enum DecodeError {
         value: i64,
     },
     /// Bytes after the end of a value that must fill its frame.
-    #[error("{what}: {trailing_bytes} bytes after the end")]
+    #[error("{what}: {trailing_bytes} unexpected bytes after the end")]
     TrailingBytes {
         /// What was read.
         what: &'static str,

@@ -196,7 +196,11 @@ impl Targeting<'_> {
         }
         let converts = || config().is_none_or(|config| config.message_downconversion_enable);
         if down_conversion::magic_for(self.context.api_version).is_some() && (self.is_follower || !converts()) {
-            self.context.tell_refusal(&format!("Fetch v{} needs records converted", self.context.api_version));
+            self.context.tell_refusal(&format!(
+                "Fetch v{} requires down-conversion, which is not available to followers or with \
+                 message.downconversion.enable=false",
+                self.context.api_version
+            ));
             return Err(ErrorCode::UNSUPPORTED_VERSION);
         }
         Ok(id)

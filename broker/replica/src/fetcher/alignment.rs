@@ -65,7 +65,7 @@ impl Fetcher {
                     Some(Ok(end)) => end,
                     refused => {
                         let code = refused.and_then(Result::err).unwrap_or(ErrorCode::UNKNOWN_SERVER_ERROR);
-                        self.set_back(asked, &format!("OffsetForLeaderEpoch answers {code}"));
+                        self.set_back(asked, &format!("OffsetForLeaderEpoch returned {code}"));
                         continue;
                     }
                 };
@@ -158,15 +158,15 @@ impl Fetcher {
         match answer {
             // −1 means "not found". Taken as the leader's log end, it would truncate the whole log.
             Some(answer) if answer.error_code == 0 && answer.offset < 0 => {
-                self.set_back(asked, "ListOffsets answers without an offset");
+                self.set_back(asked, "ListOffsets returned no offset");
                 Ok(None)
             }
             Some(answer) if answer.error_code == 0 => Ok(Some(answer.offset)),
             Some(answer) => {
-                self.set_back(asked, &format!("ListOffsets answers {}", ErrorCode(answer.error_code)));
+                self.set_back(asked, &format!("ListOffsets returned {}", ErrorCode(answer.error_code)));
                 Ok(None)
             }
-            None => Err(ClientError::Protocol("ListOffsets answers without the partition".to_owned())),
+            None => Err(ClientError::Protocol("the ListOffsets response does not contain the partition".to_owned())),
         }
     }
 }

@@ -49,7 +49,10 @@ impl Partition {
             Err(LogError::UnexpectedAppendOffset { first_offset, last_offset, log_end_offset })
                 if self.log().log_start_offset() == log_end_offset && last_offset >= log_end_offset =>
             {
-                info!(partition = self.name(), first_offset, log_end_offset, "starts at the leader's first batch");
+                info!(
+                    partition = self.name(),
+                    first_offset, log_end_offset, "the empty log will start at the leader's first batch"
+                );
                 self.after_cut(self.log().truncate_fully_and_start_at(first_offset))?;
                 self.log().append_as_follower(records)
             }
@@ -115,7 +118,9 @@ impl Partition {
         }
         warn!(
             partition = self.name(),
-            leader_start_offset, "the leader has nothing of this log any more, starting anew"
+            leader_start_offset,
+            "the leader's log starts after the end of this replica; truncating fully and starting at the leader's \
+             log start offset"
         );
         ReplicaMetrics::add(&self.context.metrics.truncations, 1);
         self.after_cut(self.log().truncate_fully_and_start_at(leader_start_offset))
@@ -131,7 +136,7 @@ impl Partition {
         }
         if self.after_cut(self.log().truncate_to(end_offset))? {
             ReplicaMetrics::add(&self.context.metrics.truncations, 1);
-            info!(partition = self.name(), log_end_offset, end_offset, "truncated");
+            info!(partition = self.name(), log_end_offset, end_offset, "truncated the log");
         }
         Ok(())
     }

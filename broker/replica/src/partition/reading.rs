@@ -196,7 +196,7 @@ impl Partition {
         let moved = self.advance_high_watermark(leader, min_insync_replicas);
         drop(state);
         if proposes {
-            info!(partition = self.name(), broker_id, "proposes to expand the ISR");
+            info!(partition = self.name(), broker_id, "proposing to expand the ISR");
             self.context.isr_queue.push(self.id);
         }
         if moved || starts_elsewhere {

@@ -64,7 +64,7 @@ async fn are_created(broker: &Broker, context: &RequestContext, topic_names: &[S
     let topics = topic_names.iter().map(|name| internal_topics::creatable(&broker.config, name)).collect();
     let timeout_ms = if is_own { INTERNAL_TIMEOUT_MS } else { broker.config.request_timeout_ms };
     let request = CreateTopicsRequest { topics, timeout_ms, validate_only: false };
-    info!(topics = ?topic_names, "asking the controller to create topics that a client wants");
+    info!(topics = ?topic_names, "asking the controller to auto-create topics");
     let created = match is_own {
         true => forward::create_internal_topics(broker, context, &request).await,
         false => forward::create_topics(broker, context, &request).await,
@@ -74,10 +74,10 @@ async fn are_created(broker: &Broker, context: &RequestContext, topic_names: &[S
         Ok(response) => {
             for topic in response.topics.iter().filter(|topic| !is_there(topic.error_code)) {
                 let (error, reason) = (ErrorCode(topic.error_code), topic.error_message.as_deref());
-                warn!(topic = topic.name, %error, reason, "the controller refuses a topic that a client wants");
+                warn!(topic = topic.name, %error, reason, "the controller rejected the auto-creation of a topic");
             }
         }
-        Err(error) => warn!(topics = ?topic_names, %error, "the controller did not create topics"),
+        Err(error) => warn!(topics = ?topic_names, %error, "the request to auto-create topics failed"),
     }
     created.is_ok_and(|response| response.topics.iter().all(|topic| is_there(topic.error_code)))
 }

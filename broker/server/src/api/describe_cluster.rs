@@ -22,7 +22,9 @@ pub(crate) async fn handle(
     if request.endpoint_type != ENDPOINT_TYPE_BROKERS {
         return DescribeClusterResponse {
             error_code: ErrorCode::MISMATCHED_ENDPOINT_TYPE.0,
-            error_message: Some("this listener belongs to a broker".to_owned()),
+            error_message: Some(
+                "the request was sent to a broker listener, but it asks for another endpoint type".to_owned(),
+            ),
             endpoint_type: ENDPOINT_TYPE_BROKERS,
             ..Default::default()
         }

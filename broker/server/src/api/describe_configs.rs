@@ -185,9 +185,10 @@ fn describe(
             Err((ErrorCode::CLUSTER_AUTHORIZATION_FAILED, "not authorized".to_owned()))
         }
         Some(ConfigResourceType::Broker) => broker_configs(node, image, name, is_asked),
-        Some(_) | None => {
-            Err((ErrorCode::INVALID_REQUEST, format!("resource type {} has no configs here", asked.resource_type)))
-        }
+        Some(_) | None => Err((
+            ErrorCode::INVALID_REQUEST,
+            format!("configs of resource type {} are not supported", asked.resource_type),
+        )),
     }
 }
 
@@ -235,7 +236,8 @@ fn broker_configs(
     if name.is_empty() {
         return Ok(default_resource);
     }
-    let asked_id: i32 = name.parse().map_err(|_| (ErrorCode::INVALID_REQUEST, format!("{name} is not a broker id")))?;
+    let asked_id: i32 =
+        name.parse().map_err(|_| (ErrorCode::INVALID_REQUEST, format!("{name} is not a valid broker ID")))?;
     let mut shown = dynamic(name, ConfigSource::DynamicBroker);
     if asked_id != node.node_id {
         return Ok(shown);

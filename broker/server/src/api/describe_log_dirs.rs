@@ -77,7 +77,7 @@ fn describe_dir(replicas: &ReplicaManager, dir: &LogDirInfo, logs: &[HeldLog]) -
     let (total_bytes, usable_bytes) = match space_of(&dir.path) {
         Ok(space) => space,
         Err(error) => {
-            warn!(log_dir, %error, "cannot tell how full a log directory is");
+            warn!(log_dir, %error, "cannot read the disk usage of a log directory");
             return failed;
         }
     };

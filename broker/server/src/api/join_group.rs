@@ -26,7 +26,8 @@ pub(crate) async fn handle(
     let reply = if !context.authorize(Operation::Read, Resource::Group(&request.group_id)) {
         JoinReply::refused(ErrorCode::GROUP_AUTHORIZATION_FAILED, &request.member_id)
     } else if request.group_instance_id.is_some() && broker.replicas.oldest_peer_version() < Release::STATIC_MEMBERS {
-        context.tell_refusal("static members need brokers of Kafka 2.3 or later (kedge.apache.release)");
+        context
+            .tell_refusal("static membership requires all brokers to be Kafka 2.3 or later (see kedge.apache.release)");
         JoinReply::refused(ErrorCode::UNSUPPORTED_VERSION, &request.member_id)
     } else {
         let topics = broker.image.load().image.topics.clone();

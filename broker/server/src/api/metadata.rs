@@ -68,7 +68,7 @@ pub(crate) async fn handle(
             });
             return match encoded {
                 Ok(body) => Answer::Encoded(body),
-                Err(error) => Answer::Close(format!("Metadata of all topics: {error}")),
+                Err(error) => Answer::Close(format!("cannot encode the Metadata response for all topics: {error}")),
             };
         }
         None => response.topics = may_take_long_over(image.topics.partitions(), || view.all_topics()),

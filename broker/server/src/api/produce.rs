@@ -225,7 +225,10 @@ fn acks_zero(
 ) -> Answer<ProduceResponse> {
     for (asked, result) in results {
         if let Err(failure) = result {
-            let reason = format!("acks=0 to {}-{} failed: {}", topic_names[asked.topic], asked.index, failure.code);
+            let reason = format!(
+                "a Produce request with acks=0 to {}-{} failed: {}",
+                topic_names[asked.topic], asked.index, failure.code
+            );
             return Answer::Close(reason);
         }
     }

@@ -87,9 +87,11 @@ impl KRaftLink {
         let way = || {
             let (voters, leader) = (voters.clone(), leader.clone());
             ControllerWay::new(connector.clone(), broker_id, move || {
-                let leader_id = leader.borrow().leader_id.ok_or("no leader of the metadata quorum is known")?;
+                let leader_id = leader.borrow().leader_id.ok_or("the leader of the metadata quorum is not known")?;
                 let address = voters.get(&leader_id);
-                let address = address.ok_or_else(|| format!("{leader_id} is not in controller.quorum.voters"))?;
+                let address = address.ok_or_else(|| {
+                    format!("the quorum leader, node {leader_id}, is not in controller.quorum.voters")
+                })?;
                 Ok((leader_id, address.clone()))
             })
         };
@@ -344,7 +346,7 @@ pub(super) fn envelope(context: &RequestContext, body: &Bytes) -> Result<Envelop
     };
     let mut request_data = Encoder::new();
     header::encode_request_header(&header, &mut request_data)
-        .map_err(|error| LinkError::Unknown(format!("header of a forwarded request: {error}")))?;
+        .map_err(|error| LinkError::Unknown(format!("cannot encode the header of a forwarded request: {error}")))?;
     request_data.raw(body);
     let principal = DefaultPrincipalData {
         r#type: context.principal.principal_type.to_string(),
@@ -369,10 +371,13 @@ pub(super) fn envelope(context: &RequestContext, body: &Bytes) -> Result<Envelop
 
 /// The body of the response inside a successful Envelope response.
 pub(super) fn unwrap_envelope(context: &RequestContext, response: EnvelopeResponse) -> Result<Bytes, LinkError> {
-    let data = response.response_data.ok_or_else(|| LinkError::Unknown("an envelope without a response".to_owned()))?;
+    let data = response
+        .response_data
+        .ok_or_else(|| LinkError::Unknown("the Envelope response contains no response data".to_owned()))?;
     let mut input = Decoder::new(data);
-    header::decode_response_header(context.api_key, context.api_version, &mut input)
-        .map_err(|error| LinkError::Unknown(format!("response header in an envelope: {error}")))?;
+    header::decode_response_header(context.api_key, context.api_version, &mut input).map_err(|error| {
+        LinkError::Unknown(format!("cannot decode the response header inside the Envelope response: {error}"))
+    })?;
     Ok(input.take_rest())
 }
 

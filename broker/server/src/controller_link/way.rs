@@ -85,8 +85,8 @@ impl ControllerWay {
     ) -> Result<R::Response, LinkError> {
         // An async lock, meant to be held: it is what keeps one request in flight.
         let waited = timeout_at(deadline, self.connected.lock()).await;
-        let mut connected =
-            waited.map_err(|_| LinkError::Unavailable("others wait for the controller's answer".to_owned()))?;
+        let mut connected = waited
+            .map_err(|_| LinkError::Unavailable("timed out behind earlier requests to the controller".to_owned()))?;
         let (controller_id, address) = (self.find)().map_err(LinkError::Unavailable)?;
         let unreachable = |error: ClientError| {
             LinkError::Unavailable(format!("controller {controller_id} at {address} cannot be reached: {error}"))
@@ -106,7 +106,7 @@ impl ControllerWay {
             Ok(api_version) => api_version,
             Err(error @ ClientError::NotServed { .. }) => {
                 if is_new {
-                    info!(controller_id, address, %error, "the controller cannot be asked for this");
+                    info!(controller_id, address, %error, "the controller does not support this request");
                 }
                 *connected = Some((controller_id, address, connection));
                 return Err(LinkError::Refused(ErrorCode::UNSUPPORTED_VERSION));
@@ -115,7 +115,7 @@ impl ControllerWay {
         };
         if left().is_zero() {
             *connected = Some((controller_id, address, connection));
-            return Err(LinkError::Unavailable("the controller answers too slowly".to_owned()));
+            return Err(LinkError::Unavailable("timed out while connecting to the controller".to_owned()));
         }
         match connection.call(api_version, &request(api_version), left()).await {
             Ok(answer) => {

@@ -48,7 +48,7 @@ pub fn replay_what_fits(delta: &mut Delta, records: &[Record], stamp: SourceStam
     for record in records {
         if let Err(fault) = delta.replay(record) {
             let metadata_offset = stamp.metadata_offset;
-            error!(%fault, metadata_offset, "[MetadataLoader] a metadata record does not fit the image");
+            error!(%fault, metadata_offset, "[MetadataLoader] skipping a metadata record that cannot be applied");
         }
     }
 }

@@ -94,7 +94,7 @@ impl Joiner {
                 });
             }
             // The quorum is not there yet, or the log this broker has seen is ahead of its leader.
-            Err(error) => debug!(%error, is_migrating, "the quorum does not take the registration yet"),
+            Err(error) => debug!(%error, is_migrating, "the quorum has not accepted this broker's registration yet"),
         }
     }
 
@@ -108,7 +108,10 @@ impl Joiner {
         match quorum.heartbeat(heartbeat).await {
             Ok(_) => {}
             Err(LinkError::Refused(error @ (ErrorCode::STALE_BROKER_EPOCH | ErrorCode::BROKER_ID_NOT_REGISTERED))) => {
-                warn!(error = error.name(), "the quorum has forgotten this broker");
+                warn!(
+                    error = error.name(),
+                    "the quorum does not recognize this broker's registration; registering again"
+                );
                 // Its controllers may have been formatted anew: what was read of their log counts for nothing.
                 self.progress.read_anew();
                 self.membership.update(Membership::on_unknown_to_quorum);

@@ -105,7 +105,7 @@ impl LogSource {
                 strangers: BTreeSet::new(),
             };
             while let Err(fault) = follower.follow().await {
-                error!(%fault, "[MetadataLoader] the quorum's answer cannot be used");
+                error!(%fault, "[MetadataLoader] cannot apply the metadata fetched from the quorum");
                 let reason = fault.to_string();
                 let end = match fault {
                     // On the way, or on that leader's disk: another connection may bring it whole (KAFKA-18723).
@@ -190,7 +190,7 @@ async fn connect(config: &ObserverConfig, voter_id: BrokerId) -> Option<NodeConn
     let client_id = format!("raft-client-{}", config.node_id);
     NodeConnection::connect(&config.connector, config.voters.get(&voter_id)?, &client_id, REQUEST_TIMEOUT)
         .await
-        .inspect_err(|error| debug!(%error, voter_id, "voter not reachable"))
+        .inspect_err(|error| debug!(%error, voter_id, "cannot connect to a voter"))
         .ok()
         .map(|connection| connection.meant_for(voter_id))
 }
@@ -230,8 +230,8 @@ impl Follower {
             let target = *target;
             if answer.error_code == ErrorCode::INCONSISTENT_CLUSTER_ID.0 && self.strangers.insert(target) {
                 warn!(
-                    "controller {target} at {} does not belong to cluster {}, as this node does: was it formatted with that cluster id, \
-                     and is controller.quorum.voters right?",
+                    "controller {target} at {} does not belong to this node's cluster, {}. Check \
+                     controller.quorum.voters, and that the controller was formatted with this cluster ID",
                     self.config.voters[&target], self.config.cluster_id
                 );
             }
@@ -272,12 +272,12 @@ impl Follower {
                     }
                 },
                 Step::Backoff(reason) => {
-                    debug!(reason, target, "metadata quorum asked to wait");
+                    debug!(reason, target, "backing off before the next metadata fetch");
                     self.lost_leader();
                     sleep(RETRY_BACKOFF).await;
                 }
                 Step::Behind(reason) => {
-                    debug!(reason, target, "metadata quorum asked to wait");
+                    debug!(reason, target, "backing off before the next metadata fetch");
                     self.lost_leader();
                     let is_other_log = self.behind.are_most_with(target, self.config.voters.len());
                     if is_other_log && self.events.send(SourceEvent::OtherLog { reason }).await.is_err() {
@@ -349,19 +349,19 @@ impl Follower {
                 return Ok(None);
             };
             if response.error_code != 0 || piece.error_code != 0 {
-                debug!(error = ErrorCode(piece.error_code).name(), "snapshot refused");
+                debug!(error = ErrorCode(piece.error_code).name(), "the FetchSnapshot request was rejected");
                 return Ok(None);
             }
             if piece.size > SNAPSHOT_MAX_BYTES || piece.position != file.len() as i64 {
                 return Err(ClientError::Protocol(format!(
-                    "snapshot piece at {} of {} bytes",
+                    "unexpected snapshot chunk at position {} of a snapshot of {} bytes",
                     piece.position, piece.size
                 )));
             }
             match piece.unaligned_records {
                 Some(Records::Bytes(bytes)) if !bytes.is_empty() => file.extend_from_slice(&bytes),
                 _ if file.len() as i64 >= piece.size => {}
-                _ => return Err(ClientError::Protocol("an empty snapshot piece".to_owned())),
+                _ => return Err(ClientError::Protocol("the snapshot chunk is empty".to_owned())),
             }
             if file.len() as i64 >= piece.size {
                 return Ok(Some(file.freeze()));

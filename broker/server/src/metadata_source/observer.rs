@@ -51,7 +51,7 @@ pub enum Step {
 #[derive(Debug, thiserror::Error)]
 pub enum ObserverFault {
     /// The next batch of an answer is not what its leader wrote. What was taken in before it stands.
-    #[error("metadata log, the batch behind offset {fetch_offset} is damaged: {error}")]
+    #[error("the metadata log batch fetched at offset {fetch_offset} is corrupt: {error}")]
     Damaged {
         /// Where the answer was to begin.
         fetch_offset: i64,
@@ -59,7 +59,7 @@ pub enum ObserverFault {
         error: BatchError,
     },
     /// The records of a batch cannot be taken out of it.
-    #[error("metadata log, offset {base_offset}: {error}")]
+    #[error("cannot read the metadata log batch at offset {base_offset}: {error}")]
     Batch {
         /// Offset of the batch that was to come next.
         base_offset: i64,
@@ -67,7 +67,7 @@ pub enum ObserverFault {
         error: BatchError,
     },
     /// A record is broken.
-    #[error("metadata log, record at offset {record_offset}: {error}")]
+    #[error("cannot decode the metadata log record at offset {record_offset}: {error}")]
     Record {
         /// Its offset.
         record_offset: i64,
@@ -75,10 +75,10 @@ pub enum ObserverFault {
         error: DecodeError,
     },
     /// Transactions are not nested as they must be.
-    #[error("metadata log: {0}")]
+    #[error("invalid transaction in the metadata log: {0}")]
     Transaction(#[from] TransactionError),
     /// A snapshot is not what its leader wrote.
-    #[error("metadata snapshot {end_offset}-{leader_epoch} is damaged: {error}")]
+    #[error("metadata snapshot {end_offset}-{leader_epoch} is corrupt: {error}")]
     Snapshot {
         /// Its end offset.
         end_offset: i64,
@@ -184,7 +184,7 @@ impl Observer {
             return Ok(Step::Backoff(format!("fetch: {}", ErrorCode(response.error_code).name())));
         }
         let Some(partition) = response.responses.into_iter().flat_map(|topic| topic.partitions).next() else {
-            return Ok(Step::Backoff("fetch: an answer without the metadata partition".to_owned()));
+            return Ok(Step::Backoff("fetch: the response does not contain the metadata partition".to_owned()));
         };
         if let Some(step) = self.adopt_leader(&partition) {
             return Ok(step);
@@ -194,7 +194,10 @@ impl Observer {
             let (named, known) = (&partition.current_leader, self.leader.leader_epoch);
             // The leader epoch of a quorum never goes down.
             return Ok(match named.leader_id >= 0 && named.leader_epoch < known {
-                true => Step::Behind(format!("{error}: it is at leader epoch {}, below {known}", named.leader_epoch)),
+                true => Step::Behind(format!(
+                    "{error}: the voter is at leader epoch {}, below the known epoch {known}",
+                    named.leader_epoch
+                )),
                 false => Step::Backoff(error),
             });
         }

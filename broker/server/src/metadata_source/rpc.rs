@@ -320,13 +320,15 @@ impl State {
         // came round before ZooKeeper's.
         let is_stale = sender.broker_epoch != -1 && sender.broker_epoch < own.broker_epoch;
         if is_stale && !sender.is_kraft_controller {
-            info!(sender.broker_epoch, own.broker_epoch, "a request of the controller means an earlier registration");
+            info!(sender.broker_epoch, own.broker_epoch, "rejected a controller request with a stale broker epoch");
             return Err(ErrorCode::STALE_BROKER_EPOCH);
         }
         if sender.controller_epoch < self.controller_epoch {
             info!(
                 sender.controller_id,
-                sender.controller_epoch, self.controller_epoch, "a request of a deposed controller is refused"
+                sender.controller_epoch,
+                self.controller_epoch,
+                "rejected a controller request with a stale controller epoch"
             );
             return Err(ErrorCode::STALE_CONTROLLER_EPOCH);
         }

@@ -274,7 +274,11 @@ impl SwitchingSource {
                 event = pushes.next() => Some(event),
                 event = next_observed(observed) => {
                     if let SourceEvent::OtherLog { reason } = event {
-                        warn!(reason, "the quorum has another log than the one read so far: it is read from its beginning");
+                        warn!(
+                            reason,
+                            "the quorum's metadata log is not the one that was read so far; reading it from the \
+                             beginning"
+                        );
                         self.parts.progress.read_anew();
                         return None;
                     }
@@ -337,7 +341,11 @@ impl SwitchingSource {
         let problems = may_block(|| self.parts.rules.problems(&before, observed.copied.as_ref(), &observed.image));
         if !problems.is_empty() {
             if self.parts.progress.blocked() != problems {
-                error!(?problems, "the metadata source stays ZooKeeper: following the log would do harm");
+                error!(
+                    ?problems,
+                    "this broker keeps ZooKeeper as its metadata source, because switching to the metadata log is \
+                     not safe"
+                );
                 self.parts.progress.set_blocked(problems);
             }
             return;
@@ -399,7 +407,7 @@ impl SwitchingSource {
         self.parts.link.registered(Authority::ZooKeeper, self.parts.tree.link().1);
         let pushes = RpcSource::start_again(&self.parts.inlet, &base);
         let stamp = pushes.stamp();
-        info!("[MetadataSource] following the pushes of the ZooKeeper controller");
+        info!("[MetadataSource] receiving metadata from the ZooKeeper controller");
         self.queue_whole(base, stamp);
         let observed = self.parts.observe();
         self.following = Following::ZooKeeper { pushes, observed };
@@ -426,7 +434,7 @@ impl SwitchingSource {
 
     async fn close_tree(&mut self) {
         if !std::mem::replace(&mut self.is_tree_closed, true) {
-            info!("[MetadataSource] the move is final: leaving ZooKeeper");
+            info!("[MetadataSource] the migration is finalized; disconnecting from ZooKeeper");
             self.parts.tree.close().await;
         }
     }

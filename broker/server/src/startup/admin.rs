@@ -149,8 +149,8 @@ fn voter(raft: &RaftNode) -> VoterView {
 fn controller_health(stopped: Option<String>, leader_id: Option<BrokerId>) -> Health {
     let reason = match (&stopped, leader_id) {
         (Some(problem), _) => format!("controller, its metadata log has failed: {problem}"),
-        (None, Some(leader_id)) => format!("controller, node {leader_id} leads"),
-        (None, None) => "controller, nobody leads".to_owned(),
+        (None, Some(leader_id)) => format!("controller, the quorum leader is node {leader_id}"),
+        (None, None) => "controller, the quorum has no leader".to_owned(),
     };
     Health { broker_state: NO_BROKER_STATE, is_ready: stopped.is_none(), reason }
 }
@@ -227,8 +227,8 @@ mod tests {
             let health = controller_health(stopped.map(str::to_owned), leader_id);
             (health.is_ready, health.reason)
         };
-        assert_eq!(health(None, Some(3)), (true, "controller, node 3 leads".to_owned()));
-        assert_eq!(health(None, None), (true, "controller, nobody leads".to_owned()));
+        assert_eq!(health(None, Some(3)), (true, "controller, the quorum leader is node 3".to_owned()));
+        assert_eq!(health(None, None), (true, "controller, the quorum has no leader".to_owned()));
         let (is_ready, reason) = health(Some("no space left"), Some(3));
         assert!(!is_ready && reason.ends_with("no space left"), "{reason}");
     }

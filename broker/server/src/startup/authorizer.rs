@@ -94,7 +94,10 @@ where
         });
         let answer = match is_allowed {
             true => Ok(answer(request)),
-            false => Err(Problem::new(codes::NOT_AUTHORIZED, [format!("{} needs {rights:?}", context.principal)])),
+            false => Err(Problem::new(
+                codes::NOT_AUTHORIZED,
+                [format!("{} needs one of the permissions {rights:?} on the cluster", context.principal)],
+            )),
         };
         async move {
             match answer {

@@ -202,7 +202,7 @@ fn serve_description(apis: &mut ApiTable, services: &Arc<Broker>, census: Arc<Ce
             NodeRequest::Census => old_clients(&census),
             NodeRequest::Balance(Ask::Traffic) => NodeReply::Balance(balance::traffic(&services.replicas)),
             _ => {
-                let place = format!("broker {} was formatted for its quorum", services.broker_id);
+                let place = format!("broker {} runs in KRaft mode (process.roles is set)", services.broker_id);
                 NodeReply::refused(&Problem::new(codes::WRONG_ROLE, [place]))
             }
         })

@@ -58,8 +58,9 @@ pub(super) async fn start(
     cluster_id: &str,
     common: &Common,
 ) -> Result<RunningController, StartupError> {
-    let listener = settings::controller_listener(config)
-        .ok_or_else(|| ConfigError::new("controller.listener.names", "its first name is not among the listeners"))?;
+    let listener = settings::controller_listener(config).ok_or_else(|| {
+        ConfigError::new("controller.listener.names", "the first name in this list is not defined in listeners")
+    })?;
     let socket = bind(listener, config, common).await?;
     let transport = Arc::new(RaftConnections::new(
         common.security.to_controllers.clone(),

@@ -1,4 +1,5 @@
-//! Whom this node watches for the end of their process, and what it does then.
+//! Starts the crash detectors: selects the nodes that this node watches, and what it does when one of their processes
+//! exits. `of_voter` does this for a KRaft controller, and `of_member` for a broker in ZooKeeper mode.
 
 use std::{collections::BTreeMap, future::ready, sync::Arc};
 
@@ -90,7 +91,10 @@ pub(super) fn of_member(
         async move {
             let depose = || async {
                 if let Err(error) = member.depose(broker.node_id).await {
-                    debug!(%error, broker_id = broker.node_id, "a broker that has ended may still hold /controller");
+                    debug!(
+                        %error, broker_id = broker.node_id,
+                        "failed to remove a crashed broker from /controller, which it may still hold"
+                    );
                 }
             };
             broker.report(&controller, timeout, depose).await;
@@ -100,7 +104,7 @@ pub(super) fn of_member(
     config.kedge_fast_failover_enable.then(|| tokio::spawn(async { _ = tokio::join!(follow, watching) }))
 }
 
-/// Wakes the lookout if these are other nodes than it watches.
+/// Wakes the crash detector if the nodes to watch have changed.
 fn tell(crash_detector: &Sender<BTreeMap<BrokerId, String>>, nodes: BTreeMap<BrokerId, String>) {
     if *crash_detector.borrow() != nodes {
         crash_detector.send_replace(nodes);

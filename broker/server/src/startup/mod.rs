@@ -72,7 +72,8 @@ pub enum StartupError {
     Log(#[from] kedge_log::LogError),
     /// A directory without `meta.properties`.
     #[error(
-        "No readable meta.properties files found. {0} is not formatted: run kedge storage format, or kafka-storage.sh format, once on each node; a container is given CLUSTER_ID, the same for all nodes"
+        "No readable meta.properties files found. {0} is not formatted: run kedge storage format (or \
+         kafka-storage.sh format) once on each node. In a container, set CLUSTER_ID to the same value on all nodes"
     )]
     NotFormatted(String),
     /// A directory without `meta.properties` on a node that has been in use.
@@ -85,8 +86,9 @@ pub enum StartupError {
     },
     /// A directory of another cluster than the one that was asked for.
     #[error(
-        "{dir} belongs to cluster {found}, and CLUSTER_ID is {wanted}. Nothing was changed. To go on with what lies there set \
-         CLUSTER_ID={found}; a volume that a former cluster has left is deleted with its claim, or another one mounted"
+        "{dir} belongs to cluster {found}, but CLUSTER_ID is {wanted}. Nothing was changed. To keep the existing \
+         data, set CLUSTER_ID={found}. If the volume is left over from an earlier cluster, delete it together with \
+         its volume claim, or mount another one"
     )]
     OtherCluster {
         /// The directory.
@@ -98,9 +100,9 @@ pub enum StartupError {
     },
     /// A broker with the partitions of a ZooKeeper cluster would join a quorum that never had their metadata.
     #[error(
-        "{partition} belongs to a broker of a ZooKeeper cluster, and the quorum in controller.quorum.voters has not migrated that \
-         cluster. No record was deleted. Start this broker with its previous configuration, and use kedge migrate to move the cluster \
-         to KRaft (docs/runbook.md)"
+        "{partition} belongs to a broker of a ZooKeeper cluster, and the quorum in controller.quorum.voters has not \
+         migrated that cluster. No record was deleted. Start this broker with its previous configuration, and use \
+         kedge migrate to migrate the cluster to KRaft (docs/runbook.md)"
     )]
     QuorumWithoutMigration {
         /// The directory of one of the partitions.
@@ -108,9 +110,9 @@ pub enum StartupError {
     },
     /// A controller would start a new metadata log beside the partitions of a ZooKeeper-mode broker.
     #[error(
-        "{partition} belongs to a broker of a ZooKeeper cluster, and a new metadata log would not know its topics. Nothing was \
-         changed. Start this broker with its previous configuration. To move the cluster to KRaft, run controllers in directories \
-         of their own and use kedge migrate (docs/runbook.md)"
+        "{partition} belongs to a broker of a ZooKeeper cluster, and a new metadata log would not contain its \
+         topics. Nothing was changed. Start this broker with its previous configuration. To migrate the cluster to \
+         KRaft, give the controllers their own directories and use kedge migrate (docs/runbook.md)"
     )]
     PartitionsOfZooKeeper {
         /// The directory of one of the partitions.
@@ -118,9 +120,10 @@ pub enum StartupError {
     },
     /// A controller would start a new metadata log beside partitions whose metadata is elsewhere, or lost.
     #[error(
-        "{partition} exists, but there is no metadata log in {metadata_log} or on any voter that answers, and a new one would not \
-         know its topics. Nothing was changed. Check metadata.log.dir and controller.quorum.voters, or restore the log. A cluster on \
-         ZooKeeper is moved with kedge migrate (docs/runbook.md). A new cluster needs empty directories"
+        "{partition} exists, but there is no metadata log in {metadata_log} or on any reachable voter, and a new one \
+         would not contain its topics. Nothing was changed. Check metadata.log.dir and controller.quorum.voters, or \
+         restore the metadata log. To migrate a ZooKeeper cluster, use kedge migrate (docs/runbook.md). A new \
+         cluster needs empty directories"
     )]
     PartitionsWithoutMetadata {
         /// The directory of one of the partitions.
@@ -129,7 +132,7 @@ pub enum StartupError {
         metadata_log: String,
     },
     /// A directory cannot be made.
-    #[error("directory {dir} cannot be made: {source}")]
+    #[error("cannot create directory {dir}: {source}")]
     Directory {
         /// The directory.
         dir: String,
@@ -234,10 +237,10 @@ pub async fn serve_until(node: Node, stop: impl Future<Output = ()>) -> Ending {
             Ending::Failed
         }
         () = node.storage_lost() => {
-            error!("[KafkaServer id={node_id}] shutting down: no log directory is left");
+            error!("[KafkaServer id={node_id}] shutting down: all log directories are offline");
             // An orderly stop still hands the leaderships over at once, if it can be had in time.
             if timeout(STORAGE_LOST_GRACE, node.shut_down()).await.is_err() {
-                warn!("[KafkaServer id={node_id}] the stop takes too long, ending without it");
+                warn!("[KafkaServer id={node_id}] the shutdown timed out; exiting without completing it");
             }
             Ending::Failed
         }
@@ -261,7 +264,7 @@ pub async fn start_in(
     let config = Arc::new(config);
     let descriptors = Descriptors::of_process();
     info!(
-        "open files: {} at most (ulimit -n), {} of them for logs and {} for connections",
+        "the open file limit (ulimit -n) is {}: up to {} for log files and {} for connections",
         descriptors.limit, descriptors.log_files, descriptors.connections
     );
     let clock = environment.clock.clone();
@@ -354,7 +357,7 @@ impl Node {
         };
         let is_safe = broker.await_isr_peers().await;
         if !is_safe {
-            warn!("stopping without a controlled shutdown, which could make a dead broker the leader");
+            warn!("skipping controlled shutdown, because it could make an unreachable broker the leader");
         }
         is_safe
     }
@@ -441,7 +444,7 @@ fn meta_properties(dirs: &[PathBuf]) -> Vec<(PathBuf, Option<MetaProperties>)> {
     let read = |dir: &PathBuf| match MetaProperties::read(&OsFileSystem, dir) {
         Ok(properties) => Some((dir.clone(), properties)),
         Err(problem) => {
-            warn!(%problem, "going on without a log directory");
+            warn!(%problem, "continuing without a log directory whose meta.properties cannot be read");
             None
         }
     };
@@ -470,11 +473,13 @@ fn not_formatted(dir: &Path, stored: Option<&str>) -> StartupError {
     let name = dir.display().to_string();
     let what = match stored {
         _ if holds_logs(dir) => {
-            "partitions lie there: restore the file, it says which node and cluster they belong to".to_owned()
+            "the directory contains partitions. Restore the file: it identifies the node and the cluster that they \
+             belong to"
+                .to_owned()
         }
         Some(stored) => format!(
-            "other directories of this node belong to cluster {stored}. Is its disk mounted? A new one is formatted by: kedge storage \
-             format --ignore-formatted --cluster-id {stored}"
+            "other directories of this node belong to cluster {stored}. Check that the disk is mounted. To format a \
+             new disk, run: kedge storage format --ignore-formatted --cluster-id {stored}"
         ),
         None => return StartupError::NotFormatted(name),
     };
@@ -562,7 +567,7 @@ mod tests {
         format_if_new(&config, None).unwrap();
         assert!(!log_dirs[0].exists());
         let refused = |config| cluster_id(config).unwrap_err().to_string();
-        assert!(refused(&config).contains("restore the file"), "{}", refused(&config));
+        assert!(refused(&config).contains("Restore the file"), "{}", refused(&config));
         std::fs::remove_dir(log_dirs[1].join("orders-0")).unwrap();
         assert!(refused(&config).contains("is not formatted: run kedge storage format"), "{}", refused(&config));
         std::fs::create_dir_all(log_dirs[1].join("lost+found")).unwrap();
@@ -577,6 +582,6 @@ mod tests {
         // A disk that is not mounted, and one whose file is lost.
         std::fs::remove_file(log_dirs[1].join("meta.properties")).unwrap();
         let told = refused(&config);
-        assert!(told.contains("Is its disk mounted?") && told.contains(&formatted), "{told}");
+        assert!(told.contains("Check that the disk is mounted") && told.contains(&formatted), "{told}");
     }
 }

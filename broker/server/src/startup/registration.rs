@@ -74,7 +74,12 @@ pub(super) async fn keep_registered(
         let timeout = settings::millis(config.controller_quorum_request_timeout_ms);
         match register(&connector, address, &own, timeout).await {
             Ok(ErrorCode::NONE) => info!(controller_id = own.controller_id, "registered with the active controller"),
-            Ok(error_code) => debug!(%error_code, address, "the controller registration was not taken yet"),
+            Ok(error_code) => {
+                debug!(
+                    %error_code, address,
+                    "the active controller has not accepted this controller's registration yet"
+                )
+            }
             Err(error) => debug!(%error, address, "the active controller cannot be reached"),
         }
     }

@@ -114,8 +114,11 @@ impl Certificates {
         if self.listeners.is_empty() && self.ways.is_empty() {
             return;
         }
-        let mut hang_up =
-            signal(SignalKind::hangup()).inspect_err(|error| warn!(%error, "SIGHUP renews no certificate")).ok();
+        let mut hang_up = signal(SignalKind::hangup())
+            .inspect_err(
+                |error| warn!(%error, "cannot install the SIGHUP handler; SIGHUP will not reload certificates"),
+            )
+            .ok();
         let mut images = image.as_ref().map(|image| image.subscribe());
         // What is there already may name other stores than the file.
         images.iter_mut().for_each(watch::Receiver::mark_changed);
@@ -162,8 +165,11 @@ async fn changed(images: &mut Option<watch::Receiver<Published>>) {
 
 fn tell(listener: &str, whom: &str, renewed: Result<(), TlsError>) {
     match renewed {
-        Ok(()) => info!(listener, "key and trust store were read anew: new {whom} have them"),
-        Err(problem) => error!(listener, "the stores have changed and do not do, {whom} keep the old ones: {problem}"),
+        Ok(()) => info!(listener, "reloaded the keystore and truststore; new {whom} use them"),
+        Err(problem) => error!(
+            listener,
+            "cannot load the changed keystore or truststore; {whom} keep using the previous ones: {problem}"
+        ),
     }
 }
 

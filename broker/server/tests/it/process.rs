@@ -353,7 +353,7 @@ fn a_node_lives_within_its_limit_of_open_files() {
     let log = dir.path().join("logs/server.log");
     let (command, address) = reachable_node(dir.path());
     let node = after_shell("ulimit -Sn 100; ulimit -Hn 256", &command);
-    wait_for_line(&log, "open files: 256 at most");
+    wait_for_line(&log, "the open file limit (ulimit -n) is 256:");
     wait_for_line(&log, "Kafka Server started");
     create_topic(&address, "many", 400);
     let crowd: Vec<TcpStream> = (0..100).map(|_| TcpStream::connect(&address).unwrap()).collect();

@@ -75,7 +75,10 @@ impl Group {
     /// A member of the consumer protocol joins a classic group: the others stay, with what they hold.
     pub(super) fn upgrade(&mut self, beat: &Beat<'_>, turn: &mut Turn<'_>) -> Result<(), Refusal> {
         let refusal = |why: &str| {
-            Refusal(ErrorCode::GROUP_ID_NOT_FOUND, Some(format!("the group is a classic one with members, and {why}")))
+            Refusal(
+                ErrorCode::GROUP_ID_NOT_FOUND,
+                Some(format!("cannot convert the non-empty classic group to the consumer protocol: {why}")),
+            )
         };
         let is_successor = beat.request.instance_id.as_ref().is_some_and(|it| self.static_member(it).is_some());
         if self.members.len() >= turn.settings.consumer.max_size && !is_successor {
@@ -87,16 +90,17 @@ impl Group {
         members.sort_by_key(|(_, member)| member.assignment.is_empty());
         for (member_id, member) in members {
             if !turn.settings.consumer.may_upgrade {
-                return Err(refusal("group.consumer.migration.policy keeps it so"));
+                return Err(refusal("group.consumer.migration.policy does not allow it"));
             }
             let read = read_member(member.clone(), topics)
                 .filter(|_| self.protocol_type.as_deref() == Some(CONSUMER_PROTOCOL_TYPE));
             let (metadata, mut assigned) =
-                read.ok_or_else(|| refusal("they are no consumers, or subscribe too much"))?;
+                read.ok_or_else(|| refusal("its members are not consumers, or their subscriptions are too large"))?;
             if !member.assignment.is_empty() {
                 let given = decode_prefixed::<ConsumerProtocolAssignment>(member.assignment.clone()).ok();
                 let plain = given.filter(|(given, _)| given.user_data.as_ref().is_none_or(Bytes::is_empty));
-                let (given, _) = plain.ok_or_else(|| refusal("their assignor gives them data that would be lost"))?;
+                let (given, _) = plain
+                    .ok_or_else(|| refusal("the assignments of its members contain user data that would be lost"))?;
                 assigned = with_ids(given.assigned_partitions.iter().map(|it| (&it.topic, &it.partitions)), topics);
             }
             assigned.retain(|partition| !group.holders.contains_key(partition));
@@ -106,7 +110,7 @@ impl Group {
             (group.epoch, group.assignment_epoch) = (epoch, epoch);
         }
         if !self.members.is_empty() {
-            turn.log(format!("Group {} goes over to the consumer protocol", self.group_id));
+            turn.log(format!("Converting group {} to the consumer protocol", self.group_id));
         }
         self.fail_syncs(ErrorCode::REBALANCE_IN_PROGRESS, turn);
         for member in self.members.values() {

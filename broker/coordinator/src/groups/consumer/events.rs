@@ -66,7 +66,7 @@ impl Group {
             turn.reply(waiter, reply);
         }
         if is_downgraded {
-            self.rebalance("the last member of the consumer protocol has gone", turn);
+            self.rebalance("the last member that used the consumer protocol has left", turn);
         }
     }
 
@@ -99,7 +99,7 @@ impl ConsumerGroup {
         for (member_id, is_silent) in due {
             let timeout = if is_silent { "session" } else { "rebalance" };
             turn.log(format!(
-                "Member {member_id} is fenced from group {}: its {timeout} timeout is over",
+                "Member {member_id} is fenced from group {}: its {timeout} timeout expired",
                 self.group_id
             ));
             self.remove(&member_id);

@@ -73,15 +73,15 @@ impl Beat<'_> {
         let may_join = is_whole(request) && request.topic_partitions.as_ref().is_some_and(Vec::is_empty);
         let texts = ids.into_iter().chain([Some(&self.client_id), request.subscribed_topic_regex.as_ref()]);
         let fault = if ids.into_iter().flatten().any(String::is_empty) {
-            Some("the id of a group, member, instance or rack is empty")
+            Some("the group ID, member ID, instance ID or rack ID is empty")
         } else if texts.chain(names.into_iter().flatten().map(Some)).flatten().any(|it| it.len() > STRING_BYTES_MAX) {
             Some("a string is longer than 32,767 bytes")
         } else if names.into_iter().flatten().map(|name| name.len() + 1).sum::<usize>() > SUBSCRIPTION_BYTES_MAX {
-            Some("the names of the subscribed topics are longer than 512 KiB")
+            Some("the names of the subscribed topics exceed 512 KiB in total")
         } else if request.member_epoch == JOIN_EPOCH && !may_join {
-            Some("who joins names a rebalance timeout, a subscription, and an empty list of partitions")
+            Some("a joining member must send a rebalance timeout, a subscription and an empty list of partitions")
         } else if request.member_epoch < if request.instance_id.is_some() { PAUSE_EPOCH } else { LEAVE_EPOCH } {
-            Some("there is no such member epoch")
+            Some("the member epoch is not valid")
         } else {
             None
         };
@@ -91,7 +91,7 @@ impl Beat<'_> {
         if request.server_assignor.as_ref().is_some_and(|name| Assignor::named(name).is_none()) {
             return Err(Refusal(
                 ErrorCode::UNSUPPORTED_ASSIGNOR,
-                Some("the assignors are uniform and range".to_owned()),
+                Some("the supported assignors are uniform and range".to_owned()),
             ));
         }
         Ok(())

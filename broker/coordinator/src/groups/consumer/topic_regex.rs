@@ -15,7 +15,7 @@ use regex_automata::{
 const MEMORY_BYTES_MAX: usize = 1 << 20;
 /// NFA states of an expression that runs as a lazy DFA.
 const LAZY_STATES_MAX: usize = 2_048;
-const TOO_LARGE: &str = "the regular expression needs more than 1 MiB";
+const TOO_LARGE: &str = "the regular expression needs more than 1 MiB of memory";
 
 /// A compiled expression.
 pub(crate) enum TopicRegex {

@@ -163,11 +163,12 @@ impl ZooKeeperLink {
 fn written_result(outcome: Option<&Outcome>) -> ApiResult<()> {
     match outcome {
         Some(Outcome::Committed(_)) => Ok(()),
-        Some(Outcome::Conflict { .. }) => {
-            Err(ApiError::new(ErrorCode::REQUEST_TIMED_OUT, "somebody else keeps changing the same configs"))
-        }
+        Some(Outcome::Conflict { .. }) => Err(ApiError::new(
+            ErrorCode::REQUEST_TIMED_OUT,
+            "the change conflicted repeatedly with concurrent changes to the same configs",
+        )),
         Some(Outcome::NotHeld(record)) => {
-            Err(ApiError::new(ErrorCode::UNSUPPORTED_VERSION, format!("ZooKeeper has no place for {record}")))
+            Err(ApiError::new(ErrorCode::UNSUPPORTED_VERSION, format!("{record} cannot be stored in ZooKeeper")))
         }
         Some(Outcome::TooLarge) => Err(ApiError::new(ErrorCode::POLICY_VIOLATION, "the change is too large")),
         None => Err(ApiError::from(ErrorCode::UNKNOWN_SERVER_ERROR)),

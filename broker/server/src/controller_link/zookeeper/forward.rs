@@ -34,7 +34,7 @@ impl ZooKeeperLink {
         loop {
             match self.send_envelope(context, &request).await {
                 Err(error @ (LinkError::Unavailable(_) | LinkError::NotController)) => {
-                    debug!(%error, "a request was not forwarded")
+                    debug!(%error, "failed to forward a request to the controller")
                 }
                 result => return result,
             }

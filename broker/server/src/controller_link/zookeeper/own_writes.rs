@@ -49,7 +49,7 @@ impl Decider for OwnWrites {
 impl OwnWrites {
     async fn write(&self, units: Vec<Unit>) -> Result<(), ControllerError> {
         let outcomes = self.member.write(units).await.map_err(|error| {
-            warn!(%error, "a change was not written to ZooKeeper");
+            warn!(%error, "failed to write a change to ZooKeeper");
             match error {
                 // A KRaft controller holds the cluster: nobody but it writes.
                 CommitError::Fenced => ControllerError::NotController,

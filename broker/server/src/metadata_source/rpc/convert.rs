@@ -52,7 +52,9 @@ impl Upserts {
     /// Takes a record in; one that does not fit is left out and named.
     pub(super) fn push(&mut self, record: impl Into<Record>) -> Result<(), ReplayError> {
         let record = record.into();
-        self.delta.replay(&record).inspect_err(|fault| tracing::warn!(%fault, "a pushed change does not fit"))?;
+        self.delta.replay(&record).inspect_err(
+            |fault| tracing::warn!(%fault, "skipping a change from the controller that cannot be applied"),
+        )?;
         self.records.push(record);
         Ok(())
     }
@@ -162,9 +164,15 @@ fn find_or_make_topic(
         }
         None if topic_id == Uuid::ZERO => return Err(ErrorCode::UNKNOWN_TOPIC_ID),
         Some(known) if has_replica(upserts.image(), &known, own.broker_id) => {
-            tracing::warn!(topic_name, %known, pushed = %topic_id, "a topic of this broker was pushed under another id");
+            tracing::warn!(
+                topic_name, %known, pushed = %topic_id,
+                "the controller sent a different topic ID for a topic that this broker hosts"
+            );
             if oldest_peer_version::is_provisional(known) {
-                tracing::error!(topic_name, "the controller has given the topic its first id: restart this broker");
+                tracing::error!(
+                    topic_name,
+                    "the controller has assigned the topic its first topic ID; restart this broker"
+                );
             }
             return Err(ErrorCode::INCONSISTENT_TOPIC_ID);
         }

@@ -51,7 +51,7 @@ impl LookUp {
 }
 
 fn ask_again(error: MemberError) -> ErrorCode {
-    warn!(%error, "a request of the controller has to wait until its topics can be read from ZooKeeper");
+    warn!(%error, "cannot apply a controller request until its topics can be read from ZooKeeper");
     ASK_AGAIN
 }
 
@@ -137,7 +137,8 @@ impl Shared {
         for topic_name in &undecodable {
             error!(
                 topic_name,
-                "this topic's replicas stay offline: repair its znode under /config/topics and restart the broker"
+                "cannot parse the topic's config, so its replicas stay offline: repair its znode under \
+                 /config/topics and restart the broker"
             );
         }
         topics.retain(|topic| !undecodable.contains(&topic.name));

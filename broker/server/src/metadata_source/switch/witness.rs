@@ -91,7 +91,7 @@ mod tests {
         }
     }
 
-    /// Each question began at the first entry, and a log that is longer than the patience was never read to its end.
+    /// Each question began at the first entry, and a log that takes longer than the timeout was never read to its end.
     #[tokio::test(start_paused = true)]
     async fn a_log_that_takes_longer_than_a_question_is_read_to_its_end() {
         let readings = Arc::new(AtomicUsize::new(0));

@@ -78,7 +78,7 @@ impl ControllerSecurity {
             let refreshed = reader.refresh(&mut known).await;
             match (&refreshed, is_failing) {
                 (Err(error), false) => warn!(%error, "cannot read ACLs and users from ZooKeeper, retrying"),
-                (Ok(()), true) => info!("ACLs and users are read from ZooKeeper again"),
+                (Ok(()), true) => info!("ACLs and users can be read from ZooKeeper again"),
                 _ => {}
             }
             is_failing = refreshed.is_err();

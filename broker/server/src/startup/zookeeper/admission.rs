@@ -119,10 +119,10 @@ pub(super) async fn create_znode_when_needed(
             Ok(broker_epoch) => {
                 link.registered(Authority::ZooKeeper, broker_epoch);
                 membership.update(Membership::on_registered_in_zookeeper);
-                info!(broker_epoch, "registered in ZooKeeper beside the quorum");
+                info!(broker_epoch, "registered in ZooKeeper in addition to the quorum");
                 return;
             }
-            Err(error) => warn!(%error, "the broker cannot be registered in ZooKeeper yet"),
+            Err(error) => warn!(%error, "cannot register this broker in ZooKeeper yet"),
         }
         sleep(TREE_BACKOFF).await;
     }

@@ -39,15 +39,16 @@ impl OnDisk {
         for dir in empty_beside_used(&dirs) {
             warn!(
                 dir = %dir.display(),
-                "log directory is empty while others of this broker are in use: partitions that were there begin without their records. \
-                 Unless it is a new disk, stop the broker and mount the right one"
+                "this log directory is empty, but the broker's other ones are in use. Partitions that were stored in \
+                 it will start without their records. Unless this is a new disk, stop the broker and mount the \
+                 correct one"
             );
         }
         for (dir, properties) in dirs {
             let Some(properties) = properties else { continue };
             if properties.format_version != 0 {
                 return Err(StartupError::Unsupported(format!(
-                    "{}: meta.properties has version {}, a broker without process.roles needs version 0",
+                    "{}: meta.properties has version {}, but a broker without process.roles needs version 0",
                     dir.display(),
                     properties.format_version
                 )));
@@ -82,24 +83,22 @@ impl OnDisk {
                  the wrong cluster"
             ),
             (_, Some(stored), _) => {
-                format!("{connect} holds no cluster, and the log directories belong to cluster {stored}")
+                format!("{connect} contains no cluster, but the log directories belong to cluster {stored}")
             }
             (_, None, dir) => {
                 let dir = dir.as_deref().unwrap_or("".as_ref()).display();
-                format!(
-                    "{connect} holds no cluster, and {dir} holds partitions of one (its meta.properties is missing)"
-                )
+                format!("{connect} contains no cluster, but {dir} contains partitions (its meta.properties is missing)")
             }
         };
         let remedy = match elsewhere {
             Some(path) => format!("That cluster is at {hosts}{path}"),
             None => format!(
-                "Is the path behind the last host missing or wrong, as in {hosts}/kafka? If ZooKeeper has lost its data, restore it \
-                 first"
+                "Check whether the chroot path after the last host is missing or wrong (example: {hosts}/kafka). If \
+                 ZooKeeper has lost its data, restore it first"
             ),
         };
         let problem =
-            format!("{whose}. {remedy}. To begin a new cluster with this broker, give it empty log directories");
+            format!("{whose}. {remedy}. To start a new cluster with this broker, give it empty log directories");
         ConfigError::new("zookeeper.connect", problem)
     }
 }
@@ -131,8 +130,8 @@ pub(super) async fn cluster_id(
         let hint = match disk.cluster_id() {
             Some(_) => "",
             None => {
-                ". If the cluster has moved to a KRaft quorum for good, a broker with empty directories is formatted for \
-                 process.roles=broker"
+                ". If the migration of this cluster to KRaft is finalized, set process.roles=broker and format the \
+                 empty log directories with kedge storage format"
             }
         };
         ConfigError::new("zookeeper.connect", problem + hint)
@@ -225,7 +224,7 @@ mod tests {
             let (_root, config) = node(dirs);
             let tree = empty();
             let refused = joins(&config, &tree).await.unwrap_err();
-            assert!(refused.contains("holds no cluster") && refused.contains("127.0.0.1:1/kafka?"), "{refused}");
+            assert!(refused.contains("contains no cluster") && refused.contains("127.0.0.1:1/kafka)"), "{refused}");
             assert_eq!(tree.tree().nodes().count(), 0, "nothing was written");
         }
         // meta.properties is gone, the records are not.
@@ -233,7 +232,7 @@ mod tests {
         std::fs::create_dir(config.log_dirs[0].join("orders-0")).unwrap();
         let tree = empty();
         let refused = joins(&config, &tree).await.unwrap_err();
-        assert!(refused.contains("holds partitions of one"), "{refused}");
+        assert!(refused.contains("contains partitions (its meta.properties is missing)"), "{refused}");
         assert_eq!(tree.tree().nodes().count(), 0, "nothing was written");
         // A new broker, and one of Kafka before 0.10.1.
         for dirs in [[("a", None)], [("a", Some(""))]] {

@@ -53,7 +53,7 @@ impl NotedSessions {
 
     fn write(&self) {
         for problem in may_block(|| self.files.write()) {
-            warn!(%problem, "the ZooKeeper session cannot be written down here");
+            warn!(%problem, "cannot record the ZooKeeper session ID in a log directory");
         }
     }
 }
@@ -103,12 +103,12 @@ fn read(dir: &Path) -> Vec<i64> {
         Ok(text) => text,
         Err(error) if error.kind() == io::ErrorKind::NotFound => return Vec::new(),
         Err(problem) => {
-            warn!(path = %path.display(), %problem, "unreadable");
+            warn!(path = %path.display(), %problem, "ignoring a ZooKeeper session file that cannot be read");
             return Vec::new();
         }
     };
     serde_json::from_str(&text).unwrap_or_else(|problem| {
-        warn!(path = %path.display(), %problem, "unreadable, it is not believed");
+        warn!(path = %path.display(), %problem, "ignoring a ZooKeeper session file that cannot be parsed");
         Vec::new()
     })
 }

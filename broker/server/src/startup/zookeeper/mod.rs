@@ -141,7 +141,7 @@ impl TreeSide for Tree {
             loop {
                 match member.notices().await {
                     Ok(notices) => return link.follow(notices, cell, inlet).await,
-                    Err(error) => warn!(%error, "ZooKeeper says nothing yet, asking again"),
+                    Err(error) => warn!(%error, "cannot watch ZooKeeper for changes yet, trying again"),
                 }
                 tokio::time::sleep(TREE_BACKOFF).await;
             }
@@ -312,7 +312,7 @@ impl Found {
             (Authority::KRaft, Some(quorum)) => {
                 warn!(
                     node_id = config.node_id,
-                    "this node has moved to a KRaft quorum; its properties still say zookeeper.connect without process.roles"
+                    "this broker has migrated to KRaft, but its properties still set zookeeper.connect, not process.roles"
                 );
                 (Dialect::kraft(MetadataVersion::LATEST), quorum.link.clone())
             }
@@ -579,9 +579,12 @@ pub(super) async fn start(config: &Arc<KafkaConfig>, common: &Common) -> Result<
     let first_metadata = async { drop(loaded.wait_for(|loaded| *loaded).await) };
     complain_until(first_metadata, || match found.membership.get().source() {
         Authority::ZooKeeper => {
-            warn!("no metadata yet: the cluster's controller must reach this broker at {}", addresses.join(", "));
+            warn!(
+                "no metadata received yet: the active controller must be able to reach this broker at {}",
+                addresses.join(", ")
+            );
         }
-        Authority::KRaft => warn!("the metadata log does not show this broker's registration yet"),
+        Authority::KRaft => warn!("the metadata log does not contain this broker's registration yet"),
     })
     .await;
     services.replicas.start_background();

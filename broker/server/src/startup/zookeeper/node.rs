@@ -148,7 +148,7 @@ impl NodeServices {
             return refused(codes::ARM_REFUSED, place);
         }
         if order.voters.is_empty() || order.voters.contains_key(&self.config.node_id) {
-            let place = "the voters must be given, and none may have this broker's id";
+            let place = "the list of voters must not be empty or contain this broker's ID";
             return refused(codes::ARM_REFUSED, place.to_owned());
         }
         let done = |text: &str| NodeReply::Done { text: text.to_owned() };
@@ -157,7 +157,10 @@ impl NodeServices {
             // The file may name the same voters by other addresses.
             return match known.keys().eq(order.voters.keys()) {
                 true => done(ARMED_ALREADY),
-                false => refused(codes::ARM_REFUSED, format!("its properties name other voters: {known:?}")),
+                false => refused(
+                    codes::ARM_REFUSED,
+                    format!("the broker's properties file lists different voters: {known:?}"),
+                ),
             };
         }
         if self.quorum.borrow().is_some() {
@@ -166,7 +169,10 @@ impl NodeServices {
             }
             let follows_log = self.link.load().broker_epoch.authority == Authority::KRaft;
             if follows_log || !self.tree.borrow().is_ruled_by_broker() {
-                let place = format!("this broker is armed for other voters, and no broker rules ZooKeeper: {known:?}");
+                let place = format!(
+                    "this broker has migration settings with different voters, which can be replaced only while a \
+                     ZooKeeper-mode broker is the active controller: {known:?}"
+                );
                 return refused(codes::ARM_REFUSED, place);
             }
         }
@@ -176,7 +182,9 @@ impl NodeServices {
         }
         self.files.remember(&self.cluster_id, |remembered| remembered.voters.clone_from(&order.voters));
         self.quorum.send_replace(Some(self.arming.quorum_side(order.voters)));
-        info!("armed: this broker registers with the quorum and follows a move");
+        info!(
+            "received the migration settings; this broker will register with the quorum and take part in the migration"
+        );
         done("armed")
     }
 
@@ -193,11 +201,11 @@ impl NodeServices {
         }
         match self.store.take_over(self.config.node_id, highest_stamp, controller_epoch_zk_version).await {
             Ok(()) => {
-                info!("this broker has taken the ZooKeeper tree over from the quorum");
+                info!("this broker has taken over the controller role in ZooKeeper from the quorum");
                 NodeReply::Done { text: "taken over".to_owned() }
             }
             Err(error) => {
-                warn!(%error, "the ZooKeeper tree could not be taken over");
+                warn!(%error, "failed to take over the controller role in ZooKeeper");
                 refused(codes::TAKE_OVER_FAILED, error.to_string())
             }
         }

@@ -99,12 +99,13 @@ impl Sessions {
         let is_own = found == *own;
         let was_foreign = self.is_foreign.swap(!is_own, Ordering::Relaxed);
         if is_own && was_foreign {
-            info!("ZooKeeper holds cluster {own} again");
+            info!("ZooKeeper contains cluster {own} again");
         } else if !is_own && !was_foreign {
             let holds = if found.is_empty() { "no cluster".to_owned() } else { format!("cluster {found}") };
             error!(
-                "ZooKeeper holds {holds}, and this broker belongs to cluster {own}: it neither registers nor writes there, and looks again \
-                 every second. If ZooKeeper has lost its data, restore it; if zookeeper.connect leads elsewhere by now, lead it back"
+                "ZooKeeper contains {holds}, but this broker belongs to cluster {own}. The broker will not register \
+                 or write there, and checks again every second. If ZooKeeper has lost its data, restore it. If \
+                 zookeeper.connect resolves to a different ensemble, point it at the original one"
             );
         }
         Ok(is_own)
@@ -326,12 +327,12 @@ mod tests {
         }
         let told = lines.text();
         assert_eq!(
-            told.matches("ZooKeeper holds no cluster, and this broker belongs to cluster ours").count(),
+            told.matches("ZooKeeper contains no cluster, but this broker belongs to cluster ours").count(),
             1,
             "{told}"
         );
-        assert_eq!(told.matches("ZooKeeper holds cluster another,").count(), 1, "{told}");
-        assert_eq!(told.matches("holds cluster ours again").count(), 2, "{told}");
+        assert_eq!(told.matches("ZooKeeper contains cluster another,").count(), 1, "{told}");
+        assert_eq!(told.matches("contains cluster ours again").count(), 2, "{told}");
     }
 
     /// A second broker with an id that is taken won `/controller` when it was started while nobody ruled, and then exited.

@@ -44,14 +44,19 @@ impl SourceFiles {
             match read {
                 Ok(found) if cluster_id != Some(found.cluster_id.as_str()) => {
                     let file_of = found.cluster_id;
-                    warn!(path = %path.display(), file_of, "left over from another cluster, it is not believed");
+                    warn!(
+                        path = %path.display(), file_of,
+                        "ignoring a metadata source file that belongs to another cluster"
+                    );
                 }
                 Ok(found) if newest.as_ref().is_none_or(|newest| newest.revision < found.revision) => {
                     newest = Some(found);
                 }
                 Ok(_) => {}
                 Err(problem) if problem.kind() == std::io::ErrorKind::NotFound => {}
-                Err(problem) => warn!(path = %path.display(), %problem, "unreadable, it is not believed"),
+                Err(problem) => {
+                    warn!(path = %path.display(), %problem, "ignoring a metadata source file that cannot be read")
+                }
             }
         }
         SourceFiles { log_dirs: log_dirs.to_vec(), present: std::sync::Mutex::new(newest) }
@@ -72,7 +77,7 @@ impl SourceFiles {
         for dir in &self.log_dirs {
             let path = dir.join(FILE_NAME);
             if let Err(problem) = write_atomically(&OsFileSystem, &path, text.as_bytes()) {
-                warn!(path = %path.display(), %problem, "the metadata source cannot be written down here");
+                warn!(path = %path.display(), %problem, "cannot write the metadata source file");
             }
         }
         *present = Some(next);

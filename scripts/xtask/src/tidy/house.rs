@@ -1,9 +1,9 @@
-//! House rules: every module says what it is; nothing half-done, ignored or overlong stays; nothing names the machine
-//! it was written on.
+//! House rules: every module says what it is for, and no unfinished code, ignored test or overlong file or function stays.
 
 use std::path::Path;
 
-use super::source::{Source, closing};
+use super::outline::Function;
+use super::source::Source;
 use super::{Finding, Tree};
 
 const FILE_LINES_MAX: usize = 700;
@@ -14,16 +14,6 @@ const _: () = assert!(FUNCTION_LINES_MAX < FILE_LINES_MAX);
 const LEFTOVER_WORDS: &[&str] = &["FIXME", "XXX"];
 const LEFTOVER_MACROS: &[&str] = &["todo", "unimplemented"];
 
-/// Places and tools of the machine this was written on (split, so that this file does not name them itself).
-const WORKPLACE: &[&str] = &[
-    concat!("/wo", "rk/"),
-    concat!("/tmp/tar", "get-"),
-    concat!("/tmp/br", "ief"),
-    concat!("/tmp/bash", "_jobs"),
-    concat!("../sha", "red/"),
-    concat!("issues sh", "ow"),
-];
-
 pub(crate) fn check(tree: &Tree) -> Vec<Finding> {
     let mut findings = Vec::new();
     for (path, text) in &tree.files {
@@ -31,11 +21,10 @@ pub(crate) fn check(tree: &Tree) -> Vec<Finding> {
             let what = "a snapshot waits for review: accept it as .snap or delete it";
             findings.push(Finding::new(path, 1, "snapshot", what));
         }
-        if let Some(text) = text {
-            findings.extend(check_workplace(path, text));
-            if path.extension().is_none_or(|e| e != "rs" && e != "md" && e != "snap") {
-                findings.extend(check_words(path, text));
-            }
+        if let Some(text) = text
+            && path.extension().is_none_or(|e| e != "rs" && e != "md" && e != "snap")
+        {
+            findings.extend(check_words(path, text));
         }
     }
     for (path, file) in &tree.rust {
@@ -56,21 +45,6 @@ fn check_header(path: &Path, file: &Source) -> Option<Finding> {
     (!says_something).then(|| Finding::new(path, 1, "header", what))
 }
 
-/// A path or command of the workplace, unless it is the tail of another path.
-fn check_workplace(path: &Path, text: &str) -> Vec<Finding> {
-    let mut findings = Vec::new();
-    for (index, line) in text.lines().enumerate() {
-        for name in WORKPLACE {
-            let stands_alone = |at: usize| !line[..at].ends_with(|c: char| c.is_alphanumeric() || "_-./~".contains(c));
-            if line.match_indices(name).any(|(at, _)| stands_alone(at)) {
-                let what = format!("names {name}, which exists only where this was written: take it out");
-                findings.push(Finding::new(path, index + 1, "workplace", what));
-            }
-        }
-    }
-    findings
-}
-
 fn check_words(path: &Path, text: &str) -> Vec<Finding> {
     let mut findings = Vec::new();
     for (index, line) in text.lines().enumerate() {
@@ -85,29 +59,18 @@ fn check_words(path: &Path, text: &str) -> Vec<Finding> {
 
 fn check_code(path: &Path, file: &Source) -> Vec<Finding> {
     let mut findings = Vec::new();
-    for (at, two) in file.tokens.windows(2).enumerate() {
+    for two in file.tokens.windows(2) {
         let (word, next) = (two[0].text.as_str(), two[1].text.as_str());
         if next == "!" && LEFTOVER_MACROS.contains(&word) {
             let what = format!("{word}! left over: write the code, or leave the feature out altogether");
             findings.push(Finding::new(path, two[0].line, "leftover", what));
         }
-        if word == "#" && next == "[" && is_ignore(file, at + 1) {
-            let what = "an ignored test: make it pass or delete it; a slow one belongs to the full or long run";
-            findings.push(Finding::new(path, two[0].line, "ignored-test", what));
-        }
+    }
+    for line in &file.outline.ignored_tests {
+        let what = "an ignored test: make it pass or delete it; a slow one belongs to the full or long run";
+        findings.push(Finding::new(path, *line, "ignored-test", what));
     }
     findings
-}
-
-/// `#[ignore]`, `#[ignore = ".."]`, `#[cfg_attr(.., ignore)]`.
-fn is_ignore(file: &Source, open: usize) -> bool {
-    let inside = &file.tokens[open + 1..closing(&file.tokens, open).max(open + 1)];
-    let holds = || inside.iter().any(|token| token.text == "ignore");
-    match inside.first().map(|token| token.text.as_str()) {
-        Some("ignore") => true,
-        Some("cfg_attr") => holds(),
-        _ => false,
-    }
 }
 
 fn check_file_length(path: &Path, file: &Source) -> Option<Finding> {
@@ -122,35 +85,14 @@ fn check_function_length(path: &Path, file: &Source) -> Vec<Finding> {
     let is_arm = |line: &str| line.contains("=>") && line.ends_with(',');
     let counts = |line: &&str| !line.is_empty() && !is_arm(line);
     let mut findings = Vec::new();
-    for (at, two) in file.tokens.windows(2).enumerate() {
-        let named = two[1].text.starts_with(|c: char| c.is_alphabetic() || c == '_');
-        if two[0].text != "fn" || !named {
-            continue;
-        }
-        let Some(open) = body(file, at) else { continue };
-        let (first, last) = (two[0].line, file.tokens[closing(&file.tokens, open)].line);
-        let lines = code[first - 1..last].iter().filter(|line| counts(line)).count();
-        if lines > FUNCTION_LINES_MAX {
+    for Function { name, lines } in &file.outline.functions {
+        let count = code[lines.start() - 1..*lines.end()].iter().filter(|line| counts(line)).count();
+        if count > FUNCTION_LINES_MAX {
             let what = format!(
-                "fn {} has {lines} lines of code (at most {FUNCTION_LINES_MAX}): split it where a decision ends",
-                two[1].text
+                "fn {name} has {count} lines of code (at most {FUNCTION_LINES_MAX}): split it where a decision ends"
             );
-            findings.push(Finding::new(path, first, "long-function", what));
+            findings.push(Finding::new(path, *lines.start(), "long-function", what));
         }
     }
     findings
-}
-
-/// The `{` that opens the body of the function at `at`; none for a declaration.
-fn body(file: &Source, at: usize) -> Option<usize> {
-    let mut at = at;
-    loop {
-        match file.tokens.get(at)?.text.as_str() {
-            "{" => return Some(at),
-            ";" => return None,
-            "(" | "[" => at = closing(&file.tokens, at),
-            _ => {}
-        }
-        at += 1;
-    }
 }

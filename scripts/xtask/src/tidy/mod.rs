@@ -5,6 +5,7 @@ mod arrows;
 mod circles;
 mod features;
 mod house;
+mod outline;
 mod pitfalls;
 mod purity;
 mod sockets;
@@ -69,7 +70,9 @@ impl Tree {
                 // That one is a file in a worktree.
                 let text = String::from_utf8(std::fs::read(entry.path()).map_err(explain)?).ok();
                 if let (Some(text), true) = (&text, path.extension().is_some_and(|e| e == "rs")) {
-                    self.rust.insert(path.clone(), Source::read(text.clone()));
+                    let source = Source::parse(text.clone())
+                        .map_err(|error| format!("{}:{}: {error}", path.display(), error.span().start().line))?;
+                    self.rust.insert(path.clone(), source);
                 }
                 self.files.insert(path, text);
             }

@@ -191,8 +191,7 @@ fn check_file(path: &Path, file: &Source) -> Vec<Finding> {
             find(named.line, banned, what);
         }
     }
-    let code = file.tokens.iter().zip(&file.test_only).filter(|(_, test)| !**test).map(|(token, _)| token);
-    let code: Vec<_> = code.collect();
+    let code = file.non_test_tokens();
     for (at, token) in code.iter().enumerate() {
         if let Some((word, what)) = BANNED_WORDS.iter().find(|(word, _)| *word == token.text) {
             find(token.line, word, what);

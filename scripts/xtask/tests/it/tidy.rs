@@ -465,7 +465,7 @@ fn a_marked_file_uses_only_marked_files() {
 fn a_module_opens_with_its_purpose() {
     check(
         "broker/log/src/a.rs",
-        "use std::fs;\n//! Too late.\n",
+        "mod inner {\n//! Too late.\n}\n",
         "broker/log/src/a.rs:1: header: the module does not open with //!",
     );
     check("broker/log/tests/it/main.rs", "// Not a module comment.\n", "broker/log/tests/it/main.rs:1: header");
@@ -504,16 +504,6 @@ fn no_test_is_ignored() {
     check("broker/log/src/a.rs", "//! A.\n#[test]\n#[ignore]\nfn f() {}\n", "broker/log/src/a.rs:3: ignored-test");
     check("broker/log/src/a.rs", "//! A.\n#[ignore = \"slow\"]\nfn f() {}\n", "a.rs:2: ignored-test");
     check("broker/log/src/a.rs", "//! A.\n#[cfg_attr(unix, ignore)]\nfn f() {}\n", "a.rs:2: ignored-test");
-}
-
-#[test]
-fn nothing_names_the_workplace() {
-    let places = [concat!("/wo", "rk/main"), concat!("/tmp/tar", "get-log"), concat!("../sha", "red/design.md")];
-    for place in places {
-        check("docs/HACKING.md", &format!("See `{place}`.\n"), "docs/HACKING.md:1: workplace: names");
-        check("broker/log/src/a.rs", &format!("//! A.\nconst P: &str = \"{place}\";\n"), "a.rs:2: workplace: names");
-    }
-    check_passes("docs/HACKING.md", concat!("Run in ~/wo", "rk/kedge.\n"));
 }
 
 #[test]

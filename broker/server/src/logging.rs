@@ -2,6 +2,8 @@
 //!
 //! Times are UTC; Java's are local time, which containers set to UTC as well.
 
+mod filter;
+
 use std::{
     fmt,
     fs::{File, OpenOptions},
@@ -19,7 +21,6 @@ use tracing::{
     field::{Field, Visit},
 };
 use tracing_subscriber::{
-    EnvFilter,
     fmt::{FmtContext, FormatEvent, FormatFields, format::Writer, writer::BoxMakeWriter},
     registry::LookupSpan,
 };
@@ -87,7 +88,7 @@ impl io::Write for FileLine {
 /// Sends the process's log to a file, or else to standard output. `filter` is a level or a list of `logger=level`; the error says
 /// what is wrong with it, or that a log is set up already.
 pub fn init(format: LogFormat, filter: &str, clock: SharedClock, file: Option<Arc<LogFile>>) -> Result<(), String> {
-    let filter = EnvFilter::try_new(filter).map_err(|error| error.to_string())?;
+    let filter = filter::parse(filter).map_err(|error| error.to_string())?;
     let writer = match file {
         Some(file) => BoxMakeWriter::new(move || FileLine(file.clone())),
         None => BoxMakeWriter::new(io::stdout),

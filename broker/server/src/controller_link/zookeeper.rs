@@ -181,7 +181,10 @@ impl ZooKeeperLink {
         while let Some(notice) = notices.next().await {
             match notice {
                 Notice::Controller(seen) => {
-                    info!(controller_id = seen.controller_id, seen.kraft_controller_epoch, "/controller changed");
+                    info!(
+                        controller_id = seen.controller_id,
+                        seen.kraft_controller_epoch, "the /controller znode changed"
+                    );
                     self.znode.send_replace(seen.clone());
                     self.tree.send_replace(TreeView { controller: seen, is_current: true });
                 }
@@ -189,7 +192,7 @@ impl ZooKeeperLink {
                 Notice::Security(security) => inlet.security(&security).await,
                 Notice::SessionRenewed => self.register_again(&cell).await,
                 Notice::Connected(is_connected) => {
-                    info!(is_connected, "ZooKeeper connection");
+                    info!(is_connected, "the ZooKeeper connection state changed");
                     // What was read before a loss may have changed since; the member reads it again and says so.
                     if !is_connected {
                         self.tree.send_modify(|tree| tree.is_current = false);
@@ -232,7 +235,7 @@ impl ZooKeeperLink {
         }
         match self.config.member.log_dir_failed(self.config.broker_id).await {
             Ok(()) => told().extend(offline),
-            Err(error) => warn!(%error, "the controller was not told of a failed log directory, trying again"),
+            Err(error) => warn!(%error, "failed to report an offline log directory to the controller, trying again"),
         }
     }
 
@@ -245,7 +248,7 @@ impl ZooKeeperLink {
             }
             let tries_max = self.config.shutdown_tries_max;
             if tries.count >= tries_max {
-                warn!("controlled shutdown failed {tries_max} times, stopping without it");
+                warn!("controlled shutdown failed {tries_max} times; shutting down without it");
                 return Ok(true);
             }
             tries.count += 1;
@@ -257,7 +260,7 @@ impl ZooKeeperLink {
         let response = self.shutdown.call(spoken, time_limit, request, |response| response.error_code).await?;
         if !response.remaining_partitions.is_empty() {
             let left = response.remaining_partitions.len();
-            info!(left, "the controller could not move all leaderships yet");
+            info!(left, "controlled shutdown: this broker still leads some partitions");
         }
         Ok(response.remaining_partitions.is_empty())
     }
@@ -332,7 +335,7 @@ async fn serve(apis: &ApiTable, context: &RequestContext, body: Bytes) -> Result
     let context = &RequestContext { payer: None, ..context.clone() };
     match apis.handle(context.clone(), Decoder::new(body)).await {
         Handled::Reply(reply) => response_body(context, reply),
-        Handled::Nothing => Err(LinkError::Unknown(format!("{} has no answer", context.api_key))),
+        Handled::Nothing => Err(LinkError::Unknown(format!("{} produced no response", context.api_key))),
         Handled::Close(reason) => Err(LinkError::Unknown(reason)),
     }
 }
@@ -345,10 +348,10 @@ fn find_controller(
 ) -> Result<(BrokerId, String), String> {
     let znode = znode.borrow().clone();
     let Some(controller_id) = znode.controller_id else {
-        return Err("no broker is the controller".to_owned());
+        return Err("no broker is the active controller".to_owned());
     };
     if znode.kraft_controller_epoch >= 0 {
-        return Err(format!("a KRaft controller ({controller_id}) holds the cluster"));
+        return Err(format!("the active controller is a KRaft controller (node {controller_id})"));
     }
     let image = image.load().image;
     let registration = image.cluster.brokers.get(&controller_id);
@@ -369,8 +372,9 @@ pub(crate) fn response_body(context: &RequestContext, reply: Reply) -> Result<By
         }
     }
     let mut input = Decoder::new(joined.freeze());
-    header::decode_response_header(context.api_key, context.api_version, &mut input)
-        .map_err(|error| LinkError::Unknown(format!("own response of {}: {error}", context.api_key)))?;
+    header::decode_response_header(context.api_key, context.api_version, &mut input).map_err(|error| {
+        LinkError::Unknown(format!("cannot decode this broker's own {} response: {error}", context.api_key))
+    })?;
     Ok(input.take_rest())
 }
 
@@ -379,14 +383,16 @@ pub(crate) fn registration_error(error: MemberError) -> LinkError {
     match error {
         MemberError::AlreadyRegistered { is_former_self: true, .. } => LinkError::FormerSelf(error.to_string()),
         MemberError::AlreadyRegistered { .. } => LinkError::DuplicateBroker(error.to_string()),
-        MemberError::Unavailable(_) | MemberError::Bad(_) => LinkError::Unavailable(error.to_string()),
+        MemberError::Unavailable(_) | MemberError::Refused(_) | MemberError::Bad(_) => {
+            LinkError::Unavailable(error.to_string())
+        }
     }
 }
 
 fn offset_error(error: MemberError) -> LinkError {
     match error {
         MemberError::Bad(problem) => {
-            warn!("an offset in ZooKeeper: {problem}");
+            warn!("cannot read or write a consumer offset in ZooKeeper: {problem}");
             LinkError::Refused(ErrorCode::INVALID_REQUEST)
         }
         error => LinkError::Unavailable(error.to_string()),

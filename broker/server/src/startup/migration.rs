@@ -126,7 +126,8 @@ pub(super) fn start(
         if task.await.is_err_and(|error| error.is_panic()) {
             // The driver met what must not be lived with: frozen for ever, or two controllers. Another voter takes over.
             error!(
-                "[Migration] the driver stopped at an impossible state; this process ends, another controller goes on"
+                "[Migration] the migration driver reached an invalid state; this process exits so that another \
+                 controller can take over"
             );
             std::process::abort();
         }
@@ -256,7 +257,9 @@ impl Nodes {
         let paths = [znodes::USER_CONFIGS, znodes::ACLS[0]].map(str::to_owned);
         let why = match timeout(SESSION_TIMEOUT, read_as_it_is(&sessions, &paths, false)).await {
             Ok(read) => read.err()?.to_string(),
-            Err(_) => format!("no session within {SESSION_TIMEOUT:?}: it is down, or a certificate is not trusted"),
+            Err(_) => format!(
+                "no ZooKeeper session within {SESSION_TIMEOUT:?}: ZooKeeper is down, or a certificate is not trusted"
+            ),
         };
         Some(ClosedWay { to: "ZooKeeper".to_owned(), why, is_denied: false })
     }
@@ -319,7 +322,11 @@ impl FleetPort for Nodes {
         let request = NodeRequest::ReadAhead;
         let read = node_api::call_while_alive::<_, NodeReply>(&self.to_brokers, address, &request, DESCRIBE_TIMEOUT);
         if let Err(error) = read.await {
-            warn!(%error, "the successor has not read ahead: nobody decides while it reads the tree");
+            warn!(
+                %error,
+                "the broker that will become the ZooKeeper controller could not preload the metadata; metadata \
+                 changes will be paused while it reads ZooKeeper"
+            );
         }
     }
 
@@ -347,7 +354,7 @@ impl FleetPort for Nodes {
                 let reasons = problems.into_iter().flat_map(|problem| problem.places).collect::<Vec<_>>().join("; ");
                 Err(ClaimError::Refused(reasons))
             }
-            Ok(other) => Err(ClaimError::Refused(format!("{address} answered {other:?}"))),
+            Ok(other) => Err(ClaimError::Refused(format!("unexpected response from {address}: {other:?}"))),
             Err(error) => Err(ClaimError::Unavailable(error.to_string())),
         }
     }
@@ -381,7 +388,8 @@ impl SecondReader for TreeReader {
         brokers: BTreeMap<BrokerId, Option<NodeDescription>>,
         quorum: QuorumFindings,
     ) -> Result<Findings, String> {
-        let summary = self.followed.lock().await.inspect(&self.nodes.place, TREE_TIMEOUT).await?;
+        let summary = self.followed.lock().await.inspect(&self.nodes.place, TREE_TIMEOUT).await;
+        let summary = summary.map_err(|error| error.to_string())?;
         let mut findings = tree::findings(&summary, &brokers, Some(quorum));
         let of_brokers = summary.configs.iter().filter(|(entity, _)| entity.starts_with("brokers/"));
         let encoded = of_brokers.flat_map(|(_, config)| config.values()).filter(|value| is_encoded(value));
@@ -390,11 +398,13 @@ impl SecondReader for TreeReader {
     }
 
     async fn tree_summary(&self) -> Result<TreeSummary, String> {
-        Ok(self.decoded(tree::tree_summary(&tree::read_tree(self.nodes.agreed_place()?, TREE_TIMEOUT).await?)))
+        let summary = tree::read_tree(self.nodes.agreed_place()?, TREE_TIMEOUT).await;
+        Ok(self.decoded(tree::tree_summary(&summary.map_err(|error| error.to_string())?)))
     }
 
     async fn followed_summary(&self) -> Result<TreeSummary, String> {
-        Ok(self.decoded(self.followed.lock().await.for_proof(self.nodes.agreed_place()?, TREE_TIMEOUT).await?))
+        let summary = self.followed.lock().await.for_proof(self.nodes.agreed_place()?, TREE_TIMEOUT).await;
+        Ok(self.decoded(summary.map_err(|error| error.to_string())?))
     }
 
     fn forget(&self) {

@@ -46,13 +46,13 @@ pub(super) fn connection_timeout(config: &KafkaConfig) -> Duration {
 pub(super) async fn broker_id(config: &KafkaConfig) -> Result<BrokerId, StartupError> {
     for (dir, properties) in meta_properties(&config.log_dirs) {
         if let Some(stored) = properties.and_then(|properties| properties.node_id) {
-            info!("broker.id is not set: {stored}, from meta.properties in {}", dir.display());
+            info!("broker.id is not set; using {stored} from meta.properties in {}", dir.display());
             return Ok(stored);
         }
     }
     if let Some(dir) = config.log_dirs.iter().find(|dir| holds_logs(dir)) {
         let dir = dir.display();
-        let problem = format!("must be set: {dir} holds partitions, and no meta.properties says of which broker");
+        let problem = format!("must be set: {dir} contains partitions, but no meta.properties identifies their broker");
         return Err(ConfigError::new("broker.id", problem).into());
     }
     let connect = config.zookeeper_connect.clone().unwrap_or_default();
@@ -67,7 +67,7 @@ pub(super) async fn broker_id(config: &KafkaConfig) -> Result<BrokerId, StartupE
     let drawn = wait_for_zookeeper(&connect, connection_timeout(config), draw).await;
     let drawn = drawn.map_err(|problem| ConfigError::new("broker.id", problem))?;
     let generated = config.reserved_broker_max_id().unwrap_or_default().saturating_add(drawn);
-    info!("broker.id is not set: {generated}, generated");
+    info!("broker.id is not set; using the generated ID {generated}");
     Ok(generated)
 }
 
@@ -91,7 +91,7 @@ async fn wait_for<T, F: Future<Output = Result<T, MemberError>>, C: Future<Outpu
     let answered = async {
         loop {
             match ask().await {
-                Err(MemberError::Unavailable(_)) => sleep(ROUND_PAUSE).await,
+                Err(MemberError::Unavailable(_) | MemberError::Refused(_)) => sleep(ROUND_PAUSE).await,
                 answered => return answered,
             }
         }
@@ -125,7 +125,7 @@ async fn causes(connect: &str) -> String {
     let mut causes = Vec::new();
     for host in hosts_of(connect).split(',') {
         let cause = match timeout(PROBE_TIMEOUT, TcpStream::connect(host)).await {
-            Ok(Ok(_)) => "it accepts connections and opens no session".to_owned(),
+            Ok(Ok(_)) => "the server accepts connections but does not open a session".to_owned(),
             Ok(Err(error)) => error.to_string(),
             Err(_) => format!("no connection within {PROBE_TIMEOUT:?}"),
         };
@@ -175,8 +175,8 @@ pub(super) async fn decide(
                 if tree == Some(TreeRule::Quorum) {
                     warn!(
                         node_id = config.node_id,
-                        "a move stands between its claim and the end of its copy, or of its hand-over: no controller decides, \
-                         so this broker registers and serves clients once one does"
+                        "a migration is copying the metadata, or a rollback is handing over the controller role, so \
+                         metadata changes are paused; this broker will register and serve clients when they resume"
                     );
                 }
                 return Ok(Authority::ZooKeeper);
@@ -188,7 +188,11 @@ pub(super) async fn decide(
             }
             Boot::Wait(reason) => {
                 if last_reason != reason {
-                    warn!(node_id = config.node_id, reason, "waiting to know where the cluster's metadata is");
+                    warn!(
+                        node_id = config.node_id,
+                        reason,
+                        "waiting to determine whether the cluster metadata is in ZooKeeper or in the KRaft quorum"
+                    );
                     last_reason = reason;
                 }
             }
@@ -268,7 +272,7 @@ mod tests {
                 assert_eq!(tree(&config, &member, &disk, &mut told).await.ok(), expected, "{cluster_id:?}");
             }
         }
-        assert_eq!(lines.text().matches("holds no cluster").count(), 1, "{}", lines.text());
+        assert_eq!(lines.text().matches("contains no cluster").count(), 1, "{}", lines.text());
     }
 
     /// With three of the four keys it did not start at all.

@@ -1,9 +1,16 @@
-//! Kedge against real ZooKeeper, real Apache Kafka and real clients: the tests are in `tests/`.
+//! Tests of Kedge against real ZooKeeper, Apache Kafka and client libraries.
 //!
-//! This library holds what judges them, tested by itself: the [`oracle`] says whether anything was lost, [`reports`] reads what
-//! the clients say, [`report`] makes the document of a move under load, [`page`] takes the commands out of a page of `docs/`,
-//! [`promises`] holds what is there against what users were promised, [`benchmark`] turns measurements into ratios,
-//! [`matrix`] is what is recorded of compatibility, and [`chaos`] plans and judges runs with random faults.
+//! The tests are in `tests/`. This library holds the code that evaluates their results, so that it can have unit tests of
+//! its own. Start with [`oracle`]. `docs/HACKING.md` explains how to run the tests.
+//!
+//! - [`oracle`] checks that every acknowledged record was read once, in order, at its offset.
+//! - [`reports`] parses the output of the test clients.
+//! - [`report`] builds the JSON and HTML report of a migration under load.
+//! - [`page`] extracts the commands and their expected output from a page in `docs/`.
+//! - [`promises`] compares the current interface with `released/promises.txt`, the list of what users may rely on.
+//! - [`benchmark`] turns measurements into ratios.
+//! - [`matrix`] defines the compatibility matrix and its recorded results.
+//! - [`chaos`] plans and checks runs with random faults.
 
 pub mod benchmark;
 pub mod chaos;

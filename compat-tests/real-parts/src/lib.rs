@@ -1,7 +1,8 @@
-//! Real ZooKeeper, real Apache Kafka, real clients and Kedge itself as child processes of a test.
+//! A test harness that runs ZooKeeper, Apache Kafka, clients and Kedge as child processes of a test.
 //!
-//! This crate knows no Kedge code: it may be anyone's dev-dependency, and a test written with it can be pointed at
-//! Apache Kafka alone. `scripts/test.sh --setup` fetches the parts; `docs/HACKING.md` shows how to run one test.
+//! This crate depends on no other Kedge crate. Any crate can use it as a dev-dependency, and a test written with it can
+//! also run against Apache Kafka alone. `scripts/test.sh --setup` downloads the programs, and `docs/HACKING.md` shows how
+//! to run one test. Every test starts with a [`TestSite`], which provides its directory and its ports:
 //!
 //! ```no_run
 //! use kedge_real_parts::{JavaTool, KafkaConfig, TestSite, ZooKeeperEnsemble, ZooKeeperVersion};
@@ -15,20 +16,21 @@
 //!
 //! # What a test may rely on
 //!
-//! - **Nothing outlives the test process.** Every child is killed by the kernel when the test process dies, however it
-//!   dies ([`ManagedProcess`]); in a healthy run, dropping the value kills the child. Processes are signalled by the
-//!   pid of a child that was not yet reaped, never by name.
+//! - **No child outlives the test process.** Dropping a [`ManagedProcess`] kills the child. If the test process exits in
+//!   any other way, the kernel kills its children. Signals go to the PID of a child that has not been reaped yet, and
+//!   never to a process name.
 //! - **Ports do not collide** between tests, between test processes, or with outgoing connections ([`PortBlock`]).
-//! - **A failed test explains itself.** When a [`TestSite`] is dropped by a panicking thread it prints the tail of every
-//!   log and keeps its directory. So a test should panic (`unwrap`, `assert!`), not return an error.
-//! - **Nothing waits for ever.** Each wait takes a deadline and says what it waited for ([`eventually`]).
+//! - **A failed test prints its logs.** When a panicking thread drops a [`TestSite`], the site prints the end of every
+//!   log and keeps its directory. A test should therefore panic (`unwrap`, `assert!`) instead of returning an error.
+//! - **Every wait has a deadline.** When it expires, the failure says what the test waited for ([`eventually`]).
 //!
 //! # Rules for tests
 //!
-//! - What this machine lacks or forbids is left out aloud, with [`skipped`]: a quiet pass would be a lie.
-//! - At most three Java brokers or controllers alive at once: two cores and the started-line deadline allow no more.
-//! - Ready means that the part said so: `Mode:` in ZooKeeper's `srvr`, Kafka's started line. Never sleep instead.
-//! - Sessions of 18 s and fencing after 30 s where there is load; shorter ones only in tests that wait for the expiry.
+//! - If the machine lacks or forbids something that a check needs, call [`skipped`]. Do not let the test pass silently.
+//! - Run at most three Java brokers or controllers at once. On two cores, more would miss their startup deadline.
+//! - Wait until a process reports that it is ready, and never sleep instead. For ZooKeeper that is `Mode:` in `srvr`, and
+//!   for Kafka it is the "started" log line.
+//! - Under load, use 18 s for sessions and 30 s for fencing. Use shorter timeouts only in tests that wait for an expiry.
 
 mod disk;
 mod error;

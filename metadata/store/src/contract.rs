@@ -194,9 +194,22 @@ pub enum LoadError {
     /// The store could not be reached; try again.
     #[error("the metadata store is unavailable: {0}")]
     Unavailable(String),
+    /// The store refused the read, for example because authentication failed or an ACL denies it.
+    #[error("{0}")]
+    Refused(String),
     /// Content that cannot be understood: every bad place at once, each with what is wrong and what to do.
     #[error("{} places of the metadata cannot be read; the first: {}", .0.len(), .0.first().map(|bad| bad.to_string()).unwrap_or_default())]
     Bad(Vec<BadContent>),
+}
+
+impl LoadError {
+    /// The underlying cause alone, for a caller that puts it into a message of its own.
+    pub fn into_cause(self) -> String {
+        match self {
+            LoadError::Unavailable(cause) | LoadError::Refused(cause) => cause,
+            LoadError::Bad(bad) => bad.iter().map(ToString::to_string).collect::<Vec<_>>().join("; "),
+        }
+    }
 }
 
 /// One place whose content cannot be understood.

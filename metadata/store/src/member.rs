@@ -81,6 +81,9 @@ pub enum MemberError {
     /// ZooKeeper could not be reached; nothing was applied.
     #[error("ZooKeeper is unavailable: {0}")]
     Unavailable(String),
+    /// The request was refused, for example because authentication failed or an ACL denies it; nothing was applied.
+    #[error("{0}")]
+    Refused(String),
     /// Another live session holds `/brokers/ids/<id>`. The words are Apache's (`KafkaZkClient.CheckedEphemeral`).
     #[error(
         "Error while creating ephemeral at /brokers/ids/{broker_id}, node already exists and owner '0x{owner_session:x}' does not match current session '0x{own_session:x}'"
@@ -333,8 +336,8 @@ pub struct PartitionPad {
 /// The ZooKeeper side of a move, in a session of its own that the first call opens.
 #[async_trait]
 pub trait Mirror: Send + Sync {
-    /// Reads `/controller`, `/controller_epoch`, `/migration` and the brokers' ids. The error says why it could not.
-    async fn inspect(&self) -> Result<TreeControl, String>;
+    /// Reads `/controller`, `/controller_epoch`, `/migration` and the brokers' IDs.
+    async fn inspect(&self) -> Result<TreeControl, LoadError>;
 
     /// Reads the tree while the old controller still rules.
     async fn stage(&self) -> Result<TreeListing, LoadError>;

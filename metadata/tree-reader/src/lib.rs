@@ -16,4 +16,4 @@ pub use summary::{
     AclSummary, BadZnode, BrokerSummary, ControllerSummary, EndpointSummary, MigrationSummary, PartitionSummary,
     StateSummary, Summary, TokenSummary, TopicSummary,
 };
-pub use walk::{summarize, unescaped};
+pub use walk::{DecodeError, summarize, unescaped};

@@ -51,7 +51,7 @@ pub struct RawTree {
     pub nodes: BTreeMap<String, RawNode>,
 }
 
-/// Why a pass failed. Every one of these is worth another pass.
+/// Why a pass failed.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum ReadError {
     /// A call did not answer in time.
@@ -62,7 +62,15 @@ pub enum ReadError {
         /// The limit.
         limit: Duration,
     },
-    /// ZooKeeper refused, or the connection was lost.
+    /// ZooKeeper rejected the client's credentials, or an ACL denies the call.
+    #[error("{what}: {problem}")]
+    Refused {
+        /// The call.
+        what: String,
+        /// ZooKeeper's error.
+        problem: String,
+    },
+    /// The call failed for another reason, such as a lost connection or an expired session.
     #[error("{what}: {problem}")]
     Failed {
         /// The call.
@@ -73,6 +81,13 @@ pub enum ReadError {
     /// The client got another session meanwhile, which it does without telling.
     #[error("the session changed during the pass")]
     SessionChanged,
+}
+
+impl ReadError {
+    /// Whether another pass can succeed without a change of credentials or ACLs.
+    pub fn is_retriable(&self) -> bool {
+        !matches!(self, ReadError::Refused { .. })
+    }
 }
 
 /// Reads the tree. Znodes that go or come meanwhile may be in it or not: it is not a point in time.
@@ -124,8 +139,8 @@ async fn read(options: &ReadOptions, tree: &mut RawTree, changed: Option<&BTreeS
 async fn barrier(client: &ZooKeeper, limit: Duration) -> Result<(), ReadError> {
     match tokio::time::timeout(limit, client.delete(BARRIER_PATH, Some(0))).await {
         Ok(Err(ZkError::NoNode)) => Ok(()),
-        Ok(Ok(())) => Err(failed("the barrier", &"it existed")),
-        Ok(Err(error)) => Err(failed("the barrier", &error)),
+        Ok(Ok(())) => Err(ReadError::Failed { what: "the barrier".to_owned(), problem: "it existed".to_owned() }),
+        Ok(Err(error)) => Err(failed("the barrier", error)),
         Err(_) => Err(ReadError::Timeout { what: "the barrier".to_owned(), limit }),
     }
 }
@@ -206,7 +221,7 @@ async fn existing<T>(
     match tokio::time::timeout(limit, call).await {
         Ok(Ok(value)) => Ok(Some(value)),
         Ok(Err(ZkError::NoNode)) => Ok(None),
-        Ok(Err(error)) => Err(failed(path, &error)),
+        Ok(Err(error)) => Err(failed(path, error)),
         Err(_) => Err(ReadError::Timeout { what: path.to_owned(), limit }),
     }
 }
@@ -217,11 +232,30 @@ async fn limited<T>(
     call: impl Future<Output = Result<T, ZkError>>,
 ) -> Result<T, ReadError> {
     match tokio::time::timeout(limit, call).await {
-        Ok(result) => result.map_err(|error| failed(what, &error)),
+        Ok(result) => result.map_err(|error| failed(what, error)),
         Err(_) => Err(ReadError::Timeout { what: what.to_owned(), limit }),
     }
 }
 
-fn failed(what: &str, problem: &dyn std::fmt::Display) -> ReadError {
-    ReadError::Failed { what: what.to_owned(), problem: problem.to_string() }
+fn failed(what: &str, error: ZkError) -> ReadError {
+    let (what, problem) = (what.to_owned(), error.to_string());
+    match error {
+        ZkError::NoAuth | ZkError::AuthFailed | ZkError::InvalidACL => ReadError::Refused { what, problem },
+        _ => ReadError::Failed { what, problem },
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_lost_connection_is_retriable_and_a_denied_read_is_not() {
+        for error in [ZkError::ConnectionLoss, ZkError::OperationTimeout, ZkError::SessionExpired] {
+            assert!(failed("/brokers", error).is_retriable());
+        }
+        for error in [ZkError::NoAuth, ZkError::AuthFailed] {
+            assert!(!failed("/brokers", error).is_retriable());
+        }
+    }
 }

@@ -12,20 +12,37 @@ use crate::{
     },
 };
 
+/// The data or the name of a znode is invalid. Reading it again does not help.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("{0}")]
+pub struct DecodeError(String);
+
+impl From<String> for DecodeError {
+    fn from(problem: String) -> DecodeError {
+        DecodeError(problem)
+    }
+}
+
+impl From<&str> for DecodeError {
+    fn from(problem: &str) -> DecodeError {
+        DecodeError(problem.to_owned())
+    }
+}
+
 /// Walks the tree once and says what it holds.
 pub fn summarize(tree: &RawTree) -> Summary {
     let mut summary = Summary { znodes: tree.nodes.len(), ..Summary::default() };
     for (path, node) in &tree.nodes {
         let data = node.data.as_deref().unwrap_or_default();
         let parts: Vec<&str> = path.trim_start_matches('/').split('/').collect();
-        if let Err(problem) = read_znode(&parts, node, data, &mut summary) {
+        if let Err(DecodeError(problem)) = read_znode(&parts, node, data, &mut summary) {
             summary.bad.push(BadZnode { path: path.clone(), problem });
         }
     }
     summary
 }
 
-fn read_znode(parts: &[&str], node: &RawNode, data: &[u8], summary: &mut Summary) -> Result<(), String> {
+fn read_znode(parts: &[&str], node: &RawNode, data: &[u8], summary: &mut Summary) -> Result<(), DecodeError> {
     match parts {
         ["cluster", "id"] => summary.cluster_id = Some(text_field(data, "id")?),
         ["controller_epoch"] => {
@@ -82,7 +99,7 @@ fn read_znode(parts: &[&str], node: &RawNode, data: &[u8], summary: &mut Summary
     Ok(())
 }
 
-fn controller(node: &RawNode, data: &[u8]) -> Result<ControllerSummary, String> {
+fn controller(node: &RawNode, data: &[u8]) -> Result<ControllerSummary, DecodeError> {
     let json = document(data)?;
     let kraft_epoch = match json.get("kraftControllerEpoch") {
         None => -1,
@@ -91,14 +108,14 @@ fn controller(node: &RawNode, data: &[u8]) -> Result<ControllerSummary, String> 
     Ok(ControllerSummary { node_id: int(&json, "brokerid")?, kraft_epoch, is_ephemeral: node.ephemeral_owner != 0 })
 }
 
-fn migration(node: &RawNode, data: &[u8]) -> Result<MigrationSummary, String> {
+fn migration(node: &RawNode, data: &[u8]) -> Result<MigrationSummary, DecodeError> {
     if data.is_empty() {
         return Ok(MigrationSummary::Empty);
     }
     let json = document(data)?;
     let version = number(&json, "version")?;
     if version != 0 {
-        return Err(format!("version {version} is not 0"));
+        return Err(DecodeError(format!("version {version} is not 0")));
     }
     Ok(MigrationSummary::Content {
         controller_id: int(&json, "kraft_controller_id")?,
@@ -110,7 +127,7 @@ fn migration(node: &RawNode, data: &[u8]) -> Result<MigrationSummary, String> {
 }
 
 /// Version 1 knows one plain listener; every later one lists its endpoints, protocols by name from version 4 on.
-fn broker(data: &[u8], broker: &mut BrokerSummary) -> Result<(), String> {
+fn broker(data: &[u8], broker: &mut BrokerSummary) -> Result<(), DecodeError> {
     let json = document(data)?;
     if number(&json, "version")? < 2 {
         let host = json.get("host").and_then(Value::as_str).ok_or("host is missing or not a string")?;
@@ -146,12 +163,12 @@ fn broker(data: &[u8], broker: &mut BrokerSummary) -> Result<(), String> {
     Ok(())
 }
 
-fn topic(data: &[u8], topic: &mut TopicSummary) -> Result<(), String> {
+fn topic(data: &[u8], topic: &mut TopicSummary) -> Result<(), DecodeError> {
     let json = document(data)?;
     topic.topic_id = match json.get("topic_id") {
         None => None,
         Some(Value::String(id)) => Some(id.clone()),
-        Some(_) => return Err("topic_id is not a string".to_owned()),
+        Some(_) => return Err("topic_id is not a string".into()),
     };
     type List = fn(&mut PartitionSummary) -> &mut Vec<i32>;
     let lists: [(&str, List); 3] = [
@@ -169,12 +186,12 @@ fn topic(data: &[u8], topic: &mut TopicSummary) -> Result<(), String> {
     Ok(())
 }
 
-fn state(data: &[u8], zk_version: i32) -> Result<StateSummary, String> {
+fn state(data: &[u8], zk_version: i32) -> Result<StateSummary, DecodeError> {
     let json = document(data)?;
     let leader_recovery_state = match json.get("leader_recovery_state").map(Value::as_i64) {
         None | Some(Some(0)) => 0,
         Some(Some(1)) => 1,
-        Some(_) => return Err("leader_recovery_state is neither 0 nor 1".to_owned()),
+        Some(_) => return Err("leader_recovery_state is neither 0 nor 1".into()),
     };
     Ok(StateSummary {
         leader: int(&json, "leader")?,
@@ -187,7 +204,7 @@ fn state(data: &[u8], zk_version: i32) -> Result<StateSummary, String> {
 }
 
 /// No data, or nothing but a version, means no config. Unlike in Kafka, malformed data is an error: a copy would lose its overrides.
-fn config(data: &[u8]) -> Result<BTreeMap<String, String>, String> {
+fn config(data: &[u8]) -> Result<BTreeMap<String, String>, DecodeError> {
     if data.is_empty() {
         return Ok(BTreeMap::new());
     }
@@ -198,12 +215,12 @@ fn config(data: &[u8]) -> Result<BTreeMap<String, String>, String> {
     let entries = json.get("config").and_then(Value::as_object).ok_or("config is missing or not an object")?;
     let entry = |(key, value): (&String, &Value)| match value {
         Value::String(value) => Ok((key.clone(), value.clone())),
-        _ => Err(format!("{key} is not a string")),
+        _ => Err(DecodeError(format!("{key} is not a string"))),
     };
     entries.iter().map(entry).collect()
 }
 
-fn acls(data: &[u8], kind: &str, name: &str, is_prefix: bool) -> Result<Vec<AclSummary>, String> {
+fn acls(data: &[u8], kind: &str, name: &str, is_prefix: bool) -> Result<Vec<AclSummary>, DecodeError> {
     let json = document(data)?;
     let entries = json.get("acls").and_then(Value::as_array).ok_or("acls is not a list")?;
     let entry = |entry: &Value| {
@@ -224,7 +241,7 @@ fn acls(data: &[u8], kind: &str, name: &str, is_prefix: bool) -> Result<Vec<AclS
     entries.iter().map(entry).collect()
 }
 
-fn token(data: &[u8]) -> Result<TokenSummary, String> {
+fn token(data: &[u8]) -> Result<TokenSummary, DecodeError> {
     let json = document(data)?;
     let owner = unescaped(&text_field(data, "owner")?)?;
     let renewers = json.get("renewers").and_then(Value::as_array).ok_or("renewers is not a list")?;
@@ -246,7 +263,7 @@ fn token(data: &[u8]) -> Result<TokenSummary, String> {
 ///
 /// # Errors
 /// It is no text.
-pub fn unescaped(name: &str) -> Result<String, String> {
+pub fn unescaped(name: &str) -> Result<String, DecodeError> {
     let name = name.replace('+', " ");
     let (first, escapes) = name.split_once('%').map_or((name.as_str(), None), |(first, rest)| (first, Some(rest)));
     let mut bytes = first.as_bytes().to_vec();
@@ -255,10 +272,10 @@ pub fn unescaped(name: &str) -> Result<String, String> {
         bytes.push(code.ok_or_else(|| format!("{name:?} is not escaped as Kafka does it"))?);
         bytes.extend_from_slice(&escape.as_bytes()[2..]);
     }
-    String::from_utf8(bytes).map_err(|_| format!("{name:?} is no text"))
+    String::from_utf8(bytes).map_err(|_| DecodeError(format!("{name:?} is no text")))
 }
 
-fn reassignment_requests(data: &[u8]) -> Result<Vec<(String, i32)>, String> {
+fn reassignment_requests(data: &[u8]) -> Result<Vec<(String, i32)>, DecodeError> {
     let json = document(data)?;
     let partitions = json.get("partitions").and_then(Value::as_array).ok_or("partitions is not a list")?;
     let request = |partition: &Value| {
@@ -268,32 +285,33 @@ fn reassignment_requests(data: &[u8]) -> Result<Vec<(String, i32)>, String> {
     partitions.iter().map(request).collect()
 }
 
-fn document(data: &[u8]) -> Result<Value, String> {
+fn document(data: &[u8]) -> Result<Value, DecodeError> {
     if data.is_empty() {
-        return Err("there is no data".to_owned());
+        return Err("there is no data".into());
     }
     let json: Value = serde_json::from_slice(data).map_err(|error| format!("not JSON: {error}"))?;
-    if json.is_object() { Ok(json) } else { Err("not a JSON object".to_owned()) }
+    if json.is_object() { Ok(json) } else { Err("not a JSON object".into()) }
 }
 
-fn number(json: &Value, key: &str) -> Result<i64, String> {
-    json.get(key).and_then(Value::as_i64).ok_or_else(|| format!("{key} is missing or not an integer"))
+fn number(json: &Value, key: &str) -> Result<i64, DecodeError> {
+    json.get(key).and_then(Value::as_i64).ok_or_else(|| DecodeError(format!("{key} is missing or not an integer")))
 }
 
-fn int(json: &Value, key: &str) -> Result<i32, String> {
-    i32::try_from(number(json, key)?).map_err(|_| format!("{key} does not fit 32 bits"))
+fn int(json: &Value, key: &str) -> Result<i32, DecodeError> {
+    i32::try_from(number(json, key)?).map_err(|_| DecodeError(format!("{key} does not fit 32 bits")))
 }
 
-fn text_field(data: &[u8], key: &str) -> Result<String, String> {
+fn text_field(data: &[u8], key: &str) -> Result<String, DecodeError> {
     let json = document(data)?;
     let text = json.get(key).and_then(Value::as_str).ok_or_else(|| format!("{key} is missing or not a string"))?;
     Ok(text.to_owned())
 }
 
-fn ids(json: &Value) -> Result<Vec<i32>, String> {
+fn ids(json: &Value) -> Result<Vec<i32>, DecodeError> {
     let list = json.as_array().ok_or("not a list of ids")?;
-    let id =
-        |id: &Value| id.as_i64().and_then(|id| i32::try_from(id).ok()).ok_or_else(|| "not a list of ids".to_owned());
+    let id = |id: &Value| {
+        id.as_i64().and_then(|id| i32::try_from(id).ok()).ok_or_else(|| DecodeError::from("not a list of ids"))
+    };
     list.iter().map(id).collect()
 }
 

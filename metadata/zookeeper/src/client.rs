@@ -27,7 +27,10 @@ use zookeeper_client::{
     SessionInfo,
 };
 
-pub use self::{access::Access, login::prepare_kerberos};
+pub use self::{
+    access::{Access, AccessError},
+    login::prepare_kerberos,
+};
 use self::{
     connection::Connection,
     keeper::{Keeper, Link, NewWatch, Seen, Subject, seen},

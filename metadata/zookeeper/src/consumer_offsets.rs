@@ -3,10 +3,7 @@
 
 use kedge_metadata_store::{ConsumerPartition, MemberError};
 
-use crate::{
-    member::unavailable,
-    zk::{CreateKind, Op, Zk, ZkError},
-};
+use crate::zk::{CreateKind, Op, Zk, ZkError};
 
 /// The path, unless a name is none that one level of a path can have.
 fn path(partition: &ConsumerPartition) -> Result<String, MemberError> {
@@ -28,7 +25,7 @@ pub(crate) async fn read(zk: &dyn Zk, partition: &ConsumerPartition) -> Result<O
             offset.map(Some).ok_or_else(|| MemberError::Bad(format!("{path} holds no offset")))
         }
         Err(ZkError::NoNode) => Ok(None),
-        Err(error) => Err(unavailable(error)),
+        Err(error) => Err(error.into()),
     }
 }
 
@@ -40,19 +37,19 @@ pub(crate) async fn write(zk: &dyn Zk, partition: &ConsumerPartition, offset: i6
         match zk.multi(vec![Op::set(&path, data.clone(), None)]).await.map_err(|error| error.error) {
             Ok(_) => return Ok(()),
             Err(ZkError::NoNode) => {}
-            Err(error) => return Err(unavailable(error)),
+            Err(error) => return Err(error.into()),
         }
         for (end, _) in path.match_indices('/').skip(1) {
             match zk.create(&path[..end], &[], CreateKind::Persistent).await {
                 Ok(_) | Err(ZkError::NodeExists) => {}
-                Err(error) => return Err(unavailable(error)),
+                Err(error) => return Err(error.into()),
             }
         }
         match zk.create(&path, &data, CreateKind::Persistent).await {
             Ok(_) => return Ok(()),
             // Another consumer of the group was first, or somebody removes the group now: set again.
             Err(ZkError::NodeExists | ZkError::NoNode) => {}
-            Err(error) => return Err(unavailable(error)),
+            Err(error) => return Err(error.into()),
         }
     }
 }

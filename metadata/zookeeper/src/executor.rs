@@ -121,7 +121,7 @@ async fn fenced(zk: &dyn Zk, fences: &[FenceCheck], ops: &[Op]) -> Result<Vec<Op
                 Some(Settled::Lost) => continue,
                 None => ExecuteError::Unknown(cause),
             },
-            (None, ZkError::Refused(problem)) => refused(&problem, ops),
+            (None, ZkError::Refused(problem) | ZkError::AclsUnavailable(problem)) => refused(&problem, ops),
             (index, error) => execute_error(error, index.and_then(|index| ops.get(index.checked_sub(fences.len())?))),
         });
     }
@@ -150,7 +150,9 @@ fn execute_error(error: ZkError, op: Option<&Op>) -> ExecuteError {
             ExecuteError::Stale(op.map(|op| op.path().to_owned()).unwrap_or_default())
         }
         ZkError::NotConnected => ExecuteError::Unavailable("not connected".to_owned()),
-        ZkError::Refused(problem) => refused(&problem, op.map(std::slice::from_ref).unwrap_or_default()),
+        ZkError::Refused(problem) | ZkError::AclsUnavailable(problem) => {
+            refused(&problem, op.map(std::slice::from_ref).unwrap_or_default())
+        }
         ZkError::SessionOver => ExecuteError::Unknown("the session ended".to_owned()),
         ZkError::Unknown(cause) => ExecuteError::Unknown(cause),
     }

@@ -120,7 +120,7 @@ impl ZooKeeperMember {
     }
 
     async fn session(&self) -> Result<Arc<dyn Zk>, MemberError> {
-        self.ask(Command::Session).await?.ok_or(ZkError::SessionOver).map_err(unavailable)
+        self.ask(Command::Session).await?.ok_or(ZkError::SessionOver).map_err(MemberError::from)
     }
 
     async fn ask<T>(&self, command: impl FnOnce(oneshot::Sender<T>) -> Command) -> Result<T, MemberError> {
@@ -142,10 +142,6 @@ impl ZooKeeperMember {
         let done = tokio::time::timeout(CALL_TIMEOUT, act(zk)).await;
         done.unwrap_or_else(|_| Err(MemberError::Unavailable(format!("no answer within {CALL_TIMEOUT:?}"))))
     }
-}
-
-pub(crate) fn unavailable(error: ZkError) -> MemberError {
-    MemberError::Unavailable(error.to_string())
 }
 
 /// Makes sure that the znodes exist which every broker relies on (`KafkaZkClient.createTopLevelPaths`).
@@ -223,20 +219,20 @@ impl Member for ZooKeeperMember {
     async fn log_dir_failed(&self, broker_id: BrokerId) -> Result<(), MemberError> {
         let (path, notice) = (znodes::LOG_DIR_NOTICE_PREFIX, znodes::encode_log_dir_notice(broker_id));
         let create = |zk: Arc<dyn Zk>| async move {
-            zk.create(path, &notice, CreateKind::PersistentSequential).await.map_err(unavailable)
+            zk.create(path, &notice, CreateKind::PersistentSequential).await.map_err(MemberError::from)
         };
         self.in_session(create).await.map(drop)
     }
 
     async fn depose(&self, broker_id: BrokerId) -> Result<(), MemberError> {
-        self.in_session(|zk| async move { takeover::depose(&*zk, broker_id).await.map_err(unavailable) }).await
+        self.in_session(|zk| async move { takeover::depose(&*zk, broker_id).await.map_err(MemberError::from) }).await
     }
 
     async fn broker_configs(&self) -> Result<Vec<Record>, MemberError> {
         let read = |zk| async move {
             let mut found = Tree::new();
             let read = Reader { zk: &zk, armed: None }.read_children(&mut found, znodes::BROKER_CONFIGS).await;
-            read.map(|_| found).map_err(unavailable)
+            read.map(|_| found).map_err(MemberError::from)
         };
         let found = self.in_session(read).await?;
         let mut records = Vec::new();
@@ -254,16 +250,16 @@ impl Member for ZooKeeperMember {
 
     async fn topic_ids(&self, topic_names: Vec<String>) -> Result<BTreeMap<String, TopicId>, MemberError> {
         self.in_session(|zk| async move {
-            zk.sync().await.map_err(unavailable)?;
-            topic_ids::read(&zk, &topic_names).await.map_err(unavailable)
+            zk.sync().await?;
+            topic_ids::read(&zk, &topic_names).await.map_err(MemberError::from)
         })
         .await
     }
 
     async fn original_topic_ids(&self, topic_names: Vec<String>) -> Result<BTreeMap<String, TopicId>, MemberError> {
         self.in_session(|zk| async move {
-            zk.sync().await.map_err(unavailable)?;
-            topic_ids::read_original(&zk, &topic_names).await.map_err(unavailable)
+            zk.sync().await?;
+            topic_ids::read_original(&zk, &topic_names).await.map_err(MemberError::from)
         })
         .await
     }
@@ -430,11 +426,11 @@ impl Actor {
                 self.read_all_soon();
             }
             Command::Security(reply) => {
-                let read = self.read_security().await.map_err(unavailable);
+                let read = self.read_security().await.map_err(MemberError::from);
                 let _ = reply.send(read.map(|()| self.security.clone().unwrap_or_default()));
             }
             Command::Configs(resources, reply) => {
-                let read = self.read_configs(resources).await.map_err(unavailable);
+                let read = self.read_configs(resources).await.map_err(MemberError::from);
                 let has_failed = read.is_err();
                 // The caller may go on without the configs of topics that it does not host. A notice brings them later.
                 if reply.send(read).is_err() || has_failed {
@@ -457,42 +453,42 @@ impl Actor {
     // ---- registration -------------------------------------------------------------------------------------------------
 
     async fn cluster_id(&mut self, proposed: Option<&str>) -> Result<Option<String>, MemberError> {
-        let zk = self.zk().map_err(unavailable)?;
+        let zk = self.zk()?;
         loop {
             match zk.get(znodes::CLUSTER_ID, false).await {
                 Ok((data, _)) => {
-                    create_top_level(&*zk).await.map_err(unavailable)?;
+                    create_top_level(&*zk).await?;
                     let bad = |problem| MemberError::Bad(format!("{}: {problem}", znodes::CLUSTER_ID));
                     return znodes::decode_cluster_id(&data).map(Some).map_err(bad);
                 }
                 Err(ZkError::NoNode) => {}
-                Err(error) => return Err(unavailable(error)),
+                Err(error) => return Err(error.into()),
             }
             let Some(proposed) = proposed else { return Ok(None) };
-            create_top_level(&*zk).await.map_err(unavailable)?;
+            create_top_level(&*zk).await?;
             // Many brokers may try; the one that is first decides for all.
             match zk.create(znodes::CLUSTER_ID, &znodes::encode_cluster_id(proposed), CreateKind::Persistent).await {
                 Ok(_) | Err(ZkError::NodeExists | ZkError::Unknown(_)) => {}
-                Err(error) => return Err(unavailable(error)),
+                Err(error) => return Err(error.into()),
             }
         }
     }
 
     async fn register(&mut self, registration: &Registration) -> Result<i64, MemberError> {
-        let zk = self.zk().map_err(unavailable)?;
-        create_top_level(&*zk).await.map_err(unavailable)?;
+        let zk = self.zk()?;
+        create_top_level(&*zk).await?;
         let path = znodes::broker_path(registration.broker.broker_id);
         let data = znodes::encode_broker(registration, now_ms());
         loop {
             match create_registration(&*zk, &path, &data).await {
                 Ok(broker_epoch) => return Ok(broker_epoch),
                 Err(ZkError::NodeExists | ZkError::Unknown(_)) => {}
-                Err(error) => return Err(unavailable(error)),
+                Err(error) => return Err(error.into()),
             }
             let (present, stat) = match zk.get(&path, false).await {
                 Ok(node) => node,
                 Err(ZkError::NoNode) => continue,
-                Err(error) => return Err(unavailable(error)),
+                Err(error) => return Err(error.into()),
             };
             if stat.ephemeral_owner == zk.session_id() {
                 // Ours, or an attempt of ours whose reply was lost: make sure that it says what was asked.
@@ -503,7 +499,7 @@ impl Actor {
                 {
                     Ok(_) => return Ok(stat.czxid),
                     Err(ZkError::BadVersion | ZkError::NoNode | ZkError::Unknown(_)) => continue,
-                    Err(error) => return Err(unavailable(error)),
+                    Err(error) => return Err(error.into()),
                 }
             }
             if !self.old_sessions.contains(&stat.ephemeral_owner) {
@@ -512,21 +508,21 @@ impl Actor {
             // Our old session's: it ended by our clock and not yet by the servers'.
             match zk.multi(vec![Op::delete(&path, Some(stat.zk_version))]).await.map_err(|error| error.error) {
                 Ok(_) | Err(ZkError::NoNode | ZkError::BadVersion | ZkError::Unknown(_)) => {}
-                Err(error) => return Err(unavailable(error)),
+                Err(error) => return Err(error.into()),
             }
         }
     }
 
     async fn check_id_is_free(&mut self, registration: &Registration) -> Result<(), MemberError> {
-        let zk = self.zk().map_err(unavailable)?;
-        zk.sync().await.map_err(unavailable)?;
+        let zk = self.zk()?;
+        zk.sync().await?;
         let is_own = |session| session == zk.session_id() || self.old_sessions.contains(&session);
         match zk.get(&znodes::broker_path(registration.broker.broker_id), false).await {
             Ok((present, stat)) if !is_own(stat.ephemeral_owner) => {
                 Err(self.already_registered(&*zk, registration, &present, stat))
             }
             Ok(_) | Err(ZkError::NoNode) => Ok(()),
-            Err(error) => Err(unavailable(error)),
+            Err(error) => Err(error.into()),
         }
     }
 
@@ -622,11 +618,11 @@ impl Actor {
     }
 
     async fn controller(&mut self) -> Result<ControllerZnode, MemberError> {
-        let zk = self.zk().map_err(unavailable)?;
-        zk.sync().await.map_err(unavailable)?;
+        let zk = self.zk()?;
+        zk.sync().await?;
         let mut found = Tree::new();
         let paths = [(znodes::CONTROLLER.to_owned(), false)];
-        Reader { zk: &zk, armed: None }.read_paths(&mut found, &paths).await.map_err(unavailable)?;
+        Reader { zk: &zk, armed: None }.read_paths(&mut found, &paths).await?;
         tree::read_controller(&found).map_err(|problem| MemberError::Bad(format!("{}: {problem}", znodes::CONTROLLER)))
     }
 

@@ -9,8 +9,8 @@ use kedge_metadata_state::{
     image::{Endpoint, TopicImage},
 };
 use kedge_metadata_store::{
-    Claim, ClaimError, CommitError, Held, KRaftEpoch, LoadError, MigrationZnode, Mirror, MirrorPlan, Outcome,
-    PartitionPad, Position, Progress, TreeControl, TreeListing,
+    BadContent, Claim, ClaimError, CommitError, Held, KRaftEpoch, LoadError, MigrationZnode, Mirror, MirrorPlan,
+    Outcome, PartitionPad, Position, Progress, TreeControl, TreeListing,
 };
 use tokio::sync::Mutex;
 
@@ -97,10 +97,9 @@ impl ZooKeeperMirror {
 
     /// Brings the shadow up to date: what changed since it was read, if the servers tell that, or everything.
     async fn refresh(&self, state: &mut State) -> Result<(), LoadError> {
-        let unavailable = |error: ZkError| LoadError::Unavailable(error.to_string());
-        let zk = self.session(state).await.map_err(unavailable)?;
+        let zk = self.session(state).await?;
         let before = state.tree.shadow.clone();
-        let changed = state.tree.refresh(&zk, &*self.connector).await.map_err(unavailable)?;
+        let changed = state.tree.refresh(&zk, &*self.connector).await?;
         state.foreign.compare(&before, &state.tree.shadow, changed.as_ref(), now_ms());
         Ok(())
     }
@@ -213,9 +212,9 @@ async fn look_at_topics(state: &mut State, zk: &Arc<dyn Zk>) -> Result<(), ZkErr
 
 #[async_trait]
 impl Mirror for ZooKeeperMirror {
-    async fn inspect(&self) -> Result<TreeControl, String> {
+    async fn inspect(&self) -> Result<TreeControl, LoadError> {
         let mut state = self.state.lock().await;
-        let zk = self.session(&mut state).await.map_err(|error| error.to_string())?;
+        let zk = self.session(&mut state).await?;
         inspect(&zk).await
     }
 
@@ -280,17 +279,19 @@ impl Mirror for ZooKeeperMirror {
 
     async fn barrier_and_relist(&self, claim: &Claim) -> Result<TreeListing, LoadError> {
         let mut state = self.state.lock().await;
-        let unavailable = |error: ZkError| LoadError::Unavailable(error.to_string());
-        let zk = self.session(&mut state).await.map_err(unavailable)?;
+        let zk = self.session(&mut state).await?;
         // A write is ordered after everything that committed before it, on every server; a failed check means the claim
         // is over and what is read would not be ours.
         let barrier = fences(claim).map(|(path, zk_version)| Op::Check { path, zk_version });
-        zk.multi(barrier.to_vec()).await.map_err(|error| LoadError::Unavailable(error.to_string()))?;
+        zk.multi(barrier.to_vec()).await.map_err(|failed| match failed.error {
+            ZkError::Refused(_) => LoadError::Refused(failed.to_string()),
+            _ => LoadError::Unavailable(failed.to_string()),
+        })?;
         self.refresh(&mut state).await?;
         // Threads of Apache's CreateTopics and CreatePartitions are not fenced: look once more at what they write, the topics.
         match state.tree.changes {
             Some(_) => self.refresh(&mut state).await?,
-            None => look_at_topics(&mut state, &zk).await.map_err(unavailable)?,
+            None => look_at_topics(&mut state, &zk).await?,
         }
         decode(&mut state)
     }
@@ -476,13 +477,13 @@ async fn read_control(zk: &Arc<dyn Zk>) -> Result<Tree, ZkError> {
     Ok(tree)
 }
 
-async fn inspect(zk: &Arc<dyn Zk>) -> Result<TreeControl, String> {
-    let mut tree = read_control(zk).await.map_err(|error| error.to_string())?;
+async fn inspect(zk: &Arc<dyn Zk>) -> Result<TreeControl, LoadError> {
+    let mut tree = read_control(zk).await?;
     let mut reader = Reader { zk, armed: None };
-    let names = reader.list(znodes::BROKER_IDS).await.map_err(|error| error.to_string())?;
+    let names = reader.list(znodes::BROKER_IDS).await?;
     let paths: Vec<_> = names.iter().map(|name| (format!("{}/{name}", znodes::BROKER_IDS), false)).collect();
-    reader.read_paths(&mut tree, &paths).await.map_err(|error| error.to_string())?;
-    let at = |path: &'static str| move |problem: znodes::Problem| format!("{path}: {problem}");
+    reader.read_paths(&mut tree, &paths).await?;
+    let at = |path: &'static str| move |problem| LoadError::Bad(vec![BadContent { place: path.to_owned(), problem }]);
     let controller_epoch = tree.get(znodes::CONTROLLER_EPOCH).map(|node| znodes::decode_controller_epoch(&node.data));
     let broker = |name: &String| name.parse().map(|broker_id| (broker_id, listeners(&tree, broker_id)));
     let brokers: Result<BTreeMap<BrokerId, Vec<Endpoint>>, std::num::ParseIntError> =
@@ -492,7 +493,7 @@ async fn inspect(zk: &Arc<dyn Zk>) -> Result<TreeControl, String> {
         controller_epoch: controller_epoch.transpose().map_err(at(znodes::CONTROLLER_EPOCH))?,
         controller_epoch_zk_version: tree.zk_version(znodes::CONTROLLER_EPOCH),
         migration: tree::read_migration(&tree).map_err(at(znodes::MIGRATION))?,
-        brokers: brokers.map_err(|_| format!("{}: a name is not a broker id: {names:?}", znodes::BROKER_IDS))?,
+        brokers: brokers.map_err(|_| at(znodes::BROKER_IDS)(format!("a name is not a broker id: {names:?}")))?,
     })
 }
 

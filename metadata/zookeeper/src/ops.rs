@@ -2,6 +2,8 @@
 
 use std::fmt;
 
+use kedge_metadata_store::{LoadError, MemberError};
+
 /// What is known of a znode besides its data.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Stat {
@@ -163,6 +165,9 @@ pub enum ZkError {
     /// The server refused, for any other reason; nothing applied.
     #[error("refused: {0}")]
     Refused(String),
+    /// The separate ensemble that holds the ACLs did not answer; nothing applied. The cluster's own session is not affected.
+    #[error("{0}")]
+    AclsUnavailable(String),
     /// Nothing was sent: the session is not connected now.
     #[error("not connected")]
     NotConnected,
@@ -178,6 +183,24 @@ impl ZkError {
     /// It certainly did not apply.
     pub fn is_definite(&self) -> bool {
         !matches!(self, ZkError::Unknown(_) | ZkError::SessionOver)
+    }
+}
+
+impl From<ZkError> for LoadError {
+    fn from(error: ZkError) -> LoadError {
+        match error {
+            ZkError::Refused(_) => LoadError::Refused(error.to_string()),
+            _ => LoadError::Unavailable(error.to_string()),
+        }
+    }
+}
+
+impl From<ZkError> for MemberError {
+    fn from(error: ZkError) -> MemberError {
+        match error {
+            ZkError::Refused(_) => MemberError::Refused(error.to_string()),
+            _ => MemberError::Unavailable(error.to_string()),
+        }
     }
 }
 
@@ -203,5 +226,23 @@ impl fmt::Display for MultiError {
 impl From<ZkError> for MultiError {
     fn from(error: ZkError) -> MultiError {
         MultiError { failed_op: None, error }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_ports_tell_a_refusal_from_an_outage() {
+        let cause = || "cause".to_owned();
+        for error in
+            [ZkError::NotConnected, ZkError::SessionOver, ZkError::Unknown(cause()), ZkError::AclsUnavailable(cause())]
+        {
+            assert!(matches!(LoadError::from(error.clone()), LoadError::Unavailable(_)), "{error}");
+            assert!(matches!(MemberError::from(error.clone()), MemberError::Unavailable(_)), "{error}");
+        }
+        assert!(matches!(LoadError::from(ZkError::Refused(cause())), LoadError::Refused(_)));
+        assert!(matches!(MemberError::from(ZkError::Refused(cause())), MemberError::Refused(_)));
     }
 }

@@ -151,8 +151,13 @@ struct Session {
 fn refusal(error: ZkError) -> ZkError {
     match error {
         ZkError::NoNode | ZkError::NodeExists | ZkError::BadVersion | ZkError::NotEmpty => error,
-        ZkError::Refused(why) | ZkError::Unknown(why) => ZkError::Refused(format!("authorizer.zookeeper.url: {why}")),
-        ZkError::NotConnected | ZkError::SessionOver => ZkError::Refused(format!("authorizer.zookeeper.url: {error}")),
+        ZkError::Refused(why) => ZkError::Refused(format!("authorizer.zookeeper.url: {why}")),
+        ZkError::Unknown(why) | ZkError::AclsUnavailable(why) => {
+            ZkError::AclsUnavailable(format!("authorizer.zookeeper.url: {why}"))
+        }
+        ZkError::NotConnected | ZkError::SessionOver => {
+            ZkError::AclsUnavailable(format!("authorizer.zookeeper.url: {error}"))
+        }
     }
 }
 

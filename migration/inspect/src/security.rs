@@ -2,7 +2,7 @@
 
 use kedge_metadata_store::BadContent;
 use kedge_migration::verify::{self, AclWords, credential_digest, entity_name};
-use kedge_tree_reader::{Summary, summary::is_scram, unescaped};
+use kedge_tree_reader::{DecodeError, Summary, summary::is_scram, unescaped};
 
 /// Name of the default entity in a path.
 const DEFAULT_ENTITY: &str = "<default>";
@@ -24,7 +24,7 @@ pub(crate) fn add(summary: &Summary, tree: &mut verify::TreeSummary) -> Vec<BadC
     }
     for (entity, key, value) in summary.client_configs() {
         if let Err(problem) = add_client(entity, key, value, tree) {
-            bad.push(BadContent { place: format!("/config/{entity}"), problem });
+            bad.push(BadContent { place: format!("/config/{entity}"), problem: problem.to_string() });
         }
     }
     for (token_id, token) in &summary.delegation_tokens {
@@ -38,14 +38,14 @@ pub(crate) fn add(summary: &Summary, tree: &mut verify::TreeSummary) -> Vec<BadC
     bad
 }
 
-fn add_client(entity: &str, key: &str, value: &str, tree: &mut verify::TreeSummary) -> Result<(), String> {
+fn add_client(entity: &str, key: &str, value: &str, tree: &mut verify::TreeSummary) -> Result<(), DecodeError> {
     let parts: Vec<&str> = entity.split('/').collect();
     let parts: Vec<(&'static str, &str)> = match parts.as_slice() {
         ["users", user] => vec![("user", user)],
         ["users", user, "clients", client] => vec![("client-id", client), ("user", user)],
         ["clients", client] => vec![("client-id", client)],
         ["ips", ip] => vec![("ip", ip)],
-        _ => return Err("no entity of Kafka's is there".to_owned()),
+        _ => return Err("no entity of Kafka's is there".into()),
     };
     let name = |(kind, name): &(&'static str, &str)| match *name {
         DEFAULT_ENTITY => Ok((*kind, None)),
@@ -53,7 +53,9 @@ fn add_client(entity: &str, key: &str, value: &str, tree: &mut verify::TreeSumma
     };
     let parts = parts.iter().map(name).collect::<Result<Vec<_>, _>>()?;
     if is_scram(key) {
-        let [("user", Some(user))] = parts.as_slice() else { return Err(format!("{key} is for users with a name")) };
+        let [("user", Some(user))] = parts.as_slice() else {
+            return Err(format!("{key} is for users with a name").into());
+        };
         tree.scram_users.insert(format!("{user} {key}"), credential_digest(value.split(',')));
         return Ok(());
     }

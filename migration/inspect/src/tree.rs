@@ -1,5 +1,6 @@
 //! The tree as the second reader sees it, in the words of preflight and verify.
 
+mod error;
 mod followed;
 mod place;
 
@@ -22,7 +23,6 @@ use kedge_tree_reader::{MigrationSummary, RawNode, RawTree, ReadOptions, Summary
 pub use kedge_zookeeper::Ensemble;
 use kedge_zookeeper::{
     Access, ExistingTree, read_as_it_is,
-    separate_acls::NO_ACLS_THERE,
     znodes::{ACLS, is_of_acls},
 };
 use tokio::{
@@ -32,6 +32,7 @@ use tokio::{
 };
 
 pub use self::{
+    error::InspectError,
     followed::FollowedTree,
     place::{Place, acl_ensemble},
 };
@@ -82,9 +83,9 @@ enum Client {
 ///
 /// # Errors
 /// What the keys lack.
-pub fn ensemble(connect: &str, keys: &ListenerKeys, jvm_options: &str) -> Result<Ensemble, String> {
+pub fn ensemble(connect: &str, keys: &ListenerKeys, jvm_options: &str) -> Result<Ensemble, InspectError> {
     let access = Access::read(keys, jvm_options)?;
-    let connect = zookeeper_connect(connect).map_err(|problem| problem.to_string())?;
+    let connect = zookeeper_connect(connect)?;
     Ok(Ensemble { connect, session_timeout: CALL_TIMEOUT, access })
 }
 
@@ -92,7 +93,7 @@ pub fn ensemble(connect: &str, keys: &ListenerKeys, jvm_options: &str) -> Result
 ///
 /// # Errors
 /// Why the last pass failed.
-pub async fn read_tree(place: &Place, time_limit: Duration) -> Result<Summary, String> {
+pub async fn read_tree(place: &Place, time_limit: Duration) -> Result<Summary, InspectError> {
     read_roots(place, &ROOTS, time_limit).await
 }
 
@@ -100,7 +101,7 @@ pub async fn read_tree(place: &Place, time_limit: Duration) -> Result<Summary, S
 ///
 /// # Errors
 /// Why the last pass failed.
-pub async fn read_tree_and_offsets(place: &Place, time_limit: Duration) -> Result<Summary, String> {
+pub async fn read_tree_and_offsets(place: &Place, time_limit: Duration) -> Result<Summary, InspectError> {
     read_roots(place, &[ROOTS.as_slice(), &[CONSUMERS]].concat(), time_limit).await
 }
 
@@ -108,7 +109,7 @@ pub async fn read_tree_and_offsets(place: &Place, time_limit: Duration) -> Resul
 ///
 /// # Errors
 /// Why the last pass failed.
-pub async fn read_consumers(ensemble: &Ensemble, time_limit: Duration) -> Result<Summary, String> {
+pub async fn read_consumers(ensemble: &Ensemble, time_limit: Duration) -> Result<Summary, InspectError> {
     read_roots(&ensemble.clone().into(), &[CONSUMERS], time_limit).await
 }
 
@@ -116,7 +117,7 @@ pub async fn read_consumers(ensemble: &Ensemble, time_limit: Duration) -> Result
 ///
 /// # Errors
 /// No server of `connect` answers, or why the last pass failed.
-pub async fn read_brokers(ensemble: &Ensemble, time_limit: Duration) -> Result<Summary, String> {
+pub async fn read_brokers(ensemble: &Ensemble, time_limit: Duration) -> Result<Summary, InspectError> {
     probe(ensemble).await?;
     read_roots(&ensemble.clone().into(), &[BROKER_IDS, "/cluster"], time_limit).await
 }
@@ -125,11 +126,11 @@ pub async fn read_brokers(ensemble: &Ensemble, time_limit: Duration) -> Result<S
 ///
 /// # Errors
 /// No server of `connect` answers, or why the last pass failed.
-pub async fn broker_addresses(ensemble: &Ensemble, time_limit: Duration) -> Result<Vec<String>, String> {
+pub async fn broker_addresses(ensemble: &Ensemble, time_limit: Duration) -> Result<Vec<String>, InspectError> {
     Ok(read_brokers(ensemble, time_limit).await?.brokers.values().filter_map(address_of).collect())
 }
 
-async fn read_roots(place: &Place, roots: &[&str], time_limit: Duration) -> Result<Summary, String> {
+async fn read_roots(place: &Place, roots: &[&str], time_limit: Duration) -> Result<Summary, InspectError> {
     let mut tree = RawTree::default();
     read_place(place, Client::Own, roots, &mut tree, None, time_limit).await?;
     Ok(summarize(&tree))
@@ -143,7 +144,7 @@ async fn read_place(
     tree: &mut RawTree,
     changed: Option<&BTreeSet<String>>,
     time_limit: Duration,
-) -> Result<(), String> {
+) -> Result<(), InspectError> {
     let Some(separate_acls) = &place.acls else {
         return read_raw(&place.tree, client, roots, tree, changed, time_limit).await;
     };
@@ -157,7 +158,7 @@ async fn read_place(
     }
     match tree.nodes.contains_key(ACLS[0]) {
         true => Ok(()),
-        false => Err(format!("authorizer.zookeeper.url {}: {NO_ACLS_THERE}", separate_acls.connect)),
+        false => Err(InspectError::NoAcls { connect: separate_acls.connect.clone() }),
     }
 }
 
@@ -170,8 +171,8 @@ async fn read_raw(
     tree: &mut RawTree,
     changed: Option<&BTreeSet<String>>,
     time_limit: Duration,
-) -> Result<(), String> {
-    let connect = &zookeeper_connect(&ensemble.connect).map_err(|problem| problem.to_string())?;
+) -> Result<(), InspectError> {
+    let connect = &zookeeper_connect(&ensemble.connect)?;
     let deadline = Instant::now() + time_limit;
     // The second reader's library knows neither TLS nor SASL.
     if client == Client::Store || ensemble.access.is_secured() {
@@ -189,7 +190,7 @@ async fn read_raw(
         };
         let Err(problem) = pass else { return Ok(()) };
         if Instant::now() + PASS_PAUSE >= deadline {
-            return Err(format!("ZooKeeper at {connect}: {problem}"));
+            return Err(InspectError::from_reader(connect, &problem));
         }
         tokio::time::sleep(PASS_PAUSE).await;
         options.call_timeout = CALL_TIMEOUT.min(deadline - Instant::now());
@@ -202,14 +203,14 @@ async fn read_as_the_store_does(
     tree: &mut RawTree,
     changed: Option<&BTreeSet<String>>,
     time_limit: Duration,
-) -> Result<(), String> {
+) -> Result<(), InspectError> {
     let roots: Vec<String> = match changed {
         Some(changed) => changed.iter().cloned().collect(),
         None => roots.iter().copied().map(str::to_owned).collect(),
     };
     let ensemble = Ensemble { session_timeout: time_limit, ..ensemble.clone() };
     let found = read_as_it_is(&ExistingTree(ensemble.clone()), &roots, changed.is_none()).await;
-    let found = found.map_err(|problem| format!("ZooKeeper at {}: {problem}", ensemble.connect))?;
+    let found = found.map_err(|problem| InspectError::from_store(&ensemble.connect, &problem))?;
     match changed {
         Some(changed) => changed.iter().for_each(|path| _ = tree.nodes.remove(path)),
         None => tree.nodes.clear(),
@@ -228,8 +229,8 @@ async fn read_as_the_store_does(
 ///
 /// # Errors
 /// What each server said.
-pub async fn probe(ensemble: &Ensemble) -> Result<(), String> {
-    let connect = zookeeper_connect(&ensemble.connect).map_err(|problem| problem.to_string())?;
+pub async fn probe(ensemble: &Ensemble) -> Result<(), InspectError> {
+    let connect = zookeeper_connect(&ensemble.connect)?;
     if ensemble.access.tls.is_some() {
         return Ok(());
     }
@@ -243,7 +244,7 @@ pub async fn probe(ensemble: &Ensemble) -> Result<(), String> {
             Err(_) => problems.push(format!("{server}: no answer within {PROBE_TIMEOUT:?}")),
         }
     }
-    Err(format!("ZooKeeper cannot be reached: {}", problems.join("; ")))
+    Err(InspectError::Unreachable(problems))
 }
 
 /// ZooKeeper answers `srvr` in any state, if only that the word is switched off; a Kafka broker closes the connection.
@@ -489,8 +490,9 @@ mod tests {
         let nobody = |connect| ensemble(connect, &ListenerKeys::default(), "").expect("no keys are needed");
         let read = read_tree(&nobody("127.0.0.1:1/kafka").into(), Duration::from_secs(3)).await;
         let problem = read.expect_err("nobody listens");
-        assert!(problem.starts_with("ZooKeeper at 127.0.0.1:1/kafka: "), "{problem}");
-        let problem = probe(&nobody("127.0.0.1:1,127.0.0.1:2/kafka")).await.expect_err("nobody listens");
+        assert!(problem.is_retriable(), "{problem}");
+        assert!(problem.to_string().starts_with("ZooKeeper at 127.0.0.1:1/kafka: "), "{problem}");
+        let problem = probe(&nobody("127.0.0.1:1,127.0.0.1:2/kafka")).await.expect_err("nobody listens").to_string();
         assert!(problem.contains("127.0.0.1:1: ") && problem.contains("127.0.0.1:2: "), "{problem}");
     }
 
@@ -506,7 +508,7 @@ mod tests {
             stream.read_exact(&mut [0; 4]).await
         });
         let both = ensemble(&connect, &ListenerKeys::default(), "").expect("no keys are needed");
-        let problem = probe(&both).await.expect_err("neither is one");
+        let problem = probe(&both).await.expect_err("neither is one").to_string();
         assert!(problem.contains("no answer within 3s; ") && problem.ends_with("no ZooKeeper"), "{problem}");
         closing.await.expect("no panic").expect("it was asked");
     }

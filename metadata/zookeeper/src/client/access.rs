@@ -2,8 +2,8 @@
 
 use kedge_security::{
     ListenerKeys, Secret,
-    sasl::jaas::jvm_property,
-    tls::{as_pem, restrict_default_provider},
+    sasl::{SaslError, jaas::jvm_property},
+    tls::{TlsError, as_pem, restrict_default_provider},
 };
 use zookeeper_client::{Acl, Acls, Connector, Permission, TlsOptions};
 
@@ -21,6 +21,44 @@ pub struct Access {
     pub owns_znodes: bool,
 }
 
+/// Why a node or a tool cannot set up its access to ZooKeeper. No request has been sent to ZooKeeper.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum AccessError {
+    /// A TLS setting is invalid, or names a file that cannot be used.
+    #[error("{key}: {problem}")]
+    Tls {
+        /// The `zookeeper.ssl` key at fault.
+        key: String,
+        /// What is wrong with it, without any password.
+        problem: String,
+    },
+    /// TLS is enabled without a truststore.
+    #[error("zookeeper.ssl.truststore.location is not set: nobody would be trusted")]
+    NoTruststore,
+    /// The JAAS file or its section for ZooKeeper is invalid, or no Kerberos ticket could be obtained.
+    #[error(transparent)]
+    Sasl(#[from] SaslError),
+    /// `zookeeper.set.acl` is true, but the client does not authenticate.
+    #[error(
+        "zookeeper.set.acl is true, but ZooKeeper does not know who this node is: give it a section Client of \
+         JAAS, or a key store for TLS"
+    )]
+    NoIdentity,
+}
+
+impl AccessError {
+    /// Whether the same settings can work later, for example once the KDC is reachable.
+    pub fn is_retriable(&self) -> bool {
+        matches!(self, AccessError::Sasl(error) if error.is_retriable())
+    }
+}
+
+impl From<TlsError> for AccessError {
+    fn from(error: TlsError) -> AccessError {
+        AccessError::Tls { key: format!("zookeeper.{}", error.key), problem: error.problem }
+    }
+}
+
 /// All rights for the creator, reading for everybody.
 static OWN_AND_READABLE: [Acl; 2] =
     [Acl::new_const(Permission::ALL, "auth", ""), Acl::new_const(Permission::READ, "world", "anyone")];
@@ -30,15 +68,13 @@ impl Access {
     ///
     /// # Errors
     /// What is missing, or contradicts itself.
-    pub fn read(keys: &ListenerKeys, jvm_options: &str) -> Result<Access, String> {
+    pub fn read(keys: &ListenerKeys, jvm_options: &str) -> Result<Access, AccessError> {
         let login = Login::read(jvm_options)?;
         let owns_znodes = keys.get("zookeeper.set.acl").is_some_and(|value| value.eq_ignore_ascii_case("true"));
         let (tls, has_certificate) =
             tls(&with_system_properties(keys, jvm_options))?.map_or((None, false), |(tls, has)| (Some(tls), has));
         if owns_znodes && login.is_none() && !has_certificate {
-            let problem = "zookeeper.set.acl is true, but ZooKeeper does not know who this node is: give it a section Client of \
-                           JAAS, or a key store for TLS";
-            return Err(problem.to_owned());
+            return Err(AccessError::NoIdentity);
         }
         Ok(Access { tls, login, owns_znodes })
     }
@@ -47,7 +83,7 @@ impl Access {
     ///
     /// # Errors
     /// The setting with which a node would not start.
-    pub fn check_tls(keys: &ListenerKeys, jvm_options: &str) -> Result<(), String> {
+    pub fn check_tls(keys: &ListenerKeys, jvm_options: &str) -> Result<(), AccessError> {
         tls(&with_system_properties(keys, jvm_options)).map(drop)
     }
 
@@ -124,7 +160,7 @@ fn protocols_and_suites(keys: &ListenerKeys) -> ListenerKeys {
 }
 
 /// `zookeeper.ssl.*`, and whether it has a certificate of this node; none where TLS is off.
-fn tls(keys: &ListenerKeys) -> Result<Option<(TlsOptions, bool)>, String> {
+fn tls(keys: &ListenerKeys) -> Result<Option<(TlsOptions, bool)>, AccessError> {
     const STORES: [&str; 6] = [
         "keystore.location",
         "keystore.password",
@@ -138,16 +174,20 @@ fn tls(keys: &ListenerKeys) -> Result<Option<(TlsOptions, bool)>, String> {
     }
     for check in ["zookeeper.ssl.crl.enable", "zookeeper.ssl.ocsp.enable"] {
         if keys.get(check).is_some_and(|value| value.eq_ignore_ascii_case("true")) {
-            return Err(format!("{check}: nobody here asks whether a certificate was revoked"));
+            let problem = "nobody here asks whether a certificate was revoked".to_owned();
+            return Err(AccessError::Tls { key: check.to_owned(), problem });
         }
     }
     // The client library has no options for these.
-    restrict_default_provider(&protocols_and_suites(keys)).map_err(|problem| format!("zookeeper.{problem}"))?;
+    restrict_default_provider(&protocols_and_suites(keys))?;
     let renamed = |key: &&str| Some((format!("ssl.{key}"), keys.secret(&format!("zookeeper.ssl.{key}"))?.clone()));
     let stores = ListenerKeys::of_client(STORES.iter().filter_map(renamed).collect());
-    let pem = as_pem(&stores).map_err(|problem| format!("zookeeper.{problem}"))?;
-    let trusted = pem.trusted.ok_or("zookeeper.ssl.truststore.location is not set: nobody would be trusted")?;
-    let unusable = |problem: zookeeper_client::Error| format!("zookeeper.ssl: a store cannot be used: {problem}");
+    let pem = as_pem(&stores)?;
+    let trusted = pem.trusted.ok_or(AccessError::NoTruststore)?;
+    let unusable = |problem: zookeeper_client::Error| AccessError::Tls {
+        key: "zookeeper.ssl".to_owned(),
+        problem: format!("a store cannot be used: {problem}"),
+    };
     let mut tls = TlsOptions::new().with_pem_ca(&trusted).map_err(unusable)?;
     if let Some((chain, key)) = &pem.identity {
         tls = tls.with_pem_identity(chain, key.reveal()).map_err(unusable)?;
@@ -205,7 +245,7 @@ mod tests {
         let suites = "TLS_AES_128_GCM_SHA256,TLS_ECDHE_ECDSA_WITH_AES_128_GCM_SHA256";
         let access = read(&format!("zookeeper.ssl.protocol=TLSv1.3\nzookeeper.ssl.cipher.suites={suites}")).unwrap();
         read(&format!("zookeeper.ssl.enabled.protocols=TLSv1.3\nzookeeper.ssl.cipher.suites={suites}")).unwrap();
-        assert!(read("zookeeper.ssl.protocol=TLSv1.2").unwrap_err().contains("the same for all ensembles"));
+        assert!(read("zookeeper.ssl.protocol=TLSv1.2").unwrap_err().to_string().contains("the same for all ensembles"));
 
         for (offer, connects) in
             [("", true), ("ssl.enabled.protocols=TLSv1.2", false), ("ssl.cipher.suites=TLS_AES_256_GCM_SHA384", false)]

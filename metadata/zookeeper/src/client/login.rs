@@ -3,6 +3,7 @@
 use std::fmt;
 
 use kedge_security::sasl::{
+    SaslError,
     jaas::{LoginModule, jvm_property},
     kerberos::{self, Identity},
     keys::jaas_sections,
@@ -30,28 +31,31 @@ pub fn prepare_kerberos(jvm_options: &str) {
 }
 
 /// The section for ZooKeeper, with its name.
-fn section(jvm_options: &str) -> Result<Option<(String, Vec<LoginModule>)>, String> {
+fn section(jvm_options: &str) -> Result<Option<(String, Vec<LoginModule>)>, SaslError> {
     let name = jvm_property(jvm_options, "zookeeper.sasl.clientconfig").unwrap_or_else(|| "Client".to_owned());
     Ok(jaas_sections(jvm_options)?.remove_entry(&name))
 }
 
 impl Login {
-    pub(super) fn read(jvm_options: &str) -> Result<Option<Login>, String> {
+    pub(super) fn read(jvm_options: &str) -> Result<Option<Login>, SaslError> {
         let Some((section, modules)) = section(jvm_options)? else { return Ok(None) };
         if jvm_property(jvm_options, "zookeeper.sasl.client").is_some_and(|value| value == "false") {
-            return Err(format!("the JAAS file has a section {section}, and zookeeper.sasl.client is false"));
+            return Err(SaslError::Config(format!(
+                "the JAAS file has a section {section}, and zookeeper.sasl.client is false"
+            )));
         }
-        let wrong = |problem: &str| format!("section {section} of the JAAS file: {problem}");
+        let wrong = |error: SaslError| error.context(&format!("section {section} of the JAAS file"));
         if Identity::is_among(&modules) {
-            Identity::read(&modules).and_then(|identity| identity.log_in()).map_err(|problem| wrong(&problem))?;
+            Identity::read(&modules).and_then(|identity| identity.log_in()).map_err(wrong)?;
             #[cfg(feature = "kerberos")]
             return Ok(Some(Login { options: by_kerberos(jvm_options) }));
         }
         // Whatever module has them, as in ZooKeeper's own client: many files name Kafka's PlainLoginModule.
         let option = |name| modules.iter().find_map(|module| module.option(name)).map(str::to_owned);
         let login = option("username").zip(option("password"));
-        let (user, password) =
-            login.ok_or_else(|| wrong("it has neither username and password nor a Krb5LoginModule"))?;
+        let (user, password) = login.ok_or_else(|| {
+            wrong(SaslError::Config("it has neither username and password nor a Krb5LoginModule".to_owned()))
+        })?;
         Ok(Some(Login { options: SaslOptions::digest_md5(user, password).into() }))
     }
 }

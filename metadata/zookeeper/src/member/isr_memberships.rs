@@ -5,7 +5,7 @@ use std::{collections::BTreeSet, sync::Arc};
 use kedge_metadata_state::{BrokerId, PartitionId};
 use kedge_metadata_store::{IsrMemberships, LeaderAndIsr, MemberError};
 
-use super::{unavailable, unwatched};
+use super::unwatched;
 use crate::{
     reader::Reader,
     tree::{self, Tree},
@@ -19,26 +19,26 @@ pub(super) async fn read(
     broker_id: BrokerId,
     earlier: Option<&IsrMemberships>,
 ) -> Result<Option<IsrMemberships>, MemberError> {
-    zk.sync().await.map_err(unavailable)?;
+    zk.sync().await?;
     let mut reader = Reader { zk, armed: None };
     let mut found = Tree::new();
-    reader.read_paths(&mut found, &unwatched([znodes::CONTROLLER.to_owned()])).await.map_err(unavailable)?;
+    reader.read_paths(&mut found, &unwatched([znodes::CONTROLLER.to_owned()])).await?;
     let controller = tree::read_controller(&found).map_err(|problem| bad(znodes::CONTROLLER, &problem))?;
     if controller.kraft_controller_epoch >= 0 {
         return Ok(None);
     }
     let controller_czxid = found.get(znodes::CONTROLLER).map(|node| node.stat.czxid);
-    let live_brokers = reader.list(znodes::BROKER_IDS).await.map_err(unavailable)?;
+    let live_brokers = reader.list(znodes::BROKER_IDS).await?;
     let live_brokers = live_brokers.iter().filter_map(|name| name.parse().ok()).collect();
     // No controller adds an unregistered broker to an ISR, so the list only shrinks.
     let mut candidates = match earlier.filter(|earlier| earlier.controller_czxid == controller_czxid) {
         Some(earlier) => earlier.partitions.iter().map(|it| (it.topic_name.clone(), it.partition_id)).collect(),
         None => replicated_partitions(&mut reader, broker_id).await?,
     };
-    let deleted = BTreeSet::from_iter(reader.list(znodes::DELETE_TOPICS).await.map_err(unavailable)?);
+    let deleted = BTreeSet::from_iter(reader.list(znodes::DELETE_TOPICS).await?);
     candidates.retain(|(topic_name, _)| !deleted.contains(topic_name));
     let paths = candidates.iter().map(|(topic_name, partition_id)| znodes::state_path(topic_name, *partition_id));
-    reader.read_paths(&mut found, &unwatched(paths)).await.map_err(unavailable)?;
+    reader.read_paths(&mut found, &unwatched(paths)).await?;
 
     let mut partitions = Vec::new();
     for (topic_name, partition_id) in candidates {
@@ -61,13 +61,13 @@ async fn replicated_partitions(
     broker_id: BrokerId,
 ) -> Result<Vec<(String, PartitionId)>, MemberError> {
     let mut topics = Tree::new();
-    reader.read_children(&mut topics, znodes::TOPICS).await.map_err(unavailable)?;
+    reader.read_children(&mut topics, znodes::TOPICS).await?;
     let mut partitions = Vec::new();
     for (path, node) in topics.iter() {
         let topic_name = path.rsplit('/').next().expect("a path has a last component");
         let Ok(topic) = TopicZnode::decode(&node.data) else {
             // The assignment is unknown, so every partition's state has to tell.
-            let names = reader.list(&znodes::partitions_path(topic_name)).await.map_err(unavailable)?;
+            let names = reader.list(&znodes::partitions_path(topic_name)).await?;
             partitions.extend(names.iter().filter_map(|name| Some((topic_name.to_owned(), name.parse().ok()?))));
             continue;
         };

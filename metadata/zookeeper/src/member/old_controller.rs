@@ -8,7 +8,6 @@ use futures_util::future::try_join_all;
 use kedge_metadata_state::{BrokerId, image::LeaderRecoveryState};
 use kedge_metadata_store::{LeaderAndIsr, MemberError};
 
-use super::unavailable;
 use crate::{
     plan::PRODUCER_ID_BLOCK_SIZE,
     zk::{CreateKind, Op, Zk, ZkError},
@@ -23,13 +22,13 @@ pub(super) async fn change_isrs(
     proposed: &[LeaderAndIsr],
 ) -> Result<Vec<Option<LeaderAndIsr>>, MemberError> {
     // A server may be behind the one that the controller wrote to.
-    zk.sync().await.map_err(unavailable)?;
+    zk.sync().await?;
     let mut standing = Vec::with_capacity(proposed.len());
     for some in proposed.chunks(NOTICED_MAX) {
         standing.extend(try_join_all(some.iter().map(|one| change_isr(zk, one))).await?);
         // Of all: what stands already may be an earlier write whose answer was lost.
         let notice = znodes::encode_isr_notice(some.iter().map(|one| (one.topic_name.as_str(), one.partition_id)));
-        zk.create(znodes::ISR_NOTICE_PREFIX, &notice, CreateKind::PersistentSequential).await.map_err(unavailable)?;
+        zk.create(znodes::ISR_NOTICE_PREFIX, &notice, CreateKind::PersistentSequential).await?;
     }
     Ok(standing)
 }
@@ -39,7 +38,7 @@ async fn change_isr(zk: &dyn Zk, proposed: &LeaderAndIsr) -> Result<Option<Leade
     loop {
         let (data, stat) = match zk.get(&path, false).await {
             Err(ZkError::NoNode) => return Ok(None),
-            found => found.map_err(unavailable)?,
+            found => found?,
         };
         let Ok(state) = StateZnode::decode(&data) else { return Ok(None) };
         let (leader, leader_epoch, partition_epoch) = (state.leader, state.leader_epoch, stat.zk_version);
@@ -60,7 +59,7 @@ async fn change_isr(zk: &dyn Zk, proposed: &LeaderAndIsr) -> Result<Option<Leade
         {
             Ok(_) => return Ok(Some(LeaderAndIsr { partition_epoch: partition_epoch + 1, ..proposed.clone() })),
             Err(ZkError::BadVersion | ZkError::NoNode) => {}
-            Err(error) => return Err(unavailable(error)),
+            Err(error) => return Err(error.into()),
         }
     }
 }
@@ -72,7 +71,7 @@ pub(super) async fn take_producer_ids(zk: &dyn Zk, broker_id: BrokerId) -> Resul
         let (data, zk_version) = match zk.get(PATH, false).await {
             Ok((data, stat)) => (data, Some(stat.zk_version)),
             Err(ZkError::NoNode) => (Vec::new(), None),
-            Err(error) => return Err(unavailable(error)),
+            Err(error) => return Err(error.into()),
         };
         let last =
             ProducerIdBlockZnode::decode(&data).map_err(|problem| MemberError::Bad(format!("{PATH}: {problem}")))?;
@@ -86,7 +85,7 @@ pub(super) async fn take_producer_ids(zk: &dyn Zk, broker_id: BrokerId) -> Resul
         match written {
             Ok(()) => return Ok(block_start..end),
             Err(ZkError::BadVersion | ZkError::NodeExists) => {}
-            Err(error) => return Err(unavailable(error)),
+            Err(error) => return Err(error.into()),
         }
     }
 }

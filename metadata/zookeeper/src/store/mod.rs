@@ -352,13 +352,12 @@ impl Actor {
 
     /// Not from the shadow: the states may have been stamped by a quorum since, and a `state` is not watched.
     async fn highest_stamp(&mut self) -> Result<i32, LoadError> {
-        let unavailable = |error: ZkError| LoadError::Unavailable(error.to_string());
         let zk = self.zk_without_retries.clone().ok_or(LoadError::Unavailable("no session".to_owned()))?;
-        zk.sync().await.map_err(unavailable)?;
+        zk.sync().await?;
         let mut found = Tree::new();
         let mut reader = Reader { zk: &zk, armed: None };
-        let topic_names = reader.list(znodes::TOPICS).await.map_err(unavailable)?;
-        reader.read_topics(&mut found, &topic_names).await.map_err(unavailable)?;
+        let topic_names = reader.list(znodes::TOPICS).await?;
+        reader.read_topics(&mut found, &topic_names).await?;
         Ok(tree::highest_stamp(&found))
     }
 
@@ -513,19 +512,18 @@ impl Actor {
     /// Reads everything; a topic without an id gets one if this process rules. At the begin of a term the tree is tidied
     /// up first: what a notice of before was about is then read, and what comes after is heard of.
     async fn reload(&mut self, begins_term: bool) -> Result<(), LoadError> {
-        let unavailable = |error: ZkError| LoadError::Unavailable(error.to_string());
         if begins_term {
-            self.tidy_up().await.map_err(unavailable)?;
+            self.tidy_up().await?;
         }
         let mut read = None;
         // The second pass reads what the first one wrote.
         for _ in 0..2 {
             let zk = self.zk.clone().ok_or(LoadError::Unavailable("no session".to_owned()))?;
-            let tree_read = match self.read_on(&zk).await.map_err(unavailable)? {
+            let tree_read = match self.read_on(&zk).await? {
                 Some(tree_read) => tree_read,
                 None => {
                     let mut reader = Reader { zk: &zk, armed: Some(&mut self.armed) };
-                    self.shadow = reader.read_all().await.map_err(unavailable)?;
+                    self.shadow = reader.read_all().await?;
                     tree::read_image(&self.shadow)
                 }
             };

@@ -7,7 +7,7 @@ use kedge_net::blocking::may_block;
 use kedge_tree_reader::{RawTree, Summary, summarize};
 use kedge_zookeeper::follow::{Changes, Follow as _};
 
-use super::{Client, Place, ROOTS, read_place, tree_summary};
+use super::{Client, InspectError, Place, ROOTS, read_place, tree_summary};
 
 /// Parents of what belongs to one topic.
 const TOPICS: &str = "/brokers/topics";
@@ -28,7 +28,7 @@ impl FollowedTree {
     ///
     /// # Errors
     /// Why the last pass failed.
-    pub async fn inspect(&mut self, place: &Place, timeout: Duration) -> Result<Summary, String> {
+    pub async fn inspect(&mut self, place: &Place, timeout: Duration) -> Result<Summary, InspectError> {
         self.proved = None;
         self.read(place, Client::Store, timeout).await?;
         Ok(may_block(|| summarize(&self.raw)))
@@ -38,7 +38,7 @@ impl FollowedTree {
     ///
     /// # Errors
     /// Why the last pass failed.
-    pub async fn for_proof(&mut self, place: &Place, timeout: Duration) -> Result<TreeSummary, String> {
+    pub async fn for_proof(&mut self, place: &Place, timeout: Duration) -> Result<TreeSummary, InspectError> {
         let known = self.proved.take();
         if known.is_none() {
             self.changes = None;
@@ -61,7 +61,7 @@ impl FollowedTree {
         place: &Place,
         client: Client,
         timeout: Duration,
-    ) -> Result<Option<BTreeSet<String>>, String> {
+    ) -> Result<Option<BTreeSet<String>>, InspectError> {
         // After a read that failed, or was given up, nothing is known of what it was to read.
         let mut changes = self.changes.take();
         let changed = match &mut changes {

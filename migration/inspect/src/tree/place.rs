@@ -2,9 +2,11 @@
 
 use std::{sync::Arc, time::Duration};
 
-use kedge_config::zookeeper_connect;
+use kedge_config::{ConfigError, zookeeper_connect};
 use kedge_security::ListenerKeys;
 use kedge_zookeeper::{Access, Ensemble, follow::FollowedConnector, separate_acls::SeparateAcls};
+
+use super::InspectError;
 
 const URL: &str = "authorizer.zookeeper.url";
 const SESSION_TIMEOUT: &str = "authorizer.zookeeper.session.timeout.ms";
@@ -45,7 +47,7 @@ impl Place {
     ///
     /// # Errors
     /// The key that cannot be used, and why.
-    pub fn read(tree: Ensemble, keys: &ListenerKeys, jvm_options: &str) -> Result<Place, String> {
+    pub fn read(tree: Ensemble, keys: &ListenerKeys, jvm_options: &str) -> Result<Place, InspectError> {
         let given = |key| keys.get(key).filter(|value| !value.is_empty());
         let url = given("authorizer.class.name").and(given(URL));
         let acls = url.map(|url| acl_ensemble(&tree, url, keys, jvm_options)).transpose()?;
@@ -67,17 +69,21 @@ impl Place {
 ///
 /// # Errors
 /// The key that cannot be used, and why.
-pub fn acl_ensemble(tree: &Ensemble, url: &str, keys: &ListenerKeys, jvm_options: &str) -> Result<Ensemble, String> {
-    let connect =
-        zookeeper_connect(url).map_err(|problem| problem.to_string().replacen("zookeeper.connect", URL, 1))?;
+pub fn acl_ensemble(
+    tree: &Ensemble,
+    url: &str,
+    keys: &ListenerKeys,
+    jvm_options: &str,
+) -> Result<Ensemble, InspectError> {
+    let connect = zookeeper_connect(url).map_err(|error| ConfigError::new(URL, error.problem))?;
     let own = OF_TLS.iter().filter_map(|name| {
         Some((format!("zookeeper.ssl.{name}"), keys.secret(&format!("authorizer.zookeeper.ssl.{name}"))?.clone()))
     });
-    let access = Access::read(&keys.changed(own), jvm_options).map_err(|problem| format!("{URL}: {problem}"))?;
+    let access = Access::read(&keys.changed(own), jvm_options).map_err(InspectError::AclAccess)?;
     let session_timeout = match keys.get(SESSION_TIMEOUT).map(str::parse::<u32>) {
         None => tree.session_timeout,
         Some(Ok(millis @ 1..)) => Duration::from_millis(millis.into()),
-        Some(_) => return Err(format!("{SESSION_TIMEOUT} is not a positive number")),
+        Some(_) => return Err(ConfigError::new(SESSION_TIMEOUT, "must be a positive number").into()),
     };
     Ok(Ensemble { connect: in_order(&connect), session_timeout, access })
 }
@@ -96,7 +102,7 @@ mod tests {
 
     use super::*;
 
-    fn acls(pairs: &[(&str, &str)]) -> Result<Option<(String, u128)>, String> {
+    fn acls(pairs: &[(&str, &str)]) -> Result<Option<(String, u128)>, InspectError> {
         let keys = client_keys([("authorizer.class.name", "A")].iter().chain(pairs).copied()).expect("no providers");
         let tree = crate::tree::ensemble("b,a/kafka", &ListenerKeys::default(), "")?;
         Ok(Place::read(tree, &keys, "")?.acls.map(|acls| (acls.connect, acls.session_timeout.as_millis())))
@@ -113,7 +119,7 @@ mod tests {
         assert!(acls(&[(URL, "c"), tls, ("authorizer.zookeeper.ssl.client.enable", "false")]).is_ok());
         for wrong in [(URL, "zk://c"), (SESSION_TIMEOUT, "0"), tls] {
             let problem = acls(&[(URL, "c"), wrong]).expect_err("it cannot be used");
-            assert!(problem.contains("authorizer.zookeeper."), "{problem}");
+            assert!(!problem.is_retriable() && problem.to_string().contains("authorizer.zookeeper."), "{problem}");
         }
     }
 }

@@ -85,9 +85,9 @@ impl Files {
 /// What would change with the move, or end it half-way.
 pub(crate) fn check(files: &Files, problems: &mut Vec<Problem>) {
     let policy = |files: &FileSecurity| match (files.has_authorizer, files.allows_without_acl) {
-        (false, _) => "no authorizer: everybody may do everything",
-        (true, false) => "an authorizer",
-        (true, true) => "an authorizer that allows what no ACL is about",
+        (false, _) => "no authorizer (all requests are allowed)",
+        (true, false) => "authorizer enabled",
+        (true, true) => "authorizer enabled with allow.everyone.if.no.acl.found=true",
     };
     let policies = files.all().map(|(node, files)| (node, policy(files).to_owned()));
     problems.push(Problem::new(codes::POLICY_DIFFERS, differing(policies)));
@@ -168,7 +168,7 @@ fn differing(said: impl Iterator<Item = (String, String)>) -> Vec<String> {
 }
 
 #[cfg(test)]
-mod tests {
+pub(crate) mod tests {
     use super::*;
 
     fn node(super_users: &[&str]) -> FileSecurity {
@@ -196,9 +196,7 @@ mod tests {
         assert!(found(&files).is_empty(), "{:?}", found(&files));
     }
 
-    /// S6 of Kafka's own move: the policy changed without a word when the brokers were restarted.
-    #[test]
-    fn what_would_change_with_the_move_is_named() {
+    pub(crate) fn nodes_that_disagree() -> Files {
         let mut files = Files::default();
         let mut open = node(&["User:admin", "User:ops"]);
         open.allows_without_acl = true;
@@ -214,6 +212,13 @@ mod tests {
         files.closed_to_brokers.insert(1, way("controller 3000", "User:broker needs [ClusterAction]", true));
         files.closed_to_brokers.insert(2, way("controller 3000", "its certificate is not trusted", false));
         files.closed_to_controllers.insert(3000, way("broker 1", "User:ctl needs [ClusterAction]", true));
+        files
+    }
+
+    /// S6 of Kafka's own move: the policy changed without a word when the brokers were restarted.
+    #[test]
+    fn what_would_change_with_the_move_is_named() {
+        let files = nodes_that_disagree();
         insta::assert_snapshot!(found(&files).join("\n"));
     }
 

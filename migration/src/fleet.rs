@@ -45,14 +45,14 @@ impl BrokerStatus {
             return Some(format!("does not answer ({why})"));
         }
         let lack = match self {
-            broker if !broker.is_armed => "not armed",
-            broker if !broker.is_registered => "not registered with the quorum",
-            broker if !broker.is_alive => "fenced",
-            broker if !broker.has_read_log => "still reading the quorum's log",
-            broker if !broker.has_ephemeral => "without its znode",
+            broker if !broker.is_armed => "has not received the migration settings",
+            broker if !broker.is_registered => "is not registered with the quorum",
+            broker if !broker.is_alive => "is fenced",
+            broker if !broker.has_read_log => "is still reading the metadata log",
+            broker if !broker.has_ephemeral => "is not registered in ZooKeeper",
             _ => return None,
         };
-        Some(format!("is {lack}"))
+        Some(lack.to_owned())
     }
 }
 

@@ -1,14 +1,18 @@
-//! The move of a cluster's metadata between ZooKeeper and a KRaft quorum, both ways.
+//! Migrates a running cluster's metadata from ZooKeeper to a KRaft quorum, and rolls the migration back.
 //!
-//! Everything here but [`runtime`] is pure: what is known comes in, what is to be done goes out.
+//! Start with [`state`], which lists the states and their transitions, then read [`decide`]. Only [`runtime`] does I/O. The other
+//! modules are pure, so `kedge-simulator` can test them without a network or a clock.
 //!
-//! - [`state`]: where the driver stands, and the operator's word for it.
-//! - [`decide`]: the driver: an event in, actions out.
-//! - [`readiness`]: preflight. [`codes`]: every `KM` code.
-//! - [`reconcile`]: copy, mirror and repair, as one difference.
-//! - [`verify`]: tree and quorum compared by a second reader. [`rollback`]: what the way back needs and loses.
-//! - [`switch`]: where a broker boots, and what a change of its metadata source would break. [`node_api`]: what nodes and tools ask each other.
-//! - [`runtime`]: the driver's shell on the active controller.
+//! - [`state`]: the driver's internal states, and the state names that operators see.
+//! - [`decide`]: the driver, a state machine that takes an event and returns actions.
+//! - [`runtime`]: runs the driver on the active controller and performs its actions.
+//! - [`readiness`] and [`files`]: the checks of `kedge migrate preflight`, which also run before the copy.
+//! - [`codes`]: the `KM` codes, each with its cause and fix.
+//! - [`reconcile`]: computes the records for the initial copy, for dual-write and for repairs.
+//! - [`verify`]: compares the metadata in ZooKeeper with the quorum's.
+//! - [`rollback`]: what a rollback requires, and what it would lose.
+//! - [`switch`]: which metadata source a broker starts with, and whether it can safely switch to the other.
+//! - [`node_api`]: the requests that Kedge's nodes and tools send each other.
 
 pub mod codes;
 pub mod decide;

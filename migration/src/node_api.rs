@@ -319,6 +319,9 @@ pub struct MigrationStatus {
     pub is_active: bool,
     /// The one word, with its reason: `joining`, `holding(…)`, `blocked(KM…)`.
     pub state: Word,
+    /// The cluster was created in KRaft mode and has no migration. `state` is then `zk`, which older tools can parse.
+    #[serde(default)]
+    pub is_created_in_kraft: bool,
     /// Exit code of `status --exit-code`.
     pub exit_code: i32,
     /// Since when, ms since 1970.
@@ -454,6 +457,7 @@ mod tests {
             leader: Some((3000, "a:1".to_owned())),
             is_active: true,
             state: Word::Dual,
+            is_created_in_kraft: false,
             exit_code: 0,
             since_ms: 1,
             generation: 1,

@@ -162,7 +162,7 @@ fn tree(findings: &Findings, problems: &mut Vec<Problem>) {
     match findings.zk_controller_epoch {
         None => problems.push(Problem::new(codes::NO_CONTROLLER_EPOCH, ["/controller_epoch".to_owned()])),
         Some(zk_controller_epoch) if findings.highest_stamp > zk_controller_epoch => {
-            let stamp = format!("stamp {} above /controller_epoch {zk_controller_epoch}", findings.highest_stamp);
+            let stamp = format!("epoch {} is above /controller_epoch {zk_controller_epoch}", findings.highest_stamp);
             problems.push(Problem::new(codes::STAMP_ABOVE_EPOCH, [stamp]));
         }
         Some(_) => {}
@@ -354,7 +354,7 @@ mod tests {
     fn migration_znode_empty_stale_or_only_provisioned() {
         check_with(
             |findings| findings.migration = MigrationZnode::Empty,
-            &["KM102 /migration exists without content (1): /migration"],
+            &["KM102 the /migration znode is empty (1): /migration"],
         );
         let content = |offset| MigrationZnode::Content { progress: progress(offset, 4), zk_version: 3 };
         check_with(
@@ -379,7 +379,7 @@ mod tests {
         let problems = check(&findings);
         assert_eq!(
             problems[0].to_string(),
-            "KM105 state znodes carry a controller epoch above /controller_epoch (1): stamp 100 above /controller_epoch 7"
+            "KM105 partition state znodes have a controller epoch above /controller_epoch (1): epoch 100 is above /controller_epoch 7"
         );
         assert!(!problems[0].is_blocking());
     }
@@ -393,9 +393,9 @@ mod tests {
                 findings.brokers.get_mut(&2).expect("there").meta_properties_v1 = 1;
             },
             &[
-                "KM106 a log directory holds meta.properties of version 1 (1): broker 2",
-                "KM201 brokers that are not armed (1): broker 0",
-                "KM202 brokers that are not Kedge of this version (1): broker 1",
+                "KM106 a log directory has a meta.properties file of version 1 (1): broker 2",
+                "KM201 brokers without the migration settings (1): broker 0",
+                "KM202 brokers that do not run this version of Kedge (1): broker 1",
             ],
         );
         check_with(
@@ -407,7 +407,7 @@ mod tests {
         );
         check_with(
             |findings| findings.brokers.get_mut(&1).expect("there").has_generated_id = true,
-            &["KM203 broker ids that were generated or are out of range (1): broker 1"],
+            &["KM203 broker IDs that were generated or are out of range (1): broker 1"],
         );
     }
 
@@ -420,7 +420,7 @@ mod tests {
         check_with(
             dead,
             &[
-                "KM205 replicas on brokers that are not alive (1): broker 2 (10 replicas)",
+                "KM205 replicas on brokers that are down (1): broker 2 (10 replicas)",
                 "KM207 under-replicated or leaderless partitions (1): t-0",
             ],
         );
@@ -447,7 +447,7 @@ mod tests {
         };
         check_with(
             |findings| quorum(findings, |quorum| _ = quorum.controllers.insert(1, true)),
-            &["KM206 a controller's node id is also a broker's (1): controller 1"],
+            &["KM206 a controller has the same node ID as a broker (1): controller 1"],
         );
         check_with(
             |findings| {
@@ -459,12 +459,12 @@ mod tests {
                 });
             },
             &[
-                "KM301 the quorum was started without the migration flag (1): ZkMigrationState 0 (NONE)",
+                "KM301 the quorum was created in KRaft mode (1): ZkMigrationState 0 (NONE)",
                 "KM302 controllers that are not ready for a migration (1): controller 101",
-                "KM303 metadata.version lies outside what every broker supports (3): \
+                "KM303 brokers that do not support the quorum's metadata.version (3): \
                  broker 0 supports 17 to 21, finalized is 16, broker 1 supports 17 to 21, finalized is 16, \
                  broker 2 supports 17 to 21, finalized is 16",
-                "KM304 the quorum has another cluster id (1): quorum d, /cluster/id c",
+                "KM304 the quorum has a different cluster ID (1): quorum d, /cluster/id c",
             ],
         );
         check_with(
@@ -484,12 +484,49 @@ mod tests {
             },
             &[
                 "KM104 /controller_epoch is missing (1): /controller_epoch",
-                "KM108 topics without a topic id (1): old",
-                "KM406 queued topic deletions (1): 1 found",
-                "KM409 groups that keep their offsets in ZooKeeper (1): old-readers (6 offsets)",
+                "KM108 topics without a topic ID (1): old",
+                "KM406 pending topic deletions (1): 1 found",
+                "KM409 consumer groups that store their offsets in ZooKeeper (1): old-readers (6 offsets)",
                 "KM410 passwords in broker configs that the active controller cannot decode (4): 4 found",
             ],
         );
+    }
+
+    /// Preflight counts every code below 500 as a check that it has run.
+    #[test]
+    fn every_preflight_code_can_be_raised() {
+        let mut findings = clean();
+        findings.bad_znodes.push(BadContent { place: "/x".to_owned(), problem: "not JSON".to_owned() });
+        findings.topics_without_id.push("old".to_owned());
+        findings.migration = MigrationZnode::Empty;
+        findings.highest_stamp = 100;
+        let broker = findings.brokers.get_mut(&0).expect("there");
+        (broker.is_armed, broker.has_generated_id, broker.meta_properties_v1) = (false, true, 1);
+        broker.old_listener_lines.push("listeners=PLAINTEXT://:1".to_owned());
+        findings.brokers.get_mut(&1).expect("there").is_kedge_of_this_version = None;
+        findings.brokers.remove(&2);
+        findings.under_replicated.push(("t-0".to_owned(), vec![2]));
+        findings.uncarried = UncarriedCounts { deletions: 1, encoded_configs: 1 };
+        findings.consumer_offsets.insert("group".to_owned(), 1);
+        findings.files = files::tests::nodes_that_disagree();
+        findings.files.unchecked.push("controller 101".to_owned());
+        let broker = findings.files.brokers.get_mut(&1).expect("there");
+        broker.controller_settings.insert("num.partitions".to_owned(), "3".to_owned());
+        let quorum = findings.quorum.as_mut().expect("there");
+        (quorum.zk_migration_state, quorum.metadata_version) = (ZkMigrationState::None, Some(16));
+        quorum.cluster_id = "d".to_owned();
+        quorum.controllers.insert(1, false);
+        let mut problems = check(&findings);
+
+        // These three exclude problems above.
+        findings.migration = MigrationZnode::Content { progress: progress(812, 4), zk_version: 3 };
+        findings.zk_controller_epoch = None;
+        findings.quorum.as_mut().expect("there").has_leader = false;
+        problems.extend(check(&findings));
+
+        let raised: BTreeSet<Code> = problems.iter().map(|problem| problem.code).collect();
+        let listed: BTreeSet<Code> = codes::TABLE.iter().map(|row| row.code).filter(|code| code.0 < 500).collect();
+        assert_eq!(raised, listed);
     }
 
     #[test]

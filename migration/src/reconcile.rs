@@ -58,7 +58,7 @@ pub enum CopyError {
         problem: String,
     },
     /// One record is larger than an entry may be.
-    #[error("{record} takes {bytes} bytes")]
+    #[error("{record} is too large for the metadata log ({bytes} bytes)")]
     TooLarge {
         /// The record.
         record: String,

@@ -93,7 +93,7 @@ pub fn pending(fleet: &Fleet, without_brokers: &[BrokerId], lowest_epoch: Option
             return Some(format!("broker {broker_id} does not answer ({why})"));
         }
         let follows = broker.zk_controller_epoch.map_or(!broker.follows_log, |accepted| accepted == epoch);
-        (!follows).then(|| format!("broker {broker_id} does not follow controller {controller_id} (epoch {epoch})"))
+        (!follows).then(|| format!("broker {broker_id} has not accepted controller {controller_id} (epoch {epoch})"))
     });
     missing.collect()
 }
@@ -152,7 +152,7 @@ mod tests {
             shown(&RollbackOrder::default(), &fleet),
             [
                 "KM601 brokers without a znode under /brokers/ids (1): broker 2",
-                "KM604 metadata that ZooKeeper cannot hold (1): UserScramCredential(ann, mechanism 1)",
+                "KM604 metadata that ZooKeeper cannot store (1): UserScramCredential(ann, mechanism 1)",
             ]
         );
     }
@@ -165,7 +165,7 @@ mod tests {
             RollbackOrder { without_brokers: BTreeSet::from([2]), accept_loss: true, ..RollbackOrder::default() };
         assert!(shown(&order, &fleet).is_empty());
         let nobody = Fleet::default();
-        assert_eq!(shown(&order, &nobody), ["KM605 no broker can take the controllership over (1): no live broker"]);
+        assert_eq!(shown(&order, &nobody), ["KM605 no broker can become the ZooKeeper controller (1): no live broker"]);
     }
 
     #[test]
@@ -216,7 +216,7 @@ mod tests {
         assert_eq!(pending(&fleet, &[], Some(6)), ["no broker is known to be the controller yet"]);
         for accepted in [3, 7] {
             fleet.brokers.get_mut(&2).expect("there").zk_controller_epoch = Some(accepted);
-            assert_eq!(pending(&fleet, &[], None), ["broker 2 does not follow controller 1 (epoch 5)"]);
+            assert_eq!(pending(&fleet, &[], None), ["broker 2 has not accepted controller 1 (epoch 5)"]);
         }
         fleet.brokers.get_mut(&1).expect("there").unreachable = Some("refused".to_owned());
         assert_eq!(pending(&fleet, &[1, 2], None), ["broker 1 does not answer (refused)"]);

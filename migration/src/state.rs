@@ -24,7 +24,7 @@
 
 use std::{fmt, str::FromStr};
 
-use kedge_metadata_state::{image::ZkMigrationState, sidecar::MigrationPhase};
+use kedge_metadata_state::{Image, image::ZkMigrationState, sidecar::MigrationPhase};
 use serde::{Deserialize, Deserializer, Serialize, Serializer, de::Error as _};
 
 /// What the driver of this process is doing.
@@ -151,31 +151,31 @@ impl DriverState {
     /// What is being done, for the timeline.
     pub fn doing(self) -> &'static str {
         match self {
-            Standby => "not driving a move",
-            Prepared => "the quorum is ready for a move",
+            Standby => "not running a migration",
+            Prepared => "the quorum is ready for a migration",
             Joining => "waiting for brokers and controllers",
-            Staging => "reading ZooKeeper while its controller rules",
-            Ordering => "writing down that the claim may be made",
-            Seizing => "claiming /controller",
-            Relisting => "reading ZooKeeper under the claim",
-            Committing => "writing the copy",
-            Settling => "loading what the quorum holds",
-            Dual => "the quorum rules, ZooKeeper follows",
-            GoingBack => "writing down that the cluster goes back",
-            ReadingAhead => "reading ZooKeeper before the freeze",
-            Draining => "writing what ZooKeeper lacks",
-            Evening => "evening leader epochs out",
-            Padding => "raising data versions to the partition epochs",
-            Proving => "comparing both sides",
-            Returning => "giving the cluster back",
-            HandingOver => "a broker takes /controller over",
-            Ending => "ending the attempt",
-            Abandoning => "giving the rollback up",
-            ClosingAhead => "reading ZooKeeper before the last freeze",
-            ClosingDrain => "writing what ZooKeeper lacks, for the last time",
-            ClosingProof => "comparing both sides, for the last time",
-            Finalizing => "closing the mirror",
-            Final => "the mirror is closed",
+            Staging => "reading and checking the metadata in ZooKeeper",
+            Ordering => "recording the start of the copy in the metadata log",
+            Seizing => "claiming the controller role in ZooKeeper",
+            Relisting => "reading the latest metadata from ZooKeeper",
+            Committing => "copying the metadata to the metadata log",
+            Settling => "reloading the metadata log",
+            Dual => "the quorum is in control and writes every change to ZooKeeper",
+            GoingBack => "recording the start of the rollback in the metadata log",
+            ReadingAhead => "reading ZooKeeper to prepare the rollback",
+            Draining => "writing the remaining changes to ZooKeeper",
+            Evening => "raising leader epochs for the rollback",
+            Padding => "raising znode data versions to the partition epochs",
+            Proving => "comparing ZooKeeper with the quorum",
+            Returning => "returning control to ZooKeeper",
+            HandingOver => "making a broker the ZooKeeper controller",
+            Ending => "ending the migration attempt",
+            Abandoning => "abandoning the rollback",
+            ClosingAhead => "reading ZooKeeper to prepare the finalization",
+            ClosingDrain => "writing the last changes to ZooKeeper",
+            ClosingProof => "comparing ZooKeeper with the quorum before finalizing",
+            Finalizing => "finalizing the migration",
+            Final => "the migration is finalized",
         }
     }
 
@@ -213,7 +213,17 @@ pub fn resumed(phase: Option<MigrationPhase>, zk_migration_state: ZkMigrationSta
     }
 }
 
-/// The one word that CLI, API, metrics, log and report show (`docs/GLOSSARY.md`, The move).
+/// What the status says about a cluster for which [`is_created_in_kraft`] holds.
+pub const CREATED_IN_KRAFT: &str = "this cluster was created in KRaft mode and has no migration";
+
+/// Whether the metadata log was started without the migration settings. An empty log does not say yet.
+pub(crate) fn is_created_in_kraft(image: &Image) -> bool {
+    image.features.metadata_version.is_some()
+        && image.features.zk_migration_state == ZkMigrationState::None
+        && image.sidecar.migration.is_none()
+}
+
+/// The one word that CLI, API, metrics, log and report show (`docs/GLOSSARY.md`).
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Word {
     /// ZooKeeper rules and no quorum answers for a move.
@@ -257,7 +267,7 @@ impl FromStr for Word {
             .find(|word| word.name() == text)
             .or_else(|| why("holding").map(Word::Holding))
             .or_else(|| why("blocked").map(Word::Blocked))
-            .ok_or_else(|| format!("{text:?} is no state of a move"))
+            .ok_or_else(|| format!("{text:?} is not a migration state"))
     }
 }
 

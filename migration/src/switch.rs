@@ -59,32 +59,34 @@ pub fn boot(evidence: BootEvidence) -> Boot {
         // Given back is only what the log says is: somebody else took this tree, and a running broker stays on the log too.
         (Some(TreeRule::Broker | TreeRule::Nobody), _) if evidence.followed_log && log_rules => Boot::Log,
         (Some(TreeRule::Broker | TreeRule::Nobody), _) if log_rules => {
-            Boot::Wait("the quorum's log says that the quorum rules, and ZooKeeper says that it does not")
+            Boot::Wait("the metadata log shows the KRaft quorum in control, but /controller in ZooKeeper does not")
         }
         (Some(TreeRule::Broker), _) => Boot::ZooKeeper,
         (Some(TreeRule::Nobody), None) if evidence.followed_log => Boot::Wait(
-            "nobody rules ZooKeeper, this node followed the quorum's log, and no voter answers: start the controllers and run \
-             kedge migrate rollback. If their data is gone, see \"The quorum is lost\" in the runbook",
+            "this broker last used the metadata log, no KRaft controller answers, and ZooKeeper has no controller. \
+             Start the controllers and run kedge migrate rollback. If their data is lost, \
+             see \"The quorum is lost\" in the runbook",
         ),
         (Some(TreeRule::Nobody), _) => Boot::ZooKeeper,
         (Some(TreeRule::Quorum), _) if !evidence.is_armed => Boot::Wait(
-            "a KRaft quorum holds ZooKeeper and this node knows no voters: set controller.quorum.voters, \
+            "a KRaft quorum controls this cluster, but this broker does not know its voters. Set \
+             controller.quorum.voters, \
              controller.listener.names=CONTROLLER, \
              listener.security.protocol.map=PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT \
-             and zookeeper.metadata.migration.enable=true in its file, and start it again",
+             and zookeeper.metadata.migration.enable=true in its properties file, and restart it",
         ),
         (Some(TreeRule::Quorum), None) => Boot::Wait(
-            "a KRaft quorum holds ZooKeeper and no voter answers: start the controllers. If their data is gone, see \
-             \"The quorum is lost\" in the runbook",
+            "a KRaft quorum controls this cluster, but none of its controllers answers. Start the controllers. \
+             If their data is lost, see \"The quorum is lost\" in the runbook",
         ),
         (Some(TreeRule::Quorum), Some(_)) if log_rules => Boot::Log,
         // The copy, or the hand-over, is under way.
         (Some(TreeRule::Quorum), Some(_)) => Boot::ZooKeeper,
         (None, Some(_)) if evidence.followed_log && log_rules => Boot::Log,
         (None, Some(_)) if evidence.followed_log => {
-            Boot::Wait("ZooKeeper cannot be reached, and the quorum has given the cluster back to it")
+            Boot::Wait("ZooKeeper cannot be reached, and the cluster has been rolled back to ZooKeeper")
         }
-        (None, None) if evidence.followed_log => Boot::Wait("neither ZooKeeper nor the quorum can be reached"),
+        (None, None) if evidence.followed_log => Boot::Wait("neither ZooKeeper nor the KRaft quorum can be reached"),
         (None, _) => Boot::Wait("ZooKeeper cannot be reached"),
     }
 }
@@ -107,7 +109,7 @@ pub fn problems(broker_id: BrokerId, before: &Image, copied: Option<&Image>, aft
             match after.topics.partition(&topic.topic_id, *partition_id) {
                 None if partition.replicas.contains(&broker_id) => match after.topics.by_name.get(&topic.name) {
                     Some(other) if *other != topic.topic_id => {
-                        replicas.push(format!("{name} (topic id {} becomes {other})", topic.topic_id));
+                        replicas.push(format!("{name} (topic ID {} becomes {other})", topic.topic_id));
                     }
                     _ => replicas.push(name),
                 },
@@ -227,7 +229,11 @@ mod tests {
             [topic("a", 1), MetadataRecord::Partition(record).into()]
         };
         check(&before, &moved(4), &[]);
-        check(&before, &moved(3), &["KM504 a switch would remove or re-identify a local replica (1): a-0"]);
+        check(
+            &before,
+            &moved(3),
+            &["KM504 switching the metadata source would remove a local replica or change its topic ID (1): a-0"],
+        );
     }
 
     #[test]
@@ -250,12 +256,16 @@ mod tests {
             &before,
             &[topic("a", 1), partition(1, 0, 2, 9), topic("b", 3), partition(3, 0, 1, 1)],
             &[
-                "KM504 a switch would remove or re-identify a local replica (1): \
-                 b-0 (topic id AgICAgICAgICAgICAgICAg becomes AwMDAwMDAwMDAwMDAwMDAw)",
-                "KM505 a switch would lower a leader epoch (1): a-0 (2 below 3)",
-                "KM506 a switch would drop a config (1): Topic \"a\"",
+                "KM504 switching the metadata source would remove a local replica or change its topic ID (1): \
+                 b-0 (topic ID AgICAgICAgICAgICAgICAg becomes AwMDAwMDAwMDAwMDAwMDAw)",
+                "KM505 switching the metadata source would lower a leader epoch (1): a-0 (2 below 3)",
+                "KM506 switching the metadata source would drop a config (1): Topic \"a\"",
             ],
         );
-        check(&before, &[], &["KM504 a switch would remove or re-identify a local replica (2): a-0, b-0"]);
+        check(
+            &before,
+            &[],
+            &["KM504 switching the metadata source would remove a local replica or change its topic ID (2): a-0, b-0"],
+        );
     }
 }

@@ -191,6 +191,16 @@ pub struct ClassProof {
     pub kraft_hash: String,
 }
 
+/// The client library through which a comparison read ZooKeeper. The znodes are decoded by separate code in both cases.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum ZooKeeperClient {
+    /// Another library than the one that writes to ZooKeeper.
+    Independent,
+    /// The library that also writes, for some or all znodes. The other one supports neither TLS nor SASL.
+    Shared,
+}
+
 /// What `kedge migrate verify` writes.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Proof {
@@ -198,6 +208,9 @@ pub struct Proof {
     pub schema_version: u32,
     /// The result.
     pub verdict: Verdict,
+    /// How ZooKeeper was read; none if the controller did not report it.
+    #[serde(default)]
+    pub zookeeper_client: Option<ZooKeeperClient>,
     /// Why the sides are not comparable.
     pub reasons: Vec<String>,
     /// By class: topics, partitions, topic-configs, broker-configs, acls, quotas, scram-users, delegation-tokens, producer-ids.
@@ -213,7 +226,8 @@ impl Proof {
     pub fn with_lagging_mirror(mut self) -> Proof {
         if self.verdict == Verdict::Different {
             self.verdict = Verdict::NotComparable;
-            self.reasons.push("the mirror is behind the quorum; try again when status shows a lag of 0".to_owned());
+            self.reasons
+                .push("ZooKeeper is behind the quorum; try again when status shows a mirror lag of 0".to_owned());
         }
         self
     }
@@ -265,7 +279,7 @@ pub fn compare(tree: &TreeSummary, image: &Image, moved: bool) -> Proof {
     }
     let mut reasons: Vec<String> = tree.unreadable.clone();
     if moved && !differences.is_empty() {
-        reasons.push("the quorum's metadata changed while the tree was read; try again".to_owned());
+        reasons.push("the quorum's metadata changed while ZooKeeper was being read; try again".to_owned());
     }
     let verdict = match (reasons.is_empty(), differences.is_empty()) {
         (false, _) => Verdict::NotComparable,
@@ -274,7 +288,7 @@ pub fn compare(tree: &TreeSummary, image: &Image, moved: bool) -> Proof {
     };
     let difference_count = differences.len();
     differences.truncate(DIFFERENCES_MAX);
-    Proof { schema_version: 1, verdict, reasons, classes, difference_count, differences }
+    Proof { schema_version: 1, verdict, zookeeper_client: None, reasons, classes, difference_count, differences }
 }
 
 const CLASSES: &[Class] = &[

@@ -1,14 +1,20 @@
-//! A cluster that moves from ZooKeeper to KRaft, back, again and to the end: on one thread, from one seed, with an
-//! injected clock, and with everything going wrong that can.
+//! A deterministic simulation of the migration. A cluster migrates from ZooKeeper to KRaft, rolls back, migrates again and is
+//! finalized, while faults are injected. A run uses one thread, one random seed and a simulated clock.
 //!
-//! Production code under test: the driver and the boot rule (`kedge-migration`), the brokers' state machine
-//! (`kedge_metadata_store::membership`), the controller
-//! (`kedge-controller`), the mirror and the plan of `kedge-zookeeper`, the entries of `kedge-raft`, records, image and diff of
-//! `kedge-metadata-state`. Models: the quorum ([`quorum`], and as a store [`quorum_store`]), the ZooKeeper ensemble
-//! (`kedge_zookeeper::model_client`), brokers and operator ([`world`]). Both stores' models pass the contract suite. [`check`]
-//! says what may never be.
+//! Start with [`world`], which runs the simulation, and [`check`], which lists the invariants.
 //!
-//! `KEDGE_SIMULATOR_SEED=<n> cargo test -p kedge-simulator one_seed -- --nocapture` replays a seed with its trace.
+//! The production code under test:
+//!
+//! - the driver, and the choice of a broker's metadata source at startup (`kedge-migration`);
+//! - the brokers' state machine (`kedge_metadata_store::membership`) and the controller (`kedge-controller`);
+//! - dual-write and the planning of ZooKeeper writes (`kedge-zookeeper`), and the Raft entries (`kedge-raft`);
+//! - records, images and their differences (`kedge-metadata-state`).
+//!
+//! Models replace the quorum ([`quorum`], and [`quorum_store`] as a metadata store), the ZooKeeper ensemble
+//! (`kedge_zookeeper::model_client`), the brokers and the operator ([`world`]). The models of both stores pass the same contract
+//! tests as the real stores.
+//!
+//! To replay a seed with its trace, run `KEDGE_SIMULATOR_SEED=<n> cargo test -p kedge-simulator one_seed -- --nocapture`.
 //!
 //! [`model_check`] explores every interleaving of a smaller cluster instead of random ones.
 

@@ -97,7 +97,7 @@ impl Driver {
         self.ahead = Ahead::Padded { catch_ups: CATCH_UPS_MAX };
         let pads = reconcile::pads(self.latest(), &listing.tree);
         if let Some(claim) = self.claim.clone().filter(|_| !pads.is_empty()) {
-            self.report(format!("padding {} state znodes before the freeze", pads.len()));
+            self.report(format!("raising the data version of {} partition state znodes before the pause", pads.len()));
             self.ahead = Ahead::Outdated;
             self.send_zk(Work::Pad { claim, pads });
         }

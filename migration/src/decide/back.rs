@@ -36,25 +36,26 @@ impl Driver {
         use DriverState::*;
         self.hand_back.restarts = false;
         if self.facts().phase == MigrationPhase::RollingBack {
-            return self.accept(order_number, "rolling back already");
+            return self.accept(order_number, "a rollback is already in progress");
         }
         match self.state {
             // Nothing was claimed: the order is forgotten.
             Joining | Staging => {
                 self.zk_work = None;
                 self.end_attempt();
-                self.state_order = Some((order_number, "nothing was claimed; ZooKeeper rules on"));
+                self.state_order = Some((order_number, "migration canceled; the ZooKeeper controller remains active"));
             }
             Seizing if self.must_claim_before_rollback() => {
                 let why = self.why_stuck().unwrap_or_default();
                 let reason =
-                    format!("a claim of /controller may be under way; try again when it has succeeded ({why})");
+                    format!("the quorum's claim of /controller may be in progress; retry when it completes ({why})");
                 self.refuse(order_number, vec![wrong_state(&reason)]);
             }
             Seizing | Relisting => {
                 self.zk_work = None;
                 self.begin_rollback(&order);
-                self.state_order = Some((order_number, "nothing was copied; a broker takes over"));
+                self.state_order =
+                    Some((order_number, "nothing was copied yet; a broker will become the ZooKeeper controller"));
             }
             Dual | ClosingAhead | ClosingDrain | ClosingProof => {
                 let mut problems = rollback::problems(RollbackInput {
@@ -69,7 +70,7 @@ impl Driver {
                 }
                 if self.state != Dual {
                     self.zk_work = None;
-                    self.finalize_failed(wrong_state("a rollback was ordered"));
+                    self.finalize_failed(wrong_state("a rollback was requested"));
                 }
                 self.begin_rollback(&order);
                 self.state_order = Some((order_number, "rolling back"));
@@ -155,7 +156,7 @@ impl Driver {
     pub(super) fn evening_listed(&mut self, listing: &Listing) {
         let uneven = reconcile::uneven_partitions(self.latest(), &listing.tree);
         self.mirror.listed(listing.tree.clone());
-        self.report(format!("{} partitions get a new leader epoch", uneven.len()));
+        self.report(format!("raising the leader epoch of {} partitions", uneven.len()));
         self.rollback.is_evened = true;
         self.to_commit = reconcile::evening(self.latest(), &uneven);
     }
@@ -166,7 +167,7 @@ impl Driver {
         match self.claim.clone() {
             _ if pads.is_empty() => self.go(DriverState::Proving),
             Some(claim) => {
-                self.report(format!("padding {} state znodes", pads.len()));
+                self.report(format!("raising the data version of {} partition state znodes", pads.len()));
                 self.send_zk(Work::Pad { claim, pads });
             }
             None => self.go(DriverState::Draining),
@@ -211,7 +212,7 @@ impl Driver {
     pub(super) fn abandon(&mut self, problem: Problem) {
         self.zk_work = None;
         self.mirror.distrust();
-        self.report(format!("the rollback is given up: {problem}"));
+        self.report(format!("the rollback was abandoned: {problem}"));
         let code = problem.code;
         self.given_up = Some(problem);
         self.commit_and_go(DriverState::Abandoning, None, |facts| {
@@ -243,16 +244,16 @@ impl Driver {
                 }
                 // The tree cannot tell a dead one before its session is over, nor can another broker take its place.
                 self.report(match self.rollback.successor_failed {
-                    false => format!("broker {controller_id} rules"),
+                    false => format!("broker {controller_id} is the ZooKeeper controller"),
                     true => format!(
-                        "broker {controller_id} took /controller over and did not answer: if it died, another broker rules once its \
-                         ZooKeeper session has ended (zookeeper.session.timeout.ms)"
+                        "broker {controller_id} became the ZooKeeper controller but did not answer. If it has crashed, \
+                         another broker takes over when its session expires (zookeeper.session.timeout.ms)"
                     ),
                 });
                 self.end_attempt();
             }
             // Its ephemeral is gone again: any broker that sees it campaigns.
-            None => self.retry_later("/controller is free; a broker takes it"),
+            None => self.retry_later("/controller does not exist; waiting for a broker to become the controller"),
             // This controller was replaced without knowing it, and the claim may be that of a later migration.
             Some(_) if self.kraft_epoch.is_some_and(|own| own.0 < controller.kraft_controller_epoch) => {
                 self.block(codes::CONTROL_LOST, format!("KRaft epoch {}", controller.kraft_controller_epoch));
@@ -273,7 +274,7 @@ impl Driver {
             }
             Some(successor) => {
                 self.rollback.successor_failed = false;
-                self.report(format!("broker {successor} is to take over"));
+                self.report(format!("broker {successor} was chosen as the next ZooKeeper controller"));
                 self.commit_facts(None, |facts| facts.successor = Some(successor));
             }
         }

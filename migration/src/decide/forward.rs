@@ -31,7 +31,7 @@ impl Driver {
         let facts = self.facts();
         let is_same = facts.without_brokers.iter().eq(without_brokers);
         if is_same && matches!(facts.phase, MigrationPhase::Joining | MigrationPhase::Copying) {
-            return self.accept(order_number, "started already");
+            return self.accept(order_number, "the migration has already started");
         }
         let without_brokers: Vec<BrokerId> = without_brokers.iter().copied().collect();
         if matches!(self.state, DriverState::Joining | DriverState::Staging) {
@@ -66,7 +66,7 @@ impl Driver {
             return;
         }
         if let Some(reason) = self.facts().holding {
-            self.waiting = Some(format!("held: {reason}"));
+            self.waiting = Some(format!("on hold: {reason}"));
             return;
         }
         let missing = self.missing();
@@ -140,7 +140,7 @@ impl Driver {
             self.report(problems.iter().map(ToString::to_string).collect::<Vec<_>>().join("; "));
             self.blocked = problems;
             self.go(DriverState::Joining);
-            return self.wait("what blocks is looked at again");
+            return self.wait("the blocking problems will be checked again");
         }
         self.blocked.clear();
         if self.facts().holding.is_some() {
@@ -172,7 +172,7 @@ impl Driver {
         facts.migration_zk_version = self.claim.as_ref().map(|claim| claim.migration_zk_version);
         match reconcile::copy(self.latest(), &listing.tree, facts) {
             Ok(plan) => {
-                self.report(format!("copying {} records in {} entries", plan.content_records, plan.batches.len()));
+                self.report(format!("copying {} records in {} batches", plan.content_records, plan.batches.len()));
                 self.mirror.listed(listing.tree.clone());
                 self.go(DriverState::Committing);
                 self.to_commit = plan.batches;

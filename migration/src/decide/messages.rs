@@ -89,9 +89,9 @@ impl fmt::Display for Order {
                 f.write_str("rollback")?;
                 without(f, without_brokers)?;
                 if *accept_loss {
-                    f.write_str(", what ZooKeeper cannot hold may be lost")?;
+                    f.write_str(", accepting the loss of metadata that ZooKeeper cannot store")?;
                 }
-                successor.map_or(Ok(()), |successor| write!(f, ", to broker {successor}"))
+                successor.map_or(Ok(()), |successor| write!(f, ", with broker {successor} as the successor"))
             }
             Order::Finalize => f.write_str("finalize"),
             Order::Hold { reason } => write!(f, "hold: {reason}"),

@@ -94,7 +94,7 @@ impl Driver {
             }
             _ => {
                 self.claiming.step = ClaimStep::Inspect;
-                self.retry_later("a majority of the quorum does not confirm this leader");
+                self.retry_later("a majority of the voters has not confirmed this controller as the leader");
             }
         }
     }
@@ -105,7 +105,10 @@ impl Driver {
             Ok(claim) => {
                 self.blocked.clear();
                 self.retry_ms = 0;
-                self.report(format!("claimed ZooKeeper, controller epoch {}", claim.zk_controller_epoch));
+                self.report(format!(
+                    "claimed the controller role in ZooKeeper with controller epoch {}",
+                    claim.zk_controller_epoch
+                ));
                 self.claim = Some(claim);
                 self.claiming.may_have_sent = false;
                 self.mirror.forget();
@@ -114,7 +117,9 @@ impl Driver {
                 }
             }
             Err(ClaimError::Unavailable(reason)) => self.retry_later(reason),
-            Err(ClaimError::Raced(reason)) => self.retry_later(format!("lost a race: {reason}")),
+            Err(ClaimError::Raced(reason)) => {
+                self.retry_later(format!("ZooKeeper changed while the controller role was being claimed: {reason}"))
+            }
             Err(ClaimError::Superseded { kraft_controller_epoch }) => {
                 self.block(codes::CONTROL_LOST, format!("KRaft epoch {kraft_controller_epoch}"));
             }
@@ -132,7 +137,7 @@ impl Driver {
         let problem = Problem::new(code, [place]);
         self.report(problem.to_string());
         self.blocked = vec![problem];
-        self.wait("what blocks is looked at again");
+        self.wait("the blocking problems will be checked again");
     }
 
     /// One step of the mirror: claim, list, write, mark.
@@ -175,7 +180,7 @@ impl Driver {
         let lag = lag.map_or("unknown".to_owned(), |lag| lag.to_string());
         let claimed = if self.claim.is_some() { "claimed" } else { "not claimed" };
         let why = self.why_stuck().map(|why| format!(": {why}")).unwrap_or_default();
-        Some(Problem::new(codes::MIRROR_BEHIND, [format!("{claimed}, lag {lag}{why}")]))
+        Some(Problem::new(codes::MIRROR_BEHIND, [format!("controller role {claimed}, lag {lag}{why}")]))
     }
 
     /// What blocks the mirror, or else what it waits for.
@@ -208,7 +213,7 @@ impl Driver {
 
     fn found_foreign_writes(&mut self, found: &[ForeignWrite]) {
         for write in found {
-            self.report(format!("somebody else wrote ZooKeeper: {write}"));
+            self.report(format!("external write to ZooKeeper: {write}"));
         }
         self.foreign_writes.extend_from_slice(found);
     }
@@ -269,14 +274,14 @@ impl Driver {
         self.setbacks += 1;
         let refused = outcomes.iter().filter_map(|outcome| match outcome {
             Outcome::NotHeld(record) => {
-                Some(format!("ZooKeeper cannot hold {:.RECORD_CHARS_MAX$}", record.to_string()))
+                Some(format!("ZooKeeper cannot store {:.RECORD_CHARS_MAX$}", record.to_string()))
             }
-            Outcome::TooLarge => Some("a document is larger than a znode may be".to_owned()),
+            Outcome::TooLarge => Some("the data exceeds the maximum size of a znode".to_owned()),
             Outcome::Committed(_) | Outcome::Conflict { .. } => None,
         });
         match refused.reduce(|all, next| format!("{all}; {next}")) {
             Some(refused) => self.block(codes::MIRROR_REFUSED, refused),
-            None => self.retry_later("somebody else wrote the tree; repairing by diff"),
+            None => self.retry_later("an external write to ZooKeeper caused a conflict; repairing the differences"),
         }
     }
 
@@ -305,7 +310,9 @@ impl Driver {
                 self.mirror.distrust();
                 self.retry_later(cause);
             }
-            CommitError::Fenced => self.lose_claim("the mirror was fenced".to_owned()),
+            CommitError::Fenced => self.lose_claim(
+                "ZooKeeper rejected a write because the quorum's claim of the controller role is outdated".to_owned(),
+            ),
         }
     }
 

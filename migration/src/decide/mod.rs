@@ -46,7 +46,7 @@ use crate::{
     codes,
     readiness::Problem,
     reconcile::{LogPosition, MirrorQueue, zk_migration_state},
-    state::{DriverState, Word, resumed},
+    state::{CREATED_IN_KRAFT, DriverState, Word, is_created_in_kraft, resumed},
 };
 
 /// What a commit in flight is for.
@@ -115,6 +115,8 @@ pub struct Driver {
 pub struct Status {
     /// The one word.
     pub word: Word,
+    /// The quorum was created in KRaft mode, so there is no migration.
+    pub is_created_in_kraft: bool,
     /// Which attempt, 0 before the first.
     pub generation: u32,
     /// Why nothing happens, if nothing does.
@@ -230,6 +232,7 @@ impl Driver {
         let left_behind: BTreeSet<BrokerId> = facts.without_brokers.into_iter().filter(is_left_behind).collect();
         Status {
             word,
+            is_created_in_kraft: self.mirror.latest().is_some_and(|image| is_created_in_kraft(image)),
             generation: facts.generation,
             waiting: self.waiting.clone().or_else(|| self.followers_awaited()).or_else(|| self.work_awaited()),
             blocked: self
@@ -263,7 +266,7 @@ impl Driver {
             })
             .collect();
         let is_dual = self.state == DriverState::Dual && !awaited.is_empty();
-        is_dual.then(|| format!("for these to follow the log: {}", awaited.join("; ")))
+        is_dual.then(|| format!("not yet switched to the metadata log: {}", awaited.join("; ")))
     }
 
     /// While nobody may decide, and before that, whoever waits is told for what.
@@ -316,7 +319,7 @@ impl Driver {
         match resumed(phase, self.latest().features.zk_migration_state) {
             Some(DriverState::Standby) => {
                 self.state = DriverState::Standby;
-                self.waiting = Some("this cluster was born in KRaft".to_owned());
+                self.waiting = Some(CREATED_IN_KRAFT.to_owned());
             }
             Some(state) => {
                 // A claim of this term may stand; it is made sure of again, which is idempotent.
@@ -332,7 +335,8 @@ impl Driver {
             }
             None => {
                 self.state = DriverState::Standby;
-                let found = format!("{phase:?} beside {:?}", self.latest().features.zk_migration_state);
+                let found =
+                    format!("phase {phase:?}, ZkMigrationState {:?}", self.latest().features.zk_migration_state);
                 self.blocked = vec![Problem::new(codes::CONTRADICTION, [found])];
             }
         }
@@ -443,8 +447,8 @@ impl Driver {
                 }
             }
             (LogWork::State | LogWork::Facts(_), Reply::Commit(reply)) => {
-                let outcome = if reply == CommitReply::Refused { "was refused" } else { "has no known outcome" };
-                self.report(format!("a commit {outcome} while {}: loading what the quorum holds", self.state.doing()));
+                let outcome = if reply == CommitReply::Refused { "was rejected" } else { "has an unknown outcome" };
+                self.report(format!("a commit {outcome} ({}); reloading the metadata log", self.state.doing()));
                 let refused = reply == CommitReply::Refused;
                 for order_number in self.orders_of(log_work) {
                     let answer = if refused { Answer::NotActive } else { Answer::Unknown };
@@ -639,7 +643,7 @@ impl Driver {
                 continue;
             }
             if self.state == DriverState::Standby {
-                self.refuse(order_number, vec![wrong_state("no move is driven here")]);
+                self.refuse(order_number, vec![wrong_state("this cluster has no migration")]);
                 continue;
             }
             match order {
@@ -648,7 +652,7 @@ impl Driver {
                 Order::Finalize => self.order_finalize(order_number),
                 Order::Hold { reason } => self.commit_facts(Some(order_number), |facts| facts.holding = Some(reason)),
                 Order::Acknowledge if self.facts().foreign_writes.unacknowledged == 0 => {
-                    self.accept(order_number, "there was nothing to acknowledge");
+                    self.accept(order_number, "there are no external writes to acknowledge");
                 }
                 Order::Acknowledge => {
                     self.commit_facts(Some(order_number), |facts| facts.foreign_writes.acknowledge());

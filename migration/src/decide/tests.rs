@@ -270,7 +270,7 @@ fn finalize_lists_what_is_missing() {
     world.tell(Event::Fleet(fleet));
     world.order(Order::Finalize);
     world.run();
-    insta::assert_snapshot!(world.answers.last().expect("answered"), @"KM606 brokers that do not follow the quorum yet (1): broker 2; KM302 controllers that are not ready for a migration (1): controller 101");
+    insta::assert_snapshot!(world.answers.last().expect("answered"), @"KM606 brokers that have not switched to the metadata log (1): broker 2; KM302 controllers that are not ready for a migration (1): controller 101");
 }
 
 #[test]
@@ -310,7 +310,10 @@ fn a_rollback_whose_sides_never_agree_is_given_up_and_says_why() {
     world.rollback();
     assert_eq!((world.driver.state(), world.driver.is_frozen), (DriverState::Dual, false));
     let (code, why) = given_up(&world);
-    assert_eq!((code.as_deref(), why.as_str()), (Some("KM603"), "KM603 tree and quorum differ (1): partitions a-0"));
+    assert_eq!(
+        (code.as_deref(), why.as_str()),
+        (Some("KM603"), "KM603 the metadata in ZooKeeper and in the quorum differs (1): partitions a-0")
+    );
     // A new leader knows the code, and the next order forgets it.
     world.elect();
     world.run();
@@ -329,7 +332,7 @@ fn a_successor_that_dies_as_it_takes_over_is_not_said_to_rule() {
     world.rollback();
     assert_eq!(world.driver.state(), DriverState::Prepared);
     assert!(
-        world.reports.iter().any(|it| it.contains("took /controller over and did not answer")),
+        world.reports.iter().any(|it| it.contains("became the ZooKeeper controller but did not answer")),
         "{:?}",
         world.reports
     );
@@ -367,7 +370,7 @@ fn a_freeze_lasts_as_long_as_zookeeper_answers() {
     world.now = given_up_at;
     world.tell(Event::Tick);
     world.run();
-    let why = "KM609 ZooKeeper did not answer within the freeze (1): connection refused";
+    let why = "KM609 ZooKeeper stopped answering while metadata changes were paused (1): connection refused";
     assert_eq!((world.driver.state(), given_up(&world).1.as_str()), (DriverState::Dual, why));
 }
 
@@ -400,6 +403,17 @@ fn a_late_reply_of_another_term_is_not_heard() {
     world.tell(Event::Reply { ticket, reply: Reply::Commit(CommitReply::Committed) });
     assert_eq!((before, world.driver.state()), (DriverState::Standby, DriverState::Standby));
     assert!(world.works.is_empty());
+}
+
+#[test]
+fn a_cluster_created_in_kraft_mode_stays_so_with_the_migration_settings() {
+    let mut world = World::new();
+    world.raft.features.metadata_version = Some(kedge_metadata_state::MetadataVersion::LATEST);
+    world.raft.features.zk_migration_state = ZkMigrationState::None;
+    world.elect();
+    assert!(world.driver.status().is_created_in_kraft);
+    world.start();
+    assert!(world.answers[0].contains("this cluster has no migration"), "{:?}", world.answers);
 }
 
 #[test]

@@ -10,7 +10,7 @@ use crate::{
     decide::{Driver, Fleet},
     node_api::{CopyView, FaultsView, MigrationStatus, TimelineEntry},
     readiness::Problem,
-    state::{DriverState, Word, resumed},
+    state::{CREATED_IN_KRAFT, DriverState, Word, is_created_in_kraft, resumed},
 };
 
 /// Lines of the timeline that are kept.
@@ -93,8 +93,10 @@ impl Board {
                 copy.frozen_ms = claiming_since.map(|since| now - since);
                 copy.total_ms = staging_since.or(claiming_since).map(|since| now - since);
                 let frozen_ms = copy.frozen_ms.unwrap_or(0);
-                let text =
-                    format!("copied {} topics, {} partitions; frozen {frozen_ms} ms", copy.topics, copy.partitions);
+                let text = format!(
+                    "copied {} topics and {} partitions; metadata changes were paused for {frozen_ms} ms",
+                    copy.topics, copy.partitions
+                );
                 self.note(text, now);
             }
             (_, state) if !matches!(state, DriverState::Ordering | DriverState::Relisting | Committing) => {
@@ -120,12 +122,12 @@ impl Board {
 
     pub(super) fn frozen(&mut self, now: TimestampMs) {
         self.frozen_since = Some(now);
-        self.note("the controller is frozen", now);
+        self.note("metadata changes are paused", now);
     }
 
     pub(super) fn thawed(&mut self, now: TimestampMs) {
         let frozen_ms = self.frozen_since.take().map_or(0, |since| now - since);
-        self.note(format!("the controller decides again, after {frozen_ms} ms"), now);
+        self.note(format!("the pause of metadata changes ended after {frozen_ms} ms"), now);
     }
 
     /// Whether the mirror has written the log up to this offset.
@@ -152,6 +154,7 @@ impl Board {
             is_active: self.is_active,
             exit_code: word.exit_code(),
             state: word,
+            is_created_in_kraft: self.status.is_created_in_kraft,
             since_ms: self.since_ms,
             generation: self.status.generation,
             waiting: self.status.waiting.clone(),
@@ -209,11 +212,10 @@ pub fn idle_status(image: &Image, node: IdleNode) -> MigrationStatus {
     let state = resumed(facts.as_ref().map(|facts| facts.phase), image.features.zk_migration_state);
     let word = state.map_or(Word::Zk, DriverState::word);
     let waiting = match word {
-        Word::Zk => "this cluster was born in KRaft, or zookeeper.metadata.migration.enable is not set",
-        Word::Final => "the move is over; this cluster is a KRaft cluster",
-        _ => {
-            "zookeeper.metadata.migration.enable is not set on this controller: while it is active nobody drives the move"
-        }
+        Word::Zk if is_created_in_kraft(image) => CREATED_IN_KRAFT,
+        Word::Zk => "zookeeper.metadata.migration.enable is not set on this controller",
+        Word::Final => "the migration is finalized, and the cluster runs in KRaft mode",
+        _ => "zookeeper.metadata.migration.enable is not set on this controller, so the migration cannot continue",
     };
     let is_unfinished = !matches!(word, Word::Zk | Word::Prepared | Word::Final);
     let problem = is_unfinished
@@ -227,6 +229,7 @@ pub fn idle_status(image: &Image, node: IdleNode) -> MigrationStatus {
         leader: node.leader,
         exit_code: word.exit_code(),
         state: word,
+        is_created_in_kraft: is_created_in_kraft(image),
         since_ms: node.started_ms,
         generation: facts.as_ref().map_or(0, |facts| facts.generation),
         waiting: Some(waiting.to_owned()),
@@ -275,6 +278,28 @@ mod tests {
     use super::*;
     use crate::reconcile::tests::facts;
 
+    fn node() -> IdleNode {
+        IdleNode {
+            cluster_id: String::new(),
+            node_id: 1,
+            leader: None,
+            kraft_epoch: 1,
+            log_end_offset: 9,
+            started_ms: 77,
+        }
+    }
+
+    #[test]
+    fn a_cluster_created_in_kraft_mode_has_no_migration() {
+        let mut image = Image::empty(Dialect::kraft(MetadataVersion::LATEST));
+        image.features.metadata_version = None;
+        assert!(!idle_status(&image, node()).is_created_in_kraft, "an empty log does not say yet");
+        image.features.metadata_version = Some(MetadataVersion::LATEST);
+        let status = idle_status(&image, node());
+        assert!(status.is_created_in_kraft && status.blocked.is_empty());
+        assert_eq!((status.waiting.as_deref(), status.exit_code, status.since_ms), (Some(CREATED_IN_KRAFT), 0, 77));
+    }
+
     #[test]
     fn a_controller_without_the_migration_flag_blocks_an_unfinished_migration() {
         for (phase, state, word, exit_code) in [
@@ -284,15 +309,9 @@ mod tests {
             let mut image = Image::empty(Dialect::kraft(MetadataVersion::LATEST));
             image.features.zk_migration_state = state;
             image.sidecar.migration = Some(facts(phase));
-            let node = IdleNode {
-                cluster_id: String::new(),
-                node_id: 1,
-                leader: None,
-                kraft_epoch: 1,
-                log_end_offset: 9,
-                started_ms: 77,
-            };
-            let status = idle_status(&image, node);
+            image.features.metadata_version = Some(MetadataVersion::LATEST);
+            let status = idle_status(&image, node());
+            assert!(!status.is_created_in_kraft);
             assert_eq!((status.state.to_string().as_str(), status.exit_code, status.since_ms), (word, exit_code, 77));
         }
     }

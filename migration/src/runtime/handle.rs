@@ -76,7 +76,7 @@ impl MigrationHandle {
             NodeRequest::Status => Some(NodeReply::Status(Box::new(status))),
             NodeRequest::Order { .. } | NodeRequest::Verify if !status.is_active => Some(not_active),
             NodeRequest::Order { cluster_id, .. } if cluster_id != self.cluster_id => {
-                let ids = format!("this is cluster {}, the order is for {cluster_id}", self.cluster_id);
+                let ids = format!("this is cluster {}, but the command is for cluster {cluster_id}", self.cluster_id);
                 Some(refused(&[Problem::new(codes::CLUSTER_ID, [ids])]))
             }
             NodeRequest::Order { execute: true, order, .. } => Some(self.execute(order).await.unwrap_or(not_active)),
@@ -113,13 +113,13 @@ impl MigrationHandle {
                 Answer::Done(text) => NodeReply::Done { text: text.to_owned() },
                 Answer::Refused(problems) => refused(&problems),
                 Answer::NotActive => return None,
-                Answer::Unknown => {
-                    NodeReply::Unknown { text: "the active controller changed while it was committed".to_owned() }
-                }
+                Answer::Unknown => NodeReply::Unknown {
+                    text: "the active controller changed while the command was being committed".to_owned(),
+                },
             },
             Err(_) => {
                 let seconds = ORDER_TIMEOUT.as_secs();
-                NodeReply::Unknown { text: format!("it was given, and is no committed fact after {seconds} s") }
+                NodeReply::Unknown { text: format!("the command was received but not committed within {seconds} s") }
             }
         })
     }

@@ -24,7 +24,7 @@ use std::{
 };
 
 use kedge_metadata_state::{BrokerId, TimestampMs, image::Endpoint};
-use kedge_metadata_store::{KRaftEpoch, TreeControl};
+use kedge_metadata_store::{KRaftEpoch, LoadError, TreeControl};
 use tokio::{
     sync::{mpsc, oneshot, watch},
     task::{JoinHandle, JoinSet},
@@ -247,7 +247,7 @@ impl MigrationRuntime {
                 self.worker.kraft_epoch = term.kraft_epoch;
                 self.board().is_active = true;
                 let now = self.now();
-                self.board().note(format!("active controller, epoch {}", term.kraft_epoch.0), now);
+                self.board().note(format!("became the active controller in epoch {}", term.kraft_epoch.0), now);
                 self.tell(Event::Elected { kraft_epoch: term.kraft_epoch, loaded }).await;
                 self.fleet_timer.reset_immediately();
             }
@@ -268,7 +268,7 @@ impl MigrationRuntime {
         self.zookeeper_silence = None;
         self.tell(Event::Deposed).await;
         let now = self.now();
-        self.board().note("not active any more", now);
+        self.board().note("stopped being the active controller", now);
         self.board().is_active = false;
     }
 
@@ -318,15 +318,15 @@ impl MigrationRuntime {
             Action::Answer { order_number, answer } => {
                 let now = self.now();
                 match &answer {
-                    Answer::Done(text) => self.board().note(format!("the order is a fact: {text}"), now),
+                    Answer::Done(text) => self.board().note(format!("command accepted: {text}"), now),
                     Answer::Refused(problems) => {
                         let problems = problems.iter().map(ToString::to_string).collect::<Vec<_>>().join("; ");
-                        self.board().note(format!("order refused: {problems}"), now);
+                        self.board().note(format!("command refused: {problems}"), now);
                     }
                     Answer::NotActive => {
-                        self.board().note("the order was not begun: another controller is active", now)
+                        self.board().note("the command was not run because this controller is not active", now)
                     }
-                    Answer::Unknown => self.board().note("whether the order became a fact is not known here", now),
+                    Answer::Unknown => self.board().note("the outcome of the command is unknown", now),
                 }
                 if let Some(waiting) = self.orders.remove(&order_number) {
                     // Whoever asked may have given up.
@@ -399,7 +399,7 @@ impl MigrationRuntime {
         }
         if self.inspecting.is_empty() && self.driver.state() != DriverState::Final {
             let mirror = self.worker.ports.mirror.clone();
-            self.inspecting.spawn(async move { mirror.inspect().await });
+            self.inspecting.spawn(async move { mirror.inspect().await.map_err(LoadError::into_cause) });
         }
         if self.gathering.is_empty() {
             let (ports, ephemerals) = (self.worker.ports.clone(), self.ephemerals.clone());
@@ -415,7 +415,7 @@ impl MigrationRuntime {
         self.board().fleet(&fleet);
         if followers != self.followers && self.driver.state() == DriverState::Dual {
             let (now, total) = (self.now(), fleet.brokers.len());
-            self.board().note(format!("{followers} of {total} brokers follow the quorum's log"), now);
+            self.board().note(format!("{followers} of {total} brokers use the metadata log"), now);
             let name = match followers {
                 0 => None,
                 all if all == total => Some("fwd6-all-brokers-follow"),
@@ -434,7 +434,7 @@ impl MigrationRuntime {
                 self.last_order += 1;
                 let order_number = self.last_order;
                 let now = self.now();
-                self.board().note(format!("ordered: {order}"), now);
+                self.board().note(format!("command received: {order}"), now);
                 self.orders.insert(order_number, answer);
                 self.tell(Event::Order { order_number, order }).await;
             }

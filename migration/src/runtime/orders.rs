@@ -10,29 +10,29 @@ use crate::{
 pub(super) fn steps(order: &Order) -> Vec<String> {
     let lines: &[&str] = match order {
         Order::Start { .. } => &[
-            "every broker registers with the quorum; ZooKeeper rules on",
-            "the tree is read once while its controller still rules, and checked",
-            "/controller is claimed: no metadata can change from here on, leaders serve on",
-            "the tree is read again and copied into the quorum's log as one transaction",
-            "the quorum rules; the tree follows every change (dual)",
-            "each broker changes its metadata source while it serves",
+            "wait for every broker to register with the quorum, while the ZooKeeper controller remains active",
+            "read and check the metadata in ZooKeeper",
+            "claim the controller role in ZooKeeper and pause metadata changes; partition leaders keep serving clients",
+            "read ZooKeeper again and copy its metadata to the metadata log in one transaction",
+            "resume metadata changes under the quorum, which also writes them to ZooKeeper (state dual)",
+            "switch each broker to the metadata log without a restart",
         ],
         Order::Rollback(_) => &[
-            "no controller of the quorum claims ZooKeeper from here on",
-            "no metadata can change until a broker rules; leaders serve on",
-            "everything committed is written into the tree, and compared by a second reader",
-            "a broker takes /controller in its own session; /migration is deleted",
-            "each broker follows the ZooKeeper controller again while it serves",
-            "the quorum is prepared for another start",
+            "stop the KRaft controllers from claiming the controller role in ZooKeeper again",
+            "pause metadata changes until a broker is the controller; partition leaders keep serving clients",
+            "write all committed changes to ZooKeeper and verify that both copies are equal",
+            "make a broker the ZooKeeper controller and delete /migration",
+            "switch each broker back to the ZooKeeper controller without a restart",
+            "return the quorum to the state prepared, ready for another start",
         ],
         Order::Finalize => &[
-            "no metadata can change for the time of the last comparison; leaders serve on",
-            "everything committed is written into the tree, and compared by a second reader",
-            "the quorum rules alone; the tree is not written any more. There is no way back",
+            "pause metadata changes for a last comparison; partition leaders keep serving clients",
+            "write all committed changes to ZooKeeper and verify that both copies are equal",
+            "stop writing to ZooKeeper. This is irreversible: a rollback is impossible afterwards",
         ],
-        Order::Hold { .. } => &["the move does not pass its next gate"],
-        Order::Resume => &["the move goes on at its next gate"],
-        Order::Acknowledge => &["the writes of others found so far are not shown any longer"],
+        Order::Hold { .. } => &["stop the migration before its next step"],
+        Order::Resume => &["let the migration continue"],
+        Order::Acknowledge => &["clear the warning about the external writes to ZooKeeper found so far"],
     };
     lines.iter().map(|line| (*line).to_owned()).collect()
 }

@@ -16,7 +16,7 @@ use crate::{
     node_api::NodeDescription,
     readiness::{Findings, QuorumFindings},
     reconcile::LogPosition,
-    verify::TreeSummary,
+    verify::{TreeSummary, ZooKeeperClient},
 };
 
 /// A term of this process over the quorum, and how far it has come.
@@ -167,6 +167,10 @@ pub trait SecondReader: Send + Sync {
     /// freeze.
     async fn followed_summary(&self) -> Result<TreeSummary, String> {
         self.tree_summary().await
+    }
+    /// The client library through which [`Self::tree_summary`] reads; none if it uses no real ZooKeeper.
+    fn client(&self) -> Option<ZooKeeperClient> {
+        None
     }
     /// What was read is not needed any more.
     fn forget(&self) {}

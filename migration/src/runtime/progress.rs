@@ -39,10 +39,10 @@ impl Progress {
             // Counted by the log itself.
             (Word::Copying, ..) => before.filter(|before| before.what == COPIED),
             (Word::Dual | Word::RollingBack, Some(mirrored), Some(lag)) if lag > 0 => {
-                counted("records mirrored", mirrored, mirrored, mirrored + lag)
+                counted("records written to ZooKeeper", mirrored, mirrored, mirrored + lag)
             }
             (Word::Dual, ..) if on_the_log < brokers => {
-                counted("brokers on the log", 0, count(on_the_log), count(brokers))
+                counted("brokers switched to the metadata log", 0, count(on_the_log), count(brokers))
             }
             _ => None,
         }

@@ -47,7 +47,10 @@ impl Worker {
         let Ports { quorum, mirror, .. } = &self.ports;
         match work {
             Work::Stage => Reply::Staged(self.stage().await.map(Box::new)),
-            Work::Inspect => Reply::Inspected(mirror.inspect().await.map(|control| self.inspection(control))),
+            Work::Inspect => {
+                let control = mirror.inspect().await.map_err(LoadError::into_cause);
+                Reply::Inspected(control.map(|control| self.inspection(control)))
+            }
             Work::Confirm => Reply::Confirmed(quorum.confirm(self.kraft_epoch).await),
             Work::Seize { kraft_epoch, controller_epoch_zk_version } => {
                 Reply::Claimed(mirror.seize(self.controller_id, kraft_epoch, controller_epoch_zk_version).await)
@@ -108,9 +111,9 @@ impl Worker {
 
     /// What the second reader and the brokers say.
     pub(super) async fn findings(&self) -> Result<Findings, LoadError> {
-        let over = || LoadError::Unavailable("this controller is not active any more".to_owned());
+        let over = || LoadError::Unavailable("this controller is no longer active".to_owned());
         let image = self.term().ok_or_else(over)?.image;
-        let inspected = self.ports.mirror.inspect().await;
+        let inspected = self.ports.mirror.inspect().await.map_err(LoadError::into_cause);
         let in_tree = inspected.as_ref().map(|control| control.brokers.clone()).unwrap_or_default();
         let mut brokers = fleet::addresses(&self.ports, &image, &in_tree);
         let described = self.ports.fleet.describe(brokers.clone()).await;
@@ -164,9 +167,12 @@ impl Worker {
             match before.image.features.zk_migration_state {
                 ZkMigrationState::Migration => {}
                 ZkMigrationState::PostMigration => {
-                    return Err("the mirror is closed: ZooKeeper is not kept equal any more".to_owned());
+                    return Err("the migration is finalized, so ZooKeeper is no longer updated".to_owned());
                 }
-                _ => return Err("ZooKeeper rules: the quorum has no copy of its metadata".to_owned()),
+                _ => {
+                    return Err("the cluster is in ZooKeeper mode, so the quorum has no current copy of the metadata"
+                        .to_owned());
+                }
             }
             // The driver drains the mirror before it compares in a freeze.
             let is_mirrored = is_frozen || self.has_mirrored(before.at.last_offset);
@@ -174,8 +180,9 @@ impl Worker {
                 true => self.ports.second_reader.followed_summary().await?,
                 false => self.ports.second_reader.tree_summary().await?,
             };
-            let after = self.term().ok_or("this controller is not active any more")?;
-            let proof = verify::compare(&tree, &after.image, before.at != after.at);
+            let after = self.term().ok_or("this controller is no longer active")?;
+            let mut proof = verify::compare(&tree, &after.image, before.at != after.at);
+            proof.zookeeper_client = self.ports.second_reader.client();
             if proof.verdict == Verdict::Equal || attempt == VERIFY_ATTEMPTS_MAX {
                 return Ok(if is_mirrored { proof } else { proof.with_lagging_mirror() });
             }
@@ -193,7 +200,7 @@ impl Worker {
         highest_stamp: Option<i32>,
         controller_epoch_zk_version: Option<i32>,
     ) -> Result<(), ClaimError> {
-        let unknown = || ClaimError::Unavailable(format!("no address of broker {successor} is known"));
+        let unknown = || ClaimError::Unavailable(format!("the address of broker {successor} is unknown"));
         let image = self.term().ok_or_else(unknown)?.image;
         let address = fleet::address(&self.ports, &image, successor).ok_or_else(unknown)?;
         self.ports.fleet.hand_over(&address, &self.cluster_id, highest_stamp, controller_epoch_zk_version).await

@@ -27,13 +27,13 @@ const TREE_TIMEOUT: Duration = Duration::from_secs(60);
 /// Arguments of `kedge migrate census`.
 #[derive(Clone, Debug, Args)]
 pub struct CensusArgs {
-    /// Brokers to start from, separated by commas; all of the cluster are asked.
+    /// Bootstrap servers, separated by commas. All brokers of the cluster are queried.
     #[arg(long, value_name = "HOST:PORT")]
     bootstrap_server: String,
-    /// zookeeper.connect of the cluster, chroot included: who uses ZooKeeper is listed too.
+    /// The cluster's zookeeper.connect, including the chroot. Adds ZooKeeper's sessions and consumer groups to the list.
     #[arg(long, value_name = "CONNECT")]
     zookeeper: Option<String>,
-    /// A properties file for the client: security.protocol, and the keys ssl.*, sasl.* and zookeeper.* as Kafka's tools have them.
+    /// A client properties file with security.protocol, ssl.*, sasl.* and zookeeper.* settings, as for Kafka's tools.
     #[arg(long, value_name = "FILE")]
     command_config: Option<PathBuf>,
     /// Prints the result as JSON.
@@ -81,7 +81,7 @@ pub(super) async fn run(args: &CensusArgs, out: &mut impl Write) -> Result<u8, T
             }
             Ok(NodeReply::Refused { problems }) => problems.iter().flat_map(|it| it.places.clone()).collect(),
             Err(error) if !error.is_foreign() => error.to_string(),
-            _ => "no Kedge of this version".to_owned(),
+            _ => "it does not run this version of Kedge".to_owned(),
         };
         report.not_asked.insert(*broker_id, why);
     }
@@ -141,14 +141,13 @@ fn merged(heard: Vec<OldClient>) -> Vec<OldClient> {
 
 /// Names are quoted: clients choose them.
 fn screen(report: &Report, now_ms: i64) -> String {
-    let mut text = format!("brokers  {} asked; each knows its clients since its own start\n", report.brokers.len());
+    let mut text =
+        format!("brokers  {} queried; each reports the clients seen since it started\n", report.brokers.len());
     for (broker_id, why) in &report.not_asked {
-        text += &view::wrapped("         ", &format!("broker {broker_id} not asked: {why}"));
+        text += &view::wrapped("         ", &format!("broker {broker_id} could not be queried: {why}"));
     }
-    text += &format!(
-        "clients  {} speak versions that Apache Kafka 4 has dropped; Kedge serves them\n",
-        report.clients.len()
-    );
+    text +=
+        &format!("clients  {} use API versions removed in Apache Kafka 4; Kedge supports them\n", report.clients.len());
     for OldClient { client_id, address, software, lowest_versions, last_seen_ms } in &report.clients {
         let software = software.as_ref().map(|software| format!(" · {software:?}")).unwrap_or_default();
         text += &format!("    {client_id:?} at {address}{software} · {} ago\n", view::span(now_ms - last_seen_ms));
@@ -157,17 +156,17 @@ fn screen(report: &Report, now_ms: i64) -> String {
     }
     let Some(users) = &report.zookeeper else { return text };
     let groups: std::collections::BTreeSet<&String> = users.members.keys().chain(users.offsets.keys()).collect();
-    text += &format!("groups   {} live in ZooKeeper; they stop with the move\n", groups.len());
+    text += &format!("groups   {} use ZooKeeper and will stop working after the migration\n", groups.len());
     for group in groups {
         let [members, offsets] = [&users.members, &users.offsets].map(|counts| counts.get(group).unwrap_or(&0));
-        text += &format!("    {group:?} · {members} members now · {offsets} offsets\n");
+        text += &format!("    {group:?} · {members} active members · {offsets} offsets\n");
     }
-    text += "sessions in ZooKeeper by address, those of brokers and controllers among them\n";
+    text += "sessions in ZooKeeper by client address, including brokers and controllers\n";
     users.sessions.iter().for_each(|(address, count)| text += &format!("    {address} · {count}\n"));
     users
         .not_asked
         .iter()
-        .for_each(|(server, why)| text += &view::wrapped("    ", &format!("{server} not asked: {why}")));
+        .for_each(|(server, why)| text += &view::wrapped("    ", &format!("{server} could not be queried: {why}")));
     text
 }
 
@@ -188,7 +187,7 @@ pub(super) mod tests {
         Report {
             schema_version: 1,
             brokers: vec![1, 2],
-            not_asked: [(3, "no Kedge of this version".to_owned())].into(),
+            not_asked: [(3, "it does not run this version of Kedge".to_owned())].into(),
             clients: merged(vec![
                 heard("billing", "Fetch", 3, 0),
                 heard("billing", "Fetch", 1, 4_000),

@@ -60,16 +60,19 @@ impl Controllers {
                 }
                 Ok(NodeReply::Refused { problems }) => {
                     let why = view::problems(&problems);
-                    return Heard::Answer(Err(ToolError(format!("{address} refuses:\n{}", why.trim_end()))));
+                    return Heard::Answer(Err(ToolError(format!(
+                        "{address} refused the request:\n{}",
+                        why.trim_end()
+                    ))));
                 }
                 Ok(NodeReply::Status(status)) => status.leader,
                 Ok(NodeReply::NotActive { leader }) => leader,
-                Ok(other) => return Heard::Problem(format!("{address}: answers {}", name_of(&other))),
+                Ok(other) => return Heard::Problem(format!("{address}: unexpected response ({})", name_of(&other))),
                 Err(error) => return Heard::Problem(error.to_string()),
             };
             match leader {
                 Some((_, leader)) => Heard::Ask(vec![leader]),
-                None => Heard::Problem(format!("{address}: knows no active controller")),
+                None => Heard::Problem(format!("{address}: does not know the active controller")),
             }
         };
         search(&self.addresses, self.timeout, look).await?
@@ -86,7 +89,7 @@ impl Controllers {
             match call_while_alive(&self.connector, &active.address, request, SILENCE_MAX).await {
                 Ok(NodeReply::NotActive { .. }) | Err(NodeCallError::Client { .. }) if Instant::now() < deadline => {}
                 Ok(NodeReply::NotActive { .. }) => {
-                    return Err(ToolError::new("the quorum changes its leader again and again"));
+                    return Err(ToolError::new("the active controller keeps changing; try again later"));
                 }
                 Ok(reply) => return Ok(reply),
                 Err(error) => return Err(ToolError::new(error)),
@@ -107,7 +110,7 @@ impl Controllers {
             match call_while_alive(&self.connector, &active.address, request, SILENCE_MAX).await {
                 Ok(NodeReply::NotActive { .. }) if Instant::now() < deadline => {}
                 Ok(NodeReply::NotActive { .. }) => {
-                    return Err(ToolError::new("the quorum changes its leader again and again; nothing was done"));
+                    return Err(ToolError::new("the active controller keeps changing; nothing was changed"));
                 }
                 Ok(NodeReply::Unknown { text }) => return Err(ToolError(outcome_unknown(&text))),
                 Ok(reply) => return Ok(reply),
@@ -152,7 +155,7 @@ pub(crate) async fn search<T>(
             }
         }
         if problems.is_empty() {
-            problems.push("an election is going on".to_owned());
+            problems.push("an election is in progress".to_owned());
         }
         if Instant::now() + ROUND_PAUSE >= deadline {
             return Err(ToolError(format!("no active controller answers: {}", problems.join("; "))));
@@ -164,29 +167,32 @@ pub(crate) async fn search<T>(
 /// Every order may be given again: one that is a fact already does nothing the second time.
 fn outcome_unknown(why: &str) -> String {
     format!(
-        "{why}\nwhether the order was carried out is not known: kedge migrate status shows the state. To give it again is safe"
+        "{why}\nThe outcome of the command is unknown. Check kedge migrate status. It is safe to run the command again."
     )
 }
 
 fn name_of(reply: &NodeReply) -> &'static str {
     match reply {
-        NodeReply::Described(_) => "a description",
-        NodeReply::Tried { .. } => "whom it has tried",
-        NodeReply::Status(_) => "a status",
-        NodeReply::Done { .. } => "that it is done",
+        NodeReply::Described(_) => "a node description",
+        NodeReply::Tried { .. } => "connection test results",
+        NodeReply::Status(_) => "a migration status",
+        NodeReply::Done { .. } => "a confirmation",
         NodeReply::Preview { .. } => "a preview",
-        NodeReply::Verified { .. } => "a proof",
-        NodeReply::Balance(_) => "how it spreads partitions",
-        NodeReply::Census { .. } => "who its old clients are",
-        NodeReply::NotActive { .. } => "that it is not active",
-        NodeReply::Unknown { .. } => "that the outcome is not known",
-        NodeReply::Refused { .. } => "with a refusal",
+        NodeReply::Verified { .. } => "a verification result",
+        NodeReply::Balance(_) => "a rebalancing status",
+        NodeReply::Census { .. } => "a list of old clients",
+        NodeReply::NotActive { .. } => "not the active controller",
+        NodeReply::Unknown { .. } => "an unknown outcome",
+        NodeReply::Refused { .. } => "a refusal",
     }
 }
 
 /// A reply that does not fit its request.
 pub fn unexpected(reply: &NodeReply) -> ToolError {
-    ToolError(format!("the active controller answers {}: is it a Kedge of this version?", name_of(reply)))
+    ToolError(format!(
+        "unexpected response from the active controller ({}); check that it runs this version of Kedge",
+        name_of(reply)
+    ))
 }
 
 /// The voters with their addresses, as the active controller describes the quorum.
@@ -202,12 +208,14 @@ pub async fn voters(
     let described = node.describe_quorum().await.map_err(|error| failed(&error))?;
     let partition = described.topics.iter().flat_map(|topic| &topic.partitions).next();
     let partition = partition.filter(|partition| ErrorCode(partition.error_code) == ErrorCode::NONE);
-    let partition = partition.ok_or_else(|| failed(&"it does not describe the quorum"))?;
+    let partition = partition.ok_or_else(|| failed(&"the controller did not describe the quorum"))?;
     let mut voters = BTreeMap::new();
     for voter in &partition.current_voters {
         let node = described.nodes.iter().find(|node| node.node_id == voter.replica_id);
         let listener = node.and_then(|node| node.listeners.first());
-        let listener = listener.ok_or_else(|| failed(&format!("it knows no address of voter {}", voter.replica_id)))?;
+        let listener = listener.ok_or_else(|| {
+            failed(&format!("the controller does not know the address of voter {}", voter.replica_id))
+        })?;
         voters.insert(voter.replica_id, servers::address(&listener.host, listener.port));
     }
     Ok(voters)

@@ -1,15 +1,15 @@
-//! `kedge migrate …`: the move of a live cluster, as its operator sees and steers it.
+//! `kedge migrate …`: the commands that run and monitor a migration from ZooKeeper to KRaft.
 //!
-//! - [`preflight`]: what stands in the way of a move. [`census`]: who still uses what is old.
-//! - [`order`]: start, rollback, finalize, hold, resume, acknowledge; [`wait`] follows an order.
-//! - [`status`] and [`verify`]: what is, and the proof of it. [`controllers`]: who answers. [`view`]: how it is shown.
+//! - [`preflight`] checks whether a cluster can be migrated. [`census`] lists old clients.
+//! - [`order`] has start, rollback, finalize, hold, resume and acknowledge. [`wait`] implements their `--wait`.
+//! - [`status`] shows the state. [`verify`] compares ZooKeeper with the quorum.
+//! - [`controllers`] finds the active controller. [`view`] formats the output.
 //!
-//! Exit codes: preflight and orders 0, 2 (warnings only), 3 (blocked or refused), 4 (nobody could
-//! be asked, or the outcome of an order is not known: it may be given again); verify 0, 1, 2;
-//! `status --exit-code` as its help says; 64 for a wrong command line.
+//! `help.rs` has the examples and exit codes of each command. An invalid command line exits with 64.
 
 pub mod census;
 pub mod controllers;
+mod help;
 pub mod order;
 pub mod preflight;
 pub mod status;
@@ -42,38 +42,49 @@ const SEARCH_TIMEOUT: Duration = Duration::from_secs(15);
 /// Arguments of `kedge migrate`.
 #[derive(Debug, Subcommand)]
 pub enum MigrateCommand {
-    /// Looks for everything that would stand in the way of a move. Reads only.
+    /// Checks whether the cluster can be migrated. Changes nothing.
+    #[command(after_help = help::PREFLIGHT)]
     Preflight(preflight::PreflightArgs),
-    /// Lists clients that speak versions which Apache Kafka 4 has dropped, and who uses ZooKeeper itself. Reads only.
+    /// Lists clients that use API versions removed in Apache Kafka 4, and clients of ZooKeeper. Changes nothing.
+    #[command(after_help = help::CENSUS)]
     Census(census::CensusArgs),
-    /// Arms the brokers and moves the cluster from ZooKeeper to the quorum. Only shows what it would do without --execute.
+    /// Starts the migration from ZooKeeper to the KRaft quorum. Without --execute, only shows the steps.
+    #[command(after_help = help::START)]
     Start(order::StartArgs),
-    /// Shows where the move stands and why it waits, if it does.
+    /// Shows the state of the migration and what it is waiting for.
+    #[command(after_help = help::STATUS)]
     Status(status::StatusArgs),
-    /// Compares ZooKeeper's tree with the quorum's metadata. Exit code 0 equal, 1 different, 2 not comparable.
+    /// Compares the metadata in ZooKeeper with the quorum's metadata. Changes nothing.
+    #[command(after_help = help::VERIFY)]
     Verify(verify::VerifyArgs),
-    /// Hands the cluster back to ZooKeeper. Only shows what it would do without --execute.
+    /// Rolls the cluster back to ZooKeeper. Without --execute, only shows the steps.
+    #[command(after_help = help::ROLLBACK)]
     Rollback(order::RollbackArgs),
-    /// Closes the mirror: the end of the move. Only shows what it would do without --execute.
+    /// Ends the migration and stops writing to ZooKeeper. This is irreversible: a rollback is impossible afterwards.
+    /// Without --execute, only shows the steps.
+    #[command(after_help = help::FINALIZE)]
     Finalize(order::FinalizeArgs),
-    /// Keeps the move from passing its next gate.
+    /// Puts the migration on hold: the copy does not begin, and finalize is refused. A rollback remains possible.
+    #[command(after_help = help::HOLD)]
     Hold(order::HoldArgs),
-    /// Takes a hold back.
+    /// Releases a hold.
+    #[command(after_help = help::RESUME)]
     Resume(order::ResumeArgs),
-    /// The writes of others to ZooKeeper's tree that status shows are known: shows them no longer.
+    /// Clears the warning about external writes to ZooKeeper (KM508).
+    #[command(after_help = help::ACKNOWLEDGE)]
     Acknowledge(order::AcknowledgeArgs),
 }
 
 /// Where to look for the quorum and the tree.
 #[derive(Clone, Debug, Default, Args)]
 pub struct PlaceArgs {
-    /// Controllers to ask, separated by commas; the active one is found from any of them.
+    /// KRaft controllers to connect to, separated by commas. Any one of them is enough to find the active controller.
     #[arg(long, value_delimiter = ',', value_name = "HOST:PORT")]
     bootstrap_controller: Vec<String>,
-    /// A node's properties file: its controller.quorum.voters and zookeeper.connect count where no option is given.
+    /// A node's properties file to read controller.quorum.voters and zookeeper.connect from. Options take precedence.
     #[arg(long, value_name = "FILE")]
     from: Option<PathBuf>,
-    /// A properties file for the client: security.protocol, and the keys ssl.* and sasl.* as Kafka's clients have them.
+    /// A client properties file with security.protocol, ssl.* and sasl.* settings, as for Kafka's tools.
     #[arg(long, value_name = "FILE")]
     command_config: Option<PathBuf>,
 }
@@ -169,7 +180,8 @@ impl Places {
         match self.controllers.is_empty() {
             false => Ok(Controllers::new(self.connector(), self.controllers.clone(), SEARCH_TIMEOUT)),
             true => Err(ToolError::new(
-                "which quorum? give --bootstrap-controller HOST:PORT, or --from FILE with controller.quorum.voters",
+                "no controller specified: pass --bootstrap-controller HOST:PORT, \
+                 or --from FILE with controller.quorum.voters",
             )),
         }
     }

@@ -11,7 +11,8 @@ use kedge_metadata_state::BrokerId;
 use kedge_migration::{
     codes,
     decide::Order,
-    node_api::{ArmOrder, NodeReply, NodeRequest, ProblemView},
+    node_api::{ArmOrder, MigrationStatus, NodeReply, NodeRequest, ProblemView},
+    readiness::Problem,
     rollback::RollbackOrder,
     state::Word,
 };
@@ -32,16 +33,16 @@ const TREE_TIMEOUT: Duration = Duration::from_secs(60);
 pub struct ActArgs {
     #[command(flatten)]
     places: PlaceArgs,
-    /// Act. Without it nothing is done.
+    /// Runs the command. Without this option, it only shows what it would do.
     #[arg(long, requires = "cluster")]
     execute: bool,
-    /// The id of the cluster that is meant; with another one nothing is done.
+    /// The cluster ID, as a safety check. If it does not match, nothing is changed.
     #[arg(long, value_name = "ID", allow_hyphen_values = true)]
     cluster: Option<String>,
-    /// Follow the order until it is through.
+    /// Shows progress and waits until the operation is complete.
     #[arg(long, requires = "execute")]
     wait: bool,
-    /// Give up following after so long; the move goes on.
+    /// How long to wait. After the timeout, the command exits with 3 and the operation continues.
     #[arg(long, value_name = "SECONDS", default_value_t = 600, requires = "wait")]
     wait_timeout: u64,
 }
@@ -51,11 +52,11 @@ pub struct ActArgs {
 pub struct StartArgs {
     #[command(flatten)]
     act: ActArgs,
-    /// zookeeper.connect of the cluster, chroot included. Its registered brokers are armed first; without it only brokers
-    /// that are armed by their properties can come along.
+    /// The cluster's zookeeper.connect, including the chroot. The brokers registered there receive the migration
+    /// settings. Without it, every broker must already have those settings.
     #[arg(long, value_name = "CONNECT")]
     zookeeper: Option<String>,
-    /// A dead broker that may stay behind; may be repeated.
+    /// Proceeds without this broker, which is down. Can be repeated.
     #[arg(long, value_name = "ID")]
     without_broker: Vec<BrokerId>,
 }
@@ -65,13 +66,13 @@ pub struct StartArgs {
 pub struct RollbackArgs {
     #[command(flatten)]
     act: ActArgs,
-    /// A dead broker that may stay behind; may be repeated.
+    /// Proceeds without this broker, which is down. Can be repeated.
     #[arg(long, value_name = "ID")]
     without_broker: Vec<BrokerId>,
-    /// Metadata that ZooKeeper cannot hold may be lost; without --execute it is listed.
+    /// Accepts the loss of metadata that ZooKeeper cannot store. Run without this option first to list that metadata.
     #[arg(long)]
     accept_loss: bool,
-    /// The broker that takes the controllership over; the quorum chooses if none is named.
+    /// The broker that becomes the ZooKeeper controller. By default, the active controller chooses one.
     #[arg(long, value_name = "ID")]
     successor: Option<BrokerId>,
 }
@@ -88,7 +89,7 @@ pub struct FinalizeArgs {
 pub struct HoldArgs {
     #[command(flatten)]
     places: PlaceArgs,
-    /// Why, for whoever asks for the status.
+    /// The reason for the hold, which status shows.
     #[arg(value_parser = clap::builder::NonEmptyStringValueParser::new())]
     reason: String,
 }
@@ -112,7 +113,7 @@ pub(super) async fn start(args: &StartArgs, out: &mut impl Write) -> Result<u8, 
     let places = args.act.places.resolve()?;
     let (controllers, connector) = (places.find_controllers()?, places.connector());
     let active = preflight::settled(&controllers).await?;
-    if let Some(code) = refuse_other_cluster(&args.act, &active, out)? {
+    if let Some(code) = refuse_wrong_cluster(&args.act, &active, out)? {
         return Ok(code);
     }
     let brokers = match args.zookeeper.clone().or(places.zookeeper.clone()) {
@@ -120,7 +121,7 @@ pub(super) async fn start(args: &StartArgs, out: &mut impl Write) -> Result<u8, 
             let ensemble = places.ensemble(&connect)?;
             let summary = tree::read_brokers(&ensemble, TREE_TIMEOUT).await.map_err(ToolError::new)?;
             if let Some(other) = summary.cluster_id.as_ref().filter(|id| **id != active.status.cluster_id) {
-                writeln!(out, "refused: the tree at {connect} is that of cluster {other}, nothing was done")?;
+                writeln!(out, "refused: ZooKeeper at {connect} belongs to cluster {other}; nothing was done")?;
                 return Ok(BLOCKED);
             }
             brokers::ask_brokers(&places.to_brokers(), &summary).await
@@ -149,12 +150,12 @@ pub(super) async fn start(args: &StartArgs, out: &mut impl Write) -> Result<u8, 
         let arm_order = ArmOrder { cluster_id: active.status.cluster_id.clone(), voters };
         match brokers::arm_brokers(&brokers, &arm_order).await {
             Ok(armed) if armed.is_empty() => {}
-            Ok(armed) => writeln!(out, "armed     {}", broker_list(&armed))?,
+            Ok(armed) => write!(out, "{}", view::wrapped("settings  ", &format!("sent to {}", broker_list(&armed))))?,
             Err(problems) => {
                 for problem in problems {
                     write!(out, "{}", view::wrapped("refused   ", &problem))?;
                 }
-                writeln!(out, "the move was not started")?;
+                writeln!(out, "The migration was not started.")?;
                 return Ok(BLOCKED);
             }
         }
@@ -194,7 +195,11 @@ pub(super) async fn acknowledge(args: &AcknowledgeArgs, out: &mut impl Write) ->
 
 async fn act_at_once(places: &PlaceArgs, order: Order, out: &mut impl Write) -> Result<u8, ToolError> {
     let controllers = places.controllers()?;
-    let cluster_id = controllers.find_active().await?.status.cluster_id;
+    let status = controllers.find_active().await?.status;
+    if let Some(problem) = no_migration(&status) {
+        return refused(&[problem], out);
+    }
+    let cluster_id = status.cluster_id;
     let request = NodeRequest::Order { cluster_id, execute: true, order };
     match controllers.order(&request).await? {
         NodeReply::Done { text } => {
@@ -209,7 +214,7 @@ async fn act_at_once(places: &PlaceArgs, order: Order, out: &mut impl Write) -> 
 async fn show_or_act(act: &ActArgs, order: Order, target: Target, out: &mut impl Write) -> Result<u8, ToolError> {
     let controllers = act.places.controllers()?;
     let active = controllers.find_active().await?;
-    if let Some(code) = refuse_other_cluster(act, &active, out)? {
+    if let Some(code) = refuse_wrong_cluster(act, &active, out)? {
         return Ok(code);
     }
     match act.execute {
@@ -218,15 +223,21 @@ async fn show_or_act(act: &ActArgs, order: Order, target: Target, out: &mut impl
     }
 }
 
-fn refuse_other_cluster(act: &ActArgs, active: &Active, out: &mut impl Write) -> Result<Option<u8>, ToolError> {
+fn refuse_wrong_cluster(act: &ActArgs, active: &Active, out: &mut impl Write) -> Result<Option<u8>, ToolError> {
     let actual = &active.status.cluster_id;
     match &act.cluster {
         Some(meant) if meant != actual => {
             writeln!(out, "refused: this is cluster {actual}, not {meant}; nothing was done")?;
             Ok(Some(BLOCKED))
         }
-        _ => Ok(None),
+        _ => no_migration(&active.status).map(|problem| refused(&[problem], out)).transpose(),
     }
+}
+
+/// Why no command applies to a cluster that was created in KRaft mode. Its controller would answer KM702, whose fix does not help.
+pub(super) fn no_migration(status: &MigrationStatus) -> Option<ProblemView> {
+    let problem = Problem::new(codes::QUORUM_STATE_NONE, [format!("cluster {}", status.cluster_id)]);
+    status.is_created_in_kraft.then(|| ProblemView::from(&problem))
 }
 
 /// Asks the quorum what an order would do, and what stands in its way.
@@ -265,7 +276,7 @@ async fn preview(
     let (steps, problems) = ask_preview(controllers, active, order, will_arm).await?;
     writeln!(
         out,
-        "cluster  {cluster_id}   STATE {}   quorum led by {}",
+        "cluster  {cluster_id}   STATE {}   controller {}",
         view::printable(&active.status.state),
         active.address
     )?;
@@ -276,10 +287,10 @@ async fn preview(
     write!(out, "{}", view::problems(&problems))?;
     let is_blocked = problems.iter().any(|problem| problem.is_blocking);
     if is_blocked {
-        writeln!(out, "{name} is not possible now. Nothing was done.")?;
+        writeln!(out, "{name} is blocked by the problems above. Nothing was done.")?;
         return Ok(BLOCKED);
     }
-    writeln!(out, "Nothing was done. To act, add: --execute --cluster {cluster_id}")?;
+    writeln!(out, "Nothing was done. To proceed, add: --execute --cluster {cluster_id}")?;
     Ok(0)
 }
 
@@ -333,15 +344,16 @@ fn arm_steps(brokers: &BTreeMap<BrokerId, AskedBroker>) -> Vec<String> {
     let (unarmed, armed) = (with_arms(false), with_arms(true));
     let mut steps = Vec::new();
     if !unarmed.is_empty() {
-        let already = if armed.is_empty() { String::new() } else { format!(" ({} already)", broker_list(&armed)) };
+        let already =
+            if armed.is_empty() { String::new() } else { format!(" (already sent to {})", broker_list(&armed)) };
         steps.push(format!(
-            "arm {} over their listeners{already}: they learn the voters and register with the quorum",
+            "send the migration settings, including the quorum's voters, to {}{already}",
             broker_list(&unarmed)
         ));
     }
     for (broker_id, asked) in brokers {
         if let Err(why) = &asked.answer {
-            steps.push(format!("leave broker {broker_id} unarmed: {why}"));
+            steps.push(format!("not send the migration settings to broker {broker_id}: {why}"));
         }
     }
     steps

@@ -47,10 +47,10 @@ const LOOK_PAUSE: Duration = Duration::from_millis(300);
 pub struct PreflightArgs {
     #[command(flatten)]
     places: PlaceArgs,
-    /// zookeeper.connect of the cluster, chroot included.
+    /// The cluster's zookeeper.connect, including the chroot.
     #[arg(long, value_name = "CONNECT")]
     zookeeper: Option<String>,
-    /// A dead broker that may stay behind; may be repeated.
+    /// Checks as if the migration proceeded without this broker, which is down. Can be repeated.
     #[arg(long, value_name = "ID")]
     without_broker: Vec<BrokerId>,
     /// Prints the result as JSON.
@@ -95,10 +95,12 @@ struct Report {
 pub(super) async fn run(args: &PreflightArgs, out: &mut impl Write) -> Result<u8, ToolError> {
     let started = Instant::now();
     let places = args.places.resolve()?;
-    let connect =
-        args.zookeeper.clone().or_else(|| places.zookeeper.clone()).ok_or_else(|| {
-            ToolError::new("which tree? give --zookeeper CONNECT, or --from FILE with zookeeper.connect")
-        })?;
+    let connect = args.zookeeper.clone().or_else(|| places.zookeeper.clone()).ok_or_else(|| {
+        ToolError::new(
+            "no ZooKeeper specified: pass --zookeeper CONNECT, or --from FILE with zookeeper.connect. \
+             A cluster that was created in KRaft mode needs no migration.",
+        )
+    })?;
     let (summary, brokers) = inspect(&places, &connect).await?;
     let active = match places.controllers.is_empty() {
         true => None,
@@ -302,7 +304,7 @@ fn screen(report: &Report) -> String {
     let scanned = &report.scanned;
     let mut by_version: BTreeMap<&str, usize> = BTreeMap::new();
     for version in report.brokers.values() {
-        *by_version.entry(version.as_deref().unwrap_or("not a Kedge, or silent")).or_default() += 1;
+        *by_version.entry(version.as_deref().unwrap_or("not Kedge or unreachable")).or_default() += 1;
     }
     let versions: Vec<String> = by_version.iter().map(|(version, count)| format!("{version} ×{count}")).collect();
     let mut text = view::wrapped("cluster  ", &format!("{} · zookeeper {}", report.cluster_id, report.zookeeper));
@@ -311,24 +313,32 @@ fn screen(report: &Report) -> String {
         (scanned.topics, "topics"),
         (scanned.partitions, "partitions"),
         (scanned.configs, "configs"),
-        (scanned.acls, "acls"),
+        (scanned.acls, "ACLs"),
         (scanned.quotas, "quotas"),
-        (scanned.scram_credentials, "scram users"),
+        (scanned.scram_credentials, "SCRAM users"),
         (scanned.delegation_tokens, "tokens"),
         (scanned.reassignments, "reassignments"),
     ];
     let counts: Vec<String> =
         counts.iter().map(|(count, what)| format!("{} {what}", view::thousands(*count))).collect();
     let elapsed = view::span(i64::try_from(scanned.elapsed_ms).unwrap_or(i64::MAX));
-    text.push_str(&view::wrapped("scanned  ", &format!("{} · in {elapsed}, reads only", counts.join(" · "))));
+    text.push_str(&view::wrapped("scanned  ", &format!("{} · in {elapsed}, read-only", counts.join(" · "))));
+    let is_kraft = report.problems.iter().any(|problem| problem.code == codes::QUORUM_STATE_NONE.to_string());
     text.push_str(&match &report.state {
-        Some(state) => format!("quorum   answers; the move is in state {}\n", view::printable(state)),
+        Some(Word::Zk) if is_kraft => {
+            "quorum   reachable; it was created in KRaft mode and has no migration\n".to_owned()
+        }
+        Some(state) => format!("quorum   reachable; the migration state is {}\n", view::printable(state)),
         None if report.is_quorum_checked => "quorum   no active controller answers\n".to_owned(),
-        None => "quorum   not looked at: give --bootstrap-controller once it runs\n".to_owned(),
+        None => "quorum   not checked; pass --bootstrap-controller once it is running\n".to_owned(),
     });
     text.push_str(&format!("\n  ok      {} checks\n", report.checks_passed));
     text.push_str(&view::problems(&report.problems));
-    text.push_str(&format!("exit {}  (0 ready · 2 warnings only · 3 blocked · 4 could not look)\n", report.exit_code));
+    if !report.problems.is_empty() {
+        text.push_str(view::EXPLAIN_HINT);
+    }
+    let exit_code = report.exit_code;
+    text.push_str(&format!("exit {exit_code}  (0 ready · 2 warnings only · 3 blocked · 4 could not check)\n"));
     text
 }
 
@@ -391,7 +401,7 @@ pub(crate) mod tests {
         assert_eq!(exit_code, 0);
         insta::assert_snapshot!("preflight_ready", text);
         let (exit_code, text) = shown(&nodes(), &[1, 2], None);
-        assert!(exit_code == 0 && text.contains("not looked at"), "{text}");
+        assert!(exit_code == 0 && text.contains("not checked"), "{text}");
     }
 
     #[test]
@@ -417,6 +427,15 @@ pub(crate) mod tests {
     }
 
     #[test]
+    fn a_quorum_created_in_kraft_mode_blocks() {
+        let mut active = active("c");
+        (active.status.state, active.status.is_created_in_kraft) = (Word::Zk, true);
+        let (exit_code, text) = shown(&nodes(), &[1, 2], Some(&active));
+        assert!(exit_code == 3 && text.contains("KM301") && text.contains("has no migration"), "{text}");
+        assert_eq!(text.matches("kedge explain").count(), 1, "{text}");
+    }
+
+    #[test]
     fn a_warning_alone_does_not_block() {
         let mut nodes = nodes();
         let stamped = r#"{"controller_epoch":9,"leader":1,"version":1,"leader_epoch":4,"isr":[1,2]}"#;
@@ -428,8 +447,7 @@ pub(crate) mod tests {
     #[test]
     fn what_the_quorum_alone_knows_is_listed_too() {
         let mut active = active("c");
-        active.status.blocked =
-            vec![ProblemView::from(&readiness::Problem::new(codes::Code(502), ["x".to_owned()]))];
+        active.status.blocked = vec![ProblemView::from(&readiness::Problem::new(codes::Code(502), ["x".to_owned()]))];
         assert_eq!(shown(&nodes(), &[1, 2], Some(&active)).0, 3);
     }
 }

@@ -62,6 +62,7 @@ fn documents() -> Vec<(&'static str, Value)> {
     let proof = Proof {
         schema_version: 1,
         verdict: Verdict::Equal,
+        zookeeper_client: None,
         reasons: Vec::new(),
         classes: BTreeMap::from([("topics".to_owned(), class)]),
         difference_count: 0,

@@ -7,7 +7,7 @@ use kedge_metadata_state::{BrokerId, sidecar::ForeignWrites};
 use kedge_migration::{
     decide::BrokerStatus,
     node_api::{CopyView, MigrationStatus, TimelineEntry},
-    state::Word,
+    state::{CREATED_IN_KRAFT, Word},
 };
 use kedge_net::clock::{Clock as _, SystemClock};
 
@@ -26,13 +26,14 @@ const WAY: [Word; 6] = [Word::Zk, Word::Prepared, Word::Joining, Word::Copying, 
 pub struct StatusArgs {
     #[command(flatten)]
     places: PlaceArgs,
-    /// Again and again, until interrupted or final.
+    /// Prints the status every second. Stops when the migration is final, or if the cluster has no migration.
     #[arg(long)]
     watch: bool,
-    /// The document as JSON; with --watch one line each.
+    /// Prints the status as JSON. With --watch, prints one document per line.
     #[arg(long)]
     json: bool,
-    /// Exit with 0 while the move goes on or rests, 10 holding, 11 blocked, 12 rolling back, 20 final; 4 nobody answers.
+    /// Reports the state in the exit code: 10 holding, 11 blocked, 12 rolling back, 20 final, 0 any other state.
+    /// The exit code is 4 if no controller answers, with or without this option.
     #[arg(long)]
     exit_code: bool,
 }
@@ -56,7 +57,7 @@ pub(super) async fn run(args: &StatusArgs, out: &mut impl Write) -> Result<u8, T
             (true, false) => writeln!(out, "{}", serde_json::to_string_pretty(&status).expect("string keys only"))?,
             (false, _) => write!(out, "{}", screen(&status, now_ms))?,
         }
-        if !args.watch || status.state == Word::Final {
+        if !args.watch || status.state == Word::Final || status.is_created_in_kraft {
             return Ok(if args.exit_code {
                 u8::try_from(status.exit_code).unwrap_or(super::COULD_NOT_LOOK)
             } else {
@@ -73,6 +74,9 @@ pub(super) async fn run(args: &StatusArgs, out: &mut impl Write) -> Result<u8, T
 
 /// The screen: plain text, at most 80 columns.
 fn screen(status: &MigrationStatus, now_ms: i64) -> String {
+    if status.is_created_in_kraft {
+        return without_migration(status);
+    }
     let attempt = match status.generation {
         0 => String::new(),
         generation => format!(" · attempt {generation}"),
@@ -102,8 +106,11 @@ fn screen(status: &MigrationStatus, now_ms: i64) -> String {
     text.push_str(&foreign_writes(&status.foreign_writes));
     text.push_str(&view::problems(&status.blocked));
     if let Some(given_up) = &status.given_up {
-        text.push_str("the last rollback was given up\n");
+        text.push_str("the last rollback was abandoned\n");
         text.push_str(&view::problems(std::slice::from_ref(given_up)));
+    }
+    if !status.blocked.is_empty() || status.given_up.is_some() {
+        text.push_str(view::EXPLAIN_HINT);
     }
     if !status.timeline.is_empty() {
         text.push_str("timeline\n");
@@ -113,11 +120,27 @@ fn screen(status: &MigrationStatus, now_ms: i64) -> String {
     text
 }
 
-fn quorum(status: &MigrationStatus) -> String {
+/// The screen of a cluster that was created in KRaft mode.
+fn without_migration(status: &MigrationStatus) -> String {
+    let hint = "to use this quorum for a ZooKeeper cluster, see: kedge explain KM301";
+    [
+        format!("cluster  {}   STATE none\n", status.cluster_id),
+        view::wrapped("mode     ", CREATED_IN_KRAFT),
+        view::wrapped("quorum   ", &leader(status)),
+        view::wrapped("hint     ", hint),
+    ]
+    .concat()
+}
+
+fn leader(status: &MigrationStatus) -> String {
     let leader = match &status.leader {
         Some((node_id, address)) => format!("{node_id} at {address}"),
         None => status.node_id.to_string(),
     };
+    format!("leader {leader} · epoch {} · log end {}", status.kraft_epoch, view::thousands(status.log_end_offset))
+}
+
+fn quorum(status: &MigrationStatus) -> String {
     let unready = status.controllers.iter().filter(|(_, is_ready)| !**is_ready).map(|(node_id, _)| node_id);
     let faults = [("not ready", unready.collect()), ("not answering", status.silent_controllers.iter().collect())];
     let fault = |(what, ids): (&str, Vec<&BrokerId>)| {
@@ -131,24 +154,19 @@ fn quorum(status: &MigrationStatus) -> String {
         count if faults.is_empty() => format!("{count} voters, all ready"),
         count => format!("{count} voters, {}", faults.join(", ")),
     };
-    let line = format!(
-        "leader {leader} · epoch {} · log end {} · {ready}",
-        status.kraft_epoch,
-        view::thousands(status.log_end_offset)
-    );
-    view::wrapped("quorum   ", &line)
+    view::wrapped("quorum   ", &format!("{} · {ready}", leader(status)))
 }
 
 fn mirror(status: &MigrationStatus) -> String {
     let claim = match (&status.zookeeper_silence, status.zk_controller_epoch) {
         (Some(why), _) => format!("ZooKeeper does not answer: {why}"),
-        (None, Some(epoch)) => format!("ZooKeeper claimed at controller epoch {epoch}"),
-        (None, None) => "ZooKeeper not claimed".to_owned(),
+        (None, Some(epoch)) => format!("controller epoch {epoch} in ZooKeeper"),
+        (None, None) => "controller role not claimed in ZooKeeper".to_owned(),
     };
     let Some(lag) = status.mirror_lag else {
         return match (&status.zookeeper_silence, status.zk_controller_epoch) {
             (None, None) => String::new(),
-            _ => view::wrapped("mirror   ", &format!("lag not known · {claim}")),
+            _ => view::wrapped("mirror   ", &format!("lag unknown · {claim}")),
         };
     };
     view::wrapped("mirror   ", &format!("lag {} records · {claim}", view::thousands(lag)))
@@ -167,7 +185,7 @@ fn copy_line(copy: &CopyView) -> String {
         None => line.push_str(" · running"),
     }
     if let Some(frozen_ms) = copy.frozen_ms {
-        line.push_str(&format!(" · controller frozen for {}", view::span(frozen_ms)));
+        line.push_str(&format!(" · changes paused for {}", view::span(frozen_ms)));
         if let Some(rate) = rate(i64::try_from(copy.partitions).unwrap_or(0), frozen_ms) {
             line.push_str(&format!(" · {} partitions/s", view::thousands(rate)));
         }
@@ -180,7 +198,7 @@ fn brokers(status: &MigrationStatus) -> String {
         return String::new();
     }
     let (switched, all) = status.brokers_on_the_log();
-    let mut text = format!("brokers  {switched} of {all} take their metadata from the log\n");
+    let mut text = format!("brokers  {switched} of {all} use the metadata log\n");
     text.push_str("         id         registered  armed  alive  znode  metadata from\n");
     let yes = |is_so: bool| if is_so { "yes" } else { "no" };
     for (broker_id, broker) in &status.brokers {
@@ -212,7 +230,7 @@ fn foreign_writes(writes: &ForeignWrites) -> String {
         return String::new();
     }
     let count = view::thousands(writes.unacknowledged.min(i64::MAX as u64) as i64);
-    let mut text = view::wrapped("foreign  ", &format!("{count} writes to the tree by others, not acknowledged"));
+    let mut text = view::wrapped("foreign  ", &format!("{count} external writes to ZooKeeper, not acknowledged"));
     for write in &writes.listed {
         let line = write.to_string();
         text.push_str(&view::wrapped(&format!("         {}  ", view::time_of_day(write.at)), &line));
@@ -243,7 +261,7 @@ mod tests {
     #[test]
     fn the_screens_of_a_move() {
         let mut joining = status("joining");
-        joining.waiting = Some("brokers 2 to register with the quorum".to_owned());
+        joining.waiting = Some("broker 2 is not registered with the quorum".to_owned());
         joining.generation = 1;
         let silent = joining.brokers.get_mut(&2).expect("three brokers");
         (silent.is_registered, silent.is_alive) = (false, false);
@@ -257,7 +275,7 @@ mod tests {
         dual.copy = Some(CopyView { topics: 200, partitions: 1000, frozen_ms: Some(212), total_ms: Some(1_240) });
         dual.brokers.values_mut().for_each(|broker| broker.follows_log = true);
         dual.progress = Some(ProgressView {
-            what: "records mirrored".to_owned(),
+            what: "records written to ZooKeeper".to_owned(),
             done: 80,
             total: 200,
             per_second: Some(80),
@@ -275,8 +293,8 @@ mod tests {
         let mut blocked = status("blocked(KM205)");
         blocked.blocked = vec![ProblemView {
             code: "KM205".to_owned(),
-            title: "replicas on brokers that are not alive".to_owned(),
-            fix: "Start the broker, or accept it with --without-broker N.".to_owned(),
+            title: "replicas on brokers that are down".to_owned(),
+            fix: "Start the broker, or exclude it with --without-broker ID.".to_owned(),
             is_blocking: true,
             count: 1,
             places: vec!["broker 4 (1200 replicas)".to_owned()],
@@ -304,7 +322,7 @@ mod tests {
     #[test]
     fn control_characters_in_a_hold_reason_are_escaped() {
         let mut held = status("holding(a\u{1b}[2J\nb)");
-        held.waiting = Some("held: a\u{1b}[2J".to_owned());
+        held.waiting = Some("on hold: a\u{1b}[2J".to_owned());
         let text = screen(&held, NOW_MS);
         assert!(text.contains(r"STATE holding(a\u{1b}[2J\nb)") && !text.contains('\u{1b}'), "{text:?}");
     }

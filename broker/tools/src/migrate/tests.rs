@@ -49,6 +49,7 @@ pub(crate) fn status(state: &str) -> MigrationStatus {
         is_active: true,
         exit_code: state.exit_code(),
         state: state.clone(),
+        is_created_in_kraft: false,
         since_ms: 1_763_719_331_000,
         generation: 0,
         waiting: None,
@@ -179,6 +180,55 @@ fn the_help_texts_are_true() {
     insta::assert_snapshot!("help", text);
 }
 
+#[test]
+fn every_help_has_a_valid_example_and_finalize_warns() {
+    for command in Cli::command().get_subcommands() {
+        let help = command.get_after_help().expect("an example").to_string();
+        assert!(help.starts_with("Example:") || help.starts_with("Examples:"), "{help}");
+        let help = help.replace("\\\n", "").replace("\"testing until Friday\"", "reason");
+        for example in help.lines().filter_map(|line| line.strip_prefix("  kedge ")) {
+            Cli::try_parse_from(example.split_whitespace()).unwrap_or_else(|error| panic!("{example}: {error}"));
+        }
+    }
+    let finalize = Cli::command().find_subcommand_mut("finalize").expect("a command").render_help().to_string();
+    assert!(finalize.contains("irreversible"), "{finalize}");
+}
+
+#[tokio::test]
+async fn a_cluster_created_in_kraft_mode_says_so_and_takes_no_command() {
+    let kraft = MigrationStatus { is_created_in_kraft: true, ..status("zk") };
+    let node = FakeNode::start(move |_| NodeReply::Status(Box::new(kraft.clone()))).await;
+    for words in ["status", "status --exit-code", "status --watch"] {
+        let (code, text) = kedge_migrate(&node, words).await;
+        assert!(code == 0 && text.contains("created in KRaft mode and has no migration"), "{text}");
+        assert!(text.contains("STATE none") && !text.contains("since"), "{text}");
+    }
+    let start = format!("start --execute --wait --cluster {CLUSTER}");
+    for (words, expected) in [("start", 3), (&start, 3), ("rollback", 3), ("finalize", 3), ("hold x", 3), ("verify", 2)]
+    {
+        let (code, text) = kedge_migrate(&node, words).await;
+        assert!(code == expected && text.contains("KM301"), "{words}: {text}");
+    }
+    assert_eq!(node.orders(), []);
+}
+
+#[tokio::test]
+async fn verify_names_the_client_that_read_zookeeper() {
+    use verify::ZooKeeperClient::{Independent, Shared};
+    let image = kedge_metadata_state::Image::empty(kedge_metadata_state::Dialect::ZOOKEEPER);
+    for (zookeeper_client, name) in
+        [(Some(Independent), Some("independent")), (Some(Shared), Some("shared")), (None, None)]
+    {
+        let proof = verify::Proof { zookeeper_client, ..verify::compare(&Default::default(), &image, false) };
+        let node = FakeNode::active(&["dual"], NodeReply::Verified { proof: Box::new(proof) }).await;
+        let (_, text) = kedge_migrate(&node, "verify").await;
+        assert!(text.contains(&format!("client   {}:", name.unwrap_or("unknown"))), "{text}");
+        let (_, text) = kedge_migrate(&node, "verify --json").await;
+        let document: serde_json::Value = serde_json::from_str(&text).expect("JSON");
+        assert_eq!(document["zookeeper_client"].as_str(), name);
+    }
+}
+
 #[tokio::test]
 async fn an_order_is_only_shown_without_execute() {
     let reply = steps(&["claim /controller in ZooKeeper", "copy 200 topics with 1,000 partitions"], Vec::new());
@@ -192,7 +242,7 @@ async fn an_order_is_only_shown_without_execute() {
 #[tokio::test]
 async fn what_stands_in_the_way_is_shown_and_blocks() {
     let problems = vec![problem(codes::Code(601), "broker 2"), problem(codes::Code(105), "stamp 9")];
-    let node = FakeNode::active(&["dual"], steps(&["freeze the controller"], problems)).await;
+    let node = FakeNode::active(&["dual"], steps(&["pause metadata changes"], problems)).await;
     let (code, text) = kedge_migrate(&node, "rollback --successor 3 --without-broker 2 --accept-loss").await;
     assert_eq!(code, 3);
     insta::assert_snapshot!("rollback_blocked", text);
@@ -215,7 +265,7 @@ async fn an_order_for_another_cluster_does_nothing() {
 #[tokio::test]
 async fn an_order_is_followed_until_it_is_through() {
     let states = ["prepared", "prepared", "prepared", "joining", "copying", "dual", "dual"];
-    let node = FakeNode::active(&states, NodeReply::Done { text: "the move has begun".to_owned() }).await;
+    let node = FakeNode::active(&states, NodeReply::Done { text: "the migration has begun".to_owned() }).await;
     let (code, text) = kedge_migrate(&node, &format!("start --execute --wait --cluster {CLUSTER}")).await;
     let without_times: Vec<&str> =
         text.lines().map(|line| line.split_once("  ").map_or(line, |(_, rest)| rest)).collect();
@@ -225,14 +275,17 @@ async fn an_order_is_followed_until_it_is_through() {
     assert_eq!(node.orders(), [(false, start.clone()), (true, start)]);
 
     let states = ["prepared", "joining", "blocked(KM202)"];
-    let node = FakeNode::active(&states, NodeReply::Done { text: "the move has begun".to_owned() }).await;
+    let node = FakeNode::active(&states, NodeReply::Done { text: "the migration has begun".to_owned() }).await;
     let (code, text) = kedge_migrate(&node, &format!("start --execute --wait --cluster {CLUSTER}")).await;
-    assert!(code == 3 && text.contains("blocked(KM202); the move goes on by itself"), "{text}");
+    assert!(
+        code == 3 && text.contains("blocked(KM202): fix the problems below; the operation then continues"),
+        "{text}"
+    );
 
     let states = ["dual", "dual", "rolling-back", "dual"];
     let node = FakeNode::active(&states, NodeReply::Done { text: "going back".to_owned() }).await;
     let (code, text) = kedge_migrate(&node, &format!("rollback --execute --wait --cluster {CLUSTER}")).await;
-    assert!(code == 3 && text.contains("given up: the move is back in dual"), "{text}");
+    assert!(code == 3 && text.contains("abandoned. The state is dual again."), "{text}");
 }
 
 /// Brokers are armed only for a move that can begin.
@@ -282,7 +335,10 @@ async fn an_unknown_outcome_is_an_error_that_says_that_the_order_may_be_given_ag
     let words = format!("kedge rollback --execute --cluster {CLUSTER} --bootstrap-controller {}", node.address);
     let cli = Cli::try_parse_from(words.split(' ')).expect("words");
     let error = run(&cli.command, &mut Vec::new()).await.expect_err("nobody knows");
-    assert!(error.to_string().contains("is not known") && error.to_string().contains("again is safe"), "{error}");
+    assert!(
+        error.to_string().contains("is unknown") && error.to_string().contains("safe to run the command again"),
+        "{error}"
+    );
     assert_eq!(node.orders().len(), 1);
 }
 
@@ -390,6 +446,6 @@ async fn a_rollback_without_a_working_controller_does_not_exit_with_zero() {
         .await;
         let command = format!("rollback --execute --wait --wait-timeout 0 --cluster {CLUSTER}");
         let (code, text) = kedge_migrate(&node, &command).await;
-        assert_eq!((code, text.contains("waits: no controller")), (expected, expected == 3), "{text}");
+        assert_eq!((code, text.contains("waiting: no controller")), (expected, expected == 3), "{text}");
     }
 }

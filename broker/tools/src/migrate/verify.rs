@@ -5,11 +5,11 @@ use std::{io::Write, path::PathBuf};
 use clap::Args;
 use kedge_migration::{
     node_api::{NodeReply, NodeRequest, ProblemView},
-    verify::{Proof, Verdict},
+    verify::{Proof, Verdict, ZooKeeperClient},
 };
 use serde_json::Value;
 
-use super::{PlaceArgs, controllers::unexpected, view};
+use super::{PlaceArgs, controllers::unexpected, order::no_migration, view};
 use crate::ToolError;
 
 /// Differences shown; the JSON has more.
@@ -20,7 +20,7 @@ const DIFFERENCES_SHOWN: usize = 20;
 pub struct VerifyArgs {
     #[command(flatten)]
     places: PlaceArgs,
-    /// Writes the proof as JSON: to FILE beside the screen, or to standard output instead of it.
+    /// Writes the result as JSON to FILE (the proof file). Without FILE, prints JSON instead of the table.
     #[arg(long, value_name = "FILE", num_args = 0..=1)]
     json: Option<Option<PathBuf>>,
 }
@@ -28,6 +28,9 @@ pub struct VerifyArgs {
 /// Lets the active controller compare, and shows what came out.
 pub(super) async fn run(args: &VerifyArgs, out: &mut impl Write) -> Result<u8, ToolError> {
     let controllers = args.places.controllers()?;
+    if let Some(problem) = no_migration(&controllers.find_active().await?.status) {
+        return not_comparable(&[problem], out);
+    }
     match controllers.ask(&NodeRequest::Verify).await? {
         NodeReply::Verified { proof } => show(&proof, args.json.as_ref(), out),
         NodeReply::Refused { problems } => not_comparable(&problems, out),
@@ -58,6 +61,7 @@ fn screen(proof: &Proof) -> String {
     for reason in &proof.reasons {
         text.push_str(&view::wrapped("because  ", reason));
     }
+    text.push_str(&view::wrapped("client   ", client(proof.zookeeper_client)));
     text.push_str(&format!("{:<18}{:>10} {:>10}  {:<17} hash kraft\n", "", "zookeeper", "kraft", "hash zookeeper"));
     for (name, class) in &proof.classes {
         let is_listed = proof.differences.iter().any(|difference| difference.class == *name);
@@ -72,7 +76,7 @@ fn screen(proof: &Proof) -> String {
         ));
     }
     if proof.difference_count > 0 {
-        text.push_str(&format!("{} different\n", view::thousands(proof.difference_count)));
+        text.push_str(&format!("{} differences\n", view::thousands(proof.difference_count)));
     }
     for difference in proof.differences.iter().take(DIFFERENCES_SHOWN) {
         text.push_str(&format!("  {} {}\n", difference.class, difference.name));
@@ -85,9 +89,19 @@ fn screen(proof: &Proof) -> String {
     text
 }
 
+fn client(client: Option<ZooKeeperClient>) -> &'static str {
+    match client {
+        Some(ZooKeeperClient::Independent) => "independent: ZooKeeper was not read with the library that writes to it",
+        Some(ZooKeeperClient::Shared) => {
+            "shared: ZooKeeper uses TLS or SASL, so it was read with the same client library that writes to it"
+        }
+        None => "unknown: the controller did not report how it read ZooKeeper",
+    }
+}
+
 fn side(value: &Value) -> String {
     match value {
-        Value::Null => "(not there)".to_owned(),
+        Value::Null => "(missing)".to_owned(),
         Value::String(text) => text.clone(),
         Value::Object(fields) => {
             let fields: Vec<String> = fields.iter().map(|(name, value)| format!("{name}={value}")).collect();

@@ -7,6 +7,8 @@ use kedge_migration::{
 
 /// Columns of a screen.
 pub const WIDTH: usize = 80;
+/// Printed once below the problems that preflight and status list.
+pub const EXPLAIN_HINT: &str = "To look up a KM code, run: kedge explain CODE\n";
 /// Places shown of one problem; the count says how many there are.
 const PLACES_SHOWN: usize = 8;
 
@@ -98,7 +100,7 @@ fn places(problem: &ProblemView) -> String {
     let is_cut = problem.places.len() > 1;
     let more = if is_cut { problem.count.saturating_sub(shown.len()) } else { 0 };
     let more =
-        if more > 0 { format!(", and {} more (preflight --json names all)", thousands(more)) } else { String::new() };
+        if more > 0 { format!(", and {} more (preflight --json lists all)", thousands(more)) } else { String::new() };
     format!("{}{more}", shown.join(", "))
 }
 

@@ -83,7 +83,7 @@ pub async fn follow(
         let is_back = target.gone_back.as_ref() == Some(&status.state);
         looks_at_home = if is_back { looks_at_home + 1 } else { 0 };
         if is_back && (has_left || looks_at_home > LOOKS_MAX) {
-            writeln!(out, "given up: the move is back in {}", status.state)?;
+            writeln!(out, "The operation was abandoned. The state is {} again.", status.state)?;
             let problems: Vec<_> = status.given_up.iter().chain(&status.blocked).cloned().collect();
             out.write_all(view::problems(&problems).as_bytes())?;
             return Ok(BLOCKED);
@@ -92,16 +92,20 @@ pub async fn follow(
         looks_at_blocked = if matches!(status.state, Word::Blocked(_)) { looks_at_blocked + 1 } else { 0 };
         if looks_at_blocked > LOOKS_MAX {
             let has_ended = status.state == Word::Blocked(codes::CHANGED_SINCE_STAGING.to_string());
-            let next = if has_ended { "start again" } else { "the move goes on by itself" };
-            writeln!(out, "{}; {next} once this is done:", status.state)?;
+            let next = if has_ended { "then run start again" } else { "the operation then continues" };
+            writeln!(out, "{}: fix the problems below; {next}", status.state)?;
             out.write_all(view::problems(&status.blocked).as_bytes())?;
             return Ok(BLOCKED);
         }
         if Instant::now() >= deadline {
             if status.state == target.arrived {
-                writeln!(out, "not all brokers have followed after {timeout:?}; see the line above")?;
+                writeln!(out, "Timed out after {timeout:?}: not all brokers have switched. See the line above.")?;
             } else {
-                writeln!(out, "not {} after {timeout:?}; the move goes on by itself", target.arrived)?;
+                writeln!(
+                    out,
+                    "Timed out after {timeout:?} waiting for state {}. The operation continues.",
+                    target.arrived
+                )?;
             }
             out.write_all(view::problems(&status.blocked).as_bytes())?;
             return Ok(BLOCKED);
@@ -113,7 +117,7 @@ pub async fn follow(
 /// State, what it waits for, and how far it is.
 pub fn progress_line(status: &MigrationStatus) -> String {
     let (switched, all) = status.brokers_on_the_log();
-    let mut line = format!("{} · brokers {switched}/{all} on the log", status.state);
+    let mut line = format!("{} · {switched}/{all} brokers use the metadata log", status.state);
     match status.mirror_lag {
         Some(lag) if status.state == Word::Dual || lag > 0 => {
             line.push_str(&format!(" · mirror lag {}", view::thousands(lag)));
@@ -121,10 +125,10 @@ pub fn progress_line(status: &MigrationStatus) -> String {
         _ => {}
     }
     if let Some(waiting) = &status.waiting {
-        line.push_str(&format!(" · waits: {waiting}"));
+        line.push_str(&format!(" · waiting: {waiting}"));
     }
     if !status.rollback_pending.is_empty() {
-        line.push_str(&format!(" · waits: {}", status.rollback_pending.join("; ")));
+        line.push_str(&format!(" · waiting: {}", status.rollback_pending.join("; ")));
     }
     line
 }

@@ -282,7 +282,7 @@ async fn a_broker_that_cannot_be_reached_is_named_with_its_address() {
     *world.shared.silent_broker.lock().unwrap() = Some(3);
     tokio::time::sleep(Duration::from_secs(3)).await;
     let status = world.leader().status();
-    let waiting = "for these to follow the log: broker 1; broker 2; broker 3, which does not answer (b3:9092: connection refused)";
+    let waiting = "not yet switched to the metadata log: broker 1; broker 2; broker 3, which does not answer (b3:9092: connection refused)";
     assert_eq!((&status.state, status.waiting.as_deref()), (&Word::Dual, Some(waiting)));
 }
 

@@ -70,7 +70,7 @@ fn what_others_wrote_is_a_fact_before_it_is_put_right() {
     world.order(Order::Acknowledge);
     world.run();
     world.order(Order::Acknowledge);
-    assert_eq!(world.answers, ["done", "there was nothing to acknowledge"]);
+    assert_eq!(world.answers, ["done", "there are no external writes to acknowledge"]);
     let writes = world.driver.status().foreign_writes;
     assert_eq!((writes.unacknowledged, writes.total), (0, 1));
 }

@@ -46,7 +46,7 @@ fn an_order_is_answered_once_it_is_a_committed_fact() {
     world.order(rollback());
     assert_eq!(world.answers.len(), 1);
     world.run();
-    assert_eq!(world.answers[1..], ["nothing was claimed; ZooKeeper rules on"]);
+    assert_eq!(world.answers[1..], ["migration canceled; the ZooKeeper controller remains active"]);
 }
 
 /// The leader goes between the order and the commit: whoever asked hears that the outcome is not known, and an order that was
@@ -74,7 +74,7 @@ fn an_order_whose_leader_goes_is_answered_by_what_is_known_of_it() {
     assert_eq!(world.answers, ["outcome unknown"]);
     world.elect();
     world.order(rollback());
-    assert_eq!(world.answers[1..], ["rolling back already"]);
+    assert_eq!(world.answers[1..], ["a rollback is already in progress"]);
     world.run();
     assert_eq!(world.driver.state(), DriverState::Prepared);
 }
@@ -149,7 +149,7 @@ fn a_finalization_that_was_not_committed_yet_was_not_begun() {
     world.order(Order::Finalize);
     world.run();
     world.order(Order::Finalize);
-    assert_eq!(world.answers[1..], ["finalized", "finalized already"]);
+    assert_eq!(world.answers[1..], ["finalized", "the migration is already finalized"]);
 }
 
 #[test]
@@ -159,7 +159,7 @@ fn a_start_given_again_is_started_already_and_other_brokers_may_be_left_out() {
     world.order(start());
     world.work();
     world.order(start());
-    assert_eq!(world.answers, ["done", "started already"]);
+    assert_eq!(world.answers, ["done", "the migration has already started"]);
     // It reads the tree by now; what comes of that is for the order before.
     assert_eq!(world.driver.state(), DriverState::Staging);
     world.order(Order::Start { without_brokers: BTreeSet::from([3]) });

@@ -1,0 +1,51 @@
+//! The examples and exit codes at the end of each `--help`.
+
+pub(super) const PREFLIGHT: &str = "Examples:
+  kedge migrate preflight --zookeeper zk1:2181/kafka
+  kedge migrate preflight --zookeeper zk1:2181/kafka --bootstrap-controller ctl1:9093
+
+Exit codes: 0 ready, 2 warnings only, 3 blocked, 4 could not check.";
+
+pub(super) const CENSUS: &str = "Example:
+  kedge migrate census --bootstrap-server kafka1:9092 --zookeeper zk1:2181/kafka
+
+Exit codes: 0 none found, 2 old clients or ZooKeeper-based consumers found, 4 could not check.";
+
+pub(super) const START: &str = r"Examples:
+  kedge migrate start --bootstrap-controller ctl1:9093 --zookeeper zk1:2181/kafka
+  kedge migrate start --bootstrap-controller ctl1:9093 --zookeeper zk1:2181/kafka \
+      --execute --cluster MkU3OEVBNTcwNTJENDM2Qg --wait
+
+Exit codes: 0 success, 3 refused or not completed, 4 no answer or unknown outcome (safe to repeat).";
+
+pub(super) const STATUS: &str = "Examples:
+  kedge migrate status --bootstrap-controller ctl1:9093
+  kedge migrate status --from controller.properties --watch";
+
+pub(super) const VERIFY: &str = "Example:
+  kedge migrate verify --bootstrap-controller ctl1:9093 --json verify.json
+
+Exit codes: 0 equal, 1 different, 2 not comparable.";
+
+pub(super) const ROLLBACK: &str = r"Examples:
+  kedge migrate rollback --bootstrap-controller ctl1:9093
+  kedge migrate rollback --bootstrap-controller ctl1:9093 \
+      --execute --cluster MkU3OEVBNTcwNTJENDM2Qg --wait
+
+Exit codes: 0 success, 3 refused or not completed, 4 no answer or unknown outcome (safe to repeat).";
+
+pub(super) const FINALIZE: &str = r"Examples:
+  kedge migrate finalize --bootstrap-controller ctl1:9093
+  kedge migrate finalize --bootstrap-controller ctl1:9093 \
+      --execute --cluster MkU3OEVBNTcwNTJENDM2Qg --wait
+
+Exit codes: 0 success, 3 refused or not completed, 4 no answer or unknown outcome (safe to repeat).";
+
+pub(super) const HOLD: &str = r#"Example:
+  kedge migrate hold "testing until Friday" --bootstrap-controller ctl1:9093"#;
+
+pub(super) const RESUME: &str = "Example:
+  kedge migrate resume --bootstrap-controller ctl1:9093";
+
+pub(super) const ACKNOWLEDGE: &str = "Example:
+  kedge migrate acknowledge --bootstrap-controller ctl1:9093";

@@ -12,7 +12,7 @@ pub(crate) struct Bands<const N: usize> {
     /// What a broker has on average, to put measures side by side.
     pub(crate) mean: [f64; N],
     /// How far out of its band a broker may be before anything is done.
-    timeout: Vec<[f64; N]>,
+    tolerance: Vec<[f64; N]>,
 }
 
 /// What a measure is.
@@ -34,12 +34,12 @@ impl<const N: usize> Bands<N> {
             low: vec![[0.0; N]; fair.len()],
             high: vec![[f64::INFINITY; N]; fair.len()],
             mean: std::array::from_fn(|measure| fair.iter().flatten().map(|fair| fair[measure]).sum::<f64>() / judged),
-            timeout: vec![[0.0; N]; fair.len()],
+            tolerance: vec![[0.0; N]; fair.len()],
         };
         for (broker, fair) in fair.iter().enumerate() {
             let Some(fair) = fair else { continue };
             for (measure, fair) in fair.iter().copied().enumerate() {
-                let (low, high, timeout) = match measures[measure] {
+                let (low, high, tolerance) = match measures[measure] {
                     Measure::Count => ((fair * (1.0 - margin)).floor(), (fair * (1.0 + margin)).ceil(), 0.0),
                     Measure::Amount(least) | Measure::Rate(least) => {
                         let aim = if matches!(measures[measure], Measure::Rate(_)) { AIM_OF_RATES } else { AIM };
@@ -48,7 +48,7 @@ impl<const N: usize> Bands<N> {
                     }
                 };
                 (bands.low[broker][measure], bands.high[broker][measure]) = (low.max(0.0), high);
-                bands.timeout[broker][measure] = timeout;
+                bands.tolerance[broker][measure] = tolerance;
             }
         }
         bands
@@ -60,10 +60,10 @@ impl<const N: usize> Bands<N> {
         if off == 0.0 || self.mean[measure] <= 0.0 { 0.0 } else { off / self.mean[measure] }
     }
 
-    /// The same beyond the patience, and not as a part: what has to change.
+    /// The deviation beyond the tolerance, as an absolute amount: what has to change.
     pub(crate) fn beyond(&self, broker: usize, measure: usize, has: f64) -> f64 {
         let off = self.off(broker, measure, has) * self.mean[measure];
-        off.signum() * (off.abs() - self.timeout[broker][measure]).max(0.0)
+        off.signum() * (off.abs() - self.tolerance[broker][measure]).max(0.0)
     }
 
     /// How far a broker is out of its bands.

@@ -40,7 +40,7 @@ fn cluster_of(creates_in_multi: bool) -> ModelCluster {
 
 async fn active_controller(cluster: &ModelCluster) -> (ZooKeeperStore, ControllerTerm, Observations) {
     let store = ZooKeeperStore::open(Arc::new(cluster.connector(1)));
-    let term = store.campaign(Candidate { node_id: 1, at: 1 }).await.expect("a reign");
+    let term = store.campaign(Candidate { node_id: 1, at: 1 }).await.expect("a term");
     let (_, _, observations) = store.load().await.expect("loaded");
     (store, term, observations)
 }
@@ -89,7 +89,7 @@ async fn next_foreign(observations: &mut Observations) -> Vec<Record> {
 async fn the_controller_znode_has_the_time_of_the_election() {
     let cluster = cluster();
     let before_ms = SystemTime::now().duration_since(UNIX_EPOCH).expect("after 1970").as_millis();
-    let active_controller = active_controller(&cluster).await;
+    let _active_controller = active_controller(&cluster).await;
     let controller = data_at(&cluster, znodes::CONTROLLER).expect("somebody rules");
     let (_, timestamp) = controller.split_once("\"timestamp\":\"").expect("it has one");
     let timestamp: u128 = timestamp.split('"').next().and_then(|text| text.parse().ok()).expect("a number");
@@ -273,7 +273,7 @@ async fn an_id_wiped_between_two_terms_is_the_old_one_again() {
         _ => Some(TopicId::from_bytes([8; 16])),
     };
     let next = ZooKeeperStore::open_knowing(Arc::new(cluster.connector(2)), Arc::new(knows));
-    let _term = next.campaign(Candidate { node_id: 2, at: 1 }).await.expect("a reign");
+    let _term = next.campaign(Candidate { node_id: 2, at: 1 }).await.expect("a term");
     let (image, _, _) = next.load().await.expect("loaded");
     let id_of = |name: &str| image.topics.get(name).map(|topic| topic.topic_id);
     assert_eq!(id_of("orders"), Some(TOPIC_ID));

@@ -1,8 +1,8 @@
-//! Who may do what: one evaluator of ACLs, the same in every mode and phase. Pure.
+//! The ACL authorizer. It is the same in ZooKeeper mode, in KRaft mode and during a migration. Pure.
 //!
-//! It answers as Kafka's `StandardAuthorizer` does. [`Acls`] is an index of the image's ACLs, brought up to date by what differs.
-//! A principal's rules are found by the principal first, so that a decision costs one look-up for the name and one for each length that
-//! its prefixed patterns have, however many rules others have.
+//! Its decisions are those of Kafka's `StandardAuthorizer`. Begin with [`Acls`], an index of the ACLs in the metadata image that is
+//! updated incrementally. The index is keyed by principal, so the cost of a decision does not depend on the ACLs of other principals:
+//! it is one lookup for the resource name, and one for each distinct length of the principal's prefixed patterns.
 
 mod acls;
 mod host;

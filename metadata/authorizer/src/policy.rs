@@ -15,9 +15,9 @@ impl Policy {
         let named = super_users.split(';').map(str::trim).filter(|principal| !principal.is_empty());
         let parsed = named.map(|principal| match principal.split_once(':') {
             Some((principal_type, name)) => Ok((principal_type.to_owned(), name.to_owned())),
-            None => {
-                Err(format!("`{principal}` is no principal: it is written type:name, for example User:{principal}"))
-            }
+            None => Err(format!(
+                "`{principal}` is not a valid principal: use the form type:name, for example User:{principal}"
+            )),
         });
         Ok(Policy { super_users: parsed.collect::<Result<_, _>>()?, allow_everyone_if_no_acl_found })
     }

@@ -72,7 +72,7 @@ struct Progress {
     since: TimestampMs,
 }
 
-/// The memory of a term.
+/// What the balancer remembers during one term as active controller.
 #[derive(Clone, Debug, Default)]
 pub struct Balancer {
     load: Load,

@@ -1,4 +1,7 @@
-//! Where replicas stand while a plan is made, and what each broker has of everything.
+//! A plan under construction: the current placement of every replica, and the resulting load of each broker.
+//!
+//! The goals change a [`Draft`] one move at a time. [`Draft::tie_breaker`] adds seeded randomness to their choices, so that different
+//! seeds produce different drafts.
 
 use kedge_metadata_state::split_mix;
 
@@ -72,7 +75,8 @@ impl<'a> Draft<'a> {
         ((u128::from(self.random()) * bound as u128) >> 64) as usize
     }
 
-    /// Decides between equals; a wild draft also between others.
+    /// A random factor for a candidate's score. It is normally so close to 1 that it only breaks ties. In a wild draft it ranges from
+    /// 0.2 to 1, so a worse candidate sometimes wins.
     pub(crate) fn tie_breaker(&mut self) -> f64 {
         let part = self.random() as f64 / u64::MAX as f64;
         if self.is_wild { 0.2 + 0.8 * part } else { 1.0 - 1e-6 * part }

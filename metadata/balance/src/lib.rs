@@ -1,20 +1,23 @@
-//! Which replicas and leaders should be elsewhere: `(image, load, limits) → moves`. Pure.
+//! Plans partition reassignments and leader changes from the metadata image, the brokers' load and the configured limits. Pure.
 //!
-//! What must be comes before what should be, and a later goal does not undo an earlier one:
+//! The goals are listed by priority. A later goal never undoes an earlier one.
 //!
-//! 1. brokers that leave or are lost are emptied;
-//! 2. a directory that is too full gets room;
-//! 3. a partition's replicas stand in as many racks as there are, as evenly as that allows;
-//! 4. brokers have even shares of replicas, bytes and writes, within a margin;
-//! 5. and of leaders and what those send, which costs no bytes.
+//! 1. Move all replicas off brokers that are being drained or are lost.
+//! 2. Free space in log directories that are too full.
+//! 3. Distribute each partition's replicas over the racks as evenly as possible.
+//! 4. Give the brokers even shares of replicas, bytes and write traffic, within a margin.
+//! 5. Give the brokers even shares of leaders and of the traffic that leaders send. This copies no data.
 //!
-//! A plan is made anew whenever one is wanted and kept by nobody: the first moves of it are begun, and the next plan finds what is
-//! still missing. So partitions that move count as if they were there already, and are left alone.
+//! A plan is not stored. The controller starts its first reassignments, and the next plan finds what remains to be done. A partition
+//! that is being reassigned therefore counts as if it had reached its target, and is left alone.
 //!
-//! - [`load`]: what brokers said of their directories and traffic.
-//! - `cluster`: image and load in flat arrays. `draft`: where replicas stand while a plan is made.
-//! - `shares`, `bands`: what each broker should have, and how far from it it may be.
-//! - `needs` (1 to 3), `even` (4), `lead` (5): the goals. `bound`: the least that any plan must copy.
+//! Begin with [`plan()`], which computes one plan, and [`Balancer`], which decides when to carry out which part of it.
+//!
+//! - [`load`]: what the brokers reported about their log directories and traffic.
+//! - [`report`]: the status that operators see.
+//! - `cluster`: the image and the load in flat arrays. `draft`: the placement of replicas while a plan is computed.
+//! - `shares`, `bands`: each broker's target share, and the allowed deviation from it.
+//! - `needs` (goals 1 to 3), `even` (goal 4), `lead` (goal 5). `bound`: a lower bound on the bytes that any plan must copy.
 
 pub mod balancer;
 mod bands;

@@ -306,11 +306,11 @@ impl fmt::Display for Wait {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let more = |count: &usize| if *count > 1 { format!(", and {} more", count - 1) } else { String::new() };
         match self {
-            Wait::Migration => f.write_str("the cluster moves between ZooKeeper and KRaft"),
-            Wait::Load => f.write_str("brokers are still to say what they hold"),
+            Wait::Migration => f.write_str("a migration between ZooKeeper and KRaft is in progress"),
+            Wait::Load => f.write_str("some brokers have not reported their load yet"),
             Wait::SomebodyElse { first, adding, removing, count } => {
                 let (from, to) = (ids(removing), ids(adding));
-                write!(f, "somebody else moves partitions: {first} from {from} to {to}{}", more(count))
+                write!(f, "another reassignment is in progress: {first} from {from} to {to}{}", more(count))
             }
             Wait::OutOfSync { first, replicas, count } => {
                 write!(f, "partitions are out of sync: {first} on {}{}", ids(replicas), more(count))
@@ -322,12 +322,12 @@ impl fmt::Display for Wait {
 impl fmt::Display for Goal {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
-            Goal::Leave => "its broker is being emptied",
-            Goal::Replace => "its broker is gone",
-            Goal::Room => "its directory is too full",
+            Goal::Leave => "its broker is being drained",
+            Goal::Replace => "its broker is considered lost",
+            Goal::Room => "its log directory is too full",
             Goal::Racks => "its rack has too many of the partition's replicas",
-            Goal::Even => "even shares of the brokers",
-            Goal::Leaders => "even shares of leaders",
+            Goal::Even => "to balance the brokers",
+            Goal::Leaders => "to balance the leaders",
         })
     }
 }
@@ -335,13 +335,13 @@ impl fmt::Display for Goal {
 impl fmt::Display for Why {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
-            Why::Offline => "no live broker has it",
-            Why::OutOfSync => "other replicas of it are out of sync and come first",
-            Why::TooFewBrokers => "every other live broker has a replica of it already",
+            Why::Offline => "no live broker has an in-sync replica",
+            Why::OutOfSync => "other replicas of the partition must catch up first",
+            Why::TooFewBrokers => "every other live broker already has a replica of the partition",
             Why::NoRoom => "no broker has room for it",
-            Why::NoLoad => "the broker has not said lately what it holds",
-            Why::BrokerAway => "the broker is away, and may come back",
-            Why::NothingFits => "nothing that could move makes it better",
+            Why::NoLoad => "the broker has not reported its load recently",
+            Why::BrokerAway => "the broker is offline and may come back",
+            Why::NothingFits => "no possible reassignment improves the balance",
         })
     }
 }

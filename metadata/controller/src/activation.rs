@@ -1,4 +1,4 @@
-//! The first decision of a term.
+//! The first decision of a new active controller.
 
 use kedge_metadata_state::{
     Authority,

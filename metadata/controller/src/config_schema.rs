@@ -339,7 +339,8 @@ pub(crate) fn validate_broker_config(name: &str, value: &str, is_of_all: bool) -
     }
     if is_password(name) && !is_of_store(name) {
         return Err(format!(
-            "{name} cannot be set at run time: of all secrets only those of a listener's stores can, as listener.name.NAME.ssl.…"
+            "{name} cannot be set at run time: among secrets, only those of a listener's keystore and \
+             truststore are dynamic, as listener.name.NAME.ssl.…"
         ));
     }
     // A key of our own is no plugin's.
@@ -416,15 +417,15 @@ fn validate(name: &str, key: &ConfigKey, value: &str) -> Result<(), String> {
         },
         Short => match trimmed.parse::<i16>() {
             Ok(number) => i64::from(number),
-            Err(_) => return wrong("a whole number of 16 bits"),
+            Err(_) => return wrong("a 16-bit integer"),
         },
         Int => match trimmed.parse::<i32>() {
             Ok(number) => i64::from(number),
-            Err(_) => return wrong("a whole number of 32 bits"),
+            Err(_) => return wrong("a 32-bit integer"),
         },
         Long => match trimmed.parse::<i64>() {
             Ok(number) => number,
-            Err(_) => return wrong("a whole number of 64 bits"),
+            Err(_) => return wrong("a 64-bit integer"),
         },
         Text | List | Class => return validate_text(name, key, value),
     };

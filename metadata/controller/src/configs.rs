@@ -151,7 +151,8 @@ fn alter_resource(
     for change in changes {
         let value = new_value(resource, present(&change.name), change)?;
         if value.is_some() && config_schema::is_password(&change.name) && !can_keep_passwords(context) {
-            let why = format!("{} is kept encoded in ZooKeeper, and password.encoder.secret is not set", change.name);
+            let why =
+                format!("{} must be stored encoded in ZooKeeper, but password.encoder.secret is not set", change.name);
             return Err(ApiError::new(ErrorCode::INVALID_CONFIG, why));
         }
         if values.insert(&change.name, value.clone()).is_some() {
@@ -196,7 +197,10 @@ fn alter_resource(
         zookeeper_limits::check_configs(before(), kept.chain(changed))?;
     }
     if records.len() > limits::RECORDS_PER_BATCH_MAX {
-        return Err(ApiError::new(ErrorCode::INVALID_REQUEST, format!("{} changes are too many", records.len())));
+        return Err(ApiError::new(
+            ErrorCode::INVALID_REQUEST,
+            format!("the request has too many config changes ({})", records.len()),
+        ));
     }
     Ok(records)
 }
@@ -250,7 +254,7 @@ fn check_resource(image: &Image, resource: &ConfigResource) -> ApiResult<()> {
         ConfigResourceType::Broker => {
             let node_id = name.parse::<i32>().ok().filter(|node_id| *node_id >= 0);
             let node_id = node_id
-                .ok_or_else(|| ApiError::new(ErrorCode::INVALID_REQUEST, format!("{name:?} is not a broker id")))?;
+                .ok_or_else(|| ApiError::new(ErrorCode::INVALID_REQUEST, format!("{name:?} is not a broker ID")))?;
             let cluster = &image.cluster;
             if cluster.brokers.contains_key(&node_id) || cluster.controllers.contains_key(&node_id) {
                 return Ok(());
@@ -280,8 +284,9 @@ fn new_value(resource: &ConfigResource, present: Option<&str>, change: &ConfigCh
         ConfigOperation::Set => given.to_owned(),
         operation => {
             let list = key.filter(|key| key.config_type == ConfigType::List);
-            let list =
-                list.ok_or_else(|| invalid(format!("{} is not a list: {operation:?} needs one", change.name)))?;
+            let list = list.ok_or_else(|| {
+                invalid(format!("{} is not a list, so {operation:?} cannot be applied to it", change.name))
+            })?;
             let mut parts: Vec<&str> = list_parts(present.unwrap_or(list.default)).collect();
             for part in list_parts(given) {
                 let is_there = parts.contains(&part);
@@ -295,7 +300,12 @@ fn new_value(resource: &ConfigResource, present: Option<&str>, change: &ConfigCh
         }
     };
     if value.len() > limits::CONFIG_VALUE_LENGTH_MAX {
-        let why = format!("{} has {} bytes, {} are allowed", change.name, value.len(), limits::CONFIG_VALUE_LENGTH_MAX);
+        let why = format!(
+            "the value of {} has {} bytes, but the limit is {}",
+            change.name,
+            value.len(),
+            limits::CONFIG_VALUE_LENGTH_MAX
+        );
         return Err(invalid(why));
     }
     if is_topic {

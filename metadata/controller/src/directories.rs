@@ -47,7 +47,7 @@ pub fn assign_replicas_to_dirs(
         Err(error) => return Decision::unchanged(Err(error)),
     };
     if request.assignments.len() > limits::DIRECTORY_ASSIGNMENTS_PER_REQUEST_MAX {
-        let why = format!("{} assignments are too many", request.assignments.len());
+        let why = format!("the request has too many directory assignments ({})", request.assignments.len());
         return Decision::unchanged(Err(ApiError::new(ErrorCode::INVALID_REQUEST, why)));
     }
     let mut units = BTreeMap::new();

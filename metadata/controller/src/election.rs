@@ -87,12 +87,12 @@ fn elect_leader(
     })?;
     let (not_needed, not_available, why) = match election {
         Election::Preferred | Election::Online => {
-            let why = "its preferred leader is not in the ISR or cannot lead now";
+            let why = "the preferred leader is not in the ISR or is not available";
             (has_preferred_leader(partition), ErrorCode::PREFERRED_LEADER_NOT_AVAILABLE, why)
         }
         Election::Unclean => {
             let has_leader = partition.leader != PartitionImage::NO_LEADER;
-            (has_leader, ErrorCode::ELIGIBLE_LEADERS_NOT_AVAILABLE, "none of its replicas can lead now")
+            (has_leader, ErrorCode::ELIGIBLE_LEADERS_NOT_AVAILABLE, "no replica is available to become the leader")
         }
     };
     if not_needed {

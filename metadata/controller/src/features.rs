@@ -89,8 +89,9 @@ fn check_update(context: &Context<'_>, voters: &[BrokerId], update: &FeatureUpda
             _ => Err(format!("Kedge supports only a static quorum, which is level 0. {advice}")),
         };
     }
-    let own_levels = supported_features().remove(&update.feature).ok_or("there is no such feature here")?;
-    let upgrade_type = update.upgrade_type.ok_or("the type of the upgrade is not known")?;
+    let own_levels =
+        supported_features().remove(&update.feature).ok_or("the controller does not support this feature")?;
+    let upgrade_type = update.upgrade_type.ok_or("the upgrade type is unknown")?;
     let supports = |who: String, range: Option<&(i16, i16)>| {
         let (lowest, highest) = range.copied().unwrap_or((0, 0));
         match (lowest..=highest).contains(&new_level) {
@@ -105,18 +106,19 @@ fn check_update(context: &Context<'_>, voters: &[BrokerId], update: &FeatureUpda
     }
     for voter in voters.iter().filter(|voter| **voter != own_id) {
         let registration = image.cluster.controllers.get(voter);
-        let registration = registration.ok_or(format!("controller {voter} has not said yet what it supports"))?;
+        let registration =
+            registration.ok_or(format!("controller {voter} has not reported its supported features yet"))?;
         supports(format!("controller {voter}"), registration.features.get(&update.feature))?;
     }
     let present = present(context, update);
     if new_level < present && upgrade_type == UpgradeType::Upgrade {
-        return Err(format!("it is {present}, and a downgrade was not asked for"));
+        return Err(format!("the current level is {present}, and the request does not allow a downgrade"));
     }
     if new_level > present && upgrade_type != UpgradeType::Upgrade {
-        return Err(format!("it is {present}, that would be no downgrade"));
+        return Err(format!("the current level is {present}, so this is not a downgrade"));
     }
     if matches!(image.features.zk_migration_state, ZkMigrationState::PreMigration | ZkMigrationState::Migration) {
-        return Err("a move from ZooKeeper is under way".to_owned());
+        return Err("a migration from ZooKeeper is in progress".to_owned());
     }
     // Level 0 admits Apache Kafka 3.9, which does not know group configs.
     if update.feature == GROUP_VERSION_FEATURE && new_level < present {

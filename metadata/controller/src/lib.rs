@@ -1,25 +1,26 @@
-//! What should change in the cluster's metadata: pure decisions over an image.
+//! The controller's decisions: functions that compute, from a metadata image and a request, the records to commit. They do no I/O.
 //!
-//! The contract with whoever runs the controller (the server's `controller_runtime`, the simulator):
+//! Begin with [`decision`] for the common types, then read a module for one kind of request, such as [`topics`]. The caller (the
+//! controller runtime or the simulator) relies on these rules:
 //!
-//! 1. Every function takes a [`Context`]: the image *as the request before left it*, the settings, the time, the offset
-//!    that the first record of this decision will get, and a random source. It returns a [`Decision`]: units of records
-//!    and the response to give once they are committed. Nothing is changed; the records, replayed through
-//!    [`kedge_metadata_state::Delta`] in order, are the change.
-//! 2. A unit is all or nothing. Its [`Subject`] says what it is about, so that the outcome of that unit (committed,
-//!    conflict, too large) can be put beside the right item of the response. Units of one decision are committed in
-//!    order, and every prefix of them is a state the cluster may be in.
-//! 3. Soft state lives outside the image and is passed in: [`liveness::Liveness`] (heartbeats) and
-//!    [`deletion::TopicDeletions`] (acknowledgements). It is built at activation and dies with the term; whoever loses
-//!    the commit of a decision that touched it has lost the term too.
-//! 4. The two authorities differ by [`kedge_metadata_state::Dialect`] alone. Registrations and fences are records in
-//!    both; a ZooKeeper store has no place for them (the ephemeral is the registration), so its runtime replays units of
-//!    [`Subject::Broker`] into its image without committing them.
+//! 1. Every function takes a [`Context`]: the image *after the previous request*, the settings, the time, the offset that the first
+//!    record of this decision will get, and a source of randomness. It returns a [`Decision`]: units of records, and the response to
+//!    send once they are committed. The function does not change the image. Replaying the records in order through
+//!    [`kedge_metadata_state::Delta`] does.
+//! 2. A unit is committed atomically. Its [`Subject`] names what it changes, so that its outcome (committed, conflict, too large) can
+//!    be reported for the right item of the response. The units of a decision are committed in order, and every prefix of them leaves
+//!    the cluster in a valid state.
+//! 3. State that is not persisted is kept outside the image and passed in: [`liveness::Liveness`] (heartbeats) and
+//!    [`deletion::TopicDeletions`] (acknowledgements). It is built when the controller becomes active and dropped when its term as
+//!    active controller ends. If the commit of a decision that changed this state fails, that term ends too.
+//! 4. ZooKeeper mode and KRaft mode differ only by [`kedge_metadata_state::Dialect`]. Broker registration and fencing are records in
+//!    both modes. ZooKeeper does not store these records, because the ephemeral znode is the registration. In that mode the runtime
+//!    replays units of [`Subject::Broker`] into its image without committing them.
 //!
-//! Finding a broker's partitions walks all of them: done when a broker comes, goes or shuts down, never for an ordinary
-//! heartbeat.
+//! Finding a broker's partitions scans all partitions. This happens when a broker joins, leaves or shuts down, and never for an
+//! ordinary heartbeat.
 //!
-//! Deliberately absent: ELR (metadata.version 23).
+//! Eligible leader replicas (ELR, metadata.version 23) are deliberately not implemented.
 
 pub mod acls;
 pub mod activation;

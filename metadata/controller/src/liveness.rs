@@ -30,7 +30,7 @@ struct Contact {
 }
 
 impl Liveness {
-    /// The state of a fresh term. `last_offset` is the last offset of the log: where a registration stands exactly is
+    /// The state of a new active controller. `last_offset` is the last offset of the log: where a registration stands exactly is
     /// not known any more, and this is not too early.
     pub fn activate(image: &Image, session_timeout_ms: TimestampMs, now_ms: TimestampMs, last_offset: i64) -> Liveness {
         let fresh = Contact {
@@ -129,7 +129,7 @@ impl Liveness {
         self.brokers.get(&broker_id)?.controlled_shutdown_offset
     }
 
-    /// Offset of the broker's registration record; none if this term does not know the broker.
+    /// Offset of the broker's registration record; none if this active controller does not know the broker.
     pub fn register_record_offset(&self, broker_id: BrokerId) -> Option<i64> {
         Some(self.brokers.get(&broker_id)?.register_record_offset)
     }

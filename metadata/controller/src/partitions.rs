@@ -109,7 +109,7 @@ fn added_partitions(present: &TopicImage, topic: &CreatePartitionsTopic) -> ApiR
     let count = present.partitions.len();
     let added = usize::try_from(topic.count).ok().and_then(|wanted| wanted.checked_sub(count)).filter(|it| *it > 0);
     let added = added.ok_or_else(|| {
-        let why = format!("topic {} has {count} partition(s); {} is no increase", topic.name, topic.count);
+        let why = format!("topic {} has {count} partition(s); {} is not an increase", topic.name, topic.count);
         ApiError::new(ErrorCode::INVALID_PARTITIONS, why)
     })?;
     match &topic.assignments {

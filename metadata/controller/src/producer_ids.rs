@@ -26,7 +26,7 @@ pub fn allocate_producer_ids(
     }
     let first_producer_id = context.image.next_producer_id;
     let Some(next_producer_id) = first_producer_id.checked_add(limits::PRODUCER_ID_BLOCK_SIZE) else {
-        let message = format!("producer ids are used up at {first_producer_id}");
+        let message = format!("producer IDs are exhausted at {first_producer_id}");
         return Decision::unchanged(Err(ApiError::new(ErrorCode::UNKNOWN_SERVER_ERROR, message)));
     };
     let record = ProducerIdsRecord { broker_id, broker_epoch, next_producer_id };

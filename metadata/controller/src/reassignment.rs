@@ -268,7 +268,7 @@ pub struct Look {
 }
 
 /// Ends the moves that have arrived without anybody noticing, starts what old tools ask for, and tells them of what is done or refused.
-/// For the begin of a term, and whenever [`calls_for_a_look`] says so.
+/// Called when a controller becomes active, and whenever [`calls_for_a_look`] says so.
 pub fn look_after(context: &mut Context<'_>) -> Decision<Look> {
     let image = context.image;
     let arrived = image

@@ -17,7 +17,11 @@ pub(crate) fn validate(topic_name: &str) -> ApiResult<()> {
         return invalid("may not be '.' or '..'");
     }
     if topic_name.len() > limits::TOPIC_NAME_LENGTH_MAX {
-        return invalid(&format!("has {} characters, {} are allowed", topic_name.len(), limits::TOPIC_NAME_LENGTH_MAX));
+        return invalid(&format!(
+            "has {} characters, but the limit is {}",
+            topic_name.len(),
+            limits::TOPIC_NAME_LENGTH_MAX
+        ));
     }
     match topic_name.chars().find(|it| !it.is_ascii_alphanumeric() && !['.', '_', '-'].contains(it)) {
         Some(bad) => {

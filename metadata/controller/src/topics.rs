@@ -90,7 +90,7 @@ pub fn create_topics(context: &mut Context<'_>, request: &CreateTopicsRequest) -
         {
             Err(ApiError::new(
                 ErrorCode::INVALID_TOPIC_EXCEPTION,
-                "the name differs only by '.' and '_' from another one of the same request",
+                "the name differs only by '.' and '_' from another topic name in the same request",
             ))
         } else {
             create_topic(context, topic, is_provisional, &mut budget)
@@ -198,7 +198,7 @@ fn spend(budget: &mut usize, partitions: usize) -> ApiResult<()> {
 pub(crate) fn too_many_partitions() -> ApiError {
     ApiError::new(
         ErrorCode::POLICY_VIOLATION,
-        format!("a request may add {} partitions, all its topics together", limits::PARTITIONS_PER_REQUEST_MAX),
+        format!("a request may add at most {} partitions across all its topics", limits::PARTITIONS_PER_REQUEST_MAX),
     )
 }
 

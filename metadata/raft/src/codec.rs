@@ -24,7 +24,10 @@ pub(crate) struct Reader(pub(crate) Bytes);
 impl Reader {
     fn need(&self, size_bytes: usize, what: &'static str) -> Result<(), CodecError> {
         if self.0.len() < size_bytes {
-            return Err(CodecError::new(what, format!("needs {size_bytes} bytes, {} remain", self.0.len())));
+            return Err(CodecError::new(
+                what,
+                format!("expected {size_bytes} bytes, but only {} remain", self.0.len()),
+            ));
         }
         Ok(())
     }
@@ -68,7 +71,7 @@ impl Reader {
         if self.0.is_empty() {
             return Ok(());
         }
-        Err(CodecError::new(what, format!("{} bytes left over", self.0.len())))
+        Err(CodecError::new(what, format!("{} unexpected bytes at the end", self.0.len())))
     }
 }
 

@@ -44,8 +44,8 @@ pub(crate) fn read(key: &[u8], value: Bytes) -> Result<BatchContent, CodecError>
         }
         ControlType::KRaftVoters => Err(CodecError::new(
             "control record",
-            "the log keeps its voters itself (kraft.version 1), which is not supported",
+            "the metadata log uses a dynamic quorum (kraft.version 1), which is not supported",
         )),
-        other => Err(CodecError::new("control record", format!("type {} is not known", other.code()))),
+        other => Err(CodecError::new("control record", format!("unknown type {}", other.code()))),
     }
 }

@@ -106,8 +106,9 @@ impl Core {
         let mut log = DerivedLog::open(dir, retention.segment_size_bytes_max, base.point.snapshot_id())?;
         if log.start_offset() > base.point.end_offset {
             let (start, end) = (log.start_offset(), base.point.end_offset);
-            let problem =
-                format!("the log begins at offset {start}, the newest snapshot ends at {end}: one is missing");
+            let problem = format!(
+                "a snapshot is missing: the metadata log starts at offset {start}, but the newest snapshot ends at {end}"
+            );
             return Err(io::Error::new(io::ErrorKind::InvalidData, problem));
         }
         let snapshots = listed.tidy()?;
@@ -202,7 +203,10 @@ impl Core {
         }
         let (header, content) = read_batch(&entry.batch).map_err(invalid)?;
         if header.base_offset != next_offset || header.partition_leader_epoch != entry.leader_epoch {
-            return Err(invalid(CodecError::new("metadata entry", "its batch does not say what the entry says")));
+            return Err(invalid(CodecError::new(
+                "metadata entry",
+                "the base offset or leader epoch of its batch does not match the entry",
+            )));
         }
         self.log.append(&header, &entry.batch)?;
         self.crash.hit("apply.appended")?;
@@ -426,10 +430,10 @@ pub(crate) fn read_applied(dir: &Path) -> io::Result<Option<AppliedFile>> {
     let Some(bytes) = files::read_optional(&applied_path(dir))? else { return Ok(None) };
     match sealed::open::<AppliedFile>("kedge-applied", &bytes) {
         Ok(file) if file.format == APPLIED_FORMAT => Ok(Some(file)),
-        Ok(file) => Err(invalid(CodecError::new("kedge-applied", format!("format {} is not known", file.format)))),
+        Ok(file) => Err(invalid(CodecError::new("kedge-applied", format!("unknown format {}", file.format)))),
         Err(error) => {
             // It only saves work: the latest snapshot and the Raft log hold everything.
-            tracing::warn!(%error, "starting from the latest snapshot instead");
+            tracing::warn!(%error, "cannot read the file kedge-applied; starting from the latest snapshot instead");
             Ok(None)
         }
     }

@@ -219,7 +219,7 @@ impl MetadataEntry {
         let mut reader = Reader(bytes);
         let format = reader.u8("entry format")?;
         if format != FORMAT {
-            return Err(CodecError::new("entry format", format!("{format} is not known, {FORMAT} is")));
+            return Err(CodecError::new("entry format", format!("unknown format {format}, expected {FORMAT}")));
         }
         let entry = MetadataEntry {
             leader_epoch: reader.i32("entry leader epoch")?,
@@ -255,7 +255,7 @@ pub fn read_batch(bytes: &Bytes) -> Result<(BatchHeader, BatchContent), CodecErr
     let mut batches = BatchIter::new(bytes);
     let batch = batches.next().ok_or_else(|| CodecError::new("metadata batch", "is empty"))?.map_err(bad)?;
     if batches.next().is_some() {
-        return Err(CodecError::new("metadata batch", "more than one batch where one belongs"));
+        return Err(CodecError::new("metadata batch", "expected one batch, but found more"));
     }
     batch.validate_crc().map_err(bad)?;
     let header = batch.header;

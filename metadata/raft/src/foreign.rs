@@ -136,17 +136,18 @@ impl ForeignLog {
         let quorum_state = QuorumState::read(&self.dir).map_err(|error| self.refusal(error))?;
         let alone = BTreeSet::from([config.node_id]);
         for (voter_ids, source) in
-            [(&config.voter_ids, "controller.quorum.voters"), (&quorum_state.voter_ids, "the file quorum-state in it")]
+            [(&config.voter_ids, "controller.quorum.voters"), (&quorum_state.voter_ids, "its quorum-state file")]
         {
             if *voter_ids != alone {
-                let why = "Kedge takes a log over only from a quorum of one voter, itself: another could go on with the old one";
-                return Err(self.refusal(format!("{source} names the voters {voter_ids:?}, and {why}")));
+                let why = "Kedge can take over a metadata log only if this node is the only voter, \
+                           because other voters could continue to use the old log";
+                return Err(self.refusal(format!("{source} lists the voters {voter_ids:?}. {why}")));
             }
         }
         let (image, mut point, open_transaction) = self.read_image().map_err(|error| self.refusal(error))?;
         let state = image.features.zk_migration_state;
         if matches!(state, ZkMigrationState::Migration | ZkMigrationState::PreMigration) {
-            let why = "is in the middle of a move from ZooKeeper, which only Apache Kafka can end now";
+            let why = "is in the middle of a migration from ZooKeeper, which only Apache Kafka can complete";
             return Err(self.refusal(format!("the cluster {why} (ZkMigrationState {state:?})")));
         }
 
@@ -180,14 +181,14 @@ impl ForeignLog {
     }
 
     fn refusal(&self, why: impl fmt::Display) -> StartError {
-        StartError::Foreign { path: self.dir.clone(), problem: format!("{self}, and it cannot be taken over: {why}") }
+        StartError::Foreign { path: self.dir.clone(), problem: format!("{self}, which cannot be taken over: {why}") }
     }
 
     /// The cluster at the log's end with where that is, and whether a transaction is open there.
     fn read_image(&self) -> io::Result<(Image, Point, bool)> {
         if self.log.is_damaged() {
             return Err(io::Error::other(
-                "a segment in its middle is damaged; Apache Kafka repairs its log when it starts",
+                "a segment in the middle of the log is damaged; Apache Kafka repairs the log when it starts",
             ));
         }
         let checkpoints = self.listed.snapshots.iter().map(|snapshot| &snapshot.checkpoint);
@@ -201,7 +202,7 @@ impl ForeignLog {
         };
         if !(self.log.start_offset()..=self.log.end_offset()).contains(&base.end_offset) {
             let problem = format!(
-                "it begins at offset {} and ends at {}, its newest snapshot ends at {}",
+                "the log starts at offset {} and ends at {}, but its newest snapshot ends at {}",
                 self.log.start_offset(),
                 self.log.end_offset(),
                 base.end_offset
@@ -265,7 +266,7 @@ pub(crate) struct QuorumState {
 impl QuorumState {
     pub(crate) fn read(dir: &Path) -> io::Result<QuorumState> {
         let Some(bytes) = files::read_optional(&dir.join("quorum-state"))? else {
-            return Err(io::Error::other("the file quorum-state, which names its voters, is missing"));
+            return Err(io::Error::other("the quorum-state file, which lists the voters, is missing"));
         };
         let state: serde_json::Value = serde_json::from_slice(&bytes).map_err(invalid)?;
         let number = |value: &serde_json::Value| value.as_i64().and_then(|number| i32::try_from(number).ok());

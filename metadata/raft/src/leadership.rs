@@ -1,13 +1,15 @@
-//! From openraft's leadership to Kafka's: a leader rules once its own LeaderChange record has been applied.
+//! From openraft's leadership to Kafka's: a Raft leader may become the active controller once its LeaderChange record is applied.
 //!
 //! ```text
-//! follower ──wins a term──▶ elected ──blank entry applied──▶ proposes LeaderChange ──applied──▶ established ──▶ may term
-//!     ▲                                                                                             │
-//!     └──────────────── another term ◀──────────────────────────────────────────────────────────────┘
+//! follower ──wins a Raft term──▶ elected ──blank entry applied──▶ proposes LeaderChange ──applied──▶ established
+//!     ▲                                                                                                  │
+//!     └──────────────── another Raft term ◀──────────────────────────────────────────────────────────────┘
 //! ```
 //!
-//! openraft appends a blank entry when a term is won. Once that entry has been applied, everything of earlier terms has been
-//! applied too and nothing but our own proposals can move the next offset.
+//! Only an established leader may begin a controller term, that is, a term as active controller.
+//!
+//! openraft appends a blank entry when a Raft term is won. Once that entry has been applied, all entries of earlier Raft terms have been
+//! applied too, and only this node's own proposals can advance the next offset.
 
 use std::{
     collections::BTreeMap,
@@ -45,7 +47,7 @@ pub(crate) struct Leadership {
     pub(crate) clock: Clock,
     /// The epoch whose LeaderChange by this process has been applied.
     pub(crate) established: watch::Sender<Option<i32>>,
-    /// The epoch of the one term of this process.
+    /// The leader epoch in which this process is the active controller, if it is.
     pub(crate) controller_term: Mutex<Option<i32>>,
     /// Held by a proposal until its outcome is known; never released while an entry of ours may still apply unnoticed.
     pub(crate) proposing: Arc<tokio::sync::Mutex<()>>,
@@ -54,7 +56,7 @@ pub(crate) struct Leadership {
     pub(crate) contacts: Arc<Mutex<BTreeMap<i32, i64>>>,
     /// Until when this node lets others win, after a resignation.
     pub(crate) standing_back: Mutex<Option<(i32, Instant)>>,
-    /// Terms that began while this process ran.
+    /// Raft terms that began while this process ran.
     pub(crate) terms_begun: AtomicU64,
     pub(crate) check_quorum: Arc<Mutex<CheckQuorum>>,
 }
@@ -72,7 +74,7 @@ impl Leadership {
         if has_resigned != had_resigned {
             match has_resigned {
                 true => tracing::warn!(term, "resigning as the quorum leader: no contact with a majority of voters"),
-                false => tracing::info!(term, "leading the quorum again: a majority of voters is back"),
+                false => tracing::info!(term, "resuming as the quorum leader: a majority of voters is reachable again"),
             }
             // Wakes parked fetches, campaigns and the housekeeping task.
             self.established.send_modify(|_| ());
@@ -80,7 +82,7 @@ impl Leadership {
         next_check
     }
 
-    /// Completes when this node has resigned in that term for lack of a majority.
+    /// Completes when this node has resigned in that Raft term for lack of a majority.
     pub(crate) async fn majority_lost(&self, term: u64) {
         let mut changes = self.established.subscribe();
         while !self.check_quorum().has_resigned(term) {
@@ -102,12 +104,12 @@ impl Leadership {
         self.standing_back.lock().expect("no panic while locked").is_some()
     }
 
-    /// The term of this process.
+    /// The leader epoch of this process's controller term, if it has one.
     pub(crate) fn controller_term(&self) -> Option<i32> {
         *self.controller_term.lock().expect("no panic while locked")
     }
 
-    /// Ends the term of an epoch, if it lasts.
+    /// Ends the controller term of this leader epoch, unless it has already ended.
     pub(crate) fn end_term(&self, leader_epoch: i32) {
         let mut controller_term = self.controller_term.lock().expect("no panic while locked");
         if *controller_term == Some(leader_epoch) {
@@ -124,7 +126,7 @@ impl Leadership {
     }
 }
 
-/// Proposes the LeaderChange of every term this node wins. Ends with the node.
+/// Proposes the LeaderChange of every Raft term this node wins. Ends with the node.
 pub(crate) async fn establish(leadership: Arc<Leadership>, raft: Raft, shared: Arc<Shared>) {
     let mut metrics = leadership.metrics.clone();
     loop {
@@ -147,10 +149,10 @@ pub(crate) async fn establish(leadership: Arc<Leadership>, raft: Raft, shared: A
     }
 }
 
-/// True if nothing is left to do for this term.
+/// True if nothing is left to do for this Raft term.
 async fn establish_term(leadership: &Leadership, raft: &Raft, shared: &Shared, term: u64) -> bool {
     let Some(leader_epoch) = leader_epoch_of(term) else {
-        tracing::error!(term, "the term does not fit Kafka's leader epoch; this quorum cannot go on");
+        tracing::error!(term, "the Raft term exceeds the largest Kafka leader epoch; this quorum cannot continue");
         return true;
     };
     if *leadership.established.borrow() == Some(leader_epoch) {
@@ -168,16 +170,20 @@ async fn establish_term(leadership: &Leadership, raft: &Raft, shared: &Shared, t
     };
     match raft.client_write(entry).await {
         Ok(written) if matches!(written.data, Applied::Accepted { .. }) => {
-            tracing::info!(node_id = leadership.node_id, leader_epoch, "leads the metadata quorum");
+            tracing::info!(
+                node_id = leadership.node_id,
+                leader_epoch,
+                "this node is the leader of the metadata quorum"
+            );
             leadership.established.send_replace(Some(leader_epoch));
             true
         }
         Ok(written) => {
-            tracing::warn!(leader_epoch, applied = ?written.data, "LeaderChange was refused");
+            tracing::warn!(leader_epoch, applied = ?written.data, "the new leader's LeaderChange record was rejected; retrying");
             false
         }
         Err(error) => {
-            tracing::info!(leader_epoch, %error, "lost the leadership before LeaderChange was applied");
+            tracing::info!(leader_epoch, %error, "lost the quorum leadership before the LeaderChange record was applied");
             false
         }
     }
@@ -219,7 +225,7 @@ impl Housekeeping {
             if written != Some((term, current_leader)) {
                 // Only a hint for tools and for Apache's own start; losing it costs nothing.
                 if let Err(error) = self.write_quorum_state(term, current_leader) {
-                    tracing::warn!(%error, "quorum-state cannot be written");
+                    tracing::warn!(%error, "cannot write the quorum-state file");
                 }
                 written = Some((term, current_leader));
             }
@@ -240,7 +246,7 @@ impl Housekeeping {
         }
     }
 
-    /// Tells everyone who listens that the term is over, once this node no longer leads.
+    /// Notifies all listeners that the controller term is over, once this node no longer leads.
     fn depose(&self, term: u64) {
         let Some(controller_term) = self.leadership.controller_term() else { return };
         if self.leadership.raft_leads(controller_term) {
@@ -248,7 +254,11 @@ impl Housekeeping {
         }
         self.leadership.end_term(controller_term);
         let controller_epoch = leader_epoch_of(term).unwrap_or(i32::MAX);
-        tracing::info!(controller_term, controller_epoch, "deposed");
+        tracing::info!(
+            controller_term,
+            controller_epoch,
+            "this node is no longer the active controller: it lost the quorum leadership"
+        );
         self.shared.core().tell(Observed::Deposed { controller_epoch });
     }
 
@@ -291,7 +301,7 @@ impl Housekeeping {
             *last_snapshot_ms = now_ms;
             self.shared.core().bytes_since_snapshot = 0;
             if let Err(error) = self.raft.trigger().snapshot().await {
-                tracing::warn!(%error, "no snapshot could be begun");
+                tracing::warn!(%error, "cannot start a metadata snapshot");
             }
         }
     }

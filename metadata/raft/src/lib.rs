@@ -1,19 +1,25 @@
-//! The metadata store on openraft, and the derived Kafka metadata log observers fetch.
+//! The metadata store of KRaft mode. It is built on openraft, and it serves the Kafka metadata log that observers fetch.
 //!
-//! Two logs lie on a voter's disk. The *Raft log* ([`wal`]) is openraft's: terms, votes, uncommitted entries. The *metadata
-//! log* is Kafka's `__cluster_metadata-0`, derived: committed entries are written to it when they are applied, so it is the
-//! same on every voter and its end is the high watermark. Raft's term is Kafka's leader epoch.
+//! A voter keeps two logs on disk. The *Raft log* ([`wal`]) belongs to openraft and holds terms, votes and entries, including
+//! uncommitted ones. The *metadata log* is Kafka's `__cluster_metadata-0`. It is derived from the Raft log: an entry is written to it
+//! when the entry is applied. It is therefore the same on every voter, and its end is the high watermark.
 //!
-//! - [`node`]: [`RaftNode`], one voter: start, stop, the RPCs of other voters.
-//! - [`store`]: [`RaftStore`], the `MetadataStore` contract for the controller runtime.
-//! - [`metadata_log`]: [`MetadataLog`], what Fetch, FetchSnapshot and DescribeQuorum need; [`verdict`] holds its rules, pure.
-//! - [`entry`]: the format of a Raft entry: batch bytes, offsets, sidecar.
-//! - [`transport`]: the trait by which the server carries RPCs; there is no socket in this crate.
-//! - [`crash_points`]: where tests stop a node.
+//! A *Raft term* is Kafka's leader epoch. A *controller term* is the time during which this node is the active controller. It begins
+//! after the node has won a Raft term, and it ends when the node resigns or loses the leadership.
 //!
-//! Inside: `core` (what applied entries lead to), `derived` (the metadata log's files), `snapshot` (the two files of one),
-//! `foreign` (a log that Apache Kafka wrote), `leadership` (from a won term to a term), `newcomer` (a voter with
-//! an empty directory), `check_quorum` (when a leader resigns), `state_machine`, `network` and `rpc` (openraft's sides of these).
+//! Begin with [`node`], then read [`store`].
+//!
+//! - [`node`]: [`RaftNode`], one voter. It starts, stops and answers the RPCs of other voters.
+//! - [`store`]: [`RaftStore`], the implementation of `MetadataStore` that the controller runtime uses.
+//! - [`metadata_log`]: [`MetadataLog`], which serves Fetch, FetchSnapshot and DescribeQuorum. [`verdict`] holds its rules, without I/O.
+//! - [`entry`]: the format of a Raft entry: batch bytes, offsets and Kedge's own sidecar records.
+//! - [`transport`]: the trait through which the server carries RPCs. This crate opens no sockets.
+//! - [`crash_points`]: the places where tests stop a node.
+//!
+//! The main private modules are `core` (the result of applying entries), `derived` (the files of the metadata log), `snapshot` (the two
+//! files of a snapshot), `foreign` (a metadata log written by Apache Kafka), `leadership` (from winning a Raft term to starting a
+//! controller term), `newcomer` (a voter with an empty directory) and `check_quorum` (when a leader resigns). `state_machine`, `network`
+//! and `rpc` connect these to openraft.
 //!
 //! ```text
 //! commit ─▶ EntryBuilder ─▶ openraft ─▶ wal (fsync, quorum) ─▶ core.apply ─▶ derived log ─▶ observers

@@ -134,8 +134,8 @@ impl Connection {
         let answer = self.network.transport.call(self.target, rpc, request, timeout).await;
         if self.network.is_news(self.target, answer.is_ok()) {
             match &answer {
-                Ok(_) => tracing::info!("controller {} answers again", self.target),
-                Err(error) => tracing::warn!("{error}; the next line about it says that it answers again"),
+                Ok(_) => tracing::info!("controller {} is reachable again", self.target),
+                Err(error) => tracing::warn!("{error}; further failures are not logged until it is reachable again"),
             }
         }
         let answer = answer.map_err(|error| match &error {
@@ -223,7 +223,8 @@ impl RaftNetwork<TypeConfig> for Connection {
     ) -> Result<VoteResponse<u64>, RPCError<u64, openraft::EmptyNode, RaftError<u64>>> {
         let term = request.vote.leader_id().term;
         if leader_epoch_of(term).is_none() {
-            let error = CodecError::new("vote request", format!("term {term} does not fit Kafka's leader epoch"));
+            let error =
+                CodecError::new("vote request", format!("Raft term {term} exceeds the largest Kafka leader epoch"));
             return Err(RPCError::Unreachable(Unreachable::new(&error)));
         }
         let bytes = rpc::vote_request(&self.address(), &request);

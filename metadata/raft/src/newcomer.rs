@@ -60,8 +60,9 @@ impl Newcomer {
         if holds_back {
             tracing::info!(
                 file = %path.display(),
-                "this voter's log is new: until it has caught up with a leader it gives no vote to a voter that has entries \
-                 and does not stand for election; if no leader can be had any more, delete the file and start it again"
+                "this voter started with an empty log. Until it has caught up with a leader, it does not vote for a voter \
+                 that has entries and does not become a candidate. If the other voters can never elect a leader, delete \
+                 the file and restart this voter"
             );
         }
         Ok(Newcomer {
@@ -112,7 +113,7 @@ impl Newcomer {
         refuses.then(|| {
             format!(
                 "this voter started with an empty directory and has not caught up with a leader yet; \
-                 if none can be had any more, delete {} and start it again",
+                 if the other voters can never elect a leader, delete {} and restart this voter",
                 self.path.display()
             )
         })
@@ -147,12 +148,12 @@ impl Newcomer {
         }
         let dir = self.path.parent().unwrap_or(Path::new("."));
         if let Err(error) = files::remove_optional(&self.path).and_then(|()| files::sync_dir(dir)) {
-            tracing::warn!(file = %self.path.display(), %error, "cannot be deleted; this voter goes on holding back");
+            tracing::warn!(file = %self.path.display(), %error, "cannot delete the file; this voter still does not take part in elections");
             return;
         }
         self.holds_back.store(false, Ordering::Release);
         self.is_restrained.store(false, Ordering::Release);
-        tracing::info!("this voter has what was committed and votes from now on");
+        tracing::info!("this voter has caught up with the leader and takes part in elections");
     }
 }
 

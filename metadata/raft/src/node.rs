@@ -109,7 +109,7 @@ pub struct RaftNodeConfig {
     pub metadata_log_dir: PathBuf,
     /// `cluster.id` of meta.properties.
     pub cluster_id: String,
-    /// Patience.
+    /// Timeouts of elections and commits.
     pub timeouts: Timeouts,
     /// What is kept on disk.
     pub retention: Retention,
@@ -162,7 +162,8 @@ pub enum StartError {
     },
     /// The metadata log is Apache Kafka's, and cannot be taken over. Nothing was changed.
     #[error(
-        "{path} {problem}. Nothing was changed: start Apache Kafka on it again; move it away only if nothing in it is needed"
+        "{path} {problem}. Nothing was changed. Start Apache Kafka on this directory again, or move the directory away \
+         if none of its data is needed"
     )]
     Foreign {
         /// The directory.
@@ -171,7 +172,7 @@ pub enum StartError {
         problem: String,
     },
     /// openraft stopped at once.
-    #[error("the consensus does not start: {0}")]
+    #[error("cannot start Raft: {0}")]
     Raft(String),
 }
 
@@ -289,7 +290,7 @@ impl RaftNode {
         &self.inner.log
     }
 
-    /// The store of the controller runtime. One per process: it holds the process's one term.
+    /// The store of the controller runtime. One per process: it holds the process's controller term.
     pub fn store(&self) -> RaftStore {
         let inner = &self.inner;
         RaftStore::new(inner.raft.clone(), inner.shared.clone(), inner.leadership.clone(), inner.config.timeouts)
@@ -305,7 +306,7 @@ impl RaftNode {
         self.inner.config.node_id
     }
 
-    /// Offset that the next record will get: what a leader writes as broker epoch. Exact while a term lasts and nothing is
+    /// Offset that the next record will get: what a leader writes as broker epoch. Exact while a controller term lasts and nothing is
     /// being committed.
     pub fn next_offset(&self) -> i64 {
         self.inner.log.high_watermark()
@@ -340,7 +341,7 @@ impl RaftNode {
         (state, metrics.current_term, metrics.vote.leader_id.voted_for().map(kafka_node_id))
     }
 
-    /// Terms that began since the start. There is no pre-vote: a voter that rejoins raises the term, so this is worth watching.
+    /// Raft terms that began since the start. There is no pre-vote: a voter that rejoins raises the term, so this is worth watching.
     pub fn terms_begun(&self) -> u64 {
         self.inner.leadership.terms_begun.load(Ordering::Relaxed)
     }
@@ -364,7 +365,7 @@ impl RaftNode {
         while roles.changed().await.is_ok() {}
         let problem = match &leadership.metrics.borrow().running_state {
             Err(problem) => problem.to_string(),
-            Ok(()) => "its task has ended".to_owned(),
+            Ok(()) => "the Raft task has stopped".to_owned(),
         };
         if leadership.shutting_down.load(Ordering::Relaxed) {
             std::future::pending::<()>().await;
@@ -397,7 +398,7 @@ impl RaftNode {
         match self.answer(rpc, request).await {
             Ok(answer) => answer,
             Err(problem) => {
-                tracing::warn!(?rpc, problem, "refused an RPC of another voter");
+                tracing::warn!(?rpc, problem, "rejected a request from another voter");
                 rpc::refused(&problem)
             }
         }
@@ -405,16 +406,19 @@ impl RaftNode {
 
     async fn answer(&self, rpc: RaftRpc, request: Bytes) -> Result<Bytes, String> {
         if request.len() > RPC_SIZE_BYTES_MAX {
-            return Err(format!("{} bytes are more than {RPC_SIZE_BYTES_MAX}", request.len()));
+            return Err(format!("the request has {} bytes, but the limit is {RPC_SIZE_BYTES_MAX}", request.len()));
         }
         let config = &self.inner.config;
         let text = |error: crate::codec::CodecError| error.to_string();
         let (address, body) = rpc::read_address(request).map_err(text)?;
         if address.cluster_id != config.cluster_id {
-            return Err(format!("cluster id {} expected, {} received", config.cluster_id, address.cluster_id));
+            return Err(format!("expected cluster ID {}, but received {}", config.cluster_id, address.cluster_id));
         }
         if address.to != config.node_id || !config.voter_ids.contains(&address.from) {
-            return Err(format!("this is voter {}, not {} (asked by {})", config.node_id, address.to, address.from));
+            return Err(format!(
+                "voter {} received a request for voter {} from node {}; check controller.quorum.voters",
+                config.node_id, address.to, address.from
+            ));
         }
         let Inner { raft, newcomer, elections, leadership, .. } = &*self.inner;
         match rpc {
@@ -449,7 +453,7 @@ impl RaftNode {
                 let request = rpc::read_snapshot(body).map_err(text)?;
                 check_term(request.vote.leader_id().term)?;
                 if request.offset.saturating_add(request.data.len() as u64) > SNAPSHOT_SIZE_BYTES_MAX {
-                    return Err(format!("a snapshot of more than {SNAPSHOT_SIZE_BYTES_MAX} bytes"));
+                    return Err(format!("the snapshot exceeds the limit of {SNAPSHOT_SIZE_BYTES_MAX} bytes"));
                 }
                 elections.heard_leader(raft, request.vote.leader_id().term);
                 newcomer.restrain();
@@ -476,7 +480,7 @@ impl RaftNode {
     pub async fn shutdown(&self) {
         self.stop().await;
         if let Err(error) = self.inner.shared.core().write_applied() {
-            tracing::warn!(%error, "the applied state was not written at shutdown; the next start replays more");
+            tracing::warn!(%error, "cannot write the file kedge-applied at shutdown; the next start replays more of the Raft log");
         }
         self.close_files().await;
     }
@@ -516,7 +520,7 @@ impl RaftNode {
 /// Ends openraft's main task, which joins the thread that writes the Raft log.
 async fn stop_consensus(raft: &Raft) {
     if let Err(error) = raft.shutdown().await {
-        tracing::warn!(%error, "the consensus did not stop cleanly");
+        tracing::warn!(%error, "Raft did not shut down cleanly");
     }
 }
 
@@ -526,13 +530,13 @@ fn check(config: &RaftNodeConfig) -> Result<(), StartError> {
         return Err(StartError::Config(problem));
     }
     if config.voter_ids.iter().any(|voter_id| *voter_id < 0) {
-        return Err(StartError::Config(format!("negative node id among the voters {:?}", config.voter_ids)));
+        return Err(StartError::Config(format!("the voters {:?} include a negative node ID", config.voter_ids)));
     }
     Ok(())
 }
 
 fn check_term(term: u64) -> Result<(), String> {
-    leader_epoch_of(term).map(|_| ()).ok_or_else(|| format!("term {term} does not fit Kafka's leader epoch"))
+    leader_epoch_of(term).map(|_| ()).ok_or_else(|| format!("Raft term {term} exceeds the largest Kafka leader epoch"))
 }
 
 /// openraft's clock stands still: [`crate::elections`] has ours. What is left of its times are bounds above those that
@@ -575,7 +579,8 @@ async fn join_quorum(config: &RaftNodeConfig, raft: &Raft, elections: &Elections
         return Ok(());
     }
     Err(StartError::Config(format!(
-        "controller.quorum.voters names {:?}, but this directory belongs to the quorum of {stored:?}; voters are static",
+        "controller.quorum.voters lists {:?}, but this directory belongs to a quorum with the voters {stored:?}; \
+             the set of voters cannot be changed",
         config.voter_ids
     )))
 }

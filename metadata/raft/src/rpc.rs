@@ -62,10 +62,10 @@ pub(crate) fn read_address(request: Bytes) -> Result<(Address, Bytes), CodecErro
     let mut reader = Reader(request);
     let format = reader.u8("RPC format")?;
     if format != FORMAT {
-        return Err(CodecError::new("RPC format", format!("{format} is not known, {FORMAT} is")));
+        return Err(CodecError::new("RPC format", format!("unknown format {format}, expected {FORMAT}")));
     }
-    let cluster_id = reader.bytes("RPC cluster id")?;
-    let cluster_id = std::str::from_utf8(&cluster_id).map_err(|error| CodecError::new("RPC cluster id", error))?;
+    let cluster_id = reader.bytes("RPC cluster ID")?;
+    let cluster_id = std::str::from_utf8(&cluster_id).map_err(|error| CodecError::new("RPC cluster ID", error))?;
     let address =
         Address { cluster_id: cluster_id.to_owned(), from: reader.i32("RPC sender")?, to: reader.i32("RPC target")? };
     Ok((address, reader.0))
@@ -168,6 +168,6 @@ pub(crate) fn read_answer<T: DeserializeOwned>(answer: Bytes) -> Result<Answer<T
             let problem = reader.bytes("RPC refusal")?;
             Err(CodecError::new("refused", String::from_utf8_lossy(&problem)))
         }
-        status => Err(CodecError::new("RPC status", format!("{status} is not known"))),
+        status => Err(CodecError::new("RPC status", format!("unknown value {status}"))),
     }
 }

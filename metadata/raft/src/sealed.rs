@@ -13,11 +13,12 @@ pub(crate) fn seal<T: Serialize>(document: &T) -> Vec<u8> {
 /// Reads a sealed file; `what` names it in errors.
 pub(crate) fn open<T: DeserializeOwned>(what: &'static str, bytes: &[u8]) -> Result<T, CodecError> {
     let text = std::str::from_utf8(bytes).map_err(|error| CodecError::new(what, error))?;
-    let (crc, json) = text.split_once('\n').ok_or_else(|| CodecError::new(what, "is one line, two belong"))?;
+    let (crc, json) =
+        text.split_once('\n').ok_or_else(|| CodecError::new(what, "expected two lines, but found one"))?;
     let json = json.trim_end_matches('\n');
     let actual = format!("{:08x}", crc32c::crc32c(json.as_bytes()));
     if crc != actual {
-        return Err(CodecError::new(what, format!("CRC {actual}, but {crc} is stored")));
+        return Err(CodecError::new(what, format!("the computed CRC is {actual}, but the stored CRC is {crc}")));
     }
     serde_json::from_str(json).map_err(|error| CodecError::new(what, error))
 }

@@ -248,7 +248,7 @@ fn read_companion(path: &Path) -> io::Result<Companion> {
     let companion: Companion = sealed::open("snapshot companion", &fs::read(path)?)
         .map_err(|error| io_error(CodecError::new("snapshot companion", format!("{}: {error}", path.display()))))?;
     if companion.format != COMPANION_FORMAT {
-        let problem = format!("{}: format {} is not known", path.display(), companion.format);
+        let problem = format!("{}: unknown format {}", path.display(), companion.format);
         return Err(io_error(CodecError::new("snapshot companion", problem)));
     }
     Ok(companion)
@@ -265,7 +265,7 @@ fn verify(companion: &Companion, checkpoint: &Bytes) -> Result<(), CodecError> {
     if checkpoint.len() as u64 != companion.checkpoint_size_bytes
         || crc32c::crc32c(checkpoint) != companion.checkpoint_crc32c
     {
-        return Err(CodecError::new("snapshot", "the checkpoint is not the one its companion describes"));
+        return Err(CodecError::new("snapshot", "the checkpoint file does not match its companion file"));
     }
     Ok(())
 }

@@ -28,7 +28,7 @@ use crate::{
 /// The metadata store of one voter.
 ///
 /// - One entry per commit, or as many as its size needs; one in flight per process. The proposer knows every offset.
-/// - A commit that gets no answer is *unknown*. Until its fate is known (applied, or another term has begun) this process
+/// - A commit that gets no answer is *unknown*. Until its fate is known (applied, or another Raft term has begun) this process
 ///   commits nothing else, and `load` waits for it.
 /// - There is no leadership transfer: a resigned leader stops its heartbeats for a while, so that another voter wins if one is
 ///   there.
@@ -53,7 +53,7 @@ pub struct Faults {
     pub refuse_commit: std::sync::atomic::AtomicBool,
 }
 
-/// A term that nobody holds yet: it ends with a campaign that fails or is given up.
+/// A controller term that the caller has not received yet. It ends if the campaign fails or is cancelled.
 struct BegunTerm<'a> {
     leadership: &'a Leadership,
     leader_epoch: i32,
@@ -108,7 +108,7 @@ impl RaftStore {
         let proposing = self.leadership.proposing.clone().lock_owned();
         tokio::time::timeout(self.timeouts.commit, proposing)
             .await
-            .map_err(|_| "an earlier commit is still undecided".to_owned())
+            .map_err(|_| "the outcome of an earlier commit is not known yet".to_owned())
     }
 
     /// Encodes units into entries; units that cannot go get their outcome at once.
@@ -181,7 +181,7 @@ impl RaftStore {
         match ended {
             Ok(Ok(proposed)) => proposed,
             Ok(Err(error)) => Proposed::UnknownAt(done.load(Ordering::SeqCst), error.to_string()),
-            Err(_) => Proposed::UnknownAt(done.load(Ordering::SeqCst), "no answer in time".to_owned()),
+            Err(_) => Proposed::UnknownAt(done.load(Ordering::SeqCst), "the commit timed out".to_owned()),
         }
     }
 
@@ -199,7 +199,7 @@ impl RaftStore {
             .map_err(|error| CampaignError::Unavailable(error.to_string()))
     }
 
-    /// Waits while this node has won a term and its LeaderChange is still on the way.
+    /// Waits while this node has won a Raft term and its LeaderChange is still on the way.
     async fn leader_is_ready(&self) {
         let mut metrics = self.leadership.metrics.clone();
         let mut established = self.leadership.established.subscribe();
@@ -219,7 +219,7 @@ impl RaftStore {
         }
     }
 
-    /// The epoch a term could begin in, if it could now.
+    /// The leader epoch in which a controller term can begin now, if any.
     fn can_be_active(&self) -> Option<i32> {
         let leader_epoch = (*self.leadership.established.borrow())?;
         let free = self.leadership.controller_term().is_none() && !self.leadership.stands_back();
@@ -240,7 +240,7 @@ fn admit(scratch: &mut Scratch, leader_epoch: i32, unit: &Unit) -> Result<Encode
         return Err(Outcome::TooLarge);
     }
     scratch.try_unit(leader_epoch, &unit.records).map_err(|problem| {
-        tracing::warn!(problem, "a unit does not fit the metadata it was decided upon");
+        tracing::warn!(problem, "rejected a metadata change that cannot be applied to the current metadata");
         Outcome::Conflict { now: Vec::new() }
     })?;
     Ok(encoded)
@@ -293,7 +293,9 @@ impl MetadataStore for RaftStore {
     /// On the leader, only after its LeaderChange was applied; after an unknown commit, only once its fate is known.
     async fn load(&self) -> Result<(Arc<Image>, Position, Observations), LoadError> {
         let leader_is_ready = tokio::time::timeout(self.timeouts.commit, self.leader_is_ready());
-        leader_is_ready.await.map_err(|_| LoadError::Unavailable("this leader is not established yet".to_owned()))?;
+        leader_is_ready.await.map_err(|_| {
+            LoadError::Unavailable("the new quorum leader has not applied its LeaderChange record yet".to_owned())
+        })?;
         let _settled = self.settled().await.map_err(LoadError::Unavailable)?;
         if let Some(problem) = self.leadership.stopped() {
             return Err(LoadError::Unavailable(problem));
@@ -306,7 +308,8 @@ impl MetadataStore for RaftStore {
     /// Voters only, and who wins cannot be commanded: the call waits until this node leads.
     async fn campaign(&self, candidate: Candidate) -> Result<ControllerTerm, CampaignError> {
         if candidate.node_id != self.leadership.node_id {
-            let problem = format!("node {} campaigns through voter {}", candidate.node_id, self.leadership.node_id);
+            let problem =
+                format!("node {} cannot run for controller on voter {}", candidate.node_id, self.leadership.node_id);
             return Err(CampaignError::Ineligible(problem));
         }
         let mut established = self.leadership.established.subscribe();
@@ -326,7 +329,7 @@ impl MetadataStore for RaftStore {
                 let controller_term =
                     ControllerTerm { controller_epoch: leader_epoch, fence: StoreFence::Raft { leader_epoch } };
                 self.abort_open_transaction(&controller_term, candidate.at).await?;
-                // The caller holds the term from here on.
+                // The caller holds the controller term from here on.
                 std::mem::forget(begun);
                 return Ok(controller_term);
             }
@@ -340,7 +343,9 @@ impl MetadataStore for RaftStore {
 
     async fn commit(&self, fence: Fence<'_>, units: Vec<Unit>) -> Result<Vec<Outcome>, CommitError> {
         let Fence::ControllerTerm(ControllerTerm { fence: StoreFence::Raft { leader_epoch }, .. }) = fence else {
-            return Err(CommitError::Unavailable("a quorum takes writes from its active controller only".to_owned()));
+            return Err(CommitError::Unavailable(
+                "the quorum accepts writes only from its active controller".to_owned(),
+            ));
         };
         let leader_epoch = *leader_epoch;
         if self.leadership.controller_term() != Some(leader_epoch) {
@@ -370,7 +375,7 @@ impl MetadataStore for RaftStore {
             }
             Proposed::RefusedAt(entry) => {
                 self.leadership.end_term(leader_epoch);
-                let cause = "the rest was refused: its offsets were taken".to_owned();
+                let cause = "the remaining changes were rejected because their offsets were already in use".to_owned();
                 return Err(CommitError::Unknown { from_unit: first_unit(entry), cause });
             }
             Proposed::UnknownAt(entry, cause) => {
@@ -387,18 +392,19 @@ impl MetadataStore for RaftStore {
         Ok(outcomes.into_iter().map(|outcome| outcome.expect("every unit was planned or refused")).collect())
     }
 
-    /// Nothing of the term applies after this: it waits for what is under way. Then other voters get the time of two elections
-    /// to win; only if none does may this node term again. Without a majority it does not wait: the next leader decides an open commit.
+    /// Waits for commits in flight, so that nothing of the controller term applies afterwards. The other voters then get the time of
+    /// two elections to win. Only if none does may this node become the active controller again. Without a majority the call does not
+    /// wait: the next leader decides an open commit.
     async fn resign(&self, controller_term: ControllerTerm) {
         let StoreFence::Raft { leader_epoch } = controller_term.fence else { return };
         self.leadership.end_term(leader_epoch);
         let settled = tokio::select! {
             biased;
             settled = self.settled() => settled.map(drop),
-            () = self.leadership.majority_lost(leader_epoch as u64) => Err("a commit is still undecided".to_owned()),
+            () = self.leadership.majority_lost(leader_epoch as u64) => Err("the outcome of a commit is not known yet".to_owned()),
         };
         if let Err(problem) = settled {
-            tracing::warn!(leader_epoch, problem, "resigned");
+            tracing::warn!(leader_epoch, problem, "resigned as the active controller with a commit still pending");
         }
         if self.leadership.voter_ids.len() > 1 && self.leadership.raft_leads(leader_epoch) {
             let until = Instant::now() + (self.timeouts.silence + self.timeouts.election) * 2;

@@ -31,7 +31,7 @@ pub enum TransportError {
         problem: String,
     },
     /// No answer in time. The request may have been carried out.
-    #[error("controller {target} did not answer in {timeout:?}")]
+    #[error("controller {target} did not respond within {timeout:?}")]
     TimedOut {
         /// The voter's node id.
         target: i32,

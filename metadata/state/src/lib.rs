@@ -1,16 +1,18 @@
-//! Metadata records, image and delta: the one language of change in every metadata mode. Pure.
+//! The cluster's metadata in memory, and the records that change it. Every metadata mode uses these types. Pure.
 //!
-//! - [`record`]: what can change. Kafka's metadata records, plus Kedge's own *sidecar* records, which travel beside
-//!   them and never produce a byte of `__cluster_metadata`.
-//! - [`image`]: what the cluster is. Cheap to clone, never mutated in place by its readers.
-//! - [`delta`]: a change to an image: replay records into it, then take the next image and the set of what was touched.
-//! - [`diff`]: the records that lead from one image to another (copy, repair and verify are all this function).
-//! - [`acl`]: the words of access control.
-//! - [`oldest_peer_version`]: the oldest Apache Kafka that may take a partition back.
-//! - [`loader`]: committed batches in, complete transactions out.
+//! Begin with [`image`] and [`record`], then read [`delta`].
 //!
-//! Nothing here knows ZooKeeper or Raft. Where the two authorities behave differently the difference is data:
-//! [`dialect::Dialect`].
+//! - [`record`]: Kafka's metadata records, and Kedge's own *sidecar* records. Sidecar records are committed together with the others,
+//!   but are never written to `__cluster_metadata`.
+//! - [`image`]: the complete metadata at one point in time. An image is cheap to clone, and its readers never modify it.
+//! - [`delta`]: replays records on an image, and returns the next image and the set of things that changed.
+//! - [`diff`]: computes the records that turn one image into another. The migration uses it to copy, repair and verify.
+//! - [`acl`]: the types that describe an ACL.
+//! - [`oldest_peer_version`]: the oldest Apache Kafka version that may read the data.
+//! - [`loader`]: turns committed batches into complete metadata transactions.
+//!
+//! This crate does not depend on ZooKeeper or Raft. Where the two modes behave differently, [`dialect::Dialect`] holds the difference
+//! as data.
 
 pub mod acl;
 pub mod delta;

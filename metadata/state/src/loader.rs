@@ -61,7 +61,7 @@ pub enum TransactionError {
         offset: i64,
     },
     /// A batch that was fed already, or that lies before one that was.
-    #[error("batch at offset {base_offset}, but offset {next_offset} is next")]
+    #[error("received a batch at offset {base_offset}, but expected offset {next_offset}")]
     OffsetsNotIncreasing {
         /// The batch's base offset.
         base_offset: i64,

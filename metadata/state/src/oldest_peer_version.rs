@@ -1,6 +1,9 @@
-//! The oldest peer version: the oldest release of Apache Kafka that may take a partition back. Nothing is written that it could not read.
+//! The oldest peer version: the oldest Apache Kafka version that may still read the cluster's data, for example by leading a partition
+//! again. Kedge writes nothing that this version cannot read.
 //!
-//! It follows from a config of each broker that is, or was, an Apache broker of before 3.7 (`docs/decisions/0018-old-brokers.md`).
+//! The broker config [`APACHE_RELEASE`] records the version of each broker that is, or was, an Apache Kafka broker older than 3.7.
+//! [`oldest_peer_version`] takes the minimum over those that are registered or still have replicas. See
+//! `docs/decisions/0018-old-brokers.md`.
 
 use std::{fmt, str::FromStr};
 

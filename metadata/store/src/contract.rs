@@ -1,4 +1,8 @@
-//! [`MetadataStore`]: load an image, observe changes, campaign for the controllership, commit units of records under a fence.
+//! [`MetadataStore`]: the operations that a controller needs from ZooKeeper or from the KRaft quorum.
+//!
+//! A node loads a metadata image, observes changes to it, and campaigns to become the active controller. A successful campaign returns a
+//! [`ControllerTerm`], which stands for one term as active controller and is what "term" means in this module. The controller commits
+//! atomic units of records under that term. The store rejects them once the term has ended, which fences a former controller.
 
 use std::sync::Arc;
 
@@ -94,7 +98,7 @@ pub enum Observed {
     },
     /// An admin request that arrived as a znode.
     AdminNode(AdminNodeRequest),
-    /// Another controller rules now; every term of this process is over.
+    /// Another node is the active controller; this process's term is over.
     Deposed {
         /// The controller epoch that was seen.
         controller_epoch: i32,
@@ -173,13 +177,13 @@ pub enum Outcome {
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum CommitError {
     /// The term is over; nothing was applied after that.
-    #[error("another controller rules")]
+    #[error("another controller is the active controller")]
     Fenced,
     /// The store could not be reached; nothing was applied.
     #[error("the metadata store is unavailable: {0}")]
     Unavailable(String),
     /// The reply was lost. Load again to learn what was applied; never retry blindly.
-    #[error("outcome unknown from unit {from_unit} on: {cause}")]
+    #[error("the outcome of the commit is unknown, starting with change {from_unit}: {cause}")]
     Unknown {
         /// Units before this one have known outcomes and were committed.
         from_unit: usize,
@@ -198,7 +202,11 @@ pub enum LoadError {
     #[error("{0}")]
     Refused(String),
     /// Content that cannot be understood: every bad place at once, each with what is wrong and what to do.
-    #[error("{} places of the metadata cannot be read; the first: {}", .0.len(), .0.first().map(|bad| bad.to_string()).unwrap_or_default())]
+    #[error(
+        "the metadata cannot be decoded in {} location(s); the first is {}",
+        .0.len(),
+        .0.first().map(|bad| bad.to_string()).unwrap_or_default()
+    )]
     Bad(Vec<BadContent>),
 }
 
@@ -232,7 +240,9 @@ pub enum CampaignError {
     #[error("this node cannot become the controller: {0}")]
     Ineligible(String),
     /// A KRaft controller holds the ZooKeeper cluster; a broker must not claim it back.
-    #[error("a KRaft controller rules this ZooKeeper cluster (KRaft epoch {kraft_controller_epoch})")]
+    #[error(
+        "a KRaft controller is the active controller of this ZooKeeper cluster (KRaft epoch {kraft_controller_epoch})"
+    )]
     KRaftRules {
         /// `kraftControllerEpoch` of `/controller`.
         kraft_controller_epoch: i32,

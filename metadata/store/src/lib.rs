@@ -1,14 +1,17 @@
-//! The metadata store contract: what the controller runtime and the migration need of an authority, whichever it is.
+//! The interface between a metadata store (ZooKeeper or the KRaft quorum) and its users, the controller runtime and the migration.
 //!
-//! - [`contract`]: [`MetadataStore`], the authority itself.
-//! - [`member`]: the narrow ports of ZooKeeper: a broker that does not rule, the mirror of a move, the take-over at rollback.
-//! - [`membership`]: which of the two stores a broker process follows, when it registers with each, and when it takes roles.
-//! - [`memory`]: an authority in memory, for tests and as the simplest reading of the contract.
-//! - [`suite`]: the contract as tests; every implementation runs it, the in-memory one included.
-//! - [`quorum_log`]: what is asked and told of a quorum's committed log.
-//! - [`planted`]: bugs that the simulation has to find.
+//! Begin with [`contract`].
 //!
-//! A broker never sees a store itself: it has a stream of deltas and a link to the controller.
+//! - [`contract`]: [`MetadataStore`], the trait that every store implements.
+//! - [`member`]: the traits that only ZooKeeper implements: for a broker that is not the controller, for dual-write during a migration,
+//!   and for taking over the controller role in a rollback.
+//! - [`membership`]: decides which of the two stores a broker follows, when it registers with each, and when it accepts partition roles.
+//! - [`memory`]: a store in memory. Tests use it, and it is the simplest example of the contract.
+//! - [`suite`]: the contract as tests. Every implementation runs them, including the one in memory.
+//! - [`quorum_log`]: the requests and responses for reading the quorum's committed metadata log.
+//! - [`planted`]: deliberate bugs that the simulation must find.
+//!
+//! A broker does not use a [`MetadataStore`] directly. It receives a stream of deltas, and it sends requests to the controller.
 
 pub mod contract;
 pub mod member;

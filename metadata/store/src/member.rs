@@ -300,10 +300,10 @@ pub enum ClaimError {
     #[error("ZooKeeper is unavailable: {0}")]
     Unavailable(String),
     /// Somebody moved first; re-read and try again.
-    #[error("the claim lost a race: {0}")]
+    #[error("another node interfered with the claim of the controller role in ZooKeeper: {0}")]
     Raced(String),
     /// A KRaft controller with the same or a higher epoch holds the cluster.
-    #[error("a KRaft controller of epoch {kraft_controller_epoch} holds the cluster")]
+    #[error("a KRaft controller with epoch {kraft_controller_epoch} has claimed the controller role in ZooKeeper")]
     Superseded {
         /// `kraftControllerEpoch` of `/controller`.
         kraft_controller_epoch: i32,

@@ -165,7 +165,7 @@ impl Shared {
         self.publish(NOBODY, at, records);
     }
 
-    /// Ends the term of whoever rules and tells them.
+    /// Ends the active controller's term and notifies it.
     fn depose(&mut self, controller_epoch: i32) {
         if let Some(ruler) = self.ruler.take() {
             self.process(ruler.node_id).send(Observed::Deposed { controller_epoch });

@@ -312,7 +312,7 @@ pub async fn a_campaign_waits_while_another_rules<H: Harness>() {
     let other = ruler.harness.open(other_node).await;
     let campaign = tokio::spawn(async move { other.campaign(candidate(other_node)).await });
     tokio::time::sleep(Duration::from_millis(200)).await;
-    assert!(!campaign.is_finished(), "a second reign began while the first lasted");
+    assert!(!campaign.is_finished(), "a second term began while the first lasted");
     ruler.store.resign(ruler.term).await;
     let term = within("the waiting campaign is won", campaign).await.expect("no panic").expect("the campaign is won");
     assert!(term.controller_epoch > first_epoch);
@@ -347,13 +347,13 @@ pub async fn a_deposed_term_writes_nothing<H: Harness>() {
     old.commit_all(vec![topic_unit(1, "orders", 1)]).await;
     let next = old.harness.depose(old.node_id).await;
     let new_store = old.harness.open(next).await;
-    let new_term = within("the next campaign is won", new_store.campaign(candidate(next))).await.expect("a reign");
+    let new_term = within("the next campaign is won", new_store.campaign(candidate(next))).await.expect("a term");
     assert!(new_term.controller_epoch > old.term.controller_epoch);
 
     let late = old.store.commit(Fence::ControllerTerm(&old.term), vec![topic_unit(2, "late", 1)]).await;
-    assert!(late.is_err(), "a deposed reign committed: {late:?}");
+    assert!(late.is_err(), "a deposed term committed: {late:?}");
     eventually_loads(&*new_store, &old.expected).await;
-    commit_all(&*new_store, &new_term, &mut old.expected, vec![topic_unit(3, "under the new reign", 1)]).await;
+    commit_all(&*new_store, &new_term, &mut old.expected, vec![topic_unit(3, "under the new term", 1)]).await;
     eventually_loads(&*new_store, &old.expected).await;
     follower.hear_deposed().await;
 }
@@ -531,7 +531,7 @@ pub async fn a_term_outlives_a_server<H: Harness>() {
     let units = vec![election_unit(1, 0, 2), election_unit(1, 1, 2), topic_unit(2, "new", 1)];
     let outcomes = eventually("the commit is taken", async || match ruler.commit(units.clone()).await {
         Err(CommitError::Unavailable(_)) => None,
-        answered => Some(answered.expect("the reign goes on")),
+        answered => Some(answered.expect("the term goes on")),
     })
     .await;
     assert!(outcomes.iter().all(|outcome| matches!(outcome, Outcome::Committed(_))), "{outcomes:?}");

@@ -1,11 +1,16 @@
-//! The znode tree read raw through zookeeper-async, with a JSON walk of its own: the second opinion of `verify`.
+//! An independent, read-only view of Kafka's metadata in ZooKeeper, for the checks before a migration and for `verify`.
 //!
-//! Nothing here shares code with `metadata/zookeeper`: another client, another decoder, so that a mistake of the writing
-//! side cannot hide itself. It only reads. zookeeper-async cannot tell null data from empty data; both are no data here.
+//! This crate shares no code with `metadata/zookeeper`. It has a different client library (zookeeper-async) and its own decoder, so a
+//! bug in the writer cannot hide itself. That library supports neither TLS nor SASL: on a secured ZooKeeper, `migration/inspect` fetches
+//! the znodes with the writer's client and uses only the decoder of this crate. The library also cannot tell null data from empty data,
+//! so both count as no data.
 //!
-//! - [`read`]: the tree, raw. A fresh client per pass, a time limit on every call, a barrier first, `close` at the end; a
-//!   pass during which the session changed is no pass.
-//! - [`summary`]: what the tree says, in neutral types. [`walk`]: how it is found.
+//! Begin with [`read_tree`] and [`summarize`].
+//!
+//! - [`read`]: fetches the raw znodes. Each pass opens a new client, waits until the server has caught up, sets a timeout on every
+//!   call, and closes the client. A pass fails if the session changes during it.
+//! - [`summary`]: the decoded metadata, in types that the writer does not use.
+//! - [`walk`]: the decoder.
 
 pub mod read;
 pub mod summary;

@@ -55,7 +55,7 @@ pub struct RawTree {
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum ReadError {
     /// A call did not answer in time.
-    #[error("{what} did not answer within {limit:?}")]
+    #[error("{what}: no response within {limit:?}")]
     Timeout {
         /// The call.
         what: String,
@@ -79,7 +79,7 @@ pub enum ReadError {
         problem: String,
     },
     /// The client got another session meanwhile, which it does without telling.
-    #[error("the session changed during the pass")]
+    #[error("the connection to ZooKeeper was interrupted during the read")]
     SessionChanged,
 }
 
@@ -139,9 +139,12 @@ async fn read(options: &ReadOptions, tree: &mut RawTree, changed: Option<&BTreeS
 async fn barrier(client: &ZooKeeper, limit: Duration) -> Result<(), ReadError> {
     match tokio::time::timeout(limit, client.delete(BARRIER_PATH, Some(0))).await {
         Ok(Err(ZkError::NoNode)) => Ok(()),
-        Ok(Ok(())) => Err(ReadError::Failed { what: "the barrier".to_owned(), problem: "it existed".to_owned() }),
-        Ok(Err(error)) => Err(failed("the barrier", error)),
-        Err(_) => Err(ReadError::Timeout { what: "the barrier".to_owned(), limit }),
+        Ok(Ok(())) => Err(ReadError::Failed {
+            what: "the sync request before the read".to_owned(),
+            problem: "the znode used for it unexpectedly existed".to_owned(),
+        }),
+        Ok(Err(error)) => Err(failed("the sync request before the read", error)),
+        Err(_) => Err(ReadError::Timeout { what: "the sync request before the read".to_owned(), limit }),
     }
 }
 

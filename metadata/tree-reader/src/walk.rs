@@ -52,7 +52,7 @@ fn read_znode(parts: &[&str], node: &RawNode, data: &[u8], summary: &mut Summary
         ["controller"] => summary.controller = Some(controller(node, data)?),
         ["migration"] => summary.migration = migration(node, data)?,
         ["brokers", "ids", id] => {
-            let id: i32 = id.parse().map_err(|_| "not a broker id")?;
+            let id: i32 = id.parse().map_err(|_| "not a broker ID")?;
             // It is registered, whatever its document says.
             let found = summary.brokers.entry(id).or_default();
             found.czxid = node.czxid;
@@ -135,7 +135,7 @@ fn broker(data: &[u8], broker: &mut BrokerSummary) -> Result<(), DecodeError> {
         broker.endpoints.push(EndpointSummary {
             listener_name: plain.clone(),
             host: host.to_owned(),
-            port: u16::try_from(number(&json, "port")?).map_err(|_| "port is not a port")?,
+            port: u16::try_from(number(&json, "port")?).map_err(|_| "port is out of range")?,
             security_protocol: plain,
         });
         return Ok(());
@@ -269,10 +269,10 @@ pub fn unescaped(name: &str) -> Result<String, DecodeError> {
     let mut bytes = first.as_bytes().to_vec();
     for escape in escapes.into_iter().flat_map(|escapes| escapes.split('%')) {
         let code = escape.get(..2).and_then(|digits| u8::from_str_radix(digits, 16).ok());
-        bytes.push(code.ok_or_else(|| format!("{name:?} is not escaped as Kafka does it"))?);
+        bytes.push(code.ok_or_else(|| format!("{name:?} is not escaped the way Kafka escapes names"))?);
         bytes.extend_from_slice(&escape.as_bytes()[2..]);
     }
-    String::from_utf8(bytes).map_err(|_| DecodeError(format!("{name:?} is no text")))
+    String::from_utf8(bytes).map_err(|_| DecodeError(format!("{name:?} is not valid UTF-8 after unescaping")))
 }
 
 fn reassignment_requests(data: &[u8]) -> Result<Vec<(String, i32)>, DecodeError> {
@@ -287,7 +287,7 @@ fn reassignment_requests(data: &[u8]) -> Result<Vec<(String, i32)>, DecodeError>
 
 fn document(data: &[u8]) -> Result<Value, DecodeError> {
     if data.is_empty() {
-        return Err("there is no data".into());
+        return Err("the znode has no data".into());
     }
     let json: Value = serde_json::from_slice(data).map_err(|error| format!("not JSON: {error}"))?;
     if json.is_object() { Ok(json) } else { Err("not a JSON object".into()) }
@@ -298,7 +298,7 @@ fn number(json: &Value, key: &str) -> Result<i64, DecodeError> {
 }
 
 fn int(json: &Value, key: &str) -> Result<i32, DecodeError> {
-    i32::try_from(number(json, key)?).map_err(|_| DecodeError(format!("{key} does not fit 32 bits")))
+    i32::try_from(number(json, key)?).map_err(|_| DecodeError(format!("{key} is not a 32-bit integer")))
 }
 
 fn text_field(data: &[u8], key: &str) -> Result<String, DecodeError> {
@@ -308,9 +308,9 @@ fn text_field(data: &[u8], key: &str) -> Result<String, DecodeError> {
 }
 
 fn ids(json: &Value) -> Result<Vec<i32>, DecodeError> {
-    let list = json.as_array().ok_or("not a list of ids")?;
+    let list = json.as_array().ok_or("not a list of broker IDs")?;
     let id = |id: &Value| {
-        id.as_i64().and_then(|id| i32::try_from(id).ok()).ok_or_else(|| DecodeError::from("not a list of ids"))
+        id.as_i64().and_then(|id| i32::try_from(id).ok()).ok_or_else(|| DecodeError::from("not a list of broker IDs"))
     };
     list.iter().map(id).collect()
 }
@@ -474,11 +474,11 @@ mod tests {
         assert_eq!(
             bad,
             [
-                "/brokers/ids/x: not a broker id",
+                "/brokers/ids/x: not a broker ID",
                 "/brokers/topics/t: not JSON: EOF while parsing an object at line 1 column 1",
-                "/brokers/topics/u: not a list of ids",
+                "/brokers/topics/u: not a list of broker IDs",
                 "/config/topics/t: a is not a string",
-                "/controller: there is no data",
+                "/controller: the znode has no data",
                 "/controller_epoch: not a number",
                 "/migration: not a JSON object",
             ]

@@ -184,13 +184,14 @@ impl Ensemble {
 
     pub(crate) fn enter_chroot(&self, client: Client) -> Result<Client, ZkError> {
         let Some(chroot) = self.chroot() else { return Ok(client) };
-        client.chroot(chroot.to_owned()).map_err(|_| ZkError::Refused(format!("{chroot} is not a chroot")))
+        client.chroot(chroot.to_owned()).map_err(|_| ZkError::Refused(format!("{chroot} is not a valid chroot path")))
     }
 
     /// Creates the chroot if it is missing, without touching a parent that exists.
     async fn make_chroot(&self, client: &Client) -> Result<(), ZkError> {
         let Some(chroot) = self.chroot() else { return Ok(()) };
-        let outside = client.clone().chroot("/").map_err(|_| ZkError::Refused("/ is not a chroot".to_owned()))?;
+        let outside =
+            client.clone().chroot("/").map_err(|_| ZkError::Refused("/ is not a valid chroot path".to_owned()))?;
         if outside.check_stat(chroot).await.map_err(classify)?.is_none() {
             outside
                 .mkdir(chroot, &CreateMode::Persistent.with_acls(self.access.acls(chroot)))

@@ -10,7 +10,7 @@ fn path(partition: &ConsumerPartition) -> Result<String, MemberError> {
     let ConsumerPartition { group_id, topic_name, partition_id } = partition;
     for name in [group_id, topic_name] {
         if matches!(name.as_str(), "" | "." | "..") || name.contains(['/', '\0']) {
-            return Err(MemberError::Bad(format!("{name:?} cannot name a znode")));
+            return Err(MemberError::Bad(format!("{name:?} is not a valid znode name")));
         }
     }
     Ok(format!("/consumers/{group_id}/offsets/{topic_name}/{partition_id}"))
@@ -22,7 +22,7 @@ pub(crate) async fn read(zk: &dyn Zk, partition: &ConsumerPartition) -> Result<O
     match zk.get(&path, false).await {
         Ok((data, _)) => {
             let offset = std::str::from_utf8(&data).ok().and_then(|digits| digits.trim().parse().ok());
-            offset.map(Some).ok_or_else(|| MemberError::Bad(format!("{path} holds no offset")))
+            offset.map(Some).ok_or_else(|| MemberError::Bad(format!("{path} does not contain a valid offset")))
         }
         Err(ZkError::NoNode) => Ok(None),
         Err(error) => Err(error.into()),

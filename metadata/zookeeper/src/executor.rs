@@ -125,7 +125,7 @@ async fn fenced(zk: &dyn Zk, fences: &[FenceCheck], ops: &[Op]) -> Result<Vec<Op
             (index, error) => execute_error(error, index.and_then(|index| ops.get(index.checked_sub(fences.len())?))),
         });
     }
-    Err(ExecuteError::Unavailable("a write is lost again and again".to_owned()))
+    Err(ExecuteError::Unavailable("a write to ZooKeeper was lost on every attempt".to_owned()))
 }
 
 async fn create_alone(zk: &dyn Zk, op: &Op) -> Result<OpResult, ExecuteError> {
@@ -153,7 +153,7 @@ fn execute_error(error: ZkError, op: Option<&Op>) -> ExecuteError {
         ZkError::Refused(problem) | ZkError::AclsUnavailable(problem) => {
             refused(&problem, op.map(std::slice::from_ref).unwrap_or_default())
         }
-        ZkError::SessionOver => ExecuteError::Unknown("the session ended".to_owned()),
+        ZkError::SessionOver => ExecuteError::Unknown("the ZooKeeper session expired or was closed".to_owned()),
         ZkError::Unknown(cause) => ExecuteError::Unknown(cause),
     }
 }

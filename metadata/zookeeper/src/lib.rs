@@ -1,15 +1,20 @@
-//! The metadata store on ZooKeeper: Kafka's znode tree, exactly.
+//! The metadata store of ZooKeeper mode. It reads and writes the same znodes, in the same formats, as Apache Kafka.
 //!
-//! - [`znodes`]: every path, encode and decode. Pure.
-//! - [`tree`]: the tree as last known, and the image it stands for. Pure.
-//! - [`plan`]: records into stages of fenced multis. Pure.
-//! - [`zk`]: what is needed of a client, as a port; [`client`] is the real one, [`tree_model`] a pure ZooKeeper and
-//!   [`model_client`] the port on it.
-//! - [`store`]: [`ZooKeeperStore`], the authority; also the [`Takeover`](kedge_metadata_store::Takeover) of a rollback.
-//! - [`member`]: [`ZooKeeperMember`], a broker that does not rule.
-//! - [`sealed`]: passwords of brokers' configs, encoded in the tree. [`separate_acls`]: ACLs that are kept elsewhere.
-//! - [`users`]: SCRAM users, written by a tool. [`security_reader`]: ACLs and users, read by a KRaft controller.
-//! - [`mirror`]: [`ZooKeeperMirror`], the tree under a quorum. [`follow`]: what changed since it was read.
+//! Begin with [`store`] for the controller's side and [`member`] for a broker's side.
+//!
+//! - [`znodes`]: the path and the encoding of every znode. No I/O.
+//! - [`tree`]: the znodes as last read or written, and the metadata image that they represent. No I/O.
+//! - [`plan`]: turns records into stages of multi-operations that check the controller epoch. No I/O.
+//! - [`zk`]: the trait for a ZooKeeper client. [`client`] is the real implementation. [`model_client`] implements it on
+//!   [`tree_model`], an in-memory model of ZooKeeper.
+//! - [`store`]: [`ZooKeeperStore`], the controller's store. It also implements [`Takeover`](kedge_metadata_store::Takeover) for a
+//!   rollback.
+//! - [`member`]: [`ZooKeeperMember`], what a broker does in ZooKeeper without being the controller.
+//! - [`mirror`]: [`ZooKeeperMirror`], the KRaft controller's access to ZooKeeper during a migration, including dual-write.
+//! - [`follow`]: finds the znodes that changed since they were read.
+//! - [`sealed`]: encodes and decodes the passwords in dynamic broker configs.
+//! - [`separate_acls`]: ACLs that are stored in another ensemble or chroot.
+//! - [`users`]: SCRAM users, as a tool writes them. [`security_reader`]: ACLs and users, as a KRaft controller reads them.
 
 pub mod client;
 mod consumer_offsets;

@@ -130,7 +130,7 @@ impl ZooKeeperMember {
             answer.await.ok()
         };
         let answered = tokio::time::timeout(CALL_TIMEOUT, asked).await;
-        answered.ok().flatten().ok_or_else(|| MemberError::Unavailable("no session".to_owned()))
+        answered.ok().flatten().ok_or_else(|| MemberError::Unavailable("no ZooKeeper session".to_owned()))
     }
 
     /// Does something in the present session, beside the member's task.
@@ -140,7 +140,7 @@ impl ZooKeeperMember {
     ) -> Result<T, MemberError> {
         let zk = self.session().await?;
         let done = tokio::time::timeout(CALL_TIMEOUT, act(zk)).await;
-        done.unwrap_or_else(|_| Err(MemberError::Unavailable(format!("no answer within {CALL_TIMEOUT:?}"))))
+        done.unwrap_or_else(|_| Err(MemberError::Unavailable(format!("no response within {CALL_TIMEOUT:?}"))))
     }
 }
 
@@ -174,7 +174,7 @@ pub async fn next_broker_sequence(zk: &dyn Zk) -> Result<i32, ZkError> {
     let written = zk.multi(vec![Op::set(znodes::BROKER_SEQUENCE, Vec::new(), None)]).await;
     match written.map_err(|failed| failed.error)?.first() {
         Some(OpResult::Set(stat)) => Ok(stat.zk_version),
-        other => Err(ZkError::Unknown(format!("{}: answered {other:?}", znodes::BROKER_SEQUENCE))),
+        other => Err(ZkError::Unknown(format!("{}: unexpected response {other:?}", znodes::BROKER_SEQUENCE))),
     }
 }
 
@@ -242,7 +242,7 @@ impl Member for ZooKeeperMember {
                 Ok(config) => {
                     records.extend(config.into_iter().map(|(key, value)| config_record(&resource, &key, Some(value))))
                 }
-                Err(problem) => tracing::error!(path, problem, "configs cannot be decoded"),
+                Err(problem) => tracing::error!(path, problem, "ignoring a config znode that cannot be decoded"),
             }
         }
         Ok(records)
@@ -318,7 +318,7 @@ impl Actor {
                     }
                     Err(error) => {
                         if told.as_ref() != Some(&error) {
-                            tracing::warn!(%error, "no ZooKeeper session yet");
+                            tracing::warn!(%error, "cannot open a ZooKeeper session; retrying");
                             told = Some(error);
                         }
                         tokio::time::sleep(RETRY_PAUSE).await;
@@ -377,7 +377,7 @@ impl Actor {
                     _ => Ok(()),
                 };
                 if let Err(error) = read {
-                    tracing::debug!(%error, path, "a change could not be read now");
+                    tracing::debug!(%error, path, "cannot read a changed znode; retrying");
                     self.pass_due = Some(Instant::now());
                 }
             }
@@ -556,7 +556,7 @@ impl Actor {
             Err(error) => Err(error),
         };
         if let Err(error) = read {
-            tracing::debug!(%error, "configs could not be read; again");
+            tracing::debug!(%error, "cannot read the configs from ZooKeeper; retrying");
             self.pass_due = Some(Instant::now() + RETRY_PAUSE);
         }
     }
@@ -572,7 +572,7 @@ impl Actor {
             self.shadow.insert("/", Vec::new(), Default::default());
             match tree::read_controller(&self.shadow) {
                 Ok(controller) => self.tell(Notice::Controller(controller)),
-                Err(problem) => tracing::warn!(problem, "/controller cannot be read"),
+                Err(problem) => tracing::warn!(problem, "the /controller znode cannot be decoded"),
             }
         }
         Ok(())

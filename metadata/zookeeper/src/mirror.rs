@@ -247,9 +247,15 @@ impl Mirror for ZooKeeperMirror {
         let (zk_controller_epoch, controller_epoch_zk_version) = epoch_of(&tree)?;
         let controller = tree::read_controller(&tree).map_err(ClaimError::Refused)?;
         match (controller.controller_id, controller.kraft_controller_epoch) {
-            (None, _) => return Err(ClaimError::Refused("there is no claim to adopt: no /controller".to_owned())),
+            (None, _) => {
+                return Err(ClaimError::Refused(
+                    "cannot take over the previous KRaft controller's claim: /controller does not exist".to_owned(),
+                ));
+            }
             (Some(broker_id), ..0) => {
-                return Err(ClaimError::Refused(format!("there is no claim to adopt: broker {broker_id} rules")));
+                return Err(ClaimError::Refused(format!(
+                    "cannot take over the previous KRaft controller's claim: broker {broker_id} is the active controller"
+                )));
             }
             (Some(_), kraft_controller_epoch) if kraft_controller_epoch > kraft_epoch.0 => {
                 return Err(ClaimError::Superseded { kraft_controller_epoch });
@@ -339,7 +345,7 @@ impl Mirror for ZooKeeperMirror {
             let planned = match plan(input) {
                 Ok(planned) => planned,
                 Err(PlanError::TooLarge { path, bytes }) => {
-                    tracing::warn!(path, bytes, "the mirror cannot write a znode of this size");
+                    tracing::warn!(path, bytes, "dual-write failed: the znode would be too large for ZooKeeper");
                     let record = first_oversized(&before, &records, &state.tree.shadow, claim);
                     outcomes.extend(record.map(|record| Outcome::NotHeld(Box::new(record.clone()))));
                     outcomes.push(Outcome::TooLarge);
@@ -379,7 +385,7 @@ impl Mirror for ZooKeeperMirror {
                 }
             }
         }
-        Err(CommitError::Unavailable("the tree changes faster than it can be read".to_owned()))
+        Err(CommitError::Unavailable("the metadata in ZooKeeper changes faster than it can be read".to_owned()))
     }
 
     async fn set_progress(&self, claim: &mut Claim, progress: Progress) -> Result<(), CommitError> {
@@ -401,7 +407,7 @@ impl Mirror for ZooKeeperMirror {
                 zk.sync().await.map_err(|_| unknown())?;
                 let (present, stat) = zk.get(znodes::MIGRATION, false).await.map_err(|_| unknown())?;
                 if stat.zk_version == claim.migration_zk_version {
-                    return Err(CommitError::Unavailable("the write did not arrive".to_owned()));
+                    return Err(CommitError::Unavailable("the write to /migration did not reach ZooKeeper".to_owned()));
                 }
                 if stat.zk_version != claim.migration_zk_version + 1 || present != data {
                     return Err(CommitError::Fenced);
@@ -493,7 +499,8 @@ async fn inspect(zk: &Arc<dyn Zk>) -> Result<TreeControl, LoadError> {
         controller_epoch: controller_epoch.transpose().map_err(at(znodes::CONTROLLER_EPOCH))?,
         controller_epoch_zk_version: tree.zk_version(znodes::CONTROLLER_EPOCH),
         migration: tree::read_migration(&tree).map_err(at(znodes::MIGRATION))?,
-        brokers: brokers.map_err(|_| at(znodes::BROKER_IDS)(format!("a name is not a broker id: {names:?}")))?,
+        brokers: brokers
+            .map_err(|_| at(znodes::BROKER_IDS)(format!("the name of a child znode is not a broker ID: {names:?}")))?,
     })
 }
 
@@ -531,7 +538,7 @@ async fn seize(
             return Err(ClaimError::Superseded { kraft_controller_epoch: controller.kraft_controller_epoch });
         }
         if zk_version != fence {
-            return Err(ClaimError::Raced(format!("/controller_epoch has version {zk_version}, not {fence}")));
+            return Err(ClaimError::Raced(format!("/controller_epoch has version {zk_version}, expected {fence}")));
         }
         let next_epoch = controller_epoch + 1;
         let data = znodes::encode_controller(controller_id, now_ms(), kraft_epoch.0);
@@ -547,7 +554,7 @@ async fn seize(
                 fence = stat.zk_version;
             }
             Err(error) if is_fenced(&error) => {
-                return Err(ClaimError::Raced("/controller_epoch moved".to_owned()));
+                return Err(ClaimError::Raced("/controller_epoch changed".to_owned()));
             }
             Err(error) if matches!(error.error, ZkError::NotConnected | ZkError::SessionOver | ZkError::Refused(_)) => {
                 return Err(claim_error(error.error));
@@ -564,7 +571,7 @@ async fn seize(
             Err(error) => return Err(claim_error(error)),
         }
     }
-    Err(ClaimError::Raced("/controller kept changing".to_owned()))
+    Err(ClaimError::Raced("/controller changed during every attempt".to_owned()))
 }
 
 /// `/migration` under the claim: created if absent, else written over with what it says and who writes now, because its
@@ -603,14 +610,16 @@ async fn own_migration_znode(zk: &Arc<dyn Zk>, claim: &Claim) -> Result<(i32, Op
                 }
                 // Created: the next pass writes it over.
             }
-            Err(error) if is_fenced(&error) => return Err(ClaimError::Raced("another claim".to_owned())),
+            Err(error) if is_fenced(&error) => {
+                return Err(ClaimError::Raced("another controller claimed the role".to_owned()));
+            }
             Err(error) if matches!(error.error, ZkError::NotConnected | ZkError::SessionOver | ZkError::Refused(_)) => {
                 return Err(claim_error(error.error));
             }
             Err(_) => {}
         }
     }
-    Err(ClaimError::Raced("/migration kept changing".to_owned()))
+    Err(ClaimError::Raced("/migration changed during every attempt".to_owned()))
 }
 
 async fn create_migration_znode(zk: &Arc<dyn Zk>, fence: Op) -> Result<Vec<OpResult>, MultiError> {

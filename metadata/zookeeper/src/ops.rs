@@ -151,19 +151,19 @@ pub enum Found {
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum ZkError {
     /// No such znode, or no parent to create it in.
-    #[error("no such znode")]
+    #[error("the znode does not exist")]
     NoNode,
     /// The znode exists.
-    #[error("the znode exists")]
+    #[error("the znode already exists")]
     NodeExists,
     /// The dataVersion is another.
-    #[error("the dataVersion is another")]
+    #[error("the znode does not have the expected dataVersion")]
     BadVersion,
     /// The znode to delete has children.
     #[error("the znode has children")]
     NotEmpty,
     /// The server refused, for any other reason; nothing applied.
-    #[error("refused: {0}")]
+    #[error("the request was refused: {0}")]
     Refused(String),
     /// The separate ensemble that holds the ACLs did not answer; nothing applied. The cluster's own session is not affected.
     #[error("{0}")]
@@ -172,10 +172,10 @@ pub enum ZkError {
     #[error("not connected")]
     NotConnected,
     /// The session is over. What was in flight may have applied; ephemerals are on their way out.
-    #[error("the session is over")]
+    #[error("the ZooKeeper session expired or was closed")]
     SessionOver,
     /// The answer was lost: it may have applied or not.
-    #[error("outcome unknown: {0}")]
+    #[error("the outcome of the request is unknown: {0}")]
     Unknown(String),
 }
 

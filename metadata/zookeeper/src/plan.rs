@@ -91,13 +91,13 @@ impl Plan {
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum PlanError {
     /// The records were decided on content that the shadow no longer holds.
-    #[error("{path} holds something else than was decided on")]
+    #[error("{path} changed after the controller read it")]
     Stale {
         /// The znode.
         path: String,
     },
     /// One znode would be larger than ZooKeeper takes.
-    #[error("{path} would be {bytes} bytes")]
+    #[error("{path} would be {bytes} bytes, which is too large for ZooKeeper")]
     TooLarge {
         /// The znode.
         path: String,

@@ -1,4 +1,8 @@
-//! A session in which a lost connection is waited out, as `KafkaZkClient.retryRequestsUntilConnected` does.
+//! A session wrapper that waits for a lost connection to come back and then retries, like Kafka's
+//! `KafkaZkClient.retryRequestsUntilConnected`.
+//!
+//! A read is also retried, a limited number of times, if its response was lost. A write is retried only if it was never sent. If the
+//! response to a write is lost, the caller must find out whether it was applied.
 
 use std::sync::Arc;
 

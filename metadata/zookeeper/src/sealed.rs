@@ -53,7 +53,9 @@ impl SealedSession {
         for (key, value) in config.iter_mut().filter(|(_, value)| is_encoded(value)) {
             match self.encoder.decode(value) {
                 Ok(password) => *value = password.reveal().to_owned(),
-                Err(problem) => tracing::warn!(path, key, %problem, "a password cannot be decoded"),
+                Err(problem) => {
+                    tracing::warn!(path, key, %problem, "cannot decode a password in a dynamic broker config")
+                }
             }
         }
         znodes::encode_config(&config)

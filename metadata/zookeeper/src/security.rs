@@ -69,7 +69,11 @@ pub(crate) fn reread(known: &SecurityImage, tree: &Tree, subjects: &BTreeSet<Sub
         match decoded {
             Ok(()) => _ = is_read.insert(subject.clone()),
             Err(problem) => {
-                tracing::error!(path, problem, "a change cannot be read; what was there before stays in force")
+                tracing::error!(
+                    path,
+                    problem,
+                    "a changed znode cannot be decoded; its previous content remains in effect"
+                )
             }
         }
     }

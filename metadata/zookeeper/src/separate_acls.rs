@@ -1,7 +1,10 @@
-//! ACLs in another ensemble or chroot than the cluster's tree (`authorizer.zookeeper.url`): one tree for whoever asks through this.
+//! Supports ACLs that are stored in another ensemble or chroot than the rest of the metadata (`authorizer.zookeeper.url`).
 //!
-//! The session is that of the cluster's tree. The one for ACLs comes and goes beside it, and while it is away whatever is about ACLs
-//! fails soon and nothing else does. No multi spans two sessions: its fences are checked before ACLs are written, and again after.
+//! [`SeparateAcls`] opens two sessions and presents them as one, routing each request by its path. The caller sees the ID and the
+//! lifetime of the main session. The session for ACLs reconnects independently. While it is down, requests for ACLs fail after a short
+//! timeout, and other requests are not affected.
+//!
+//! A multi-operation cannot span two sessions. Its fencing checks therefore run before the ACLs are written, and again afterwards.
 
 use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
@@ -26,9 +29,9 @@ const TIMEOUT: Duration = Duration::from_secs(3);
 const RETRY_PAUSE: Duration = Duration::from_secs(1);
 /// Why a place without Kafka's znode is not read as one without ACLs, which may let everybody in.
 pub const NO_ACLS_THERE: &str =
-    "there is no /kafka-acl: correct the path, or restore the data. To begin without ACLs there, create that znode";
+    "/kafka-acl does not exist. Correct the path or restore the data. To start without ACLs, create that znode";
 
-/// Sessions of a cluster whose ACLs may be kept apart.
+/// Sessions of a cluster whose ACLs may be stored separately.
 pub struct SeparateAcls<C: ?Sized> {
     /// The way to the cluster's tree.
     pub tree: Arc<C>,
@@ -162,7 +165,7 @@ fn refusal(error: ZkError) -> ZkError {
 }
 
 async fn in_time<T, E: From<ZkError>>(call: impl Future<Output = Result<T, E>>) -> Result<T, E> {
-    let late = |_| Err(ZkError::Unknown(format!("no answer within {TIMEOUT:?}")).into());
+    let late = |_| Err(ZkError::Unknown(format!("no response within {TIMEOUT:?}")).into());
     timeout(TIMEOUT, call).await.unwrap_or_else(late)
 }
 

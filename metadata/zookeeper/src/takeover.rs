@@ -42,14 +42,17 @@ pub(crate) async fn take_over(
         }
         let controller = tree::read_controller(&tree).map_err(ClaimError::Refused)?;
         if controller.controller_id.is_some() && controller.kraft_controller_epoch < 0 {
-            return Err(ClaimError::Raced(format!("broker {:?} rules already", controller.controller_id)));
+            return Err(ClaimError::Raced(format!(
+                "broker {:?} is already the active controller",
+                controller.controller_id
+            )));
         }
         // On ZooKeeper 3.4, an earlier attempt may have raised the epoch and deleted the claim without creating the ephemeral.
         if may_have_written && controller.controller_id.is_none() && fence == Some(zk_version - 1) {
             fence = Some(zk_version);
         }
         if let Some(fence) = fence.filter(|fence| *fence != zk_version) {
-            return Err(ClaimError::Raced(format!("/controller_epoch has version {zk_version}, not {fence}")));
+            return Err(ClaimError::Raced(format!("/controller_epoch has version {zk_version}, expected {fence}")));
         }
         let next_epoch = controller_epoch.max(highest_stamp) + 1;
         let mut ops =
@@ -81,7 +84,7 @@ pub(crate) async fn take_over(
             Err(_) => {}
         }
     }
-    Err(ClaimError::Raced("the tree kept changing".to_owned()))
+    Err(ClaimError::Raced("the controller znodes changed during every attempt".to_owned()))
 }
 
 /// Deletes `/controller` if it is that broker's ephemeral.
@@ -107,7 +110,7 @@ pub(crate) async fn depose(zk: &dyn Zk, broker_id: i32) -> Result<(), ZkError> {
 /// The controller epoch and its dataVersion. They are not equal by contract.
 pub(crate) fn epoch_of(tree: &Tree) -> Result<(i32, i32), ClaimError> {
     let node = tree.get(znodes::CONTROLLER_EPOCH).ok_or_else(|| {
-        ClaimError::Refused("there is no /controller_epoch: no controller ever ruled here".to_owned())
+        ClaimError::Refused("/controller_epoch does not exist: this cluster has never had a controller".to_owned())
     })?;
     let controller_epoch = znodes::decode_controller_epoch(&node.data)
         .map_err(|problem| ClaimError::Refused(format!("{}: {problem}", znodes::CONTROLLER_EPOCH)))?;

@@ -40,7 +40,7 @@ mod tests {
         assert!(tokio::time::timeout(Duration::from_millis(20), waiting).await.is_err());
     }
 
-    /// A controller that gave its term back while the process ended met a store that had ended before it.
+    /// A controller that resigned while the process ended met a store that had ended before it.
     #[tokio::test]
     async fn whoever_asks_a_cancelled_task_does_not_panic() {
         let (commands, mut taken) = mpsc::channel::<oneshot::Sender<()>>(1);

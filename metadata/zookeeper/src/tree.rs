@@ -157,7 +157,7 @@ pub fn read_image(tree: &Tree) -> ReadTree {
         let path = format!("{}/{broker_id}", znodes::BROKER_IDS);
         let registration = broker_id
             .parse()
-            .map_err(|_| format!("{broker_id:?} is not a broker id"))
+            .map_err(|_| format!("{broker_id:?} is not a broker ID"))
             .and_then(|broker_id| read_broker(tree, broker_id));
         if let Some(registration) = reader.take(&path, registration) {
             image.cluster.brokers.insert(registration.broker.broker_id, Arc::new(registration.broker));
@@ -167,7 +167,7 @@ pub fn read_image(tree: &Tree) -> ReadTree {
         match read_topic(tree, &topic_name) {
             Ok(Some(topic)) => {
                 if let Some(other) = image.topics.by_id.get(&topic.topic_id) {
-                    let problem = format!("topic id {} is that of {:?} too", topic.topic_id, other.name);
+                    let problem = format!("topic ID {} is also used by topic {:?}", topic.topic_id, other.name);
                     reader.bad.push(BadContent { place: znodes::topic_path(&topic_name), problem });
                     continue;
                 }
@@ -279,7 +279,7 @@ pub fn read_controller(tree: &Tree) -> Result<ControllerZnode, znodes::Problem> 
 
 /// A broker's registration; its epoch is the czxid.
 pub fn read_broker(tree: &Tree, broker_id: i32) -> Result<kedge_metadata_store::Registration, znodes::Problem> {
-    let node = tree.get(&znodes::broker_path(broker_id)).ok_or("it is gone")?;
+    let node = tree.get(&znodes::broker_path(broker_id)).ok_or("the znode does not exist")?;
     znodes::decode_broker(broker_id, node.stat.czxid, &node.data)
 }
 
@@ -287,14 +287,14 @@ pub fn read_broker(tree: &Tree, broker_id: i32) -> Result<kedge_metadata_store::
 pub fn read_requests(tree: &Tree) -> Vec<ReassignmentRequest> {
     let Some(node) = tree.get(znodes::REASSIGN_PARTITIONS) else { return Vec::new() };
     znodes::decode_reassignment(&node.data).unwrap_or_else(|problem| {
-        tracing::warn!(path = znodes::REASSIGN_PARTITIONS, problem, "a reassignment request cannot be read");
+        tracing::warn!(path = znodes::REASSIGN_PARTITIONS, problem, "cannot decode a partition reassignment request");
         Vec::new()
     })
 }
 
 /// The overrides of a topic or broker; none where there is no znode.
 pub fn read_config(tree: &Tree, resource: &ConfigResource) -> Result<BTreeMap<String, String>, znodes::Problem> {
-    let path = znodes::config_path(resource).ok_or("ZooKeeper has no place for it")?;
+    let path = znodes::config_path(resource).ok_or("configs of this resource type are not stored in ZooKeeper")?;
     tree.get(&path).map_or(Ok(BTreeMap::new()), |node| znodes::decode_config(&node.data))
 }
 
@@ -316,7 +316,7 @@ pub fn read_topic(tree: &Tree, topic_name: &str) -> Result<Option<TopicImage>, V
     let mut partitions = BTreeMap::new();
     for (&partition_id, replicas) in &znode.replicas {
         if replicas.is_empty() || partition_id < 0 {
-            problems.push(bad(&path, format!("partition {partition_id} has no replicas, or is no partition")));
+            problems.push(bad(&path, format!("partition {partition_id} has no replicas or a negative number")));
         }
         let state_path = znodes::state_path(topic_name, partition_id);
         let state = match tree.get(&state_path) {
@@ -335,7 +335,7 @@ pub fn read_topic(tree: &Tree, topic_name: &str) -> Result<Option<TopicImage>, V
         return if problems.is_empty() { Ok(None) } else { Err(problems) };
     };
     if topic_id == TopicId::ZERO || topic_id == TopicId::ONE {
-        problems.push(bad(&path, format!("topic id {topic_id} is reserved")));
+        problems.push(bad(&path, format!("topic ID {topic_id} is reserved")));
     }
     if !problems.is_empty() {
         return Err(problems);

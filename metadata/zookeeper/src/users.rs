@@ -25,7 +25,7 @@ pub enum UsersError {
     #[error(transparent)]
     ZooKeeper(#[from] ZkError),
     /// The tree is a quorum's mirror, or what is left of one.
-    #[error("a KRaft quorum rules this cluster: name brokers by --bootstrap-server instead")]
+    #[error("this cluster has a KRaft controller: use --bootstrap-server instead")]
     QuorumRules,
     /// The user has no credential of this mechanism to delete.
     #[error("the user has no such credential")]
@@ -76,7 +76,7 @@ pub async fn alter(
     let paths = security::paths(&BTreeSet::from([Subject::of_user(user)]));
     let paths: Vec<(String, bool)> = paths.into_iter().map(|path| (path, false)).collect();
     let Some((path, _)) = paths.first() else {
-        return Err(UsersError::Other(format!("no znode can be named {user:?}")));
+        return Err(UsersError::Other(format!("the user name {user:?} is not a valid znode name")));
     };
     for _ in 0..WRITES_MAX {
         let mut found = read_control(zk).await?;
@@ -99,5 +99,5 @@ pub async fn alter(
             Err((ExecuteError::Unknown(why), _)) => return Err(ZkError::Unknown(why).into()),
         }
     }
-    Err(UsersError::Other("the user keeps changing".to_owned()))
+    Err(UsersError::Other("another client changed the user during every attempt to write it".to_owned()))
 }

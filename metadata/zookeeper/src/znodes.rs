@@ -64,7 +64,7 @@ pub fn encode_controller_epoch(controller_epoch: i32) -> Vec<u8> {
 
 /// The controller epoch.
 pub fn decode_controller_epoch(data: &[u8]) -> Result<i32, Problem> {
-    let digits = std::str::from_utf8(data).map_err(|_| "not text".to_owned())?;
+    let digits = std::str::from_utf8(data).map_err(|_| "not valid UTF-8".to_owned())?;
     digits.trim().parse().map_err(|_| format!("not a number: {digits:?}"))
 }
 
@@ -109,7 +109,7 @@ pub fn decode_broker(broker_id: BrokerId, broker_epoch: i64, data: &[u8]) -> Res
     let document = object(data)?;
     let version = int(&document, "version")?;
     if version < 1 {
-        return Err(format!("version {version} is not one Kafka writes"));
+        return Err(format!("version {version} is not a version that Kafka writes"));
     }
     let listeners = if version == 1 {
         vec![Endpoint {
@@ -124,7 +124,7 @@ pub fn decode_broker(broker_id: BrokerId, broker_epoch: i64, data: &[u8]) -> Res
     let mut features = BTreeMap::new();
     if let Some(Value::Object(ranges)) = document.get("features") {
         for (name, range) in ranges {
-            let range = range.as_object().ok_or_else(|| format!("feature {name:?} has no range"))?;
+            let range = range.as_object().ok_or_else(|| format!("feature {name:?} has no version range"))?;
             let level = |key| int(range, key).and_then(|level| i16::try_from(level).map_err(|error| error.to_string()));
             features.insert(name.clone(), (level("min_version")?, level("max_version")?));
         }
@@ -216,7 +216,7 @@ impl TopicZnode {
             None => None,
             Some(value) => {
                 let id = value.as_str().ok_or("topic_id is not a string")?;
-                Some(id.parse().map_err(|_| format!("topic_id {id:?} is not an id"))?)
+                Some(id.parse().map_err(|_| format!("topic_id {id:?} is not a valid topic ID"))?)
             }
         };
         Ok(TopicZnode {
@@ -244,7 +244,8 @@ fn decode_assignment(document: &Map<String, Value>, key: &str) -> Result<Assignm
     let mut assignment = Assignment::new();
     for (partition, replicas) in map {
         let partition_id = partition.parse().map_err(|_| format!("{partition:?} in {key} is not a partition"))?;
-        let replicas = ints(replicas).ok_or_else(|| format!("{key} of partition {partition} is not a list of ids"))?;
+        let replicas =
+            ints(replicas).ok_or_else(|| format!("{key} of partition {partition} is not a list of broker IDs"))?;
         assignment.insert(partition_id, replicas);
     }
     Ok(assignment)
@@ -293,7 +294,7 @@ impl StateZnode {
             leader: int(&document, "leader")?,
             leader_epoch: int(&document, "leader_epoch")?,
             controller_epoch: int(&document, "controller_epoch")?,
-            isr: document.get("isr").and_then(ints).ok_or("isr is missing or not a list of ids")?,
+            isr: document.get("isr").and_then(ints).ok_or("isr is missing or not a list of broker IDs")?,
             leader_recovery_state: leader_recovery_state
                 .ok_or_else(|| format!("leader_recovery_state {recovery} is not 0 or 1"))?,
         })
@@ -326,7 +327,9 @@ pub fn decode_config(data: &[u8]) -> Result<BTreeMap<String, String>, Problem> {
     let config = document.get("config").and_then(Value::as_object).ok_or("config is missing or not an object")?;
     let entry = |(key, value): (&String, &Value)| match value {
         Value::String(value) => Ok((key.clone(), value.clone())),
-        _ => Err(format!("the value of {key:?} is not a string; Apache brokers cannot read the whole entity")),
+        _ => Err(format!(
+            "the value of {key:?} is not a string, so Apache Kafka brokers cannot read any config in this znode"
+        )),
     };
     config.iter().map(entry).collect()
 }
@@ -371,7 +374,7 @@ pub fn decode_reassignment(data: &[u8]) -> Result<Vec<ReassignmentRequest>, Prob
     let document = object(data)?;
     let mut requests = BTreeMap::new();
     for (value, (topic, partition)) in array(&document, "partitions")?.iter().zip(topic_partitions(&document)?) {
-        let replicas = value.get("replicas").and_then(ints).ok_or("replicas is missing or not a list of ids")?;
+        let replicas = value.get("replicas").and_then(ints).ok_or("replicas is missing or not a list of broker IDs")?;
         requests.insert((topic, partition), replicas);
     }
     let request = |((topic, partition), replicas)| ReassignmentRequest { topic, partition, replicas };
@@ -450,7 +453,7 @@ impl ProducerIdBlockZnode {
             block_end: bound("block_end")?,
         };
         if block.block_end == i64::MAX {
-            return Err(format!("block_end {} leaves no next producer id", block.block_end));
+            return Err(format!("block_end {} leaves no valid next producer ID", block.block_end));
         }
         Ok(Some(block))
     }
@@ -471,7 +474,7 @@ pub fn decode_feature(data: &[u8]) -> Result<BTreeMap<String, i16>, Problem> {
     let mut levels = BTreeMap::new();
     if let Some(Value::Object(features)) = document.get("features") {
         for (name, range) in features {
-            let range = range.as_object().ok_or_else(|| format!("feature {name:?} has no range"))?;
+            let range = range.as_object().ok_or_else(|| format!("feature {name:?} has no version range"))?;
             let level = int(range, "max_version_level")?;
             levels.insert(name.clone(), i16::try_from(level).map_err(|_| format!("level {level} is out of range"))?);
         }

@@ -1,4 +1,4 @@
-//! The registered brokers: asked who they are, and armed for the move.
+//! Asks each registered broker for its identity and version, and sends the brokers the migration settings ("arms" them).
 
 use std::{collections::BTreeMap, time::Duration};
 
@@ -63,7 +63,10 @@ async fn ask_broker(connectors: &Connectors, broker_id: BrokerId, broker: &Broke
             return AskedBroker { way: None, answer: Err(silences.join("; ")) };
         }
     }
-    AskedBroker { way: None, answer: Err("its znode names no listener that --command-config has keys for".to_owned()) }
+    AskedBroker {
+        way: None,
+        answer: Err("the broker has no listener whose security protocol is configured in --command-config".to_owned()),
+    }
 }
 
 /// What [`crate::tree::findings`] wants to know of them.
@@ -95,7 +98,7 @@ pub async fn describe(
         Ok(NodeReply::Refused { problems }) => {
             silence(format!("{address}: {}", problems.iter().map(refusal).collect::<Vec<_>>().join("; ")), false)
         }
-        Ok(_) => silence(format!("{address} does not say who it is"), true),
+        Ok(_) => silence(format!("{address} did not identify itself as a Kedge node"), true),
         Err(error) => silence(error.to_string(), error.is_foreign()),
     }
 }
@@ -116,9 +119,10 @@ pub async fn arm_brokers(
             Ok(NodeReply::Done { .. }) => armed.push(*broker_id),
             Ok(NodeReply::Refused { problems: why }) => {
                 let why: Vec<String> = why.iter().map(refusal).collect();
-                problems.push(format!("broker {broker_id} refuses to be armed: {}", why.join("; ")));
+                problems.push(format!("broker {broker_id} rejected the migration settings: {}", why.join("; ")));
             }
-            Ok(_) => problems.push(format!("broker {broker_id} at {address} does not know how to be armed")),
+            Ok(_) => problems
+                .push(format!("broker {broker_id} at {address} sent an unexpected response to the migration settings")),
             Err(error) => problems.push(format!("broker {broker_id}: {error}")),
         }
     }

@@ -1,8 +1,12 @@
-//! The cluster before and during a move, as it is found: what preflight judges, and what the active controller judges again before
-//! the claim.
+//! Collects the facts about a cluster that a migration is checked against. `kedge migrate preflight` uses them, and the active
+//! controller collects them again before it claims the controller role in ZooKeeper. `verify` also reads ZooKeeper through this crate.
 //!
-//! - [`tree`]: ZooKeeper's tree through the second reader.
-//! - [`brokers`]: the registered brokers, asked who they are, and armed.
+//! Begin with [`tree::read_tree`] and [`tree::findings`].
+//!
+//! - [`tree`]: reads the metadata in ZooKeeper, and converts it for the checks and for `verify`.
+//! - [`brokers`]: queries the registered brokers, and sends them the migration settings.
+//! - [`ways`]: tests whether the nodes can connect and authenticate to each other.
+//! - [`sessions`]: lists the clients that have a ZooKeeper session.
 
 pub mod brokers;
 #[cfg(any(test, feature = "test-util"))]

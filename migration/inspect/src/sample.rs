@@ -1,4 +1,4 @@
-//! Trees and brokers as an inspection finds them, for tests.
+//! Sample znodes and broker descriptions, for tests.
 
 use kedge_metadata_state::BrokerId;
 use kedge_migration::node_api::{MetadataAuthority, NodeDescription};

@@ -1,4 +1,4 @@
-//! Who may do what, and how much, as the second reader sees it, in the words of verify.
+//! Converts the ACLs, quotas, SCRAM users and delegation tokens read from ZooKeeper into the form that `verify` compares.
 
 use kedge_metadata_store::BadContent;
 use kedge_migration::verify::{self, AclWords, credential_digest, entity_name};
@@ -45,7 +45,7 @@ fn add_client(entity: &str, key: &str, value: &str, tree: &mut verify::TreeSumma
         ["users", user, "clients", client] => vec![("client-id", client), ("user", user)],
         ["clients", client] => vec![("client-id", client)],
         ["ips", ip] => vec![("ip", ip)],
-        _ => return Err("no entity of Kafka's is there".into()),
+        _ => return Err("the path does not name a Kafka config entity".into()),
     };
     let name = |(kind, name): &(&'static str, &str)| match *name {
         DEFAULT_ENTITY => Ok((*kind, None)),
@@ -54,7 +54,7 @@ fn add_client(entity: &str, key: &str, value: &str, tree: &mut verify::TreeSumma
     let parts = parts.iter().map(name).collect::<Result<Vec<_>, _>>()?;
     if is_scram(key) {
         let [("user", Some(user))] = parts.as_slice() else {
-            return Err(format!("{key} is for users with a name").into());
+            return Err(format!("{key} can be set only for a named user").into());
         };
         tree.scram_users.insert(format!("{user} {key}"), credential_digest(value.split(',')));
         return Ok(());

@@ -1,4 +1,4 @@
-//! Who has a session in an ensemble, as its servers tell by the word `cons`.
+//! Counts the ZooKeeper sessions of each client address, using ZooKeeper's four-letter command `cons`.
 
 use std::{collections::BTreeMap, time::Duration};
 
@@ -23,7 +23,7 @@ pub async fn by_address(ensemble: &Ensemble) -> (BTreeMap<String, usize>, BTreeM
             stream.take(ANSWER_BYTES_MAX).read_to_string(&mut answer).await.map(|_| answer)
         };
         let why = match ensemble.access.tls {
-            Some(_) => "it is reached by TLS".to_owned(),
+            Some(_) => "the cons command cannot be sent over TLS".to_owned(),
             None => match timeout(TIMEOUT, asked).await {
                 Ok(Ok(answer)) if answer.contains("whitelist") => "cons is not in 4lw.commands.whitelist".to_owned(),
                 Ok(Ok(answer)) => {
@@ -31,7 +31,7 @@ pub async fn by_address(ensemble: &Ensemble) -> (BTreeMap<String, usize>, BTreeM
                     continue;
                 }
                 Ok(Err(error)) => error.to_string(),
-                Err(_) => format!("no answer within {TIMEOUT:?}"),
+                Err(_) => format!("no response within {TIMEOUT:?}"),
             },
         };
         silent.insert(server.to_owned(), why);

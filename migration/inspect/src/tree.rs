@@ -1,4 +1,7 @@
-//! The tree as the second reader sees it, in the words of preflight and verify.
+//! Reads the metadata in ZooKeeper, and converts it into the findings that preflight checks and the summary that `verify` compares.
+//!
+//! The znodes are always decoded by `kedge_tree_reader`, the "second reader", which shares no code with the writer. They are fetched
+//! with the writer's client if ZooKeeper requires TLS or SASL. [`FollowedTree::inspect`] also prefers that client, which reads in batches.
 
 mod error;
 mod followed;
@@ -239,9 +242,9 @@ pub async fn probe(ensemble: &Ensemble) -> Result<(), InspectError> {
     for server in servers.split(',') {
         match timeout(PROBE_TIMEOUT, is_zookeeper(server)).await {
             Ok(Ok(true)) => return Ok(()),
-            Ok(Ok(false)) => problems.push(format!("{server}: what listens there is no ZooKeeper")),
+            Ok(Ok(false)) => problems.push(format!("{server}: the server at this address is not ZooKeeper")),
             Ok(Err(error)) => problems.push(format!("{server}: {error}")),
-            Err(_) => problems.push(format!("{server}: no answer within {PROBE_TIMEOUT:?}")),
+            Err(_) => problems.push(format!("{server}: no response within {PROBE_TIMEOUT:?}")),
         }
     }
     Err(InspectError::Unreachable(problems))
@@ -509,7 +512,7 @@ mod tests {
         });
         let both = ensemble(&connect, &ListenerKeys::default(), "").expect("no keys are needed");
         let problem = probe(&both).await.expect_err("neither is one").to_string();
-        assert!(problem.contains("no answer within 3s; ") && problem.ends_with("no ZooKeeper"), "{problem}");
+        assert!(problem.contains("no response within 3s; ") && problem.ends_with("is not ZooKeeper"), "{problem}");
         closing.await.expect("no panic").expect("it was asked");
     }
 }

@@ -1,4 +1,6 @@
-//! Whether nodes let each other in. Stores, passwords, tickets and rules are not compared: each node tries, as it would in the move.
+//! Tests whether the nodes can connect to each other, authenticate, and pass authorization. A "way" is one such connection.
+//!
+//! Keystores, passwords, tickets and ACLs are not compared. Instead, each node opens the connections that it will need in the migration.
 
 use std::{collections::BTreeMap, io::ErrorKind, time::Duration};
 

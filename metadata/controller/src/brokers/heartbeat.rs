@@ -70,7 +70,7 @@ pub fn heartbeat(
         Ok(registration) => registration,
         Err(error) => return Decision::unchanged(Err(error)),
     };
-    // A broker that this term does not know cannot be told that it has caught up.
+    // A broker that this active controller does not know cannot be told that it has caught up.
     let register_record_offset = liveness.register_record_offset(request.broker_id).unwrap_or(i64::MAX);
     let is_caught_up = request.current_metadata_offset >= register_record_offset;
     let present = present_state(liveness, registration);

@@ -102,21 +102,24 @@ fn validate(
 ) -> ApiResult<()> {
     let refuse = |code: ErrorCode, why: String| Err(ApiError::new(code, why));
     if request.cluster_id != settings.cluster_id {
-        let why = format!("this is cluster {}, the broker belongs to {}", settings.cluster_id, request.cluster_id);
+        let why = format!(
+            "the controller's cluster ID is {}, but the broker's is {}",
+            settings.cluster_id, request.cluster_id
+        );
         return refuse(ErrorCode::INCONSISTENT_CLUSTER_ID, why);
     }
     if other_incarnation_lives {
-        let why = format!("another process is registered as broker {} and alive", request.broker_id);
+        let why = format!("another running process is registered as broker {}", request.broker_id);
         return refuse(ErrorCode::DUPLICATE_BROKER_REGISTRATION, why);
     }
     let state = image.features.zk_migration_state;
     let migrating = matches!(state, ZkMigrationState::PreMigration | ZkMigrationState::Migration);
     if request.is_migrating_zk_broker && !migrating {
-        let why = "no migration is under way, brokers in ZooKeeper mode cannot register".to_owned();
+        let why = "brokers in ZooKeeper mode cannot register because no migration is in progress".to_owned();
         return refuse(ErrorCode::BROKER_ID_NOT_REGISTERED, why);
     }
     if !request.is_migrating_zk_broker && state == ZkMigrationState::PreMigration {
-        let why = "the metadata has not been copied yet, brokers in KRaft mode cannot register".to_owned();
+        let why = "brokers in KRaft mode cannot register until the metadata has been copied from ZooKeeper".to_owned();
         return refuse(ErrorCode::BROKER_ID_NOT_REGISTERED, why);
     }
     validate_directories(image, request)?;
@@ -134,16 +137,16 @@ fn validate_directories(image: &Image, request: &RegisterBrokerRequest) -> ApiRe
     let mut seen = BTreeSet::new();
     for directory in &request.directories {
         if directory_id::is_reserved(directory) {
-            return refuse(format!("log directory id {directory} is reserved"));
+            return refuse(format!("log directory ID {directory} is reserved"));
         }
         if !seen.insert(directory) {
-            return refuse(format!("log directory id {directory} is listed twice"));
+            return refuse(format!("log directory ID {directory} is listed twice"));
         }
     }
     let others = image.cluster.brokers.values().filter(|other| other.broker_id != request.broker_id);
     for other in others {
         if let Some(shared) = other.directories.iter().find(|directory| seen.contains(directory)) {
-            return refuse(format!("log directory id {shared} belongs to broker {}", other.broker_id));
+            return refuse(format!("log directory ID {shared} belongs to broker {}", other.broker_id));
         }
     }
     Ok(())
@@ -157,7 +160,7 @@ fn validate_features(image: &Image, request: &RegisterBrokerRequest) -> ApiResul
         }
         Err(ApiError::new(
             ErrorCode::UNSUPPORTED_VERSION,
-            format!("{name} is finalized at {finalized}, the broker supports {min} to {max}"),
+            format!("{name} is finalized at {finalized}, but the broker supports {min} to {max}"),
         ))
     };
     if let Some(metadata_version) = image.features.metadata_version {

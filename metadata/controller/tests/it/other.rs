@@ -135,7 +135,7 @@ fn metadata_version_moves_when_every_node_supports_it() {
         assert!(result.as_ref().is_err_and(|message| message.contains(why)), "{result:?}");
         assert_eq!(level, 19);
     };
-    refused(update(&mut cluster, 21, Upgrade), "controller 3000 has not said");
+    refused(update(&mut cluster, 21, Upgrade), "controller 3000 has not reported");
     let registration = |highest: i16| ControllerRegistration {
         controller_id: 3_000,
         incarnation_id: uuid(1, highest as u8),
@@ -147,10 +147,10 @@ fn metadata_version_moves_when_every_node_supports_it() {
     refused(update(&mut cluster, 21, Upgrade), "controller 3000 supports levels 17 to 20");
     cluster.quietly(|context, _| register_controller(context, &registration(21)));
     refused(update(&mut cluster, 22, Upgrade), "controller 0 supports levels 17 to 21");
-    refused(update(&mut cluster, 17, Upgrade), "a downgrade was not asked for");
-    refused(update(&mut cluster, 21, UnsafeDowngrade), "no downgrade");
+    refused(update(&mut cluster, 17, Upgrade), "does not allow a downgrade");
+    refused(update(&mut cluster, 21, UnsafeDowngrade), "is not a downgrade");
     cluster.image.features.zk_migration_state = ZkMigrationState::Migration;
-    refused(update(&mut cluster, 21, Upgrade), "a move from ZooKeeper is under way");
+    refused(update(&mut cluster, 21, Upgrade), "a migration from ZooKeeper is in progress");
     cluster.image.features.zk_migration_state = ZkMigrationState::PostMigration;
     assert_eq!(update(&mut cluster, 21, Upgrade), (Ok(()), 21));
     assert_eq!(update(&mut cluster, 21, Upgrade), (Ok(()), 21));

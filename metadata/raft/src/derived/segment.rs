@@ -82,7 +82,7 @@ impl Segment {
         if bytes == 0 {
             return Ok(());
         }
-        tracing::warn!(path = %self.path.display(), bytes, "cut a torn tail off the metadata log");
+        tracing::warn!(path = %self.path.display(), bytes, "truncated an incomplete write at the end of the metadata log");
         self.file.set_len(self.size_bytes)
     }
 

@@ -75,12 +75,18 @@ pub(crate) fn take(segment: &mut Bytes) -> Result<Option<WalRecord>, CodecError>
     let size_bytes = reader.u32("record size")? as usize;
     let crc = reader.u32("record CRC")?;
     if reader.0.len() < size_bytes {
-        return Err(CodecError::new("record", format!("{size_bytes} bytes announced, {} remain", reader.0.len())));
+        return Err(CodecError::new(
+            "record",
+            format!("the record declares {size_bytes} bytes, but only {} remain", reader.0.len()),
+        ));
     }
     let body = reader.0.split_to(size_bytes);
     let actual = crc32c::crc32c(&body);
     if actual != crc {
-        return Err(CodecError::new("record", format!("CRC {actual:#010x}, but {crc:#010x} is stored")));
+        return Err(CodecError::new(
+            "record",
+            format!("the computed CRC is {actual:#010x}, but the stored CRC is {crc:#010x}"),
+        ));
     }
     let record = read_body(Reader(body))?;
     *segment = reader.0;
@@ -121,7 +127,7 @@ fn read_body(mut body: Reader) -> Result<WalRecord, CodecError> {
         STATE => WalRecord::State(body.json("hard state")?),
         ENTRY => WalRecord::Entry(read_entry(&mut body)?),
         TRUNCATE => WalRecord::Truncate { since_index: body.u64("truncation index")? },
-        kind => return Err(CodecError::new("record kind", format!("{kind} is not known"))),
+        kind => return Err(CodecError::new("record kind", format!("unknown value {kind}"))),
     };
     body.end("record")?;
     if let WalRecord::State(HardState { purged: Some(purged), .. }) = &record {
@@ -173,7 +179,7 @@ pub(crate) fn read_entry(reader: &mut Reader) -> Result<Entry, CodecError> {
         MEMBERSHIP => EntryPayload::Membership(
             serde_json::from_slice(&body).map_err(|error| CodecError::new("membership", error))?,
         ),
-        kind => return Err(CodecError::new("entry kind", format!("{kind} is not known"))),
+        kind => return Err(CodecError::new("entry kind", format!("unknown value {kind}"))),
     };
     Ok(Entry { log_id, payload })
 }

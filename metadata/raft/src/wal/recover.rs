@@ -25,9 +25,9 @@ pub enum WalError {
     },
     /// A record does not read that was there once: what this voter has answered for is damaged.
     #[error(
-        "{path} at byte {position}: {problem}. This voter must not go on without what it has lost, and nothing was changed. If others \
-         of the quorum live, move its directory __cluster_metadata-0 away and start it again: they fill it. If it is alone, restore the \
-         directory from a backup"
+        "{path} at byte {position}: {problem}. The Raft log is damaged, so this voter cannot start. Nothing was changed. \
+         If the other voters are running, move this voter's __cluster_metadata-0 directory away and restart it: it then \
+         copies the metadata from them. If it is the only voter, restore the directory from a backup"
     )]
     Corrupt {
         /// The segment.
@@ -38,7 +38,7 @@ pub enum WalError {
         problem: String,
     },
     /// The writer has stopped after an earlier error.
-    #[error("the log writer has stopped: {0}")]
+    #[error("the Raft log writer has stopped: {0}")]
     Stopped(String),
 }
 
@@ -80,14 +80,14 @@ impl Recovered {
         else {
             return Ok(());
         };
-        let problem = format!("the log ends here, but entry {} of it was applied", held.index);
+        let problem = format!("the log ends here, but the later entry {} was already applied", held.index);
         Err(WalError::Corrupt { path: last.path.clone(), position: last.size_bytes, problem })
     }
 
     /// Cuts the torn tail off.
     pub(crate) fn mend(&self) -> Result<(), WalError> {
         let Some(last) = self.segments.last().filter(|_| self.torn_bytes > 0) else { return Ok(()) };
-        tracing::warn!(path = %last.path.display(), bytes = self.torn_bytes, "cut a torn tail off the Raft log");
+        tracing::warn!(path = %last.path.display(), bytes = self.torn_bytes, "truncating an incomplete write at the end of the Raft log");
         let file = fs::OpenOptions::new().write(true).open(&last.path).map_err(WalError::io(&last.path))?;
         file.set_len(last.size_bytes).and_then(|()| file.sync_all()).map_err(WalError::io(&last.path))
     }

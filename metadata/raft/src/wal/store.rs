@@ -129,7 +129,7 @@ impl WalStore {
         match receiver.await {
             Ok(Ok(())) => Ok(()),
             Ok(Err(error)) => Err(WalError::Stopped(error.to_string())),
-            Err(_) => Err(WalError::Stopped("its thread is gone".to_owned())),
+            Err(_) => Err(WalError::Stopped("its thread has exited".to_owned())),
         }
     }
 }
@@ -197,7 +197,7 @@ impl RaftLogStorage<TypeConfig> for WalStore {
 
     async fn save_vote(&mut self, vote: &Vote) -> Result<(), StorageError> {
         if leader_epoch_of(vote.leader_id().term).is_none() {
-            let problem = format!("term {} does not fit Kafka's leader epoch", vote.leader_id().term);
+            let problem = format!("Raft term {} exceeds the largest Kafka leader epoch", vote.leader_id().term);
             return Err(StorageIoError::write_vote(openraft::AnyError::error(problem)).into());
         }
         self.change_synced(change_state(|state| state.vote = Some(*vote)))

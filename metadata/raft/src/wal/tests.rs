@@ -87,7 +87,7 @@ async fn a_term_beyond_kafkas_leader_epoch_is_refused() {
     let mut store = WalStore::open(dir.path(), 1).unwrap();
     store.save_vote(&Vote::new(i32::MAX as u64 - 1, 1)).await.unwrap();
     let refused = store.save_vote(&Vote::new(i32::MAX as u64, 1)).await.unwrap_err();
-    assert!(refused.to_string().contains("2147483647 does not fit Kafka's leader epoch"), "{refused}");
+    assert!(refused.to_string().contains("2147483647 exceeds the largest Kafka leader epoch"), "{refused}");
     assert_eq!(store.read_vote().await.unwrap(), Some(Vote::new(i32::MAX as u64 - 1, 1)));
 }
 
@@ -238,7 +238,7 @@ async fn a_record_of_a_newer_version_is_not_torn() {
     bytes.extend(4_u32.to_be_bytes().into_iter().chain(crc32c::crc32c(&body).to_be_bytes()).chain(body));
     fs::write(&path, &bytes).unwrap();
     let refused = WalStore::open(dir.path(), 1).err().expect("it is not cut");
-    assert!(refused.to_string().contains("9 is not known"), "{refused}");
+    assert!(refused.to_string().contains("unknown value 9"), "{refused}");
 }
 
 /// Nothing whole is behind the damage, but more is missing than a crash can take.
@@ -248,7 +248,7 @@ async fn a_log_that_ends_before_what_was_applied_is_refused() {
     let (path, whole) = answered_for(dir.path()).await;
     fs::write(&path, &whole[..whole.len() / 2]).unwrap();
     let refused = WalStore::open_behind(dir.path(), 1, Some(log_id(1, 4))).err().expect("entry 4 was there");
-    assert!(refused.to_string().contains("entry 4 of it was applied"), "{refused}");
+    assert!(refused.to_string().contains("entry 4 was already applied"), "{refused}");
     assert_eq!(fs::read(&path).unwrap().len(), whole.len() / 2);
     fs::write(&path, &whole[..whole.len() - 1]).unwrap();
     assert_eq!(contents(&mut WalStore::open_behind(dir.path(), 1, Some(log_id(1, 4))).unwrap()).await.len(), 5);

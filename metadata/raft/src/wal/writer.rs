@@ -56,7 +56,7 @@ impl Writer {
     /// Queues a write.
     pub(crate) fn send(&self, command: Command) -> Result<(), WalError> {
         let commands = self.commands.as_ref().expect("only drop takes the sender");
-        commands.send(command).map_err(|_| WalError::Stopped("its thread is gone".to_owned()))
+        commands.send(command).map_err(|_| WalError::Stopped("its thread has exited".to_owned()))
     }
 }
 

@@ -142,7 +142,7 @@ async fn outcomes_are_truthful_across_leader_changes() {
             committed.insert(number);
         }
         cluster.network.heal();
-        // If nobody else was elected in time, the term still lasts.
+        // If nobody else was elected in time, the controller term still lasts.
         store.resign(term).await;
     }
     cluster.network.disturb(0, 0);
@@ -316,7 +316,7 @@ async fn units_that_cannot_go_leave_their_neighbours_alone() {
 }
 
 /// Configs of so many bytes.
-/// After a resignation somebody else wins, under a higher epoch, and the resigned term writes nothing.
+/// After a resignation somebody else wins, under a higher epoch, and the resigned controller writes nothing.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_resignation_lets_another_voter_win() {
     let cluster = Cluster::start(&[1, 2, 3]).await;
@@ -458,6 +458,7 @@ async fn voters_are_static_and_strangers_are_refused() {
     let refused = kedge_raft::RaftNode::start(config, cluster.network.transport(1), clock).await.err().unwrap();
     assert_eq!(
         refused.to_string(),
-        "controller.quorum.voters names {1, 2}, but this directory belongs to the quorum of {1}; voters are static"
+        "controller.quorum.voters lists {1, 2}, but this directory belongs to a quorum with the voters {1}; \
+         the set of voters cannot be changed"
     );
 }

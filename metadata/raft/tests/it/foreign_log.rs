@@ -115,7 +115,7 @@ async fn what_only_looks_like_a_quorum_of_one_is_refused() {
         copy_apache_files(dir.path(), voters, 2);
         let before = content(dir.path());
         let problem = refusal(dir.path(), &[1]).await;
-        assert!(problem.contains(&format!("quorum-state in it names the voters {expected}")), "{problem}");
+        assert!(problem.contains(&format!("quorum-state file lists the voters {expected}")), "{problem}");
         assert!(content(dir.path()) == before, "something was changed");
     }
 }

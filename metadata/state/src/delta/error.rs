@@ -8,7 +8,7 @@ use crate::{BrokerId, MetadataVersion, PartitionId, TopicId};
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum ReplayError {
     /// A TopicRecord for a name that another topic has, or for an id that exists.
-    #[error("TopicRecord for {topic_name} with id {topic_id}: {existing_name} with id {existing_id} exists")]
+    #[error("TopicRecord for {topic_name} with ID {topic_id}: {existing_name} with ID {existing_id} already exists")]
     TopicExists {
         /// The name in the record.
         topic_name: String,
@@ -20,7 +20,7 @@ pub enum ReplayError {
         existing_id: TopicId,
     },
     /// A record for a topic id that no topic has.
-    #[error("{record} for topic id {topic_id}, which does not exist")]
+    #[error("{record} for topic ID {topic_id}, which does not exist")]
     UnknownTopic {
         /// The record's type.
         record: &'static str,
@@ -28,7 +28,7 @@ pub enum ReplayError {
         topic_id: TopicId,
     },
     /// A change to a partition that does not exist.
-    #[error("PartitionChangeRecord for partition {partition_id} of topic id {topic_id}, which does not exist")]
+    #[error("PartitionChangeRecord for partition {partition_id} of topic ID {topic_id}, which does not exist")]
     UnknownPartition {
         /// The topic.
         topic_id: TopicId,
@@ -36,7 +36,7 @@ pub enum ReplayError {
         partition_id: PartitionId,
     },
     /// Replicas and directories are parallel lists, and these are not.
-    #[error("partition {partition_id} of topic id {topic_id}: {replicas} replicas but {directories} directories")]
+    #[error("partition {partition_id} of topic ID {topic_id} has {replicas} replicas but {directories} directories")]
     DirectoriesMismatch {
         /// The topic.
         topic_id: TopicId,
@@ -80,7 +80,9 @@ pub enum ReplayError {
         feature_level: i16,
     },
     /// Producer ids are handed out once.
-    #[error("ProducerIdsRecord with next producer id {next_producer_id}, but {current} was reached already")]
+    #[error(
+        "ProducerIdsRecord with next producer ID {next_producer_id}, but the next producer ID is already {current}"
+    )]
     ProducerIdsNotIncreasing {
         /// The next producer id in the record.
         next_producer_id: i64,

@@ -28,7 +28,7 @@ impl<H: Harness> Ruler<H> {
     pub(super) async fn crown(harness: H) -> Ruler<H> {
         let node_id = harness.candidate().await;
         let store = harness.open(node_id).await;
-        let term = within("the first campaign is won", store.campaign(candidate(node_id))).await.expect("a reign");
+        let term = within("the first campaign is won", store.campaign(candidate(node_id))).await.expect("a term");
         let (image, _, _) = store.load().await.expect("the cluster loads");
         Ruler { harness, store, node_id, term, expected: (*image).clone() }
     }

@@ -33,15 +33,15 @@ pub enum AccessError {
         problem: String,
     },
     /// TLS is enabled without a truststore.
-    #[error("zookeeper.ssl.truststore.location is not set: nobody would be trusted")]
+    #[error("zookeeper.ssl.truststore.location is not set, so ZooKeeper's certificate cannot be verified")]
     NoTruststore,
     /// The JAAS file or its section for ZooKeeper is invalid, or no Kerberos ticket could be obtained.
     #[error(transparent)]
     Sasl(#[from] SaslError),
     /// `zookeeper.set.acl` is true, but the client does not authenticate.
     #[error(
-        "zookeeper.set.acl is true, but ZooKeeper does not know who this node is: give it a section Client of \
-         JAAS, or a key store for TLS"
+        "zookeeper.set.acl is true, but this node does not authenticate to ZooKeeper: add a Client section to the \
+         JAAS file, or configure a keystore for TLS"
     )]
     NoIdentity,
 }
@@ -174,7 +174,7 @@ fn tls(keys: &ListenerKeys) -> Result<Option<(TlsOptions, bool)>, AccessError> {
     }
     for check in ["zookeeper.ssl.crl.enable", "zookeeper.ssl.ocsp.enable"] {
         if keys.get(check).is_some_and(|value| value.eq_ignore_ascii_case("true")) {
-            let problem = "nobody here asks whether a certificate was revoked".to_owned();
+            let problem = "certificate revocation checks are not supported".to_owned();
             return Err(AccessError::Tls { key: check.to_owned(), problem });
         }
     }
@@ -186,7 +186,7 @@ fn tls(keys: &ListenerKeys) -> Result<Option<(TlsOptions, bool)>, AccessError> {
     let trusted = pem.trusted.ok_or(AccessError::NoTruststore)?;
     let unusable = |problem: zookeeper_client::Error| AccessError::Tls {
         key: "zookeeper.ssl".to_owned(),
-        problem: format!("a store cannot be used: {problem}"),
+        problem: format!("the keystore or truststore cannot be used: {problem}"),
     };
     let mut tls = TlsOptions::new().with_pem_ca(&trusted).map_err(unusable)?;
     if let Some((chain, key)) = &pem.identity {

@@ -41,7 +41,7 @@ impl Login {
         let Some((section, modules)) = section(jvm_options)? else { return Ok(None) };
         if jvm_property(jvm_options, "zookeeper.sasl.client").is_some_and(|value| value == "false") {
             return Err(SaslError::Config(format!(
-                "the JAAS file has a section {section}, and zookeeper.sasl.client is false"
+                "the JAAS file has a section {section}, but zookeeper.sasl.client is false"
             )));
         }
         let wrong = |error: SaslError| error.context(&format!("section {section} of the JAAS file"));
@@ -54,7 +54,9 @@ impl Login {
         let option = |name| modules.iter().find_map(|module| module.option(name)).map(str::to_owned);
         let login = option("username").zip(option("password"));
         let (user, password) = login.ok_or_else(|| {
-            wrong(SaslError::Config("it has neither username and password nor a Krb5LoginModule".to_owned()))
+            wrong(SaslError::Config(
+                "it must contain either a username and a password, or a Krb5LoginModule".to_owned(),
+            ))
         })?;
         Ok(Some(Login { options: SaslOptions::digest_md5(user, password).into() }))
     }

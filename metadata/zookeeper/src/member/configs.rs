@@ -47,7 +47,11 @@ impl Actor {
         let decode = |resource: ConfigResource| match tree::read_config(found, &resource) {
             Ok(overrides) => Some(EntityConfigs { resource, overrides, read_number: self.config_reads }),
             Err(problem) => {
-                tracing::error!(path = znodes::config_path(&resource), problem, "configs cannot be decoded");
+                tracing::error!(
+                    path = znodes::config_path(&resource),
+                    problem,
+                    "ignoring a config znode that cannot be decoded"
+                );
                 None
             }
         };

@@ -17,8 +17,10 @@ impl Actor {
     pub(super) async fn follow_security(&mut self) {
         let read = self.read_security().await;
         match (&read, self.security_due) {
-            (Err(error), None) => tracing::warn!(%error, "ACLs or users cannot be read; those last read stay in force"),
-            (Ok(()), Some(_)) => tracing::info!("ACLs and users are read again"),
+            (Err(error), None) => {
+                tracing::warn!(%error, "cannot read ACLs or users from ZooKeeper; the last ones read remain in effect")
+            }
+            (Ok(()), Some(_)) => tracing::info!("ACLs and users can be read from ZooKeeper again"),
             _ => {}
         }
         self.security_due = read.is_err().then(|| Instant::now() + RETRY_PAUSE);
@@ -36,11 +38,13 @@ impl Actor {
         }
         let (mut security, bad) = security::read(&found);
         if bad != self.unreadable {
-            bad.iter().for_each(|BadContent { place, problem }| tracing::error!(place, problem, "cannot be read"));
+            bad.iter().for_each(|BadContent { place, problem }| {
+                tracing::error!(place, problem, "a znode with ACLs, quotas, users or tokens cannot be decoded")
+            });
             self.unreadable = bad;
         }
         if self.unreadable.iter().any(security::hides_acls) {
-            acls = Err(ZkError::Refused("not all ACLs can be read".to_owned()));
+            acls = Err(ZkError::Refused("at least one ACL znode cannot be decoded".to_owned()));
         }
         if acls.is_err() {
             let Some(known) = &self.security else { return acls };

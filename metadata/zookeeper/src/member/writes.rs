@@ -88,7 +88,7 @@ impl Actor {
                 _ => return Err(CommitError::Fenced),
             }
             if let Some(bad) = security::first_undecodable(&present, &subjects) {
-                tracing::error!(%bad, "a znode that cannot be decoded is not overwritten");
+                tracing::error!(%bad, "refusing to overwrite a znode that cannot be decoded");
                 return Ok(Outcome::Conflict { now: Vec::new() });
             }
             let mut ops = Vec::new();
@@ -114,7 +114,7 @@ impl Actor {
                 }
             }
         }
-        Err(CommitError::Unavailable("the entity keeps changing".to_owned()))
+        Err(CommitError::Unavailable("another client changed the znode during every attempt to write it".to_owned()))
     }
 }
 
@@ -155,7 +155,7 @@ fn config_ops(present: &Tree, resource: &ConfigResource, changes: &[&ConfigRecor
     }
     // Starting from an empty map would drop every other override.
     let mut config = tree::read_config(present, resource).map_err(|problem| {
-        tracing::error!(path, problem, "configs that cannot be decoded are not overwritten");
+        tracing::error!(path, problem, "refusing to overwrite a config znode that cannot be decoded");
         Outcome::Conflict { now: Vec::new() }
     })?;
     for change in changes {

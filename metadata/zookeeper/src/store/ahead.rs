@@ -1,4 +1,5 @@
-//! The successor of a rollback reads the tree while the quorum still decides, so that its term begins with what has changed since.
+//! The successor of a rollback reads ZooKeeper while the quorum is still in control. When it becomes the active controller, it
+//! only has to read what has changed since.
 
 use std::{sync::Arc, time::Duration};
 
@@ -32,7 +33,7 @@ impl Actor {
             Ok::<_, ZkError>(())
         };
         if let Err(error) = read.await {
-            tracing::warn!(%error, "the ZooKeeper tree could not be read ahead");
+            tracing::warn!(%error, "cannot preload the metadata from ZooKeeper for the rollback");
         }
     }
 
@@ -52,7 +53,7 @@ impl Actor {
         }
         tracing::info!(
             changed = changed.len(),
-            "the ZooKeeper tree was read ahead: only changed znodes are read again"
+            "using the metadata preloaded from ZooKeeper; only changed znodes are read again"
         );
         self.shadow = tree.shadow;
         Ok(Some(read))

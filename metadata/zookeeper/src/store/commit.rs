@@ -30,7 +30,7 @@ impl Actor {
             return Err(CommitError::Fenced);
         }
         if !self.loaded && self.reload(false).await.is_err() {
-            return Err(CommitError::Unavailable("nothing has been read yet".to_owned()));
+            return Err(CommitError::Unavailable("the metadata has not been loaded from ZooKeeper yet".to_owned()));
         }
         let mut outcomes = Vec::with_capacity(units.len());
         while outcomes.len() < units.len() {
@@ -84,7 +84,7 @@ impl Actor {
                 Err((error, applied_any)) => return Err(unit_error(error, applied_any)),
             }
         }
-        Err(UnitError::Unavailable("the tree changes faster than it can be read".to_owned()))
+        Err(UnitError::Unavailable("the metadata in ZooKeeper changes faster than it can be read".to_owned()))
     }
 
     /// The units at the head that go together, at least one. Those that do not apply so are tried alone.

@@ -352,7 +352,7 @@ impl Actor {
 
     /// Not from the shadow: the states may have been stamped by a quorum since, and a `state` is not watched.
     async fn highest_stamp(&mut self) -> Result<i32, LoadError> {
-        let zk = self.zk_without_retries.clone().ok_or(LoadError::Unavailable("no session".to_owned()))?;
+        let zk = self.zk_without_retries.clone().ok_or(LoadError::Unavailable("no ZooKeeper session".to_owned()))?;
         zk.sync().await?;
         let mut found = Tree::new();
         let mut reader = Reader { zk: &zk, armed: None };
@@ -368,7 +368,7 @@ impl Actor {
         controller_epoch_zk_version: Option<i32>,
     ) -> Result<ControllerTerm, ClaimError> {
         let Some(zk) = self.zk_without_retries.clone() else {
-            return Err(ClaimError::Unavailable("no session".to_owned()));
+            return Err(ClaimError::Unavailable("no ZooKeeper session".to_owned()));
         };
         let key = takeover::take_over(&zk, broker_id, highest_stamp, controller_epoch_zk_version, now_ms()).await?;
         self.term = Some(key);
@@ -479,7 +479,7 @@ impl Actor {
     /// Requests that were written while nobody ruled: a new controller takes them up.
     async fn take_up_requests(&mut self) {
         if let Err(error) = self.try_take_up_requests().await {
-            tracing::debug!(%error, "requests under /admin are left for later");
+            tracing::debug!(%error, "cannot process the requests under /admin now");
         }
     }
 
@@ -509,7 +509,7 @@ impl Actor {
         self.tell_brokers(&before.cluster, &cluster);
     }
 
-    /// Reads everything; a topic without an id gets one if this process rules. At the begin of a term the tree is tidied
+    /// Reads everything; a topic without an id gets one if this process rules. At the start of a term the tree is tidied
     /// up first: what a notice of before was about is then read, and what comes after is heard of.
     async fn reload(&mut self, begins_term: bool) -> Result<(), LoadError> {
         if begins_term {
@@ -518,7 +518,7 @@ impl Actor {
         let mut read = None;
         // The second pass reads what the first one wrote.
         for _ in 0..2 {
-            let zk = self.zk.clone().ok_or(LoadError::Unavailable("no session".to_owned()))?;
+            let zk = self.zk.clone().ok_or(LoadError::Unavailable("no ZooKeeper session".to_owned()))?;
             let tree_read = match self.read_on(&zk).await? {
                 Some(tree_read) => tree_read,
                 None => {
@@ -538,7 +538,7 @@ impl Actor {
             return Err(LoadError::Bad(read.bad));
         }
         for BadContent { place, problem } in &read.unusable {
-            tracing::error!(place, problem, "the controller continues without a znode that cannot be decoded");
+            tracing::error!(place, problem, "the controller ignores a znode that cannot be decoded");
         }
         self.image = read.image;
         self.loaded = true;
@@ -658,7 +658,7 @@ impl Actor {
 }
 
 fn no_session() -> LoadError {
-    LoadError::Unavailable(format!("no session within {LOAD_TIMEOUT:?}"))
+    LoadError::Unavailable(format!("no ZooKeeper session could be opened within {LOAD_TIMEOUT:?}"))
 }
 
 /// Wall-clock time, for the timestamps that Kafka keeps in znodes and for the age of notices.
@@ -674,7 +674,7 @@ async fn open_session(connector: Arc<dyn ZkConnector>) -> Session {
     loop {
         match connector.connect().await {
             Ok(session) => return session,
-            Err(error) => tracing::warn!(%error, "no ZooKeeper session yet"),
+            Err(error) => tracing::warn!(%error, "cannot open a ZooKeeper session; retrying"),
         }
         tokio::time::sleep(RETRY_PAUSE).await;
     }

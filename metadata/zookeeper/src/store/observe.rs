@@ -30,7 +30,7 @@ impl Actor {
     /// Handles a burst of changed paths. A read that fails leaves its paths unarmed; the session's next state tells.
     pub(super) async fn refresh(&mut self, changed: BTreeSet<String>) {
         if let Err(error) = self.try_refresh(changed).await {
-            tracing::debug!(%error, "a change could not be read; everything is read again");
+            tracing::debug!(%error, "cannot read a change from ZooKeeper; reloading all metadata");
             // Without its watch a change could be missed: start over as after a session's end.
             self.loaded = false;
         }
@@ -156,7 +156,11 @@ impl Actor {
                 // Its controller has not given it an id yet, or an old tool has wiped it: it is not gone.
                 Ok(None) => return,
                 Err(bad) => {
-                    tracing::warn!(topic_name, problem = %bad[0], "a topic changed into something unreadable; the last good content stays");
+                    tracing::warn!(
+                        topic_name,
+                        problem = %bad[0],
+                        "a topic's znode cannot be decoded; its last valid content remains in effect"
+                    );
                     return;
                 }
             }
@@ -190,7 +194,7 @@ impl Actor {
         let known = self.image.configs.by_resource.get(resource).map_or(&empty, |known| &**known);
         let found = tree::read_config(&self.shadow, resource).unwrap_or_else(|problem| {
             let path = znodes::config_path(resource);
-            tracing::error!(path, problem, "configs cannot be decoded; repair the znode before changing them");
+            tracing::error!(path, problem, "a config znode cannot be decoded; repair it before changing these configs");
             tree::without_unclean_elections(known.iter().map(|(key, value)| (key.clone(), value.clone())).collect())
         });
         let record = |name: &String, value: Option<String>| {
@@ -259,7 +263,7 @@ impl Actor {
                 Ok(registration) => {
                     after.brokers.insert(broker_id, registration.broker.into());
                 }
-                Err(problem) => tracing::warn!(broker_id, problem, "a registration cannot be read"),
+                Err(problem) => tracing::warn!(broker_id, problem, "cannot read a broker registration"),
             }
         }
         self.image.cluster.brokers = after.brokers.clone();
@@ -389,7 +393,7 @@ impl Actor {
         let Some(node) = self.shadow.get(path) else { return Ok(()) };
         match znodes::decode_preferred_election(&node.data) {
             Ok(partitions) => self.tell(Observed::AdminNode(AdminNodeRequest::PreferredElection(partitions))),
-            Err(problem) => tracing::warn!(path, problem, "a preferred election request cannot be read"),
+            Err(problem) => tracing::warn!(path, problem, "cannot decode a preferred leader election request"),
         }
         // Kafka's controller removes it after the run, even a failed one.
         let _ = self.fenced_write(vec![Op::delete(path, None)]).await;
@@ -411,7 +415,7 @@ impl Actor {
                         topic_names.insert(topic_name);
                     }
                 }
-                Err(problem) => tracing::warn!(path, problem, "an ISR notice cannot be read"),
+                Err(problem) => tracing::warn!(path, problem, "cannot decode an ISR change notification"),
             }
         }
         if self.term.is_some() && !notices.is_empty() {
@@ -429,7 +433,7 @@ impl Actor {
         for (path, data) in &notices {
             match znodes::decode_log_dir_notice(data) {
                 Ok(broker_id) => self.tell(Observed::AdminNode(AdminNodeRequest::LogDirFailed(broker_id))),
-                Err(problem) => tracing::warn!(path, problem, "a log directory notice cannot be read"),
+                Err(problem) => tracing::warn!(path, problem, "cannot decode a log directory event notification"),
             }
         }
         self.remove_notices(notices).await;

@@ -31,7 +31,7 @@ pub(super) fn joined(values: &[i32]) -> String {
 
 pub(super) fn object(data: &[u8]) -> Result<Map<String, Value>, Problem> {
     if data.is_empty() {
-        return Err("there is no data".to_owned());
+        return Err("the znode has no data".to_owned());
     }
     match serde_json::from_slice(data) {
         Ok(Value::Object(document)) => Ok(document),

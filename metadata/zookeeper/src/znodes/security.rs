@@ -193,7 +193,7 @@ impl Subject {
             Subject::Token(token_id) => {
                 let token = decode_token(data)?;
                 if token.token_id != *token_id {
-                    return Err(format!("it is about the token {:?}", token.token_id));
+                    return Err(format!("the znode contains a different token ID, {:?}", token.token_id));
                 }
                 security.delegation_tokens.insert(token_id.clone(), token);
             }
@@ -306,7 +306,7 @@ fn client_of(path: &str) -> Result<Option<Subject>, Problem> {
         name => match desanitize(name) {
             // Kafka looks a name up where it would write it.
             Some(plain) if sanitize(&plain) == name => Ok(Some(plain)),
-            _ => Err("Kafka would not write the name so".to_owned()),
+            _ => Err("the name is not escaped the way Kafka escapes it".to_owned()),
         },
     };
     let part = |kind: &str, plain: &str| Ok::<_, Problem>((kind.to_owned(), name(plain)?));
@@ -317,7 +317,7 @@ fn client_of(path: &str) -> Result<Option<Subject>, Problem> {
         ["ips", ip] => vec![part(IP, ip)?],
         ["users", user, "clients", client] => vec![part(CLIENT_ID, client)?, part(USER, user)?],
         ["users", _, "clients"] => return Ok(None),
-        _ => return Err("Kafka keeps nothing here".to_owned()),
+        _ => return Err("the path does not name a Kafka config entity".to_owned()),
     })))
 }
 
@@ -328,9 +328,9 @@ fn decode_client(entity: &Entity, data: &[u8], security: &mut SecurityImage) -> 
         match (mechanism, entity.as_slice()) {
             (Some(mechanism), [(kind, Some(user))]) if kind == USER => {
                 let scram = decode_scram(user, mechanism, &value);
-                credentials.push(scram.ok_or_else(|| format!("{key} holds no credential"))?);
+                credentials.push(scram.ok_or_else(|| format!("{key} is not a valid SCRAM credential"))?);
             }
-            (Some(_), _) => return Err(format!("{key} is for users with a name")),
+            (Some(_), _) => return Err(format!("{key} can be set only for a named user")),
             (None, _) => {
                 let number = value.trim().parse().ok().filter(|number: &f64| number.is_finite());
                 let value = number.ok_or_else(|| format!("{key} is not a number: {value:?}"))?;
@@ -406,7 +406,7 @@ fn decode_token(data: &[u8]) -> Result<DelegationTokenRecord, Problem> {
     if !(1..=3).contains(&version) {
         return Err(format!("version {version} is not 1 to 3"));
     }
-    let plain = |name: &str| desanitize(name).ok_or_else(|| format!("{name:?} is no principal"));
+    let plain = |name: &str| desanitize(name).ok_or_else(|| format!("{name:?} is not a valid principal"));
     let renewer = |renewer: &Value| plain(renewer.as_str().ok_or("a renewer is not a string")?);
     let owner = plain(string(&document, "owner")?)?;
     let requester = match document.contains_key("tokenRequester") {

@@ -104,7 +104,7 @@ async fn seize(quorum: &ZooKeeperMirror, controller_id: i32, kraft_epoch: i32) -
 async fn ruled(creates_in_multi: bool) -> (ModelCluster, ZooKeeperStore, ControllerTerm) {
     let cluster = cluster(creates_in_multi);
     let broker = store(&cluster, 1);
-    let term = broker.campaign(candidate(1)).await.expect("a reign");
+    let term = broker.campaign(candidate(1)).await.expect("a term");
     broker.load().await.expect("loaded");
     broker.commit(Fence::ControllerTerm(&term), vec![unit(topic())]).await.expect("committed");
     (cluster, broker, term)
@@ -116,7 +116,7 @@ async fn a_cluster_is_seized_mirrored_padded_and_taken_back() {
     for creates_in_multi in [true, false] {
         let cluster = cluster(creates_in_multi);
         let broker = store(&cluster, 1);
-        let old_term = broker.campaign(candidate(1)).await.expect("a reign");
+        let old_term = broker.campaign(candidate(1)).await.expect("a term");
         let (_, _, mut observations) = broker.load().await.expect("loaded");
         broker.commit(Fence::ControllerTerm(&old_term), vec![unit(topic())]).await.expect("committed");
 
@@ -244,7 +244,7 @@ async fn a_take_over_is_not_fenced_by_its_own_first_attempt() {
 async fn a_claim_with_a_lost_reply_is_read_back() {
     let cluster = cluster(true);
     let broker = store(&cluster, 1);
-    let term = broker.campaign(candidate(1)).await.expect("a reign");
+    let term = broker.campaign(candidate(1)).await.expect("a term");
     let quorum = mirror(&cluster, 3000);
     cluster.fail_write(3000, WriteFault::LoseReply { path_prefix: znodes::CONTROLLER.to_owned() });
     let claim = seize(&quorum, 3000, 1).await.expect("seized");
@@ -279,7 +279,7 @@ async fn a_topic_without_an_id_gets_one_under_the_claim() {
     let broker = store(&cluster, 1);
     let (image, _, _) = broker.load().await.expect("loaded");
     assert!(image.topics.get("old").is_none(), "nobody rules, so nobody gives it an id");
-    let _term = broker.campaign(candidate(1)).await.expect("a reign");
+    let _term = broker.campaign(candidate(1)).await.expect("a term");
     let (image, _, _) = broker.load().await.expect("loaded");
     let topic = image.topics.get("old").expect("it has an id now");
     let partition = &topic.partitions[&0];
@@ -366,7 +366,7 @@ async fn heard_configs(notices: &mut Notices) -> Vec<String> {
 async fn a_member_writes_configs_while_a_broker_rules_and_everyone_hears() {
     let cluster = cluster(true);
     let controller = store(&cluster, 1);
-    let term = controller.campaign(candidate(1)).await.expect("a reign");
+    let term = controller.campaign(candidate(1)).await.expect("a term");
     let (_, _, mut observations) = controller.load().await.expect("loaded");
     controller.commit(Fence::ControllerTerm(&term), vec![unit(topic())]).await.expect("committed");
     assert!(matches!(observations.next().await, Some(Observed::Batch { own: true, .. })));
@@ -405,7 +405,7 @@ async fn a_claim_is_fenced_by_the_version_that_was_seen() {
         let seen = quorum.inspect().await.expect("inspected").controller_epoch_zk_version.expect("there");
         broker.resign(term).await;
         let other = store(&cluster, 2);
-        let term = other.campaign(candidate(2)).await.expect("another reign");
+        let term = other.campaign(candidate(2)).await.expect("another term");
         other.load().await.expect("loaded");
         let raced = quorum.seize(3000, KRaftEpoch(1), seen).await;
         assert!(matches!(raced, Err(ClaimError::Raced(_))), "{raced:?}");

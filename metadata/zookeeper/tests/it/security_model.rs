@@ -41,7 +41,7 @@ fn old_tree() -> ModelCluster {
 async fn ruled() -> (ModelCluster, ZooKeeperStore) {
     let cluster = old_tree();
     let broker = ZooKeeperStore::open(Arc::new(cluster.connector(1)));
-    broker.campaign(Candidate { node_id: 1, at: 1 }).await.expect("a reign");
+    broker.campaign(Candidate { node_id: 1, at: 1 }).await.expect("a term");
     (cluster, broker)
 }
 
@@ -295,7 +295,7 @@ async fn acls_that_are_kept_apart_stay_in_force_while_their_ensemble_is_away() {
         assert_eq!(told(&mut notices, |_| true).await.acls.len(), 3);
         let refused =
             ZooKeeperMember::open(separate_acls(&tree, &acls, 5)).security().await.expect_err("no broker starts");
-        assert!(refused.to_string().contains("there is no /kafka-acl"), "{refused}");
+        assert!(refused.to_string().contains("/kafka-acl does not exist"), "{refused}");
     }
 }
 

@@ -1,4 +1,4 @@
-//! A tree that is read whole once, and from then on only where it has changed.
+//! Keeps a copy of the znodes up to date: it reads all of them once, and afterwards only those that have changed.
 
 use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
@@ -34,7 +34,7 @@ impl FollowedTree {
         Ok(may_block(|| summarize(&self.raw)))
     }
 
-    /// What it says now, as verify compares it. Nothing of it comes from an inspection.
+    /// The current metadata, as verify compares it. It reuses nothing that [`Self::inspect`] has read.
     ///
     /// # Errors
     /// Why the last pass failed.

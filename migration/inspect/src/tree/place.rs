@@ -1,4 +1,4 @@
-//! Where a cluster keeps its tree, and where its ACLs.
+//! Where a cluster's data is in ZooKeeper: `zookeeper.connect` for the metadata, and optionally `authorizer.zookeeper.url` for ACLs.
 
 use std::{sync::Arc, time::Duration};
 

@@ -22,7 +22,7 @@ use tempfile::TempDir;
 pub const DEADLINE: Duration = Duration::from_secs(60);
 const FIRST_TIMESTAMP_MS: i64 = 1_700_000_000_000;
 
-/// Patience that suits a busy machine with two cores.
+/// Timeouts that suit a busy machine with two cores.
 pub fn timeouts() -> Timeouts {
     Timeouts {
         heartbeat: Duration::from_millis(100),
@@ -148,9 +148,9 @@ impl Cluster {
         self.leader_but(&[]).await
     }
 
-    /// A term on whoever leads.
+    /// A controller term on the current leader.
     pub async fn crown(&self) -> (i32, Arc<RaftStore>, ControllerTerm) {
-        eventually("a reign", async || {
+        eventually("a controller term", async || {
             let node_id = self.leader().await.node_id();
             let store = self.store(node_id);
             let campaign = store.campaign(Candidate { node_id, at: FIRST_TIMESTAMP_MS });

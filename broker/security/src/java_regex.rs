@@ -31,7 +31,7 @@ pub fn compile_whole(pattern: &str) -> Result<Regex, String> {
 }
 
 fn compile_translated(pattern: &str, translated: &str) -> Result<Regex, String> {
-    Regex::new(translated).map_err(|error| format!("the pattern {pattern:?} cannot be read: {error}"))
+    Regex::new(translated).map_err(|error| format!("the pattern {pattern:?} is invalid: {error}"))
 }
 
 /// Java's `replaceAll` for the first `times` matches. It finds an empty match at the end of a longer one too.

@@ -112,11 +112,12 @@ pub enum PasswordError {
     Malformed(&'static str),
     /// An algorithm or a length that is not known here.
     #[error(
-        "{0} is not supported; supported are PBKDF2WithHmacSHA1, 256, 384 and 512 with AES in the modes CBC, CFB, OFB, CTR and GCM"
+        "{0} is not supported; Kedge supports PBKDF2WithHmacSHA1, 256, 384 and 512 with AES in the modes CBC, CFB, \
+         OFB, CTR and GCM"
     )]
     Unsupported(String),
     /// It was encoded with another secret.
-    #[error("password.encoder.secret is not the one that it was encoded with")]
+    #[error("the value was encoded with a different password.encoder.secret")]
     OtherSecret,
 }
 

@@ -88,7 +88,7 @@ impl ClientExchange {
                     self.state = State::Sent;
                     Ok(None)
                 }
-                false => Err(SaslError::authentication("it does not prove that it knows the password")),
+                false => Err(SaslError::authentication("the server did not prove that it knows the password")),
             },
             (State::Kerberos(initiating), _) => {
                 let (token, is_last) = initiating.answer(challenge)?;
@@ -100,7 +100,7 @@ impl ClientExchange {
             // Acknowledges the error that the server explains; its refusal follows.
             (State::Sent, ClientLogin::OauthBearer(_)) if !challenge.is_empty() => Ok(Some(vec![1])),
             _ if challenge.is_empty() => Ok(None),
-            _ => Err(SaslError::authentication("it goes on after the end of the log-in")),
+            _ => Err(SaslError::authentication("the server sent more data after the end of the authentication")),
         }
     }
 }

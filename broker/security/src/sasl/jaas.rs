@@ -35,7 +35,7 @@ pub fn parse_property(text: &str) -> Result<LoginModule, JaasError> {
     let module = lexer.module(class, &|value| Ok(value.to_owned()))?;
     match lexer.next() {
         Token::End => Ok(module),
-        _ => Err(lexer.error("one login module is allowed here, and another one follows")),
+        _ => Err(lexer.error("only one login module is allowed here")),
     }
 }
 
@@ -65,7 +65,7 @@ pub fn parse_file(
         }
         lexer.sign(';', &section)?;
         if sections.insert(section.clone(), modules).is_some() {
-            return Err(lexer.error(&format!("section {section} is there twice")));
+            return Err(lexer.error(&format!("section {section} is defined twice")));
         }
     }
 }
@@ -79,14 +79,16 @@ pub(super) fn expand(value: &str, property: &impl Fn(&str) -> Option<String>) ->
         expanded.push_str(before);
         match name {
             "/" => expanded.push('/'),
-            _ => expanded.push_str(&property(name).ok_or_else(|| format!("there is no property {name}"))?),
+            _ => {
+                expanded.push_str(&property(name).ok_or_else(|| format!("the system property {name} is not defined"))?)
+            }
         }
         rest = after;
     }
     expanded.push_str(rest);
     // Java refuses this too: an unset shell variable must not become an empty password.
     if expanded.is_empty() && !value.is_empty() {
-        return Err("its properties expand to an empty value".to_owned());
+        return Err("the value is empty after its system properties are expanded".to_owned());
     }
     Ok(expanded)
 }
@@ -236,9 +238,9 @@ impl<'a> Lexer<'a> {
         class: String,
         expand: &dyn Fn(&str) -> Result<String, String>,
     ) -> Result<LoginModule, JaasError> {
-        let flag = self.word(&format!("a flag such as required behind {class}"))?;
+        let flag = self.word(&format!("a control flag such as required after {class}"))?;
         if !["required", "requisite", "sufficient", "optional"].contains(&flag.to_ascii_lowercase().as_str()) {
-            return Err(self.error(&format!("behind {class} stands no flag such as required")));
+            return Err(self.error(&format!("{class} must be followed by required, requisite, sufficient or optional")));
         }
         let mut options = BTreeMap::new();
         loop {
@@ -249,20 +251,18 @@ impl<'a> Lexer<'a> {
                 // It may be the rest of a password without quotes.
                 _ => {
                     return Err(self.error(&format!(
-                        "an option or a semicolon is expected in {class}; is a value not in quotes?"
+                        "an option or a semicolon is expected in {class}; check that the values are in quotes"
                     )));
                 }
             };
             let Token::Sign('=') = self.next() else {
                 // Neither name is shown: it may be the rest of a password without quotes.
-                return Err(self.error(&format!("in {class} an option has no value, or one that is not in quotes")));
+                return Err(self.error(&format!("an option of {class} has no value, or a value is not in quotes")));
             };
             let value = match self.next() {
                 Token::Word(value) | Token::Quoted(value) => value,
                 _ => {
-                    return Err(
-                        self.error(&format!("{name} of {class} has no value that can be read; put it into quotes"))
-                    );
+                    return Err(self.error(&format!("{name} of {class} has an invalid value; put the value in quotes")));
                 }
             };
             let value = expand(&value).map_err(|problem| self.error(&format!("{name} of {class}: {problem}")))?;

@@ -66,7 +66,7 @@ mod tests {
         for value in ["=${d}/a.conf", "file:${d}/a.conf", "file://${d}/a%2Econf", "=FILE://localhost${d}/a.conf"] {
             assert_eq!(read(value).unwrap()["Client"][0].option("keyTab"), keytab.to_str(), "{value}");
         }
-        assert!(read("file://other.test/a.conf").unwrap_err().contains("without a host"));
-        assert!(read("${d}/a.conf -Dsecret=").unwrap_err().contains("empty value"));
+        assert!(read("file://other.test/a.conf").unwrap_err().to_string().contains("without a host"));
+        assert!(read("${d}/a.conf -Dsecret=").unwrap_err().to_string().contains("value is empty"));
     }
 }

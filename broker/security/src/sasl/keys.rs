@@ -33,7 +33,7 @@ pub fn jaas_sections(jvm_options: &str) -> Result<JaasSections, SaslError> {
     let bytes = std::fs::read(&path)
         .map_err(|problem| SaslError::Config(format!("JAAS file {path} cannot be read: {problem}")))?;
     if bytes.contains(&0) {
-        return Err(SaslError::Config(format!("JAAS file {path} is UTF-16, or no text: save it as UTF-8")));
+        return Err(SaslError::Config(format!("JAAS file {path} is UTF-16 or binary; save it as UTF-8")));
     }
     jaas::parse_file(String::from_utf8_lossy(&bytes).trim_start_matches('\u{feff}'), |name| {
         jaas_file::system_property(jvm_options, name)
@@ -49,7 +49,9 @@ pub fn enabled_mechanisms(keys: &ListenerKeys) -> Result<Vec<Mechanism>, SaslErr
     let names = keys.get("sasl.enabled.mechanisms").unwrap_or(KERBEROS).split(',').map(str::trim);
     let mechanisms = names.filter(|name| !name.is_empty()).map(|name| mechanism("sasl.enabled.mechanisms", name));
     match mechanisms.collect::<Result<Vec<_>, _>>()? {
-        none if none.is_empty() => Err(SaslError::config("sasl.enabled.mechanisms is empty: nobody could log in")),
+        none if none.is_empty() => {
+            Err(SaslError::config("sasl.enabled.mechanisms is empty, so no client could authenticate"))
+        }
         mechanisms => Ok(mechanisms),
     }
 }
@@ -69,7 +71,9 @@ pub fn chosen_mechanism(keys: &ListenerKeys, key: &str) -> Result<Mechanism, Sas
 pub fn login_mechanism(keys: &ListenerKeys, key: &str, must_be_enabled: bool) -> Result<Mechanism, SaslError> {
     let mechanism = chosen_mechanism(keys, key)?;
     if must_be_enabled && !enabled_mechanisms(keys)?.contains(&mechanism) {
-        return Err(SaslError::Config(format!("{key} is {mechanism}, which is not among its sasl.enabled.mechanisms")));
+        return Err(SaslError::Config(format!(
+            "{key} is {mechanism}, which is not in the listener's sasl.enabled.mechanisms"
+        )));
     }
     refuse_login_classes(keys, mechanism)?;
     Ok(mechanism)
@@ -78,11 +82,11 @@ pub fn login_mechanism(keys: &ListenerKeys, key: &str, must_be_enabled: bool) ->
 fn mechanism(key: &str, name: &str) -> Result<Mechanism, SaslError> {
     match Mechanism::from_name(name) {
         Some(Mechanism::Gssapi) if cfg!(not(feature = "kerberos")) => {
-            Err(SaslError::Config(format!("{key} is GSSAPI, its default if it is not set: {}", kerberos::ABSENT)))
+            Err(SaslError::Config(format!("{key} is GSSAPI (the default): {}", kerberos::ABSENT)))
         }
         known => known.ok_or_else(|| {
             SaslError::Config(format!(
-                "{key}: there is no SASL mechanism {name}, only {}",
+                "{key}: the SASL mechanism {name} is not supported; use one of {}",
                 Mechanism::ALL.map(Mechanism::name).join(", ")
             ))
         }),
@@ -166,14 +170,16 @@ pub fn login_source(
     let option = |name: &str| known.clone().find_map(|module| module.option(name));
     let wanted = |name: &str| {
         option(name).ok_or_else(|| {
-            SaslError::Config(format!("the login module for {mechanism} has no {name}: this node could not log in"))
+            SaslError::Config(format!(
+                "the login module for {mechanism} has no {name} option, which is required to authenticate"
+            ))
         })
     };
     if mechanism == Mechanism::OauthBearer {
         const ENDPOINT: &str = "sasl.oauthbearer.token.endpoint.url";
         let url = keys
             .most_specific(mechanism.name(), ENDPOINT)
-            .ok_or_else(|| SaslError::Config(format!("{ENDPOINT} is not set: this node could not get a token")))?;
+            .ok_or_else(|| SaslError::Config(format!("{ENDPOINT} is not set, so no token can be obtained")))?;
         let is_file = url.starts_with("file:");
         return Ok(LoginSource::Provider(TokenRequest {
             url: url.to_owned(),
@@ -209,7 +215,7 @@ fn refuse_login_classes(keys: &ListenerKeys, mechanism: Mechanism) -> Result<(),
         && !module.class.ends_with(".Krb5LoginModule")
     {
         return Err(SaslError::Config(format!(
-            "{JAAS} for {mechanism} names a login module that is not Kafka's own: a Java class cannot be run"
+            "{JAAS} for {mechanism} names a custom login module, and Kedge cannot load Java classes"
         )));
     }
     refuse_classes(keys, mechanism, &["sasl.login.class", "sasl.login.callback.handler.class"])
@@ -223,7 +229,7 @@ fn refuse_classes(keys: &ListenerKeys, mechanism: Mechanism, class_keys: &[&str]
         };
         if let Some(class) = class.filter(|class| !is_known(class)) {
             return Err(SaslError::Config(format!(
-                "{key} names {class}: a Java class cannot be run, and {mechanism} would not be checked by it"
+                "{key} names {class}, and Kedge cannot load Java classes, so the class would not apply to {mechanism}"
             )));
         }
     }
@@ -257,7 +263,7 @@ fn is_built_in(mechanism: Mechanism, class: &str) -> bool {
 pub fn session_max(keys: &ListenerKeys, mechanism: Mechanism) -> Result<Option<Duration>, SaslError> {
     const KEY: &str = "connections.max.reauth.ms";
     let text = keys.most_specific(mechanism.name(), KEY).unwrap_or("0");
-    let max_ms: i64 = text.trim().parse().map_err(|_| SaslError::Config(format!("{KEY}: {text} is no number")))?;
+    let max_ms: i64 = text.trim().parse().map_err(|_| SaslError::Config(format!("{KEY}: {text} is not an integer")))?;
     Ok(u64::try_from(max_ms).ok().filter(|max_ms| *max_ms > 0).map(Duration::from_millis))
 }
 
@@ -272,15 +278,15 @@ pub fn token_rules(keys: &ListenerKeys) -> Result<(String, TokenRules, Duration)
     };
     let url = key("jwks.endpoint.url").ok_or_else(|| {
         SaslError::Config(format!(
-            "OAUTHBEARER needs sasl.oauthbearer.jwks.endpoint.url, and {BEARER_VALIDATOR} on Apache Kafka: without the keys of an \
-             identity provider anybody could write a token"
+            "OAUTHBEARER needs sasl.oauthbearer.jwks.endpoint.url (on Apache Kafka, also {BEARER_VALIDATOR}); \
+             without the identity provider's keys, anyone could forge a token"
         ))
     })?;
     let number = |name: &str, default: u32| match key(name) {
         None => Ok(default),
-        Some(text) => text
-            .parse()
-            .map_err(|_| SaslError::Config(format!("sasl.oauthbearer.{name}: {text} is no number that it can have"))),
+        Some(text) => text.parse().map_err(|_| {
+            SaslError::Config(format!("sasl.oauthbearer.{name}: {text} is not an integer from 0 to 4294967295"))
+        }),
     };
     let rules = TokenRules {
         issuer: key("expected.issuer").map(str::to_owned),
@@ -335,10 +341,9 @@ mod tests {
     fn kerberos_is_the_default_and_a_build_without_it_says_so() {
         let expected = match cfg!(feature = "kerberos") {
             true => Ok(vec![Mechanism::Gssapi]),
-            false => Err(SaslError::Config(format!(
-                "sasl.enabled.mechanisms is GSSAPI, its default if it is not set: {}",
-                kerberos::ABSENT
-            ))),
+            false => {
+                Err(SaslError::Config(format!("sasl.enabled.mechanisms is GSSAPI (the default): {}", kerberos::ABSENT)))
+            }
         };
         assert_eq!(enabled_mechanisms(&keys(&[])), expected);
         assert_eq!(chosen_mechanism(&keys(&[]), "sasl.mechanism").is_ok(), expected.is_ok());

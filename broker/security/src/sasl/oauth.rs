@@ -53,11 +53,13 @@ impl BearerTokens {
 
     /// Reads a document of keys, which must have one that can be used.
     pub fn parse_keys(document: &[u8]) -> Result<JwkSet, SaslError> {
-        let keys: JwkSet =
-            serde_json::from_slice(document).map_err(|_| SaslError::config("it is no JSON Web Key Set"))?;
+        let keys: JwkSet = serde_json::from_slice(document)
+            .map_err(|_| SaslError::config("the document is not a JSON Web Key Set"))?;
         match keys.keys.iter().any(|key| algorithms(key).is_some()) {
             true => Ok(keys),
-            false => Err(SaslError::config("it has no key that can be used: RSA, P-256, P-384 and Ed25519 are")),
+            false => {
+                Err(SaslError::config("the key set has no usable key; RSA, P-256, P-384 and Ed25519 are supported"))
+            }
         }
     }
 
@@ -77,9 +79,9 @@ impl BearerTokens {
     }
 
     fn verify(&self, token: &str, now_ms: i64) -> Result<Login, String> {
-        let header = jsonwebtoken::decode_header(token).map_err(|_| "its token is unsigned, or no token at all")?;
+        let header = jsonwebtoken::decode_header(token).map_err(|_| "the token is unsigned or malformed")?;
         if header.crit.as_ref().is_some_and(|names| !names.is_empty()) {
-            return Err("its token has a critical header parameter that is not supported".to_owned());
+            return Err("the token has a critical header parameter that is not supported".to_owned());
         }
         let keys = self.keys.lock().unwrap_or_else(PoisonError::into_inner).clone();
         let fits = |key: &&Jwk| algorithms(key).is_some_and(|fitting| fitting.contains(&header.alg));
@@ -92,18 +94,19 @@ impl BearerTokens {
             if let Some(id) = &header.kid {
                 self.want(id, now_ms);
             }
-            return Err("its token is signed by a key that the identity provider does not list".to_owned());
+            return Err("the token is signed with a key that the identity provider does not list".to_owned());
         };
         // What the key is decides how it may be used, not what the token says.
-        let algorithms = algorithms(key).ok_or("its token is signed by a key that cannot be used")?;
-        let decoding_key =
-            DecodingKey::from_jwk(key).map_err(|_| "its token is signed by a key that does not parse")?;
+        let algorithms =
+            algorithms(key).ok_or("the token is signed with a key that cannot be used to verify signatures")?;
+        let decoding_key = DecodingKey::from_jwk(key)
+            .map_err(|_| "the token is signed with a key that is malformed in the key set")?;
         let mut signature = Validation::new(header.alg);
         signature.algorithms = algorithms.to_vec();
         (signature.validate_exp, signature.validate_aud) = (false, false);
         signature.required_spec_claims.clear();
         let claims = jsonwebtoken::decode::<Value>(token, &decoding_key, &signature);
-        self.rules.check(&claims.map_err(|_| "the signature of its token does not hold")?.claims, now_ms)
+        self.rules.check(&claims.map_err(|_| "the token's signature is invalid")?.claims, now_ms)
     }
 
     fn want(&self, key_id: &str, now_ms: i64) {
@@ -149,22 +152,22 @@ impl TokenRules {
             value => !value.is_string(),
         };
         if let Some(claim) = ["exp", "nbf", "iat", "iss", "sub", "aud"].into_iter().find(is_malformed) {
-            return Err(format!("the {claim} claim of its token has the wrong type"));
+            return Err(format!("the {claim} claim of the token has the wrong type"));
         }
         let skew_ms = self.clock_skew_seconds * 1000;
         let time = |claim: &str| claims[claim].as_f64().map(|seconds| (seconds * 1000.0) as i64);
-        let expires_at_ms = time("exp").ok_or("its token never expires")?;
+        let expires_at_ms = time("exp").ok_or("the token has no exp (expiration time) claim")?;
         if expires_at_ms.saturating_add(skew_ms) <= now_ms {
-            return Err("its token has expired".to_owned());
+            return Err("the token has expired".to_owned());
         }
         if time("nbf").is_some_and(|begins_ms| begins_ms.saturating_sub(skew_ms) > now_ms) {
-            return Err("its token is not valid yet".to_owned());
+            return Err("the token is not valid yet".to_owned());
         }
-        time("iat").ok_or("its token does not say when it was issued")?;
+        time("iat").ok_or("the token has no iat (issued at) claim")?;
         if let Some(issuer) = &self.issuer
             && claims["iss"].as_str() != Some(issuer)
         {
-            return Err("its token has another issuer than sasl.oauthbearer.expected.issuer".to_owned());
+            return Err("the token's issuer does not match sasl.oauthbearer.expected.issuer".to_owned());
         }
         let is_ours = |name: &Value| name.as_str().is_some_and(|name| self.audience.iter().any(|own| own == name));
         let is_for_us = match &claims["aud"] {
@@ -173,10 +176,10 @@ impl TokenRules {
             name => is_ours(name),
         };
         if !is_for_us {
-            return Err("its token is for another audience than sasl.oauthbearer.expected.audience".to_owned());
+            return Err("the token's audience does not match sasl.oauthbearer.expected.audience".to_owned());
         }
         let subject = claims[self.subject_claim.as_str()].as_str().map(str::trim).filter(|name| !name.is_empty());
-        let subject = subject.ok_or_else(|| format!("its token has no {}", self.subject_claim))?;
+        let subject = subject.ok_or_else(|| format!("the token has no {} claim", self.subject_claim))?;
         Ok(Login { name: subject.to_owned(), by_token: false, expires_at_ms: Some(expires_at_ms) })
     }
 }
@@ -193,7 +196,7 @@ pub(super) fn server_answer(
     message: &[u8],
     now_ms: i64,
 ) -> Result<Result<Login, SaslError>, Denied> {
-    let broken = || Denied::hushed("its OAUTHBEARER message does not parse");
+    let broken = || Denied::hushed("the client's OAUTHBEARER message is malformed");
     let message = str::from_utf8(message).map_err(|_| broken())?;
     let (header, pairs) = message.split_once('\x01').ok_or_else(broken)?;
     let authorization_id = match header.strip_prefix("n,").and_then(|rest| rest.strip_suffix(',')).ok_or_else(broken)? {

@@ -25,10 +25,11 @@ impl PlainUsers {
     }
 
     pub(super) fn answer(&self, token: &[u8]) -> Result<Login, Denied> {
-        let token = str::from_utf8(token).map_err(|_| Denied::hushed("its PLAIN token is no UTF-8"))?;
+        let token =
+            str::from_utf8(token).map_err(|_| Denied::hushed("the client's PLAIN message is not valid UTF-8"))?;
         let parts: Vec<_> = token.splitn(4, '\0').collect();
         let [authorization_id, name, password] = parts[..] else {
-            return Err(Denied::hushed(format!("its PLAIN token has {} parts instead of 3", parts.len())));
+            return Err(Denied::hushed(format!("the client's PLAIN message has {} parts instead of 3", parts.len())));
         };
         if name.is_empty() {
             return Err(Denied::told("Authentication failed: username not specified"));

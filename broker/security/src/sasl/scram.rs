@@ -184,9 +184,11 @@ pub(super) fn server_first(
     now_ms: i64,
 ) -> Result<(ServerFirst, Vec<u8>), Denied> {
     if message.len() > FIRST_MESSAGE_BYTES_MAX {
-        return Err(Denied::hushed(format!("its first SCRAM message is longer than {FIRST_MESSAGE_BYTES_MAX} bytes")));
+        return Err(Denied::hushed(format!(
+            "the client's first SCRAM message is longer than {FIRST_MESSAGE_BYTES_MAX} bytes"
+        )));
     }
-    let broken = || Denied::hushed("its first SCRAM message does not parse");
+    let broken = || Denied::hushed("the client's first SCRAM message is malformed");
     let message = str::from_utf8(message).map_err(|_| broken())?;
     let (header, bare) = split_header(message).ok_or_else(broken)?;
     let attributes = attributes(bare).ok_or_else(broken)?;
@@ -205,7 +207,7 @@ pub(super) fn server_first(
         }
         (token.credential, Login { name: token.owner, by_token: true, expires_at_ms: Some(token.expires_at_ms) })
     } else {
-        let unknown = || Denied::hushed(format!("there is no {mechanism} credential of user {}", shown(&name)));
+        let unknown = || Denied::hushed(format!("there is no {mechanism} credential for user {}", shown(&name)));
         let credential = users.user(hash, &name).ok_or_else(unknown)?;
         (credential, Login { name: name.clone(), by_token: false, expires_at_ms: None })
     };
@@ -243,18 +245,20 @@ fn split_header(message: &str) -> Option<(&str, &str)> {
 impl ServerFirst {
     /// Checks the client's proof, and answers with the server's.
     pub(super) fn finish(self, message: &[u8]) -> Result<(Login, Vec<u8>), Denied> {
-        let broken = || Denied::hushed("its final SCRAM message does not parse");
+        let broken = || Denied::hushed("the client's final SCRAM message is malformed");
         let message = str::from_utf8(message).map_err(|_| broken())?;
         let (without_proof, proof) = message.rsplit_once(",p=").ok_or_else(broken)?;
         let attributes = attributes(without_proof).ok_or_else(broken)?;
         let [("c", channel_binding), ("r", nonce), ..] = &attributes[..] else { return Err(broken()) };
         if *channel_binding != self.channel_binding {
-            return Err(Denied::hushed("its final SCRAM message is bound to another first one"));
+            return Err(Denied::hushed(
+                "the channel binding of the client's final SCRAM message does not match its first message",
+            ));
         }
         // CVE-2024-56128: it was enough for it to end with the server's part. librdkafka before 2.6.1 says its own part twice.
         let before = nonce.strip_suffix(&self.nonce);
         if before != Some("") && before != Some(&self.nonce[..self.client_nonce_bytes]) {
-            return Err(Denied::hushed("its final SCRAM message has another nonce"));
+            return Err(Denied::hushed("the client's final SCRAM message has the wrong nonce"));
         }
         let signed = format!("{},{without_proof}", self.signed_so_far);
         let signature = self.hash.hmac(&self.credential.stored_key, signed.as_bytes());
@@ -300,19 +304,23 @@ pub(super) fn client_final(
     nonce: &str,
     challenge: &[u8],
 ) -> Result<(Vec<u8>, Vec<u8>), SaslError> {
-    let broken = || SaslError::authentication("its first SCRAM message does not parse");
+    let broken = || SaslError::authentication("the server's first SCRAM message is malformed");
     let challenge = str::from_utf8(challenge).map_err(|_| broken())?;
     let named: BTreeMap<_, _> = attributes(challenge).ok_or_else(broken)?.into_iter().collect();
     let (Some(both), Some(salt), Some(iterations)) = (named.get("r"), named.get("s"), named.get("i")) else {
         return Err(broken());
     };
     if !both.starts_with(nonce) || both.len() == nonce.len() {
-        return Err(SaslError::authentication("its nonce does not go on from this node's"));
+        return Err(SaslError::authentication("the server's nonce does not extend the client's nonce"));
     }
     let salt = BASE64.decode(salt).map_err(|_| broken())?;
     let iterations: u32 = iterations.parse().map_err(|_| broken())?;
     let rounds = NonZeroU32::new(iterations).filter(|_| (ITERATIONS_MIN..=ITERATIONS_MAX).contains(&iterations));
-    let rounds = rounds.ok_or_else(|| SaslError::Authentication(format!("it asks for {iterations} iterations")))?;
+    let rounds = rounds.ok_or_else(|| {
+        SaslError::Authentication(format!(
+            "the server requests {iterations} iterations; {ITERATIONS_MIN} to {ITERATIONS_MAX} are allowed"
+        ))
+    })?;
     let salted = login.hash.salted_password(login.password.reveal(), &salt, rounds);
     let credential = ScramCredential::of_salted_password(login.hash, &salted, salt, iterations);
     let without_proof = format!("c={},r={both}", BASE64.encode("n,,"));

@@ -107,7 +107,7 @@ impl ServerExchange {
                     Ok(Answer::Challenge(challenge))
                 }
             },
-            (State::Over, _) => Err(Denied::hushed("it goes on after the end of its log-in")),
+            (State::Over, _) => Err(Denied::hushed("the client sent more data after the end of the authentication")),
         }
     }
 }

@@ -22,11 +22,10 @@ pub(super) fn explained(error: io::Error, end: End) -> io::Error {
         Some(reason) => of_tls(reason, end),
         None => match (error.kind(), end) {
             (io::ErrorKind::UnexpectedEof | io::ErrorKind::ConnectionReset, End::Client) => {
-                "the peer ended the connection in the middle of the TLS handshake: its listener may be a plaintext one"
-                    .to_owned()
+                "the peer closed the connection during the TLS handshake; it may be a plaintext listener".to_owned()
             }
             (io::ErrorKind::UnexpectedEof | io::ErrorKind::ConnectionReset, End::Server) => {
-                "the client ended the connection in the middle of the TLS handshake".to_owned()
+                "the client closed the connection during the TLS handshake".to_owned()
             }
             _ => return error,
         },
@@ -37,36 +36,38 @@ pub(super) fn explained(error: io::Error, end: End) -> io::Error {
 pub(super) fn of_tls(error: &Error, end: End) -> String {
     match (error, end) {
         (Error::InvalidMessage(InvalidMessage::InvalidContentType), End::Server) => {
-            "plaintext on a TLS port: the client's security.protocol must be SSL or SASL_SSL here".to_owned()
+            "plaintext on a TLS port: the client's security.protocol must be SSL or SASL_SSL for this listener"
+                .to_owned()
         }
         (Error::InvalidMessage(InvalidMessage::InvalidContentType), End::Client) => {
-            "the peer does not speak TLS: its listener may be a plaintext one".to_owned()
+            "the peer did not respond with TLS; it may be a plaintext listener".to_owned()
         }
         (Error::NoCertificatesPresented, _) => {
-            "the client shows no certificate, and ssl.client.auth is required".to_owned()
+            "the client sent no certificate, and ssl.client.auth is required".to_owned()
         }
         (Error::InvalidCertificate(error), _) => {
-            format!("the peer's certificate is refused: {}", of_certificate(error))
+            format!("the peer's certificate was rejected: {}", of_certificate(error))
         }
         (Error::AlertReceived(AlertDescription::CertificateRequired), _) => {
-            "the peer asks for a client certificate, and ssl.keystore.location is not set".to_owned()
+            "the peer requires a client certificate, and ssl.keystore.location is not set".to_owned()
         }
         (Error::AlertReceived(alert), _) if is_about_certificate(*alert) => format!(
-            "the peer refuses this end's certificate ({alert:?}): its trust store may lack the authority, or the certificate the name that it \
-             has connected to"
+            "the peer rejected the local certificate ({alert:?}); the peer's truststore may lack the CA, or the \
+             certificate may lack the host name that the peer connected to"
         ),
         (Error::PeerIncompatible(reason), _) => match reason {
             PeerIncompatible::NoCipherSuitesInCommon => {
-                "the two ends have no cipher suite in common; those with CBC, DHE or plain RSA are not supported"
+                "client and server have no cipher suite in common; suites with CBC, DHE or plain RSA are not \
+                 supported"
                     .to_owned()
             }
             PeerIncompatible::Tls12NotOffered
             | PeerIncompatible::Tls12NotOfferedOrEnabled
             | PeerIncompatible::ServerDoesNotSupportTls12Or13
             | PeerIncompatible::ServerTlsVersionIsDisabledByOurConfig => {
-                "the two ends have no version of TLS in common; 1.2 and 1.3 are supported".to_owned()
+                "client and server have no TLS version in common; 1.2 and 1.3 are supported".to_owned()
             }
-            reason => format!("the two ends do not agree on TLS: {reason:?}"),
+            reason => format!("the TLS settings of client and server are incompatible: {reason:?}"),
         },
         (error, _) => format!("the TLS handshake failed: {error}"),
     }
@@ -89,25 +90,27 @@ fn of_certificate(error: &CertificateError) -> String {
         CertificateError::Expired => "it has expired".to_owned(),
         CertificateError::ExpiredContext { not_after, .. } => format!("it expired on {}", day(*not_after)),
         CertificateError::NotValidYet | CertificateError::NotValidYetContext { .. } => {
-            "it is not valid yet: compare the clocks of both ends".to_owned()
+            "it is not valid yet: compare the clocks of client and server".to_owned()
         }
-        CertificateError::UnknownIssuer => "nobody in the trust store has signed it".to_owned(),
+        CertificateError::UnknownIssuer => "it is not signed by a CA in the truststore".to_owned(),
         CertificateError::NotValidForNameContext { expected, presented } if presented.is_empty() => {
-            format!("it names no host, and {} was connected to: it needs a subjectAltName", expected.to_str())
+            format!("it names no host; it needs a subjectAltName for {}", expected.to_str())
         }
         CertificateError::NotValidForNameContext { expected, presented } => {
             // The library writes DnsName("a").
             let hosts = presented.iter().map(|name| name.split('"').nth(1).unwrap_or(name)).collect::<Vec<_>>();
-            format!("it is for {}, and {} was connected to", hosts.join(", "), expected.to_str())
+            format!("it is valid for {}, but the connection is to {}", hosts.join(", "), expected.to_str())
         }
-        CertificateError::NotValidForName => "it is for another host than the one that was connected to".to_owned(),
+        CertificateError::NotValidForName => "it is not valid for the host name of the connection".to_owned(),
         CertificateError::InvalidPurpose | CertificateError::InvalidPurposeContext { .. } => {
-            "its extendedKeyUsage does not allow this: servers need serverAuth, clients clientAuth, brokers both"
+            "its extendedKeyUsage does not allow this use: servers need serverAuth, clients need clientAuth, and \
+             brokers need both"
                 .to_owned()
         }
         CertificateError::BadEncoding => "it is not a well-formed X.509 certificate".to_owned(),
         CertificateError::BadSignature => {
-            "a signature does not match its key: the trust store may have another CA with the same name".to_owned()
+            "a signature does not match its key: the truststore may contain a different CA with the same name"
+                .to_owned()
         }
         CertificateError::UnsupportedSignatureAlgorithmContext { .. }
         | CertificateError::UnsupportedSignatureAlgorithmForPublicKeyContext { .. } => Refusal::KeyType.to_string(),
@@ -118,5 +121,5 @@ fn of_certificate(error: &CertificateError) -> String {
 
 pub(super) fn day(time: UnixTime) -> String {
     let time = ASN1Time::from_timestamp(time.as_secs() as i64);
-    time.map_or_else(|_| "a day long ago".to_owned(), |time| time.to_datetime().date().to_string())
+    time.map_or_else(|_| "an unknown date".to_owned(), |time| time.to_datetime().date().to_string())
 }

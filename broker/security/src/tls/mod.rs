@@ -101,7 +101,10 @@ fn allowed(
         provider.cipher_suites.retain(|suite| list(wanted).any(|wanted| wanted == suite_name(suite)));
         if provider.cipher_suites.is_empty() {
             let all = aws_lc_rs::ALL_CIPHER_SUITES.iter().map(suite_name).collect::<Vec<_>>().join(", ");
-            return Err(TlsError::new(SUITES, format!("none of them is supported; these are: {all}")));
+            return Err(TlsError::new(
+                SUITES,
+                format!("none of the listed cipher suites is supported; the supported suites are: {all}"),
+            ));
         }
     }
     let enabled = keys.get(VERSIONS).filter(|versions| !versions.is_empty()).unwrap_or("TLSv1.2,TLSv1.3");
@@ -114,7 +117,11 @@ fn allowed(
             && provider.cipher_suites.iter().any(|suite| suite.version() == *version)
     });
     if versions.is_empty() {
-        return Err(TlsError::new(VERSIONS, "TLSv1.2 and TLSv1.3 are supported, and none of them is left"));
+        return Err(TlsError::new(
+            VERSIONS,
+            "the configured protocols and cipher suites allow neither TLSv1.2 nor TLSv1.3, the only supported \
+             versions",
+        ));
     }
     provider.cipher_suites.retain(|suite| versions.contains(&suite.version()));
     Ok((provider, versions))
@@ -131,7 +138,10 @@ pub fn restrict_default_provider(keys: &ListenerKeys) -> Result<(), TlsError> {
     if CryptoProvider::get_default().is_some_and(|installed| installed.cipher_suites == wanted.cipher_suites) {
         return Ok(());
     }
-    Err(TlsError::new("ssl.enabled.protocols", "protocols and cipher suites must be the same for all ensembles"))
+    Err(TlsError::new(
+        "ssl.enabled.protocols",
+        "protocols and cipher suites must be the same for all ZooKeeper ensembles",
+    ))
 }
 
 impl Material {
@@ -151,13 +161,13 @@ impl Material {
 
     fn server(&self, client_auth: ClientAuth) -> Result<ServerConfig, TlsError> {
         let Some(identity) = &self.identity else {
-            return Err(TlsError::new(KEY_STORE, "a TLS listener needs a certificate, and there is no key store"));
+            return Err(TlsError::new(KEY_STORE, "a TLS listener needs a certificate, but no keystore is configured"));
         };
         let verifier = match (client_auth, &self.trusted) {
             (ClientAuth::None, _) => WebPkiClientVerifier::no_client_auth(),
             (_, None) => {
-                let problem =
-                    "it must be set where ssl.client.auth is: any public authority could name a client otherwise";
+                let problem = "it must be set when ssl.client.auth is enabled; otherwise any public CA could issue \
+                    client certificates";
                 return Err(TlsError::new(TRUST_STORE, problem));
             }
             (asked, Some(trusted)) => Arc::new(ClientVerifier::new(self.trust(trusted), asked == ClientAuth::Required)),
@@ -229,7 +239,7 @@ impl ClientAuth {
             "none" => Ok(ClientAuth::None),
             "requested" => Ok(ClientAuth::Requested),
             "required" => Ok(ClientAuth::Required),
-            other => Err(TlsError::new(KEY, format!("{other:?} is none of none, requested and required"))),
+            other => Err(TlsError::new(KEY, format!("{other:?} must be none, requested or required"))),
         }
     }
 }
@@ -282,17 +292,22 @@ impl Server {
         let allows = |key: &str| keys.get(key).is_some_and(|value| value.eq_ignore_ascii_case("true"));
         let (old, new_one) = (&self.certificate, &new.certificate);
         if old.name != new_one.name && !allows("ssl.allow.dn.changes") {
-            let problem =
-                format!("it names {}, and the one in use {}: see ssl.allow.dn.changes", new_one.name, old.name);
+            let problem = format!(
+                "the new certificate's subject is {}, but the current one's is {}; see ssl.allow.dn.changes",
+                new_one.name, old.name
+            );
             return Some(TlsError::new(KEY_STORE, problem));
         }
         let lost = old.hosts.iter().find(|host| !new_one.hosts.contains(host));
         if let Some(lost) = lost.filter(|_| !allows("ssl.allow.san.changes")) {
-            let problem = format!("it is not for {lost}, and the one in use is: see ssl.allow.san.changes");
+            let problem = format!(
+                "the new certificate is not valid for {lost}, but the current one is; see ssl.allow.san.changes"
+            );
             return Some(TlsError::new(KEY_STORE, problem));
         }
         let is_other = self.has_trust_store != new.has_trust_store;
-        is_other.then(|| TlsError::new(TRUST_STORE, "a trust store can be exchanged, and neither added nor removed"))
+        is_other
+            .then(|| TlsError::new(TRUST_STORE, "a truststore can be replaced at run time, but not added or removed"))
     }
 }
 
@@ -300,7 +315,10 @@ impl Server {
 fn shake_hands(server: &Server, client: &Server) -> Result<(), TlsError> {
     let refused = |error: Error| {
         let problem = explain::of_tls(&error, End::Server);
-        TlsError::new(KEY_STORE, format!("a node could not connect to another one with the same stores: {problem}"))
+        TlsError::new(
+            KEY_STORE,
+            format!("two nodes with this keystore and truststore could not connect to each other: {problem}"),
+        )
     };
     let mut server = ServerConnection::new(server.config.clone()).map_err(refused)?;
     let host = ServerName::try_from("localhost").expect("it is a name");
@@ -438,7 +456,10 @@ impl ClientTls {
     pub async fn connect<S: AsyncRead + AsyncWrite + Unpin>(&self, host: &str, stream: S) -> io::Result<TlsStream<S>> {
         let config = self.0.read().unwrap_or_else(PoisonError::into_inner).clone();
         let name = ServerName::try_from(host.to_owned()).map_err(|_| {
-            io::Error::new(io::ErrorKind::InvalidInput, format!("{host:?} is no name that a certificate can have"))
+            io::Error::new(
+                io::ErrorKind::InvalidInput,
+                format!("{host:?} is not a valid host name or IP address for certificate verification"),
+            )
         })?;
         let connected = TlsConnector::from(config).connect(name, stream).await;
         connected.map(TlsStream::Client).map_err(|error| explained(error, End::Client))

@@ -53,28 +53,30 @@ impl OwnCertificate {
         let left = self.expires_at - now.as_secs() as i64;
         let end = day(UnixTime::since_unix_epoch(std::time::Duration::from_secs(self.expires_at.max(0) as u64)));
         if left < 0 {
-            problems.push(format!("the certificate of {name} expired on {end}: clients and other brokers refuse it"));
+            problems
+                .push(format!("the certificate of {name} expired on {end}: clients and other brokers will reject it"));
         } else if left < SOON_DAYS * DAY_SECONDS {
             problems.push(format!("the certificate of {name} expires on {end}"));
         }
         if self.is_version_1 {
             problems.push(format!(
-                "the certificate of {name} is of version 1, which many clients refuse. Sign it anew with extensions: openssl x509 -req -in REQUEST \
-                 -CA CA.pem -CAkey CA.key -CAcreateserial -days 365 -extfile <(echo subjectAltName=DNS:{})",
+                "the certificate of {name} is an X.509 version 1 certificate, which many clients reject. Reissue it \
+                 with extensions: openssl x509 -req -in REQUEST -CA CA.pem -CAkey CA.key -CAcreateserial -days 365 \
+                 -extfile <(echo subjectAltName=DNS:{})",
                 host.unwrap_or("HOST")
             ));
         } else if self.alternative_count == 0 && !self.hosts.is_empty() {
             problems.push(format!(
-                "the certificate of {name} names its host in the subject only, which many clients do not look at: sign it anew with \
-                 subjectAltName=DNS:{}",
+                "the certificate of {name} has its host name only in the subject, which many clients ignore; reissue \
+                 it with subjectAltName=DNS:{}",
                 host.unwrap_or("HOST")
             ));
         }
         if let Some(host) = host.filter(|host| !self.hosts.iter().any(|named| verify::is_host(named, host))) {
             let hosts = if self.hosts.is_empty() { "no host".to_owned() } else { self.hosts.join(", ") };
             problems.push(format!(
-                "clients are told to connect to {host}, and the certificate is for {hosts}: they and other brokers refuse it unless their \
-                 ssl.endpoint.identification.algorithm is empty"
+                "the advertised host is {host}, but the certificate is valid for {hosts}; clients and other brokers \
+                 will reject it unless their ssl.endpoint.identification.algorithm is empty"
             ));
         }
         problems

@@ -33,25 +33,25 @@ pub(super) struct Contents {
 /// Why a store cannot be read.
 #[derive(Debug, PartialEq, Eq, thiserror::Error)]
 pub(super) enum StoreProblem {
-    #[error("the password does not fit, or the file is damaged")]
+    #[error("the password is wrong, or the file is corrupt")]
     WrongPassword,
-    #[error("the store opens, but not its private key: ssl.key.password does not fit")]
+    #[error("the private key cannot be decrypted: ssl.key.password is wrong")]
     WrongKeyPassword,
-    #[error("it has a password, and none is given")]
+    #[error("the file is password-protected, but no password is set")]
     PasswordNeeded,
-    #[error("it is damaged: a part of it is missing or is something else")]
+    #[error("the content is truncated or corrupt")]
     Damaged,
     #[error(
-        "its private key is encrypted in a way that is not supported; write it anew: openssl pkcs8 -topk8 -in OLD -out NEW, or for a store keytool \
-         -importkeystore -srckeystore OLD -destkeystore NEW.p12 -deststoretype PKCS12"
+        "the private key's encryption is not supported; convert a PEM key with openssl pkcs8 -topk8 -in OLD -out \
+         NEW, or a keystore with keytool -importkeystore -srckeystore OLD -destkeystore NEW.p12 -deststoretype PKCS12"
     )]
     UnknownCipher,
     #[error(
-        "it is a JCEKS store, which only Java reads; convert it: keytool -importkeystore -srckeystore OLD -srcstoretype JCEKS -destkeystore NEW.p12 \
-         -deststoretype PKCS12"
+        "the JCEKS format is not supported; convert the file with keytool -importkeystore -srckeystore OLD \
+         -srcstoretype JCEKS -destkeystore NEW.p12 -deststoretype PKCS12"
     )]
     Jceks,
-    #[error("it is neither a JKS nor a PKCS12 store, nor PEM")]
+    #[error("the file is not in JKS, PKCS12 or PEM format")]
     Unknown,
 }
 
@@ -72,7 +72,9 @@ fn read_file(path: &str) -> Result<Vec<u8>, String> {
     let mut bytes = Vec::new();
     let read = File::open(Path::new(path)).and_then(|file| file.take(MAX_BYTES).read_to_end(&mut bytes));
     match read {
-        Ok(count) if count as u64 == MAX_BYTES => Err("it is too large for a store".to_owned()),
+        Ok(count) if count as u64 == MAX_BYTES => {
+            Err("the file is too large to be a keystore or truststore".to_owned())
+        }
         Ok(_) => Ok(bytes),
         Err(error) => Err(error.to_string()),
     }
@@ -99,14 +101,19 @@ pub(super) fn key_store(keys: &ListenerKeys, provider: &CryptoProvider) -> Resul
             let path = keys.get(LOCATION).expect("it is not empty");
             let bytes = read_file(path).map_err(|problem| TlsError::new(LOCATION, format!("{path}: {problem}")))?;
             if bytes.starts_with(&jks::MAGIC) && password.is_none() {
-                return Err(TlsError::new("ssl.keystore.password", format!("{path} is a JKS store and needs it")));
+                return Err(TlsError::new(
+                    "ssl.keystore.password",
+                    format!("it must be set, because {path} is a JKS keystore"),
+                ));
             }
             (LOCATION, format!("{path}: "), parse(&bytes, password, key_password))
         }
         (None, (Some(key), Some(chain))) => {
             (KEY, String::new(), pem::read(&format!("{}\n{}", key.reveal(), chain.reveal()), key_password))
         }
-        (Some(_), _) => return Err(TlsError::new(LOCATION, format!("it stands beside {KEY} or {CHAIN}: use one"))),
+        (Some(_), _) => {
+            return Err(TlsError::new(LOCATION, format!("it cannot be set together with {KEY} or {CHAIN}")));
+        }
         (None, (Some(_), None)) => return Err(TlsError::new(KEY, format!("{CHAIN} is missing"))),
         (None, (None, Some(_))) => return Err(TlsError::new(CHAIN, format!("{KEY} is missing"))),
     };
@@ -114,19 +121,21 @@ pub(super) fn key_store(keys: &ListenerKeys, provider: &CryptoProvider) -> Resul
     let contents = contents.map_err(|problem| refused(problem.to_string()))?;
     if contents.keys.is_empty() {
         return Err(refused(match contents.has_locked_key {
-            true => "its private key is encrypted, and ssl.key.password is not set".to_owned(),
-            false => "it holds no private key".to_owned(),
+            true => "the private key is encrypted, but ssl.key.password is not set".to_owned(),
+            false => "no private key was found".to_owned(),
         }));
     }
     let mut last = String::new();
     for der in contents.keys {
         let Ok(key) = provider.key_provider.load_private_key(der.clone_key()) else {
-            last = "its private key cannot be used: RSA of 2048 to 8192 bits, P-256, P-384, P-521 and Ed25519 are supported".to_owned();
+            last = "the private key cannot be used: RSA of 2048 to 8192 bits, P-256, P-384, P-521 and Ed25519 are \
+                 supported"
+                .to_owned();
             continue;
         };
         match chain(&*key, &contents.certificates) {
             Some(chain) => return Ok(Some((Arc::new(CertifiedKey::new(chain, key)), der))),
-            None => last = "none of its certificates belongs to its private key".to_owned(),
+            None => last = "no certificate matches the private key".to_owned(),
         }
     }
     Err(refused(last))
@@ -157,7 +166,7 @@ pub(super) fn trust_store(keys: &ListenerKeys) -> Result<Option<Vec<CertificateD
     const INLINE: &str = "ssl.truststore.certificates";
     let (key, place, contents) = match (keys.get(LOCATION).filter(|path| !path.is_empty()), non_empty(keys, INLINE)) {
         (None, None) => return Ok(None),
-        (Some(_), Some(_)) => return Err(TlsError::new(LOCATION, format!("it stands beside {INLINE}: use one"))),
+        (Some(_), Some(_)) => return Err(TlsError::new(LOCATION, format!("it cannot be set together with {INLINE}"))),
         (None, Some(text)) => (INLINE, String::new(), pem::read(text.reveal(), None)),
         (Some(path), None) => {
             let bytes = read_file(path).map_err(|problem| TlsError::new(LOCATION, format!("{path}: {problem}")))?;
@@ -166,7 +175,7 @@ pub(super) fn trust_store(keys: &ListenerKeys) -> Result<Option<Vec<CertificateD
     };
     match contents {
         Ok(contents) if contents.trusted.is_empty() => {
-            Err(TlsError::new(key, format!("{place}it holds no certificate")))
+            Err(TlsError::new(key, format!("{place}no certificate was found")))
         }
         Ok(contents) => Ok(Some(contents.trusted)),
         Err(problem @ (StoreProblem::PasswordNeeded | StoreProblem::WrongPassword)) => {

@@ -145,7 +145,7 @@ async fn old_certificates_do() {
     let stranger = Authority::new(dir.path(), "ca2");
     let server = stores(Some(Path::new(&version_1)), &authority.pem(), "");
     let (_, refused) = shake(&server, &stores(None, &stranger.pem(), ""), "localhost").await.unwrap_err();
-    assert!(refused.contains("nobody in the trust store has signed it"), "{refused}");
+    assert!(refused.contains("it is not signed by a CA in the truststore"), "{refused}");
 }
 
 /// A small cluster has its clients' own certificates in the trust store. Each speaks for itself alone.
@@ -175,14 +175,14 @@ async fn who_is_trusted_speaks_for_nobody_else() {
         let server = stores(Some(&broker), &alice.pem(), "ssl.client.auth=required");
         let as_admin = shake(&server, &stores(Some(&forged), &authority.pem(), ""), "localhost").await;
         let (refused, _) = as_admin.unwrap_err();
-        assert!(refused.contains("nobody in the trust store has signed it"), "{extension}: {refused}");
+        assert!(refused.contains("it is not signed by a CA in the truststore"), "{extension}: {refused}");
         let herself = stores(Some(Path::new(&path("own.pem"))), &authority.pem(), "");
         let herself = shake(&server, &herself, "localhost");
         assert_eq!(herself.await, Ok(Some("CN=alice".to_owned())), "{extension}");
         // Nor may she pose as a broker to whom trusts her.
         let posed = shake(&stores(Some(&forged), &alice.pem(), ""), &stores(None, &alice.pem(), ""), "localhost").await;
         let (_, refused) = posed.unwrap_err();
-        assert!(refused.starts_with("the peer's certificate is refused: "), "{extension}: {refused}");
+        assert!(refused.starts_with("the peer's certificate was rejected: "), "{extension}: {refused}");
     }
 }
 

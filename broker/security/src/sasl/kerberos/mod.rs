@@ -20,8 +20,8 @@ const MODULES: [&str; 2] =
 /// The bit of "no security layer", and so no size of its buffers.
 const NO_LAYER: [u8; 4] = [1, 0, 0, 0];
 /// What a build without the feature says wherever Kerberos is asked for.
-pub(super) const ABSENT: &str =
-    "this build has no Kerberos; the Debian package and the image have it, and so has a build with --features kerberos";
+pub(super) const ABSENT: &str = "this build has no Kerberos support; use the Debian package, the container image, or \
+    a build with --features kerberos";
 
 /// One end of GSS-API's security context.
 trait Context: Debug + Send {
@@ -66,8 +66,8 @@ impl Identity {
     /// There is none, or it would ask for a password.
     pub fn read(modules: &[LoginModule]) -> Result<Identity, SaslError> {
         let module = modules.iter().find(|module| MODULES.contains(&&*module.class));
-        let module =
-            module.ok_or_else(|| SaslError::Config(format!("GSSAPI needs JAAS text with a {}", MODULES[0])))?;
+        let module = module
+            .ok_or_else(|| SaslError::Config(format!("GSSAPI needs a JAAS configuration with a {}", MODULES[0])))?;
         let is_set = |name| module.option(name).is_some_and(|value| value.eq_ignore_ascii_case("true"));
         let file = |name| module.option(name).map(|file| file.strip_prefix("file:").unwrap_or(file).to_owned());
         let keytab = is_set("useKeyTab").then(|| file("keyTab").unwrap_or_else(|| "/etc/krb5.keytab".to_owned()));
@@ -109,7 +109,7 @@ impl Acceptor {
         const RULES: &str = "sasl.kerberos.principal.to.local.rules";
         let Identity::Keytab { principal, file: keytab } = Identity::read(modules)? else {
             return Err(SaslError::config(
-                "tickets cannot be checked without keys: the Krb5LoginModule needs useKeyTab=true",
+                "a listener needs a keytab to verify tickets: the Krb5LoginModule needs useKeyTab=true",
             ));
         };
         system::accept(&principal, &keytab)?;
@@ -141,7 +141,7 @@ impl Accepting {
             let client = self.context.client()?;
             let name = self.acceptor.names.of(&client).ok_or_else(|| {
                 SaslError::Authentication(format!(
-                    "no rule of sasl.kerberos.principal.to.local.rules makes a plain name of {}",
+                    "no rule of sasl.kerberos.principal.to.local.rules maps {} to a short name",
                     shown(&client)
                 ))
             })?;
@@ -162,7 +162,10 @@ impl Accepting {
 fn without_layer(layers: &[u8]) -> Result<(), SaslError> {
     match layers {
         [layers, _, _, _, ..] if layers & NO_LAYER[0] != 0 => Ok(()),
-        _ => Err(SaslError::authentication("the peer wants Kerberos to protect the connection; SASL_SSL does that")),
+        _ => Err(SaslError::authentication(
+            "the peer requires a Kerberos security layer, which is not supported; use SASL_SSL to protect the \
+             connection",
+        )),
     }
 }
 
@@ -181,12 +184,12 @@ impl KerberosLogin {
         let identity = Identity::read(modules)?;
         match (modules.iter().find_map(|module| module.option("serviceName")), keys.get(KEY)) {
             (Some(own), Some(key)) if own != key => {
-                Err(SaslError::Config(format!("{KEY} is {key}, and serviceName in JAAS is {own}")))
+                Err(SaslError::Config(format!("{KEY} is {key}, but serviceName in the JAAS configuration is {own}")))
             }
             (Some(service), _) | (_, Some(service)) => Ok(KerberosLogin { identity, service: service.to_owned() }),
-            (None, None) => {
-                Err(SaslError::Config(format!("{KEY} is not set, nor serviceName in JAAS; it is usually kafka")))
-            }
+            (None, None) => Err(SaslError::Config(format!(
+                "{KEY} is not set, and the JAAS configuration has no serviceName; the usual value is kafka"
+            ))),
         }
     }
 }

@@ -62,7 +62,7 @@ impl Rule {
         let part = |name| given(name).unwrap_or_default();
         let n_parts = usize::from(part("parts").parse::<u8>().map_err(|_| wrong())?);
         if formatted(part("format"), &vec![""; n_parts + 1]).is_none() {
-            return Err(format!("{text:?} may name $0 to ${n_parts} alone"));
+            return Err(format!("{text:?} may refer only to $0 to ${n_parts}"));
         }
         let times = given("all").map_or(1, |_| usize::MAX);
         let from = given("from").map(java_regex::compile).transpose()?;

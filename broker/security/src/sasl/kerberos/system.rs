@@ -76,9 +76,9 @@ fn tickets(identity: &Identity) -> Result<Cred, SaslError> {
     match identity {
         Identity::Keytab { principal, file } => readable(file)
             .and_then(|()| acquired(Some(principal)))
-            .map_err(|error| error.context(&format!("{principal} gets no ticket with keytab {file}"))),
+            .map_err(|error| error.context(&format!("cannot obtain a ticket for {principal} with keytab {file}"))),
         Identity::TicketCache { principal, .. } => acquired(principal.as_deref())
-            .map_err(|error| error.context(&format!("there is no ticket in {cache}, run kinit"))),
+            .map_err(|error| error.context(&format!("there is no ticket in {cache} (run kinit)"))),
     }
 }
 
@@ -90,7 +90,7 @@ fn readable(keytab: &str) -> Result<(), SaslError> {
 pub(super) fn accept(principal: &str, keytab: &str) -> Result<Box<dyn Context>, SaslError> {
     let keys = readable(keytab)
         .and_then(|()| acquire(Some(principal), sys::GSS_C_ACCEPT, &[(c"keytab", &format!("FILE:{keytab}"))]))
-        .map_err(|error| error.context(&format!("no key of {principal} in keytab {keytab}")))?;
+        .map_err(|error| error.context(&format!("cannot read a key for {principal} from keytab {keytab}")))?;
     Ok(Box::new(End { context: ServerCtx::new(Some(keys)), step: |context, token| context.step(token, None) }))
 }
 
@@ -109,7 +109,7 @@ pub(super) fn initiate(
     // The host as it was named, as Java asks; then what DNS and `domain_realm` make of it.
     let (context, token) = begin(format!("{service}/{}", host.to_lowercase()), GSS_NT_KRB5_PRINCIPAL)
         .or_else(|_| begin(format!("{service}@{host}"), GSS_NT_HOSTBASED_SERVICE))
-        .map_err(|error| credential_error(error).context(&format!("no ticket for {service}/{host}")))?;
+        .map_err(|error| credential_error(error).context(&format!("cannot obtain a ticket for {service}/{host}")))?;
     Ok((Box::new(End { context, step: |context, token| context.step(Some(token), None) }), token))
 }
 
@@ -209,7 +209,8 @@ impl<C: SecurityContext + Debug + Send> Context for End<C> {
 
     fn client(&self) -> Result<String, SaslError> {
         let name = self.context.source_name().and_then(|name| name.display_name()).map_err(exchange_error)?;
-        String::from_utf8(name.to_vec()).map_err(|_| SaslError::authentication("its principal is no UTF-8"))
+        String::from_utf8(name.to_vec())
+            .map_err(|_| SaslError::authentication("the client's principal is not valid UTF-8"))
     }
 
     fn wrap(&mut self, message: &[u8]) -> Result<Vec<u8>, SaslError> {

@@ -42,7 +42,7 @@ pub(super) fn address(host: &str, port: u16) -> String {
 pub(super) fn hint(text: &str) -> &'static str {
     let is_number = |port: &str| port.len() > 4 && port.bytes().all(|byte| byte.is_ascii_digit());
     if ["${", "$(", "{{", "<", "%{"].iter().any(|opening| text.contains(opening)) {
-        "; a template was not filled in"
+        "; a template placeholder was not replaced"
     } else if text.contains('#') {
         "; a comment needs a line of its own"
     } else if text.starts_with(['"', '\'']) {
@@ -70,8 +70,9 @@ pub fn zookeeper_connect(text: &str) -> Result<String, ConfigError> {
     let (servers, chroot) = text.split_at(text.find('/').unwrap_or(text.len()));
     let nodes = chroot.strip_prefix('/').filter(|nodes| !nodes.is_empty());
     if let Some(wrong) = nodes.and_then(|nodes| nodes.split('/').find(|node| ["", ".", ".."].contains(node))) {
-        let what = if wrong.is_empty() { "an empty name; write it without the extra /" } else { "a relative name" };
-        return Err(refused(format!("the path {chroot:?} holds {what}")));
+        let what =
+            if wrong.is_empty() { "an empty segment; remove the extra /" } else { "a relative segment (. or ..)" };
+        return Err(refused(format!("the path {chroot:?} contains {what}")));
     }
     let read = |server: String| {
         let has_port = server.rsplit_once(':').is_some_and(|(_, port)| !port.is_empty() && !port.ends_with(']'));

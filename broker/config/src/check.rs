@@ -39,14 +39,14 @@ fn check_authorizer(config: &KafkaConfig) -> Checked {
     let name = config.authorizer_class_name.as_str();
     refuse_unless(name.is_empty() || AUTHORIZERS.contains(&name), KEY, || {
         format!(
-            "{name} is a Java class, which cannot be run; Kedge decides as Kafka's own authorizers: {}",
+            "Kedge cannot load the Java class {name}; use one of the built-in authorizers: {}",
             AUTHORIZERS.join(", ")
         )
     })?;
     let has_type = |principal: &str| name.is_empty() || principal.trim().is_empty() || principal.contains(':');
     let stranger = config.super_users.split(';').find(|principal| !has_type(principal));
     refuse_unless(stranger.is_none(), "super.users", || {
-        format!("{:?} is no principal: it is written type:name, as in User:admin", stranger.unwrap_or_default().trim())
+        format!("{:?} is not a principal; write type:name, as in User:admin", stranger.unwrap_or_default().trim())
     })
 }
 
@@ -59,10 +59,10 @@ fn check_quorum(config: &KafkaConfig) -> Checked {
     })?;
     let (id, is_voter) = (config.node_id, config.controller_quorum_voters.contains_key(&config.node_id));
     refuse_unless(is_voter || !config.process_roles.controller, "controller.quorum.voters", || {
-        format!("process.roles holds controller, so node.id {id} must be one of the voters")
+        format!("process.roles contains controller, so node.id {id} must be one of the voters")
     })?;
     refuse_unless(!is_voter || config.process_roles.controller, "controller.quorum.voters", || {
-        format!("process.roles does not hold controller, so node.id {id} must not be one of the voters")
+        format!("process.roles does not contain controller, so node.id {id} must not be one of the voters")
     })?;
     // Kafka asks the same of its controllers; a KRaft broker has no use for the flag and is left alone.
     let lacks_zookeeper = config.process_roles.controller
@@ -79,29 +79,29 @@ fn check_roles(config: &KafkaConfig) -> Checked {
         config.listeners.iter().filter(|listener| is_controller_listener(&listener.name)).count();
     if !config.process_roles.controller {
         return refuse_unless(own_controller_listeners == 0, "controller.listener.names", || {
-            "none of them may stand in listeners when process.roles is broker".to_owned()
+            "none of these may be included in listeners when process.roles is broker".to_owned()
         });
     }
     let first = &config.controller_listener_names[0];
     refuse_unless(
         config.listeners.iter().any(|listener| listener.name == *first),
         "controller.listener.names",
-        || format!("its first entry {first} must stand in listeners when process.roles holds controller"),
+        || format!("its first entry {first} must be included in listeners when process.roles contains controller"),
     )?;
     refuse_unless(
         config.process_roles.broker || own_controller_listeners == config.listeners.len(),
         "listeners",
-        || "it may only hold controller listeners when process.roles is controller".to_owned(),
+        || "it may contain only controller listeners when process.roles is controller".to_owned(),
     )
 }
 
 fn check_zookeeper_mode(config: &KafkaConfig) -> Checked {
     refuse_unless(config.zookeeper_connect.is_some(), "zookeeper.connect", || {
-        "it must be set unless process.roles is".to_owned()
+        "it must be set when process.roles is not set".to_owned()
     })?;
     match config.reserved_broker_max_id() {
         Some(reserved_max_id) => refuse_unless(config.node_id <= reserved_max_id, "broker.id", || {
-            format!("{} is above reserved.broker.max.id {reserved_max_id}", config.node_id)
+            format!("{} is greater than reserved.broker.max.id {reserved_max_id}", config.node_id)
         })?,
         None => refuse_unless(config.node_id != KafkaConfig::NO_NODE_ID, "broker.id", || {
             "it must be set when broker.id.generation.enable is false".to_owned()
@@ -109,7 +109,7 @@ fn check_zookeeper_mode(config: &KafkaConfig) -> Checked {
     }
     // Kafka lets this pass, and the migration fails on it later.
     refuse_unless(!config.controller_quorum_voters.contains_key(&config.node_id), "controller.quorum.voters", || {
-        format!("controller id {} is also the id of this broker; controllers need ids of their own", config.node_id)
+        format!("controller ID {} is also the ID of this broker; give the controller a different ID", config.node_id)
     })?;
     if !config.zookeeper_metadata_migration_enable {
         return Ok(());
@@ -145,11 +145,11 @@ fn is_one_of_each_family(a: &str, b: &str) -> bool {
 fn check_broker_listeners(config: &KafkaConfig) -> Checked {
     const ADVERTISED: &str = "advertised.listeners";
     refuse_unless(!config.advertised_listeners.is_empty(), ADVERTISED, || {
-        "a broker needs at least one listener that is no controller listener".to_owned()
+        "a broker needs at least one listener that is not a controller listener".to_owned()
     })?;
     for advertised in &config.advertised_listeners {
         let is_listened = config.listeners.iter().any(|listener| listener.name == advertised.name);
-        refuse_unless(is_listened, ADVERTISED, || format!("{} does not stand in listeners", advertised.name))?;
+        refuse_unless(is_listened, ADVERTISED, || format!("{} is not included in listeners", advertised.name))?;
         refuse_unless(advertised.host != "0.0.0.0", ADVERTISED, || {
             format!("{advertised} cannot be reached by clients; advertise a routable address")
         })?;
@@ -161,7 +161,7 @@ fn check_broker_listeners(config: &KafkaConfig) -> Checked {
     refuse_unless(
         config.advertised_listeners.iter().any(|listener| listener.name == *name),
         "inter.broker.listener.name",
-        || format!("{name} does not stand in advertised.listeners"),
+        || format!("{name} is not included in advertised.listeners"),
     )
 }
 
@@ -179,25 +179,25 @@ fn check_protocols(config: &KafkaConfig) -> Checked {
 fn check_numbers(config: &KafkaConfig) -> Checked {
     let wait_ms = config.replica_fetch_wait_max_ms;
     refuse_unless(wait_ms <= config.replica_socket_timeout_ms, "replica.fetch.wait.max.ms", || {
-        format!("{wait_ms} is above replica.socket.timeout.ms {}", config.replica_socket_timeout_ms)
+        format!("{wait_ms} is greater than replica.socket.timeout.ms {}", config.replica_socket_timeout_ms)
     })?;
     refuse_unless(i64::from(wait_ms) <= config.replica_lag_time_max_ms, "replica.fetch.wait.max.ms", || {
-        format!("{wait_ms} is above replica.lag.time.max.ms {}", config.replica_lag_time_max_ms)
+        format!("{wait_ms} is greater than replica.lag.time.max.ms {}", config.replica_lag_time_max_ms)
     })?;
     let queued_bytes = config.queued_max_request_bytes;
     refuse_unless(
         queued_bytes <= 0 || queued_bytes >= i64::from(config.socket_request_max_bytes),
         "queued.max.request.bytes",
-        || format!("{queued_bytes} is below socket.request.max.bytes {}", config.socket_request_max_bytes),
+        || format!("{queued_bytes} is less than socket.request.max.bytes {}", config.socket_request_max_bytes),
     )?;
     let buffer_bytes = config.log_cleaner_dedupe_buffer_size / i64::from(config.log_cleaner_threads);
     refuse_unless(buffer_bytes > 1 << 20, "log.cleaner.dedupe.buffer.size", || {
-        format!("{buffer_bytes} bytes per cleaner thread; each needs more than 1 MiB")
+        format!("it leaves {buffer_bytes} bytes per cleaner thread, and each thread needs more than 1 MiB")
     })?;
     // Kafka starts with this, and then no member can join.
     refuse_unless(
         config.group_min_session_timeout_ms <= config.group_max_session_timeout_ms,
         "group.min.session.timeout.ms",
-        || format!("it is above group.max.session.timeout.ms {}", config.group_max_session_timeout_ms),
+        || format!("it is greater than group.max.session.timeout.ms {}", config.group_max_session_timeout_ms),
     )
 }

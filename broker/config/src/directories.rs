@@ -46,8 +46,8 @@ impl Properties {
                     (Found::OfNode, Found::OfNode) if java != utf8 => Err(ConfigError::new(
                         key,
                         format!(
-                            "{utf8} is not ASCII, and there are two such directories of a node. Write {} for {java}, which is Apache \
-                             Kafka's, or {} for {utf8}",
+                            "{utf8} is not ASCII, and a log directory exists under both readings of the name. Write \
+                             {} for {java}, which Apache Kafka uses, or {} for {utf8}",
                             escaped(java),
                             escaped(utf8)
                         ),

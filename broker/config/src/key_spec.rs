@@ -113,10 +113,10 @@ pub(super) trait ConfigType: Sized {
 
 fn bounded(number: i64, bounds: Bounds) -> Result<i64, String> {
     if number < bounds.min {
-        return Err(format!("{number} is below the smallest allowed value {}", bounds.min));
+        return Err(format!("{number} is less than the minimum of {}", bounds.min));
     }
     if number > bounds.max {
-        return Err(format!("{number} is above the largest allowed value {}", bounds.max));
+        return Err(format!("{number} is greater than the maximum of {}", bounds.max));
     }
     Ok(number)
 }
@@ -182,7 +182,7 @@ impl ConfigType for MigrationPolicy {
             "upgrade" => (true, false),
             "downgrade" => (false, true),
             "disabled" => (false, false),
-            _ => return Err(format!("{text:?} is none of bidirectional, upgrade, downgrade and disabled")),
+            _ => return Err(format!("{text:?} must be bidirectional, upgrade, downgrade or disabled")),
         };
         Ok(MigrationPolicy { upgrades, downgrades })
     }

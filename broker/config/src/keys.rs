@@ -84,27 +84,27 @@ const COMBINED_KEYS: &[KeySpec] = &[
     key("log.message.timestamp.after.max.ms", Long, LONG_MAX, ClusterWide, Honoured),
 ];
 
-const THREADS: Effect = NoEffect("the runtime has one thread per core and no request pool");
-const PURGATORY: Effect = NoEffect("waiting requests are woken by events and removed at once");
-const JVM_METRICS: Effect = NoEffect("it configures a JVM; use /metrics");
+const THREADS: Effect = NoEffect("Kedge runs one thread per core and has no request queue or thread pools to size");
+const PURGATORY: Effect = NoEffect("Kedge removes a delayed request as soon as it completes");
+const JVM_METRICS: Effect = NoEffect("Kedge has no JVM metrics; use the /metrics endpoint");
 /// Why reporters of metrics have no effect. Who gets numbers from one loses them, so it is worth a warning.
-pub(super) const NO_JVM_CLASS: &str = "a JVM class cannot be loaded; use /metrics";
+pub(super) const NO_JVM_CLASS: &str = "Kedge cannot load Java classes; use the /metrics endpoint";
 const JVM_REPORTER: Effect = NoEffect(NO_JVM_CLASS);
 const DEFAULT_QUOTA: Effect =
-    NoEffect("Kafka 3.0 dropped it; kafka-configs.sh --alter --client-defaults sets the quota of all clients");
+    NoEffect("Kafka 3.0 removed this key; set a default quota with kafka-configs.sh --alter --client-defaults");
 const THROTTLE: Effect =
-    NoEffect("Kafka takes it from a running cluster only: kafka-configs.sh --alter --entity-type brokers");
-const CODEC_LEVEL: Effect = NoEffect("a broker compresses at the codec's default level");
-const TIERED: Effect = Later("tiered storage is not there yet");
+    NoEffect("as in Kafka, it is only a dynamic config; set it with kafka-configs.sh --alter --entity-type brokers");
+const CODEC_LEVEL: Effect = NoEffect("the broker always compresses at the codec's default level");
+const TIERED: Effect = Later("tiered storage is not supported");
 const NEW_GROUPS: Effect =
-    NoEffect("one coordinator serves all groups, and the feature group.version lets in the consumer protocol");
-const KERBEROS: Effect = NoEffect("a new ticket is got with the keytab when half of the old one's time has passed");
-const TOKEN: Effect = NoEffect("a node's own token is renewed when four fifths of its time have passed");
-const STORE_TYPE: Effect = NoEffect("a store is read as what it is");
-const JAVA_TLS: Effect = NoEffect("it chooses among parts of Java's TLS");
-const RAFT: Effect = NoEffect("Raft entries are sent at once and resent with the next heartbeat");
-const BY_SIZE: Effect = Later("the metadata log is rolled and removed by size only");
-const CONNECT: Effect = NoEffect("a connection is given up with the request that waits for it");
+    NoEffect("one coordinator serves all groups, and the feature group.version enables the consumer protocol");
+const KERBEROS: Effect = NoEffect("Kedge obtains a new ticket from the keytab after half of the ticket's lifetime");
+const TOKEN: Effect = NoEffect("the node renews its token after 80% of the token's lifetime");
+const STORE_TYPE: Effect = NoEffect("Kedge detects the file format (JKS, PKCS12 or PEM)");
+const JAVA_TLS: Effect = NoEffect("it selects a part of Java's TLS implementation, which Kedge does not use");
+const RAFT: Effect = NoEffect("Kedge sends Raft entries immediately and retries with the next heartbeat");
+const BY_SIZE: Effect = Later("Kedge rolls and deletes metadata log segments by size only");
+const CONNECT: Effect = NoEffect("a connection attempt times out together with the request that needs it");
 
 /// Keys that are understood and change nothing, or must not be set.
 const OTHER_KEYS: &[KeySpec] = &[
@@ -117,14 +117,14 @@ const OTHER_KEYS: &[KeySpec] = &[
         Int,
         Some("10"),
         ReadOnly,
-        NoEffect("one bound of Kedge's own holds for all requests to ZooKeeper"),
+        NoEffect("Kedge has a fixed limit for all requests to ZooKeeper"),
     ),
     key(
         "controller.quorum.election.backoff.max.ms",
         Int,
         Some("1000"),
         ReadOnly,
-        NoEffect("the random part of an election's wait is a fifth of controller.quorum.election.timeout.ms"),
+        NoEffect("the random election backoff is one fifth of controller.quorum.election.timeout.ms"),
     ),
     key("controller.quorum.retry.backoff.ms", Int, Some("20"), ReadOnly, RAFT),
     key("controller.quorum.append.linger.ms", Int, Some("25"), ReadOnly, RAFT),
@@ -135,34 +135,52 @@ const OTHER_KEYS: &[KeySpec] = &[
         Long,
         Some("30000"),
         ReadOnly,
-        Later("a broker tells the controller of a failed directory until it is heard, and does not stop"),
+        Later("the broker keeps reporting a failed log directory to the controller and does not shut down"),
     ),
     key(
         "alter.config.policy.kraft.compatibility.enable",
         Boolean,
         Some("false"),
         ReadOnly,
-        NoEffect("no policy class is run"),
+        NoEffect("Kedge does not run policy classes"),
     ),
-    key("eligible.leader.replicas.enable", Boolean, Some("false"), ReadOnly, Later("KIP-966 is not there yet")),
+    key(
+        "eligible.leader.replicas.enable",
+        Boolean,
+        Some("false"),
+        ReadOnly,
+        Later("eligible leader replicas (KIP-966) are not supported"),
+    ),
     key("group.coordinator.append.linger.ms", Int, Some("10"), ReadOnly, NEW_GROUPS),
     key(
         "log.initial.task.delay.ms",
         Long,
         Some("30000"),
         ReadOnly,
-        NoEffect("the first check comes after one interval of its own"),
+        NoEffect("each log task first runs after its own interval"),
     ),
-    key("metadata.log.segment.min.bytes", Int, Some("8388608"), ReadOnly, NoEffect("Kafka's own tests use it")),
+    key(
+        "metadata.log.segment.min.bytes",
+        Int,
+        Some("8388608"),
+        ReadOnly,
+        NoEffect("only Apache Kafka's tests use this key"),
+    ),
     key(
         "producer.id.expiration.check.interval.ms",
         Int,
         Some("600000"),
         ReadOnly,
-        NoEffect("producers are forgotten when retention is checked"),
+        NoEffect("producer IDs expire during the retention check"),
     ),
     key("remote.fetch.max.wait.ms", Int, Some("500"), ClusterWide, TIERED),
-    key("server.max.startup.time.ms", Long, LONG_MAX, ReadOnly, NoEffect("the service manager limits the start")),
+    key(
+        "server.max.startup.time.ms",
+        Long,
+        LONG_MAX,
+        ReadOnly,
+        NoEffect("Kedge has no startup timeout; set one in the service manager"),
+    ),
     key("socket.connection.setup.timeout.ms", Long, Some("10000"), ReadOnly, CONNECT),
     key("socket.connection.setup.timeout.max.ms", Long, Some("30000"), ReadOnly, CONNECT),
     key(
@@ -170,14 +188,14 @@ const OTHER_KEYS: &[KeySpec] = &[
         Long,
         Some("300000"),
         ReadOnly,
-        NoEffect("such elections follow at once from what changes"),
+        NoEffect("an unclean election takes place as soon as it becomes possible"),
     ),
     key(
         "zookeeper.metadata.migration.min.batch.size",
         Int,
         Some("200"),
         ReadOnly,
-        NoEffect("the copy's batches have a size of their own"),
+        NoEffect("Kedge chooses the batch size for copying the metadata"),
     ),
     key(
         "num.replica.alter.log.dirs.threads",
@@ -189,22 +207,28 @@ const OTHER_KEYS: &[KeySpec] = &[
     key("fetch.purgatory.purge.interval.requests", Int, Some("1000"), ReadOnly, PURGATORY),
     key("producer.purgatory.purge.interval.requests", Int, Some("1000"), ReadOnly, PURGATORY),
     key("delete.records.purgatory.purge.interval.requests", Int, Some("1"), ReadOnly, PURGATORY),
-    key("replica.socket.receive.buffer.bytes", Int, Some("65536"), ReadOnly, NoEffect("the system sizes it")),
+    key(
+        "replica.socket.receive.buffer.bytes",
+        Int,
+        Some("65536"),
+        ReadOnly,
+        NoEffect("the operating system sizes this buffer"),
+    ),
     key(
         "inter.broker.protocol.version",
         String,
         Some("3.9-IV0"),
         ReadOnly,
-        NoEffect("Kedge speaks what its peer announces"),
+        NoEffect("Kedge uses the request versions that each peer supports"),
     ),
     key(
         "log.message.format.version",
         String,
         Some("3.0-IV1"),
         ReadOnly,
-        NoEffect("format v2 is written; older messages are read and served as they are"),
+        NoEffect("Kedge writes message format v2, and serves older messages unchanged"),
     ),
-    key("log.preallocate", Boolean, Some("false"), ClusterWide, NoEffect("segments grow as they are written")),
+    key("log.preallocate", Boolean, Some("false"), ClusterWide, NoEffect("Kedge does not preallocate segment files")),
     key("log.roll.jitter.ms", Long, None, ClusterWide, Later("segments roll without jitter")),
     key("log.roll.jitter.hours", Int, Some("0"), ReadOnly, Later("segments roll without jitter")),
     key("compression.gzip.level", Int, Some("-1"), ClusterWide, CODEC_LEVEL),
@@ -217,14 +241,14 @@ const OTHER_KEYS: &[KeySpec] = &[
         String,
         None,
         ReadOnly,
-        Later("controller requests share the broker's listener"),
+        Later("controller requests use the inter-broker listener"),
     ),
     key(
         "early.start.listeners",
         String,
         None,
         ReadOnly,
-        NoEffect("on every listener super users are served at once, and others when the ACLs are loaded"),
+        NoEffect("every listener serves super users immediately, and other users once the ACLs are loaded"),
     ),
     key(
         "controller.quorum.bootstrap.servers",
@@ -245,7 +269,7 @@ const OTHER_KEYS: &[KeySpec] = &[
         Class,
         None,
         ReadOnly,
-        Refused("a JVM class cannot be loaded, and without it the quotas would be others"),
+        Refused("Kedge cannot load Java classes, and the quotas would differ without this one"),
     ),
     key("authorizer.zookeeper.url", String, None, ReadOnly, Honoured),
     key(
@@ -253,25 +277,25 @@ const OTHER_KEYS: &[KeySpec] = &[
         Class,
         None,
         ReadOnly,
-        Refused("a Java class cannot be run; its policy would not hold"),
+        Refused("Kedge cannot load Java classes, so this policy would not be enforced"),
     ),
     key(
         "alter.config.policy.class.name",
         Class,
         None,
         ReadOnly,
-        Refused("a Java class cannot be run; its policy would not hold"),
+        Refused("Kedge cannot load Java classes, so this policy would not be enforced"),
     ),
     key(
         "principal.builder.class",
         Class,
         Some("org.apache.kafka.common.security.authenticator.DefaultKafkaPrincipalBuilder"),
         PerBroker,
-        Refused("a Java class cannot be run"),
+        Refused("Kedge cannot load Java classes"),
     ),
     key("zookeeper.set.acl", Boolean, Some("false"), ReadOnly, Honoured),
     key("zookeeper.ssl.client.enable", Boolean, Some("false"), ReadOnly, Honoured),
-    key("zookeeper.sync.time.ms", Int, Some("2000"), ReadOnly, NoEffect("Kafka stopped using it long ago")),
+    key("zookeeper.sync.time.ms", Int, Some("2000"), ReadOnly, NoEffect("Apache Kafka does not use this key either")),
     key("ssl.keystore.location", String, None, PerBroker, Honoured),
     key("ssl.keystore.password", Password, None, PerBroker, Honoured),
     key("ssl.keystore.type", String, Some("JKS"), PerBroker, STORE_TYPE),
@@ -325,35 +349,47 @@ const OTHER_KEYS: &[KeySpec] = &[
     key("kafka.metrics.polling.interval.secs", Int, Some("10"), ReadOnly, JVM_METRICS),
     key("kafka.csv.metrics.dir", String, None, ReadOnly, JVM_METRICS),
     key("kafka.csv.metrics.reporter.enabled", Boolean, Some("false"), ReadOnly, JVM_METRICS),
-    key("telemetry.max.bytes", Int, Some("1048576"), ReadOnly, Later("client telemetry is not there yet")),
+    key("telemetry.max.bytes", Int, Some("1048576"), ReadOnly, Later("client telemetry is not supported")),
     key(
         "remote.log.storage.system.enable",
         Boolean,
         Some("false"),
         ReadOnly,
-        Refused("tiered storage is not supported, and records moved there could not be read"),
+        Refused("tiered storage is not supported, so records in remote storage could not be read"),
     ),
-    key("security.providers", String, None, ReadOnly, NoEffect("it names Java classes")),
-    key("controller.message.queue.size", Int, Some("10"), ReadOnly, NoEffect("Kafka dropped it")),
-    key("replica.lag.max.messages", Long, Some("4000"), ReadOnly, NoEffect("lag is a time since Kafka 0.9")),
-    key("unstable.api.versions.enable", Boolean, Some("false"), ReadOnly, NoEffect("only stable versions are served")),
+    key("security.providers", String, None, ReadOnly, NoEffect("Kedge cannot load Java classes")),
+    key("controller.message.queue.size", Int, Some("10"), ReadOnly, NoEffect("Apache Kafka removed this key")),
+    key(
+        "replica.lag.max.messages",
+        Long,
+        Some("4000"),
+        ReadOnly,
+        NoEffect("Kafka 0.9 removed this key; use replica.lag.time.max.ms"),
+    ),
+    key(
+        "unstable.api.versions.enable",
+        Boolean,
+        Some("false"),
+        ReadOnly,
+        NoEffect("Kedge supports only stable versions"),
+    ),
     key(
         "unstable.feature.versions.enable",
         Boolean,
         Some("false"),
         ReadOnly,
-        NoEffect("only stable versions are served"),
+        NoEffect("Kedge supports only stable versions"),
     ),
 ];
 
-const PROVIDER_TIMES: Effect = NoEffect("timeouts and retries towards the identity provider are fixed");
+const PROVIDER_TIMES: Effect = NoEffect("the timeouts and retries for the identity provider are fixed");
 
 /// Security keys that DescribeConfigs does not list. Each is named in full, so that a misspelled one is reported as unknown.
 pub(super) const UNLISTED_KEYS: &[(&str, Effect)] = &[
     ("authorizer.zookeeper.session.timeout.ms", Honoured),
     (
         "sasl.client.callback.handler.class",
-        Later("a Java class cannot be run; the node logs in with its JAAS configuration"),
+        Later("Kedge cannot load Java classes; the node authenticates with its JAAS configuration"),
     ),
     ("sasl.login.callback.handler.class", Honoured),
     ("sasl.login.class", Honoured),
@@ -391,22 +427,25 @@ const FAMILIES: &[(&str, Effect)] = &[
     ("config.providers.", Honoured),
     ("remote.log.", TIERED),
     ("log.local.retention.", TIERED),
-    ("group.consumer.", NoEffect("the assignor is uniform unless members ask for range")),
-    ("group.share.", Later("share groups are not served")),
-    ("authorizer.zookeeper.connection.timeout.ms", NoEffect("a node waits for its ACLs as long as it takes")),
-    ("authorizer.zookeeper.max.in.flight.requests", NoEffect("one bound of Kedge's own holds")),
-    ("authorizer.zookeeper.clientCnxnSocket", NoEffect("authorizer.zookeeper.ssl.client.enable alone decides")),
+    ("group.consumer.", NoEffect("Kedge uses the uniform assignor unless the members request range")),
+    ("group.share.", Later("share groups are not supported")),
+    ("authorizer.zookeeper.connection.timeout.ms", NoEffect("the node waits for its ACLs without a timeout")),
+    ("authorizer.zookeeper.max.in.flight.requests", NoEffect("Kedge has a fixed limit for all requests to ZooKeeper")),
+    (
+        "authorizer.zookeeper.clientCnxnSocket",
+        NoEffect("only authorizer.zookeeper.ssl.client.enable determines whether the connection uses TLS"),
+    ),
     (
         "zookeeper.clientCnxnSocket",
-        NoEffect("zookeeper.ssl.client.enable alone decides whether ZooKeeper is spoken to in TLS"),
+        NoEffect("only zookeeper.ssl.client.enable determines whether the connection uses TLS"),
     ),
-    ("listener.name.", Later("settings of one listener are not there yet")),
+    ("listener.name.", Later("this key cannot be set per listener")),
 ];
 
 static KEYS: LazyLock<BTreeMap<&'static str, KeySpec>> = LazyLock::new(|| {
     let mut keys = BTreeMap::new();
     for spec in FIELD_KEYS.iter().chain(COMBINED_KEYS).chain(OTHER_KEYS) {
-        assert!(keys.insert(spec.name, *spec).is_none(), "{} stands twice in the tables of keys", spec.name);
+        assert!(keys.insert(spec.name, *spec).is_none(), "{} appears twice in the key tables", spec.name);
     }
     keys
 });
@@ -414,6 +453,11 @@ static KEYS: LazyLock<BTreeMap<&'static str, KeySpec>> = LazyLock::new(|| {
 /// Every broker key, sorted by name.
 pub fn keys() -> impl Iterator<Item = &'static KeySpec> {
     KEYS.values()
+}
+
+/// The known keys that [`keys`] does not list. A name that ends with a dot is the prefix of a family of keys.
+pub fn unlisted_keys() -> impl Iterator<Item = &'static str> {
+    UNLISTED_KEYS.iter().chain(FAMILIES).map(|(name, _)| *name)
 }
 
 /// One broker key.

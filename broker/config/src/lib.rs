@@ -1,9 +1,14 @@
-//! A node's static configuration: Kafka's `server.properties` and `--override`, read once at start.
+//! Reads a node's static configuration: Kafka's `server.properties` and the `--override` options.
 //!
-//! `text_file` and `properties` read the text, `providers` fetches values that stand elsewhere, `directories` finds out what a name means that is not ASCII, `old_spellings` translates
-//! keys of former releases, `keys` knows every key, `kafka_config` is the typed result, `read` puts it together, `check` refuses what
-//! contradicts itself, `verdict` says what becomes of each line, and `likely_mistakes` what was surely meant otherwise.
-//! `security_audit` finds the security keys that are set but not in force.
+//! Begin with [`KafkaConfig::from_properties`] in `read`, which runs these steps:
+//!
+//! 1. `text_file` and `properties` parse the file. `directories` decides how a log directory with a non-ASCII name is read.
+//! 2. `providers` resolves references such as `${file:…}`, and `old_spellings` translates the keys of old Kafka versions.
+//! 3. `verdict` decides whether each key is honoured, ignored or refused. It uses the key tables in `keys`, and `security_audit`, which
+//!    finds security keys that are set but not in force. `likely_mistakes` adds warnings. `--check-config` prints these verdicts.
+//! 4. `kafka_config` holds the typed result, and `check` rejects keys that contradict each other.
+//!
+//! A new key goes into `kafka_config` or `keys`, and into `descriptions.txt`, from which `docs/configuration.md` is generated.
 
 mod addresses;
 mod check;
@@ -32,10 +37,11 @@ pub use directories::Found;
 pub use effective::EffectiveConfig;
 pub use kafka_config::{AdminListen, FirstStart, KafkaConfig, Roles};
 pub use key_spec::{ConfigError, Dynamic, Effect, KeySpec, Kind, MigrationPolicy};
-pub use keys::{effect, is_sensitive, key_spec, keys};
+pub use keys::{effect, is_sensitive, key_spec, keys, unlisted_keys};
 pub use likely_mistakes::RACK_AWARE_SELECTOR;
 pub use listener_keys::client_keys;
 pub use listeners::{ListenerConfig, SecurityProtocol};
+pub use old_spellings::old_spellings;
 pub use properties::{Entry, Properties, PropertiesError, unescape_value};
 pub use read::quorum_voters;
 pub use text_file::read_text;

@@ -1,4 +1,7 @@
-//! Values that were surely meant otherwise than Kafka reads them, or that it does not start with.
+//! Finds values that are probably mistakes, such as a comment after a value or a template placeholder that was not replaced.
+//!
+//! It also finds values that Kedge accepts and Apache Kafka rejects. The result is a warning; the value is not changed. Begin with
+//! `of_entry`, which checks one line of a file.
 
 use kedge_controller::kafka_definitions;
 
@@ -25,17 +28,20 @@ pub(super) fn of_entry(entry: &Entry) -> Option<String> {
     }
     if entry.has_no_break_space && value.is_ascii() {
         return Some(
-            "a no-break space was taken for a blank: delete it, for Apache Kafka it is a character".to_owned(),
+            "a no-break space was read as an ordinary space; delete it, because Apache Kafka reads it as part of the \
+             key or value"
+                .to_owned(),
         );
     }
     // U+FFFD: the file is no UTF-8, so nobody wrote it as such.
     match entry.utf8.as_deref().map(str::trim) {
         Some(utf8) if utf8 == value => Some(format!(
-            "not ASCII: read as UTF-8, since that directory is there, while Kafka reads ISO 8859-1; write {} in its place",
+            "the value is not ASCII and was read as UTF-8 because that directory exists, but Kafka reads ISO 8859-1; \
+             write {} instead",
             shown(key, utf8)
         )),
         Some(utf8) if !utf8.contains('\u{fffd}') => Some(format!(
-            "not ASCII: read as ISO 8859-1, as Kafka does; if UTF-8 is meant, write {} in its place",
+            "the value is not ASCII and was read as ISO 8859-1, as in Kafka; if you meant UTF-8, write {} instead",
             shown(key, utf8)
         )),
         _ => of_value(key, value),
@@ -43,7 +49,7 @@ pub(super) fn of_entry(entry: &Entry) -> Option<String> {
 }
 
 pub(super) fn swallowed(next: &str) -> String {
-    format!("the line ends with a backslash, so {next} in the next one is part of the value")
+    format!("the line ends with a backslash, so {next} on the next line is part of the value")
 }
 
 fn shown(key: &str, value: &str) -> String {
@@ -58,7 +64,8 @@ pub(super) fn of_value(key: &str, value: &str) -> Option<String> {
     }
     if value.is_empty() && EMPTY_IS_NOT_UNSET.contains(&key) {
         return Some(
-            "it is empty and taken for not set; Apache Kafka does not start with that: delete the line".to_owned(),
+            "the empty value is treated as not set, but Apache Kafka does not start with it; delete the line"
+                .to_owned(),
         );
     }
     if !matches!(spec.kind, Kind::String | Kind::List | Kind::Class) {
@@ -74,12 +81,12 @@ pub(super) fn of_value(key: &str, value: &str) -> Option<String> {
     }
     // In a mapping rule, `${name}` refers to a named group.
     if is_template(value) && !(key.ends_with(".rules") && value.contains("(?<")) {
-        return Some("a template that was not filled in is part of the value".to_owned());
+        return Some("the value contains a template placeholder that was not replaced".to_owned());
     }
     match key {
         "log.dirs" | "log.dir" | "metadata.log.dir" => list(value).iter().find_map(|directory| of_directory(directory)),
         "replica.selector.class" if !value.is_empty() && value != RACK_AWARE_SELECTOR => Some(format!(
-            "a JVM class cannot be loaded, so consumers read from leaders; {RACK_AWARE_SELECTOR} is built in"
+            "Kedge cannot load Java classes, so consumers fetch from leaders; only {RACK_AWARE_SELECTOR} is built in"
         )),
         "super.users" => value.split(';').find_map(|principal| of_super_user(trim(principal))),
         "group.coordinator.rebalance.protocols" if value.to_ascii_lowercase().contains("consumer") => Some(
@@ -87,12 +94,13 @@ pub(super) fn of_value(key: &str, value: &str) -> Option<String> {
         ),
         "zookeeper.connect" => {
             let (_, path) = value.split_once('/')?;
-            let why = "everything behind the first / is the chroot, also further servers: write it once, behind the last server";
+            let why = "everything after the first / is the chroot, including further servers; write the chroot once, \
+                after the last server";
             path.contains(',').then(|| why.to_owned())
         }
         "controller.quorum.voters" => value
             .contains("@0.0.0.0:")
-            .then(|| "nobody can be told to connect to 0.0.0.0, and Kafka refuses it".to_owned()),
+            .then(|| "other nodes cannot connect to 0.0.0.0, and Apache Kafka rejects this address".to_owned()),
         _ => None,
     }
 }
@@ -113,7 +121,7 @@ fn of_super_user(principal: &str) -> Option<String> {
     } else if principal_type != "User" {
         Some(format!("{principal:?} matches no client: the type of every client's principal is User"))
     } else if name.starts_with(' ') {
-        Some(format!("in {principal:?} the blank after the colon is part of the name"))
+        Some(format!("in {principal:?} the space after the colon is part of the name"))
     } else if name.starts_with(['"', '\'']) {
         Some(format!("in {principal:?} the quotes are part of the name"))
     } else if name == "*" {
@@ -129,10 +137,13 @@ fn of_super_user(principal: &str) -> Option<String> {
 
 fn of_directory(directory: &str) -> Option<String> {
     if directory.starts_with('~') || directory.starts_with("file:") {
-        return Some(format!("{directory:?} is taken as it stands, below the working directory"));
+        return Some(format!("{directory:?} is read literally, as a path relative to the working directory"));
     }
     let second = [";/", ":/", " /"].iter().find(|second| directory.contains(**second))?;
-    Some(format!("{directory:?} is one directory: several are separated by commas, not by {:?}", &second[..1]))
+    Some(format!(
+        "{directory:?} is read as one directory; separate directories with commas, not with {:?}",
+        &second[..1]
+    ))
 }
 
 /// A key without case and separators.
@@ -157,10 +168,10 @@ mod tests {
                     broker.rack=Zürich\nbroker.id=1 \u{a0}\n\u{a0}num.partitions=1\nzookeeper.connect=h/kafka,i/kafka\ncontroller.quorum.voters=1@0.0.0.0:9093\n";
         let properties = Properties::from_bytes(file.as_bytes()).unwrap();
         let likely_mistakes = properties.entries().iter().map(|entry| {
-            format!("{}={}\n    {}", entry.key, entry.value, of_entry(entry).unwrap_or_else(|| "no doubt".to_owned()))
+            format!("{}={}\n    {}", entry.key, entry.value, of_entry(entry).unwrap_or_else(|| "no warning".to_owned()))
         });
         let likely_mistakes = likely_mistakes.collect::<Vec<_>>().join("\n");
-        assert!(!likely_mistakes.contains("no doubt"), "{likely_mistakes}");
+        assert!(!likely_mistakes.contains("no warning"), "{likely_mistakes}");
         insta::assert_snapshot!(likely_mistakes);
     }
 

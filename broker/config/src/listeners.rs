@@ -67,7 +67,7 @@ pub(super) fn protocol_map(text: &str) -> Result<BTreeMap<String, SecurityProtoc
             .rsplit_once(':')
             .ok_or_else(|| ConfigError::new(KEY, format!("{entry:?} is not of the form NAME:PROTOCOL")))?;
         let protocol = security_protocol(protocol.trim())
-            .ok_or_else(|| ConfigError::new(KEY, format!("{:?} is no security protocol", protocol.trim())))?;
+            .ok_or_else(|| ConfigError::new(KEY, format!("{:?} is not a security protocol", protocol.trim())))?;
         map.insert(name.trim().to_ascii_uppercase(), protocol);
     }
     Ok(map)

@@ -19,6 +19,17 @@ const RENAMED: &[(&str, &str)] = &[
 
 /// Minutes between looks at retention, up to 0.8.0.
 pub(super) const INTERVAL_MINS: &str = "log.cleanup.interval.mins";
+const INTERVAL_MS: &str = "log.retention.check.interval.ms";
+
+/// The old keys for a host and a port, and the key that replaces both.
+const ADDRESSES: [(&str, &str, &str); 2] =
+    [("host.name", "port", "listeners"), ("advertised.host.name", "advertised.port", "advertised.listeners")];
+
+/// Every old key that is translated, with the key that replaces it.
+pub fn old_spellings() -> impl Iterator<Item = (&'static str, &'static str)> {
+    let addresses = ADDRESSES.into_iter().flat_map(|(host, port, new)| [(host, new), (port, new)]);
+    RENAMED.iter().copied().chain([(INTERVAL_MINS, INTERVAL_MS)]).chain(addresses)
+}
 
 /// Replaces old spellings in `values`; a key that is given in today's spelling wins.
 pub(super) fn translate(values: &mut BTreeMap<String, String>, warnings: &mut Vec<Warning>) -> Result<(), ConfigError> {
@@ -28,8 +39,7 @@ pub(super) fn translate(values: &mut BTreeMap<String, String>, warnings: &mut Ve
         }
     }
     if let Some(minutes) = values.remove(INTERVAL_MINS) {
-        const TODAYS: &str = "log.retention.check.interval.ms";
-        replace(values, warnings, &[INTERVAL_MINS], TODAYS, || {
+        replace(values, warnings, &[INTERVAL_MINS], INTERVAL_MS, || {
             let minutes = i32::read(&minutes, ANY).map_err(|problem| ConfigError::new(INTERVAL_MINS, problem))?;
             Ok((i64::from(minutes) * 60_000).to_string())
         })?;
@@ -43,9 +53,7 @@ fn translate_addresses(values: &mut BTreeMap<String, String>, warnings: &mut Vec
     // What is missing of the advertised address is the listener's own, as in Kafka up to 2.8.
     let mut missing = (String::new(), "9092".to_owned());
     let listeners = values.get("listeners").cloned();
-    for (host_key, port_key, new) in
-        [("host.name", "port", "listeners"), ("advertised.host.name", "advertised.port", "advertised.listeners")]
-    {
+    for (host_key, port_key, new) in ADDRESSES {
         let host = values.remove(host_key);
         let port = values.remove(port_key);
         let given: Vec<&str> =
@@ -64,8 +72,8 @@ fn translate_addresses(values: &mut BTreeMap<String, String>, warnings: &mut Vec
         }
         let port = match port {
             Some(port) if port.starts_with("tcp://") => {
-                let why =
-                    "it is the address of a Kubernetes or Docker service and no port, and Kafka 3.0 dropped the key";
+                let why = "the value is the address of a Kubernetes or Docker service, not a port, and Kafka 3.0 \
+                    removed this key";
                 warnings.push(Warning::NoEffect { key: port_key.to_owned(), why, is_loss: false });
                 None
             }

@@ -50,7 +50,7 @@ impl Properties {
         let (bytes, has_mark) = match decode(bytes) {
             FileText::Plain { bytes, has_mark } => (bytes, has_mark),
             FileText::Utf16(text) => {
-                let trouble = "it is UTF-16, which Apache Kafka cannot read: save it as plain text (UTF-8)";
+                let trouble = "the file is UTF-16, which Apache Kafka cannot read; save it as plain text (UTF-8)";
                 return Ok(Properties { apaches_trouble: Some(trouble), ..Properties::parse(&text)? });
             }
         };
@@ -69,8 +69,8 @@ impl Properties {
                 }
             }
         }
-        let trouble =
-            "it begins with a byte order mark, which Apache Kafka takes for a part of the first line: save it without";
+        let trouble = "the file begins with a byte order mark, which Apache Kafka reads as part of the first line; \
+            save it without the mark";
         Ok(Properties { apaches_trouble: has_mark.then_some(trouble), ..Properties::of(entries) })
     }
 

@@ -48,7 +48,7 @@ impl Allowed {
         let path = without_dots(path);
         match self.0.is_empty() || self.0.iter().any(|allowed| path.starts_with(allowed)) {
             true => Ok(()),
-            false => Err("allowed.paths does not hold it".to_owned()),
+            false => Err("the path is outside allowed.paths".to_owned()),
         }
     }
 }
@@ -96,8 +96,8 @@ fn provider(name: &str, values: &BTreeMap<String, String>) -> Result<Provider, C
         Allowed(paths.iter().map(|path| without_dots(Path::new(path))).collect())
     };
     let class = values.get(&class_key);
-    let class =
-        class.ok_or_else(|| ConfigError::new(&class_key, format!("{PROVIDERS} names {name}, which has no class")))?;
+    let class = class
+        .ok_or_else(|| ConfigError::new(&class_key, format!("it must be set, because {PROVIDERS} lists {name}")))?;
     match class.strip_prefix(PACKAGE) {
         Some("FileConfigProvider") => Ok(Provider::File(allowed())),
         Some("DirectoryConfigProvider") => Ok(Provider::Directory(allowed())),
@@ -111,7 +111,7 @@ fn provider(name: &str, values: &BTreeMap<String, String>) -> Result<Provider, C
         _ => Err(ConfigError::new(
             &class_key,
             format!(
-                "a Java class cannot be run, and {class} is none of Kafka's own, which are known: {PACKAGE}FileConfigProvider, \
+                "Kedge cannot load the Java class {class}; the built-in providers are {PACKAGE}FileConfigProvider, \
                  DirectoryConfigProvider and EnvVarConfigProvider"
             ),
         )),
@@ -171,7 +171,7 @@ impl Provider {
             Provider::Directory(allowed) => {
                 let mut names = Path::new(key).components();
                 let (Some(Component::Normal(_)), None) = (names.next(), names.next()) else {
-                    return Err("it is no name of a file in that directory".to_owned());
+                    return Err("the key must be the name of a file directly in that directory".to_owned());
                 };
                 let file = Path::new(path).join(key);
                 allowed.check(&file)?;
@@ -180,7 +180,9 @@ impl Provider {
             Provider::Environment(pattern) => {
                 let is_allowed = pattern.as_ref().is_none_or(|pattern| pattern.is_match(key).unwrap_or(false));
                 if !path.is_empty() || !is_allowed {
-                    return Err("allowlist.pattern, or the form ${name:VARIABLE}, does not allow it".to_owned());
+                    return Err("the variable does not match allowlist.pattern, or the reference is not of the form \
+                         ${name:VARIABLE}"
+                        .to_owned());
                 }
                 (sources.variable)(key).ok_or_else(|| "there is no such environment variable".to_owned())
             }

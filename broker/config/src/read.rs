@@ -76,8 +76,7 @@ impl KafkaConfig {
                 return Err(ConfigError::new(&line.key, problem));
             }
         }
-        let doubtful = lines.into_iter();
-        warnings.extend(doubtful.filter_map(|JudgedLine { key, line, likely_mistake, .. }| {
+        warnings.extend(lines.into_iter().filter_map(|JudgedLine { key, line, likely_mistake, .. }| {
             Some(Warning::LikelyMistake { key, line, why: likely_mistake? })
         }));
         providers::resolve(&mut values, Sources::LOCAL)?;
@@ -90,7 +89,8 @@ impl KafkaConfig {
         check::check(&config)?;
         if let Some(unroutable) = config.advertised_listeners.iter().find(|listener| listener.host == "::") {
             let why = format!(
-                "{unroutable} is what clients are told, as by Kafka: those on other machines cannot connect to it"
+                "{unroutable} is advertised to clients, as in Kafka, but clients on other machines cannot connect to \
+                 it"
             );
             warnings.push(Warning::LikelyMistake { key: "advertised.listeners".to_owned(), line: None, why });
         }
@@ -244,7 +244,7 @@ fn node_id(values: &Values, is_kraft: bool) -> Result<i32, ConfigError> {
     {
         return Err(ConfigError::new(
             "broker.id",
-            format!("{broker_id} differs from node.id {node_id}; set one of them, or both to the same id"),
+            format!("{broker_id} differs from node.id {node_id}; set one of them, or both to the same ID"),
         ));
     }
     let key = if is_kraft { "node.id" } else { "broker.id" };
@@ -270,7 +270,10 @@ fn log_dirs(values: &Values) -> Result<Vec<PathBuf>, ConfigError> {
         }
         // It would be taken for a partition of the outer one.
         if let Some(outer) = dirs.iter().find(|outer| *outer != dir && dir.starts_with(outer)) {
-            return Err(ConfigError::new(key, format!("{} lies in {}", dir.display(), outer.display())));
+            return Err(ConfigError::new(
+                key,
+                format!("{} is inside the log directory {}", dir.display(), outer.display()),
+            ));
         }
     }
     Ok(dirs)
@@ -309,7 +312,7 @@ fn inter_broker_listener(values: &Values) -> Result<String, ConfigError> {
             let protocol = protocol.unwrap_or("PLAINTEXT").to_ascii_uppercase();
             match listeners::security_protocol(&protocol) {
                 Some(_) => Ok(protocol),
-                None => Err(ConfigError::new(PROTOCOL, format!("{protocol:?} is no security protocol"))),
+                None => Err(ConfigError::new(PROTOCOL, format!("{protocol:?} is not a security protocol"))),
             }
         }
     }

@@ -157,8 +157,9 @@ fn of_cipher_suites(key: &str, value: &str) -> Option<Finding> {
         return None;
     }
     let unsupported = unsupported_cipher_suites(value);
-    (!unsupported.is_empty())
-        .then(|| Finding::Partial(format!("not supported, and left out: {}", unsupported.join(", "))))
+    (!unsupported.is_empty()).then(|| {
+        Finding::Partial(format!("these cipher suites are not supported and are ignored: {}", unsupported.join(", ")))
+    })
 }
 
 /// A name without the differences that come from case and from the spelling of environment variables.
@@ -218,7 +219,8 @@ impl SecurityAudit {
             || self.listeners.iter().any(|listener| self.in_force(listener, key).iter().any(|read| read == name));
         if replaces_java_tls(key, value) && is_read() {
             return Some(Finding::Refused(
-                "Java code cannot be run, so its checks of certificates would not apply".to_owned(),
+                "Kedge cannot run Java code, so the certificate checks of this class or algorithm would not apply"
+                    .to_owned(),
             ));
         }
         if scoped.is_none() && matches!(effect(name), None | Some(Effect::Later(_))) {
@@ -282,7 +284,8 @@ impl SecurityAudit {
     fn of_client_auth(&self, is_read: bool) -> Option<Finding> {
         let mut with_tls = self.listeners.iter().filter(|listener| listener.needs(CLIENT_AUTH));
         let Some(open) = with_tls.find(|listener| self.in_force(listener, CLIENT_AUTH).is_empty()) else {
-            return (!is_read).then(|| Finding::Ignored("each listener has no TLS, or its own value".to_owned()));
+            return (!is_read)
+                .then(|| Finding::Ignored("every listener either has no TLS or sets its own value".to_owned()));
         };
         let why =
             format!("as in Kafka, a SASL_SSL listener asks for certificates only with {}", open.prefixed(CLIENT_AUTH));
@@ -322,7 +325,7 @@ impl SecurityAudit {
         let is_disabled = !is_enabled && Mechanism::from_name(&mechanism.to_uppercase()).is_some();
         if !listener.needs(key) || is_disabled {
             return Finding::Unused(format!(
-                "listener {} has no use for it with its protocol and mechanisms",
+                "listener {} does not use it with its security protocol and SASL mechanisms",
                 meant.to_uppercase()
             ));
         }
@@ -353,7 +356,7 @@ impl SecurityAudit {
         let is_for_tls = key.contains("zookeeper.ssl.");
         let why = match key {
             "super.users" | "allow.everyone.if.no.acl.found" if lacks(AUTHORIZER) && !value.is_empty() => {
-                "authorizer.class.name is not set, so every client may do everything"
+                "authorizer.class.name is not set, so every client can perform every operation"
             }
             "delegation.token.master.key" if self.values.get("delegation.token.secret.key").is_some() => {
                 return Some(Finding::Unused("delegation.token.secret.key is set".to_owned()));
@@ -364,7 +367,7 @@ impl SecurityAudit {
             _ if key.starts_with("authorizer.zookeeper.") && lacks("authorizer.zookeeper.url") => {
                 let why = "without authorizer.zookeeper.url, ACLs are read with the zookeeper.* settings";
                 if key == ACL_TLS && is_true(key) && !is_true(TLS) {
-                    return Some(Finding::Refused(format!("{why}, which have no TLS")));
+                    return Some(Finding::Refused(format!("{why}, which do not enable TLS")));
                 }
                 why
             }

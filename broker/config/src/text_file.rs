@@ -48,7 +48,7 @@ pub fn read_text(file: &Path) -> io::Result<String> {
     let mut bytes = Vec::new();
     let read = File::open(file)?.take(MAX_BYTES).read_to_end(&mut bytes)?;
     if read as u64 == MAX_BYTES {
-        return Err(io::Error::new(io::ErrorKind::FileTooLarge, "the file is too large for a text"));
+        return Err(io::Error::new(io::ErrorKind::FileTooLarge, "the file is too large; the limit is 256 MiB"));
     }
     Ok(match decode(&bytes) {
         FileText::Plain { bytes, .. } => String::from_utf8_lossy(bytes).into_owned(),

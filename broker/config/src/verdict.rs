@@ -48,7 +48,7 @@ impl fmt::Display for Verdict {
             Verdict::NoEffect(why) => write!(f, "accepted without effect: {why}"),
             Verdict::NotYet(why) => write!(f, "not yet honoured: {why}"),
             Verdict::Unknown(None) => f.write_str("unknown: ignored with a warning"),
-            Verdict::Unknown(Some(meant)) => write!(f, "unknown: ignored with a warning; it is written {meant}"),
+            Verdict::Unknown(Some(meant)) => write!(f, "unknown: ignored with a warning; did you mean {meant}?"),
             Verdict::Refused(why) => write!(f, "refused: {why}"),
         }
     }
@@ -92,8 +92,8 @@ pub fn judge_lines(properties: &Properties, overrides: &[(String, String)]) -> V
         let is_hidden = is_sensitive(key) || swallowed.is_some() || is_piece_of_jaas(key, value);
         let swallowed = swallowed.or_else(|| swallowed_restriction(properties.entries().get(place)?, &context.values));
         let verdict = match repeated {
-            Some((Some(line), ..)) => Verdict::NotUsed { why: format!("line {line} gives the key again") },
-            Some((None, ..)) => Verdict::NotUsed { why: "an --override gives the key".to_owned() },
+            Some((Some(line), ..)) => Verdict::NotUsed { why: format!("line {line} sets the key again") },
+            Some((None, ..)) => Verdict::NotUsed { why: "an --override sets the key".to_owned() },
             None => swallowed.map_or_else(|| context.verdict(key, value), Verdict::Refused),
         };
         let is_used = !matches!(verdict, Verdict::NotUsed { .. } | Verdict::Refused(_));
@@ -168,7 +168,7 @@ impl Context {
                 }
                 Warning::Superseded { old, new } if old.split(", ").any(|old| old == key) => {
                     return Verdict::NotUsed {
-                        why: format!("an old spelling, and {new} is set{}", elsewhere(old, new)),
+                        why: format!("this is an old spelling, and {new} is set{}", elsewhere(old, new)),
                     };
                 }
                 Warning::NoEffect { key: old, why, .. } if old == key => return Verdict::NoEffect(why),

@@ -100,12 +100,12 @@ impl fmt::Display for Warning {
         match self {
             Warning::Unknown { key, meant: None } => write!(f, "{key}: unknown key, ignored"),
             Warning::Unknown { key, meant: Some(meant) } => {
-                write!(f, "{}: unknown key, ignored; it is written {meant}", key.escape_debug())
+                write!(f, "{}: unknown key, ignored; did you mean {meant}?", key.escape_debug())
             }
             Warning::ApachesTrouble(why) => write!(f, "properties file: {why}"),
             Warning::LikelyMistake { key, line: Some(line), why } => write!(f, "{key}: line {line}: {why}"),
             Warning::LikelyMistake { key, line: None, why } => write!(f, "{key}: {why}"),
-            Warning::Duplicate { key } => write!(f, "{key}: given more than once, the last value counts"),
+            Warning::Duplicate { key } => write!(f, "{key}: set more than once; the last value is used"),
             Warning::Translated { old, new, value } => write!(f, "{old}: old spelling, read as {new}={value}"),
             Warning::Superseded { old, new } => {
                 write!(f, "{old}: old spelling, ignored since {new} is set{}", elsewhere(old, new))
@@ -120,7 +120,7 @@ impl fmt::Display for Warning {
 /// Where the value of an old key belongs that has lost against another key than its own.
 pub(super) fn elsewhere(old: &str, new: &str) -> &'static str {
     match old.starts_with("advertised") && new == "listeners" {
-        true => ", as by Kafka 3.0 and later; advertised.listeners is its place today",
+        true => ", as in Kafka 3.0 and later; put the address in advertised.listeners",
         false => "",
     }
 }

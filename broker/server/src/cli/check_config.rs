@@ -19,9 +19,9 @@ use crate::startup;
 /// How much is shown of what is in force.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, clap::ValueEnum)]
 pub(super) enum Detail {
-    /// What differs from Kafka's defaults, and where the node is.
+    /// Show the node's ID, listeners and directories, and the values that differ from Kafka's defaults.
     Changed,
-    /// Every key that is honoured.
+    /// Show every key that is honoured.
     Full,
 }
 
@@ -59,7 +59,10 @@ fn checked(
     let (properties, title) = match file {
         Some(file) => (read_node_properties(file)?, file.display().to_string()),
         None if from_environment => (Properties::default(), "from the environment".to_owned()),
-        None => (KafkaConfig::built_in_properties(), "without a file, one combined node".to_owned()),
+        None => (
+            KafkaConfig::built_in_properties(),
+            "built-in configuration: one combined broker and controller".to_owned(),
+        ),
     };
     Ok(report(&properties, overrides, &title, canonical_host_name, detail))
 }
@@ -109,20 +112,20 @@ fn report(
         .collect();
     if !todays.is_empty() {
         text.push_str(
-            "\nApache Kafka 3.x drops the old spellings without a word, and without listeners it is on port 9092.\n\
-             Before it reads this file, replace them by:\n",
+            "\nApache Kafka 3.x silently ignores the old spellings, and listens on port 9092 if listeners is not set.\n\
+             Before you use this file with Apache Kafka, replace them with:\n",
         );
         todays.iter().for_each(|line| text.extend([line, "\n"]));
     }
     match loaded {
         Ok((problems, mut config, _)) => {
-            for likely_mistake in problems {
-                write!(text, "\nWARN: {likely_mistake}\n").expect("a String takes every write");
+            for problem in problems {
+                write!(text, "\nWARN: {problem}\n").expect("a String takes every write");
             }
             config.advertise_host(host_name);
             text.push_str("\nIn force");
             if detail == Detail::Changed {
-                text.push_str(" (every other key: the default of Kafka 3.9; --check-config=full shows them)");
+                text.push_str(" (other keys have Kafka 3.9's defaults; --check-config=full lists them)");
             }
             text.push_str(":\n");
             for (key, value) in config.in_force(detail == Detail::Full) {
@@ -131,7 +134,7 @@ fn report(
             (text, None)
         }
         Err(problem) => {
-            text.push_str("\nA node does not start with this.\n");
+            text.push_str("\nA node does not start with this configuration.\n");
             (text, Some(problem))
         }
     }

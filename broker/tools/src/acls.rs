@@ -42,60 +42,63 @@ pub struct AclsArgs {
     /// Removes ACLs.
     #[arg(long)]
     remove: bool,
-    /// Lists ACLs, all of them or those of the resources that are named.
+    /// Lists all ACLs, or the ACLs of the given resources.
     #[arg(long)]
     list: bool,
-    /// Whom the ACL allows something, as User:alice; User:* is everybody. May be repeated, as all flags with a value.
+    /// Principal to allow, such as User:alice. User:* matches all users. Can be repeated.
     #[arg(long, value_name = "PRINCIPAL")]
     allow_principal: Vec<String>,
-    /// Whom the ACL denies something. What is denied stays denied, whatever else allows it.
+    /// Principal to deny. A deny ACL takes precedence over any allow ACL. Can be repeated.
     #[arg(long, value_name = "PRINCIPAL")]
     deny_principal: Vec<String>,
-    /// The address from which --allow-principal is allowed; every one without it.
+    /// IP address from which --allow-principal is allowed. Can be repeated [default: all hosts].
     #[arg(long, value_name = "ADDRESS")]
     allow_host: Vec<String>,
-    /// The address from which --deny-principal is denied; every one without it.
+    /// IP address from which --deny-principal is denied. Can be repeated [default: all hosts].
     #[arg(long, value_name = "ADDRESS")]
     deny_host: Vec<String>,
-    /// What is allowed or denied: All, Read, Write, Create, Delete, Alter, Describe, ClusterAction, DescribeConfigs, AlterConfigs,
-    /// IdempotentWrite, CreateTokens or DescribeTokens.
+    /// Operation to allow or deny: All, Read, Write, Create, Delete, Alter, Describe, ClusterAction, DescribeConfigs,
+    /// AlterConfigs, IdempotentWrite, CreateTokens or DescribeTokens. Can be repeated.
     #[arg(long, value_name = "OPERATION")]
     operation: Vec<String>,
-    /// Topics, or '*'.
+    /// Topic that the ACLs apply to, or '*' for all topics. Can be repeated.
     #[arg(long, value_name = "TOPIC", allow_hyphen_values = true)]
     topic: Vec<String>,
-    /// Consumer groups, or '*'.
+    /// Consumer group that the ACLs apply to, or '*' for all groups. Can be repeated.
     #[arg(long, value_name = "GROUP", allow_hyphen_values = true)]
     group: Vec<String>,
-    /// The cluster.
+    /// Selects the cluster as the resource.
     #[arg(long)]
     cluster: bool,
-    /// Transactional ids, or '*'.
+    /// Transactional ID that the ACLs apply to, or '*' for all IDs. Can be repeated.
     #[arg(long, value_name = "ID", allow_hyphen_values = true)]
     transactional_id: Vec<String>,
-    /// Delegation tokens, or '*'.
+    /// Delegation token that the ACLs apply to, or '*' for all tokens. Can be repeated.
     #[arg(long, value_name = "TOKEN-ID", allow_hyphen_values = true)]
     delegation_token: Vec<String>,
-    /// Users, as User:alice, for CreateTokens and DescribeTokens.
+    /// User that the ACLs apply to, such as User:alice, for the operations CreateTokens and DescribeTokens. Can be
+    /// repeated.
     #[arg(long, value_name = "PRINCIPAL")]
     user_principal: Vec<String>,
-    /// literal: the name as it is; prefixed: every name that begins so. To list and remove also any: this very name in either pattern;
-    /// match: whatever affects the name.
+    /// How resource names are matched: literal (the exact name) or prefixed (every name with this prefix). --list and
+    /// --remove also accept any (ACLs with exactly this name, of either type) and match (all ACLs that affect the
+    /// name).
     #[arg(long, value_enum, value_name = "TYPE", default_value = "literal", ignore_case = true)]
     resource_pattern_type: PatternFilter,
-    /// What a producer needs: Write, Describe and Create on topics, Write and Describe on transactional ids.
+    /// Selects the ACLs that a producer needs: Write, Describe and Create on topics, and Write and Describe on
+    /// transactional IDs.
     #[arg(long)]
     producer: bool,
-    /// What a consumer needs: Read and Describe on topics, Read on groups.
+    /// Selects the ACLs that a consumer needs: Read and Describe on topics, and Read on groups.
     #[arg(long)]
     consumer: bool,
-    /// With --producer: IdempotentWrite on the cluster, which brokers before 2.8 want.
+    /// With --producer, also selects IdempotentWrite on the cluster, which brokers older than Kafka 2.8 require.
     #[arg(long)]
     idempotent: bool,
-    /// With --list: only ACLs of this principal.
+    /// With --list, shows only the ACLs of this principal. Can be repeated.
     #[arg(long, value_name = "PRINCIPAL")]
     principal: Vec<String>,
-    /// Asks nothing before it removes.
+    /// Removes ACLs without asking for confirmation.
     #[arg(long)]
     force: bool,
     #[command(flatten)]
@@ -133,7 +136,7 @@ type Rules = Vec<(Pattern, Vec<Entry>)>;
 pub fn run(args: &AclsArgs, out: &mut impl Write) -> Result<(), ToolError> {
     args.check()?;
     for word in &args.ignored {
-        eprintln!("WARN Ignoring the argument '{word}', which belongs to no option");
+        eprintln!("WARN Ignoring the argument '{word}', which does not belong to any option");
     }
     let Some(mut client) = args.connection.client("kedge-acls")? else {
         return Err(usage(TOOL, "Missing required argument \"[bootstrap-server]\""));
@@ -312,7 +315,7 @@ impl AclsArgs {
             || old_way.zk_tls_config_file.is_some()
         {
             let text =
-                "--authorizer-properties is not served: ACLs are changed by brokers, name them by --bootstrap-server";
+                "--authorizer-properties is not supported: use --bootstrap-server to change ACLs through the brokers";
             return Err(ToolError::new(text));
         }
         if [self.add, self.remove, self.list].into_iter().filter(|given| *given).count() != 1 {

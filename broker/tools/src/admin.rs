@@ -325,7 +325,7 @@ impl AdminClient {
                 return Ok(None);
             }
             if !std::mem::replace(&mut self.is_wait_told, true) {
-                eprintln!("WARN No broker can be reached, trying for another {} s", time_left.as_secs_f32().ceil());
+                eprintln!("WARN No broker can be reached; retrying for another {} s", time_left.as_secs_f32().ceil());
             }
             sleep(RETRY_PAUSE).await;
         }

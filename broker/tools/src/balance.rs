@@ -35,13 +35,14 @@ const SHOWN_MAX: usize = 20;
 /// Commands of `kedge balance`.
 #[derive(Debug, Subcommand)]
 pub enum BalanceCommand {
-    /// Shows what would move, and why. Changes nothing.
+    /// Shows which partitions would be reassigned, and why. Changes nothing.
     Plan(PlanArgs),
-    /// Spreads the partitions by itself from now on; or, with --drain, empties brokers before they leave.
+    /// Enables automatic rebalancing. With --drain, drains the given brokers instead.
     Start(StartArgs),
-    /// Shows what it does now, and what it waits for.
+    /// Shows what the balancer is doing and what it is waiting for.
     Status(ShowArgs),
-    /// Begins nothing any more; or, with --drain, lets those brokers stay.
+    /// Stops the balancer from starting reassignments, including those of a drain. With --drain, cancels the drain of
+    /// the given brokers instead.
     Stop(StopArgs),
 }
 
@@ -49,13 +50,13 @@ pub enum BalanceCommand {
 #[derive(Clone, Debug, Args)]
 #[command(group(clap::ArgGroup::new("way").required(true)))]
 pub struct WayArgs {
-    /// Brokers to ask, HOST:PORT separated by commas.
+    /// Bootstrap servers to connect to: HOST:PORT pairs, separated by commas.
     #[arg(long, group = "way", value_name = "SERVERS")]
     bootstrap_server: Option<String>,
-    /// Controllers to ask, HOST:PORT separated by commas.
+    /// Controllers to connect to: HOST:PORT pairs, separated by commas.
     #[arg(long, group = "way", value_name = "SERVERS")]
     bootstrap_controller: Option<String>,
-    /// A properties file for the client: security.protocol, and the keys ssl.* and sasl.* as Kafka's clients have them.
+    /// Properties file with client settings: security.protocol, ssl.* and sasl.*, as for Kafka's clients.
     #[arg(long, value_name = "FILE")]
     command_config: Option<std::path::PathBuf>,
 }
@@ -65,7 +66,7 @@ pub struct WayArgs {
 pub struct ShowArgs {
     #[command(flatten)]
     way: WayArgs,
-    /// The document as JSON.
+    /// Prints the result as JSON.
     #[arg(long)]
     json: bool,
 }
@@ -75,7 +76,7 @@ pub struct ShowArgs {
 pub struct PlanArgs {
     #[command(flatten)]
     show: ShowArgs,
-    /// As if these brokers were to leave.
+    /// Plans as if these brokers were being drained: broker IDs, separated by commas.
     #[arg(long, value_delimiter = ',', value_name = "IDS")]
     drain: Vec<BrokerId>,
 }
@@ -85,7 +86,8 @@ pub struct PlanArgs {
 pub struct StartArgs {
     #[command(flatten)]
     way: WayArgs,
-    /// Brokers to empty: they get no new partitions, and those that they have go to others.
+    /// Brokers to drain: IDs, separated by commas. They receive no new partitions, and their replicas are reassigned to
+    /// other brokers.
     #[arg(long, value_delimiter = ',', value_name = "IDS")]
     drain: Vec<BrokerId>,
 }
@@ -95,10 +97,10 @@ pub struct StartArgs {
 pub struct StopArgs {
     #[command(flatten)]
     way: WayArgs,
-    /// Brokers that are to stay after all.
+    /// Brokers whose drain is cancelled: IDs, separated by commas.
     #[arg(long, value_delimiter = ',', value_name = "IDS")]
     drain: Vec<BrokerId>,
-    /// Takes back what is under way, too.
+    /// Also cancels the balancer's reassignments that are in progress.
     #[arg(long)]
     cancel: bool,
 }
@@ -135,7 +137,7 @@ async fn run(command: &BalanceCommand, out: &mut impl Write) -> Result<u8, ToolE
         Told::Status(status) => write!(out, "{}", status_screen(&status))?,
         Told::Plan(plan) => write!(out, "{}", plan_screen(&plan))?,
         Told::Done(text) => write!(out, "{}", view::wrapped("", &text))?,
-        Told::Traffic(_) => return Err(ToolError::new("a broker's counters are no answer to this")),
+        Told::Traffic(_) => return Err(ToolError::new("unexpected response: the node sent traffic counters")),
         Told::Refused(why) => {
             write!(out, "{}", view::wrapped("refused: ", &why))?;
             return Ok(REFUSED);
@@ -166,16 +168,16 @@ async fn find_and_ask(connector: &SharedConnector, named: &[String], ask: &Ask) 
 
 fn status_screen(status: &Status) -> String {
     let about = match status.activity {
-        Activity::Off => "off: kedge balance start turns it on",
-        Activity::Stopped => "stopped: kedge balance start goes on",
+        Activity::Off => "off: run kedge balance start to enable automatic rebalancing",
+        Activity::Stopped => "stopped: run kedge balance start to resume",
         Activity::Waiting => "waiting",
-        Activity::Moving => "moving partitions",
-        Activity::Resting if status.ahead.refusals.is_empty() => "at rest: there is nothing to do",
-        Activity::Resting => "at rest: nothing more can be done",
+        Activity::Moving => "reassigning partitions",
+        Activity::Resting if status.ahead.refusals.is_empty() => "idle: nothing to reassign",
+        Activity::Resting => "idle: the remaining reassignments are not possible",
     };
     let mut text = format!("state    {about}\n");
     if let Some(wait) = &status.waits_for {
-        text.push_str(&view::wrapped("waits    ", &wait.to_string()));
+        text.push_str(&view::wrapped("waiting  ", &wait.to_string()));
     }
     if !status.leaving.is_empty() {
         let leaving: Vec<String> = status.leaving.iter().map(BrokerId::to_string).collect();
@@ -185,18 +187,18 @@ fn status_screen(status: &Status) -> String {
     for (id, broker) in &status.brokers {
         let size = broker.bytes.map_or("?".to_owned(), bytes);
         let note = match () {
-            () if !broker.is_alive => "   away",
-            () if status.leaving.contains(id) && broker.replicas == 0 => "   empty: it may go",
-            () if status.leaving.contains(id) => "   leaves",
+            () if !broker.is_alive => "   offline",
+            () if status.leaving.contains(id) && broker.replicas == 0 => "   empty: safe to remove",
+            () if status.leaving.contains(id) => "   draining",
             () => "",
         };
         text.push_str(&format!("{id:<9}{:>8}{:>10}{size:>12}{note}\n", broker.replicas, broker.leaders));
     }
     for MovingView { partition, adding, removing, bytes: all, copied } in status.moving.iter().take(SHOWN_MAX) {
-        let how_far = format!("{partition}: {removing:?} to {adding:?}, {} of {}", bytes(*copied), bytes(*all));
-        text.push_str(&view::wrapped("moves    ", &how_far));
+        let how_far = format!("{partition}: {removing:?} to {adding:?}, {} of {} copied", bytes(*copied), bytes(*all));
+        text.push_str(&view::wrapped("running  ", &how_far));
     }
-    status.given_up.iter().for_each(|given_up| text.push_str(&view::wrapped("gave up  ", given_up)));
+    status.given_up.iter().for_each(|given_up| text.push_str(&view::wrapped("aborted  ", given_up)));
     if status.ahead.count > 0 || !status.ahead.refusals.is_empty() {
         text.push_str(&plan_screen(&status.ahead));
     }
@@ -205,11 +207,12 @@ fn status_screen(status: &Status) -> String {
 
 fn plan_screen(plan: &PlanView) -> String {
     let mut text = match plan.count {
-        0 => "plan     nothing to move\n".to_owned(),
+        0 => "plan     nothing to reassign\n".to_owned(),
         count => {
             let size = format!(
-                "{} moves, {} to copy; at least {}",
+                "{} reassignment{}, {} to copy (theoretical minimum: {})",
                 view::thousands(count),
+                if count == 1 { "" } else { "s" },
                 bytes(plan.bytes),
                 bytes(plan.least_bytes)
             );
@@ -221,7 +224,7 @@ fn plan_screen(plan: &PlanView) -> String {
         text.push_str(&view::wrapped("  move   ", &format!("{partition} from {from} to {to}{size}: {goal}")));
     }
     if plan.count > SHOWN_MAX {
-        text.push_str(&format!("  … and {} more (--json names them)\n", view::thousands(plan.count - SHOWN_MAX)));
+        text.push_str(&format!("  … and {} more (--json lists them)\n", view::thousands(plan.count - SHOWN_MAX)));
     }
     for refusal in &plan.refusals {
         let what = refusal.first.as_ref().map_or(String::new(), |first| match refusal.count {
@@ -229,7 +232,7 @@ fn plan_screen(plan: &PlanView) -> String {
             count => format!("{first} and {} more, ", view::thousands(count - 1)),
         });
         let why = format!("broker {}: {what}{}: {}", refusal.broker, refusal.goal, refusal.why);
-        text.push_str(&view::wrapped("  stays  ", &why));
+        text.push_str(&view::wrapped("blocked  ", &why));
     }
     text
 }
@@ -283,13 +286,13 @@ mod tests {
         let screen = status_screen(&status);
         let lines = [
             "state    waiting",
-            "waits    partitions are out of sync: orders-0 on 2, and 2 more",
+            "waiting  partitions are out of sync: orders-0 on 2, and 2 more",
             "draining 4",
-            "4               9         4      8.0 GB   leaves",
-            "moves    orders-1: [4] to [1], 512.0 MB of 1.0 GB",
-            "gave up  orders-9: cancelled: the copy made no progress",
-            "plan     1 moves, 3.0 GB to copy; at least 3.0 GB",
-            "  move   orders-3 from 4 to 1, 3.0 GB: its broker is being emptied",
+            "4               9         4      8.0 GB   draining",
+            "running  orders-1: [4] to [1], 512.0 MB of 1.0 GB copied",
+            "aborted  orders-9: cancelled: the copy made no progress",
+            "plan     1 reassignment, 3.0 GB to copy (theoretical minimum: 3.0 GB)",
+            "  move   orders-3 from 4 to 1, 3.0 GB: its broker is being drained",
         ];
         lines.iter().for_each(|line| assert!(screen.lines().any(|it| it == *line), "{line}\n{screen}"));
         assert!(screen.lines().all(|line| line.chars().count() <= view::WIDTH), "{screen}");

@@ -14,14 +14,14 @@ use crate::{
 /// Commands of `kedge cluster`.
 #[derive(Debug, Subcommand)]
 pub enum ClusterCommand {
-    /// Shows the cluster's id.
+    /// Shows the cluster ID.
     ClusterId(Way),
-    /// Forgets a broker that will not come back. Only a quorum can.
+    /// Unregisters a broker that has been removed permanently. Requires KRaft mode.
     Unregister {
         /// How to reach the cluster.
         #[command(flatten)]
         way: Way,
-        /// The broker's id.
+        /// ID of the broker to unregister.
         #[arg(long, short, value_name = "ID")]
         id: i32,
     },
@@ -31,13 +31,13 @@ pub enum ClusterCommand {
 #[derive(Debug, Args)]
 #[command(group(clap::ArgGroup::new("way").required(true)))]
 pub struct Way {
-    /// Brokers to ask, HOST:PORT separated by commas.
+    /// Bootstrap servers to connect to: HOST:PORT pairs, separated by commas.
     #[arg(long, short, group = "way", value_name = "SERVERS")]
     bootstrap_server: Option<String>,
-    /// Controllers to ask, HOST:PORT separated by commas.
+    /// Controllers to connect to: HOST:PORT pairs, separated by commas.
     #[arg(long, short = 'C', group = "way", value_name = "SERVERS")]
     bootstrap_controller: Option<String>,
-    /// A properties file for the client: security.protocol, and the keys ssl.* and sasl.* as Kafka's clients have them.
+    /// Properties file with client settings: security.protocol, ssl.* and sasl.*, as for Kafka's clients.
     #[arg(long, short, value_name = "FILE")]
     config: Option<PathBuf>,
 }

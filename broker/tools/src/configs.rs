@@ -67,16 +67,17 @@ const ABSENT_TYPES: [&str; 2] = ["broker-loggers", "client-metrics"];
 pub struct ConfigsArgs {
     #[command(flatten)]
     connection: Connection,
-    /// Shows configs.
+    /// Shows the configs of an entity.
     #[arg(long)]
     describe: bool,
-    /// Changes configs.
+    /// Changes the configs of an entity.
     #[arg(long)]
     alter: bool,
-    /// Shows every config, not only those set while brokers run.
+    /// With --describe, shows all configs instead of only the dynamic ones.
     #[arg(long)]
     all: bool,
-    /// topics, brokers, groups, users, clients or ips; users and clients together for the clients of a user.
+    /// Entity type: topics, brokers, groups, users, clients or ips. Give both users and clients to select a client ID
+    /// of one user.
     #[arg(long, value_name = "TYPE")]
     entity_type: Vec<String>,
     #[command(flatten)]
@@ -93,25 +94,26 @@ pub struct ConfigsArgs {
     /// Short for --entity-type groups --entity-name GROUP.
     #[arg(long, value_name = "GROUP", allow_hyphen_values = true)]
     group: Option<String>,
-    /// Configs to set: k1=v1,k2=[v1,v2],k3=v3.
+    /// Configs to set, such as k1=v1,k2=[v1,v2],k3=v3. Put square brackets around a value that contains commas.
     #[arg(long, value_name = "CONFIGS")]
     add_config: Option<String>,
-    /// A properties file of configs to set.
+    /// Properties file with the configs to set.
     #[arg(long, value_name = "FILE")]
     add_config_file: Option<PathBuf>,
-    /// Configs to remove: k1,k2.
+    /// Names of the configs to remove, separated by commas.
     #[arg(long, value_name = "NAMES", value_delimiter = ',')]
     delete_config: Vec<String>,
-    /// Accepted; nothing is ever asked.
+    /// Accepted and ignored: this tool never asks for confirmation.
     #[arg(long, hide = true)]
     force: bool,
-    /// In place of brokers, for SCRAM credentials that have to be there before the first broker starts: zookeeper.connect.
+    /// ZooKeeper connection string, to use instead of --bootstrap-server. Only for SCRAM credentials, which may have to
+    /// exist before the first broker starts.
     #[arg(long, value_name = "URLS")]
     zookeeper: Option<String>,
-    /// A properties file with the keys zookeeper.ssl.*, for --zookeeper.
+    /// Properties file with the zookeeper.ssl.* settings for --zookeeper.
     #[arg(long, value_name = "FILE")]
     zk_tls_config_file: Option<PathBuf>,
-    /// Brokers pass changes on to the controllers.
+    /// Rejected: use --bootstrap-server. Brokers forward changes to the controllers.
     #[arg(long, value_name = "SERVERS", hide = true)]
     bootstrap_controller: Option<String>,
     #[command(flatten)]
@@ -267,9 +269,7 @@ impl ConfigsArgs {
             return Err(usage(TOOL, text));
         }
         if self.bootstrap_controller.is_some() {
-            return Err(ToolError::new(
-                "--bootstrap-controller is not served: name brokers by --bootstrap-server instead",
-            ));
+            return Err(ToolError::new("--bootstrap-controller is not supported: use --bootstrap-server instead"));
         }
         if self.zookeeper.is_some() && self.connection.bootstrap_server.is_some() {
             return Err(ToolError::new("Only one of --bootstrap-server and --zookeeper can be specified"));
@@ -372,7 +372,7 @@ impl ConfigsArgs {
                 ToolError(format!("{text} {id}"))
             }),
             (kind, _) if ABSENT_TYPES.contains(&kind) => Err(ToolError(format!(
-                "Entity type {kind} is not served: this tool has topics, brokers, groups, users, clients and ips"
+                "Entity type {kind} is not supported: use topics, brokers, groups, users, clients or ips"
             ))),
             (kind, _) => Err(ToolError(format!(
                 "Invalid entity type {kind}, the entity type must be one of topics, brokers, groups, users, clients, ips with a --bootstrap-server argument"
@@ -503,7 +503,8 @@ async fn configs_of(
         include_documentation: false,
     };
     let answer = client.call(entity.target(), ANY_VERSION, make, |_| false).await?;
-    let result = answer.results.into_iter().next().ok_or_else(|| ToolError::new("the answer holds no resource"))?;
+    let result =
+        answer.results.into_iter().next().ok_or_else(|| ToolError::new("the response contains no resource"))?;
     match ErrorCode(result.error_code) {
         ErrorCode::NONE => Ok(result.configs),
         _ => Err(refusal(result.error_code, result.error_message)),

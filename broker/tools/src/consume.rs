@@ -25,66 +25,70 @@ const TOOL: &str = "consume";
 #[derive(Debug, Args)]
 #[command(arg_required_else_help = true)]
 pub struct ConsumeArgs {
-    /// Brokers to ask first, HOST:PORT separated by commas.
+    /// Bootstrap servers to connect to: HOST:PORT pairs, separated by commas.
     #[arg(long, value_name = "SERVERS")]
     bootstrap_server: Option<String>,
-    /// The topic.
+    /// Topic to read.
     #[arg(long, allow_hyphen_values = true)]
     topic: Option<String>,
-    /// Topics by a regular expression.
+    /// Regular expression that selects the topics to read.
     #[arg(long, value_name = "PATTERN")]
     include: Option<String>,
-    /// The old name of --include.
+    /// Deprecated name of --include.
     #[arg(long, value_name = "PATTERN")]
     whitelist: Option<String>,
-    /// One partition, without a group. Begins at its end unless --offset or --from-beginning says otherwise.
+    /// Reads only this partition, without joining a group. Starts at the end unless --offset or --from-beginning is
+    /// given.
     #[arg(long, value_name = "PARTITION")]
     partition: Option<i32>,
-    /// Where to begin in the partition: a number, earliest or latest.
+    /// Offset at which to start in --partition: a number, earliest or latest.
     #[arg(long, value_name = "OFFSET", allow_hyphen_values = true)]
     offset: Option<String>,
-    /// Begins at the earliest record where the group has no offset.
+    /// Starts at the earliest record in partitions for which the group has no committed offset.
     #[arg(long)]
     from_beginning: bool,
-    /// Ends after so many records.
+    /// Exits after this number of records.
     #[arg(long, value_name = "COUNT", allow_hyphen_values = true)]
     max_messages: Option<i64>,
-    /// Ends when no record came for so long, milliseconds.
+    /// Exits if no record arrives for this number of milliseconds.
     #[arg(long, value_name = "MS", allow_hyphen_values = true)]
     timeout_ms: Option<i64>,
-    /// The consumer group. Without it, one of its own whose offsets are not kept.
+    /// Consumer group to join. By default, the tool uses a group with a random name and commits no offsets.
     #[arg(long, value_name = "GROUP", allow_hyphen_values = true)]
     group: Option<String>,
-    /// What is printed: print.timestamp, print.partition, print.offset, print.headers, print.key, print.value, key.separator,
-    /// line.separator, headers.separator, null.literal, key.deserializer, value.deserializer. May be repeated.
+    /// Sets an output property: print.timestamp, print.partition, print.offset, print.headers, print.key, print.value,
+    /// key.separator, line.separator, headers.separator, null.literal, key.deserializer or value.deserializer. Can be
+    /// repeated.
     #[arg(long, value_name = "KEY=VALUE")]
     property: Vec<String>,
-    /// A file of such properties.
+    /// Properties file with output properties. --property overrides it.
     #[arg(long, value_name = "FILE")]
     formatter_config: Option<PathBuf>,
-    /// Only the default formatter.
+    /// Only the default formatter is supported.
     #[arg(long, value_name = "CLASS", hide = true)]
     formatter: Option<String>,
-    /// Deserialiser of keys.
+    /// Class name of the Kafka deserializer for keys. Custom Java classes are not supported.
     #[arg(long, value_name = "CLASS")]
     key_deserializer: Option<String>,
-    /// Deserialiser of values.
+    /// Class name of the Kafka deserializer for values. Custom Java classes are not supported.
     #[arg(long, value_name = "CLASS")]
     value_deserializer: Option<String>,
-    /// A consumer's property: auto.offset.reset, enable.auto.commit, auto.commit.interval.ms, group.id, isolation.level,
-    /// session.timeout.ms, max.poll.interval.ms, heartbeat.interval.ms, client.id. May be repeated.
+    /// Sets a consumer property: auto.offset.reset, enable.auto.commit, auto.commit.interval.ms, group.id,
+    /// isolation.level, session.timeout.ms, max.poll.interval.ms, heartbeat.interval.ms, client.id, or a security
+    /// setting. Can be repeated.
     #[arg(long, value_name = "KEY=VALUE")]
     consumer_property: Vec<String>,
-    /// A file of such properties.
+    /// Properties file with consumer properties, including security.protocol, ssl.* and sasl.*. --consumer-property
+    /// overrides it.
     #[arg(long = "consumer.config", value_name = "FILE")]
     consumer_config: Option<PathBuf>,
-    /// read_committed or read_uncommitted.
+    /// Isolation level: read_committed or read_uncommitted [default: read_uncommitted].
     #[arg(long, value_name = "LEVEL")]
     isolation_level: Option<String>,
-    /// Goes on when a record cannot be printed. Accepted: every record can be printed.
+    /// Accepted and ignored: this tool can print every record.
     #[arg(long, hide = true)]
     skip_message_on_error: bool,
-    /// Prints shutdown_complete at the end, for system tests.
+    /// Prints shutdown_complete before exiting, for system tests.
     #[arg(long)]
     enable_systest_events: bool,
 }

@@ -31,34 +31,35 @@ const TOOL: &str = "delegation-tokens";
 pub struct DelegationTokensArgs {
     #[command(flatten)]
     connection: Connection,
-    /// Makes a token.
+    /// Creates a token.
     #[arg(long)]
     create: bool,
-    /// Lets a token live longer.
+    /// Renews a token, which extends its expiry time.
     #[arg(long)]
     renew: bool,
-    /// Ends a token, at once or later.
+    /// Expires a token, immediately or after --expiry-time-period.
     #[arg(long)]
     expire: bool,
-    /// Lists tokens that the user owns, may renew or may see.
+    /// Lists the tokens that you own, can renew or have permission to describe.
     #[arg(long)]
     describe: bool,
-    /// Whose tokens, as User:alice; with --create one, by default the user that asks.
+    /// Token owner, such as User:alice. With --describe, it filters the list and can be repeated. With --create, the
+    /// default is the authenticated user.
     #[arg(long, value_name = "PRINCIPAL")]
     owner_principal: Vec<String>,
-    /// Who may renew the new token beside its owner.
+    /// Principal that can renew the new token, in addition to its owner. Can be repeated.
     #[arg(long, value_name = "PRINCIPAL")]
     renewer_principal: Vec<String>,
-    /// Milliseconds that the new token may live at most; -1: as long as the brokers let it.
+    /// Maximum lifetime of the new token, in milliseconds. Use -1 for the maximum that the brokers allow.
     #[arg(long, value_name = "MS", allow_negative_numbers = true)]
     max_life_time_period: Option<i64>,
-    /// Milliseconds from now until the token has to be renewed again; -1: what the brokers give.
+    /// Time until the renewed token expires, in milliseconds from now. Use -1 for the brokers' default.
     #[arg(long, value_name = "MS", allow_negative_numbers = true)]
     renew_time_period: Option<i64>,
-    /// Milliseconds from now until the token ends; -1: at once.
+    /// Time until the token expires, in milliseconds from now. Use -1 to expire it immediately.
     #[arg(long, value_name = "MS", allow_negative_numbers = true)]
     expiry_time_period: Option<i64>,
-    /// The HMAC of the token, as it was printed.
+    /// HMAC of the token to renew or expire, as printed by --create or --describe.
     #[arg(long, value_name = "HMAC")]
     hmac: Option<String>,
 }
@@ -165,7 +166,7 @@ async fn describe(
 /// Renews or ends a token.
 async fn change(args: &DelegationTokensArgs, client: &mut AdminClient, out: &mut impl Write) -> Result<(), ToolError> {
     let text = args.hmac.as_deref().unwrap_or_default();
-    let hmac = BASE64.decode(text).map_err(|error| ToolError(format!("--hmac is no base64: {error}")))?;
+    let hmac = BASE64.decode(text).map_err(|error| ToolError(format!("--hmac is not valid Base64: {error}")))?;
     let hmac = bytes::Bytes::from(hmac);
     let (what, error_code, expiry_timestamp_ms) = if args.renew {
         let renew_period_ms = args.renew_time_period.unwrap_or(-1);

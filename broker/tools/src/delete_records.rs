@@ -28,7 +28,8 @@ const TIMEOUT_MS: i32 = 20_000;
 pub struct DeleteRecordsArgs {
     #[command(flatten)]
     connection: Connection,
-    /// Where partitions are to start, -1 for their end: {"partitions": [{"topic": "orders", "partition": 1, "offset": 42}], "version": 1}
+    /// JSON file with the new start offset of each partition: {"partitions": [{"topic": "orders", "partition": 1,
+    /// "offset": 42}], "version": 1}. Offset -1 deletes all records up to the high watermark.
     #[arg(long, value_name = "FILE")]
     offset_json_file: PathBuf,
 }
@@ -92,7 +93,7 @@ async fn delete(client: &mut AdminClient, topic: &str, partition_index: i32, off
         |answer: &_| only(answer).is_none_or(|it| ErrorCode(it.error_code) == ErrorCode::NOT_LEADER_OR_FOLLOWER);
     let answer =
         client.call(Target::LeaderOf(topic, partition_index), ANY_VERSION, |_| request.clone(), is_stale).await?;
-    let result = only(&answer).ok_or_else(|| ToolError::new("the broker's answer names no partition"))?;
+    let result = only(&answer).ok_or_else(|| ToolError::new("the response contains no partition"))?;
     if result.error_code == 0 { Ok(result.low_watermark) } else { Err(exception(result.error_code, None)) }
 }
 

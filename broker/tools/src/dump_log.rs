@@ -37,43 +37,44 @@ pub struct DumpLogArgs {
     /// Files to dump, separated by commas.
     #[arg(long, required = true, value_delimiter = ',')]
     files: Vec<PathBuf>,
-    /// Prints keys and values as text; includes --deep-iteration.
+    /// Prints keys and values as text. Implies --deep-iteration.
     #[arg(long)]
     print_data_log: bool,
-    /// Prints every record instead of batches only.
+    /// Prints every record, not only the batches.
     #[arg(long)]
     deep_iteration: bool,
-    /// Prints values as records of __cluster_metadata.
+    /// Decodes values as __cluster_metadata records.
     #[arg(long)]
     cluster_metadata_decoder: bool,
-    /// Prints keys and values as records of __consumer_offsets.
+    /// Decodes keys and values as __consumer_offsets records.
     #[arg(long, conflicts_with = "cluster_metadata_decoder")]
     offsets_decoder: bool,
-    /// Prints keys and values as records of __transaction_state.
+    /// Decodes keys and values as __transaction_state records.
     #[arg(long, conflicts_with_all = ["cluster_metadata_decoder", "offsets_decoder"])]
     transaction_log_decoder: bool,
-    /// Prints keys as StringDecoder, LongDecoder or IntegerDecoder of org.apache.kafka.tools.api reads them.
+    /// Decoder class for keys: StringDecoder, LongDecoder or IntegerDecoder in the package org.apache.kafka.tools.api.
     #[arg(long, value_name = "CLASS", num_args = 0..=1, default_missing_value = decoder_classes::DEFAULT)]
     key_decoder_class: Option<String>,
-    /// The same for values.
+    /// Decoder class for values. Accepts the same classes as --key-decoder-class.
     #[arg(long, value_name = "CLASS", num_args = 0..=1, default_missing_value = decoder_classes::DEFAULT)]
     value_decoder_class: Option<String>,
-    /// There is no tiered storage yet.
+    /// Rejected: tiered storage is not supported.
     #[arg(long, hide = true)]
     remote_log_metadata_decoder: bool,
-    /// Prints no offsets, times and sizes of records.
+    /// Omits the offset, timestamp and sizes of each record.
     #[arg(long)]
     skip_record_metadata: bool,
-    /// Compares .index files with their log, as is always done, and prints nothing else of them.
+    /// Verifies .index files against their log segment without printing their entries.
     #[arg(long)]
     verify_index_only: bool,
-    /// Only says of indexes whether Apache's broker would keep them at its start or make them anew.
+    /// Only checks whether each index passes the sanity check that an Apache Kafka broker runs at startup. The broker
+    /// rebuilds an index that fails it.
     #[arg(long)]
     index_sanity_check: bool,
-    /// Reads no more than so many bytes of each log.
+    /// Maximum number of bytes to read from each log segment.
     #[arg(long, value_name = "BYTES")]
     max_bytes: Option<u64>,
-    /// Accepted; batches of any size are read.
+    /// Accepted and ignored: this tool reads batches of any size.
     #[arg(long, value_name = "BYTES", hide = true)]
     max_message_size: Option<u64>,
 }
@@ -106,7 +107,7 @@ impl DumpLogArgs {
 pub fn run(args: &DumpLogArgs, out: &mut impl Write) -> Result<(), ToolError> {
     if args.remote_log_metadata_decoder {
         return Err(ToolError::new(
-            "--remote-log-metadata-decoder is not served: this version has no tiered storage, and nothing writes such records",
+            "--remote-log-metadata-decoder is not supported, because Kedge has no tiered storage",
         ));
     }
     for path in &args.files {
@@ -117,7 +118,7 @@ pub fn run(args: &DumpLogArgs, out: &mut impl Write) -> Result<(), ToolError> {
             Some("index") => dump_index(path, args, out).map_err(named)?,
             Some("timeindex") if args.verify_index_only && !args.index_sanity_check => {
                 return Err(named(ToolError::new(
-                    "time indexes cannot be verified yet; without --verify-index-only they are shown",
+                    "verifying time indexes is not supported; omit --verify-index-only to print their entries",
                 )));
             }
             Some("timeindex") => dump_time_index(path, args.index_sanity_check, out).map_err(named)?,
@@ -132,7 +133,7 @@ pub fn run(args: &DumpLogArgs, out: &mut impl Write) -> Result<(), ToolError> {
 fn base_offset(path: &Path) -> Result<i64, ToolError> {
     let name = path.file_name().and_then(|name| name.to_str()).unwrap_or_default();
     let digits = name.split('.').next().unwrap_or_default();
-    digits.parse().map_err(|_| ToolError(format!("{name:?} does not begin with a base offset")))
+    digits.parse().map_err(|_| ToolError(format!("the file name {name:?} does not begin with a base offset")))
 }
 
 fn dump_batches(path: &Path, args: &DumpLogArgs, out: &mut impl Write) -> Result<(), ToolError> {
@@ -347,7 +348,8 @@ fn contents_text(contents: Contents, record: &RecordView<'_>) -> (Option<String>
 fn check_sanity(path: &Path, entry_size_bytes: u64, is_in_order: bool, out: &mut impl Write) -> Result<(), ToolError> {
     if !is_in_order || !std::fs::metadata(path)?.len().is_multiple_of(entry_size_bytes) {
         return Err(ToolError(format!(
-            "the index is corrupt: its last entry lies before its first, or its size is no multiple of {entry_size_bytes} bytes"
+            "the index is corrupt: its last entry is smaller than its first, or its size is not a multiple of \
+             {entry_size_bytes} bytes"
         )));
     }
     Ok(writeln!(out, "{} passed sanity check.", path.display())?)

@@ -34,24 +34,24 @@ pub struct FeaturesArgs {
 
 #[derive(Debug, Subcommand)]
 enum Command {
-    /// Shows each feature's level, and which levels a broker supports.
+    /// Shows the finalized level of each feature and the levels that the broker supports.
     Describe,
-    /// Raises levels. Every node has to support them, and no move may be under way.
+    /// Raises feature levels. Every node must support the new levels, and no migration may be in progress.
     Upgrade(Levels),
-    /// Lowers levels.
+    /// Lowers feature levels.
     Downgrade(Levels),
 }
 
 #[derive(Debug, Args)]
 #[command(arg_required_else_help = true)]
 struct Levels {
-    /// A feature and its level, as in group.version=1; may be repeated.
+    /// A feature and its new level, such as group.version=1. Can be repeated.
     #[arg(long, value_name = "NAME=LEVEL", value_parser = feature, required_unless_present = "metadata")]
     feature: Vec<(String, i16)>,
-    /// metadata.version by its release, as in 3.9 or 3.7-IV4.
+    /// The new metadata.version, as a release such as 3.9 or 3.7-IV4.
     #[arg(long, value_name = "RELEASE", value_parser = release)]
     metadata: Option<(String, i16)>,
-    /// Only tells whether it can be done.
+    /// Validates the change without applying it.
     #[arg(long)]
     dry_run: bool,
 }
@@ -59,11 +59,11 @@ struct Levels {
 fn feature(text: &str) -> Result<(String, i16), &'static str> {
     let parsed =
         text.split_once('=').and_then(|(name, level)| Some((name.trim().to_owned(), level.trim().parse().ok()?)));
-    parsed.ok_or("it is not of the form feature=level")
+    parsed.ok_or("expected NAME=LEVEL")
 }
 
 fn release(text: &str) -> Result<(String, i16), String> {
-    let known = || format!("the releases are {} to {}", MetadataVersion::MIN, MetadataVersion::LATEST);
+    let known = || format!("expected a release from {} to {}", MetadataVersion::MIN, MetadataVersion::LATEST);
     Ok((METADATA_VERSION_FEATURE.to_owned(), MetadataVersion::from_release(text).ok_or_else(known)?.feature_level()))
 }
 

@@ -24,22 +24,24 @@ const TIMES: [(&str, i64); 5] =
 pub struct GetOffsetsArgs {
     #[command(flatten)]
     connection: Connection,
-    /// The old name of --bootstrap-server.
+    /// Deprecated name of --bootstrap-server.
     #[arg(long, value_name = "SERVERS")]
     broker_list: Option<String>,
-    /// Topics by a regular expression; all without it.
+    /// Regular expression that selects the topics [default: all topics].
     #[arg(long, value_name = "TOPIC", allow_hyphen_values = true)]
     topic: Option<String>,
-    /// Partitions of these topics: 0,1,2.
+    /// Partition numbers, separated by commas [default: all partitions].
     #[arg(long, value_name = "PARTITIONS")]
     partitions: Option<String>,
-    /// Topics and partitions, separated by commas: TOPIC, TOPIC:1, TOPIC:0-3 (without 3), TOPIC:5-, TOPIC:-3.
+    /// Topics and partitions, separated by commas. Each entry is TOPIC, TOPIC:1, or a range such as TOPIC:0-3, TOPIC:5-
+    /// or TOPIC:-3. A range excludes its upper bound.
     #[arg(long, value_name = "PATTERNS", conflicts_with_all = ["topic", "partitions"])]
     topic_partitions: Option<String>,
-    /// latest, earliest, max-timestamp, earliest-local, latest-tiered, or the first record that is not older: ms since 1970.
+    /// Offset to show: latest, earliest, max-timestamp, earliest-local, latest-tiered, or a timestamp in milliseconds
+    /// since the epoch. A timestamp selects the first record at or after that time.
     #[arg(long, value_name = "TIME", default_value = "latest", allow_hyphen_values = true)]
     time: String,
-    /// Leaves Kafka's own topics out.
+    /// Excludes internal topics, such as __consumer_offsets.
     #[arg(long)]
     exclude_internal_topics: bool,
 }
@@ -89,7 +91,7 @@ fn offsets(args: &GetOffsetsArgs) -> Result<String, ToolError> {
                 // No such record.
                 Some(_) => {}
                 None => eprintln!(
-                    "Skip getting offsets for topic-partition {topic}-{index} due to error: its leader does not answer"
+                    "Skip getting offsets for topic-partition {topic}-{index} due to error: the leader did not respond"
                 ),
             }
         }

@@ -53,82 +53,84 @@ pub(crate) type Offsets = BTreeMap<TopicPartition, i64>;
 pub struct GroupsArgs {
     #[command(flatten)]
     connection: Connection,
-    /// Lists the groups.
+    /// Lists the consumer groups.
     #[arg(long)]
     list: bool,
-    /// Shows a group: its offsets, or with --members or --state these.
+    /// Shows the offsets and lag of a group. Add --members or --state for other details.
     #[arg(long)]
     describe: bool,
-    /// Deletes groups that have no members.
+    /// Deletes groups. A group must have no active members.
     #[arg(long)]
     delete: bool,
-    /// Changes the offsets of a group that has no members.
+    /// Resets the offsets of a group that has no active members. Only shows the new offsets unless --execute is given.
     #[arg(long)]
     reset_offsets: bool,
-    /// Deletes the offsets that a group has committed for topics; no member may subscribe them.
+    /// Deletes a group's committed offsets for the given topics. No member may be subscribed to those topics.
     #[arg(long)]
     delete_offsets: bool,
-    /// A group; may be repeated.
+    /// Consumer group to act on. Can be repeated.
     #[arg(long, value_name = "GROUP", allow_hyphen_values = true)]
     group: Vec<String>,
-    /// Every group.
+    /// Acts on all consumer groups.
     #[arg(long)]
     all_groups: bool,
-    /// A topic whose offsets are reset or deleted, TOPIC or TOPIC:0,1; may be repeated.
+    /// Topic whose offsets are reset or deleted. Use TOPIC:0,1 to select partitions. Can be repeated.
     #[arg(long, value_name = "TOPIC", allow_hyphen_values = true)]
     topic: Vec<String>,
-    /// Every topic that the group has offsets of.
+    /// Resets the offsets of all topics for which the group has committed offsets.
     #[arg(long)]
     all_topics: bool,
-    /// Describes the members.
+    /// With --describe, shows the members of the group.
     #[arg(long)]
     members: bool,
-    /// Describes offsets and lag, as --describe does by itself.
+    /// With --describe, shows offsets and lag. This is the default view.
     #[arg(long)]
     offsets: bool,
-    /// Describes the state; with --list shows it, or only groups in these states.
+    /// With --describe, shows the state of the group. With --list, shows each group's state, and lists only the groups
+    /// in STATES if a value is given.
     #[arg(long, value_name = "STATES", num_args = 0..=1, default_missing_value = "")]
     state: Option<String>,
-    /// With --list shows the type, or only groups of these types.
+    /// With --list, shows each group's type, and lists only the groups of TYPES if a value is given.
     #[arg(long = "type", value_name = "TYPES", num_args = 0..=1, default_missing_value = "")]
     group_type: Option<String>,
-    /// Shows which partitions a member has.
+    /// With --members, also shows the partitions assigned to each member.
     #[arg(long)]
     verbose: bool,
-    /// Only shows the new offsets: what --reset-offsets does by itself.
+    /// Shows the new offsets without committing them. This is the default for --reset-offsets.
     #[arg(long)]
     dry_run: bool,
-    /// Sets the new offsets.
+    /// Commits the new offsets.
     #[arg(long)]
     execute: bool,
-    /// Resets to the log's start.
+    /// Resets to the earliest offset.
     #[arg(long)]
     to_earliest: bool,
-    /// Resets to the log's end.
+    /// Resets to the latest offset.
     #[arg(long)]
     to_latest: bool,
-    /// Resets to the committed offset, or to the log's end without one.
+    /// Resets to the committed offset, or to the latest offset if none is committed.
     #[arg(long)]
     to_current: bool,
-    /// Resets to an offset.
+    /// Resets to this offset.
     #[arg(long, value_name = "OFFSET", allow_hyphen_values = true)]
     to_offset: Option<i64>,
-    /// Moves the committed offset by so many records, back or forth.
+    /// Shifts the committed offset by this number, which can be negative.
     #[arg(long, value_name = "COUNT", allow_hyphen_values = true)]
     shift_by: Option<i64>,
-    /// Resets to the first record of a time, YYYY-MM-DDThh:mm:ss.sss in UTC.
+    /// Resets to the first record at or after this time. The format is YYYY-MM-DDThh:mm:ss.sss, in UTC unless a zone
+    /// offset follows.
     #[arg(long, value_name = "TIME")]
     to_datetime: Option<String>,
-    /// Resets to the first record since so long ago, PnDTnHnMnS.
+    /// Resets to the first record within this duration before now. The format is PnDTnHnMnS.
     #[arg(long, value_name = "DURATION", allow_hyphen_values = true)]
     by_duration: Option<String>,
-    /// Resets to what --export has written.
+    /// Resets to the offsets in a CSV file, as written by --export.
     #[arg(long, value_name = "FILE")]
     from_file: Option<std::path::PathBuf>,
-    /// Prints the new offsets as lines of topic,partition,offset; with several groups the group comes first.
+    /// Prints the new offsets as CSV: topic,partition,offset. With several groups, each line starts with the group.
     #[arg(long)]
     export: bool,
-    /// How long a call to the cluster may take.
+    /// Timeout for each call to the cluster, in milliseconds.
     #[arg(long, value_name = "MS", default_value_t = 5_000)]
     timeout: u64,
 }
@@ -368,7 +370,7 @@ async fn described(client: &mut AdminClient, group: &str) -> Result<DescribedGro
         answer.groups.iter().any(|group| is_coordinator_elsewhere(group.error_code))
     };
     let answer = client.call(Target::CoordinatorOf(group), ANY_VERSION, make, is_stale).await?;
-    let described = answer.groups.into_iter().next().ok_or_else(|| ToolError::new("the answer holds no group"))?;
+    let described = answer.groups.into_iter().next().ok_or_else(|| ToolError::new("the response contains no group"))?;
     match ErrorCode(described.error_code) {
         ErrorCode::NONE | ErrorCode::GROUP_ID_NOT_FOUND => Ok(described),
         code => Err(refusal(code.0, None)),

@@ -8,7 +8,7 @@ pub(crate) fn parse<T: DeserializeOwned>(text: &str, example: &Value) -> Result<
     let document: Value = serde_json::from_str(text).map_err(|error| match text.trim_start().chars().next() {
         Some('{' | '[') | None => error.to_string(),
         // People often save the whole output of a tool.
-        Some(_) => format!("{error}: keep only the JSON that is meant, without the words around it"),
+        Some(_) => format!("{error}: the file must contain only the JSON document; remove any other text"),
     })?;
     let parsed = check_types(&document, example, "").and_then(|()| {
         serde_json::from_str(text).map_err(|error| match error.to_string().split_once(", expected ") {

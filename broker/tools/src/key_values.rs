@@ -76,7 +76,7 @@ mod tests {
     #[test]
     fn what_secures_a_client_is_refused_by_name() {
         for (flags, problem) in [
-            (&["security.protocol=TLS"][..], "security.protocol: \"TLS\" is none of PLAINTEXT"),
+            (&["security.protocol=TLS"][..], "security.protocol: \"TLS\" is not one of PLAINTEXT"),
             (&["security.protocol=SSL", "ssl.truststore.location=/none"], "ssl.truststore.location: /none: "),
         ] {
             let flags: Vec<String> = flags.iter().map(ToString::to_string).collect();

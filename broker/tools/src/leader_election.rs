@@ -23,25 +23,26 @@ const TIMEOUT_MS: i32 = 30_000;
 #[command(arg_required_else_help = true)]
 #[command(group(clap::ArgGroup::new("partitions").required(true)))]
 pub struct LeaderElectionArgs {
-    /// Brokers to ask first, HOST:PORT separated by commas.
+    /// Bootstrap servers to connect to: HOST:PORT pairs, separated by commas.
     #[arg(long, value_name = "SERVERS")]
     bootstrap_server: String,
-    /// A properties file for the client: security.protocol, and the keys ssl.* and sasl.* as Kafka's clients have them.
+    /// Properties file with client settings: security.protocol, ssl.* and sasl.*, as for Kafka's clients.
     #[arg(long = "admin.config", value_name = "FILE")]
     admin_config: Option<PathBuf>,
-    /// preferred: the first replica leads again; unclean: any live replica leads where none in sync is left, and records may be lost.
+    /// Type of election. A preferred election makes the first replica the leader. An unclean election elects any live
+    /// replica if no in-sync replica is available, and can lose records.
     #[arg(long, value_enum, value_name = "TYPE", ignore_case = true)]
     election_type: ElectionType,
-    /// Every partition that needs it.
+    /// Runs the election for all partitions that need one.
     #[arg(long, group = "partitions")]
     all_topic_partitions: bool,
-    /// A topic, with --partition.
+    /// Topic of the partition to run the election for. Requires --partition.
     #[arg(long, value_name = "TOPIC", group = "partitions", requires = "partition", allow_hyphen_values = true)]
     topic: Option<String>,
-    /// The partition of --topic.
+    /// Partition to run the election for. Requires --topic.
     #[arg(long, value_name = "PARTITION", requires = "topic")]
     partition: Option<i32>,
-    /// Partitions in a file: {"partitions": [{"topic": "foo", "partition": 1}]}.
+    /// JSON file that lists the partitions: {"partitions": [{"topic": "foo", "partition": 1}]}.
     #[arg(long, value_name = "FILE", group = "partitions")]
     path_to_json_file: Option<PathBuf>,
 }

@@ -1,8 +1,11 @@
-//! What operators run beside a node: Kafka's own tools with the flags, texts and exit codes of Apache Kafka 3.9, and [`migrate`].
+//! The command-line tools in the `kedge` binary. Each public module is one command; most have a clap `Args` struct and a `run` function.
 //!
-//! Those that ask a cluster ask any broker, Kedge's or Apache's, over one small client. What a flag would need and this build has not (SASL, TLS, ACLs, quotas) is
-//! refused by name. Where texts differ from Apache's on purpose, the head of the tool's file says so. For all of them: `--help` is
-//! no error, so it goes to standard output and ends with 0, where six of Apache's tools end with 1.
+//! Most commands replace one of Kafka's scripts, and have the flags, output and exit codes of Apache Kafka 3.9. They work with both Kedge
+//! and Apache Kafka brokers. Deliberate differences are described at the top of each module. One applies to all tools: `--help` prints to
+//! standard output and exits with 0, whereas six of Apache's tools exit with 1. [`migrate`], [`explain`] and [`balance`] are Kedge's own.
+//!
+//! Start with [`delete_records`], a short and typical tool, and then read `admin.rs`, the client that the tools share. The `cli` module of
+//! `kedge-server` combines the commands into one parser, and generates `docs/cli.md` from their help texts.
 
 pub mod acls;
 mod admin;
@@ -14,6 +17,7 @@ pub mod consume;
 pub mod delegation_tokens;
 pub mod delete_records;
 pub mod dump_log;
+pub mod explain;
 pub mod features;
 pub mod get_offsets;
 pub mod groups;
@@ -74,10 +78,10 @@ pub fn read_properties(file: &Path) -> Result<Properties, ToolError> {
 /// How a tool that administers a cluster reaches it.
 #[derive(Debug, Args)]
 struct Connection {
-    /// Brokers to ask first, HOST:PORT separated by commas.
+    /// Bootstrap servers to connect to: HOST:PORT pairs, separated by commas.
     #[arg(long, value_name = "SERVERS")]
     bootstrap_server: Option<String>,
-    /// A properties file for the client: security.protocol, and the keys ssl.* and sasl.* as Kafka's clients have them.
+    /// Properties file with client settings: security.protocol, ssl.* and sasl.*, as for Kafka's clients.
     #[arg(long, value_name = "FILE")]
     command_config: Option<std::path::PathBuf>,
 }

@@ -23,13 +23,13 @@ const TOOL: &str = "log-dirs";
 pub struct LogDirsArgs {
     #[command(flatten)]
     connection: Connection,
-    /// Shows the log directories: the only thing this command does.
+    /// Describes the log directories. This flag is required.
     #[arg(long)]
     describe: bool,
-    /// Brokers by id, separated by commas; all without it.
+    /// Broker IDs, separated by commas [default: all brokers].
     #[arg(long, value_name = "IDS", value_delimiter = ',')]
     broker_list: Vec<i32>,
-    /// Topics by name, separated by commas; all without it.
+    /// Topic names, separated by commas [default: all topics].
     #[arg(long, value_name = "TOPICS", value_delimiter = ',', allow_hyphen_values = true)]
     topic_list: Vec<String>,
 }

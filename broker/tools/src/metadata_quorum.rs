@@ -26,13 +26,13 @@ const CLIENT_ID: &str = "kedge-metadata-quorum";
 #[derive(Debug, Args)]
 #[command(group(clap::ArgGroup::new("bootstrap").required(true)))]
 pub struct MetadataQuorumArgs {
-    /// Brokers to ask, HOST:PORT separated by commas.
+    /// Bootstrap servers to connect to: HOST:PORT pairs, separated by commas.
     #[arg(long, group = "bootstrap", value_delimiter = ',')]
     bootstrap_server: Vec<String>,
-    /// Controllers to ask, HOST:PORT separated by commas.
+    /// Controllers to connect to: HOST:PORT pairs, separated by commas.
     #[arg(long, group = "bootstrap", value_delimiter = ',')]
     bootstrap_controller: Vec<String>,
-    /// A properties file for the client: security.protocol, and the keys ssl.* and sasl.* as Kafka's clients have them.
+    /// Properties file with client settings: security.protocol, ssl.* and sasl.*, as for Kafka's clients.
     #[arg(long, value_name = "FILE")]
     command_config: Option<PathBuf>,
     #[command(subcommand)]
@@ -41,12 +41,12 @@ pub struct MetadataQuorumArgs {
 
 #[derive(Debug, Subcommand)]
 enum QuorumCommand {
-    /// Shows leader, voters and observers.
+    /// Shows the leader, voters and observers of the quorum.
     Describe(DescribeArgs),
-    /// Not served.
+    /// Not supported.
     #[command(hide = true)]
     AddController(UnservedArgs),
-    /// Not served.
+    /// Not supported.
     #[command(hide = true)]
     RemoveController(UnservedArgs),
 }
@@ -61,13 +61,13 @@ struct UnservedArgs {
 #[derive(Debug, Args)]
 #[command(group(clap::ArgGroup::new("view").required(true)))]
 struct DescribeArgs {
-    /// A summary.
+    /// Shows a summary of the quorum.
     #[arg(long, group = "view")]
     status: bool,
-    /// A line per replica.
+    /// Shows the replication state of each voter and observer.
     #[arg(long, group = "view")]
     replication: bool,
-    /// Prints times of --replication as "N ms ago".
+    /// With --replication, prints timestamps as "N ms ago".
     #[arg(long, requires = "replication")]
     human_readable: bool,
 }
@@ -76,8 +76,8 @@ struct DescribeArgs {
 pub fn run(args: &MetadataQuorumArgs, out: &mut impl Write) -> Result<(), ToolError> {
     let QuorumCommand::Describe(describe) = &args.command else {
         return Err(ToolError::new(
-            "add-controller and remove-controller are not served: they are for a dynamic quorum, which this version does not \
-             have. The voters are those that controller.quorum.voters names",
+            "add-controller and remove-controller require a dynamic quorum, which Kedge does not support. \
+             The voters are set in controller.quorum.voters.",
         ));
     };
     let (addresses, endpoint_type) = match args.bootstrap_controller.is_empty() {
@@ -114,7 +114,7 @@ pub(crate) async fn first_answer<T>(
     addresses: &[String],
     ask: impl AsyncFn(&str) -> Result<T, ToolError>,
 ) -> Result<T, ToolError> {
-    let mut last_error = ToolError::new("no address is given");
+    let mut last_error = ToolError::new("no bootstrap address was given");
     for address in addresses {
         match ask(address).await {
             Ok(answer) => return Ok(answer),
@@ -163,7 +163,7 @@ impl Quorum {
     fn read(cluster_id: String, described: DescribeQuorumResponse) -> Result<Quorum, ToolError> {
         check(described.error_code, described.error_message)?;
         let partition = described.topics.into_iter().flat_map(|topic| topic.partitions).next();
-        let partition = partition.ok_or_else(|| ToolError::new("the answer holds no partition"))?;
+        let partition = partition.ok_or_else(|| ToolError::new("the response contains no partition"))?;
         check(partition.error_code, partition.error_message.clone())?;
         if !partition.current_voters.iter().any(|voter| voter.replica_id == partition.leader_id) {
             return Err(ToolError(format!("the leader {} is not among the voters", partition.leader_id)));

@@ -25,7 +25,7 @@ pub(crate) enum PeerError {
     #[error(transparent)]
     Connection(#[from] ClientError),
     /// The broker serves no version of the API that we know.
-    #[error("{api} is not served by {address}")]
+    #[error("the node at {address} does not support the {api} API")]
     NotServed {
         /// Kafka's name of the API.
         api: String,

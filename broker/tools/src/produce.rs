@@ -31,69 +31,70 @@ const READ_AHEAD: usize = 1024;
 #[derive(Debug, Args)]
 #[command(arg_required_else_help = true)]
 pub struct ProduceArgs {
-    /// Brokers to ask first, HOST:PORT separated by commas.
+    /// Bootstrap servers to connect to: HOST:PORT pairs, separated by commas.
     #[arg(long, value_name = "SERVERS")]
     bootstrap_server: Option<String>,
-    /// The old name of --bootstrap-server.
+    /// Deprecated name of --bootstrap-server.
     #[arg(long, value_name = "SERVERS")]
     broker_list: Option<String>,
-    /// The topic that records go to.
+    /// Topic to send the records to.
     #[arg(long, allow_hyphen_values = true)]
     topic: Option<String>,
-    /// How lines are read: parse.key, key.separator, parse.headers, headers.delimiter, headers.separator,
-    /// headers.key.separator, ignore.error, null.marker. May be repeated.
+    /// Sets a property that controls how lines are parsed: parse.key, key.separator, parse.headers, headers.delimiter,
+    /// headers.separator, headers.key.separator, ignore.error or null.marker. Can be repeated.
     #[arg(long, value_name = "KEY=VALUE")]
     property: Vec<String>,
-    /// A file of such properties.
+    /// Properties file with parsing properties. --property overrides it.
     #[arg(long, value_name = "FILE")]
     reader_config: Option<PathBuf>,
-    /// A producer's property: acks, batch.size, max.request.size, max.block.ms, delivery.timeout.ms, request.timeout.ms,
-    /// enable.idempotence, client.id. May be repeated.
+    /// Sets a producer property: acks, batch.size, max.request.size, max.block.ms, delivery.timeout.ms,
+    /// request.timeout.ms, enable.idempotence, client.id, or a security setting. Can be repeated.
     #[arg(long, value_name = "KEY=VALUE")]
     producer_property: Vec<String>,
-    /// A file of such properties.
+    /// Properties file with producer properties, including security.protocol, ssl.* and sasl.*. --producer-property
+    /// overrides it.
     #[arg(long = "producer.config", value_name = "FILE")]
     producer_config: Option<PathBuf>,
-    /// Sends records one at a time and stops at the first that fails.
+    /// Sends one record at a time, and stops at the first failure.
     #[arg(long)]
     sync: bool,
-    /// Acknowledgements to wait for: -1 or all, 1, 0 (taken as 1).
+    /// The producer's acks setting: all (or -1), 1, or 0. This tool treats 0 as 1 [default: all].
     #[arg(long, value_name = "ACKS", allow_hyphen_values = true)]
     request_required_acks: Option<String>,
-    /// How long a broker may take over a request, milliseconds.
+    /// Timeout for each produce request, in milliseconds [default: 30000].
     #[arg(long, value_name = "MS")]
     request_timeout_ms: Option<u64>,
-    /// How long to wait for the topic to be there, milliseconds.
+    /// How long to wait for the topic's metadata, in milliseconds [default: 60000].
     #[arg(long, value_name = "MS")]
     max_block_ms: Option<u64>,
-    /// Bytes of a batch.
+    /// Batch size, in bytes [default: 16384].
     #[arg(long, value_name = "BYTES")]
     batch_size: Option<usize>,
-    /// Bytes of a batch; goes over --batch-size.
+    /// Batch size, in bytes. Overrides --batch-size.
     #[arg(long, value_name = "BYTES")]
     max_partition_memory_bytes: Option<usize>,
-    /// Accepted; records are sent uncompressed.
+    /// Accepted and ignored: this tool sends records uncompressed.
     #[arg(long, value_name = "CODEC", num_args = 0..=1, default_missing_value = "gzip")]
     compression_codec: Option<String>,
-    /// Only kafka.tools.ConsoleProducer$LineMessageReader, the default.
+    /// Only the default, kafka.tools.ConsoleProducer$LineMessageReader, is supported.
     #[arg(long, value_name = "CLASS", hide = true)]
     line_reader: Option<String>,
-    /// Accepted without effect: a record is tried until delivery.timeout.ms.
+    /// Accepted and ignored: a record is retried until delivery.timeout.ms expires.
     #[arg(long, value_name = "COUNT", hide = true)]
     message_send_max_retries: Option<u32>,
-    /// Accepted without effect.
+    /// Accepted and ignored.
     #[arg(long, value_name = "MS", hide = true)]
     retry_backoff_ms: Option<u64>,
-    /// Accepted without effect: nothing waits for a fuller batch.
+    /// Accepted and ignored: this tool does not wait for a batch to fill.
     #[arg(long, value_name = "MS", hide = true)]
     timeout: Option<u64>,
-    /// Accepted without effect.
+    /// Accepted and ignored.
     #[arg(long, value_name = "MS", hide = true)]
     metadata_expiry_ms: Option<u64>,
-    /// Accepted without effect.
+    /// Accepted and ignored.
     #[arg(long, value_name = "BYTES", hide = true)]
     max_memory_bytes: Option<u64>,
-    /// Accepted without effect.
+    /// Accepted and ignored.
     #[arg(long, value_name = "BYTES", hide = true)]
     socket_buffer_size: Option<u64>,
 }

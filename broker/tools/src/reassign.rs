@@ -47,53 +47,56 @@ const VERIFY_LATER: &str = "Warning: You must run --verify periodically, until t
 pub struct ReassignArgs {
     #[command(flatten)]
     connection: Connection,
-    /// Controllers to ask first, for --list and --cancel.
+    /// Controllers to connect to: HOST:PORT pairs, separated by commas. Only for --list and --cancel.
     #[arg(long, value_name = "SERVERS", conflicts_with = "bootstrap_server")]
     bootstrap_controller: Option<String>,
-    /// Proposes where the topics of --topics-to-move-json-file could lie. Changes nothing.
+    /// Proposes an assignment for the topics in --topics-to-move-json-file. Changes nothing.
     #[arg(long)]
     generate: bool,
-    /// Starts the moves of --reassignment-json-file.
+    /// Starts the reassignments in --reassignment-json-file.
     #[arg(long)]
     execute: bool,
-    /// Tells how far the moves of --reassignment-json-file are, and removes the throttles once nothing moves any more.
+    /// Shows the status of the reassignments in --reassignment-json-file. Removes the throttles when no reassignment is
+    /// in progress.
     #[arg(long)]
     verify: bool,
-    /// Takes the moves of --reassignment-json-file back.
+    /// Cancels the reassignments in --reassignment-json-file.
     #[arg(long)]
     cancel: bool,
-    /// Lists all partitions that move.
+    /// Lists all reassignments that are in progress.
     #[arg(long)]
     list: bool,
-    /// Where partitions shall be: {"version":1,"partitions":[{"topic":"foo","partition":1,"replicas":[1,2,3]}]}. Beside the
-    /// replicas "log_dirs" may name a directory for each, or "any".
+    /// JSON file with the target assignment:
+    /// {"version":1,"partitions":[{"topic":"foo","partition":1,"replicas":[1,2,3]}]}. An optional "log_dirs" list gives
+    /// a log directory, or "any", for each replica.
     #[arg(long, value_name = "FILE")]
     reassignment_json_file: Option<PathBuf>,
-    /// Topics for --generate: {"version":1,"topics":[{"topic":"foo"}]}.
+    /// JSON file with the topics for --generate: {"version":1,"topics":[{"topic":"foo"}]}.
     #[arg(long, value_name = "FILE")]
     topics_to_move_json_file: Option<PathBuf>,
-    /// Brokers for --generate, by id, separated by commas.
+    /// Target brokers for --generate: IDs, separated by commas.
     #[arg(long, value_name = "IDS", value_delimiter = ',', value_parser = broker_id)]
     broker_list: Vec<i32>,
-    /// --generate passes over the racks of brokers.
+    /// Makes --generate ignore the racks of the brokers.
     #[arg(long)]
     disable_rack_aware: bool,
-    /// How fast partitions move between brokers, bytes per second for each broker. Give it again with --additional to change it.
+    /// Limits the reassignment traffic of each broker, in bytes per second. To change the limit, run --execute again
+    /// with --additional.
     #[arg(long, value_name = "RATE", allow_negative_numbers = true)]
     throttle: Option<i64>,
-    /// How fast replicas move between the directories of a broker, bytes per second.
+    /// Limits the rate at which replicas move between the log directories of a broker, in bytes per second.
     #[arg(long, value_name = "RATE", allow_negative_numbers = true)]
     replica_alter_log_dirs_throttle: Option<i64>,
-    /// How long moves between directories may take to begin, milliseconds [default: 10000].
+    /// How long to wait for moves between log directories to start, in milliseconds [default: 10000].
     #[arg(long, value_name = "MS", allow_negative_numbers = true)]
     timeout: Option<i64>,
-    /// Starts although other partitions move.
+    /// Starts the reassignments even if others are in progress.
     #[arg(long)]
     additional: bool,
-    /// Leaves throttles as they are.
+    /// With --verify or --cancel, leaves the throttles in place.
     #[arg(long)]
     preserve_throttles: bool,
-    /// Refuses moves after which a partition would have more or fewer replicas.
+    /// Rejects reassignments that would change the replication factor of a partition.
     #[arg(long)]
     disallow_replication_factor_change: bool,
 }
@@ -273,7 +276,7 @@ impl<O: Write> Work<'_, O> {
             live.map(|broker| (broker.node_id, broker.rack.clone().filter(|_| is_rack_aware))).collect();
         let away = joined(asked.iter().filter(|id| !brokers.contains_key(id)));
         if !away.is_empty() {
-            eprintln!("WARN Nothing is proposed for brokers that are not there: {away}");
+            eprintln!("WARN The proposal leaves out these brokers, which are offline or unknown: {away}");
         }
         let without = brokers.values().filter(|rack| rack.is_none()).count();
         if without != 0 && without != brokers.len() {
@@ -432,7 +435,7 @@ impl<O: Write> Work<'_, O> {
         match away.is_empty() {
             true => Ok(()),
             false => Err(Failure::error(format!(
-                "throttles of brokers that are not there are left, run this again when they are back: {}",
+                "Could not clear the throttles of offline brokers {}. Run this command again when they are online.",
                 joined(away)
             ))),
         }

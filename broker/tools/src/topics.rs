@@ -60,51 +60,53 @@ pub struct TopicsArgs {
     /// Lists the topics.
     #[arg(long)]
     list: bool,
-    /// Shows partitions, leaders and replicas.
+    /// Shows the partitions of topics, with their leaders, replicas and in-sync replicas (ISR).
     #[arg(long)]
     describe: bool,
-    /// Raises the number of partitions. Configs are changed by `kedge configs`.
+    /// Increases the number of partitions. To change topic configs, use `kedge configs`.
     #[arg(long)]
     alter: bool,
     /// Deletes topics.
     #[arg(long)]
     delete: bool,
-    /// The topic; a regular expression except with --create.
+    /// Topic name. Except with --create, it can be a regular expression.
     #[arg(long, value_name = "TOPIC", allow_hyphen_values = true)]
     topic: Option<String>,
-    /// The id of a topic to describe.
+    /// ID of the topic to describe.
     #[arg(long, value_name = "TOPIC-ID", allow_hyphen_values = true)]
     topic_id: Option<String>,
-    /// A config of the new topic; may be repeated.
+    /// Sets a config of the new topic. Can be repeated.
     #[arg(long = "config", value_name = "NAME=VALUE")]
     configs: Vec<String>,
     /// Not supported by brokers: use `kedge configs`.
     #[arg(long, value_name = "NAME", hide = true)]
     delete_config: Vec<String>,
-    /// Partitions of the new or altered topic; the cluster's default without it.
+    /// Number of partitions. With --create, the default is the cluster's num.partitions.
     #[arg(long, value_name = "COUNT", allow_negative_numbers = true)]
     partitions: Option<i32>,
-    /// Replicas of each partition; the cluster's default without it.
+    /// Replication factor of the new topic. The default is the cluster's default.replication.factor.
     #[arg(long, value_name = "COUNT", allow_negative_numbers = true)]
     replication_factor: Option<i32>,
-    /// Broker ids by hand: replicas of a partition joined by colons, partitions by commas.
+    /// Manual replica assignment. Separate the broker IDs of a partition with colons, and partitions with commas:
+    /// 1:2,2:3.
     #[arg(long, value_name = "IDS")]
     replica_assignment: Option<String>,
     #[command(flatten)]
     report: Report,
-    /// Does nothing, instead of failing, when the topic is not there.
+    /// Succeeds without doing anything if the topic does not exist.
     #[arg(long)]
     if_exists: bool,
-    /// Does nothing, instead of failing, when the topic is there.
+    /// Succeeds without doing anything if the topic already exists.
     #[arg(long)]
     if_not_exists: bool,
-    /// Leaves Kafka's own topics out.
+    /// Excludes internal topics, such as __consumer_offsets.
     #[arg(long)]
     exclude_internal: bool,
-    /// Accepted; brokers are asked for all partitions at once.
+    /// Accepted and ignored: this tool requests all partitions at once.
     #[arg(long, value_name = "COUNT", hide = true)]
     partition_size_limit_per_response: Option<i32>,
-    /// Old tools' way: finds the brokers in ZooKeeper, and speaks as Kafka 2.0's tool. Use --bootstrap-server.
+    /// ZooKeeper connection string, for old scripts. The tool looks up the brokers in ZooKeeper and prints the output
+    /// of Kafka 2.0's tool. Prefer --bootstrap-server.
     #[arg(long, value_name = "CONNECT")]
     zookeeper: Option<String>,
 }
@@ -112,19 +114,19 @@ pub struct TopicsArgs {
 /// Which partitions a description shows.
 #[derive(Clone, Copy, Debug, Default, Args)]
 struct Report {
-    /// Only partitions whose ISR lacks a replica.
+    /// With --describe, shows only partitions that have a replica outside the ISR.
     #[arg(long)]
     under_replicated_partitions: bool,
-    /// Only partitions without a live leader.
+    /// With --describe, shows only partitions that have no live leader.
     #[arg(long)]
     unavailable_partitions: bool,
-    /// Only partitions whose ISR is below min.insync.replicas.
+    /// With --describe, shows only partitions whose ISR is smaller than min.insync.replicas.
     #[arg(long)]
     under_min_isr_partitions: bool,
-    /// Only partitions whose ISR is exactly min.insync.replicas.
+    /// With --describe, shows only partitions whose ISR size equals min.insync.replicas.
     #[arg(long)]
     at_min_isr_partitions: bool,
-    /// Only topics with configs of their own.
+    /// With --describe, shows only topics that have config overrides.
     #[arg(long)]
     topics_with_overrides: bool,
 }
@@ -364,7 +366,7 @@ async fn create(args: &TopicsArgs, client: &mut AdminClient, text: &mut String) 
         answer.topics.iter().any(|topic| is_not_controller(topic.error_code))
     };
     let answer = client.call(Target::Controller, ANY_VERSION, make, is_stale).await?;
-    let created = answer.topics.into_iter().next().ok_or_else(|| ToolError::new("the answer holds no topic"))?;
+    let created = answer.topics.into_iter().next().ok_or_else(|| ToolError::new("the response contains no topic"))?;
     match ErrorCode(created.error_code) {
         ErrorCode::NONE if args.zookeeper.is_some() => text.push_str(&zookeeper::created(&name)),
         ErrorCode::NONE => text.push_str(&format!("Created topic {name}.\n")),

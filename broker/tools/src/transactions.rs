@@ -39,38 +39,38 @@ pub struct TransactionsArgs {
 
 #[derive(Debug, Subcommand)]
 enum Command {
-    /// Lists the transactional ids of all coordinators.
+    /// Lists the transactional IDs on all transaction coordinators.
     List {
-        /// Only those whose transaction began more than so many milliseconds ago.
+        /// Lists only transactions that started more than this number of milliseconds ago. A negative value lists all.
         #[arg(long, value_name = "MS", allow_negative_numbers = true, default_value_t = -1)]
         duration_filter: i64,
     },
-    /// Shows the state of a transactional id.
+    /// Shows the state of a transactional ID.
     Describe {
-        /// The id.
+        /// Transactional ID to describe.
         #[arg(long, value_name = "ID", allow_hyphen_values = true)]
         transactional_id: String,
     },
-    /// Shows the producers that a partition knows.
+    /// Shows the active producers of a partition.
     DescribeProducers {
         #[command(flatten)]
         place: Place,
-        /// Asks this replica instead of the leader.
+        /// Queries the replica on this broker instead of the leader.
         #[arg(long, value_name = "ID")]
         broker_id: Option<i32>,
     },
-    /// Aborts a transaction that hangs, in one partition.
+    /// Aborts a hanging transaction in one partition.
     Abort(Abort),
-    /// Finds transactions that are open in a partition, and that no coordinator will end.
+    /// Finds hanging transactions: those that are open in a partition, but that no coordinator will complete.
     FindHanging(FindHanging),
 }
 
 #[derive(Debug, Args)]
 struct Place {
-    /// The topic.
+    /// Topic name.
     #[arg(long, value_name = "TOPIC", allow_hyphen_values = true)]
     topic: String,
-    /// Its partition.
+    /// Partition number.
     #[arg(long, value_name = "NUMBER")]
     partition: i32,
 }
@@ -79,32 +79,32 @@ struct Place {
 struct Abort {
     #[command(flatten)]
     place: Place,
-    /// Where the transaction begins, as find-hanging shows it.
+    /// Start offset of the transaction, as shown by find-hanging.
     #[arg(long, value_name = "OFFSET", required_unless_present = "producer_id")]
     start_offset: Option<i64>,
-    /// Instead, for brokers before Kafka 3.0: its producer.
+    /// Producer ID of the transaction. Use it instead of --start-offset with brokers older than Kafka 3.0.
     #[arg(long, value_name = "ID", requires_all = ["producer_epoch", "coordinator_epoch"])]
     producer_id: Option<i64>,
-    /// That producer's epoch.
+    /// Producer epoch, for use with --producer-id.
     #[arg(long, value_name = "EPOCH")]
     producer_epoch: Option<i16>,
-    /// The epoch of the coordinator that wrote its last marker.
+    /// Epoch of the coordinator that wrote the producer's last transaction marker, for use with --producer-id.
     #[arg(long, value_name = "EPOCH", allow_negative_numbers = true)]
     coordinator_epoch: Option<i32>,
 }
 
 #[derive(Debug, Args)]
 struct FindHanging {
-    /// Looks at the replicas of this broker.
+    /// Searches the replicas on this broker.
     #[arg(long, value_name = "ID", required_unless_present = "topic")]
     broker_id: Option<i32>,
-    /// Only transactions that were not written to for longer, in minutes.
+    /// Reports only transactions that have had no writes for longer than this number of minutes.
     #[arg(long, value_name = "MINUTES", default_value_t = 15)]
     max_transaction_timeout: i32,
-    /// Looks at this topic.
+    /// Searches this topic.
     #[arg(long, value_name = "TOPIC", allow_hyphen_values = true)]
     topic: Option<String>,
-    /// Looks at this partition of it.
+    /// Searches only this partition of --topic.
     #[arg(long, value_name = "NUMBER", requires = "topic")]
     partition: Option<i32>,
 }

@@ -79,7 +79,7 @@ pub(super) fn read(
         if let Some((_, key, is_text)) = SECRET_FILES.iter().find(|(variable, ..)| variable == name) {
             let path = format!("{SECRETS}/{}", value.trim());
             let found = if *is_text { secret(&path) } else { Ok(path.clone()) };
-            let found = found.map_err(|error| format!("{name} names {path}: {error}"))?;
+            let found = found.map_err(|error| format!("{name}: cannot read {path}: {error}"))?;
             properties.insert((*key).to_owned(), found.trim_end().to_owned());
         } else if let Some(key) = key_of(name) {
             if has_stray_backslash(value) {
@@ -96,14 +96,15 @@ pub(super) fn read(
         let node_id = node_id(pod_name, set(NODE_ID_OFFSET).unwrap_or("0"))?;
         if let Some(key) = ["node.id", "broker.id"].iter().find(|key| properties.contains_key(**key) || in_file(key)) {
             return Err(format!(
-                "{key} is set, and {POD_NAME} gives this node the id {node_id}: take one of them away, {key} if there are several such pods"
+                "{key} is set, but {POD_NAME} also gives this node the ID {node_id}: remove one of them. If the \
+                 StatefulSet has several pods, remove {key}."
             ));
         }
         properties.insert("node.id".to_owned(), node_id.to_string());
     }
     if file.is_none() && !["process.roles", "zookeeper.connect"].iter().any(|key| properties.contains_key(*key)) {
         if pod_name.is_some() {
-            return Err("neither KAFKA_PROCESS_ROLES nor KAFKA_ZOOKEEPER_CONNECT says what this pod is".to_owned());
+            return Err("this pod has no role: set KAFKA_PROCESS_ROLES or KAFKA_ZOOKEEPER_CONNECT".to_owned());
         }
         combined_node(&mut properties, log_dirs);
     }
@@ -137,7 +138,7 @@ fn has_stray_backslash(value: &str) -> bool {
 /// One line about variables that are set and mean nothing here.
 pub(super) fn for_a_jvm(is_set: impl Fn(&str) -> bool) -> Option<String> {
     let set: Vec<&str> = JAVA_ENVIRONMENT.into_iter().filter(|name| is_set(name)).collect();
-    (!set.is_empty()).then(|| format!("{}: set in the environment, without effect: there is no JVM", set.join(", ")))
+    (!set.is_empty()).then(|| format!("{}: ignored, because Kedge does not run on a JVM", set.join(", ")))
 }
 
 /// The key that a variable stands for.
@@ -166,11 +167,14 @@ fn is_of_a_service(name: &str, value: &str) -> bool {
 
 fn node_id(pod_name: &str, offset: &str) -> Result<i32, String> {
     let ordinal = pod_name.rsplit_once('-').and_then(|(_, ordinal)| ordinal.parse::<u16>().ok()).ok_or_else(|| {
-        format!("{POD_NAME}: {pod_name:?} has no number at its end: run the node in a StatefulSet, or set KAFKA_NODE_ID instead")
+        format!(
+            "{POD_NAME}: {pod_name:?} does not end in a number: run the node in a StatefulSet, or set \
+             KAFKA_NODE_ID instead"
+        )
     })?;
     let offset = offset.parse::<i32>().ok().filter(|offset| *offset >= 0);
     let node_id = offset.and_then(|offset| offset.checked_add(i32::from(ordinal)));
-    node_id.ok_or_else(|| format!("{NODE_ID_OFFSET}: expected a number from 0 on that leaves room for {ordinal}"))
+    node_id.ok_or_else(|| format!("{NODE_ID_OFFSET}: expected a number from 0 to {}", i32::MAX - i32::from(ordinal)))
 }
 
 /// `advertised.listeners` with the node's id in its place. In a pod, a name that the other pods of the set would have as well is refused.
@@ -186,14 +190,15 @@ fn advertised_by_one(template: &str, pod_name: Option<&str>, node_id: Option<&st
         };
         if let Some(shared) = template.split(',').map(str::trim).find(|listener| !is_own(listener)) {
             return Err(format!(
-                "{ADVERTISED}: every pod of the set would be {shared}; write {ID} into it, which stands for the node's id, or the pod's name"
+                "{ADVERTISED}: every pod of the StatefulSet would advertise {shared}; include {ID} (the node ID) or \
+                 the pod's name in the address"
             ));
         }
     }
     match node_id {
         Some(node_id) => Ok(template.replace(ID, node_id)),
         None if template.contains(ID) => {
-            Err(format!("{ADVERTISED}: {ID} stands for the node's id: set {POD_NAME} or KAFKA_NODE_ID"))
+            Err(format!("{ADVERTISED} contains {ID}, but the node ID is unknown: set {POD_NAME} or KAFKA_NODE_ID"))
         }
         None => Ok(template.to_owned()),
     }
@@ -260,7 +265,7 @@ mod tests {
     #[test]
     fn variables_for_a_jvm_are_named_in_one_line() {
         let line = for_a_jvm(|name| ["KAFKA_HEAP_OPTS", "KAFKA_OPTS", "JAVA_HOME", "PATH"].contains(&name));
-        let expected = "JAVA_HOME, KAFKA_HEAP_OPTS: set in the environment, without effect: there is no JVM";
+        let expected = "JAVA_HOME, KAFKA_HEAP_OPTS: ignored, because Kedge does not run on a JVM";
         assert_eq!(line.as_deref(), Some(expected));
         assert_eq!(for_a_jvm(|_| false), None);
     }
@@ -345,7 +350,7 @@ mod tests {
             ("KEDGE_POD_NAME=kafka-7d9f8", "StatefulSet"),
             ("KEDGE_POD_NAME=kafka", "KAFKA_NODE_ID"),
             ("KEDGE_POD_NAME=kafka-1 KEDGE_NODE_ID_OFFSET=2147483647", "KEDGE_NODE_ID_OFFSET"),
-            ("KEDGE_POD_NAME=kafka-1 KAFKA_BROKER_ID=1", "take one of them away"),
+            ("KEDGE_POD_NAME=kafka-1 KAFKA_BROKER_ID=1", "remove one of them"),
         ] {
             let refused = pod(text).unwrap_err();
             assert!(refused.contains(cure), "{text}: {refused}");
@@ -370,7 +375,10 @@ mod tests {
             assert_eq!(pod(template).as_deref(), Ok(advertised));
         }
         let refused = pod("A://kafka-2.ns:9092,B://kafka.example.org:9094").unwrap_err();
-        assert!(refused.contains("every pod of the set would be B://kafka.example.org:9094; write {id}"), "{refused}");
+        assert!(
+            refused.contains("every pod of the StatefulSet would advertise B://kafka.example.org:9094; include {id}"),
+            "{refused}"
+        );
         assert!(read_text("KAFKA_PROCESS_ROLES=broker KAFKA_ADVERTISED_LISTENERS=A://b{id}:1").is_err());
     }
 

@@ -69,9 +69,9 @@ pub(super) fn check(variable: impl Fn(&str) -> Option<String>) -> Result<Vec<Str
                 true if name == VARIABLES[0] => continue,
                 true => "move it to KAFKA_OPTS",
                 false if property.starts_with("javax.net.ssl.") => {
-                    "set ssl.truststore.* and ssl.keystore.*; without a trust store the operating system's CAs are trusted"
+                    "set ssl.truststore.* and ssl.keystore.*; without a truststore, the operating system's CAs are trusted"
                 }
-                false if SECURITY.iter().any(|prefix| property.starts_with(prefix)) => "there is no JVM",
+                false if SECURITY.iter().any(|prefix| property.starts_with(prefix)) => "Kedge does not run on a JVM",
                 false => continue,
             };
             warnings.push(format!("{name}: -D{property} has no effect: {advice}"));

@@ -2,6 +2,7 @@
 
 mod check_config;
 mod environment;
+mod examples;
 mod host_name;
 mod jvm_options;
 mod sd_notify;
@@ -25,6 +26,7 @@ use kedge_tools::{
     delegation_tokens::{self, DelegationTokensArgs},
     delete_records::{self, DeleteRecordsArgs},
     dump_log::{self, DumpLogArgs},
+    explain::{self, ExplainArgs},
     features::{self, FeaturesArgs},
     get_offsets::{self, GetOffsetsArgs},
     groups::{self, GroupsArgs},
@@ -47,9 +49,9 @@ pub use storage::StorageCommand;
 /// What `--version` says behind a subcommand. Scripts take the first word for the release whose flags and texts they may use.
 const TOOL_VERSION: &str = concat!("3.9.2 (Kedge ", env!("CARGO_PKG_VERSION"), ")");
 
-/// A Kafka-protocol broker and controller, on ZooKeeper or on a KRaft quorum, and the live move between the two.
+/// A Kafka-compatible broker and controller that runs on ZooKeeper or KRaft and migrates a live cluster between them.
 #[derive(Debug, Parser)]
-#[command(name = "kedge", version, propagate_version = true)]
+#[command(name = "kedge", version, propagate_version = true, after_help = examples::KEDGE)]
 struct Cli {
     #[command(subcommand)]
     command: Command,
@@ -57,61 +59,81 @@ struct Cli {
 
 #[derive(Debug, Subcommand)]
 enum Command {
-    /// Runs a node: a broker, a controller or both.
+    /// Runs a node: a broker, a controller, or both.
+    #[command(after_help = examples::SERVER)]
     Server(ServerArgs),
-    /// Formats log directories and shows what they hold.
-    #[command(subcommand)]
+    /// Formats the log directories of a KRaft node, and shows how they are formatted.
+    #[command(subcommand, after_help = examples::STORAGE)]
     Storage(StorageCommand),
-    /// Prints the batches and records of log segments.
+    /// Prints the contents of log segments, indexes and snapshots.
+    #[command(after_help = examples::DUMP_LOG)]
     DumpLog(DumpLogArgs),
-    /// Shows the state of the metadata quorum.
+    /// Shows the state of the KRaft metadata quorum.
+    #[command(after_help = examples::METADATA_QUORUM)]
     MetadataQuorum(MetadataQuorumArgs),
     /// Creates, lists, describes, alters and deletes topics.
+    #[command(after_help = examples::TOPICS)]
     Topics(TopicsArgs),
-    /// Shows and changes configs of topics and brokers, quotas of clients, and SCRAM users.
+    /// Describes and alters the configs of topics, brokers and groups, client quotas, and SCRAM credentials.
+    #[command(after_help = examples::CONFIGS)]
     Configs(ConfigsArgs),
     /// Lists, adds and removes ACLs.
+    #[command(after_help = examples::ACLS)]
     Acls(AclsArgs),
-    /// Makes, renews, ends and lists delegation tokens.
+    /// Creates, renews, expires and describes delegation tokens.
+    #[command(after_help = examples::DELEGATION_TOKENS)]
     DelegationTokens(DelegationTokensArgs),
-    /// Sends the lines of standard input to a topic.
+    /// Reads lines from standard input and sends them to a topic as records.
+    #[command(after_help = examples::PRODUCE)]
     Produce(ProduceArgs),
-    /// Prints the records of a topic.
+    /// Reads records from a topic and prints them to standard output.
+    #[command(after_help = examples::CONSUME)]
     Consume(ConsumeArgs),
     /// Lists, describes and deletes consumer groups, and resets their offsets.
+    #[command(after_help = examples::GROUPS)]
     Groups(GroupsArgs),
-    /// Lists and describes transactions, finds those that hang, and aborts them.
+    /// Lists and describes transactions, and finds and aborts hanging transactions.
+    #[command(after_help = examples::TRANSACTIONS)]
     Transactions(TransactionsArgs),
-    /// Deletes the records of partitions up to an offset.
+    /// Deletes the records of partitions that are before a given offset.
+    #[command(after_help = examples::DELETE_RECORDS)]
     DeleteRecords(DeleteRecordsArgs),
-    /// Shows and changes the levels of a quorum's features: metadata.version and group.version.
+    /// Describes and changes the feature levels of a KRaft cluster: metadata.version and group.version.
+    #[command(after_help = examples::FEATURES)]
     Features(FeaturesArgs),
-    /// Shows which versions of the protocol each broker speaks; fails when none answers.
+    /// Shows the API versions that each broker supports. Fails if no broker responds.
+    #[command(after_help = examples::BROKER_API_VERSIONS)]
     BrokerApiVersions(BrokerApiVersionsArgs),
-    /// Shows the cluster's id, and forgets brokers.
-    #[command(subcommand)]
+    /// Shows the cluster ID, and unregisters brokers.
+    #[command(subcommand, after_help = examples::CLUSTER)]
     Cluster(ClusterCommand),
-    /// Shows where the logs of partitions end or begin.
+    /// Shows the earliest or latest offsets of partitions, or their offsets at a given time.
+    #[command(after_help = examples::GET_OFFSETS)]
     GetOffsets(GetOffsetsArgs),
-    /// Shows what brokers hold on their disks.
+    /// Shows the log directories of brokers and the size of each replica in them.
+    #[command(after_help = examples::LOG_DIRS)]
     LogDirs(LogDirsArgs),
-    /// Lets other replicas lead.
+    /// Triggers a preferred or an unclean leader election.
+    #[command(after_help = examples::LEADER_ELECTION)]
     LeaderElection(LeaderElectionArgs),
-    /// Moves partitions to other brokers, or to other disks of a broker.
+    /// Reassigns partitions to other brokers, and moves replicas between log directories.
+    #[command(after_help = examples::REASSIGN)]
     Reassign(ReassignArgs),
-    /// Spreads partitions over the brokers by itself, and empties brokers that leave.
-    #[command(subcommand)]
+    /// Controls automatic partition rebalancing, and drains brokers before they are removed.
+    #[command(subcommand, after_help = examples::BALANCE)]
     Balance(BalanceCommand),
-    /// Moves a live cluster from ZooKeeper to a KRaft quorum, and back.
-    #[command(subcommand)]
+    /// Migrates a live cluster from ZooKeeper to KRaft, or rolls the migration back.
+    #[command(subcommand, after_help = examples::MIGRATE)]
     Migrate(MigrateCommand),
-    /// What kafka-server-start.sh calls: `server`, and a note for the script that stops it.
+    /// Prints the cause and fix of a migration problem code, such as KM102.
+    Explain(ExplainArgs),
+    /// Implements kafka-server-start.sh: runs `server`, and writes a PID file for kafka-server-stop.sh.
     #[command(hide = true)]
     StartNode(StartNodeArgs),
-    /// What kafka-server-stop.sh calls.
+    /// Implements kafka-server-stop.sh.
     #[command(hide = true)]
     StopNode(StopNodeArgs),
-    /// Writes man pages and shell completions, for who builds a package.
+    /// Writes man pages and shell completions, for package builders.
     #[command(hide = true)]
     ShareFiles(ShareFilesArgs),
 }
@@ -157,6 +179,7 @@ pub fn main() -> ExitCode {
         Command::Reassign(args) => tool(|out| reassign::run(&args, out)),
         Command::Balance(command) => balance::main(&command),
         Command::Migrate(command) => migrate::main(&command),
+        Command::Explain(args) => tool(|out| explain::run(&args, out)),
         Command::StartNode(args) => tool(|out| start_stop::start(&args, out)),
         Command::StopNode(args) => tool(|out| start_stop::stop(&args, out)),
         Command::ShareFiles(args) => tool(|_| share_files::run(&args, Cli::command())),
@@ -182,6 +205,8 @@ fn tool(run: impl FnOnce(&mut BufWriter<StdoutLock<'static>>) -> Result<(), Tool
 
 #[cfg(test)]
 mod promises;
+#[cfg(test)]
+mod reference;
 
 #[cfg(test)]
 mod tests {

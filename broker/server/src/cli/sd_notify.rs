@@ -27,7 +27,7 @@ pub(super) enum SdState {
 pub(super) fn tell(state: SdState) {
     let Some(socket) = std::env::var_os("NOTIFY_SOCKET").filter(|socket| !socket.is_empty()) else { return };
     if let Err(error) = send(&socket, state) {
-        warn!("systemd was not told that the node is {state:?}: {}: {error}", socket.display());
+        warn!("cannot notify systemd of the state {state:?} through {}: {error}", socket.display());
     }
 }
 

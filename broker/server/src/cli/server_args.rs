@@ -20,7 +20,7 @@ use tokio::{
     signal::unix::{Signal, SignalKind, signal},
     sync::oneshot,
 };
-use tracing::{error, info, warn};
+use tracing::{error, info, level_filters::LevelFilter, warn};
 
 use super::{
     canonical_host_name,
@@ -35,10 +35,12 @@ use crate::{
     startup::{self, Ending},
 };
 
-/// Log filter without flag or KEDGE_LOG. The Raft library tells its inner life at INFO, and whoever asks it while it stops makes an error
-/// of that, which the asker is given too; of a dead voter it tells four times at each of five tries a second, and `kedge_raft` once.
 const DEFAULT_LOG_LEVEL: &str = "info";
-const QUIET_LOGGERS: &str = ",openraft=warn,openraft::raft::raft_inner=off,openraft::replication=off,\
+/// The Raft library logs its internal steps at INFO.
+const RAFT_WARNINGS_ONLY: &str = ",openraft=warn";
+/// Loggers of the Raft library that only repeat what is reported elsewhere. The first logs an error for each call during shutdown, which
+/// the caller also receives. The others report an unreachable voter 20 times a second, and `kedge_raft` reports it once.
+const NOISY_RAFT_LOGGERS: &str = ",openraft::raft::raft_inner=off,openraft::replication=off,\
     openraft::engine::handler::replication_handler=off";
 /// Behind every level: the second reader's client tells its session's password at INFO.
 const NO_SECRETS: &str = ",zookeeper_async=warn";
@@ -53,25 +55,29 @@ const FATAL: &str = "Exiting Kafka due to fatal exception during startup.";
 /// Arguments of `kedge server`, in the order of `kafka-server-start.sh`.
 #[derive(Debug, Args)]
 pub struct ServerArgs {
-    /// Kafka's server.properties. Without it: one combined node on localhost:9092, its data under ./kedge-data.
+    /// Kafka's server.properties file. Without a file, Kedge runs a combined broker and controller on localhost:9092
+    /// and stores its data in ./kedge-data.
     file: Option<PathBuf>,
-    /// Takes KAFKA_* variables for properties, as container images do. They win over the file, which is
-    /// /mnt/shared/config/server.properties if it is there and no other is named; CLUSTER_ID formats new log directories.
+    /// Reads properties from KAFKA_* environment variables, as Kafka's container images do. The variables override the
+    /// file. If no file is given, /mnt/shared/config/server.properties is used if it exists. New log directories are
+    /// formatted with the ID in CLUSTER_ID.
     #[arg(long)]
     from_environment: bool,
-    /// Replaces one key of the file; may be repeated.
+    /// Overrides one property of the file. Can be repeated.
     #[arg(long = "override", value_name = "KEY=VALUE", value_parser = parse_override)]
     overrides: Vec<(String, String)>,
-    /// Prints what becomes of every line of the file and what is in force, and exits: 0 if a node starts with it, else 1.
+    /// Shows how Kedge treats each line of the file and which settings are in effect, and then exits. The exit code is
+    /// 0 if the configuration is valid, and 1 if it is not.
     #[arg(long, value_enum, value_name = "DETAIL", num_args = 0..=1, require_equals = true, default_missing_value = "changed")]
     check_config: Option<Detail>,
-    /// Appends the log to this file instead of standard output; SIGHUP opens it anew, for logrotate.
+    /// Appends the log to this file instead of writing it to standard output. SIGHUP reopens the file, for logrotate.
     #[arg(long, value_name = "FILE")]
     log_file: Option<PathBuf>,
-    /// Form of the log lines.
+    /// Format of the log lines.
     #[arg(long, value_enum, default_value_t = Format::Text)]
     log_format: Format,
-    /// Least severe level that is logged: error, warn, info, debug, trace, or `logger=level` pairs [env: KEDGE_LOG] [default: info].
+    /// Log level: error, warn, info, debug or trace. To set the level of individual loggers, add LOGGER=LEVEL pairs,
+    /// separated by commas [env: KEDGE_LOG] [default: info].
     #[arg(long)]
     log_level: Option<String>,
 }
@@ -154,8 +160,8 @@ fn load(args: &ServerArgs, environment: Option<&FromEnvironment>) -> Result<(Kaf
     config.advertise_host(|| host_name.insert(canonical_host_name()).clone());
     match host_name.filter(|name| environment.pod_name.is_some() && !is_name_of_a_pod(name)) {
         Some(name) => Err(ToolError(format!(
-            "advertised.listeners: this pod's own name is {name}, by which nobody finds it once it was started anew: give the StatefulSet a \
-             headless service as serviceName, or set KAFKA_ADVERTISED_LISTENERS"
+            "advertised.listeners: this pod would advertise {name}, which is not a stable DNS name. Set the \
+             StatefulSet's serviceName to a headless service, or set KAFKA_ADVERTISED_LISTENERS"
         ))),
         None => Ok((config, warnings)),
     }
@@ -164,6 +170,22 @@ fn load(args: &ServerArgs, environment: Option<&FromEnvironment>) -> Result<(Kaf
 /// With a headless service the pod's hosts file has its whole name, `pod.service.namespace.svc.domain`.
 fn is_name_of_a_pod(host_name: &str) -> bool {
     host_name.contains('.') && host_name.parse::<IpAddr>().is_err()
+}
+
+/// Adds the quiet defaults for the Raft library to a user's log filter, unless the filter names that library or its level is debug or trace.
+fn with_quiet_raft(filter: &str) -> String {
+    let directives = || filter.split(',').map(str::trim).filter(|directive| !directive.is_empty());
+    let names_raft = directives().any(|directive| directive.starts_with("openraft"));
+    // The last level wins. Without one, only the named loggers are enabled.
+    let level = directives().rev().find_map(|directive| directive.parse().ok()).unwrap_or(LevelFilter::OFF);
+    if names_raft || level > LevelFilter::INFO {
+        filter.to_owned()
+    } else if level == LevelFilter::INFO {
+        format!("{filter}{RAFT_WARNINGS_ONLY}{NOISY_RAFT_LOGGERS}")
+    } else {
+        // `openraft=warn` would make the library more verbose than a filter of `error` asks for.
+        format!("{filter}{NOISY_RAFT_LOGGERS}")
+    }
 }
 
 /// Runs a node until SIGTERM or SIGINT. Exit code 1 for whatever keeps it from starting, and if it fails later.
@@ -189,11 +211,10 @@ pub(super) fn run(mut args: ServerArgs) -> ExitCode {
         Format::Text => LogFormat::Text,
         Format::Json => LogFormat::Json,
     };
-    let log_level = args
-        .log_level
-        .or_else(|| std::env::var("KEDGE_LOG").ok())
-        .unwrap_or_else(|| of_container.unwrap_or(DEFAULT_LOG_LEVEL).to_owned() + QUIET_LOGGERS)
-        + NO_SECRETS;
+    let log_level = match args.log_level.or_else(|| std::env::var("KEDGE_LOG").ok()) {
+        Some(filter) => with_quiet_raft(&filter),
+        None => format!("{}{RAFT_WARNINGS_ONLY}{NOISY_RAFT_LOGGERS}", of_container.unwrap_or(DEFAULT_LOG_LEVEL)),
+    } + NO_SECRETS;
     let log_file = match args.log_file.as_deref().map(LogFile::open).transpose() {
         Ok(log_file) => log_file,
         Err(problem) => {
@@ -272,7 +293,7 @@ async fn run_until(
         () = stop => sd_notify::tell(SdState::Stopping),
     }
     if !has_started.load(Ordering::Relaxed) {
-        warn!(target: "kafka.server.KafkaServer", "stopped before the start was complete");
+        warn!(target: "kafka.server.KafkaServer", "stopped before startup was complete");
         return Ok(Ending::Abandoned);
     }
     // The node may have ended by itself just now.
@@ -321,10 +342,12 @@ impl StopSignals {
 
     fn hung_up(&self) {
         match &self.log_file {
-            None => info!("SIGHUP received, going on; the log goes to standard output, so no file is opened anew"),
+            None => info!("SIGHUP received; there is no log file to reopen, because the log goes to standard output"),
             Some(log_file) => match log_file.reopen() {
-                Ok(()) => info!("SIGHUP received, going on; {} was opened anew", log_file.path().display()),
-                Err(problem) => error!(%problem, "SIGHUP: {} cannot be opened anew", log_file.path().display()),
+                Ok(()) => info!("SIGHUP received; reopened the log file {}", log_file.path().display()),
+                Err(problem) => {
+                    error!(%problem, "SIGHUP received; cannot reopen the log file {}", log_file.path().display())
+                }
             },
         }
     }
@@ -356,20 +379,41 @@ mod tests {
         assert!(!is_ignored(status, 15) && !is_ignored("", 1));
     }
 
-    #[test]
-    fn a_dead_voter_is_not_told_of_at_every_try() {
+    /// The messages of the Raft library that are logged with a user's filter.
+    fn raft_messages(filter: &str) -> Vec<String> {
         let lines = LinesForTest::default();
         let sink = lines.clone();
-        let subscriber = tracing_subscriber::fmt()
-            .with_env_filter(DEFAULT_LOG_LEVEL.to_owned() + QUIET_LOGGERS)
-            .with_writer(move || sink.clone());
-        tracing::subscriber::with_default(subscriber.finish(), || {
-            error!(target: "openraft::replication", "RPCError");
-            warn!(target: "openraft::engine::handler::replication_handler", "update progress error");
-            error!(target: "openraft::core::raft_core", "quit RaftCore::main on error");
+        let subscriber =
+            tracing_subscriber::fmt().with_env_filter(with_quiet_raft(filter)).with_writer(move || sink.clone());
+        tracing::subscriber::with_default(subscriber.with_ansi(false).finish(), || {
+            error!(target: "openraft::replication", "retry");
+            warn!(target: "openraft::engine::handler::replication_handler", "progress");
+            info!(target: "openraft::core::raft_core", "step");
+            warn!(target: "openraft::core::raft_core", "warning");
+            error!(target: "openraft::core::raft_core", "fatal");
         });
-        let text = lines.text();
-        assert!(text.lines().count() == 1 && text.contains("quit RaftCore"), "{text}");
+        lines.text().lines().map(|line| line.rsplit(' ').next().unwrap().to_owned()).collect()
+    }
+
+    #[test]
+    fn a_dead_voter_is_not_told_of_at_every_try() {
+        for filter in [DEFAULT_LOG_LEVEL, "INFO", "warn", "info,kedge_net=debug", "kedge_net=trace,info"] {
+            assert_eq!(raft_messages(filter), ["warning", "fatal"], "{filter}");
+        }
+    }
+
+    #[test]
+    fn the_quiet_defaults_never_make_the_raft_library_more_verbose() {
+        assert_eq!(raft_messages("error"), ["fatal"]);
+        assert!(raft_messages("off").is_empty() && raft_messages("kedge_net=debug").is_empty());
+    }
+
+    #[test]
+    fn a_verbose_level_or_a_named_raft_logger_drops_the_quiet_defaults() {
+        for filter in ["debug", "trace", "warn,openraft=info", "info,openraft::replication=error"] {
+            assert_eq!(raft_messages(filter), ["retry", "progress", "step", "warning", "fatal"], "{filter}");
+        }
+        assert_eq!(with_quiet_raft("info, openraft.core=debug"), "info, openraft.core=debug");
     }
 
     #[test]

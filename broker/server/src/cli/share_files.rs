@@ -16,7 +16,7 @@ const COMPLETIONS: [(Shell, &str); 3] = [
 /// Arguments of `kedge share-files`.
 #[derive(Debug, Args)]
 pub struct ShareFilesArgs {
-    /// Directory that is laid out as /usr/share.
+    /// Output directory. It gets the layout of /usr/share.
     directory: PathBuf,
 }
 

@@ -25,7 +25,7 @@ const USAGE: &str = "USAGE: kafka-server-start.sh [-daemon] server.properties [-
 #[derive(Debug, Args)]
 #[command(disable_help_flag = true)]
 pub struct StartNodeArgs {
-    /// The drop-in tree.
+    /// The installation directory, which contains bin/.
     tree: PathBuf,
     /// `[-daemon] [-name NAME] [-loggc]`, then the arguments of `kedge server`.
     #[arg(trailing_var_arg = true, allow_hyphen_values = true)]
@@ -35,12 +35,12 @@ pub struct StartNodeArgs {
 /// Arguments of `kedge stop-node`.
 #[derive(Debug, Args)]
 pub struct StopNodeArgs {
-    /// The drop-in tree.
+    /// The installation directory, which contains bin/.
     tree: PathBuf,
-    /// Only a node with these `process.roles`.
+    /// Stops only the nodes with this value of `process.roles`.
     #[arg(long)]
     process_role: Option<String>,
-    /// Only the node with this number.
+    /// Stops only the node with this ID.
     #[arg(long)]
     node_id: Option<String>,
 }

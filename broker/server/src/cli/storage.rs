@@ -29,11 +29,11 @@ const INTER_BROKER_PROTOCOL: &str = "inter.broker.protocol.version";
 /// Arguments of `kedge storage`.
 #[derive(Debug, Subcommand)]
 pub enum StorageCommand {
-    /// Prints a random id for a cluster.
+    /// Prints a random UUID to use as a cluster ID.
     RandomUuid,
-    /// Prepares the log directories of a new KRaft node.
+    /// Formats the log directories of a new KRaft node.
     Format(FormatArgs),
-    /// Shows what the log directories hold.
+    /// Shows whether the log directories are formatted, and with which cluster ID and node ID.
     Info(InfoArgs),
 }
 
@@ -43,16 +43,17 @@ pub struct FormatArgs {
     /// The node's properties file.
     #[arg(short, long)]
     config: PathBuf,
-    /// The id of the cluster.
+    /// The cluster ID. Use the same ID for all nodes of a cluster.
     #[arg(short = 't', long, allow_hyphen_values = true)]
     cluster_id: String,
-    /// Leaves directories alone that are formatted already, instead of failing.
+    /// Skips directories that are already formatted, instead of failing.
     #[arg(short = 'g', long)]
     ignore_formatted: bool,
-    /// The release whose metadata.version the cluster begins with, 3.7-IV2 to 3.9 [default: 3.9].
+    /// The Kafka release whose metadata.version the cluster starts with, from 3.7-IV2 to 3.9 [default: 3.9].
     #[arg(short, long)]
     release_version: Option<String>,
-    /// A user who can log in from the start: SCRAM-SHA-256=[name=admin,password=PASSWORD]; may be repeated.
+    /// Adds a SCRAM credential that is valid from the first start, such as
+    /// SCRAM-SHA-256=[name=admin,password=PASSWORD]. Can be repeated.
     #[arg(short = 'S', long, value_name = "CREDENTIAL")]
     add_scram: Vec<String>,
     #[command(flatten)]
@@ -62,16 +63,16 @@ pub struct FormatArgs {
 /// Apache's flags for what this version does not have: they are refused with the reason, unless they ask for nothing.
 #[derive(Debug, Default, Args)]
 struct UnservedArgs {
-    /// Level 0 is taken: no feature beside metadata.version is formatted with another.
+    /// Only level 0 is accepted. Use --release-version to set metadata.version.
     #[arg(short, long, value_name = "FEATURE=LEVEL", hide = true)]
     feature: Vec<String>,
-    /// No dynamic quorum yet.
+    /// Rejected: dynamic quorums are not supported.
     #[arg(short, long, hide = true)]
     standalone: bool,
-    /// No dynamic quorum yet.
+    /// Rejected: dynamic quorums are not supported.
     #[arg(short = 'I', long, value_name = "CONTROLLERS", hide = true)]
     initial_controllers: Option<String>,
-    /// As it is without a dynamic quorum.
+    /// Accepted and ignored: the quorum is always static.
     #[arg(short = 'N', long, hide = true)]
     no_initial_controllers: bool,
 }
@@ -84,16 +85,16 @@ impl UnservedArgs {
                     "Use --release-version instead of --feature metadata.version=X to avoid ambiguity."
                 }
                 Some((_, Ok(0))) => continue,
-                Some(("group.version", Ok(1))) => "set it with `kedge features upgrade` when the cluster runs",
-                Some((_, Ok(_))) => "this version has level 0 of it alone",
-                _ => "it is not of the form feature=level",
+                Some(("group.version", Ok(1))) => "set it with `kedge features upgrade` after the cluster has started",
+                Some((_, Ok(_))) => "Kedge supports only level 0 of this feature",
+                _ => "expected NAME=LEVEL",
             };
             return Err(ToolError(format!("--feature {feature}: {reason}")));
         }
         if self.standalone || self.initial_controllers.is_some() {
             return Err(ToolError::new(
-                "--standalone and --initial-controllers are for a dynamic quorum, which this version does not have: name the \
-                 voters in controller.quorum.voters and format without them",
+                "--standalone and --initial-controllers require a dynamic quorum, which Kedge does not support. \
+                 List the voters in controller.quorum.voters, and format without these flags.",
             ));
         }
         Ok(())
@@ -145,7 +146,7 @@ fn metadata_version(release: Option<&str>, config: &KafkaConfig) -> Result<Metad
     };
     MetadataVersion::from_release(release).ok_or_else(|| {
         ToolError(format!(
-            "Unknown release version {release:?}. Kedge formats for {} to {}: give --release-version 3.7, 3.8 or 3.9.",
+            "Unknown release version {release:?}. Kedge supports {} to {}: use --release-version 3.7, 3.8 or 3.9.",
             MetadataVersion::MIN,
             MetadataVersion::LATEST
         ))
@@ -261,7 +262,7 @@ pub(crate) fn info(config: &KafkaConfig, out: &mut impl Write) -> Result<(), Too
             Ok(Some(properties)) => match &first {
                 Some(first) if same_node(first, &properties) => {}
                 Some(_) => problems.push(format!(
-                    "Metadata for {} was {}, but other directories have another.",
+                    "Metadata for {} was {}, but other directories have different metadata.",
                     dir.display(),
                     describe(&properties)
                 )),
@@ -405,7 +406,7 @@ mod tests {
         assert_eq!(Bootstrap::read(&config.metadata_log_dir).unwrap().metadata_version, metadata_version);
         assert_eq!(
             version(Some("3.6")).unwrap_err(),
-            "Unknown release version \"3.6\". Kedge formats for 3.7-IV2 to 3.9-IV0: give --release-version 3.7, 3.8 or 3.9."
+            "Unknown release version \"3.6\". Kedge supports 3.7-IV2 to 3.9-IV0: use --release-version 3.7, 3.8 or 3.9."
         );
     }
 }

@@ -80,7 +80,7 @@ pub(super) fn operation(text: &str) -> Result<Operation, ToolError> {
     let text = text.trim();
     let is_named = |it: &Operation| it.name() == text || it.constant_name() == text.to_uppercase();
     let operation = Operation::ALL.iter().copied().find(is_named);
-    operation.ok_or_else(|| ToolError(format!("{text} is no operation; those of kedge acls --help are")))
+    operation.ok_or_else(|| ToolError(format!("Unknown operation {text}. 'kedge acls --help' lists the operations.")))
 }
 
 /// The operations that a resource has, and All. Kafka 4 adds those for group configs.

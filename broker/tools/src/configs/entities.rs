@@ -16,7 +16,7 @@ impl Args for EntityNames {
             .value_name("NAME")
             .action(ArgAction::Append)
             .allow_hyphen_values(true)
-            .help("A topic, a broker's id, a group, a user, a client id or an address; one for each --entity-type");
+            .help("Topic name, broker ID, group, user, client ID or IP address. Give one for each --entity-type");
         // A flag that keeps its place: clap counts places of values only.
         let default = Arg::new(DEFAULT)
             .long("entity-default")
@@ -24,7 +24,7 @@ impl Args for EntityNames {
             .num_args(0)
             .value_parser(value_parser!(bool))
             .default_missing_value("true")
-            .help("The default of all brokers, users, clients or addresses");
+            .help("Selects the default for all brokers, users, clients or IP addresses, instead of --entity-name");
         command.arg(name).arg(default)
     }
 

@@ -50,14 +50,14 @@ impl InTree<'_> {
                 Ok(InTree::Alter(user, changes))
             }
             _ => Err(ToolError::new(
-                "--zookeeper serves SCRAM credentials of users alone: name brokers by --bootstrap-server instead",
+                "--zookeeper supports only the SCRAM credentials of users: use --bootstrap-server instead",
             )),
         }
     }
 
     pub(super) async fn run(self, connect: &str, tls_file: Option<&Path>) -> Result<String, ToolError> {
         let ensemble = ensemble(connect, tls_file)?;
-        tree::probe(&ensemble).await.map_err(ToolError)?;
+        tree::probe(&ensemble).await.map_err(ToolError::new)?;
         let done = match self {
             InTree::Describe(user) => describe(ensemble, user).await,
             InTree::Alter(user, changes) => alter(&ensemble, user, &credentials(user, changes)?, &changes.delete).await,
@@ -76,7 +76,7 @@ fn ensemble(connect: &str, tls_file: Option<&Path>) -> Result<Ensemble, ToolErro
     let owning = keys.changed([("zookeeper.set.acl".to_owned(), Secret::new("true"))]);
     let jvm_options = std::env::var("KAFKA_OPTS").unwrap_or_default();
     let by = |keys| tree::ensemble(connect, keys, &jvm_options);
-    by(&owning).or_else(|_| by(&keys)).map_err(ToolError)
+    by(&owning).or_else(|_| by(&keys)).map_err(ToolError::new)
 }
 
 fn mechanism(code: i8) -> &'static str {

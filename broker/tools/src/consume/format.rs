@@ -104,7 +104,9 @@ impl Formatter {
         let number = match (deserializer, bytes.len()) {
             (Deserializer::Long, 8) => bytes.try_into().ok().map(|bytes| i64::from_be_bytes(bytes).to_string()),
             (Deserializer::Integer, 4) => bytes.try_into().ok().map(|bytes| i32::from_be_bytes(bytes).to_string()),
-            (Deserializer::Long | Deserializer::Integer, size) => Some(format!("<{size} bytes: no such number>")),
+            (Deserializer::Long | Deserializer::Integer, size) => {
+                Some(format!("<{size} bytes: wrong size for a number>"))
+            }
             (Deserializer::Bytes, _) => None,
         };
         number.map_or_else(|| bytes.to_vec(), String::into_bytes)

@@ -273,7 +273,7 @@ impl Membership {
         let deadline = Duration::from_secs(5);
         let asked = client.once(Target::CoordinatorOf(&self.settings.name), ANY_VERSION, make, deadline).await;
         if let Err(error) = asked {
-            eprintln!("WARN the group was not left in order: {error}");
+            eprintln!("WARN Could not leave the consumer group cleanly: {error}");
         }
     }
 

@@ -40,6 +40,6 @@ impl DecoderClass {
             DecoderClass::Long => bytes.first_chunk().map(|bytes| i64::from_be_bytes(*bytes)),
             DecoderClass::Integer => bytes.first_chunk().map(|bytes| i64::from(i32::from_be_bytes(*bytes))),
         };
-        number.map_or_else(|| format!("<{} bytes: no such number>", bytes.len()), |number| number.to_string())
+        number.map_or_else(|| format!("<{} bytes: wrong size for a number>", bytes.len()), |number| number.to_string())
     }
 }

@@ -31,7 +31,7 @@ pub(super) fn texts(record: &RecordView<'_>) -> (Option<String>, Option<String>)
 }
 
 fn skipped(record: &RecordView<'_>) -> String {
-    format!("Error at offset {}, skipping. the record does not parse", record.record_offset)
+    format!("Error at offset {}, skipping. The record cannot be parsed", record.record_offset)
 }
 
 pub(super) fn version_of(bytes: &[u8]) -> Option<i16> {

@@ -29,7 +29,7 @@ pub(super) fn texts(record: &RecordView<'_>) -> (Option<String>, Option<String>)
         None => "<DELETE>".to_owned(),
         Some(value) => match versioned("TransactionLogValue", value) {
             Some((_, value)) => transaction(&value),
-            None => format!("Error at offset {}, skipping. the record does not parse", record.record_offset),
+            None => format!("Error at offset {}, skipping. The record cannot be parsed", record.record_offset),
         },
     };
     (Some(format!("transaction_metadata::transactionalId={name}")), Some(value))

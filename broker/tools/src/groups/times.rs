@@ -36,7 +36,7 @@ pub(super) fn date_time_ms(text: &str) -> Result<i64, ToolError> {
         let zone_ms = if found.get(8).is_some_and(|sign| sign.as_str() == "-") { -zone_ms } else { zone_ms };
         Some(time.and_utc().timestamp_millis() - zone_ms)
     };
-    read().ok_or_else(|| ToolError(format!("Unparseable date: \"{text}\": it is to be YYYY-MM-DDThh:mm:ss.sss")))
+    read().ok_or_else(|| ToolError(format!("Unparseable date: \"{text}\": the format is YYYY-MM-DDThh:mm:ss.sss")))
 }
 
 /// `PnDTnHnMnS`, in ms.
@@ -58,7 +58,8 @@ pub(super) fn duration_ms(text: &str) -> Result<i64, ToolError> {
         total_ms = total_ms.checked_add(if is_negative { -fraction_ms } else { fraction_ms })?;
         if &found[1] == "-" { total_ms.checked_neg() } else { Some(total_ms) }
     };
-    read().ok_or_else(|| ToolError(format!("Text cannot be parsed to a Duration: \"{text}\": it is to be PnDTnHnMnS")))
+    read()
+        .ok_or_else(|| ToolError(format!("Text cannot be parsed to a Duration: \"{text}\": the format is PnDTnHnMnS")))
 }
 
 #[cfg(test)]

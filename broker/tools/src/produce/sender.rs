@@ -259,7 +259,7 @@ impl Sender {
         batches: &[InFlight],
     ) -> Result<BTreeMap<i32, (ErrorCode, Option<String>)>, ToolError> {
         if !self.client.brokers().contains_key(&leader) {
-            return Err(ToolError(format!("{} has a partition without a leader", self.config.topic)));
+            return Err(ToolError(format!("a partition of {} has no leader", self.config.topic)));
         }
         let partition_data = batches.iter().map(|batch| PartitionProduceData {
             index: batch.partition,

@@ -20,14 +20,15 @@ const TIMEOUT: Duration = Duration::from_secs(30);
 /// A client of the brokers that are registered at `connect` (`host:port,…/chroot`), and a line that says what to write instead.
 pub(super) fn client(connect: &str, client_id: &str) -> Result<AdminClient, ToolError> {
     let jvm_options = std::env::var("KAFKA_OPTS").unwrap_or_default();
-    let ensemble = tree::ensemble(connect, &ListenerKeys::default(), &jvm_options).map_err(ToolError)?;
-    let servers = block_on(async { tree::broker_addresses(&ensemble, TIMEOUT).await.map_err(ToolError) })?.join(",");
+    let ensemble = tree::ensemble(connect, &ListenerKeys::default(), &jvm_options).map_err(ToolError::new)?;
+    let servers =
+        block_on(async { tree::broker_addresses(&ensemble, TIMEOUT).await.map_err(ToolError::new) })?.join(",");
     if servers.is_empty() {
         return Err(ToolError(format!(
-            "no broker is registered in ZooKeeper at {connect}: check the chroot, or name brokers by --bootstrap-server"
+            "no broker is registered in ZooKeeper at {connect}: check the chroot, or use --bootstrap-server"
         )));
     }
-    eprintln!("WARN --zookeeper only serves to find the brokers; give --bootstrap-server {servers} instead");
+    eprintln!("WARN --zookeeper is only used to look up the brokers; use --bootstrap-server {servers} instead");
     AdminClient::new(&servers, client_id)
 }
 

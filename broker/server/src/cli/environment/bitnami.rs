@@ -11,7 +11,8 @@ const USERS: &str = "list PLAIN users in KAFKA_CFG_LISTENER_NAME_<LISTENER>_PLAI
 const LOGIN: &str = "set username and password in KAFKA_CFG_LISTENER_NAME_<LISTENER>_<MECHANISM>_SASL_JAAS_CONFIG";
 const STORES: &str =
     "set KAFKA_CFG_SSL_KEYSTORE_LOCATION, KAFKA_CFG_SSL_TRUSTSTORE_LOCATION and their _PASSWORD variables";
-const ZOOKEEPER_LOGIN: &str = "name a JAAS file with a Client section in KAFKA_OPTS";
+const ZOOKEEPER_LOGIN: &str =
+    "set -Djava.security.auth.login.config in KAFKA_OPTS to a JAAS file with a Client section";
 const ZOOKEEPER_TLS: &str =
     "set KAFKA_CFG_ZOOKEEPER_SSL_CLIENT_ENABLE=true and the other KAFKA_CFG_ZOOKEEPER_SSL_ variables";
 
@@ -85,7 +86,9 @@ pub(super) fn apply(
             Some(Meaning::Key(key)) => {
                 let other = properties.get(&key).map(String::as_str).or_else(|| file?.get(&key));
                 if other.is_some_and(|other| other.trim() != value) {
-                    return Err(format!("{name} stands for {key}, which is set to another value: remove one of them"));
+                    return Err(format!(
+                        "{name} sets {key}, which is already set to a different value: remove one of them"
+                    ));
                 }
                 properties.insert(key, value.to_owned());
             }
@@ -165,7 +168,7 @@ mod tests {
     fn a_lost_restriction_stops_the_node() {
         for (text, named) in [
             ("KAFKA_TLS_TYPE=PEM", "set KAFKA_TLS_CLIENT_AUTH"),
-            ("KAFKA_TLS_CLIENT_AUTH=none KAFKA_CFG_SSL_CLIENT_AUTH=required", "another value"),
+            ("KAFKA_TLS_CLIENT_AUTH=none KAFKA_CFG_SSL_CLIENT_AUTH=required", "a different value"),
             ("KAFKA_TLS_CLIENT_AUTH_FILE=/a", "KAFKA_TLS_CLIENT_AUTH_FILE"),
             ("KAFKA_ZOOKEEPER_PROTOCOL=SSL", "asks for SSL"),
             ("KAFKA_ZOOKEEPER_PROTOCOL=SASL", "asks for SASL"),

@@ -24,7 +24,7 @@ pub(super) fn user(argument: &str) -> Result<UserScramCredentialRecord, ToolErro
     let mut parts = BTreeMap::new();
     for part in config.split(',') {
         let Some((key, value)) = part.split_once('=') else {
-            return Err(ToolError::new("No equals sign found in SCRAM component; a password cannot hold a comma"));
+            return Err(ToolError::new("No equals sign found in SCRAM component; a password cannot contain a comma"));
         };
         let quoted = value.strip_prefix('"').and_then(|value| value.strip_suffix('"'));
         parts.insert(key, quoted.unwrap_or(value));

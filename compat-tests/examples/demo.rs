@@ -33,10 +33,10 @@ const PARTITIONS_PER_TOPIC: usize = 5;
 /// Of each further topic.
 const PARTITIONS_PER_EXTRA_TOPIC: usize = 100;
 
-/// Moves a live cluster from ZooKeeper to a quorum, back, and there for good
+/// Migrates a live cluster from ZooKeeper to KRaft, rolls back, migrates again and finalizes
 #[derive(Parser)]
 struct Arguments {
-    /// Partitions in all; at most 1,000 of them are under load
+    /// Total number of partitions. At most 1,000 of them are under load
     #[arg(long, value_name = "N", default_value_t = (TOPICS * PARTITIONS_PER_TOPIC) as u32, value_parser = clap::value_parser!(u32).range(PARTITIONS_PER_TOPIC as i64..))]
     partitions: u32,
 }
@@ -53,7 +53,7 @@ fn main() -> ExitCode {
 
     let mut recorder = Recorder::begin(&site, load, &bootstrap, &subject.cluster.brokers, Box::new(say));
     walk(&mut recorder, &mut subject, RECORDS_PER_PHASE);
-    say("the load stops; the oracle compares every acknowledged record with what was read");
+    say("Stopping the clients, and checking that every acknowledged record can be read");
     let scenario = Scenario {
         n_zookeeper_servers: SHAPE.n_zookeeper_servers,
         n_brokers: SHAPE.n_brokers,
@@ -71,14 +71,14 @@ fn main() -> ExitCode {
 /// ZooKeeper, brokers, controllers and topics.
 fn prepare(site: &TestSite, n_topics: usize, say: &impl Fn(&str)) -> (Move, Vec<String>) {
     let subject = Move::prepare_unarmed(site, SHAPE, &Properties::new().with("min.insync.replicas", 2));
-    say("three ZooKeeper servers, three Kedge brokers on them, three Kedge controllers beside them");
+    say("Started 3 ZooKeeper servers, 3 Kedge brokers in ZooKeeper mode and 3 Kedge controllers");
     let bootstrap = subject.cluster.bootstrap();
     let began = Instant::now();
     let topics = create_topics(site, &bootstrap, "orders", n_topics, PARTITIONS_PER_TOPIC, SHAPE.n_brokers);
     set_broker_config(site, &bootstrap, "log.retention.ms", "604800001");
     wait_for_full_isr(&bootstrap, &topics[n_topics - 1], SOON);
     let partitions = n_topics * PARTITIONS_PER_TOPIC;
-    say(&format!("{n_topics} topics with {partitions} partitions made in {:.1} s", began.elapsed().as_secs_f32()));
+    say(&format!("Created {n_topics} topics with {partitions} partitions in {:.1} s", began.elapsed().as_secs_f32()));
     (subject, topics)
 }
 
@@ -92,7 +92,7 @@ fn add_partitions(subject: &Move, n_partitions: usize, say: &impl Fn(&str)) -> u
     let controller = poll("a controller", || {
         let controller_id = metadata(&brokers[0].bootstrap(), &[])?.controller_id;
         let controller = (1..).zip(brokers).find(|(broker_id, _)| *broker_id == controller_id);
-        controller.map(|(_, broker)| broker.bootstrap()).ok_or_else(|| format!("it is {controller_id}"))
+        controller.map(|(_, broker)| broker.bootstrap()).ok_or_else(|| format!("the controller ID is {controller_id}"))
     });
     let (n_whole, rest) = (n_partitions / PARTITIONS_PER_EXTRA_TOPIC, n_partitions % PARTITIONS_PER_EXTRA_TOPIC);
     let whole = Topics::named("archive", n_whole, PARTITIONS_PER_EXTRA_TOPIC as i32);
@@ -102,6 +102,6 @@ fn add_partitions(subject: &Move, n_partitions: usize, say: &impl Fn(&str)) -> u
         // Followers that have a record of each partition are done with making it.
         topics.write_to_each(&controller, &mut Producer::new(&controller));
     }
-    say(&format!("{n_partitions} more partitions made and written to in {:.1} s", began.elapsed().as_secs_f32()));
+    say(&format!("Created and wrote to {n_partitions} more partitions in {:.1} s", began.elapsed().as_secs_f32()));
     n_partitions.div_ceil(PARTITIONS_PER_EXTRA_TOPIC)
 }

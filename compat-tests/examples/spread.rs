@@ -39,12 +39,12 @@ fn main() -> ExitCode {
     let say = move |what: &str| println!("{:>6.1} s  {what}", began.elapsed().as_secs_f32());
     let site = TestSite::new("spread").unwrap();
     let cluster = Cluster::start(&site, Mode::KRaft, SHAPE, &extra_properties());
-    say("three Kedge controllers, three Kedge brokers");
+    say("Started 3 Kedge controllers and 3 Kedge brokers in KRaft mode");
     let bootstrap = cluster.bootstrap();
     let topics = create_topics(&site, &bootstrap, "orders", TOPICS, PARTITIONS_PER_TOPIC, REPLICATION_FACTOR);
     wait_for_full_isr(&bootstrap, &topics[TOPICS - 1], SOON);
     stock(&site, &bootstrap, &topics[0]);
-    say(&format!("{TOPICS} topics with {} partitions; one of them is large", TOPICS * PARTITIONS_PER_TOPIC));
+    say(&format!("Created {TOPICS} topics with {} partitions, and filled one topic", TOPICS * PARTITIONS_PER_TOPIC));
     let load = shown::load(&site, &bootstrap, &topics[1..], &say);
 
     // The first two brokers stay for the whole time.
@@ -54,7 +54,7 @@ fn main() -> ExitCode {
     let mut spread = Spread::new(&site, cluster);
     spread.walk(&mut recorder);
     recorder.shares(watch.end());
-    say("the load stops; the oracle compares every acknowledged record with what was read");
+    say("Stopping the clients, and checking that every acknowledged record can be read");
     let scenario = Scenario {
         n_zookeeper_servers: 0,
         n_brokers: SHAPE.n_brokers,
@@ -110,7 +110,7 @@ impl Spread {
         recorder.phase("three brokers");
         recorder.steady(RECORDS_PER_PHASE, SOON, "");
 
-        recorder.phase("4 and 5 join");
+        recorder.phase("add brokers 4 and 5");
         self.balance(&["start"]);
         self.add_broker(4);
         self.add_broker(5);
@@ -121,7 +121,7 @@ impl Spread {
         recorder.phase("five brokers");
         recorder.steady(RECORDS_PER_PHASE, SOON, "");
 
-        recorder.phase("4 and 5 are drained");
+        recorder.phase("drain brokers 4 and 5");
         self.balance(&["start", "--drain", "4,5"]);
         let is_empty = |brokers: &Value, id: &str| brokers[id]["replicas"].as_u64().unwrap_or(0) == 0;
         self.follow(recorder, "4 and 5 are drained", |brokers| is_empty(brokers, "4") && is_empty(brokers, "5"));
@@ -131,12 +131,12 @@ impl Spread {
         recorder.phase("three brokers again");
         recorder.steady(RECORDS_PER_PHASE, SOON, "");
 
-        recorder.phase("3 dies, 6 takes its place");
+        recorder.phase("replace broker 3 with 6");
         self.cluster.brokers[2].lose_disks();
         self.add_broker(6);
         self.balance(&["start", "--drain", "3"]);
         self.follow(recorder, "3 dies, 6 takes its place", |brokers| is_empty(brokers, "3"));
-        recorder.phase("replaced");
+        recorder.phase("broker 3 replaced");
         recorder.steady(RECORDS_PER_PHASE, SOON, "");
     }
 
@@ -185,14 +185,14 @@ impl Spread {
                 assert_eq!(under_replicated(&self.bootstrap()), Ok(Vec::new()), "{phase}");
             }
             let ahead = &status["ahead"]["count"];
-            recorder.progress(&format!("{}: {moving} partitions move, {ahead} are to come", status["activity"]));
+            recorder.progress(&format!("reassignments: {moving} in progress, {ahead} planned"));
             if status["activity"] == "resting" && *ahead == 0 && is_done(&status["brokers"]) {
                 break;
             }
             assert!(began.elapsed() < ORDER_DEADLINE, "{phase}: {status:#}");
             std::thread::sleep(Duration::from_secs(1));
         }
-        assert!(killed.is_some(), "{phase}: nothing moved");
+        assert!(killed.is_some(), "{phase}: no partition was reassigned");
         recorder.figure(&format!("{phase}: seconds"), json!((began.elapsed().as_secs_f64() * 10.0).round() / 10.0));
         recorder.figure(&format!("{phase}: after it"), json!(shares(&self.bootstrap()).unwrap().brokers));
     }

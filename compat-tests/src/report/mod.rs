@@ -186,42 +186,77 @@ impl Report {
         Report { schema_version: SCHEMA_VERSION, is_good: violations.is_empty(), violations, evidence, latencies }
     }
 
+    /// What a report without violations has shown, in sentences. Checks that the scenario did not run are left out.
+    pub fn passed_checks(&self) -> Vec<&'static str> {
+        let mut checks = vec!["No acknowledged record was lost, duplicated, reordered or read at a different offset."];
+        if !self.evidence.verify.is_empty() {
+            checks.push("ZooKeeper and the KRaft quorum had the same metadata in every comparison.");
+        }
+        if self.evidence.shares.is_empty() {
+            checks.extend(["Topics, partitions and configs are unchanged.", "No broker restarted."]);
+        } else {
+            checks.extend(["Configs are unchanged.", "The brokers that were meant to keep running did not restart."]);
+        }
+        if !self.evidence.connections.is_empty() {
+            checks.push("No monitored client lost a connection.");
+        }
+        checks
+    }
+
     /// The document.
     pub fn to_json(&self) -> String {
         serde_json::to_string_pretty(self).expect("a report has only string keys")
     }
 }
 
+/// The text that the console and the HTML page show for a key of [`Evidence::figures`]. The keys are part of the JSON report.
+pub fn figure_label(key: &str) -> String {
+    let label = |part| match part {
+        "forward" => "migration",
+        "forward again" => "second migration",
+        "back" => "rollback",
+        "4 and 5 join" => "add brokers 4 and 5",
+        "4 and 5 are drained" => "drain brokers 4 and 5",
+        "3 dies, 6 takes its place" => "replace broker 3 with 6",
+        "seconds" => "duration in seconds",
+        "copy" => "metadata copy",
+        "after it" => "load per broker afterwards",
+        other => other,
+    };
+    key.split(": ").map(label).collect::<Vec<_>>().join(", ")
+}
+
 fn violations(evidence: &Evidence, latencies: &BTreeMap<String, Vec<Latencies>>) -> Vec<String> {
     let mut violations = Vec::new();
     if latencies.is_empty() {
-        violations.push("invalid: no producer reported anything".to_owned());
+        violations.push("invalid run: no producer reported any records".to_owned());
     }
     for (producer, phases) in latencies {
         let silent = evidence.phases.iter().zip(phases).filter(|(_, latencies)| latencies.acknowledged == 0);
-        violations
-            .extend(silent.map(|(phase, _)| format!("invalid: phase {:?} had no load from {producer}", phase.name)));
+        violations.extend(
+            silent.map(|(phase, _)| format!("invalid run: phase {:?} had no load from {producer}", phase.name)),
+        );
         violations.extend(too_slow(evidence, producer, phases));
     }
     for line in &evidence.oracle {
         violations.extend(line.faults.iter().map(|fault| format!("{}: {fault}", line.reader)));
         if line.acknowledged == 0 {
-            violations.push(format!("invalid: {} was compared with no acknowledged record", line.reader));
+            violations.push(format!("invalid run: {} had no acknowledged records to check", line.reader));
         }
     }
     if evidence.oracle.is_empty() {
-        violations.push("invalid: the oracle was not asked".to_owned());
+        violations.push("invalid run: the records were not checked".to_owned());
     }
     let unequal = evidence.verify.iter().filter(|run| run.exit_code != 0);
-    violations.extend(unequal.map(|run| format!("verify in phase {:?} ended with code {}", run.phase, run.exit_code)));
+    violations.extend(unequal.map(|run| format!("verify in phase {:?} exited with code {}", run.phase, run.exit_code)));
     for broker in evidence.brokers.iter().filter(|broker| broker.after != Some((broker.pid, broker.start_ticks))) {
-        violations.push(format!("broker {} did not stay the same process", broker.broker_id));
+        violations.push(format!("broker {} restarted or stopped", broker.broker_id));
     }
     for (client, count) in evidence.connections.iter().filter(|(_, count)| count.lost_after != count.lost_before) {
         let lost = count.lost_after.saturating_sub(count.lost_before);
         violations.push(format!("{client} lost {lost} connections"));
     }
-    violations.extend(evidence.differences.iter().map(|difference| format!("different: {difference}")));
+    violations.extend(evidence.differences.iter().map(|difference| format!("metadata changed: {difference}")));
     violations
 }
 
@@ -232,7 +267,7 @@ fn too_slow(evidence: &Evidence, producer: &str, phases: &[Latencies]) -> Option
     let rate = acknowledged as f64 * 1000.0 / milliseconds.max(1) as f64;
     let wanted = f64::from(evidence.scenario.records_per_second);
     (rate < wanted)
-        .then(|| format!("invalid: {producer} had {rate:.0} records/s acknowledged, {wanted:.0} are asked for"))
+        .then(|| format!("invalid run: {producer} reached {rate:.0} records/s, below the required {wanted:.0}"))
 }
 
 #[cfg(test)]

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::fmt::Write;
 
 use super::{
-    Report,
+    Report, figure_label,
     plot::{escape, svg},
     shares,
 };
@@ -19,12 +19,13 @@ const STYLE: &str = "body{font:15px/1.5 sans-serif;max-width:1180px;margin:2em a
 pub fn to_html(report: &Report, samples: &BTreeMap<String, Vec<LatencySample>>) -> String {
     let evidence = &report.evidence;
     let scenario = &evidence.scenario;
-    let what = if evidence.shares.is_empty() { "moves" } else { "spreads" };
+    let what =
+        if evidence.shares.is_empty() { "live migration from ZooKeeper to KRaft" } else { "partition rebalancing" };
     let mut page = format!(
         "<!doctype html><html lang=\"en\"><head><meta charset=\"utf-8\"><title>Kedge under load</title>\
-         <style>{STYLE}</style></head><body>\n<h1>Kedge: a live cluster {what} under load</h1>\n\
+         <style>{STYLE}</style></head><body>\n<h1>Kedge: {what} under load</h1>\n\
          <p>{} ZooKeeper servers, {} brokers, {} controllers; {} topics with {} partitions at replication factor {}. \
-         Cluster {}. Load average {}.</p>\n",
+         Cluster ID: {}. Load average of the machine: {}.</p>\n",
         scenario.n_zookeeper_servers,
         scenario.n_brokers,
         scenario.n_controllers,
@@ -36,7 +37,7 @@ pub fn to_html(report: &Report, samples: &BTreeMap<String, Vec<LatencySample>>) 
     );
     verdict(&mut page, report);
     if !evidence.shares.is_empty() {
-        page.push_str("<h2>What each broker holds</h2>\n");
+        page.push_str("<h2>Replicas, leaders and disk usage per broker</h2>\n");
         page.push_str(&shares::svg(&evidence.phases, &evidence.shares));
     }
     page.push_str("<h2>Produce latency</h2>\n");
@@ -46,7 +47,7 @@ pub fn to_html(report: &Report, samples: &BTreeMap<String, Vec<LatencySample>>) 
     process_tables(&mut page, report);
     let _ = write!(
         page,
-        "<details><summary>The same as JSON</summary><pre>{}</pre></details>\n</body></html>\n",
+        "<details><summary>The report as JSON</summary><pre>{}</pre></details>\n</body></html>\n",
         escape(&report.to_json())
     );
     page
@@ -54,14 +55,10 @@ pub fn to_html(report: &Report, samples: &BTreeMap<String, Vec<LatencySample>>) 
 
 fn verdict(page: &mut String, report: &Report) {
     if report.is_good {
-        page.push_str(
-            "<p class=\"good\"><b>Good.</b> Nothing lost, duplicated, moved or reordered; both sides equal whenever they \
-             were compared; every broker that was to stay is the same process as before; no client lost a connection that \
-             it should have kept.</p>\n",
-        );
+        let _ = writeln!(page, "<p class=\"good\"><b>Passed.</b> {}</p>", report.passed_checks().join(" "));
         return;
     }
-    page.push_str("<p class=\"bad\"><b>Not good.</b></p><ul class=\"bad\">\n");
+    page.push_str("<p class=\"bad\"><b>Failed.</b></p><ul class=\"bad\">\n");
     for violation in &report.violations {
         let _ = writeln!(page, "<li>{}</li>", escape(violation));
     }
@@ -95,26 +92,26 @@ fn latency_table(page: &mut String, report: &Report) {
             cells
         })
     });
-    let head = ["phase", "s", "producer", "records", "records/s", "p50 ms", "p99 ms", "max ms", "longest gap ms"];
+    let head = ["phase", "seconds", "producer", "records", "records/s", "p50 ms", "p99 ms", "max ms", "longest gap ms"];
     table(page, &head, rows);
 }
 
 fn oracle_table(page: &mut String, report: &Report) {
-    page.push_str("<h2>Every acknowledged record</h2>\n");
+    page.push_str("<h2>Acknowledged records</h2>\n");
     let rows = report.evidence.oracle.iter().map(|line| {
         let counts = [line.acknowledged, line.read, line.redelivered, line.unacknowledged_read, line.faults.len()];
         std::iter::once(line.reader.clone()).chain(counts.iter().map(ToString::to_string)).collect()
     });
-    table(page, &["reader", "acknowledged", "read", "read again", "acknowledgement lost", "faults"], rows);
+    table(page, &["reader", "acknowledged", "read", "redelivered", "read but not acknowledged", "errors"], rows);
     if report.evidence.verify.is_empty() {
         return;
     }
-    page.push_str("<h2>ZooKeeper and quorum compared by the second reader</h2>\n");
+    page.push_str("<h2>Metadata in ZooKeeper compared with the quorum (kedge migrate verify)</h2>\n");
     let rows = report.evidence.verify.iter().map(|run| {
         let word = if run.exit_code == 0 { "equal" } else { "not equal" };
         vec![run.phase.clone(), word.to_owned(), run.exit_code.to_string(), compared(&run.proof)]
     });
-    table(page, &["phase", "verify", "exit code", "compared"], rows);
+    table(page, &["phase", "result", "exit code", "objects compared"], rows);
 }
 
 /// How many objects of each class the proof counts on the quorum's side.
@@ -128,7 +125,7 @@ fn process_tables(page: &mut String, report: &Report) {
     page.push_str("<h2>Brokers and connections</h2>\n");
     let rows = report.evidence.brokers.iter().map(|broker| {
         let is_same = broker.after == Some((broker.pid, broker.start_ticks));
-        let same = if is_same { "same process" } else { "another process" };
+        let same = if is_same { "same process" } else { "restarted or stopped" };
         vec![
             format!("broker {}", broker.broker_id),
             broker.pid.to_string(),
@@ -137,13 +134,13 @@ fn process_tables(page: &mut String, report: &Report) {
             broker.resident_mebibytes.to_string(),
         ]
     });
-    table(page, &["broker", "pid", "start, ticks since boot", "at the end", "resident MiB"], rows);
+    table(page, &["broker", "PID", "start time (ticks since boot)", "at the end", "resident memory (MiB)"], rows);
     let rows = report.evidence.connections.iter().map(|(client, count)| {
         let lost = count.lost_after.saturating_sub(count.lost_before);
         vec![client.clone(), count.opened.to_string(), lost.to_string()]
     });
-    table(page, &["client", "connections opened", "lost during the move"], rows);
-    page.push_str("<h2>Figures</h2>\n");
-    let rows = report.evidence.figures.iter().map(|(name, value)| vec![name.clone(), value.to_string()]);
-    table(page, &["figure", "value"], rows);
+    table(page, &["client", "connections opened", "connections lost during the run"], rows);
+    page.push_str("<h2>Measurements</h2>\n");
+    let rows = report.evidence.figures.iter().map(|(name, value)| vec![figure_label(name), value.to_string()]);
+    table(page, &["measurement", "value"], rows);
 }

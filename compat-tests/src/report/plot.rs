@@ -84,7 +84,7 @@ pub(super) fn svg(phases: &[Phase], marks: &[Mark], samples: &BTreeMap<String, V
     draw_seconds(&mut svg, &frame, bottom);
     let _ = writeln!(
         svg,
-        "<text x=\"{LEFT}\" y=\"{}\">orange: slowest of each 250 ms · blue: median · by time of sending</text>",
+        "<text x=\"{LEFT}\" y=\"{}\">orange: maximum latency per 250 ms · blue: median · plotted by send time</text>",
         bottom + 34.0
     );
     svg.push_str("</svg>\n");
@@ -138,7 +138,7 @@ fn draw_axis(svg: &mut String, top: f64, producer: &str) {
     let _ = writeln!(
         svg,
         "<line x1=\"{LEFT}\" x2=\"{right}\" y1=\"{aim:.1}\" y2=\"{aim:.1}\" stroke=\"#c0392b\" stroke-dasharray=\"6 4\"/>\
-         <text x=\"{}\" y=\"{:.1}\" text-anchor=\"end\" fill=\"#c0392b\">aim: 300 ms</text>\
+         <text x=\"{}\" y=\"{:.1}\" text-anchor=\"end\" fill=\"#c0392b\">target: 300 ms</text>\
          <text x=\"{}\" y=\"{:.1}\" font-weight=\"bold\">{}</text>",
         right - 4.0,
         aim - 4.0,

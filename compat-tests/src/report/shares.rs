@@ -42,7 +42,7 @@ pub(super) fn svg(phases: &[Phase], shares: &[Shares]) -> String {
         ("MiB on disk", |share| share.bytes >> 20),
     ];
     let bottom = TOP + panels.len() as f64 * (PANEL + GAP);
-    let mut svg = svg_head(bottom, "what each broker holds over time");
+    let mut svg = svg_head(bottom, "replicas, leaders and disk usage per broker over time");
     draw_phases(&mut svg, &frame, phases, bottom);
     for (number, (name, quantity)) in panels.into_iter().enumerate() {
         draw_panel(&mut svg, &frame, TOP + number as f64 * (PANEL + GAP), name, shares, quantity);

@@ -92,6 +92,15 @@ fn a_good_run_is_good_in_both_documents() {
 }
 
 #[test]
+fn a_check_that_did_not_run_is_not_reported_as_passed() {
+    let checks = |evidence| Report::new(evidence, &samples()).passed_checks().concat();
+    let all = checks(evidence());
+    assert!(all.contains("connection") && all.contains("ZooKeeper"), "{all}");
+    let fewer = checks(Evidence { connections: BTreeMap::new(), verify: Vec::new(), ..evidence() });
+    assert!(!fewer.contains("connection") && !fewer.contains("ZooKeeper"), "{fewer}");
+}
+
+#[test]
 fn a_stall_belongs_to_the_phase_in_which_the_record_was_sent() {
     let report = Report::new(evidence(), &samples());
     let phases = &report.latencies["java-0"];
@@ -106,8 +115,8 @@ fn whatever_must_not_be_is_found() {
     assert_eq!(
         violations_of(|it| it.phases.push(phase("silent", 3_000, 3_010))),
         [
-            "invalid: phase \"silent\" had no load from java-0",
-            "invalid: java-0 had 100 records/s acknowledged, 100 are asked for"
+            "invalid run: phase \"silent\" had no load from java-0",
+            "invalid run: java-0 reached 100 records/s, below the required 100"
         ]
     );
     let record = RecordName { producer: "java-0".to_owned(), sequence: 4 };
@@ -116,19 +125,19 @@ fn whatever_must_not_be_is_found() {
         violations_of(|it| it.oracle[0].faults.push(lost.to_string())),
         ["whole log: lost: java-0:4, acknowledged at t-0@3"]
     );
-    assert_eq!(violations_of(|it| it.oracle.clear()), ["invalid: the oracle was not asked"]);
-    assert_eq!(violations_of(|it| it.verify[0].exit_code = 1), ["verify in phase \"<forward>\" ended with code 1"]);
-    assert_eq!(violations_of(|it| it.brokers[0].after = None), ["broker 1 did not stay the same process"]);
-    assert_eq!(violations_of(|it| it.brokers[0].after = Some((77, 6))), ["broker 1 did not stay the same process"]);
+    assert_eq!(violations_of(|it| it.oracle.clear()), ["invalid run: the records were not checked"]);
+    assert_eq!(violations_of(|it| it.verify[0].exit_code = 1), ["verify in phase \"<forward>\" exited with code 1"]);
+    assert_eq!(violations_of(|it| it.brokers[0].after = None), ["broker 1 restarted or stopped"]);
+    assert_eq!(violations_of(|it| it.brokers[0].after = Some((77, 6))), ["broker 1 restarted or stopped"]);
     let lose_two = |it: &mut Evidence| it.connections.get_mut("java-0").expect("it is there").lost_after = 3;
     assert_eq!(violations_of(lose_two), ["java-0 lost 2 connections"]);
     assert_eq!(
         violations_of(|it| it.differences.push("orders: retention.ms".to_owned())),
-        ["different: orders: retention.ms"]
+        ["metadata changed: orders: retention.ms"]
     );
     assert_eq!(
         violations_of(|it| it.scenario.records_per_second = 200),
-        ["invalid: java-0 had 100 records/s acknowledged, 200 are asked for"]
+        ["invalid run: java-0 reached 100 records/s, below the required 200"]
     );
-    assert_eq!(Report::new(evidence(), &BTreeMap::new()).violations, ["invalid: no producer reported anything"]);
+    assert_eq!(Report::new(evidence(), &BTreeMap::new()).violations, ["invalid run: no producer reported any records"]);
 }

@@ -116,7 +116,7 @@ impl Recorder {
 
     /// Notes a run of verify.
     pub fn verified(&mut self, exit_code: i32, proof: Value) {
-        (self.say)(&format!("verify: exit code {exit_code}"));
+        (self.say)(&format!("kedge migrate verify: exit code {exit_code}"));
         self.verify.push(VerifyRun { phase: self.present_phase(), exit_code, proof });
     }
 
@@ -132,7 +132,7 @@ impl Recorder {
                 .map(|sample| sample.latency_us)
                 .collect();
             let slowest_ms = last.iter().max().map_or(0, |latency_us| latency_us / 1000);
-            format!("{producer} {:>3}/s, slowest {slowest_ms} ms", last.len())
+            format!("{producer} {:>3}/s, max {slowest_ms} ms", last.len())
         });
         let line = producers.chain((!more.is_empty()).then(|| more.to_owned())).collect::<Vec<_>>().join("  |  ");
         (self.say)(&format!("   {line}"));

@@ -5,7 +5,7 @@ use std::{
     process::ExitCode,
 };
 
-use kedge_compat_tests::report::{Report, to_html};
+use kedge_compat_tests::report::{Report, figure_label, to_html};
 use kedge_real_parts::TestSite;
 use serde_json::Value;
 
@@ -29,7 +29,7 @@ pub fn load(site: &TestSite, bootstrap: &str, topics: &[String], say: &impl Fn(&
     load.add_group(Library::Java, "java-readers", 2);
     load.add_group(Library::Librdkafka, "librdkafka-readers", 2);
     load.wait_for_more(RECORDS_PER_PHASE, SOON);
-    say("an Apache Java client and a librdkafka client produce (idempotent, acks=all); two groups read");
+    say("Started a Java and a librdkafka producer (idempotent, acks=all), and two consumer groups");
     load
 }
 
@@ -39,7 +39,7 @@ pub fn show(recorded: &Recorded, name: &str, site: &TestSite, say: &impl Fn(&str
     std::fs::write(&json_file, recorded.report.to_json()).unwrap();
     std::fs::write(&html_file, to_html(&recorded.report, recorded.load.latencies())).unwrap();
     print(&recorded.report, say);
-    say(&format!("report: {} and {}", html_file.display(), json_file.display()));
+    say(&format!("Report: {} and {}", html_file.display(), json_file.display()));
     if recorded.report.is_good {
         return ExitCode::SUCCESS;
     }
@@ -61,19 +61,22 @@ fn report_files(name: &str) -> (PathBuf, PathBuf) {
 }
 
 fn print(report: &Report, say: &impl Fn(&str)) {
+    let width = report.evidence.phases.iter().map(|phase| phase.name.len()).max().unwrap_or(0);
+    say("== Produce latency by phase");
     for (number, phase) in report.evidence.phases.iter().enumerate() {
         let seconds = (phase.ended_ms - phase.began_ms) as f64 / 1000.0;
         for (producer, phases) in &report.latencies {
             let it = &phases[number];
             say(&format!(
-                "{:<20} {seconds:>5.1} s  {producer:<13} {:>6} records  p50 {:>6} ms  p99 {:>7} ms  slowest {:>7} ms",
+                "{:<width$} {seconds:>5.1} s  {producer:<13} {:>6} records  p50 {:>6} ms  p99 {:>7} ms  max {:>7} ms",
                 phase.name, it.acknowledged, it.p50_ms, it.p99_ms, it.max_ms
             ));
         }
     }
+    say("== Results");
     for line in &report.evidence.oracle {
         say(&format!(
-            "{}: {} acknowledged, {} read, {} faults",
+            "{}: {} records acknowledged, {} read, {} errors",
             line.reader,
             line.acknowledged,
             line.read,
@@ -81,14 +84,13 @@ fn print(report: &Report, say: &impl Fn(&str)) {
         ));
     }
     for (name, value) in report.evidence.figures.iter().filter(|(_, value)| !matches!(value, Value::Null)) {
-        say(&format!("{name}: {value}"));
+        say(&format!("{}: {value}", figure_label(name)));
     }
     if report.is_good {
-        say(
-            "good: nothing lost, duplicated, moved, reordered or different; no broker restarted; no connection was lost",
-        );
+        say("PASSED");
+        report.passed_checks().iter().for_each(|check| say(&format!("  {check}")));
     }
     for violation in report.violations.iter().take(50) {
-        say(&format!("NOT GOOD: {violation}"));
+        say(&format!("FAILED: {violation}"));
     }
 }

@@ -5,6 +5,7 @@ use std::{
     time::{Duration, Instant},
 };
 
+use kedge_compat_tests::report::figure_label;
 use serde_json::json;
 
 use super::{
@@ -18,30 +19,30 @@ const ORDER_DEADLINE: Duration = Duration::from_secs(90);
 
 /// Forward, back, forward, finalize, ZooKeeper gone. In each quiet phase every producer gets that many records acknowledged.
 pub fn walk(recorder: &mut Recorder, subject: &mut Move, records_per_phase: usize) {
-    recorder.phase("on ZooKeeper");
-    recorder.steady(records_per_phase, SOON, "ZooKeeper");
+    recorder.phase("ZooKeeper mode");
+    recorder.steady(records_per_phase, SOON, "ZooKeeper mode");
     go(recorder, subject, "forward", "start", &["dual"]);
-    recorder.phase("dual");
-    recorder.steady(records_per_phase, SOON, "dual");
+    recorder.phase("dual-write");
+    recorder.steady(records_per_phase, SOON, "state dual");
     compare(recorder, subject);
     go(recorder, subject, "back", "rollback", &["zk", "prepared"]);
-    recorder.phase("on ZooKeeper again");
-    recorder.steady(records_per_phase, SOON, "ZooKeeper");
+    recorder.phase("ZooKeeper mode again");
+    recorder.steady(records_per_phase, SOON, "ZooKeeper mode");
     go(recorder, subject, "forward again", "start", &["dual"]);
-    recorder.phase("dual again");
-    recorder.steady(records_per_phase, SOON, "dual");
+    recorder.phase("dual-write again");
+    recorder.steady(records_per_phase, SOON, "state dual");
     compare(recorder, subject);
     go(recorder, subject, "finalize", "finalize", &["final"]);
-    recorder.phase("final");
-    recorder.steady(records_per_phase, SOON, "final");
+    recorder.phase("KRaft mode");
+    recorder.steady(records_per_phase, SOON, "state final");
     recorder.phase("ZooKeeper stopped");
     subject.stop_zookeeper();
-    recorder.steady(records_per_phase, SOON, "final, no ZooKeeper");
+    recorder.steady(records_per_phase, SOON, "state final, ZooKeeper stopped");
 }
 
 /// One order, followed until it is carried out.
 fn go(recorder: &mut Recorder, subject: &Move, phase: &str, verb: &str, words: &[&str]) {
-    recorder.phase(phase);
+    recorder.phase(&figure_label(phase));
     let began = Instant::now();
     subject.order(verb);
     let last_line = Cell::new(None::<Instant>);
@@ -66,9 +67,9 @@ fn go(recorder: &mut Recorder, subject: &Move, phase: &str, verb: &str, words: &
 
 fn progress_of(status: &Status) -> String {
     let (on_the_log, brokers) = status.brokers_on_the_log();
-    let lag = status.mirror_lag().map_or(String::new(), |lag| format!(", mirror {lag} behind"));
-    let waiting = if status.waiting().is_empty() { String::new() } else { format!(", waits: {}", status.waiting()) };
-    format!("{}: {on_the_log} of {brokers} brokers on the log{lag}{waiting}", status.state())
+    let lag = status.mirror_lag().map_or(String::new(), |lag| format!(", ZooKeeper lag {lag}"));
+    let waiting = if status.waiting().is_empty() { String::new() } else { format!(", waiting: {}", status.waiting()) };
+    format!("state {}: {on_the_log} of {brokers} brokers follow the metadata log{lag}{waiting}", status.state())
 }
 
 fn compare(recorder: &mut Recorder, subject: &Move) {

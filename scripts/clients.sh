@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
-# Builds the driver of one client of the matrix (compat-tests/clients/matrix), in the cache of scripts/lib/setup.sh.
+# Builds the driver for one client of the compatibility matrix (compat-tests/clients/matrix), in the cache of scripts/lib/setup.sh.
 #
-#   scripts/clients.sh LIBRARY-VERSION     prints the path of the program; or, with exit code 3, what this machine lacks for it
+#   scripts/clients.sh LIBRARY-VERSION     prints the driver's path, or prints the missing prerequisite and exits with 3
 set -euo pipefail
 root="$(cd "$(dirname "${BASH_SOURCE[0]}")/.." && pwd)"
 source "$root/scripts/lib/setup.sh"
@@ -67,7 +67,7 @@ build_python() {
 
 build_kcat() {
     needs kcat python3 setpriv
-    [[ $(kcat -V) = *"Version $version "* ]] || lacks "kcat $version: it has another"
+    [[ $(kcat -V) = *"Version $version "* ]] || lacks "kcat $version (a different version is installed)"
     runs python3 -B "$sources/python/with_kcat.py"
 }
 

@@ -1,9 +1,9 @@
 #!/usr/bin/env bash
-# A Debian package from the drop-in tree of scripts/dist.sh.
+# Builds a Debian package from the distribution of scripts/dist.sh.
 #
-#   scripts/deb.sh [DIR]      writes DIR/kedge_VERSION_ARCH.deb (by default target/dist)
+#   scripts/deb.sh [DIR]      writes DIR/kedge_VERSION_ARCH.deb (default DIR: target/dist)
 #
-# KEDGE_BIN names a binary that is built already; without it cargo builds a release with Kerberos, and what that needs is installed.
+# Set KEDGE_BIN to use an existing binary. Otherwise the script installs the Kerberos build dependencies and builds a release with Kerberos.
 set -euo pipefail
 here="$(cd "$(dirname "${BASH_SOURCE[0]}")/.." && pwd)"
 out="${1:-${CARGO_TARGET_DIR:-$here/target}/dist}"

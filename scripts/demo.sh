@@ -1,9 +1,14 @@
 #!/usr/bin/env bash
-# The main job, with all the set-up that it needs: a live cluster moves from ZooKeeper to a quorum under load, back, again, for
-# good, and ZooKeeper is stopped. With --spread: three brokers become five, two are drained, one is replaced. Writes a report (HTML
-# and JSON; KEDGE_REPORT names it without its ending). Exit code 0 only if nothing was lost, duplicated, moved, reordered or
-# different, no broker that was to stay restarted, and no client lost a connection that it should have kept.
-# With --partitions N the cluster that moves has N partitions, of three replicas each, and Kedge is the release build (or KEDGE_BIN).
+# Sets up and runs the demo: a live cluster under load migrates from ZooKeeper to KRaft, rolls back, migrates again and is finalized.
+# Then ZooKeeper is stopped.
+#
+#   scripts/demo.sh                  runs the migration
+#   scripts/demo.sh --partitions N   migrates N partitions with three replicas each, using the release build (or KEDGE_BIN)
+#   scripts/demo.sh --spread         shows rebalancing instead: three brokers become five, two are drained, and one is replaced
+#
+# The demo writes a report as HTML and JSON. KEDGE_REPORT sets its path, without the extension. The exit code is 0 only if no record was
+# lost, duplicated, reordered or read at another offset, the metadata is unchanged, no broker restarted unexpectedly, and no client lost a
+# connection unexpectedly.
 set -euo pipefail
 usage() { echo "usage: scripts/demo.sh [--spread | --partitions N]${1:+: $1}" >&2; exit 64; }
 example=demo
@@ -12,7 +17,7 @@ case "$#:${1-}" in
     0:) ;;
     1:--spread) example=spread ;;
     2:--partitions)
-        [[ $2 =~ ^[1-9][0-9]{0,8}$ ]] && [ "$2" -ge 5 ] || usage "N is a number, 5 or more"
+        [[ $2 =~ ^[1-9][0-9]{0,8}$ ]] && [ "$2" -ge 5 ] || usage "N must be a number, 5 or more"
         partitions=$2 ;;
     *) usage ;;
 esac

@@ -1,9 +1,9 @@
 #!/usr/bin/env bash
-# The drop-in tree: what an operator of Apache Kafka expects to unpack, with kedge in the place of Java.
+# Builds the distribution: a directory with the layout of an Apache Kafka installation, in which kedge replaces Java.
 #
-#   scripts/dist.sh [DIR]     builds it into DIR (by default target/dist/kedge-VERSION)
+#   scripts/dist.sh [DIR]     builds it in DIR (default: target/dist/kedge-VERSION)
 #
-# KEDGE_BIN names a binary that is built already; without it cargo builds a release, with the features that KEDGE_FEATURES names.
+# Set KEDGE_BIN to use an existing binary. Otherwise cargo builds a release with the features in KEDGE_FEATURES.
 # The debug information of that build goes to target/dist/kedge-VERSION[-FEATURES].debug. A debugger shows
 # files and lines when that file is in the same directory as the binary.
 set -euo pipefail

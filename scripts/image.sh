@@ -1,11 +1,11 @@
 #!/usr/bin/env bash
-# An OCI image of the Debian package and what it needs of Debian's own, built without a daemon and without root.
+# Builds an OCI image from the Debian package and its dependencies. It needs neither a container daemon nor root.
 #
-#   scripts/image.sh [DIR]             writes DIR/kedge_VERSION_ARCH.image.tar (by default target/dist)
-#   scripts/image.sh --packages DIR    only fetches Debian's packages into DIR; KEDGE_IMAGE_PACKAGES=DIR builds with them
+#   scripts/image.sh [DIR]             writes DIR/kedge_VERSION_ARCH.image.tar (default DIR: target/dist)
+#   scripts/image.sh --packages DIR    only downloads the Debian packages into DIR; set KEDGE_IMAGE_PACKAGES=DIR to build with them
 #
-# The archive is an OCI layout, which `docker load`, `podman load` and `ctr images import` take, and `skopeo copy oci-archive:FILE …` sends
-# to a registry. KEDGE_BIN names a binary that is built already. Equal packages and an equal binary make equal digests.
+# The archive is an OCI layout. Load it with `docker load`, `podman load` or `ctr images import`, or push it to a registry with
+# `skopeo copy oci-archive:FILE …`. Set KEDGE_BIN to use an existing binary. The same packages and binary produce the same digests.
 set -euo pipefail
 umask 022
 export LC_ALL=C

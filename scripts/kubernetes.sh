@@ -1,12 +1,12 @@
 #!/usr/bin/env bash
-# A real Kubernetes of three machines, which are namespaces of this one, with Kedge's image on each. It reaches nothing outside, and
-# nothing of it stays.
+# Runs a temporary three-node Kubernetes cluster in Linux namespaces on this machine, with Kedge's image loaded on each node. The cluster
+# has no access to the outside network, and it is removed on exit.
 #
-#   scripts/kubernetes.sh [COMMAND...]   runs COMMAND, or a shell, on the first machine with `kubectl` set up; ends when that does
-#   scripts/kubernetes.sh --setup        only fetches the parts (230 MB, into KEDGE_CACHE), from conda-forge and Debian
+#   scripts/kubernetes.sh [COMMAND...]   runs COMMAND, or a shell, on the first node with `kubectl` set up, and exits when it does
+#   scripts/kubernetes.sh --setup        only downloads the components (230 MB, into KEDGE_CACHE) from conda-forge and Debian
 #
-# Ends with 3 and a line that says why where this machine cannot: it takes root, micromamba and apt-get. KEDGE_IMAGE names an image that is
-# built already, KEDGE_KUBERNETES_DIR a directory that keeps logs and volumes.
+# It requires root, micromamba and apt-get. If this machine cannot run the cluster, the script prints the reason and exits with 3.
+# Set KEDGE_IMAGE to use an existing image, and KEDGE_KUBERNETES_DIR to keep the logs and volumes in that directory.
 set -euo pipefail
 here="$(cd "$(dirname "${BASH_SOURCE[0]}")/.." && pwd)"
 cache="${KEDGE_CACHE:-$HOME/.cache/kedge}/kubernetes"
@@ -46,7 +46,7 @@ wait_for() {
     until "$@" >/dev/null 2>&1; do
         if [ "$SECONDS" -ge "$deadline" ]; then
             tail -n 20 "$dir"/*.log >&2
-            echo "no success in 120 s: $*" >&2
+            echo "timed out after 120 s: $*" >&2
             exit 1
         fi
         sleep 0.2
@@ -253,7 +253,7 @@ case "${1:-}" in
         "${@:-bash}"
         ;;
     *)
-        [ "$(id -u)" = 0 ] || skip "only root may make its machines"
+        [ "$(id -u)" = 0 ] || skip "creating its nodes requires root"
         unshare --net --mount --pid --fork true 2>/dev/null || skip "namespaces are not permitted here"
         setup
         dir=${KEDGE_KUBERNETES_DIR:-$(mktemp -d)}

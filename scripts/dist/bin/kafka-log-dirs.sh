@@ -1,3 +1,3 @@
 #!/bin/sh
-# Apache's flags and texts; `kedge log-dirs --help` lists what is there.
+# Replaces the Apache Kafka script of the same name. Run `kedge log-dirs --help` for the options.
 exec "$(dirname "$(readlink -f "$0")")/kedge" log-dirs "$@"

@@ -1,3 +1,3 @@
 #!/bin/sh
-# Apache's flags and texts; `kedge metadata-quorum --help` lists what is there.
+# Replaces the Apache Kafka script of the same name. Run `kedge metadata-quorum --help` for the options.
 exec "$(dirname "$(readlink -f "$0")")/kedge" metadata-quorum "$@"

@@ -1,5 +1,5 @@
 #!/bin/sh
-# Apache's way to call a tool by its Java class: kafka-run-class.sh [-daemon] [-name NAME] [-loggc] kafka.tools.GetOffsetShell FLAGS
+# Runs a tool by the name of its Java class: kafka-run-class.sh [-daemon] [-name NAME] [-loggc] kafka.tools.GetOffsetShell FLAGS
 # A class for which Kedge has no command runs on Apache Kafka's jars. All of Apache's own scripts call this one.
 bin=$(dirname "$(readlink -f "$0")")
 flags=

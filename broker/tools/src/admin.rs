@@ -62,7 +62,7 @@ pub(crate) struct AdminClient {
     pub(crate) connector: SharedConnector,
     client_id: String,
     /// How long one call may be tried again.
-    pub(crate) time_limit: Duration,
+    pub(crate) timeout: Duration,
     bootstrap: Vec<String>,
     /// It speaks to controllers, which stand in the place of the brokers.
     is_of_controllers: bool,
@@ -86,7 +86,7 @@ impl AdminClient {
         Ok(AdminClient {
             connector: connector::plain(),
             client_id: client_id.to_owned(),
-            time_limit: CALL_DEADLINE,
+            timeout: CALL_DEADLINE,
             bootstrap: servers::resolve(servers)?,
             is_of_controllers: false,
             brokers: BTreeMap::new(),
@@ -110,8 +110,8 @@ impl AdminClient {
     }
 
     /// The same client with another limit for each call.
-    pub(super) fn with_timeout(self, time_limit: Duration) -> AdminClient {
-        AdminClient { time_limit, ..self }
+    pub(super) fn with_timeout(self, timeout: Duration) -> AdminClient {
+        AdminClient { timeout, ..self }
     }
 
     /// The live brokers, `host:port` by id, as the cluster last told.
@@ -170,7 +170,7 @@ impl AdminClient {
         make: impl Fn(i16) -> R,
         is_stale: impl Fn(&R::Response) -> bool,
     ) -> Result<R::Response, ToolError> {
-        let give_up_at = Instant::now() + self.time_limit;
+        let give_up_at = Instant::now() + self.timeout;
         loop {
             let Some(address) = Box::pin(self.address(target, give_up_at)).await? else {
                 return Err(ToolError(format!("Timed out waiting for a node assignment. Call: {}", R::KEY)));
@@ -196,7 +196,7 @@ impl AdminClient {
         make: impl FnOnce(i16) -> R,
         deadline: Duration,
     ) -> Result<R::Response, ToolError> {
-        let Some(address) = Box::pin(self.address(target, Instant::now() + self.time_limit)).await? else {
+        let Some(address) = Box::pin(self.address(target, Instant::now() + self.timeout)).await? else {
             return Err(ToolError(format!("Timed out waiting for a node assignment. Call: {}", R::KEY)));
         };
         let answer = self.call_address(&address, highest, make, deadline).await;
@@ -229,7 +229,7 @@ impl AdminClient {
 
     /// Whether the broker that such a request would go to serves it.
     pub(super) async fn is_served<R: Request>(&mut self, target: Target<'_>) -> Result<bool, ToolError> {
-        let give_up_at = Instant::now() + self.time_limit;
+        let give_up_at = Instant::now() + self.timeout;
         loop {
             let Some(address) = self.address(target, give_up_at).await? else { return Ok(false) };
             match self.peer(&address).await {

@@ -1,8 +1,8 @@
 //! Fuzz targets for Kedge's parsers, one per module.
 //!
 //! [`TARGETS`] lists them. Each [`Target`] has a function that checks one input, and a generator of valid seed inputs.
-//! `cargo xtask fuzz` runs the targets under libFuzzer. The unit tests run the seeds and fixed mutations of them without
-//! libFuzzer. See "Fuzzing" in `docs/HACKING.md`.
+//! `cargo xtask fuzz` runs the targets under libFuzzer. The unit tests run the seeds and fixed mutations of them
+//! without libFuzzer. See "Fuzzing" in `docs/HACKING.md`.
 
 mod batches;
 mod certificates;

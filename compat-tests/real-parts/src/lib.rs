@@ -1,8 +1,8 @@
 //! A test harness that runs ZooKeeper, Apache Kafka, clients and Kedge as child processes of a test.
 //!
 //! This crate depends on no other Kedge crate. Any crate can use it as a dev-dependency, and a test written with it can
-//! also run against Apache Kafka alone. `scripts/test.sh --setup` downloads the programs, and `docs/HACKING.md` shows how
-//! to run one test. Every test starts with a [`TestSite`], which provides its directory and its ports:
+//! also run against Apache Kafka alone. `scripts/test.sh --setup` downloads the programs, and `docs/HACKING.md` shows
+//! how to run one test. Every test starts with a [`TestSite`], which provides its directory and its ports:
 //!
 //! ```no_run
 //! use kedge_real_parts::{JavaTool, KafkaConfig, TestSite, ZooKeeperEnsemble, ZooKeeperVersion};
@@ -16,9 +16,9 @@
 //!
 //! # What a test may rely on
 //!
-//! - **No child outlives the test process.** Dropping a [`ManagedProcess`] kills the child. If the test process exits in
-//!   any other way, the kernel kills its children. Signals go to the PID of a child that has not been reaped yet, and
-//!   never to a process name.
+//! - **No child outlives the test process.** Dropping a [`ManagedProcess`] kills the child. If the test process exits
+//!   in any other way, the kernel kills its children. Signals go to the PID of a child that has not been reaped yet,
+//!   and never to a process name.
 //! - **Ports do not collide** between tests, between test processes, or with outgoing connections ([`PortBlock`]).
 //! - **A failed test prints its logs.** When a panicking thread drops a [`TestSite`], the site prints the end of every
 //!   log and keeps its directory. A test should therefore panic (`unwrap`, `assert!`) instead of returning an error.
@@ -28,9 +28,10 @@
 //!
 //! - If the machine lacks or forbids something that a check needs, call [`skipped`]. Do not let the test pass silently.
 //! - Run at most three Java brokers or controllers at once. On two cores, more would miss their startup deadline.
-//! - Wait until a process reports that it is ready, and never sleep instead. For ZooKeeper that is `Mode:` in `srvr`, and
-//!   for Kafka it is the "started" log line.
-//! - Under load, use 18 s for sessions and 30 s for fencing. Use shorter timeouts only in tests that wait for an expiry.
+//! - Wait until a process reports that it is ready, and never sleep instead. For ZooKeeper that is `Mode:` in `srvr`,
+//!   and for Kafka it is the "started" log line.
+//! - Under load, use 18 s for sessions and 30 s for fencing. Use shorter timeouts only in tests that wait for an
+//!   expiry.
 
 mod disk;
 mod error;

@@ -2,6 +2,7 @@
 
 mod admin;
 mod authorization;
+mod configuration_page;
 mod described;
 mod every_version;
 mod leader_and_isr;

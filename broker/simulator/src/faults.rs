@@ -31,7 +31,7 @@ pub(crate) fn draw(random: &mut Random, kinds: &[Kind]) -> Plan {
     let mut plan = vec![(0, Event::Delay(USUAL_DELAY_MS))];
     for _ in 0..5 + random.below(6) {
         let begins = random.below(CHAOS_MS as usize) as u64;
-        // Sessions and the patience with followers end after a second: some faults are shorter, some longer.
+        // Sessions and the lag limit of followers expire after a second: some faults are shorter, some longer.
         let ends = begins + random.one_of(&[50, 300, 1_200, 2_500]) + random.below(200) as u64;
         let broker = random.one_of(&BROKERS);
         let episode = match random.one_of(kinds) {

@@ -55,7 +55,7 @@ pub(crate) fn draw(random: &mut Random) -> Plan {
     let mut plan = vec![(0, Event::Delay(USUAL_DELAY_MS))];
     for _ in 0..4 + random.below(6) {
         let begins = random.below(CHAOS_MS as usize) as u64;
-        // Sessions and the patience with followers end after a second: some faults are shorter, some longer.
+        // Sessions and the lag limit of followers expire after a second: some faults are shorter, some longer.
         let ends = begins + [50, 300, 1_200, 2_500][random.below(4)] + random.below(200) as u64;
         let broker = random.one_of(&BROKERS);
         let (left, right) = (broker, random.one_of(&[1, 2, 3, CONTROLLERS[0], CONTROLLERS[1], CLIENTS]));

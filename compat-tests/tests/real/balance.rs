@@ -179,7 +179,7 @@ fn a_copy_that_gets_stuck_is_cancelled() {
     let given_up = eventually(4 * SOON, "a copy is given up", || {
         status(&cluster)?["givenUp"].as_array()?.first().map(|line| line.as_str().unwrap_or_default().to_owned())
     });
-    assert!(given_up.unwrap().ends_with("cancelled: the copy made no progress"));
+    assert!(given_up.unwrap().ends_with("cancelled: the reassignment made no progress"));
     cluster.stop();
 }
 

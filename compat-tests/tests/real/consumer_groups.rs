@@ -149,7 +149,7 @@ fn a_group_goes_over_and_back_while_it_reads_in_a_cluster_that_has_moved() {
     readers.join("classic orders partition.assignment.strategy=cooperative-sticky heartbeat.interval.ms=500");
     subject.forward();
     let refused = kedge(&site, "features", &bootstrap, LET_IN);
-    assert!(refused.stdout.contains("a move from ZooKeeper is under way") && refused.success().is_err());
+    assert!(refused.stdout.contains("a migration from ZooKeeper is in progress") && refused.success().is_err());
     subject.finalize();
     kedge(&site, "features", &bootstrap, LET_IN).success().unwrap();
     bootstrap.split(',').for_each(|address| wait_until_let_in(&site, address));

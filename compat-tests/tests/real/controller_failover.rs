@@ -42,7 +42,7 @@ fn a_controller_that_dies_or_freezes_is_replaced_soon_each_time() {
         .collect();
     for node in &mut nodes {
         // Before that it could be one that has lost its disk, and helps nobody to win.
-        node.process.wait_for_log_line(&["votes from now on"], SOON).unwrap();
+        node.process.wait_for_log_line(&["has caught up with the leader and takes part in elections"], SOON).unwrap();
     }
     let mut times = Vec::new();
     for round in 0..rounds {

@@ -86,7 +86,7 @@ fn the_daemons_log_is_opened_anew(tree: &Tree, config: &str) {
     };
     std::fs::rename(&log, tree.path("logs/node.out.1")).unwrap();
     tree.signal("HUP");
-    wait_for("node.out was opened anew");
+    wait_for("SIGHUP received; reopened the log file");
     std::fs::rename(&log, tree.path("logs/node.out.2")).unwrap();
     assert_eq!(tree.run("kafka-server-start.sh", &["-daemon", "-name", "node", config, "--nonsense"], "").0, 0);
     wait_for("unexpected argument '--nonsense'");

@@ -132,7 +132,7 @@ fn overtake(conductor: &mut Conductor, load: &mut Load, victim: usize) {
     eventually(SOON, "the broker's answer", || conductor.brokers().map(|_| ())).unwrap();
     conductor.go(Way::Forward, &mut None);
     let broker = &mut conductor.subject.cluster.brokers[victim];
-    broker.process.wait_for_log_line(&["registered in ZooKeeper beside the quorum"], SOON).unwrap();
+    broker.process.wait_for_log_line(&["registered in ZooKeeper in addition to the quorum"], SOON).unwrap();
     load.wait_for_more(RECORDS_BETWEEN, SOON);
     conductor.go(Way::Back, &mut None);
     println!("there and back with broker {} overtaken: {:.1} s", victim + 1, began.elapsed().as_secs_f32());

@@ -160,7 +160,7 @@ fn a_cluster_that_knows_kerberos_alone_is_served_and_moves() {
     for command in [&["server"][..], &["server", "--check-config"]] {
         let told = KedgeProcess::run(&site, command.iter().copied().chain(file.to_str()), SOON).unwrap();
         assert!(
-            format!("{}{}", told.stdout, told.stderr).contains("no key of kafka/localhost@ACME in keytab"),
+            format!("{}{}", told.stdout, told.stderr).contains("a key for kafka/localhost@ACME from keytab"),
             "{told:?}"
         );
     }

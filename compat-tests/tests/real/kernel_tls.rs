@@ -68,7 +68,7 @@ fn consumers_get_the_same_records_whoever_encrypts() {
 
     assert!(librdkafka() == records);
     if !Path::new("/proc/net/tls_stat").exists() {
-        assert_eq!(node.process.log_lines(&["encrypts for consumers itself"]).unwrap().len(), 1);
+        assert_eq!(node.process.log_lines(&["kernel TLS is not available"]).unwrap().len(), 1);
         if !Parts::locate().unwrap().cache().join("guest").exists() {
             return skipped("the kernel's TLS", "this kernel has none, and Debian's was not fetched");
         }

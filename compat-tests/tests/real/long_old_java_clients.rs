@@ -69,7 +69,7 @@ fn old_java_clients_work_through_the_move() {
     let census = ["migrate", "census", "--bootstrap-server", &bootstrap, "--zookeeper", &connect];
     let census = KedgeProcess::run(&site, census, SOON).unwrap().stdout;
     assert!(
-        ["Fetch v0", "Produce v0", "\"billing\" · 0 members now · 1 offsets"]
+        ["Fetch v0", "Produce v0", "\"billing\" · 0 active members · 1 offsets"]
             .iter()
             .all(|words| census.contains(words)),
         "{census}"

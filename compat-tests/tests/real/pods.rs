@@ -135,7 +135,7 @@ fn pods_that_come_back_elsewhere_are_found() {
     brokers[2] = kubernetes.start("broker", 2, &next());
     brokers[2].wait_until_ready(BACK_WITHIN);
     kedge(&["leader-election", "--election-type", "preferred", "--all-topic-partitions"]);
-    newcomer.process.wait_for_log_line(&["a request for node 2"], SOON).unwrap();
+    newcomer.process.wait_for_log_line(&["the request is meant for node 2"], SOON).unwrap();
     kubernetes.publish("broker", 2, &brokers[2].host);
     load.stop_and_judge(SOON);
     let nodes: Vec<&mut ManagedProcess> =

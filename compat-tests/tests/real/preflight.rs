@@ -102,9 +102,11 @@ fn everything_that_is_wrong_is_found_at_once() {
     assert_eq!((codes(&all), all.exit_code()), (FOUND.iter().map(|code| (*code).to_owned()).collect(), Some(3)));
     let screen = preflight(&site, &["--zookeeper", &connect]);
     assert_eq!(screen.exit_code(), Some(3));
-    for line in
-        ["/brokers/topics/torn: not JSON", "/config/topics/t: retention.ms is not a string", "fix Delete /migration."]
-    {
+    for line in [
+        "/brokers/topics/torn: not JSON",
+        "/config/topics/t: retention.ms is not a string",
+        "fix Delete the /migration znode.",
+    ] {
         let text = screen.stdout.split_whitespace().collect::<Vec<_>>().join(" ");
         assert!(text.contains(line), "{line} is not in\n{}", screen.stdout);
     }

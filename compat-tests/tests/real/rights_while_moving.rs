@@ -271,7 +271,7 @@ fn every_right_holds_while_a_secured_cluster_moves() {
             kedge("configs --alter --broker 1 --add-config log.retention.ms=999999999");
             operator.orders_need_alter(&mut subject, true);
             let refusal = operator.users_in_zookeeper("--alter --entity-name admin --delete-config SCRAM-SHA-512");
-            assert!(refusal.stderr.contains("a KRaft quorum rules"), "{refusal:?}");
+            assert!(refusal.stderr.contains("this cluster has a KRaft controller"), "{refusal:?}");
         }
         load.wait_for_more(RECORDS_A_PHASE, SOON);
         if step == "start" {

@@ -70,18 +70,18 @@ fn a_tool_that_cannot_come_in_and_the_log_say_why() {
     for (address, client, by_tool, by_node) in [
         (&clients, wrong("PLAIN"), "Invalid username or password", "the password of user \"alice\" is wrong"),
         (&clients, wrong("SCRAM-SHA-256"), "invalid credentials", "the password of \"alice\" is wrong"),
-        (&clients, client(Login::Bearer(UNSIGNED)), "invalid_token", "its token is unsigned"),
-        (&ssl, Properties::new(), "the peer speaks TLS", "plaintext on a TLS port"),
-        (&ssl, client(Login::Certificate("old")), "CertificateExpired", "certificate is refused: it has expired"),
-        (&old, known.clone(), "certificate is refused: it has expired", "the peer refuses this end's certificate"),
-        (&other, known.clone(), "it is for other.example, and 127.0.0.1 was", "the peer refuses this end's"),
+        (&clients, client(Login::Bearer(UNSIGNED)), "invalid_token", "the token is unsigned"),
+        (&ssl, Properties::new(), "the peer uses TLS", "plaintext on a TLS port"),
+        (&ssl, client(Login::Certificate("old")), "CertificateExpired", "certificate was rejected: it has expired"),
+        (&old, known.clone(), "certificate was rejected: it has expired", "the peer rejected the local certificate"),
+        (&other, known.clone(), "other.example, but the connection is to 127.0.0.1", "the peer rejected the local"),
     ] {
         let text = told(address, client, by_tool, by_node);
         assert!(text.contains("failed authentication") && !text.contains("Timed out"), "it tried on: {text}");
     }
     // A listener that only closes may be a broker's that stops, so it is tried for as long as the file says.
     let brief = known.with("default.api.timeout.ms", 3_000);
-    let text = told(&plain, brief, "its listener may be a plaintext one", "TLS on a plaintext port");
+    let text = told(&plain, brief, "it may be a plaintext listener", "TLS on a plaintext port");
     assert!((1..=3).any(|left| text.contains(&format!("trying for another {left} s"))), "{text}");
 }
 
@@ -97,10 +97,10 @@ fn a_node_with_a_broken_file_does_not_start_and_says_why() {
         // As in a JAAS file, without backslashes.
         (JAAS, format!("{PLAIN}\n  username=\"a\" password=\"planted-a\"\n  {PLAIN_USERS};"), "a semicolon is missing"),
         ("ssl.keystore.location", credentials.path("none.p12"), "none.p12: No such file or directory"),
-        ("ssl.keystore.location", credentials.path("keys.json"), "it is neither a JKS nor a PKCS12 store, nor PEM"),
+        ("ssl.keystore.location", credentials.path("keys.json"), "is not in JKS, PKCS12 or PEM format"),
         // The next line, which is the password's, becomes a part of this one.
         ("ssl.keystore.location", credentials.path("node.p12\\"), "the line ends with a backslash"),
-        ("ssl.keystore.password", "planted-wrong".to_owned(), "the password does not fit"),
+        ("ssl.keystore.password", "planted-wrong".to_owned(), "the password is wrong"),
     ];
     let mut faults = Vec::new();
     for (key, value, sentence) in cases {
@@ -137,7 +137,7 @@ fn a_thousand_that_stop_in_a_handshake_hold_up_nobody_and_are_gone_after_30_seco
     let seconds: Vec<u32> = kept.split(' ').filter_map(|word| word.parse().ok()).collect();
     assert!(matches!(seconds[..], [30..40, 30..40]), "{kept}");
     eventually(SOON, "end of all connections", || open() == 0.0).unwrap();
-    let told = ["no TLS handshake within 30s", "it has not logged in within 30s"];
+    let told = ["no TLS handshake within 30s", "the client did not authenticate within 30s"];
     assert_eq!(told.map(|reason| node.process.log_lines(&[reason]).unwrap().len()), [600, 400]);
 }
 

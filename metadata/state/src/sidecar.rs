@@ -46,7 +46,7 @@ pub struct ReassignmentRequest {
     pub replicas: Vec<BrokerId>,
 }
 
-/// What the operator sees a migration be in (`docs/GLOSSARY.md`, The move).
+/// What the operator sees a migration be in (`docs/GLOSSARY.md`, Migration states).
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum MigrationPhase {

@@ -38,7 +38,7 @@ pub struct Markers {
     pub(super) leaders: ConnectionPool,
     pub(super) clock: SharedClock,
     /// `request.timeout.ms`.
-    pub(super) time_limit: Duration,
+    pub(super) timeout: Duration,
 }
 
 impl Markers {
@@ -52,7 +52,7 @@ impl Markers {
         } else {
             let acks = if has_bug(PlantedBug::MarkerIsNotWaitedFor) { 1 } else { -1 };
             let batch = marker.batch(self.clock.now_ms());
-            self.replicas.append(id, batch, acks, AppendOrigin::Coordinator, self.time_limit).await.map(drop)
+            self.replicas.append(id, batch, acks, AppendOrigin::Coordinator, self.timeout).await.map(drop)
         };
         written.map_err(|error| match error {
             ErrorCode::REQUEST_TIMED_OUT
@@ -116,7 +116,7 @@ impl Markers {
                 async move { self.write(marker, &topic, partition).await.ok().map(|()| (topic, partition)) }
             };
             let writes: Vec<_> = each(partitions).map(write).collect();
-            return timeout(self.time_limit, join_all(writes)).await.into_iter().flatten().flatten().collect();
+            return timeout(self.timeout, join_all(writes)).await.into_iter().flatten().flatten().collect();
         }
         let topics = partitions.iter().map(|(name, partitions)| WritableTxnMarkerTopic {
             name: name.clone(),
@@ -129,8 +129,7 @@ impl Markers {
             topics: topics.collect(),
             coordinator_epoch: marker.coordinator_epoch,
         }];
-        let answer =
-            self.leaders.call(image, leader, 0..=1, &WriteTxnMarkersRequest { markers }, self.time_limit).await;
+        let answer = self.leaders.call(image, leader, 0..=1, &WriteTxnMarkersRequest { markers }, self.timeout).await;
         // A log in a format before transactions holds none.
         let is_done = |code| matches!(ErrorCode(code), ErrorCode::NONE | ErrorCode::UNSUPPORTED_FOR_MESSAGE_FORMAT);
         let mut done = Vec::new();

@@ -4,7 +4,6 @@
 
 use std::{collections::BTreeSet, sync::Arc};
 
-use kedge_coordinator::transactions;
 use kedge_net::{
     context::{Operation, RequestContext, Resource},
     dispatch::Answer,
@@ -43,7 +42,7 @@ pub(crate) async fn handle(
         context.would_authorize(Operation::Describe, Resource::TransactionalId(&listed.transactional_id))
     };
     response.transaction_states.retain(may_see);
-    let unknown = states.into_iter().filter(|state| !transactions::TransactionState::NAMES.contains(state));
+    let unknown = states.into_iter().filter(|state| !kedge_protocol::transaction_states::NAMES.contains(state));
     response.unknown_state_filters = unknown.map(str::to_owned).collect();
     response.into()
 }

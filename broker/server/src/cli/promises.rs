@@ -46,6 +46,7 @@ fn every_promise_is_kept() {
         }
     }
     found.extend(codes::TABLE.iter().map(|row| format!("code {}", row.code)));
+    found.extend(codes::RETIRED.iter().map(|code| format!("code {code}")));
     found.extend(ROUTES.map(|(route, _)| format!("route GET {route}")));
     let metrics = FAMILIES.iter().flat_map(|(_, families)| *families);
     found.extend(metrics.map(|family| format!("metric {}", family.name)));

@@ -31,7 +31,7 @@ use kedge_migration::{
         self, IdleNode, MigrationConfig, MigrationHandle,
         ports::{Described, Feed, FeedSender, FleetPort, Ports, QuorumPort, SecondReader},
     },
-    verify::TreeSummary,
+    verify::{TreeSummary, ZooKeeperClient},
 };
 use kedge_net::{blocking::may_block, connector::SharedConnector, node_api};
 use kedge_protocol::batch::BatchIter;
@@ -405,6 +405,13 @@ impl SecondReader for TreeReader {
     async fn followed_summary(&self) -> Result<TreeSummary, String> {
         let summary = self.followed.lock().await.for_proof(self.nodes.agreed_place()?, TREE_TIMEOUT).await;
         Ok(self.decoded(summary.map_err(|error| error.to_string())?))
+    }
+
+    fn client(&self) -> Option<ZooKeeperClient> {
+        // `kedge_inspect::tree` reads a secured ensemble with the store's library.
+        let Place { tree, acls } = &self.nodes.place;
+        let is_secured = acls.iter().chain([tree]).any(|ensemble| ensemble.access.is_secured());
+        Some(if is_secured { ZooKeeperClient::Shared } else { ZooKeeperClient::Independent })
     }
 
     fn forget(&self) {

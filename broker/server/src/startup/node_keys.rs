@@ -56,10 +56,12 @@ impl ZooKeeperKeys {
         let options = jvm_options();
         // A node that never talks to ZooKeeper may still have what once logged it in there.
         let place = match config.zookeeper_connect {
-            Some(_) => Access::read(&keys, &options).and_then(|access| Place::read(ensemble(access), &keys, &options)),
+            Some(_) => Access::read(&keys, &options)
+                .map_err(Into::into)
+                .and_then(|access| Place::read(ensemble(access), &keys, &options)),
             None => Ok(ensemble(Access::default()).into()),
         };
-        let place = place.map_err(StartupError::Unsupported)?;
+        let place = place.map_err(|error| StartupError::Unsupported(error.to_string()))?;
         let encoder = PasswordEncoderConfig::read(&keys).map_err(StartupError::Unsupported)?;
         Ok(ZooKeeperKeys { place, encoder: Arc::new(PasswordEncoder::new(encoder)) })
     }

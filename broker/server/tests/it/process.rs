@@ -119,7 +119,7 @@ fn sighup_opens_the_log_anew_and_sigterm_stops() {
     wait_for_line(&log, "Kafka Server started");
     fs::rename(&log, log.with_extension("1")).unwrap();
     node.signal(Signal::HUP);
-    wait_for_line(&log, "SIGHUP received, going on");
+    wait_for_line(&log, "SIGHUP received; reopened the log file");
     node.signal(Signal::TERM);
     assert_eq!(node.exit_code(), Some(0));
     let text = fs::read_to_string(&log).unwrap();

@@ -16,7 +16,7 @@ const SOON: Duration = Duration::from_secs(60);
 const STARTED: &str = "Kafka Server started";
 /// What A0 and A3 of the tutorials allow, and as much again for a busy machine.
 const START_DEADLINE: Duration = Duration::from_secs(20);
-/// systemd's own patience.
+/// systemd's default timeout.
 const STOP_DEADLINE: Duration = Duration::from_secs(90);
 /// The third tutorial's unit, word for word.
 const TUTORIAL_UNIT: &str = include_str!("../../../tutorials/tut3-kafka.service");

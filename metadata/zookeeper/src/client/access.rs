@@ -245,7 +245,12 @@ mod tests {
         let suites = "TLS_AES_128_GCM_SHA256,TLS_ECDHE_ECDSA_WITH_AES_128_GCM_SHA256";
         let access = read(&format!("zookeeper.ssl.protocol=TLSv1.3\nzookeeper.ssl.cipher.suites={suites}")).unwrap();
         read(&format!("zookeeper.ssl.enabled.protocols=TLSv1.3\nzookeeper.ssl.cipher.suites={suites}")).unwrap();
-        assert!(read("zookeeper.ssl.protocol=TLSv1.2").unwrap_err().to_string().contains("the same for all ensembles"));
+        assert!(
+            read("zookeeper.ssl.protocol=TLSv1.2")
+                .unwrap_err()
+                .to_string()
+                .contains("the same for all ZooKeeper ensembles")
+        );
 
         for (offer, connects) in
             [("", true), ("ssl.enabled.protocols=TLSv1.2", false), ("ssl.cipher.suites=TLS_AES_256_GCM_SHA384", false)]

@@ -286,7 +286,7 @@ impl World {
             }
             Ok(outcomes) => Err(format!("the log does not take what the controller decided: {outcomes:?}")),
             Err(error) => {
-                self.note(format!("controller {controller_id} gives up its reign: {error}"));
+                self.note(format!("controller {controller_id} resigns: {error}"));
                 self.depose(controller_id);
                 let next = self.random.one_of(&CONTROLLERS);
                 self.elect(next).map(|()| None)

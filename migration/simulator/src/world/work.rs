@@ -102,7 +102,8 @@ impl World {
 
     fn stage(&self, controller_id: BrokerId) -> Result<Box<Staged>, LoadError> {
         let mirror = &self.controllers[&controller_id].mirror;
-        let control = self.runtime.block_on(mirror.inspect()).map_err(LoadError::Unavailable)?;
+        let control = self.runtime.block_on(mirror.inspect());
+        let control = control.map_err(|error| LoadError::Unavailable(error.into_cause()))?;
         let staged = self.runtime.block_on(mirror.stage())?;
         let log = self.log();
         let findings = Findings {
@@ -127,7 +128,7 @@ impl World {
 
     fn inspect(&self, controller_id: BrokerId) -> Result<Inspection, String> {
         let mirror = &self.controllers[&controller_id].mirror;
-        let control = self.runtime.block_on(mirror.inspect())?;
+        let control = self.runtime.block_on(mirror.inspect()).map_err(LoadError::into_cause)?;
         let log = self.log();
         Ok(Inspection {
             controller: control.controller,

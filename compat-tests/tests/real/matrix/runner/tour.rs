@@ -194,7 +194,7 @@ impl Walk<'_> {
         subject.command("hold", &["the clients are at work"]).success().unwrap();
         subject.order("start");
         eventually(SOON, "the gate of joining", || {
-            subject.status().map(|it| it.waiting().starts_with("held")) == Ok(true)
+            subject.status().map(|it| it.waiting().starts_with("on hold")) == Ok(true)
         })
         .unwrap();
         self.visit(guests, Phase::Joining);

@@ -18,6 +18,7 @@ pub mod metadata_records;
 #[cfg(feature = "test-util")]
 pub mod sample;
 pub mod split_mix;
+pub mod transaction_states;
 pub mod uuid;
 pub mod wire;
 

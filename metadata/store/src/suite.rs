@@ -20,10 +20,10 @@ use kedge_metadata_state::{
 pub use self::security::{
     a_foreign_change_of_security_is_seen, security_is_loaded_back, what_goes_takes_nothing_else_along,
 };
+pub use self::world::eventually;
 use self::world::{
     Follower, IntoRecord, Ruler, assert_same, campaign_until_won, candidate, commit_all, config_unit, deletion_queued,
-    election_unit, eventually, eventually_loads, leader_unit, partition_record, skipped, topic_id, topic_unit, unit,
-    within,
+    election_unit, eventually_loads, leader_unit, partition_record, skipped, topic_id, topic_unit, unit, within,
 };
 use crate::contract::{CommitError, ControllerTerm, Fence, Held, MetadataStore, Outcome};
 

@@ -42,21 +42,9 @@ pub enum TransactionState {
 }
 
 impl TransactionState {
-    /// The names that Kafka has for states, by their numbers. The last two are never stored or shown.
-    pub const NAMES: [&str; 8] = [
-        "Empty",
-        "Ongoing",
-        "PrepareCommit",
-        "PrepareAbort",
-        "CompleteCommit",
-        "CompleteAbort",
-        "Dead",
-        "PrepareEpochFence",
-    ];
-
     /// The name that DescribeTransactions and ListTransactions show.
     pub fn name(self) -> &'static str {
-        TransactionState::NAMES[self as usize]
+        kedge_protocol::transaction_states::NAMES[self as usize]
     }
 
     fn from_number(number: i8) -> Option<TransactionState> {

@@ -1,22 +1,10 @@
 //! Keys and values of `__transaction_state` as Kafka's `--transaction-log-decoder` prints them. Its partitions come in the order of a
 //! Java hash table, these in the order of the record.
 
-use kedge_protocol::batch::RecordView;
+use kedge_protocol::{batch::RecordView, transaction_states};
 use serde_json::Value;
 
 use super::group_records::{version_of, versioned};
-
-/// Kafka's names of a transaction's states, by their number.
-const STATES: [&str; 8] = [
-    "Empty",
-    "Ongoing",
-    "PrepareCommit",
-    "PrepareAbort",
-    "CompleteCommit",
-    "CompleteAbort",
-    "Dead",
-    "PrepareEpochFence",
-];
 
 /// The texts of a record's key and value.
 pub(super) fn texts(record: &RecordView<'_>) -> (Option<String>, Option<String>) {
@@ -36,7 +24,9 @@ pub(super) fn texts(record: &RecordView<'_>) -> (Option<String>, Option<String>)
 }
 
 fn transaction(value: &Value) -> String {
-    let state = value["transactionStatus"].as_u64().and_then(|state| STATES.get(usize::try_from(state).ok()?));
+    let state = value["transactionStatus"]
+        .as_u64()
+        .and_then(|state| transaction_states::NAMES.get(usize::try_from(state).ok()?));
     let topics = value["transactionPartitions"].as_array().into_iter().flatten();
     let partitions = topics.flat_map(|topic| {
         let name = topic["topic"].as_str().unwrap_or_default();

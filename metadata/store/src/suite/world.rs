@@ -220,7 +220,8 @@ pub(super) async fn eventually_loads(store: &dyn MetadataStore, expected: &Image
     }
 }
 
-pub(super) async fn eventually<T>(what: &str, mut attempt: impl AsyncFnMut() -> Option<T>) -> T {
+/// Repeats `attempt` until it gives a value. Panics after [`DEADLINE`].
+pub async fn eventually<T>(what: &str, mut attempt: impl AsyncFnMut() -> Option<T>) -> T {
     let tries = async {
         loop {
             if let Some(value) = attempt().await {

@@ -19,7 +19,7 @@ use kedge_raft::{
 };
 use tempfile::TempDir;
 
-pub const DEADLINE: Duration = Duration::from_secs(60);
+pub use kedge_metadata_store::suite::{DEADLINE, eventually};
 const FIRST_TIMESTAMP_MS: i64 = 1_700_000_000_000;
 
 /// Timeouts that suit a busy machine with two cores.
@@ -198,18 +198,6 @@ pub async fn until<T>(what: &str, mut condition: impl FnMut() -> Option<T> + Sen
     let deadline = tokio::time::Instant::now() + DEADLINE;
     loop {
         if let Some(value) = condition() {
-            return value;
-        }
-        assert!(tokio::time::Instant::now() < deadline, "waited in vain for {what}");
-        tokio::time::sleep(Duration::from_millis(10)).await;
-    }
-}
-
-/// Waits for a condition.
-pub async fn eventually<T>(what: &str, mut condition: impl AsyncFnMut() -> Option<T>) -> T {
-    let deadline = tokio::time::Instant::now() + DEADLINE;
-    loop {
-        if let Some(value) = condition().await {
             return value;
         }
         assert!(tokio::time::Instant::now() < deadline, "waited in vain for {what}");

@@ -10,6 +10,9 @@ use serde::{Deserialize, Serialize};
 pub struct BrokerStatus {
     /// Registered with the quorum, as a migrating broker or as one that follows the log.
     pub is_registered: bool,
+    /// That registration belongs to an earlier process. The quorum accepts the running one only when the earlier session has expired.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub has_stale_registration: bool,
     /// Knows the voters and may follow the move.
     pub is_armed: bool,
     /// Sends heartbeats and is not fenced.
@@ -47,6 +50,8 @@ impl BrokerStatus {
         let lack = match self {
             broker if !broker.is_armed => "has not received the migration settings",
             broker if !broker.is_registered => "is not registered with the quorum",
+            // After the copy, the quorum would fence it and remove it from its ISRs, although it is healthy.
+            broker if broker.has_stale_registration => "has restarted and is not registered with the quorum yet",
             broker if !broker.is_alive => "is fenced",
             broker if !broker.has_read_log => "is still reading the metadata log",
             broker if !broker.has_ephemeral => "is not registered in ZooKeeper",

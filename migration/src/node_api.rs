@@ -276,6 +276,9 @@ pub struct NodeDescription {
     /// What secures it and stands in its files alone.
     #[serde(default)]
     pub files: FileSecurity,
+    /// The incarnation ID with which this process registers with the quorum. Only a broker that can migrate reports it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub incarnation_id: Option<String>,
     /// This process has not registered in ZooKeeper yet. A znode with its id belongs to an earlier process.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub lacks_zookeeper_registration: bool,

@@ -11,7 +11,7 @@ use crate::common::{
     load::Load,
     migration::{Move, Status},
     recorder::now_ms,
-    topics::{create_topic, lose_a_log_dir, wait_for_full_isr, wait_for_partitions},
+    topics::{create_on_brokers, create_topic, describe, lose_a_log_dir, wait_for_full_isr, wait_for_partitions},
 };
 
 const SHAPE: Shape = Shape { n_zookeeper_servers: 1, n_controllers: 3, n_brokers: 3 };
@@ -58,6 +58,35 @@ fn a_high_raft_epoch_and_orderly_stops_do_no_harm() {
     wait_for_full_isr(&bootstrap, "load", SOON);
     let verdict = load.stop_and_judge(SOON);
     assert_eq!(verdict.faults, []);
+}
+
+/// The quorum keeps the registrations of the stopped processes until their sessions expire. A migration that went ahead on those would
+/// fence every broker moments later, and leave each partition with one in-sync replica.
+#[test]
+fn a_migration_right_after_a_rolling_restart_fences_no_broker() {
+    let site = TestSite::new("migration_after_restart").unwrap();
+    let shape = Shape { n_controllers: 1, ..SHAPE };
+    let mut subject = Move::prepare(&site, shape, &Properties::new().with("broker.session.timeout.ms", 15_000));
+    let bootstrap = subject.cluster.bootstrap();
+    create_on_brokers(&bootstrap, "kept", &[1, 2, 3], &[]);
+    eventually(SOON, "every broker alive in the quorum", || {
+        let status = subject.status()?;
+        let is_alive = |id: &&str| status.document()["brokers"][*id]["is_alive"] == true;
+        if ["1", "2", "3"].iter().all(is_alive) { Ok(()) } else { Err(status.document().to_string()) }
+    })
+    .unwrap();
+    for broker in &mut subject.cluster.brokers {
+        broker.stop();
+        broker.restart();
+        wait_for_full_isr(&bootstrap, "kept", SOON);
+    }
+    let leader = || describe(&bootstrap, "kept").unwrap()[0].leader;
+    let leader_before = leader();
+    subject.forward();
+    for broker in &subject.cluster.brokers {
+        assert_eq!(broker.process.log_lines(&["STALE_BROKER_EPOCH"]).unwrap(), [""; 0], "{}", broker.config.name());
+    }
+    assert_eq!(leader(), leader_before);
 }
 
 /// SIGTERM: its leaders move first, so that nobody waits for its session to end.

@@ -143,7 +143,8 @@ impl Driver {
             return self.wait("the blocking problems will be checked again");
         }
         self.blocked.clear();
-        if self.facts().holding.is_some() {
+        // Reading a large cluster takes a while, and a broker may have stopped or restarted meanwhile.
+        if self.facts().holding.is_some() || !self.missing().is_empty() {
             return self.go(DriverState::Joining);
         }
         self.commit_and_go(DriverState::Ordering, None, |facts| facts.phase = MigrationPhase::Copying);

@@ -100,8 +100,11 @@ fn broker_status(
     let is_foreign = silence.is_some_and(|silence| silence.is_foreign);
     // Apache Kafka has no node API, but its registration says which mode it runs in.
     let is_apache_on_kraft = is_foreign && is_alive && !is_migrating;
+    let incarnations = registration.zip(description.and_then(|node| node.incarnation_id.as_ref()));
     BrokerStatus {
         is_registered: registration.is_some(),
+        has_stale_registration: incarnations
+            .is_some_and(|(known, running)| known.incarnation_id.to_string() != *running),
         is_armed: is_migrating || description.is_some_and(|known| known.is_armed),
         is_alive,
         has_read_log: registration
@@ -119,8 +122,39 @@ fn broker_status(
 
 #[cfg(test)]
 mod tests {
+    use kedge_metadata_state::Uuid;
+
     use super::*;
-    use crate::runtime::ports::Silence;
+    use crate::{node_api::NodeDescription, runtime::ports::Silence};
+
+    fn registration() -> BrokerRegistration {
+        BrokerRegistration {
+            broker_id: 1,
+            broker_epoch: 9,
+            incarnation_id: Uuid::ONE,
+            listeners: Vec::new(),
+            features: BTreeMap::new(),
+            rack: None,
+            fenced: false,
+            in_controlled_shutdown: false,
+            is_migrating_zk_broker: true,
+            directories: Vec::new(),
+        }
+    }
+
+    #[test]
+    fn the_registration_of_an_earlier_process_does_not_make_a_broker_ready() {
+        let lacks = |incarnation_id: Uuid| {
+            let incarnation_id = Some(incarnation_id.to_string());
+            let running = NodeDescription { incarnation_id, metadata_offset: 9, ..NodeDescription::default() };
+            broker_status(Some(&registration()), Some(&Ok(running)), true).lacks()
+        };
+        assert_eq!(lacks(Uuid::ONE), None);
+        assert_eq!(
+            lacks(Uuid::from_bytes([7; 16])).unwrap(),
+            "has restarted and is not registered with the quorum yet"
+        );
+    }
 
     #[test]
     fn an_apache_broker_follows_the_log_if_it_is_alive_in_kraft_mode() {
@@ -128,18 +162,7 @@ mod tests {
         for (is_migrating_zk_broker, fenced, expected) in
             [(false, false, true), (true, false, false), (false, true, false)]
         {
-            let registration = BrokerRegistration {
-                broker_id: 1,
-                broker_epoch: 9,
-                incarnation_id: Default::default(),
-                listeners: Vec::new(),
-                features: BTreeMap::new(),
-                rack: None,
-                fenced,
-                in_controlled_shutdown: false,
-                is_migrating_zk_broker,
-                directories: Vec::new(),
-            };
+            let registration = BrokerRegistration { fenced, is_migrating_zk_broker, ..registration() };
             let status = broker_status(Some(&registration), Some(&apache), false);
             assert_eq!((status.follows_log, status.is_kraft_only), (expected, expected));
         }

@@ -86,7 +86,7 @@ fn screen(status: &MigrationStatus, now_ms: i64) -> String {
     text.push_str(&format!("since    {since} UTC ({}){attempt}\n", view::span(now_ms - status.since_ms)));
     if WAY.contains(&status.state) {
         let words = WAY.map(|word| if word == status.state { format!("[{word}]") } else { word.to_string() });
-        text.push_str(&format!("way      {}\n", words.join(" > ")));
+        text.push_str(&format!("steps    {}\n", words.join(" > ")));
     }
     if let Some(waiting) = &status.waiting {
         text.push_str(&view::wrapped("waits    ", waiting));
@@ -205,7 +205,7 @@ fn brokers(status: &MigrationStatus) -> String {
         let BrokerStatus { is_registered, is_armed, is_alive, has_ephemeral, follows_log, .. } = *broker;
         text.push_str(&format!(
             "         {broker_id:<10} {:<11} {:<6} {:<6} {:<6} {}\n",
-            yes(is_registered),
+            yes(is_registered && !broker.has_stale_registration),
             yes(is_armed),
             yes(is_alive),
             if status.zookeeper_silence.is_some() { "?" } else { yes(has_ephemeral) },
@@ -230,7 +230,7 @@ fn foreign_writes(writes: &ForeignWrites) -> String {
         return String::new();
     }
     let count = view::thousands(writes.unacknowledged.min(i64::MAX as u64) as i64);
-    let mut text = view::wrapped("foreign  ", &format!("{count} external writes to ZooKeeper, not acknowledged"));
+    let mut text = view::wrapped("external ", &format!("{count} external writes to ZooKeeper, not acknowledged"));
     for write in &writes.listed {
         let line = write.to_string();
         text.push_str(&view::wrapped(&format!("         {}  ", view::time_of_day(write.at)), &line));

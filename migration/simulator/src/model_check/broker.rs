@@ -75,7 +75,7 @@ impl Broker {
         self.process.as_mut().expect("only a running broker has a source").receive(image);
     }
 
-    fn incarnation_id(&self) -> Uuid {
+    pub(super) fn incarnation_id(&self) -> Uuid {
         Uuid::from_bytes([1 + self.power_losses; 16])
     }
 

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeSet, VecDeque};
 
-use kedge_metadata_state::{Authority, BrokerId, Image, TimestampMs};
+use kedge_metadata_state::{Authority, BrokerId, Image, TimestampMs, Uuid};
 use kedge_metadata_store::{CommitReply, KRaftEpoch};
 use kedge_migration::{
     decide::{Action, BrokerStatus, Driver, Event, Fleet, Loaded, Order, Reply, Settings, Ticket, Work},
@@ -63,6 +63,7 @@ struct Probe {
     broker_id: BrokerId,
     /// None while it is down.
     source: Option<Authority>,
+    incarnation_id: Uuid,
     has_own_znode: bool,
     has_old_znode: bool,
 }
@@ -164,6 +165,7 @@ fn broker_status(log: &Image, probe: Probe) -> BrokerStatus {
     let is_up = probe.source.is_some();
     BrokerStatus {
         is_registered: registration.is_some(),
+        has_stale_registration: is_up && registration.is_some_and(|known| known.incarnation_id != probe.incarnation_id),
         is_armed: is_migrating || is_up,
         is_alive: registration.is_some_and(|registration| !registration.fenced),
         has_read_log: registration.is_some() && is_up,
@@ -228,6 +230,7 @@ impl Model {
         let probe = |broker: &Broker| Probe {
             broker_id: broker.id,
             source: broker.process.as_ref().map(|process| process.membership.source()),
+            incarnation_id: broker.incarnation_id(),
             has_own_znode: broker.has_own_znode,
             has_old_znode: broker.has_old_znode,
         };

@@ -78,6 +78,9 @@ impl World {
             let answers = broker.process.is_some() && self.network.connects(controller_id, broker_id);
             BrokerStatus {
                 is_registered: registration.is_some(),
+                has_stale_registration: registration
+                    .zip(broker.process.as_ref().filter(|_| answers))
+                    .is_some_and(|(registration, process)| registration.incarnation_id != process.incarnation_id),
                 is_armed: answers,
                 is_alive: registration.is_some_and(|registration| !registration.fenced),
                 has_read_log: answers,

@@ -20,6 +20,23 @@ fn claiming() -> World {
     world
 }
 
+#[test]
+fn a_broker_that_restarts_while_zookeeper_is_read_delays_the_claim() {
+    let mut world = World::new();
+    world.elect();
+    world.order(Order::Start { without_brokers: BTreeSet::new() });
+    work_until(&mut world, |work| matches!(work, Work::Stage));
+    let ready = world.driver.fleet.clone();
+    let mut fleet = ready.clone();
+    fleet.brokers.get_mut(&2).expect("broker 2 is there").has_stale_registration = true;
+    world.tell(Event::Fleet(fleet));
+    world.run();
+    assert_eq!((world.driver.state(), world.controller.controller_id), (DriverState::Joining, Some(1)));
+    world.tell(Event::Fleet(ready));
+    world.run();
+    assert_eq!(world.driver.state(), DriverState::Dual);
+}
+
 fn time_out_claim(world: &mut World) {
     let (ticket, _) = world.works.pop_front().expect("the claim is sent");
     world.tell(Event::Reply { ticket, reply: Reply::Claimed(Err(ClaimError::Unavailable("timed out".to_owned()))) });

@@ -534,6 +534,7 @@ pub(super) async fn start(config: &Arc<KafkaConfig>, common: &Common) -> Result<
         config: config.clone(),
         cluster_id: found.cluster_id.clone(),
         started_ms: common.clock.now_ms(),
+        incarnation_id: common.incarnation_id,
         link: found.link.clone(),
         zookeeper_link: embedded.link.clone(),
         inlet: inlet.clone(),

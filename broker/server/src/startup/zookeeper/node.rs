@@ -7,7 +7,7 @@ use kedge_config::KafkaConfig;
 use kedge_controller_shell::balance::BalanceHandle;
 use kedge_inspect::ways;
 use kedge_log::{LogManager, MetaProperties, OsFileSystem};
-use kedge_metadata_state::{Authority, BrokerEpoch, BrokerId, TimestampMs, image::Endpoint};
+use kedge_metadata_state::{Authority, BrokerEpoch, BrokerId, TimestampMs, Uuid, image::Endpoint};
 use kedge_migration::{
     codes::{self, Code},
     files::FileSecurity,
@@ -34,6 +34,7 @@ pub(super) struct NodeServices {
     pub(super) config: Arc<KafkaConfig>,
     pub(super) cluster_id: String,
     pub(super) started_ms: TimestampMs,
+    pub(super) incarnation_id: Uuid,
     pub(super) link: Arc<LinkCell>,
     pub(super) zookeeper_link: Arc<ZooKeeperLink>,
     pub(super) inlet: RpcInlet,
@@ -131,6 +132,7 @@ impl NodeServices {
             reserved_broker_max_id: self.config.reserved_broker_max_id(),
             old_listener_lines: self.config.old_listener_lines.clone(),
             files: self.security.clone(),
+            incarnation_id: Some(self.incarnation_id.to_string()),
             lacks_zookeeper_registration: self.zookeeper_link.broker_epoch() == BrokerEpoch::UNKNOWN_VALUE,
             zk_controller_epoch: Some(self.inlet.controller_epoch()),
             source_switches: self.progress.switches(),

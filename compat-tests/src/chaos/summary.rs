@@ -1,11 +1,11 @@
 //! What a run injected, what it checked, and what it found.
 
-use std::{collections::BTreeMap, fmt, time::Duration};
+use std::{collections::BTreeMap, fmt, mem::discriminant, time::Duration};
 
 use super::checks::Anomaly;
 
-/// One lost segment makes thousands of anomalies.
-const ANOMALIES_SHOWN: usize = 30;
+/// One lost segment makes thousands of anomalies, which must not hide those of another kind.
+const ANOMALIES_SHOWN_PER_KIND: usize = 10;
 
 /// See the module.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -41,7 +41,9 @@ impl fmt::Display for Summary {
             return writeln!(f, "PASSED");
         }
         writeln!(f, "FAILED with {} anomalies:", self.anomalies.len())?;
-        self.anomalies.iter().take(ANOMALIES_SHOWN).try_for_each(|anomaly| writeln!(f, "  {anomaly}"))
+        let kinds = self.anomalies.chunk_by(|first, second| discriminant(first) == discriminant(second));
+        let mut shown = kinds.flat_map(|kind| kind.iter().take(ANOMALIES_SHOWN_PER_KIND));
+        shown.try_for_each(|anomaly| writeln!(f, "  {anomaly}"))
     }
 }
 

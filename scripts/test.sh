@@ -4,6 +4,7 @@
 #   scripts/test.sh                what CI runs: style, fast tests, then the tests on real ZooKeeper and real Apache Kafka
 #   scripts/test.sh --fast         style and fast tests; needs nothing but cargo
 #   scripts/test.sh --long         what CI runs and the tests that it has no time for, on the release build
+#   scripts/test.sh --long PART    one part of --long: fast, real, faults, versions or scale (see docs/HACKING.md)
 #   scripts/test.sh --real NAME    only the real-process tests whose name contains NAME; further arguments go to `cargo nextest run`
 #   scripts/test.sh --setup        only fetches the real parts, nextest and the linters (see scripts/lib/setup.sh)
 #
@@ -18,10 +19,23 @@ source scripts/lib/cargo.sh
 source scripts/lib/stages.sh
 source scripts/lib/setup.sh
 
+usage() { sed -n '2,/^set /{/^#/s/^# \{0,1\}//p}' scripts/test.sh >&2; exit 2; }
+part=all
 case "$#:${1:-}" in
     0:) mode=full ;;
     1:--fast | 1:--long | 1:--setup | *:--real) mode=${1#--}; shift ;;
-    *) sed -n '2,/^set /{/^#/s/^# \{0,1\}//p}' scripts/test.sh >&2; exit 2 ;;
+    2:--long) mode=long part=$2 ;;
+    *) usage ;;
+esac
+# The real-process tests of each part, as nextest filters. `real` takes whatever the others leave, so the parts add up to the whole.
+faults='test(/^(power_loss|link_failures|chaos|kill_matrix|long_(apache_in_dual|chaos|deleted_topics|network_faults))::/)'
+versions='test(/^(ladder|legacy_tools|n_minus_one|long_(old_java_clients|streams|zookeeper_versions))::/)'
+scale='test(/^long_(figures|kubernetes|large_move)::/)'
+case "$part" in
+    all | fast) filter='all()' ;;
+    faults | versions | scale) filter=${!part} ;;
+    real) filter="not ($faults | $versions | $scale)" ;;
+    *) usage ;;
 esac
 if [ "$mode" = long ]; then export KEDGE_LONG=1; fi
 if [ -n "${KEDGE_LONG:-}" ]; then
@@ -44,6 +58,8 @@ fi
 build_kedge=(cargo build --profile "$kedge_profile" --package kedge-server --bin kedge --features kerberos)
 class_archives="$target_dir/debug/examples/class_archives"
 real_tests=(env "KEDGE_BIN=$target_dir/$kedge_profile/kedge" "$KEDGE_NEXTEST" nextest run --profile "$nextest_profile" "${selection[@]}" --test real)
+
+runs_part() { [ "$part" = all ] || [ "$part" = "$1" ]; }
 
 style_and_fast_tests() {
     stage clippy cargo clippy --workspace --exclude kedge-codec-differential --all-targets --features "$clippy_features" -- -D warnings
@@ -82,15 +98,20 @@ case "$mode" in
         wait_for_background_stage
 
         # At the lowest priority, the build uses the processor time that the next stages leave.
-        background_stage build-kedge nice -n 19 "${build_kedge[@]}"
-        stage lint-scripts bash scripts/lint.sh
-        style_and_fast_tests
-        stage class-archives "$class_archives"
-        # These tests share one ensemble per process. Nextest would start a process, and so three JVMs, for each of them.
-        stage zookeeper-contract cargo test "${selection[@]}" --test real -- real_ensemble:: --test-threads=1
-        wait_for_background_stage
-
-        stage real-tests "${real_tests[@]}" -- --skip real_ensemble::
+        if [ "$part" != fast ]; then background_stage build-kedge nice -n 19 "${build_kedge[@]}"; fi
+        if runs_part fast; then
+            stage lint-scripts bash scripts/lint.sh
+            style_and_fast_tests
+        fi
+        if [ "$part" != fast ]; then
+            stage class-archives "$class_archives"
+            # These tests share one ensemble per process. Nextest would start a process, and so three JVMs, for each of them.
+            if runs_part versions; then
+                stage zookeeper-contract cargo test "${selection[@]}" --test real -- real_ensemble:: --test-threads=1
+            fi
+            wait_for_background_stage
+            stage real-tests "${real_tests[@]}" --filterset "$filter" -- --skip real_ensemble::
+        fi
         stages_end
         ;;
 esac

@@ -17,6 +17,9 @@
 //! ([`topic_owner`], checked by [`retained`]). A seed always produces the same faults, but a replay in this mode can
 //! differ, because tokio wakes the waiters of a `watch` channel in random order.
 //!
+//! [`cluster`] adds real controllers to that mode. It runs a migration, followed by partitions of the quorum or by a
+//! rollback with faults.
+//!
 //! To replay a seed with its trace and the brokers' log, run:
 //!
 //! ```sh
@@ -27,6 +30,7 @@
 
 mod broker;
 mod client;
+mod cluster;
 mod disk;
 mod failing_disk;
 mod faults;

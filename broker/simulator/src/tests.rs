@@ -1,5 +1,6 @@
 //! Random schedules, and bugs that are there on purpose.
 
+mod cluster;
 mod faults;
 
 use std::{collections::BTreeSet, fmt::Debug, io::Write, sync::Mutex, thread};

@@ -18,7 +18,10 @@ use kedge_metadata_store::planted::{PlantedBug, with_bug};
 use kedge_protocol::batch::BatchIter;
 use kedge_server::services::Broker;
 use kedge_simulator::random::Random;
-use tracing::{Dispatch, subscriber::NoSubscriber};
+use tracing::{
+    Dispatch,
+    subscriber::{DefaultGuard, NoSubscriber},
+};
 use tracing_subscriber::util::SubscriberInitExt;
 
 use crate::{
@@ -147,21 +150,24 @@ impl How {
 pub(crate) fn run(seed: u64, how: How) -> Result<Vec<String>, Box<Failure>> {
     notice_panics();
     let witness = Arc::new(Witness::default());
-    let _log = how.is_told.then(|| {
-        let lines = witness.clone();
-        // While there is but one subscriber, tracing asks whichever thread comes first whether anybody wants a line, and remembers it for
-        // all: a thread without one would silence this one.
-        static SECOND: LazyLock<Dispatch> = LazyLock::new(|| Dispatch::new(NoSubscriber::default()));
-        LazyLock::force(&SECOND);
-        let log = tracing_subscriber::fmt().without_time().with_ansi(false).with_target(false);
-        log.with_writer(move || Lines(lines.clone())).finish().set_default()
-    });
+    let _log = how.is_told.then(|| capture_log(&witness));
     let ended = with_bug(how.bug, || {
         let world = World::new(seed, how, witness.clone());
         if how.has_cleanup { world.live_with_cleanup() } else { world.live() }
     });
     let trace = witness.take_trace();
     ended.map(|()| trace.clone()).map_err(|problem| Box::new(Failure { seed, how, problem, trace }))
+}
+
+/// Puts the log of the nodes on this thread into the trace.
+pub(crate) fn capture_log(witness: &Arc<Witness>) -> DefaultGuard {
+    let lines = witness.clone();
+    // While there is but one subscriber, tracing asks whichever thread comes first whether anybody wants a line, and remembers it for
+    // all: a thread without one would silence this one.
+    static SECOND: LazyLock<Dispatch> = LazyLock::new(|| Dispatch::new(NoSubscriber::default()));
+    LazyLock::force(&SECOND);
+    let log = tracing_subscriber::fmt().without_time().with_ansi(false).with_target(false);
+    log.with_writer(move || Lines(lines.clone())).finish().set_default()
 }
 
 struct Lines(Arc<Witness>);
@@ -178,11 +184,11 @@ impl io::Write for Lines {
 }
 
 thread_local! {
-    static PANIC: RefCell<Option<String>> = const { RefCell::new(None) };
+    pub(crate) static PANIC: RefCell<Option<String>> = const { RefCell::new(None) };
 }
 
 /// A task that panics ends alone, and nobody would hear of it.
-fn notice_panics() {
+pub(crate) fn notice_panics() {
     static ONCE: Once = Once::new();
     ONCE.call_once(|| {
         let before = std::panic::take_hook();

@@ -4,6 +4,7 @@
 //! A broker reaches the ensemble unless it is cut off from the addresses at which the controllers of a quorum would be.
 
 mod config_bugs;
+mod second_reader;
 mod session;
 
 use std::{
@@ -13,11 +14,17 @@ use std::{
 };
 
 use kedge_metadata_state::{BrokerId, Image};
+use kedge_raft::WriteThread;
 use kedge_server::startup::{self, ControllerThreads, Ending, Environment};
 use kedge_simulator::random::Random;
-use kedge_zookeeper::{model_client::ModelCluster, tree::read_image, zk::Op, znodes};
+use kedge_zookeeper::{
+    model_client::ModelCluster,
+    tree::{read_controller, read_image},
+    zk::Op,
+    znodes,
+};
 
-use self::{config_bugs::ConfigBugs, session::Connector};
+use self::{config_bugs::ConfigBugs, second_reader::ModelReader, session::Connector};
 use crate::{
     broker::{Exit, Status},
     planted::SeamBug,
@@ -67,6 +74,12 @@ impl Ensemble {
         read_image(&self.cluster.tree().known()).image
     }
 
+    /// Whether a broker holds `/controller`.
+    pub(crate) fn is_broker_controller(&self) -> bool {
+        let controller = read_controller(&self.cluster.tree().known()).expect("Kedge wrote it");
+        controller.controller_id.is_some() && controller.kraft_controller_epoch < 0
+    }
+
     /// Forces a controller election, as an operator does.
     pub(crate) fn depose(&self) {
         // There may be no controller at the moment.
@@ -96,6 +109,41 @@ impl Ensemble {
         });
     }
 
+    /// The environment of a new process of a broker or a controller.
+    pub(crate) fn environment(
+        &self,
+        node_id: BrokerId,
+        site: &Arc<Site>,
+        bug: Option<SeamBug>,
+        status: &Arc<Status>,
+    ) -> Environment {
+        let mut state = self.state.lock().unwrap();
+        state.processes_started += 1;
+        let number = state.processes_started;
+        state.processes.insert(node_id, number);
+        self.witness.tell(format_args!("node {node_id} starts as process {number}"));
+        let connector = Connector {
+            broker_id: node_id,
+            model: self.cluster.connector(number),
+            ensemble: self.clone(),
+            site: site.clone(),
+            bugs: ConfigBugs::new(bug, self.clone(), status),
+        };
+        Environment {
+            clock: site.clock.clone(),
+            file_system: match site.disks.get(&node_id) {
+                Some(disk) => Arc::new(disk.clone()),
+                None => site.disk.clone(),
+            },
+            new_id,
+            seed: state.random.below(usize::MAX) as u64,
+            network: Some((site.network.clone(), ip(node_id))),
+            zookeeper: Some(Arc::new(connector)),
+            second_reader: Some(Arc::new(ModelReader(self.cluster.clone()))),
+            raft_write_thread: WriteThread::Caller,
+        }
+    }
+
     /// Starts a broker on whatever files it has.
     pub(crate) fn start_broker(
         &self,
@@ -105,27 +153,7 @@ impl Ensemble {
         now: Duration,
     ) -> (Process, Arc<Status>) {
         let status = Arc::new(Status::default());
-        let mut state = self.state.lock().unwrap();
-        state.processes_started += 1;
-        let number = state.processes_started;
-        state.processes.insert(broker_id, number);
-        self.witness.tell(format_args!("broker {broker_id} starts as process {number}"));
-        let connector = Connector {
-            broker_id,
-            model: self.cluster.connector(number),
-            ensemble: self.clone(),
-            site: site.clone(),
-            bugs: ConfigBugs::new(bug, self.clone(), &status),
-        };
-        let environment = Environment {
-            clock: site.clock.clone(),
-            file_system: Arc::new(site.disks[&broker_id].clone()),
-            new_id,
-            seed: state.random.below(usize::MAX) as u64,
-            network: Some((site.network.clone(), ip(broker_id))),
-            zookeeper: Some(Arc::new(connector)),
-        };
-        drop(state);
+        let environment = self.environment(broker_id, site, bug, &status);
         let config = site.config(broker_id);
         let reported = status.clone();
         let live = async move {

@@ -10,6 +10,7 @@
 
 use std::{collections::BTreeMap, time::Duration};
 
+use kedge_metadata_store::planted::{PlantedBug, has_bug};
 use tokio::time::Instant;
 
 use crate::node::Timeouts;
@@ -97,6 +98,9 @@ impl CheckQuorum {
     /// Decides whether the leader of `term` may go on. Returns when to call again.
     pub(crate) fn check(&mut self, term: u64, now: Instant) -> Instant {
         let Timeouts { heartbeat, election, silence, .. } = self.timeouts;
+        if has_bug(PlantedBug::LeaderNeverResigns) {
+            return now + heartbeat;
+        }
         let mut led = self.led.filter(|led| led.term == term).unwrap_or(TermCheck {
             term,
             deadline: now + self.timeout(),

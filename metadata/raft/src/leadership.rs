@@ -19,13 +19,13 @@ use std::{
         Arc, Mutex, MutexGuard,
         atomic::{AtomicBool, AtomicU64, Ordering},
     },
-    time::{Duration, Instant},
+    time::Duration,
 };
 
 use kedge_metadata_store::Observed;
 use openraft::{RaftMetrics, ServerState};
 use serde_json::json;
-use tokio::sync::watch;
+use tokio::{sync::watch, time::Instant};
 
 use crate::{
     Clock,
@@ -67,7 +67,7 @@ impl Leadership {
     }
 
     /// Resigns without a majority, and leads again when it is back. Returns when to call again.
-    pub(crate) fn check_majority(&self, term: u64, now: tokio::time::Instant) -> tokio::time::Instant {
+    pub(crate) fn check_majority(&self, term: u64, now: Instant) -> Instant {
         let had_resigned = self.check_quorum().has_resigned(term);
         let next_check = self.check_quorum().check(term, now);
         let has_resigned = self.check_quorum().has_resigned(term);

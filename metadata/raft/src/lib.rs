@@ -63,6 +63,7 @@ pub use node::{RaftNode, RaftNodeConfig, StartError, Timeouts};
 pub use state_machine::{Progress, StateMachine};
 pub use store::RaftStore;
 pub use transport::{RaftRpc, RaftTransport, TransportError};
+pub use wal::WriteThread;
 
 #[cfg(test)]
 mod storage_suite;

@@ -36,7 +36,7 @@ use crate::{
     store::RaftStore,
     transport::{RaftRpc, RaftTransport},
     types::{Raft, kafka_node_id, leader_epoch_of, raft_node_id},
-    wal::{WalError, WalStore},
+    wal::{WalError, WalStore, WriteThread},
 };
 
 /// Directory of the metadata log inside `metadata.log.dir`.
@@ -119,6 +119,8 @@ pub struct RaftNodeConfig {
     pub snapshot_interval_ms: i64,
     /// Places where tests stop the node.
     pub crash_points: CrashPoints,
+    /// Which thread writes the Raft log.
+    pub write_thread: WriteThread,
 }
 
 impl RaftNodeConfig {
@@ -139,6 +141,7 @@ impl RaftNodeConfig {
             snapshot_interval_bytes: 20 << 20,
             snapshot_interval_ms: 3_600_000,
             crash_points: CrashPoints::default(),
+            write_thread: WriteThread::Dedicated,
         }
     }
 }
@@ -216,7 +219,8 @@ impl RaftNode {
             .map_err(|source| StartError::Io { path: dir.clone(), source })?;
         let shared = Shared::new(core, &dir, config.crash_points.clone());
         let own_id = raft_node_id(config.node_id);
-        let mut wal = WalStore::open_behind(&raft_log_dir, own_id, shared.core().written_from_log())?;
+        let held = shared.core().written_from_log();
+        let mut wal = WalStore::open_behind(&raft_log_dir, own_id, held, config.write_thread)?;
         // The last vote may be damaged, and look like a torn one that was never given.
         if let Some(state) = QuorumState::read(&dir).ok().filter(|_| wal.has_voted()) {
             let term = state.leader_epoch.max(0).unsigned_abs().into();

@@ -5,7 +5,7 @@ use std::{
         Arc,
         atomic::{AtomicUsize, Ordering},
     },
-    time::{Duration, Instant},
+    time::Duration,
 };
 
 use async_trait::async_trait;
@@ -407,7 +407,7 @@ impl MetadataStore for RaftStore {
             tracing::warn!(leader_epoch, problem, "resigned as the active controller with a commit still pending");
         }
         if self.leadership.voter_ids.len() > 1 && self.leadership.raft_leads(leader_epoch) {
-            let until = Instant::now() + (self.timeouts.silence + self.timeouts.election) * 2;
+            let until = tokio::time::Instant::now() + (self.timeouts.silence + self.timeouts.election) * 2;
             *self.leadership.standing_back.lock().expect("no panic while locked") = Some((leader_epoch, until));
         }
     }

@@ -22,6 +22,12 @@ pub enum PlantedBug {
     RollbackKeepsOldRoles,
     /// A starting broker keeps trying to register with the store that it booted on.
     StartIgnoresSwitch,
+    /// A broker that boots on the log serves no listener until it is registered, so a rollback cannot make it the controller.
+    ListenersWaitForRegistration,
+    /// A broker that still follows the log after a rollback refuses the controller's requests, which are then not sent again.
+    EarlyPushIsRefused,
+    /// A quorum leader keeps its role without a majority.
+    LeaderNeverResigns,
     /// A leader takes the end of its log for the high watermark.
     LeaderAloneCommits,
     /// A leader acknowledges what fewer than `min.insync.replicas` have.

@@ -50,6 +50,8 @@ struct Nodes {
     cut: BTreeSet<Link>,
     /// Links over which no connection can be opened.
     refused: BTreeSet<Link>,
+    /// A connection opens only if the link back is not cut.
+    has_handshakes: bool,
     ports_used: u16,
 }
 
@@ -124,9 +126,19 @@ impl MemoryNetwork {
         }
     }
 
+    /// Makes a new connection wait for both directions, as TCP's handshake does. Otherwise a node that receives nothing can still
+    /// open connections and send requests on them.
+    pub fn require_handshakes(&self) {
+        self.nodes().has_handshakes = true;
+    }
+
     async fn crossed(&self, link: Link) {
         let delay = (self.0.delay.lock().unwrap_or_else(PoisonError::into_inner))();
         sleep(delay).await;
+        self.until_mended(link).await;
+    }
+
+    async fn until_mended(&self, link: Link) {
         loop {
             let mended = self.0.mended.notified();
             if !self.nodes().cut.contains(&link) {
@@ -167,6 +179,9 @@ impl Connector for MemoryConnector {
         let address: SocketAddr = address.parse().map_err(|_| io::ErrorKind::AddrNotAvailable)?;
         let (there, back) = ((self.own, address.ip()), (address.ip(), self.own));
         self.network.crossed(there).await;
+        if self.network.nodes().has_handshakes {
+            self.network.until_mended(back).await;
+        }
         let ((near, near_end), (far, far_end)) = (duplex(PIPE_BYTES), duplex(PIPE_BYTES));
         let mut nodes = self.network.nodes();
         if nodes.refused.contains(&there) {

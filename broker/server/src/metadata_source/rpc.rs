@@ -21,7 +21,10 @@ use kedge_metadata_state::{
     image::SecurityImage,
     records::MetadataRecord,
 };
-use kedge_metadata_store::EntityConfigs;
+use kedge_metadata_store::{
+    EntityConfigs,
+    planted::{PlantedBug, has_bug},
+};
 use kedge_protocol::{
     ErrorCode,
     messages::{LeaderAndIsrRequest, StopReplicaRequest, UpdateMetadataRequest},
@@ -131,6 +134,7 @@ impl RpcInlet {
         let open = sources.wait_for(|shared| sender.is_kraft_controller || !shared.lock().is_stopped);
         let shared = match timeout(WAY_BACK_TIMEOUT, open).await {
             Ok(Ok(shared)) => shared.clone(),
+            Err(_) if has_bug(PlantedBug::EarlyPushIsRefused) => return Err(ErrorCode::STALE_CONTROLLER_EPOCH),
             Ok(Err(_)) | Err(_) => return Err(ASK_AGAIN),
         };
         // Before it is registered a broker cannot tell what is meant for an earlier process of it, such as the last StopReplica

@@ -21,7 +21,6 @@ use kedge_net::{
     connector::SharedConnector,
     context::Operation,
     listener::RunningListener,
-    random::{random_seed, random_uuid},
     rights::RAFT_RPC_API,
 };
 use kedge_protocol::{ErrorCode, Uuid};
@@ -68,8 +67,9 @@ pub(super) async fn start(
         &config.controller_quorum_voters,
     ));
     let raft_clock = common.clock.clone();
-    let raft =
-        RaftNode::start(raft_config(config, cluster_id), transport, Arc::new(move || raft_clock.now_ms())).await?;
+    let raft_config =
+        RaftNodeConfig { write_thread: common.environment.raft_write_thread, ..raft_config(config, cluster_id) };
+    let raft = RaftNode::start(raft_config, transport, Arc::new(move || raft_clock.now_ms())).await?;
     let mut tasks = follow_security(config, common, &raft);
     let (feed_sender, feed) = kedge_migration::runtime::ports::feed();
     let bootstrap = Bootstrap::read(&config.metadata_log_dir)?;
@@ -85,7 +85,7 @@ pub(super) async fn start(
         rebalance_interval: Duration::from_secs(config.leader_imbalance_check_interval_seconds.unsigned_abs()),
         max_idle_interval: settings::millis(config.metadata_max_idle_interval_ms),
         clock: common.clock.clone(),
-        seed: random_seed(),
+        seed: common.environment.seed,
         listener: Arc::new(migration::FeedListener(feed_sender)),
     });
     let nodes = Arc::new(migration::Nodes::new(config, common));
@@ -132,7 +132,7 @@ pub(super) async fn start(
         features::fill(response, &log.image(), log.high_watermark() - 1);
         response.zk_migration_ready = is_migration_ready;
     }));
-    let own = registration::own(config, listener, random_uuid());
+    let own = registration::own(config, listener, (common.environment.new_id)());
     tasks.extend(crash_detectors::of_voter(config, common, &raft, &handle));
     let listener = serve(socket, listener, apis, config, common)?;
     tokio::spawn(registration::keep_registered(
@@ -153,7 +153,8 @@ fn follow_security(config: &KafkaConfig, common: &Common, raft: &RaftNode) -> Ve
     common.security.controller_users.follow(move || for_users.image());
     let mut tasks = Vec::from_iter(common.controller_authorizer.follow(security.clone(), may_migrate));
     if may_migrate {
-        let sessions = common.zookeeper.place.sessions(Arc::new(common.zookeeper.existing_tree()));
+        let sessions =
+            common.zookeeper.place.sessions(common.environment.zookeeper_or(common.zookeeper.existing_tree()));
         tasks.push(tokio::spawn(security.follow_zookeeper(SecurityReader::new(Arc::new(sessions)))));
     }
     tasks

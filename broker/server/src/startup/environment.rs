@@ -1,15 +1,17 @@
-//! What a node takes from the machine that it runs on. The data-path simulator replaces it to start real ZooKeeper-mode brokers.
+//! What a node takes from the machine that it runs on. The data-path simulator replaces it to start real brokers and controllers.
 
 use std::{net::IpAddr, sync::Arc};
 
 use kedge_log::{FileSystem, OsFileSystem};
+use kedge_migration::runtime::ports::SecondReader;
 use kedge_net::{
     clock::{SharedClock, SystemClock},
     connector::memory::MemoryNetwork,
     random::{random_seed, random_uuid},
 };
 use kedge_protocol::Uuid;
-use kedge_zookeeper::zk::ZkConnector;
+use kedge_raft::WriteThread;
+use kedge_zookeeper::{follow::FollowedConnector, zk::ZkConnector};
 
 /// See the module.
 #[derive(Clone)]
@@ -20,12 +22,16 @@ pub struct Environment {
     pub file_system: Arc<dyn FileSystem>,
     /// Draws the ids of the process, its directories and its group members.
     pub new_id: fn() -> Uuid,
-    /// Seeds the decisions of a ZooKeeper-mode controller.
+    /// Seeds the decisions of a controller.
     pub seed: u64,
-    /// Replaces sockets between brokers and clients: a network in memory, and this node's address in it.
+    /// Replaces sockets between nodes and clients: a network in memory, and this node's address in it.
     pub network: Option<(MemoryNetwork, IpAddr)>,
     /// Replaces the ensemble of `zookeeper.connect` for the broker's and the controller's sessions.
-    pub zookeeper: Option<Arc<dyn ZkConnector>>,
+    pub zookeeper: Option<Arc<dyn FollowedConnector>>,
+    /// Replaces the migration's second reader, which has a ZooKeeper client of its own.
+    pub second_reader: Option<Arc<dyn SecondReader>>,
+    /// Which thread writes the Raft log.
+    pub raft_write_thread: WriteThread,
 }
 
 impl Environment {
@@ -38,11 +44,24 @@ impl Environment {
             seed: random_seed(),
             network: None,
             zookeeper: None,
+            second_reader: None,
+            raft_write_thread: WriteThread::Dedicated,
         }
     }
 
     /// The way to ZooKeeper: `configured`, unless it is replaced.
     pub(super) fn zookeeper_or(&self, configured: impl ZkConnector + 'static) -> Arc<dyn ZkConnector> {
+        match &self.zookeeper {
+            Some(replacement) => replacement.clone(),
+            None => Arc::new(configured),
+        }
+    }
+
+    /// The same for those who also follow the changes of the tree.
+    pub(super) fn followed_zookeeper_or(
+        &self,
+        configured: impl FollowedConnector + 'static,
+    ) -> Arc<dyn FollowedConnector> {
         self.zookeeper.clone().unwrap_or_else(|| Arc::new(configured))
     }
 }

@@ -98,8 +98,10 @@ pub(super) fn start(
     handle: &ControllerHandle,
     feed: watch::Receiver<Feed>,
 ) -> MigrationHandle {
-    let tree = nodes.place.sessions(Arc::new(common.zookeeper.tree()));
+    let tree = nodes.place.sessions(common.environment.followed_zookeeper_or(common.zookeeper.tree()));
     let clock = common.clock.clone();
+    let tree_reader =
+        TreeReader { nodes: nodes.clone(), encoder: common.zookeeper.encoder.clone(), followed: Mutex::default() };
     let ports = Ports {
         quorum: Arc::new(RaftQuorumPort {
             handle: handle.clone(),
@@ -108,11 +110,7 @@ pub(super) fn start(
         }),
         mirror: Arc::new(ZooKeeperMirror::knowing(Arc::new(tree), log_since(raft))),
         fleet: nodes.clone(),
-        second_reader: Arc::new(TreeReader {
-            nodes: nodes.clone(),
-            encoder: common.zookeeper.encoder.clone(),
-            followed: Mutex::default(),
-        }),
+        second_reader: common.environment.second_reader.clone().unwrap_or_else(|| Arc::new(tree_reader)),
         clock: Arc::new(move || clock.now_ms()),
         crash: Arc::new(crash_points::hit),
     };

@@ -28,6 +28,7 @@ use std::{
 use kedge_config::{ConfigError, FirstStart, KafkaConfig, ListenerConfig};
 use kedge_log::{MetaProperties, OsFileSystem};
 use kedge_metadata_state::{BrokerId, MetadataVersion, TimestampMs};
+use kedge_metadata_store::LeaderAndEpoch;
 use kedge_migration::node_api::NodeDescription;
 use kedge_net::{
     clock::SharedClock,
@@ -271,6 +272,7 @@ pub async fn start_in(
     let mut security = security::read(&config, &clock).await?;
     if let Some((network, own)) = &environment.network {
         security.to_brokers = network.connector(*own);
+        security.to_controllers = network.connector(*own);
     }
     let common = Common {
         certificates: Arc::new(Certificates::new(config.clone(), &security)),
@@ -326,6 +328,11 @@ impl Node {
     /// What the handlers of the broker role are given.
     pub fn broker(&self) -> Option<&Arc<Broker>> {
         self.broker.as_ref().map(|broker| &broker.services)
+    }
+
+    /// The quorum leader that the controller role names in its Fetch responses.
+    pub fn quorum_leader(&self) -> Option<LeaderAndEpoch> {
+        self.controller.as_ref().map(|controller| controller.raft.metadata_log().leader_and_epoch())
     }
 
     /// Done with the reason when the controller role has lost its log; never on a node without it.

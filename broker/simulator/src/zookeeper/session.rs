@@ -6,6 +6,7 @@ use std::{sync::Arc, time::Duration};
 use async_trait::async_trait;
 use kedge_metadata_state::BrokerId;
 use kedge_zookeeper::{
+    follow::{Changes, Follow},
     model_client::ModelConnector,
     zk::{CreateKind, Found, MultiError, Op, OpResult, Read, Stat, Zk, ZkConnector, ZkError, ZkEvent, ZkEvents},
 };
@@ -120,6 +121,13 @@ impl ZkConnector for Connector {
         let link = Arc::new(Watched::default());
         tokio::spawn(self.clone().keep(model.clone(), of_model, sender, link.clone()));
         Ok((Arc::new(Session { connector: self.clone(), model, link, turn: Mutex::new(()) }), events))
+    }
+}
+
+#[async_trait]
+impl Follow for Connector {
+    async fn follow(&self) -> Option<Box<dyn Changes>> {
+        if self.is_cut_off() { None } else { self.model.follow().await }
     }
 }
 

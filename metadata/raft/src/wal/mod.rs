@@ -15,6 +15,7 @@ pub(crate) mod writer;
 pub use recover::WalError;
 pub(crate) use store::Durable;
 pub use store::{WalReader, WalStore};
+pub use writer::WriteThread;
 
 #[cfg(test)]
 mod tests;

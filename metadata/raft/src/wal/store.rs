@@ -17,7 +17,7 @@ use tokio::sync::{oneshot, watch};
 use super::{
     frame::{self, HardState, WalRecord},
     recover::{WalError, drop_purged, recover},
-    writer::{Command, Done, Writer},
+    writer::{Command, Done, WriteThread, Writer},
 };
 use crate::{
     files,
@@ -59,11 +59,16 @@ impl WalStore {
     /// A vote that this node had won itself comes back as not won: the new process has to win a term of its own, so that
     /// no two processes ever lead in the same term.
     pub fn open(dir: &Path, node_id: u64) -> Result<WalStore, WalError> {
-        WalStore::open_behind(dir, node_id, None)
+        WalStore::open_behind(dir, node_id, None, WriteThread::Dedicated)
     }
 
     /// The same for a log that has held this entry: without it, it has lost more than a torn tail.
-    pub(crate) fn open_behind(dir: &Path, node_id: u64, held: Option<LogId>) -> Result<WalStore, WalError> {
+    pub(crate) fn open_behind(
+        dir: &Path,
+        node_id: u64,
+        held: Option<LogId>,
+        write_thread: WriteThread,
+    ) -> Result<WalStore, WalError> {
         files::create_dir(dir).map_err(WalError::io(dir))?;
         let mut recovered = recover(dir)?;
         recovered.check_holds(held)?;
@@ -73,7 +78,7 @@ impl WalStore {
         {
             vote.committed = false;
         }
-        let writer = Writer::start(dir, recovered.segments, recovered.state)?;
+        let writer = Writer::start(dir, recovered.segments, recovered.state, write_thread)?;
         let shared = Shared { state: recovered.state, entries: recovered.entries };
         Ok(WalStore { shared: Arc::new(Mutex::new(shared)), writer, durable: None })
     }

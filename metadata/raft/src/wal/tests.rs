@@ -247,11 +247,12 @@ async fn a_log_that_ends_before_what_was_applied_is_refused() {
     let dir = TempDir::new().unwrap();
     let (path, whole) = answered_for(dir.path()).await;
     fs::write(&path, &whole[..whole.len() / 2]).unwrap();
-    let refused = WalStore::open_behind(dir.path(), 1, Some(log_id(1, 4))).err().expect("entry 4 was there");
+    let open = || WalStore::open_behind(dir.path(), 1, Some(log_id(1, 4)), super::WriteThread::Dedicated);
+    let refused = open().err().expect("entry 4 was there");
     assert!(refused.to_string().contains("entry 4 was already applied"), "{refused}");
     assert_eq!(fs::read(&path).unwrap().len(), whole.len() / 2);
     fs::write(&path, &whole[..whole.len() - 1]).unwrap();
-    assert_eq!(contents(&mut WalStore::open_behind(dir.path(), 1, Some(log_id(1, 4))).unwrap()).await.len(), 5);
+    assert_eq!(contents(&mut open().unwrap()).await.len(), 5);
 }
 
 /// A snapshot took the place of entries whose truncation was lost with the power.

@@ -5,7 +5,7 @@ use std::{
     fs::{self, File},
     io::{self, Write},
     path::{Path, PathBuf},
-    sync::mpsc,
+    sync::{Mutex, mpsc},
     thread,
 };
 
@@ -35,26 +35,49 @@ pub(crate) struct Command {
     pub(crate) done: Option<Done>,
 }
 
+/// Which thread writes the Raft log.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum WriteThread {
+    /// One of its own.
+    Dedicated,
+    /// The caller's. For a simulation: a paused clock does not wait for another thread.
+    Caller,
+}
+
 /// The sending end. The thread ends when it is dropped.
 pub(crate) struct Writer {
     commands: Option<mpsc::Sender<Command>>,
     thread: Option<thread::JoinHandle<()>>,
+    /// Takes the place of both with [`WriteThread::Caller`].
+    disk: Option<Mutex<Disk>>,
 }
 
 impl Writer {
     /// Starts the thread on recovered segments.
-    pub(crate) fn start(dir: &Path, segments: Vec<SegmentFile>, state: HardState) -> Result<Writer, WalError> {
+    pub(crate) fn start(
+        dir: &Path,
+        segments: Vec<SegmentFile>,
+        state: HardState,
+        write_thread: WriteThread,
+    ) -> Result<Writer, WalError> {
         let mut disk = Disk::open(dir, segments, state)?;
+        if write_thread == WriteThread::Caller {
+            return Ok(Writer { commands: None, thread: None, disk: Some(Mutex::new(disk)) });
+        }
         let (sender, receiver) = mpsc::channel();
         let thread = thread::Builder::new()
             .name("raft-log".to_owned())
             .spawn(move || disk.run(receiver))
             .map_err(WalError::io(dir))?;
-        Ok(Writer { commands: Some(sender), thread: Some(thread) })
+        Ok(Writer { commands: Some(sender), thread: Some(thread), disk: None })
     }
 
     /// Queues a write.
     pub(crate) fn send(&self, command: Command) -> Result<(), WalError> {
+        if let Some(disk) = &self.disk {
+            disk.lock().expect("no panic while locked").complete(vec![command]);
+            return Ok(());
+        }
         let commands = self.commands.as_ref().expect("only drop takes the sender");
         commands.send(command).map_err(|_| WalError::Stopped("its thread has exited".to_owned()))
     }
@@ -96,16 +119,20 @@ impl Disk {
 
     fn run(&mut self, commands: mpsc::Receiver<Command>) {
         while let Ok(first) = commands.recv() {
-            let batch: Vec<Command> = std::iter::once(first).chain(commands.try_iter()).collect();
-            let outcome = self.write(&batch);
-            if let Err(error) = &outcome {
-                tracing::error!(dir = %self.dir.display(), %error, "the Raft log cannot be written");
-                self.failed = Some(error.to_string());
-            }
-            for command in batch {
-                if let Some(done) = command.done {
-                    done(outcome.as_ref().map(|_| ()).map_err(|error| io::Error::other(error.to_string())));
-                }
+            self.complete(std::iter::once(first).chain(commands.try_iter()).collect());
+        }
+    }
+
+    /// Writes a batch and tells those who wait for it.
+    fn complete(&mut self, batch: Vec<Command>) {
+        let outcome = self.write(&batch);
+        if let Err(error) = &outcome {
+            tracing::error!(dir = %self.dir.display(), %error, "the Raft log cannot be written");
+            self.failed = Some(error.to_string());
+        }
+        for command in batch {
+            if let Some(done) = command.done {
+                done(outcome.as_ref().map(|_| ()).map_err(|error| io::Error::other(error.to_string())));
             }
         }
     }

@@ -109,6 +109,8 @@ const ARROWS: &[(&str, &[&str])] = &[
             CONTROLLER,
             STORE,
             ZOOKEEPER,
+            RAFT,
+            MIGRATION,
             REPLICA,
             COORDINATOR,
             SHELL,

@@ -29,6 +29,7 @@ use kedge_metadata_state::{
 use kedge_metadata_store::{
     EntityConfigs, Member, MemberError, Registration,
     membership::{Membership, Process},
+    planted::{PlantedBug, has_bug},
 };
 use kedge_migration::switch;
 use kedge_net::connector::SharedConnector;
@@ -545,13 +546,24 @@ pub(super) async fn start(config: &Arc<KafkaConfig>, common: &Common) -> Result<
         arming: found.arming.clone(),
         quorum: found.quorum.clone(),
         store: embedded.store.clone(),
-        ensemble: Arc::new(common.zookeeper.tree()),
+        ensemble: common.environment.followed_zookeeper_or(common.zookeeper.tree()),
         tree: embedded.link.tree(),
         image: found.image.clone(),
         balance: balance::start(config, &embedded.controller, common),
         replicas: services.replicas.clone(),
         census: common.broker_census.clone(),
     });
+    let admission = Admission {
+        membership: &found.membership,
+        lifecycle: &lifecycle,
+        member: &found.member,
+        zookeeper: &embedded.link,
+        quorum: found.quorum.subscribe(),
+        registration: &declared,
+    };
+    if has_bug(PlantedBug::ListenersWaitForRegistration) && found.authority == Authority::KRaft {
+        admission.run().await?;
+    }
     // Before the registration: a controller's first requests follow it at once, and a rollback may need this broker to take over.
     let mut listeners = Vec::new();
     for (listener, socket) in sockets {
@@ -567,14 +579,6 @@ pub(super) async fn start(config: &Arc<KafkaConfig>, common: &Common) -> Result<
     }
     let mut tasks = found.stay_registered(&embedded, &declared, progress, lifecycle.heartbeat_interval);
     tasks.push(peers);
-    let admission = Admission {
-        membership: &found.membership,
-        lifecycle: &lifecycle,
-        member: &found.member,
-        zookeeper: &embedded.link,
-        quorum: found.quorum.subscribe(),
-        registration: &declared,
-    };
     admission.run().await?;
     let addresses: Vec<String> = declared.listeners().iter().map(|endpoint| endpoint.address()).collect();
     let first_metadata = async { drop(loaded.wait_for(|loaded| *loaded).await) };

@@ -243,6 +243,9 @@ mod tests {
             authorizer.loaded();
         };
         let (answer, ()) = tokio::join!(ask("alice", &authorizer), loading);
-        assert!(matches!(answer, Handled::Close(reason) if reason.contains("needs Alter")), "then it is decided");
+        assert!(
+            matches!(answer, Handled::Close(reason) if reason.contains("needs the Alter permission")),
+            "then it is decided"
+        );
     }
 }

@@ -321,7 +321,7 @@ async fn an_ensemble_of_acls_that_hangs_is_not_one_without_any() {
     let both = Arc::new(SeparateAcls { tree: Arc::new(tree.connector(2)), acls: Some(Arc::new(Hung)) });
     let member = ZooKeeperMember::open(both.clone());
     let refused = member.security().await.expect_err("nothing is known");
-    assert!(refused.to_string().contains("authorizer.zookeeper.url: no answer"), "{refused}");
+    assert!(refused.to_string().contains("authorizer.zookeeper.url: no response"), "{refused}");
     assert_eq!(member.controller().await.expect("answered").controller_id, Some(1));
     assert!(ZooKeeperMirror::new(both).stage().await.is_err());
 }

@@ -80,7 +80,7 @@ fn the_same_seed_is_the_same_run() {
 }
 
 #[track_caller]
-fn is_found(bug: PlantedBug, symptom: &str) {
+fn is_found(run: Run, bug: PlantedBug, symptom: &str) {
     let found = (0..SEEDS).find_map(|seed| run(seed, Some(bug)).err());
     let failure = found.unwrap_or_else(|| panic!("{bug:?} was not found by {SEEDS} seeds"));
     assert!(failure.problem.contains(symptom), "{bug:?} showed as {failure}");
@@ -88,24 +88,25 @@ fn is_found(bug: PlantedBug, symptom: &str) {
 
 #[test]
 fn a_bug_in_the_driver_is_found() {
-    is_found(PlantedBug::DriverTrustsSilence, "lag is 0 and the stores differ");
+    // The bug needs a lost write to ZooKeeper, and these runs lose single requests.
+    is_found(run_with_partitions, PlantedBug::DriverTrustsSilence, "lag is 0 and the stores differ");
 }
 
 #[test]
 fn a_bug_in_the_store_s_plan_is_found() {
-    is_found(PlantedBug::PlanLeavesConfigsOut, "differ");
+    is_found(run, PlantedBug::PlanLeavesConfigsOut, "differ");
 }
 
 #[test]
 fn a_bug_in_the_switch_is_found() {
-    is_found(PlantedBug::SwitchDoesNotWait, "cannot switch");
-    is_found(PlantedBug::BootTrustsItsFile, "boots where nobody rules");
+    is_found(run, PlantedBug::SwitchDoesNotWait, "cannot switch");
+    is_found(run, PlantedBug::BootTrustsItsFile, "boots where nobody rules");
 }
 
 #[test]
 fn a_bug_in_a_broker_s_start_is_found() {
-    is_found(PlantedBug::RestartGoesUnnoticed, "in sync with a truncated log");
-    is_found(PlantedBug::StartIgnoresSwitch, "does not come to its end");
+    is_found(run, PlantedBug::RestartGoesUnnoticed, "in sync with a truncated log");
+    is_found(run, PlantedBug::StartIgnoresSwitch, "does not come to its end");
 }
 
 /// One run for each place between two steps of the driver.

@@ -166,6 +166,7 @@ impl FleetPort for Brokers {
             reserved_broker_max_id: None,
             old_listener_lines: Vec::new(),
             files: Default::default(),
+            incarnation_id: None,
             lacks_zookeeper_registration: false,
             is_kraft_only: false,
             zk_controller_epoch: None,

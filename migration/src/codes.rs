@@ -236,6 +236,10 @@ codes! {
         "The quorum sends no LeaderAndIsr or UpdateMetadata requests. It rejects the registration of these brokers, \
          and they serve no partitions.",
         "Run Kedge on these brokers, restart them in KRaft mode, or roll back.";
+    pub(crate) ISR_RESTARTED 510 Block, "partitions whose in-sync replicas all restarted just before the copy",
+        "The quorum knows only the earlier processes of these brokers, and would fence all of them after the copy. \
+         It has returned the controller role to a broker instead.",
+        "None: the migration starts again when the brokers have registered with the quorum.";
     pub(crate) EPHEMERAL_MISSING 601 Block, "brokers without a znode under /brokers/ids",
         "After a rollback, the ZooKeeper controller would treat these brokers as down.",
         "Wait until the brokers have registered in ZooKeeper again, or exclude them with --without-broker ID.";

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use kedge_metadata_state::{BrokerId, sidecar::MigrationPhase};
+use kedge_metadata_state::{BrokerId, Image, sidecar::MigrationPhase};
 use kedge_metadata_store::LoadError;
 
 use super::{BrokerStatus, Driver, Listing, Staged, Work, wrong_state};
@@ -162,7 +162,8 @@ impl Driver {
 
     /// Fwd3: the tree under the claim is the truth now; the controller is frozen, so the log stands still.
     pub(super) fn copy(&mut self, listing: &Listing) {
-        let problems = readiness::check_listed(&listing.uncarried, &listing.topics_without_id);
+        let mut problems = readiness::check_listed(&listing.uncarried, &listing.topics_without_id);
+        problems.extend(self.restarted_isrs(&listing.tree));
         if !problems.is_empty() {
             return self.hand_back(codes::CHANGED_SINCE_STAGING, &problems);
         }
@@ -183,6 +184,18 @@ impl Driver {
                 &[Problem::new(codes::CHANGED_SINCE_STAGING, [error.to_string()])],
             ),
         }
+    }
+
+    /// Partitions that would be left with one in-sync replica when the sessions of earlier processes expire. Waiting does not help,
+    /// because the quorum registers no broker between the claim and the copy. A restart of fewer replicas is an ordinary failover.
+    fn restarted_isrs(&self, tree: &Image) -> Option<Problem> {
+        let is_stale = |id: &BrokerId| self.fleet.brokers.get(id).is_some_and(|broker| broker.has_stale_registration);
+        let places = tree.topics.by_id.values().flat_map(|topic| {
+            let partitions = topic.partitions.iter();
+            let restarted = partitions.filter(|(_, it)| it.isr.len() > 1 && it.isr.iter().all(is_stale));
+            restarted.map(|(partition_id, _)| format!("{}-{partition_id}", topic.name))
+        });
+        Some(Problem::new(codes::ISR_RESTARTED, places)).filter(|problem| problem.count > 0)
     }
 
     /// What was found under the claim cannot be copied: a broker gets the cluster back, nothing was changed.

@@ -47,6 +47,10 @@ impl Driver {
         if self.facts().phase == MigrationPhase::RollingBack {
             return self.send_zk(Work::Adopt { kraft_epoch });
         }
+        // The copy depends on the state of the brokers, which a new leader has not seen yet.
+        if self.state == DriverState::Seizing && self.fleet.brokers.is_empty() {
+            return;
+        }
         self.claiming.may_have_sent |= matches!(self.claiming.step, ClaimStep::Seize { .. });
         self.send_zk(match self.claiming.step {
             ClaimStep::Inspect => Work::Inspect,

@@ -248,6 +248,8 @@ impl MigrationRuntime {
                 self.board().is_active = true;
                 let now = self.now();
                 self.board().note(format!("became the active controller in epoch {}", term.kraft_epoch.0), now);
+                // What this process saw of the brokers in an earlier term may be long out of date.
+                self.tell(Event::Fleet(Fleet::default())).await;
                 self.tell(Event::Elected { kraft_epoch: term.kraft_epoch, loaded }).await;
                 self.fleet_timer.reset_immediately();
             }

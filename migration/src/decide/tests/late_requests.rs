@@ -27,12 +27,46 @@ fn a_broker_that_restarts_while_zookeeper_is_read_delays_the_claim() {
     world.order(Order::Start { without_brokers: BTreeSet::new() });
     work_until(&mut world, |work| matches!(work, Work::Stage));
     let ready = world.driver.fleet.clone();
-    let mut fleet = ready.clone();
-    fleet.brokers.get_mut(&2).expect("broker 2 is there").has_stale_registration = true;
-    world.tell(Event::Fleet(fleet));
+    world.tell(Event::Fleet(with_restarted(&ready, &[2])));
     world.run();
     assert_eq!((world.driver.state(), world.controller.controller_id), (DriverState::Joining, Some(1)));
     world.tell(Event::Fleet(ready));
+    world.run();
+    assert_eq!(world.driver.state(), DriverState::Dual);
+}
+
+fn with_restarted(fleet: &Fleet, broker_ids: &[BrokerId]) -> Fleet {
+    let mut fleet = fleet.clone();
+    fleet.brokers.iter_mut().for_each(|(id, broker)| broker.has_stale_registration = broker_ids.contains(id));
+    fleet
+}
+
+#[test]
+fn the_claim_is_given_back_if_a_whole_isr_restarted_while_it_was_delayed() {
+    for is_after_failover in [false, true] {
+        let mut world = claiming();
+        let ready = world.driver.fleet.clone();
+        if is_after_failover {
+            world.works.clear();
+            world.tell(Event::Deposed);
+            world.tell(Event::Fleet(Fleet::default()));
+            world.tell(Event::Elected { kraft_epoch: KRaftEpoch(9), loaded: world.loaded() });
+            assert!(world.works.is_empty(), "nothing is claimed before the brokers have been seen");
+        }
+        world.tell(Event::Fleet(with_restarted(&ready, &[1, 2, 3])));
+        world.run();
+        assert_eq!(world.driver.state(), DriverState::Joining, "{}", world.transcript);
+        assert!(!world.driver.facts().has_copied);
+        world.tell(Event::Fleet(ready));
+        world.run();
+        assert_eq!(world.driver.state(), DriverState::Dual);
+    }
+}
+
+#[test]
+fn one_broker_that_restarts_during_the_claim_does_not_stop_the_copy() {
+    let mut world = claiming();
+    world.tell(Event::Fleet(with_restarted(&world.driver.fleet, &[2])));
     world.run();
     assert_eq!(world.driver.state(), DriverState::Dual);
 }

@@ -239,7 +239,7 @@ codes! {
     pub(crate) ISR_RESTARTED 510 Block, "partitions whose in-sync replicas all restarted just before the copy",
         "The quorum knows only the earlier processes of these brokers, and would fence all of them after the copy. \
          It has returned the controller role to a broker instead.",
-        "None: the migration starts again when the brokers have registered with the quorum.";
+        "No action is needed. The migration starts again when the brokers have registered with the quorum.";
     pub(crate) EPHEMERAL_MISSING 601 Block, "brokers without a znode under /brokers/ids",
         "After a rollback, the ZooKeeper controller would treat these brokers as down.",
         "Wait until the brokers have registered in ZooKeeper again, or exclude them with --without-broker ID.";

@@ -10,7 +10,8 @@ use serde::{Deserialize, Serialize};
 pub struct BrokerStatus {
     /// Registered with the quorum, as a migrating broker or as one that follows the log.
     pub is_registered: bool,
-    /// That registration belongs to an earlier process. The quorum accepts the running one only when the earlier session has expired.
+    /// That registration belongs to an earlier process, although the running one is registered in ZooKeeper and may have roles.
+    /// The quorum accepts the running process only when the earlier session has expired.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub has_stale_registration: bool,
     /// Knows the voters and may follow the move.

@@ -100,7 +100,9 @@ fn broker_status(
     let is_foreign = silence.is_some_and(|silence| silence.is_foreign);
     // Apache Kafka has no node API, but its registration says which mode it runs in.
     let is_apache_on_kraft = is_foreign && is_alive && !is_migrating;
-    let incarnations = registration.zip(description.and_then(|node| node.incarnation_id.as_ref()));
+    // A process that is not registered in ZooKeeper has no role yet, so fencing its predecessor takes nothing from it.
+    let serving = description.filter(|node| !node.lacks_zookeeper_registration);
+    let incarnations = registration.zip(serving.and_then(|node| node.incarnation_id.as_ref()));
     BrokerStatus {
         is_registered: registration.is_some(),
         has_stale_registration: incarnations

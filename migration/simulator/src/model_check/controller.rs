@@ -165,7 +165,9 @@ fn broker_status(log: &Image, probe: Probe) -> BrokerStatus {
     let is_up = probe.source.is_some();
     BrokerStatus {
         is_registered: registration.is_some(),
-        has_stale_registration: is_up && registration.is_some_and(|known| known.incarnation_id != probe.incarnation_id),
+        has_stale_registration: is_up
+            && probe.has_own_znode
+            && registration.is_some_and(|known| known.incarnation_id != probe.incarnation_id),
         is_armed: is_migrating || is_up,
         is_alive: registration.is_some_and(|registration| !registration.fenced),
         has_read_log: registration.is_some() && is_up,

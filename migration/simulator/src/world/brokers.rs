@@ -79,7 +79,7 @@ impl World {
             BrokerStatus {
                 is_registered: registration.is_some(),
                 has_stale_registration: registration
-                    .zip(broker.process.as_ref().filter(|_| answers))
+                    .zip(broker.process.as_ref().filter(|_| answers && !broker.has_old_znode))
                     .is_some_and(|(registration, process)| registration.incarnation_id != process.incarnation_id),
                 is_armed: answers,
                 is_alive: registration.is_some_and(|registration| !registration.fenced),

@@ -188,5 +188,5 @@ fn epochs_of(mut log: &[u8]) -> Vec<(i32, i64)> {
 
 fn incidents(broker: &Kedge) -> Vec<String> {
     let lines = |words: &[&str]| broker.process.log_lines(words).unwrap();
-    [lines(&["truncat"]), lines(&["unloads __consumer_offsets"]), lines(&["loaded __consumer_offsets"])].concat()
+    [lines(&["truncat"]), lines(&["unloading __consumer_offsets"]), lines(&["loaded __consumer_offsets"])].concat()
 }

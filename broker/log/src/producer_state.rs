@@ -332,7 +332,7 @@ impl ProducerState {
     /// Forgets producers that wrote nothing for `expiration_ms` (`producer.id.expiration.ms`) and have no open transaction.
     pub fn expire(&mut self, now_ms: i64, expiration_ms: i64) {
         self.producers.retain(|_, entry| {
-            entry.current_txn_start_offset.is_some() || now_ms - entry.last_timestamp_ms < expiration_ms
+            entry.current_txn_start_offset.is_some() || now_ms.saturating_sub(entry.last_timestamp_ms) < expiration_ms
         });
     }
 

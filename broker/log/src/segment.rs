@@ -231,8 +231,11 @@ impl Segment {
             return Ok(true);
         }
         let first_timestamp_ms = self.first_timestamp()?;
-        let waited_ms =
-            if first_timestamp_ms >= 0 { timestamp_ms - first_timestamp_ms } else { now_ms - self.created_ms };
+        let waited_ms = if first_timestamp_ms >= 0 {
+            timestamp_ms.saturating_sub(first_timestamp_ms)
+        } else {
+            now_ms - self.created_ms
+        };
         Ok(waited_ms > config.roll_ms())
     }
 

@@ -366,7 +366,7 @@ async fn find_hanging(client: &mut AdminClient, args: &FindHanging) -> Result<Ro
     let now_ms = SystemClock.now_ms();
     let is_late = |it: &ProducerState| {
         it.current_txn_start_offset >= 0
-            && now_ms - it.last_timestamp > i64::from(args.max_transaction_timeout) * MINUTE_MS
+            && now_ms.saturating_sub(it.last_timestamp) > i64::from(args.max_transaction_timeout) * MINUTE_MS
     };
     open.values_mut().for_each(|producers| producers.retain(is_late));
     let producer_ids: BTreeSet<i64> = open.values().flatten().map(|it| it.producer_id).collect();
@@ -395,7 +395,7 @@ async fn find_hanging(client: &mut AdminClient, args: &FindHanging) -> Result<Ro
     ]];
     for (place, producers) in open {
         for it in producers.iter().filter(|it| !due.contains(&(it.producer_id, place.clone()))) {
-            let minutes = (now_ms - it.last_timestamp) / MINUTE_MS;
+            let minutes = now_ms.saturating_sub(it.last_timestamp) / MINUTE_MS;
             rows.push(row![
                 place.0,
                 place.1,

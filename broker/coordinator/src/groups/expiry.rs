@@ -124,7 +124,7 @@ impl Group {
             };
             match offset.expire_timestamp_ms {
                 Some(expires_ms) => wall_ms >= expires_ms,
-                None => wall_ms - from_ms >= retention_ms,
+                None => wall_ms.saturating_sub(from_ms) >= retention_ms,
             }
         });
         self.end_if_it_holds_nothing(turn)

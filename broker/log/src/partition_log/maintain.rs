@@ -459,7 +459,7 @@ impl PartitionLog {
             let deleted = name + ".deleted";
             let renamed = self.cache.file_system().rename(&path, &self.directory.join(&deleted));
             renamed.map_err(LogError::storage("rename", &path))?;
-            let due_ms = self.cache.clock().now_ms() + delay_ms;
+            let due_ms = self.cache.clock().now_ms().saturating_add(delay_ms);
             self.cache.deletions.add(due_ms, Deleted::File(self.directory.clone(), deleted));
         }
         self.directory_dirty.store(true, Ordering::Release);

@@ -171,6 +171,19 @@ fn segments_roll_by_size_and_reads_cross_them() {
 }
 
 #[test]
+fn the_lowest_timestamp_does_not_roll_a_segment() {
+    let bench = Bench::new(LogConfig::default());
+    for (base_offset, timestamp_ms) in [(0, START_MS), (1, i64::MIN)] {
+        let mut builder = BatchBuilder::new(base_offset).partition_leader_epoch(0);
+        builder.append(START_MS, None, Some(b"v"), &[]);
+        let mut batch = builder.build().to_vec();
+        kedge_protocol::batch::patch_timestamps(&mut batch, TimestampType::CreateTime, timestamp_ms);
+        bench.log.append_as_follower(&batch.into()).unwrap();
+    }
+    assert_eq!(bench.log.segment_base_offsets(), [0]);
+}
+
+#[test]
 fn segments_roll_by_time_by_full_index_and_by_offset_span() {
     let bench = Bench::new(LogConfig { segment_ms: 1_000, ..Default::default() });
     bench.append(1);

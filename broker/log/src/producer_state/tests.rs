@@ -131,6 +131,14 @@ fn producers_expire_unless_a_transaction_is_open() {
 }
 
 #[test]
+fn a_producer_expires_whatever_timestamp_it_sent() {
+    let mut state = ProducerState::new(0);
+    state.apply(&BatchHeader { max_timestamp: i64::MIN, ..batch(1, 0, 0, 0, 1) }, None);
+    state.expire(1_000, 100);
+    assert!(state.producers().is_empty());
+}
+
+#[test]
 fn snapshots_keep_the_last_batch_and_the_open_transaction() {
     let mut state = six_batches();
     state.apply(&transactional(9, 3, 5, 112), None);

@@ -26,7 +26,7 @@ pub(crate) async fn handle(
         let (producer_id, state) = (transaction.producer.0, transaction.state.name());
         let is_wanted = (states.is_empty() || states.contains(state))
             && (producer_ids.is_empty() || producer_ids.contains(&producer_id))
-            && (request.duration_filter < 0 || now_ms - transaction.start_ms > request.duration_filter);
+            && (request.duration_filter < 0 || now_ms.saturating_sub(transaction.start_ms) > request.duration_filter);
         is_wanted.then(|| TransactionState {
             transactional_id: transactional_id.clone(),
             producer_id,

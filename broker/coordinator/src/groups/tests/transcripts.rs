@@ -394,6 +394,22 @@ fn simple_consumers_commit_expire_and_are_deleted() {
     insta::assert_snapshot!(scene.text);
 }
 
+/// OffsetCommit v1 lets the client choose the commit's timestamp.
+#[test]
+fn an_offset_with_the_lowest_commit_timestamp_expires() {
+    let mut scene = Scene::new(settings());
+    let waiter = scene.waiter("commit");
+    let offsets = vec![(("t".to_owned(), 0), offset(1, i64::MIN))];
+    let request = CommitRequest { group_id: "g".to_owned(), generation_id: -1, offsets, ..Default::default() };
+    scene.core.commit(0, request, waiter);
+    scene.settle();
+    scene.stored();
+    assert_eq!(scene.core.offsets("g").map(BTreeMap::len), Some(1));
+    scene.core.expire(1_000);
+    scene.settle();
+    assert_eq!(scene.core.offsets("g").map_or(0, BTreeMap::len), 0);
+}
+
 #[test]
 fn offsets_of_a_deleted_topic_go() {
     let mut scene = Scene::stable_pair(settings());

@@ -169,6 +169,14 @@ pub fn millis(value_ms: i32) -> Duration {
 /// Threads that open the logs of a directory, unless the file says how many. They mostly wait for the disk.
 const RECOVERY_THREADS: usize = 8;
 
+/// The values in force of the keys whose default differs from Apache Kafka's.
+pub fn with_own_defaults(config: &KafkaConfig) -> [(&'static str, String); 2] {
+    [
+        ("num.recovery.threads.per.data.dir", log_manager(config).recovery_threads_per_dir.to_string()),
+        ("socket.listen.backlog.size", socket_options(config).backlog.to_string()),
+    ]
+}
+
 /// The log directories and what holds for every log in them.
 pub fn log_manager(config: &KafkaConfig) -> LogManagerConfig {
     LogManagerConfig {

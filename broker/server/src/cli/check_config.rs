@@ -14,7 +14,7 @@ use super::{
     canonical_host_name,
     server_args::{in_file_or_override, read_node_properties},
 };
-use crate::startup;
+use crate::{settings, startup};
 
 /// How much is shown of what is in force.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, clap::ValueEnum)]
@@ -128,7 +128,11 @@ fn report(
                 text.push_str(" (other keys have Kafka 3.9's defaults; --check-config=full lists them)");
             }
             text.push_str(":\n");
-            for (key, value) in config.in_force(detail == Detail::Full) {
+            let mut in_force = config.in_force(detail == Detail::Full);
+            if detail == Detail::Full {
+                in_force.extend(settings::with_own_defaults(&config));
+            }
+            for (key, value) in in_force {
                 writeln!(text, "{key}={value}").expect("a String takes every write");
             }
             (text, None)
@@ -305,6 +309,7 @@ mod tests {
         let (text, _) = report(&KafkaConfig::built_in_properties(), &[], "", || "h".to_owned(), Detail::Full);
         assert!(text.contains("\nnum.partitions=1\n") && text.contains("\nlog.roll.ms=604800000\n"), "{text}");
         assert!(!text.contains("log.roll.hours"), "{text}");
+        assert!(text.contains("\nnum.recovery.threads.per.data.dir=8\n"), "{text}");
     }
 
     #[test]

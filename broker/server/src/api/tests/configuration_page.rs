@@ -84,13 +84,13 @@ fn other_defaults() -> BTreeMap<&'static str, String> {
     let config = KafkaConfig::for_test();
     let url = [("sasl.oauthbearer.jwks.endpoint.url".to_owned(), Secret::new("file:/keys"))];
     let (_, rules, refresh) = token_rules(&ListenerKeys::of_client(url.into())).unwrap();
-    BTreeMap::from([
-        ("num.recovery.threads.per.data.dir", settings::log_manager(&config).recovery_threads_per_dir.to_string()),
-        ("socket.listen.backlog.size", settings::socket_options(&config).backlog.to_string()),
+    let mut defaults = BTreeMap::from(settings::with_own_defaults(&config));
+    defaults.extend([
         ("sasl.oauthbearer.clock.skew.seconds", rules.clock_skew_seconds.to_string()),
         ("sasl.oauthbearer.jwks.endpoint.refresh.ms", refresh.as_millis().to_string()),
         ("sasl.oauthbearer.sub.claim.name", rules.subject_claim),
-    ])
+    ]);
+    defaults
 }
 
 fn shown_default(default: &str) -> String {

@@ -25,6 +25,8 @@ use tracing_subscriber::{
     registry::LookupSpan,
 };
 
+pub use self::filter::with_library_defaults;
+
 /// `2026-11-21 00:00:00,000`.
 const LOG4J_TIME: &str = "%Y-%m-%d %H:%M:%S,%3f";
 /// `2026-11-21T00:00:00.000Z`.

@@ -20,7 +20,7 @@ use tokio::{
     signal::unix::{Signal, SignalKind, signal},
     sync::oneshot,
 };
-use tracing::{error, info, level_filters::LevelFilter, warn};
+use tracing::{error, info, warn};
 
 use super::{
     canonical_host_name,
@@ -36,14 +36,6 @@ use crate::{
 };
 
 const DEFAULT_LOG_LEVEL: &str = "info";
-/// The Raft library logs its internal steps at INFO.
-const RAFT_WARNINGS_ONLY: &str = ",openraft=warn";
-/// Loggers of the Raft library that only repeat what is reported elsewhere. The first logs an error for each call during shutdown, which
-/// the caller also receives. The others report an unreachable voter 20 times a second, and `kedge_raft` reports it once.
-const NOISY_RAFT_LOGGERS: &str = ",openraft::raft::raft_inner=off,openraft::replication=off,\
-    openraft::engine::handler::replication_handler=off";
-/// Behind every level: the second reader's client tells its session's password at INFO.
-const NO_SECRETS: &str = ",zookeeper_async=warn";
 /// The properties of a container, where Apache's image has them.
 const MOUNTED_FILE: &str = "/mnt/shared/config/server.properties";
 /// Where a container's logs are if nothing says so: in a folder of its volume, whose root may hold `lost+found`; or in the root, where
@@ -76,7 +68,7 @@ pub struct ServerArgs {
     /// Format of the log lines.
     #[arg(long, value_enum, default_value_t = Format::Text)]
     log_format: Format,
-    /// Log level: error, warn, info, debug or trace. To set the level of individual loggers, add LOGGER=LEVEL pairs,
+    /// Log level: off, error, warn, info, debug or trace. To set the level of individual loggers, add LOGGER=LEVEL pairs,
     /// separated by commas [env: KEDGE_LOG] [default: info].
     #[arg(long)]
     log_level: Option<String>,
@@ -172,22 +164,6 @@ fn is_name_of_a_pod(host_name: &str) -> bool {
     host_name.contains('.') && host_name.parse::<IpAddr>().is_err()
 }
 
-/// Adds the quiet defaults for the Raft library to a user's log filter, unless the filter names that library or its level is debug or trace.
-fn with_quiet_raft(filter: &str) -> String {
-    let directives = || filter.split(',').map(str::trim).filter(|directive| !directive.is_empty());
-    let names_raft = directives().any(|directive| directive.starts_with("openraft"));
-    // The last level wins. Without one, only the named loggers are enabled.
-    let level = directives().rev().find_map(|directive| directive.parse().ok()).unwrap_or(LevelFilter::OFF);
-    if names_raft || level > LevelFilter::INFO {
-        filter.to_owned()
-    } else if level == LevelFilter::INFO {
-        format!("{filter}{RAFT_WARNINGS_ONLY}{NOISY_RAFT_LOGGERS}")
-    } else {
-        // `openraft=warn` would make the library more verbose than a filter of `error` asks for.
-        format!("{filter}{NOISY_RAFT_LOGGERS}")
-    }
-}
-
 /// Runs a node until SIGTERM or SIGINT. Exit code 1 for whatever keeps it from starting, and if it fails later.
 pub(super) fn run(mut args: ServerArgs) -> ExitCode {
     let mut environment_warnings = Vec::new();
@@ -211,10 +187,9 @@ pub(super) fn run(mut args: ServerArgs) -> ExitCode {
         Format::Text => LogFormat::Text,
         Format::Json => LogFormat::Json,
     };
-    let log_level = match args.log_level.or_else(|| std::env::var("KEDGE_LOG").ok()) {
-        Some(filter) => with_quiet_raft(&filter),
-        None => format!("{}{RAFT_WARNINGS_ONLY}{NOISY_RAFT_LOGGERS}", of_container.unwrap_or(DEFAULT_LOG_LEVEL)),
-    } + NO_SECRETS;
+    let chosen_level = args.log_level.or_else(|| std::env::var("KEDGE_LOG").ok());
+    let log_level =
+        logging::with_library_defaults(chosen_level.as_deref().or(of_container).unwrap_or(DEFAULT_LOG_LEVEL));
     let log_file = match args.log_file.as_deref().map(LogFile::open).transpose() {
         Ok(log_file) => log_file,
         Err(problem) => {
@@ -370,50 +345,12 @@ fn is_ignored(status: &str, signal: i32) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use kedge_net::lines_for_test::LinesForTest;
 
     #[test]
     fn an_inherited_ignored_is_read_from_the_mask() {
         let status = "Name:\tkedge\nSigBlk:\t0000000000000000\nSigIgn:\t0000000000001003\nSigCgt:\t0000000000000000\n";
         assert!(is_ignored(status, 1) && is_ignored(status, 2) && is_ignored(status, 13));
         assert!(!is_ignored(status, 15) && !is_ignored("", 1));
-    }
-
-    /// The messages of the Raft library that are logged with a user's filter.
-    fn raft_messages(filter: &str) -> Vec<String> {
-        let lines = LinesForTest::default();
-        let sink = lines.clone();
-        let subscriber =
-            tracing_subscriber::fmt().with_env_filter(with_quiet_raft(filter)).with_writer(move || sink.clone());
-        tracing::subscriber::with_default(subscriber.with_ansi(false).finish(), || {
-            error!(target: "openraft::replication", "retry");
-            warn!(target: "openraft::engine::handler::replication_handler", "progress");
-            info!(target: "openraft::core::raft_core", "step");
-            warn!(target: "openraft::core::raft_core", "warning");
-            error!(target: "openraft::core::raft_core", "fatal");
-        });
-        lines.text().lines().map(|line| line.rsplit(' ').next().unwrap().to_owned()).collect()
-    }
-
-    #[test]
-    fn a_dead_voter_is_not_told_of_at_every_try() {
-        for filter in [DEFAULT_LOG_LEVEL, "INFO", "warn", "info,kedge_net=debug", "kedge_net=trace,info"] {
-            assert_eq!(raft_messages(filter), ["warning", "fatal"], "{filter}");
-        }
-    }
-
-    #[test]
-    fn the_quiet_defaults_never_make_the_raft_library_more_verbose() {
-        assert_eq!(raft_messages("error"), ["fatal"]);
-        assert!(raft_messages("off").is_empty() && raft_messages("kedge_net=debug").is_empty());
-    }
-
-    #[test]
-    fn a_verbose_level_or_a_named_raft_logger_drops_the_quiet_defaults() {
-        for filter in ["debug", "trace", "warn,openraft=info", "info,openraft::replication=error"] {
-            assert_eq!(raft_messages(filter), ["retry", "progress", "step", "warning", "fatal"], "{filter}");
-        }
-        assert_eq!(with_quiet_raft("info, openraft.core=debug"), "info, openraft.core=debug");
     }
 
     #[test]

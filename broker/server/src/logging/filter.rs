@@ -15,13 +15,43 @@ const RENAMED_LOGGERS: [(&str, &str); 5] = [
 /// The loggers whose name is one plain word. A logger without a level logs everything.
 const ONE_WORD_LOGGERS: [&str; 6] = ["hyper", "kafka", "kedge", "openraft", "rustls", "zookeeper"];
 
+/// The Raft library logs its internal steps at INFO.
+const RAFT_WARNINGS_ONLY: &str = ",openraft=warn";
+/// Loggers of the Raft library that only repeat what is reported elsewhere. The first logs an error for each call during shutdown, which
+/// the caller also receives. The others report an unreachable voter 20 times a second, and `kedge_raft` reports it once.
+const NOISY_RAFT_LOGGERS: &str = ",openraft::raft::raft_inner=off,openraft::replication=off,\
+    openraft::engine::handler::replication_handler=off";
+/// Applies at every level: this ZooKeeper client logs its session's password at INFO.
+const NO_SECRETS: &str = ",zookeeper_async=warn";
+
 /// Why a log filter is refused.
 #[derive(Debug, thiserror::Error)]
 pub(super) enum LogFilterError {
-    #[error("unknown level {0:?}; the levels are error, warn, info, debug and trace")]
+    #[error("unknown level {0:?}; the levels are off, error, warn, info, debug and trace")]
     UnknownLevel(String),
     #[error(transparent)]
     Syntax(#[from] ParseError),
+}
+
+/// Adds the levels that a node sets for the loggers of its libraries.
+pub fn with_library_defaults(filter: &str) -> String {
+    with_quiet_raft(filter) + NO_SECRETS
+}
+
+/// Adds the quiet defaults for the Raft library to a user's log filter, unless the filter names that library or its level is debug or trace.
+fn with_quiet_raft(filter: &str) -> String {
+    let directives = || filter.split(',').map(str::trim).filter(|directive| !directive.is_empty());
+    let names_raft = directives().any(|directive| directive.starts_with("openraft"));
+    // The last level wins. Without one, only the named loggers are enabled.
+    let level = directives().rev().find_map(|directive| directive.parse().ok()).unwrap_or(LevelFilter::OFF);
+    if names_raft || level > LevelFilter::INFO {
+        filter.to_owned()
+    } else if level == LevelFilter::INFO {
+        format!("{filter}{RAFT_WARNINGS_ONLY}{NOISY_RAFT_LOGGERS}")
+    } else {
+        // `openraft=warn` would make the library more verbose than a filter of `error` asks for.
+        format!("{filter}{NOISY_RAFT_LOGGERS}")
+    }
 }
 
 pub(super) fn parse(filter: &str) -> Result<EnvFilter, LogFilterError> {
@@ -47,7 +77,7 @@ pub(super) fn parse(filter: &str) -> Result<EnvFilter, LogFilterError> {
 #[cfg(test)]
 mod tests {
     use kedge_net::lines_for_test::LinesForTest;
-    use tracing::debug;
+    use tracing::{debug, error, info, warn};
 
     use super::*;
 
@@ -83,5 +113,42 @@ mod tests {
     fn a_mistyped_level_is_refused() {
         assert!(matches!(parse("warning"), Err(LogFilterError::UnknownLevel(_))));
         assert!(matches!(parse("kedge_log=warning"), Err(LogFilterError::Syntax(_))));
+    }
+
+    /// The messages of the Raft library that are logged with a user's filter.
+    fn raft_messages(filter: &str) -> Vec<String> {
+        let lines = LinesForTest::default();
+        let sink = lines.clone();
+        let subscriber =
+            tracing_subscriber::fmt().with_env_filter(with_quiet_raft(filter)).with_writer(move || sink.clone());
+        tracing::subscriber::with_default(subscriber.with_ansi(false).finish(), || {
+            error!(target: "openraft::replication", "retry");
+            warn!(target: "openraft::engine::handler::replication_handler", "progress");
+            info!(target: "openraft::core::raft_core", "step");
+            warn!(target: "openraft::core::raft_core", "warning");
+            error!(target: "openraft::core::raft_core", "fatal");
+        });
+        lines.text().lines().map(|line| line.rsplit(' ').next().unwrap().to_owned()).collect()
+    }
+
+    #[test]
+    fn an_unreachable_voter_is_not_logged_at_every_attempt() {
+        for filter in ["info", "INFO", "warn", "info,kedge_net=debug", "kedge_net=trace,info"] {
+            assert_eq!(raft_messages(filter), ["warning", "fatal"], "{filter}");
+        }
+    }
+
+    #[test]
+    fn the_quiet_defaults_never_make_the_raft_library_more_verbose() {
+        assert_eq!(raft_messages("error"), ["fatal"]);
+        assert!(raft_messages("off").is_empty() && raft_messages("kedge_net=debug").is_empty());
+    }
+
+    #[test]
+    fn a_verbose_level_or_a_named_raft_logger_drops_the_quiet_defaults() {
+        for filter in ["debug", "trace", "warn,openraft=info", "info,openraft::replication=error"] {
+            assert_eq!(raft_messages(filter), ["retry", "progress", "step", "warning", "fatal"], "{filter}");
+        }
+        assert_eq!(with_quiet_raft("info, openraft.core=debug"), "info, openraft.core=debug");
     }
 }

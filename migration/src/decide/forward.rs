@@ -190,11 +190,12 @@ impl Driver {
     /// because the quorum registers no broker between the claim and the copy. A restart of fewer replicas is an ordinary failover.
     fn restarted_isrs(&self, tree: &Image) -> Option<Problem> {
         let is_stale = |id: &BrokerId| self.fleet.brokers.get(id).is_some_and(|broker| broker.has_stale_registration);
-        let places = tree.topics.by_id.values().flat_map(|topic| {
-            let partitions = topic.partitions.iter();
-            let restarted = partitions.filter(|(_, it)| it.isr.len() > 1 && it.isr.iter().all(is_stale));
-            restarted.map(|(partition_id, _)| format!("{}-{partition_id}", topic.name))
-        });
+        // Metadata changes are paused, so the usual case must not scan the partitions.
+        if !self.fleet.brokers.keys().any(is_stale) {
+            return None;
+        }
+        let restarted = tree.topics.partitions().filter(|(_, _, it)| it.isr.len() > 1 && it.isr.iter().all(is_stale));
+        let places = restarted.map(|(id, topic, _)| format!("{}-{}", topic.name, id.partition_id));
         Some(Problem::new(codes::ISR_RESTARTED, places)).filter(|problem| problem.count > 0)
     }
 

@@ -213,7 +213,8 @@ fn a_partition_is_moved(tools: &Tools, cluster: &Cluster, topic: &str) {
         let zookeeper = cluster.zookeeper.as_ref().unwrap();
         zookeeper.wait_until_gone(&format!("{CHROOT}/admin/reassign_partitions"), SOON).unwrap();
         let said = tools.succeed("ReassignPartitionsCommand", &["--reassignment-json-file", &file, "--verify"]);
-        assert!(said.contains("completed successfully"), "{said}");
+        let success = if tools.version == ClassPath::Kafka2_8_2 { "is complete." } else { "completed successfully" };
+        assert!(said.contains(success), "{said}");
     }
 }
 

@@ -3,15 +3,15 @@
 use std::fs;
 
 use kedge_real_parts::{
-    ClassPath, Host, KafkaConfig, KafkaNode, Properties, TestSite, ZooKeeperEnsemble, ZooKeeperVersion, eventually,
+    ClassPath, KafkaConfig, KafkaNode, Properties, TestSite, ZooKeeperEnsemble, ZooKeeperVersion, eventually,
 };
 
 use crate::common::{
     Kedge, SOON,
     cluster::{Shape, with_two_log_dirs},
-    load::Load,
+    load::{Library, Load},
     migration::{Move, unarmed},
-    recovery::{PARTITIONS, TOPIC, assert_equal_replicas, assert_recovered, produce, start_load},
+    recovery::{PARTITIONS, TOPIC, assert_equal_replicas, assert_recovered, start_load},
     shares::all_topics,
     topics::{all_in_sync, create_on_brokers, create_on_the_wire, wait_for_full_isr, wait_for_preferred_leaders},
 };
@@ -62,7 +62,11 @@ fn a_broker_in_zookeeper_mode_is_refused_and_reported() {
     let bootstrap = subject.cluster.brokers[0].bootstrap();
     assert_eq!(all_topics(&bootstrap).unwrap().brokers.len(), 1);
     create_on_brokers(&bootstrap, "later", &[2, 1], &[]);
-    let mut later = produce(&subject.cluster, &Host::loopback(), "later");
+    // The rejected broker answers Metadata with no brokers and no topics, so a client that bootstraps from it gets no further.
+    let mut later = Load::separate(&site, &bootstrap, "later");
+    later.add_producer(Library::Librdkafka, 200);
+    later.wait_for_more(100, SOON);
+    later.stop_producers(SOON);
 
     apache.kill();
     subject.cluster.brokers[1].respawn();

@@ -47,11 +47,13 @@ fi
 # Every build of tests in a run selects the same packages and features, so that nothing is compiled twice. Crash points do nothing
 # unless a test's environment arms them. Clippy sees the real-process tests in every mode.
 clippy_features=kedge-server/crash-points,real-parts,long
+selection=(--workspace)
+# The differential test compiles a second, far larger codec.
+if [ "$mode" = fast ] || [ -z "${KEDGE_LONG:-}" ]; then selection+=(--exclude kedge-codec-differential); fi
 if [ "$mode" = fast ]; then
-    # The differential test compiles a second, far larger codec.
-    selection=(--workspace --exclude kedge-codec-differential --features kedge-server/crash-points)
+    selection+=(--features kedge-server/crash-points)
 else
-    selection=(--workspace --features "kedge-server/crash-points,$real_feature")
+    selection+=(--features "kedge-server/crash-points,$real_feature")
     clippy_features+=,kedge-server/kerberos
 fi
 # Built by itself, the binary has the features that users get and none that a test turns on.

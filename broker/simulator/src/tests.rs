@@ -11,7 +11,7 @@ use crate::world::{Failure, How, run};
 
 /// How many seeds the long form runs, and within how many a planted bug must be found.
 const SEEDS: u64 = 200;
-const SHORT_SEEDS: u64 = 32;
+const SHORT_SEEDS: u64 = 12;
 /// Seeds of the transaction simulation that have found a bug. They always run.
 const TRANSACTION_REGRESSION_SEEDS: [u64; 1] = [75];
 

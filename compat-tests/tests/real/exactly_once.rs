@@ -3,14 +3,11 @@
 
 use std::{path::Path, time::Duration};
 
-use kedge_real_parts::{
-    JavaTool, KafkaConfig, KafkaNode, KedgeProcess, ManagedProcess, Properties, Python, TestSite, ZooKeeperEnsemble,
-    ZooKeeperVersion, eventually,
-};
+use kedge_real_parts::{JavaTool, KedgeProcess, ManagedProcess, Properties, Python, TestSite, eventually};
 
 use crate::common::{
-    Kedge, SOON,
-    cluster::{CHROOT, Shape, broker_properties, with_all},
+    SOON,
+    cluster::{Shape, broker_properties},
     migration::Move,
     streams::{create_topics, program},
     topics::{all_in_sync, describe},
@@ -230,40 +227,51 @@ fn through_the_move_and_back_and_the_death_of_coordinators() {
     applications.end();
 }
 
-enum Broker {
-    Apache(Box<KafkaNode>),
-    Kedge(Box<Kedge>),
-}
+#[cfg(feature = "long")]
+mod long {
+    use kedge_real_parts::{KafkaConfig, KafkaNode, ZooKeeperEnsemble, ZooKeeperVersion};
 
-#[test]
-fn while_apache_brokers_are_exchanged_for_kedge_and_back() {
-    let site = TestSite::new("exactly_once_mixed").unwrap();
-    let zookeeper = ZooKeeperEnsemble::start(&site, 1, ZooKeeperVersion::V3_9_5).unwrap();
-    let config = |broker_id| {
-        let config = KafkaConfig::zookeeper_broker(&site, broker_id, &zookeeper.connect_string(CHROOT)).unwrap();
-        with_all(config, &properties()).without("controlled.shutdown.enable")
+    use super::*;
+    use crate::common::{
+        Kedge,
+        cluster::{CHROOT, with_all},
     };
-    let configs = [1, 2, 3].map(config);
-    let bootstrap = configs.each_ref().map(KafkaConfig::bootstrap).join(",");
-    let apache = |index: usize| Broker::Apache(Box::new(configs[index].clone().start().unwrap()));
-    let kedge = |index: usize| Broker::Kedge(Box::new(Kedge::start(&site, configs[index].clone())));
-    let mut brokers = [apache(0), apache(1), kedge(2)];
-    let mut applications = Applications::start(&site, &bootstrap);
 
-    // Apache's two give way, one killed and one stopped; then two of Kedge do.
-    for (index, is_killed) in [(0, true), (1, false), (2, true), (0, false)] {
-        applications.counter_saw_outage = true;
-        match &mut brokers[index] {
-            Broker::Apache(node) if is_killed => node.kill(),
-            Broker::Apache(node) => node.stop().unwrap(),
-            Broker::Kedge(node) if is_killed => node.kill(),
-            Broker::Kedge(node) => node.stop(),
-        }
-        zookeeper.wait_until_gone(&format!("{CHROOT}/brokers/ids/{}", index + 1), SOON).unwrap();
-        brokers[index] = if matches!(brokers[index], Broker::Apache(_)) { kedge(index) } else { apache(index) };
-        all_in_sync(&bootstrap);
-        applications.go_on();
+    enum Broker {
+        Apache(Box<KafkaNode>),
+        Kedge(Box<Kedge>),
     }
-    applications.copy_during(|| ());
-    applications.end();
+
+    #[test]
+    fn while_apache_brokers_are_exchanged_for_kedge_and_back() {
+        let site = TestSite::new("exactly_once_mixed").unwrap();
+        let zookeeper = ZooKeeperEnsemble::start(&site, 1, ZooKeeperVersion::V3_9_5).unwrap();
+        let config = |broker_id| {
+            let config = KafkaConfig::zookeeper_broker(&site, broker_id, &zookeeper.connect_string(CHROOT)).unwrap();
+            with_all(config, &properties()).without("controlled.shutdown.enable")
+        };
+        let configs = [1, 2, 3].map(config);
+        let bootstrap = configs.each_ref().map(KafkaConfig::bootstrap).join(",");
+        let apache = |index: usize| Broker::Apache(Box::new(configs[index].clone().start().unwrap()));
+        let kedge = |index: usize| Broker::Kedge(Box::new(Kedge::start(&site, configs[index].clone())));
+        let mut brokers = [apache(0), apache(1), kedge(2)];
+        let mut applications = Applications::start(&site, &bootstrap);
+
+        // Apache's two give way, one killed and one stopped; then two of Kedge do.
+        for (index, is_killed) in [(0, true), (1, false), (2, true), (0, false)] {
+            applications.counter_saw_outage = true;
+            match &mut brokers[index] {
+                Broker::Apache(node) if is_killed => node.kill(),
+                Broker::Apache(node) => node.stop().unwrap(),
+                Broker::Kedge(node) if is_killed => node.kill(),
+                Broker::Kedge(node) => node.stop(),
+            }
+            zookeeper.wait_until_gone(&format!("{CHROOT}/brokers/ids/{}", index + 1), SOON).unwrap();
+            brokers[index] = if matches!(brokers[index], Broker::Apache(_)) { kedge(index) } else { apache(index) };
+            all_in_sync(&bootstrap);
+            applications.go_on();
+        }
+        applications.copy_during(|| ());
+        applications.end();
+    }
 }

@@ -2,10 +2,7 @@
 
 mod runner;
 
-use kedge_compat_tests::matrix::{
-    Matrix, Outcome,
-    axes::{Tour, tours},
-};
+use kedge_compat_tests::matrix::{Matrix, Outcome, axes::Tour};
 use kedge_real_parts::skipped;
 
 const CLIENTS: [&str; 6] =
@@ -30,7 +27,9 @@ fn clients() {
     still_passes(&Tour::of_clients(|name| CLIENTS.contains(&name)));
 }
 
+#[cfg(feature = "long")]
 #[test]
 fn an_old_server_and_an_old_peer() {
-    tours(0).iter().filter(|tour| ["zookeeper-3.4.14", "kafka-2.0.0"].contains(&&*tour.name)).for_each(still_passes);
+    let tours = kedge_compat_tests::matrix::axes::tours(0);
+    tours.iter().filter(|tour| ["zookeeper-3.4.14", "kafka-2.0.0"].contains(&&*tour.name)).for_each(still_passes);
 }

@@ -234,7 +234,7 @@ codes! {
          warning.";
     pub(crate) ZOOKEEPER_MODE_BROKER 509 Warn, "Apache Kafka brokers in ZooKeeper mode while the quorum is in control",
         "The quorum sends no LeaderAndIsr or UpdateMetadata requests. It rejects the registration of these brokers, \
-         and they serve no partitions.",
+         and they serve no partitions. A client that bootstraps from one of them finds no brokers and no topics.",
         "Run Kedge on these brokers, restart them in KRaft mode, or roll back.";
     pub(crate) ISR_RESTARTED 510 Block, "partitions whose in-sync replicas all restarted just before the copy",
         "The quorum knows only the earlier processes of these brokers, and would fence all of them after the copy. \
@@ -272,8 +272,8 @@ codes! {
          attempt was abandoned. The KRaft quorum remains in control.",
         "Make sure that ZooKeeper is available, then run the command again.";
     pub NOT_COMPARABLE 610 Block, "the metadata in ZooKeeper and in the quorum could not be compared",
-        "ZooKeeper could not be read, the metadata changed during the comparison, or the cluster is not in the dual \
-         state. The two copies are kept equal only in that state.",
+        "ZooKeeper could not be read, the metadata changed during the comparison, or the cluster is not in \
+         dual-write mode. The two copies are kept equal only in that mode.",
         "Check the reason shown, then run the command again.";
     pub(crate) ZOOKEEPER_SILENT 611 Block, "ZooKeeper does not answer",
         "Both rollback and finalize must compare the quorum's metadata with ZooKeeper first.",

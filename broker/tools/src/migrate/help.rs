@@ -25,7 +25,7 @@ pub(super) const STATUS: &str = "Examples:
 pub(super) const VERIFY: &str = "Example:
   kedge migrate verify --bootstrap-controller ctl1:9093 --json verify.json
 
-Exit codes: 0 equal, 1 different, 2 not comparable.";
+Exit codes: 0 equal, 1 different, 2 not comparable or no answer.";
 
 pub(super) const ROLLBACK: &str = r"Examples:
   kedge migrate rollback --bootstrap-controller ctl1:9093

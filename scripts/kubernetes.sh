@@ -5,7 +5,7 @@
 #   scripts/kubernetes.sh [COMMAND...]   runs COMMAND, or a shell, on the first node with `kubectl` set up, and exits when it does
 #   scripts/kubernetes.sh --setup        only downloads the components (230 MB, into KEDGE_CACHE) from conda-forge and Debian
 #
-# It requires root, micromamba and apt-get. If this machine cannot run the cluster, the script prints the reason and exits with 3.
+# It requires root, micromamba, apt-get and nft. If this machine cannot run the cluster, the script prints the reason and exits with 3.
 # Set KEDGE_IMAGE to use an existing image, and KEDGE_KUBERNETES_DIR to keep the logs and volumes in that directory.
 set -euo pipefail
 here="$(cd "$(dirname "${BASH_SOURCE[0]}")/.." && pwd)"
@@ -23,6 +23,7 @@ skip() {
 }
 
 setup() {
+    command -v nft >/dev/null || skip "kube-proxy needs nft, from the package nftables"
     if [ "$(cat "$cache/parts" 2>/dev/null)" = "${conda[*]} ${debian[*]}" ]; then return; fi
     command -v micromamba >/dev/null || skip "its programs come from conda-forge, and there is no micromamba here"
     command -v apt-get >/dev/null || skip "containerd comes from Debian, and there is no apt-get here"
@@ -206,6 +207,7 @@ apiVersion: kubeproxy.config.k8s.io/v1alpha1
 kind: KubeProxyConfiguration
 clientConnection: {kubeconfig: $KUBECONFIG}
 hostnameOverride: machine-$number
+mode: nftables
 clusterCIDR: 10.97.0.0/16
 conntrack: {maxPerCore: 0}
 YAML

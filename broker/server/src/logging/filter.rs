@@ -21,8 +21,8 @@ const RAFT_WARNINGS_ONLY: &str = ",openraft=warn";
 /// the caller also receives. The others report an unreachable voter 20 times a second, and `kedge_raft` reports it once.
 const NOISY_RAFT_LOGGERS: &str = ",openraft::raft::raft_inner=off,openraft::replication=off,\
     openraft::engine::handler::replication_handler=off";
-/// Applies at every level: this ZooKeeper client logs its session's password at INFO.
-const NO_SECRETS: &str = ",zookeeper_async=warn";
+/// This ZooKeeper client logs its session's password at INFO, so no filter may raise its level.
+const LOGGER_WITH_SECRETS: &str = "zookeeper_async";
 
 /// Why a log filter is refused.
 #[derive(Debug, thiserror::Error)]
@@ -35,7 +35,9 @@ pub(super) enum LogFilterError {
 
 /// Adds the levels that a node sets for the loggers of its libraries.
 pub fn with_library_defaults(filter: &str) -> String {
-    with_quiet_raft(filter) + NO_SECRETS
+    // A directive for one of its modules would take precedence over the one that is added here.
+    let allowed: Vec<&str> = filter.split(',').filter(|it| !it.trim().starts_with(LOGGER_WITH_SECRETS)).collect();
+    format!("{},{LOGGER_WITH_SECRETS}=warn", with_quiet_raft(&allowed.join(",")))
 }
 
 /// Adds the quiet defaults for the Raft library to a user's log filter, unless the filter names that library or its level is debug or trace.
@@ -107,6 +109,21 @@ mod tests {
     fn the_logger_names_of_released_versions_still_work() {
         assert_eq!(logged("info,kedge_log::manager::together=debug"), ["bulk"]);
         assert_eq!(logged("debug,kedge_log.manager.together=off"), ["listener", "authorizer"]);
+    }
+
+    #[test]
+    fn no_filter_shows_the_zookeeper_session_password() {
+        for filter in ["trace", "zookeeper=trace", "info,zookeeper_async::io=info", "info, zookeeper_async.io=debug"] {
+            let written = LinesForTest::default();
+            let sink = written.clone();
+            let parsed = parse(&with_library_defaults(filter)).unwrap();
+            let subscriber = tracing_subscriber::fmt().with_env_filter(parsed).with_writer(move || sink.clone());
+            tracing::subscriber::with_default(subscriber.finish(), || {
+                info!(target: "zookeeper_async::io", "password");
+                warn!(target: "zookeeper_async::io", "disconnected");
+            });
+            assert!(written.text().contains("disconnected") && !written.text().contains("password"), "{filter}");
+        }
     }
 
     #[test]

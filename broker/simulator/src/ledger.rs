@@ -20,9 +20,18 @@ pub(crate) enum Fate {
     Committed,
 }
 
+/// An offset that a coordinator returned although a later one was committed.
+#[derive(Debug)]
+pub(crate) struct OldOffset {
+    pub(crate) group: String,
+    pub(crate) coordinator: i32,
+    pub(crate) problem: String,
+}
+
 #[derive(Debug, Default)]
 pub(crate) struct Ledger {
     transactions: BTreeMap<Name, (Vec<Place>, Fate)>,
+    old_offsets: Vec<OldOffset>,
 }
 
 impl Ledger {
@@ -30,8 +39,25 @@ impl Ledger {
         self.transactions.insert(name.clone(), (places.to_vec(), fate));
     }
 
-    /// A group's coordinator has told its stable offset: that of the last transaction that was committed.
-    pub(crate) fn fetched(&self, id: &str, offset: i64) -> Checked {
+    /// A coordinator has returned a group's stable offset. If it is an old one, the world decides whether that is a fault.
+    pub(crate) fn fetched(&mut self, id: &str, offset: i64, coordinator: i32) -> Checked {
+        let fate = self.transactions.get(&(id.to_owned(), offset)).map(|(_, fate)| *fate);
+        let was_stable = offset == -1 || matches!(fate, Some(Fate::Committed | Fate::Unknown));
+        match self.check_is_last(id, offset) {
+            Err(problem) if was_stable => {
+                self.old_offsets.push(OldOffset { group: id.to_owned(), coordinator, problem });
+                Ok(())
+            }
+            checked => checked,
+        }
+    }
+
+    pub(crate) fn take_old_offsets(&mut self) -> Vec<OldOffset> {
+        std::mem::take(&mut self.old_offsets)
+    }
+
+    /// The stable offset is that of the last transaction that was committed.
+    fn check_is_last(&self, id: &str, offset: i64) -> Checked {
         for ((_, number), (_, fate)) in self.transactions.iter().rev().filter(|((of, _), _)| of == id) {
             match fate {
                 Fate::Committed | Fate::Unknown if *number == offset => return Ok(()),

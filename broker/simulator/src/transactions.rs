@@ -236,8 +236,8 @@ impl Producer {
             })
             .await;
         if let Some(answer) = answer {
-            self.witness
-                .check(|oracle| oracle.ledger.fetched(&self.id, answer.topics[0].partitions[0].committed_offset));
+            let offset = answer.topics[0].partitions[0].committed_offset;
+            self.witness.check(|oracle| oracle.ledger.fetched(&self.id, offset, self.coordinators[&GROUP]));
         }
     }
 }

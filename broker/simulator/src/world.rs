@@ -2,6 +2,7 @@
 
 mod cleanup;
 mod durability;
+mod old_offsets;
 mod supervisor;
 
 use std::{
@@ -347,6 +348,7 @@ impl World {
         }
         self.supervise()?;
         self.check_acknowledged()?;
+        self.check_old_offsets()?;
         if self.now.as_millis().is_multiple_of(cleanup::CHECK_INTERVAL.as_millis()) {
             self.check_retained(false)?;
         }

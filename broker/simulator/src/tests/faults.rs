@@ -48,6 +48,13 @@ fn transactions_survive_partitions_and_file_faults() {
     }
 }
 
+/// `docs/durability.md` lists this among the remaining risks.
+#[test]
+fn a_coordinator_that_was_replaced_behind_a_partition_returns_an_old_offset() {
+    let how = How { has_transactions: true, has_partitions: true, ..with_file_faults() };
+    all_end_well(how, 43..44, &["is told 0 by the replaced coordinator 2"]);
+}
+
 #[test]
 fn brokers_on_zookeeper_lose_no_record() {
     let waypoints = ["expire", "RequestLost", "ResponseLost", "Throttled", "exits: stopped"];

@@ -4,6 +4,7 @@ use kedge_metadata_state::{
     Authority,
     image::ZkMigrationState,
     records::{AbortTransactionRecord, MetadataRecord},
+    sidecar::MigrationPhase,
 };
 
 use crate::{
@@ -40,8 +41,17 @@ pub fn activate(context: &mut Context<'_>, log: LogState) -> Decision<()> {
         units.push(features::bootstrap(context, log.bootstrap_records));
     } else if may_still_prepare(context) {
         units.extend(features::set_zk_migration_state(context, ZkMigrationState::PreMigration).units);
+    } else if has_lost_final_state(context) {
+        units.extend(features::set_zk_migration_state(context, ZkMigrationState::PostMigration).units);
     }
     Decision { units, response: () }
+}
+
+/// Apache Kafka 4 leaves ZkMigrationState out of its snapshots, but does not touch Kedge's sidecar.
+fn has_lost_final_state(context: &Context<'_>) -> bool {
+    let image = context.image;
+    image.features.zk_migration_state == ZkMigrationState::None
+        && image.sidecar.migration.as_ref().is_some_and(|facts| facts.phase == MigrationPhase::Final)
 }
 
 /// A quorum that was started once without `zookeeper.metadata.migration.enable` and has not been used since may still become

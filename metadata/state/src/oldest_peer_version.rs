@@ -10,7 +10,7 @@ use std::{fmt, str::FromStr};
 use kedge_protocol::ApiKey;
 
 use crate::{
-    BrokerId, Image, TopicId,
+    Authority, BrokerId, Image, TopicId,
     image::{ConfigResource, ConfigResourceType, ZkMigrationState},
 };
 
@@ -94,9 +94,12 @@ pub fn noted(image: &Image) -> impl Iterator<Item = (BrokerId, Release)> {
     )
 }
 
-/// The oldest release among the brokers that are there or have replicas. When the move is final no Apache broker comes back.
+/// The oldest release among the brokers that are there or have replicas. After finalize, no old broker can return.
 pub fn oldest_peer_version(image: &Image) -> Release {
-    if image.features.zk_migration_state == ZkMigrationState::PostMigration {
+    let state = image.features.zk_migration_state;
+    // The snapshots of an Apache Kafka 4 controller have no state.
+    let is_plain_kraft = image.dialect.authority == Authority::KRaft && state == ZkMigrationState::None;
+    if is_plain_kraft || state == ZkMigrationState::PostMigration {
         return Release::CURRENT;
     }
     let has_replicas = |broker_id: &BrokerId| {
@@ -170,6 +173,9 @@ mod tests {
         assert_eq!(oldest_peer_version(&moved), Release::OLDEST);
         moved.features.zk_migration_state = ZkMigrationState::PostMigration;
         assert_eq!(oldest_peer_version(&moved), Release::CURRENT);
+        moved.features.zk_migration_state = ZkMigrationState::None;
+        moved.dialect = Dialect::kraft(crate::MetadataVersion::LATEST);
+        assert_eq!(oldest_peer_version(&moved), Release::CURRENT, "a snapshot of Apache Kafka 4");
     }
 
     #[test]

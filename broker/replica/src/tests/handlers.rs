@@ -498,8 +498,15 @@ async fn an_old_consumer_is_refused_a_log_in_zstd_wherever_that_was_set() {
 
 #[tokio::test]
 async fn what_an_old_follower_would_stop_at_is_refused_until_the_oldest_peer_version_rises() {
-    use kedge_metadata_state::{image::ConfigResourceType, oldest_peer_version::APACHE_RELEASE, records::ConfigRecord};
+    use kedge_metadata_state::{
+        image::{ConfigResourceType, ZkMigrationState},
+        oldest_peer_version::APACHE_RELEASE,
+        records::{ConfigRecord, ZkMigrationStateRecord},
+    };
     let Fixture { broker, .. } = fixture().await;
+    // Under a quorum, an old broker can return only until the migration is finalized.
+    let dual_write = ZkMigrationStateRecord { zk_migration_state: ZkMigrationState::Migration as i8 };
+    broker.learn([MetadataRecord::from(dual_write).into()]);
     let zstd = kedge_protocol::batch::recompress(&batch(&["z"]), Compression::Zstd, 1 << 20).unwrap();
     let batches = [Bytes::from(zstd), batch(&[&"x".repeat(1_020_000)])];
     let (unsupported, large) = (Some(ErrorCode::UNSUPPORTED_COMPRESSION_TYPE), Some(ErrorCode::MESSAGE_TOO_LARGE));

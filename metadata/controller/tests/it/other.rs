@@ -11,6 +11,7 @@ use kedge_controller::{
 use kedge_metadata_state::{
     Dialect, ErrorCode, Image, MetadataVersion, Uuid,
     image::{ControllerRegistration, ZkMigrationState},
+    sidecar::{MigrationFacts, MigrationPhase},
 };
 
 use crate::cluster::{Cluster, endpoint, uuid};
@@ -105,6 +106,30 @@ fn an_unused_quorum_may_still_become_the_target_of_a_move() {
     let mut cluster = Cluster::kraft_with([1]);
     cluster.settings.zookeeper_metadata_migration_enable = true;
     assert!(cluster.quietly(|context, _| activate(context, LogState::default())).is_empty());
+}
+
+/// The snapshots of an Apache Kafka 4 controller have no ZkMigrationState.
+#[test]
+fn only_a_finalized_migration_gets_its_state_back_from_the_sidecar() {
+    for (phase, expected) in
+        [(MigrationPhase::Final, ZkMigrationState::PostMigration), (MigrationPhase::Dual, ZkMigrationState::None)]
+    {
+        let mut cluster = Cluster::kraft_with([1]);
+        cluster.image.sidecar.migration = Some(MigrationFacts {
+            generation: 1,
+            phase,
+            migration_zk_version: None,
+            successor: None,
+            holding: None,
+            blocked: None,
+            without_brokers: Vec::new(),
+            foreign_writes: Default::default(),
+            has_copied: true,
+            highest_zk_controller_epoch: None,
+        });
+        cluster.quietly(|context, _| activate(context, LogState::default()));
+        assert_eq!(cluster.image.features.zk_migration_state, expected);
+    }
 }
 
 #[test]

@@ -1,8 +1,10 @@
 //! A node without `process.roles`: a broker on ZooKeeper, which may be armed to follow a quorum, or has moved to one already.
 
 mod admission;
+mod arming;
 mod boot;
 mod cluster;
+mod finalized_log;
 mod former;
 mod node;
 mod session;
@@ -15,7 +17,7 @@ use std::{
 };
 
 use async_trait::async_trait;
-use kedge_config::KafkaConfig;
+use kedge_config::{ConfigError, KafkaConfig};
 use kedge_controller_shell::{
     api as controller_api,
     push::{BrokerPush, DeletionFeedback, PushConfig},
@@ -32,7 +34,7 @@ use kedge_metadata_store::{
     planted::{PlantedBug, has_bug},
 };
 use kedge_migration::switch;
-use kedge_net::connector::SharedConnector;
+use kedge_net::blocking::may_block;
 use kedge_protocol::Uuid;
 use kedge_replica::{
     ImageCell, LinkCell, Linked, Published, SourceStamp,
@@ -44,6 +46,7 @@ use tracing::warn;
 
 use self::{
     admission::{Admission, create_znode_when_needed},
+    arming::Arming,
     cluster::OnDisk,
     former::NotedSessions,
     node::NodeServices,
@@ -62,15 +65,11 @@ use crate::{
         self,
         zookeeper_mode::{SERVED_FIRST, serve_zookeeper_apis},
     },
-    controller_link::{
-        kraft::KRaftLink,
-        zookeeper::{ZooKeeperLink, ZooKeeperLinkConfig},
-    },
+    controller_link::zookeeper::{ZooKeeperLink, ZooKeeperLinkConfig},
     membership::SharedMembership,
     metadata_source::{
         MetadataSource,
         join::Joiner,
-        log::{LogSource, NO_LEADER, ObserverConfig},
         rpc::{HostedReplicas, RpcInlet, RpcSource, TopicsInTree},
         switch::{
             LogWitness, QuorumSide, SwitchParts, SwitchProgress, SwitchRules, SwitchingSource, TreeSide, TreeView,
@@ -123,6 +122,8 @@ struct Tree {
     inlet: RpcInlet,
     sessions: Arc<Sessions>,
     following: Mutex<Option<JoinHandle<()>>>,
+    files: Arc<SourceFiles>,
+    cluster_id: String,
 }
 
 #[async_trait]
@@ -155,44 +156,12 @@ impl TreeSide for Tree {
     }
 
     async fn close(&self) {
+        may_block(|| self.files.remember_final(&self.cluster_id));
         let following = self.following.lock().unwrap_or_else(PoisonError::into_inner).take();
         if let Some(following) = following {
             following.abort();
         }
         self.sessions.close().await;
-    }
-}
-
-/// How this broker reaches a quorum, once it knows the voters.
-struct Arming {
-    config: Arc<KafkaConfig>,
-    connector: SharedConnector,
-    cluster_id: String,
-    directory_id: Uuid,
-}
-
-impl Arming {
-    fn quorum_side(&self, voters: BTreeMap<BrokerId, String>) -> QuorumSide {
-        let leader = Arc::new(watch::Sender::new(NO_LEADER));
-        let link = KRaftLink::start(
-            self.config.node_id,
-            self.cluster_id.clone(),
-            voters.clone(),
-            leader.subscribe(),
-            self.connector.clone(),
-            settings::millis(self.config.broker_session_timeout_ms),
-            settings::millis(self.config.request_timeout_ms),
-        );
-        let observer = ObserverConfig {
-            node_id: self.config.node_id,
-            cluster_id: self.cluster_id.clone(),
-            directory_id: self.directory_id,
-            voters,
-            connector: self.connector.clone(),
-        };
-        let observe =
-            move || -> Box<dyn MetadataSource> { Box::new(LogSource::start_telling(observer.clone(), leader.clone())) };
-        QuorumSide { observe: Arc::new(observe), link: Arc::new(link) }
     }
 }
 
@@ -261,6 +230,7 @@ impl Found {
                 connector: common.security.to_controllers.clone(),
                 cluster_id: cluster_id.to_owned(),
                 directory_id,
+                files: files.clone(),
             });
             let quorum = (!voters.is_empty()).then(|| arming.quorum_side(voters.clone()));
             (arming, quorum)
@@ -304,6 +274,12 @@ impl Found {
             true => Authority::KRaft,
             false => boot::decide(config, &*member, &disk, followed_log, log.as_mut()).await?,
         };
+        if authority == Authority::ZooKeeper && files.is_final() {
+            let problem = "must be set: this broker's migration was finalized, so ZooKeeper is out of date, but the \
+                quorum's metadata log does not confirm it. Check controller.quorum.voters, and set the broker up as \
+                a KRaft broker";
+            return Err(ConfigError::new("process.roles", problem).into());
+        }
         if followed_log != (authority == Authority::KRaft) {
             // The source changed while this broker was down. The next start may have only one of the two stores to ask.
             files.remember_authority(&cluster_id, authority);
@@ -418,6 +394,8 @@ impl Found {
             inlet: inlet.clone(),
             sessions: self.sessions.clone(),
             following: Mutex::default(),
+            files: self.files.clone(),
+            cluster_id: self.cluster_id.clone(),
         });
         let progress = Arc::new(SwitchProgress::default());
         let (files, cluster_id) = (self.files.clone(), self.cluster_id.clone());

@@ -21,6 +21,9 @@ pub(super) struct Remembered {
     pub(super) cluster_id: String,
     /// The log of the quorum was followed last.
     pub(super) follows_log: bool,
+    /// The broker has seen the migration finalized.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(super) is_final: bool,
     /// Voters given by an order to arm; empty if the properties name them.
     #[serde(default)]
     pub(super) voters: BTreeMap<BrokerId, String>,
@@ -83,7 +86,18 @@ impl SourceFiles {
         *present = Some(next);
     }
 
-    /// The same, by authority.
+    pub(super) fn is_final(&self) -> bool {
+        self.present().is_some_and(|remembered| remembered.is_final)
+    }
+
+    /// Records that the migration is finalized, unless the files say so already.
+    pub(super) fn remember_final(&self, cluster_id: &str) {
+        if !self.is_final() {
+            self.remember(cluster_id, |remembered| remembered.is_final = true);
+        }
+    }
+
+    /// Records the metadata source.
     pub(super) fn remember_authority(&self, cluster_id: &str, authority: Authority) {
         self.remember(cluster_id, |remembered| remembered.follows_log = authority == Authority::KRaft);
     }

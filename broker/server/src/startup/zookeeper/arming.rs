@@ -1,0 +1,60 @@
+//! How a broker without `process.roles` reaches a quorum, once it knows the voters.
+
+use std::{collections::BTreeMap, sync::Arc};
+
+use kedge_config::KafkaConfig;
+use kedge_metadata_state::BrokerId;
+use kedge_net::connector::SharedConnector;
+use kedge_protocol::Uuid;
+use tokio::sync::watch;
+
+use super::{finalized_log::FinalizedLog, source_file::SourceFiles};
+use crate::{
+    controller_link::kraft::KRaftLink,
+    metadata_source::{
+        MetadataSource,
+        log::{LogSource, NO_LEADER, ObserverConfig},
+        switch::QuorumSide,
+    },
+    settings,
+};
+
+pub(super) struct Arming {
+    pub(super) config: Arc<KafkaConfig>,
+    pub(super) connector: SharedConnector,
+    pub(super) cluster_id: String,
+    pub(super) directory_id: Uuid,
+    pub(super) files: Arc<SourceFiles>,
+}
+
+impl Arming {
+    pub(super) fn quorum_side(&self, voters: BTreeMap<BrokerId, String>) -> QuorumSide {
+        let leader = Arc::new(watch::Sender::new(NO_LEADER));
+        let link = KRaftLink::start(
+            self.config.node_id,
+            self.cluster_id.clone(),
+            voters.clone(),
+            leader.subscribe(),
+            self.connector.clone(),
+            settings::millis(self.config.broker_session_timeout_ms),
+            settings::millis(self.config.request_timeout_ms),
+        );
+        let observer = ObserverConfig {
+            node_id: self.config.node_id,
+            cluster_id: self.cluster_id.clone(),
+            directory_id: self.directory_id,
+            voters,
+            connector: self.connector.clone(),
+        };
+        let files = self.files.clone();
+        let observe = move || -> Box<dyn MetadataSource> {
+            Box::new(FinalizedLog {
+                source: Box::new(LogSource::start_telling(observer.clone(), leader.clone())),
+                files: files.clone(),
+                broker_id: observer.node_id,
+                directory_id: observer.directory_id,
+            })
+        };
+        QuorumSide { observe: Arc::new(observe), link: Arc::new(link) }
+    }
+}

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use kedge_metadata_state::{
-    Authority, BrokerId, ErrorCode, Image,
+    Authority, BrokerId, ErrorCode, Image, apache_4,
     image::{ConfigMap, ConfigResource, ConfigResourceType, ZkMigrationState},
     records::ConfigRecord,
 };
@@ -154,6 +154,10 @@ fn alter_resource(
             let why =
                 format!("{} must be stored encoded in ZooKeeper, but password.encoder.secret is not set", change.name);
             return Err(ApiError::new(ErrorCode::INVALID_CONFIG, why));
+        }
+        if let Some(value) = &value {
+            apache_4::check_config(image, &change.name, value)
+                .map_err(|why| ApiError::new(ErrorCode::INVALID_CONFIG, why))?;
         }
         if values.insert(&change.name, value.clone()).is_some() {
             let why = format!("config {} is named twice", change.name);

@@ -6,7 +6,7 @@ use std::{
 };
 
 use kedge_metadata_state::{
-    BrokerId, ErrorCode, PartitionId, TopicId,
+    BrokerId, ErrorCode, Image, PartitionId, TopicId, apache_4,
     image::{ConfigResource, ConfigResourceType},
     oldest_peer_version::{Release, oldest_peer_version, provisional},
     records::{ConfigRecord, MetadataRecord, PartitionRecord, TopicRecord},
@@ -114,7 +114,7 @@ fn create_topic(
     budget: &mut usize,
 ) -> ApiResult<(CreatedTopic, DecisionUnit)> {
     validate_name(context, &topic.name)?;
-    let configs = validate_configs(topic)?;
+    let configs = validate_configs(context.image, topic)?;
     let topic_id = random::uuid(context.random);
     let topic_id = if is_provisional { provisional(topic_id) } else { topic_id };
     let partitions = if topic.assignments.is_empty() {
@@ -175,12 +175,13 @@ fn validate_name(context: &Context<'_>, name: &str) -> ApiResult<()> {
 }
 
 /// The overrides by key; refused if one is null, named twice, unknown or out of range.
-fn validate_configs(topic: &CreatableTopic) -> ApiResult<BTreeMap<String, String>> {
+fn validate_configs(image: &Image, topic: &CreatableTopic) -> ApiResult<BTreeMap<String, String>> {
     let invalid = |why: String| ApiError::new(ErrorCode::INVALID_CONFIG, why);
     let mut configs = BTreeMap::new();
     for (key, value) in &topic.configs {
         let value = value.as_ref().ok_or_else(|| invalid(format!("{key} has no value")))?;
         config_schema::validate_topic_config(key, value).map_err(invalid)?;
+        apache_4::check_config(image, key, value).map_err(invalid)?;
         if configs.insert(key.clone(), value.clone()).is_some() {
             return Err(ApiError::new(ErrorCode::INVALID_REQUEST, format!("config {key} is named twice")));
         }

@@ -15,6 +15,7 @@
 //! as data.
 
 pub mod acl;
+pub mod apache_4;
 pub mod delta;
 pub mod dialect;
 pub mod diff;

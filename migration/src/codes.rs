@@ -310,6 +310,71 @@ codes! {
         "A node with an authorizer requires a permission on the cluster resource: Alter for migration commands, \
          Describe for queries, and ClusterAction for requests from other nodes.",
         "Grant the permission to the principal shown with kedge acls, or authenticate as one of super.users.";
+    pub(crate) HANDOVER_NOT_FINALIZED 801 Block, "the migration is not finalized",
+        "Apache Kafka 4 cannot use ZooKeeper, so it can neither take part in dual-write nor be rolled back.",
+        "Complete the migration with kedge migrate finalize.";
+    pub(crate) HANDOVER_SILENT_VOTERS 802 Block, "controllers that do not answer",
+        "A handover restarts every node, so the quorum must be complete before it begins.",
+        "Start these controllers.";
+    pub(crate) HANDOVER_SMALL_SEGMENTS 803 Block, "segment sizes below 1048576 bytes",
+        "Apache Kafka 4 requires segments of at least 1 MiB. With a smaller size, its brokers may not start.",
+        "Raise these configs to 1048576 or more, or delete them, with kedge configs.";
+    pub(crate) HANDOVER_MISSING_TOPIC_IDS 804 Block, "replicas without their topic ID on disk",
+        "Apache Kafka 4 renames a partition directory to -stray unless its partition.metadata file has the topic's \
+         ID. The replica then starts empty.",
+        "Restart these brokers on Kedge, which writes the file. Look in their logs if the problem remains.";
+    pub(crate) HANDOVER_UNCHECKED_BROKERS 805 Block, "brokers that could not be checked",
+        "Their partition directories may lack topic IDs (KM804), for example if they have been down since before \
+         the migration.",
+        "Check the reason shown. Start each broker on this version of Kedge. If one is gone permanently, reassign \
+         its partitions and remove it with kedge cluster unregister.";
+    pub(crate) HANDOVER_TIMESTAMP_DIFFERENCE 806 Block, "timestamp limits that Apache Kafka 4 ignores",
+        "Apache Kafka 4 has removed message.timestamp.difference.max.ms. It would silently accept the records that \
+         this limit rejects.",
+        "Set message.timestamp.before.max.ms and message.timestamp.after.max.ms to the same value, and delete the \
+         old config. For a broker, the names begin with log.";
+    pub(crate) HANDOVER_REMOVED_CONFIGS 807 Warn, "configs that Apache Kafka 4 has removed",
+        "Apache Kafka 4 ignores these configs, and its controller does not let you delete them.",
+        "Delete them with kedge configs.";
+    pub(crate) HANDOVER_DRAINING 808 Block, "brokers with cordoned log directories",
+        "An Apache Kafka 4 controller cannot change or delete cordoned.log.dirs below metadata.version 30.",
+        "Let each drain finish or cancel it, and then delete cordoned.log.dirs with kedge configs.";
+    pub(crate) HANDOVER_FUTURE_TIMESTAMPS 809 Warn, "brokers that accept timestamps far in the future by default",
+        "By default, Apache Kafka 4 rejects a record whose timestamp is more than one hour in the future.",
+        "Set log.message.timestamp.after.max.ms. The file from kedge handover check --write sets it to keep the \
+         current behaviour.";
+    pub(crate) HANDOVER_OLD_CLIENTS 810 Warn, "clients that Apache Kafka 4 rejects",
+        "These clients have used API versions that Apache Kafka 4 has removed. A broker reports every such client \
+         that it has seen since it started.",
+        "Upgrade them first. kedge migrate census shows their API versions, and when each was last seen.";
+    pub(crate) HANDOVER_ZOOKEEPER_PROPERTIES 811 Warn, "brokers with ZooKeeper-mode properties",
+        "Apache Kafka 4 does not start without process.roles and the other KRaft settings.",
+        "On each broker, run kedge handover check --from FILE --write NEW_FILE, and start Apache Kafka with the new \
+         file.";
+    pub(crate) HANDOVER_MIXED_CLUSTER 812 Warn, "Apache Kafka 4 brokers under Kedge controllers",
+        "A Kedge controller rejects the topic configs that are new in Kafka 4, and keeps metadata.version at 21 or \
+         lower.",
+        "No action is needed, unless you need those configs or the features of a higher metadata.version.";
+    pub(crate) HANDOVER_GROUP_VERSION 813 Warn, "a feature that an Apache Kafka 3.9 controller does not support",
+        "The consumer group protocol (KIP-848) is enabled. An Apache Kafka 3.9 controller exits when it reads this \
+         feature level.",
+        "Use Apache Kafka 4.0 or later for the controller.";
+    pub(crate) HANDOVER_COMBINED_NODES 814 Block, "brokers that are also voters of a quorum with several voters",
+        "Apache Kafka would replace the voter together with the broker. It cannot take part in Kedge's quorum, and \
+         acknowledged metadata changes could be lost.",
+        "Keep these nodes on Kedge.";
+    pub(crate) HANDOVER_READ_ONLY_RETENTION 815 Block, "retention settings that Apache Kafka ignores",
+        "Kedge applies these dynamic broker configs if they make the retention longer. Apache Kafka ignores them, \
+         and would delete the older records.",
+        "Set log.retention.ms to the retention that you need, and then delete these configs, with kedge configs.";
+    pub(crate) HANDOVER_OVERRIDES 816 Warn, "settings that are not in the broker's properties file",
+        "These keys come from --override or from the environment, so the converted file lacks them. Without them, \
+         Apache Kafka may delete records earlier, or accept clients that Kedge rejects.",
+        "Add them to the properties file before you convert it.";
+    pub(crate) HANDOVER_UNAPPLIED_CONFIGS 817 Warn, "dynamic broker configs that Kedge does not apply",
+        "Apache Kafka may apply them, and they then take precedence over the properties file. That includes \
+         security settings such as ssl.client.auth.",
+        "Check each value with kedge configs --describe, and delete those that you do not want.";
 }
 
 /// The row of a code.
@@ -322,8 +387,8 @@ pub fn find(text: &str) -> Option<&'static Row> {
     TABLE.iter().find(|row| row.code.to_string().eq_ignore_ascii_case(text))
 }
 
-/// The headings of the page, for KM1xx to KM7xx.
-const SECTIONS: [&str; 7] = [
+/// The headings of the page, for KM1xx to KM8xx.
+const SECTIONS: [&str; 8] = [
     "Metadata in ZooKeeper",
     "Brokers",
     "The KRaft quorum",
@@ -331,6 +396,7 @@ const SECTIONS: [&str; 7] = [
     "During the migration",
     "Rollback and finalization",
     "Rejected requests",
+    "Handover to Apache Kafka 4",
 ];
 
 const PAGE_HEAD: &str = "\
@@ -340,6 +406,7 @@ const PAGE_HEAD: &str = "\
 
 The `kedge migrate` commands and the server log identify each migration problem by a code. A **blocking** problem stops the
 migration, or makes Kedge refuse the command. A **warning** does not. The [runbook](runbook.md) describes the migration itself.
+The codes from KM801 on come from `kedge handover check` ([apache-4.md](apache-4.md)).
 
 To look up a code in a terminal, run `kedge explain KM102`. Numbers that are missing below are not in use.
 ";

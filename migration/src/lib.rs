@@ -12,12 +12,14 @@
 //! - [`verify`]: compares the metadata in ZooKeeper with the quorum's.
 //! - [`rollback`]: what a rollback requires, and what it would lose.
 //! - [`switch`]: which metadata source a broker starts with, and whether it can safely switch to the other.
+//! - [`handover`]: the checks of `kedge handover check`, before Apache Kafka 4 replaces Kedge.
 //! - [`node_api`]: the requests that Kedge's nodes and tools send each other.
 
 pub mod codes;
 pub mod decide;
 pub mod files;
 mod fleet;
+pub mod handover;
 pub mod node_api;
 pub mod readiness;
 pub mod reconcile;

@@ -13,6 +13,7 @@ use crate::{
     codes,
     decide::{BrokerStatus, Order},
     files::{ClosedWay, FileSecurity},
+    handover::{BrokerFacts, ClusterFacts},
     readiness::Problem,
     state::Word,
     verify::Proof,
@@ -68,6 +69,10 @@ pub enum NodeRequest {
     Verify,
     /// The active controller, whoever rules: what it does to spread the partitions, and orders for that.
     Balance(Ask),
+    /// The active controller: what in the cluster's metadata would break under Apache Kafka 4.
+    HandoverCluster,
+    /// A broker: what on its disks, in its properties and among its clients would break under Apache Kafka 4.
+    HandoverBroker,
 }
 
 impl NodeRequest {
@@ -84,6 +89,8 @@ impl NodeRequest {
             NodeRequest::Status
             | NodeRequest::Verify
             | NodeRequest::Census
+            | NodeRequest::HandoverCluster
+            | NodeRequest::HandoverBroker
             | NodeRequest::Balance(Ask::Status | Ask::Plan { .. }) => &[Operation::Describe],
             // What an order would do is as much as its problems say of every node.
             NodeRequest::Arm(_)
@@ -178,6 +185,10 @@ pub enum NodeReply {
     },
     /// To [`NodeRequest::Balance`].
     Balance(Told),
+    /// To [`NodeRequest::HandoverCluster`].
+    HandoverCluster(ClusterFacts),
+    /// To [`NodeRequest::HandoverBroker`].
+    HandoverBroker(BrokerFacts),
     /// Not here: ask the active controller.
     NotActive {
         /// Its node id and address, if known.

@@ -117,6 +117,8 @@ kafka_config! {
         zookeeper_connect: Option<String>,
         /// `listeners` and `advertised.listeners` where `port`, `host.name` and their like stand for them, as `key=value`.
         old_listener_lines: Vec<String>,
+        /// The keys that `--override` or the environment set.
+        overridden_keys: Vec<String>,
         /// `max.connections.per.ip.overrides`: by host or address.
         max_connections_per_ip_overrides: BTreeMap<String, i32>,
         /// Topic configs as the broker's `log.*` keys make them.

@@ -8,9 +8,12 @@
 //!    finds security keys that are set but not in force. `likely_mistakes` adds warnings. `--check-config` prints these verdicts.
 //! 4. `kafka_config` holds the typed result, and `check` rejects keys that contradict each other.
 //!
+//! [`apache_4`] converts a file for Apache Kafka 4.
+//!
 //! A new key goes into `kafka_config` or `keys`, and into `descriptions.txt`, from which `docs/configuration.md` is generated.
 
 mod addresses;
+pub mod apache_4;
 mod check;
 mod directories;
 mod effective;

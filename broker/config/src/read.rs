@@ -86,6 +86,7 @@ impl KafkaConfig {
         let values = Values { values };
         let mut config = KafkaConfig::assemble(derive(&values)?, |key| values.get(key))?;
         config.old_listener_lines = warnings.iter().filter_map(Warning::listener_line).collect();
+        config.overridden_keys = overrides.iter().map(|(key, _)| trim(key).to_owned()).collect();
         check::check(&config)?;
         if let Some(unroutable) = config.advertised_listeners.iter().find(|listener| listener.host == "::") {
             let why = format!(
@@ -209,6 +210,7 @@ pub(super) fn derive(values: &Values) -> Result<Derived, ConfigError> {
         log: log_config(values)?,
         admin_listen: admin_listen(values)?,
         old_listener_lines: Vec::new(),
+        overridden_keys: Vec::new(),
         first_start: FirstStart::default(),
         static_configs: values
             .values

@@ -103,6 +103,13 @@ pub(super) fn without_effect(old: &Image, new: &Image, broker_id: BrokerId) -> V
     lines
 }
 
+/// The names of the stored broker configs that have no effect on this broker.
+pub fn unapplied_configs(image: &Image, broker_id: BrokerId) -> BTreeSet<String> {
+    let own_name = broker_id.to_string();
+    let stored = ["", &own_name].into_iter().filter_map(|name| image.configs.get(ConfigResourceType::Broker, name));
+    stored.flat_map(|configs| configs.keys()).filter(|name| reason(name).is_some()).cloned().collect()
+}
+
 /// Why a config changes nothing on a running broker; none if it does.
 fn reason(name: &str) -> Option<&'static str> {
     // The active controller obeys the orders to spread partitions.

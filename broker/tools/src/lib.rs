@@ -2,7 +2,8 @@
 //!
 //! Most commands replace one of Kafka's scripts, and have the flags, output and exit codes of Apache Kafka 3.9. They work with both Kedge
 //! and Apache Kafka brokers. Deliberate differences are described at the top of each module. One applies to all tools: `--help` prints to
-//! standard output and exits with 0, whereas six of Apache's tools exit with 1. [`migrate`], [`explain`] and [`balance`] are Kedge's own.
+//! standard output and exits with 0, whereas six of Apache's tools exit with 1. [`migrate`], [`handover`], [`explain`] and
+//! [`balance`] are Kedge's own.
 //!
 //! Start with [`delete_records`], a short and typical tool, and then read `admin.rs`, the client that the tools share. The `cli` module of
 //! `kedge-server` combines the commands into one parser, and generates `docs/cli.md` from their help texts.
@@ -21,6 +22,7 @@ pub mod explain;
 pub mod features;
 pub mod get_offsets;
 pub mod groups;
+pub mod handover;
 mod json_file;
 mod key_values;
 pub mod leader_election;

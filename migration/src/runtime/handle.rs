@@ -93,6 +93,8 @@ impl MigrationHandle {
             | NodeRequest::Announce { .. }
             | NodeRequest::ReadAhead
             | NodeRequest::TakeOver { .. }
+            | NodeRequest::HandoverCluster
+            | NodeRequest::HandoverBroker
             | NodeRequest::Balance(_) => None,
         }
     }

@@ -132,6 +132,9 @@ pub(super) const BALANCE: &str = r"Examples:
   kedge balance start --bootstrap-server localhost:9092 --drain 4
   kedge balance status --bootstrap-server localhost:9092";
 
+pub(super) const HANDOVER: &str = r"Example:
+  kedge handover check --bootstrap-controller ctl1:9093";
+
 pub(super) const MIGRATE: &str = r"Examples:
   # Check whether the cluster can be migrated
   kedge migrate preflight --zookeeper zk1:2181/kafka --bootstrap-controller ctl1:9093

@@ -1,4 +1,4 @@
-//! The command line of `kedge`. Exit code 0 or 1, as Kafka's own tools have it; `migrate` has more.
+//! The command line of `kedge`. Exit code 0 or 1, as Kafka's own tools have it; `migrate` and `handover` have more.
 
 mod check_config;
 mod environment;
@@ -30,6 +30,7 @@ use kedge_tools::{
     features::{self, FeaturesArgs},
     get_offsets::{self, GetOffsetsArgs},
     groups::{self, GroupsArgs},
+    handover::{self, HandoverCommand},
     leader_election::{self, LeaderElectionArgs},
     log_dirs::{self, LogDirsArgs},
     metadata_quorum::{self, MetadataQuorumArgs},
@@ -125,6 +126,9 @@ enum Command {
     /// Migrates a live cluster from ZooKeeper to KRaft, or rolls the migration back.
     #[command(subcommand, after_help = examples::MIGRATE)]
     Migrate(MigrateCommand),
+    /// Prepares the replacement of Kedge with Apache Kafka 4.
+    #[command(subcommand, after_help = examples::HANDOVER)]
+    Handover(HandoverCommand),
     /// Prints the cause and fix of a migration problem code, such as KM102.
     Explain(ExplainArgs),
     /// Implements kafka-server-start.sh: runs `server`, and writes a PID file for kafka-server-stop.sh.
@@ -151,7 +155,8 @@ pub fn main() -> ExitCode {
             let is_error = error.use_stderr();
             // Nobody reads it: nothing is left to do.
             let _ = error.print();
-            let usage = if std::env::args().nth(1).as_deref() == Some("migrate") { migrate::USAGE } else { 1 };
+            let has_own_codes = matches!(std::env::args().nth(1).as_deref(), Some("migrate" | "handover"));
+            let usage = if has_own_codes { migrate::USAGE } else { 1 };
             return if is_error { ExitCode::from(usage) } else { ExitCode::SUCCESS };
         }
     };
@@ -179,6 +184,7 @@ pub fn main() -> ExitCode {
         Command::Reassign(args) => tool(|out| reassign::run(&args, out)),
         Command::Balance(command) => balance::main(&command),
         Command::Migrate(command) => migrate::main(&command),
+        Command::Handover(command) => handover::main(&command),
         Command::Explain(args) => tool(|out| explain::run(&args, out)),
         Command::StartNode(args) => tool(|out| start_stop::start(&args, out)),
         Command::StopNode(args) => tool(|out| start_stop::stop(&args, out)),

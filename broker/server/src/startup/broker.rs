@@ -28,7 +28,7 @@ use tokio::{sync::watch, task::JoinHandle};
 use tracing::{info, warn};
 
 use super::{
-    Common, Environment, StartupError, authorizer::serve_node_api, balance, bind, description, directory_id,
+    Common, Environment, StartupError, authorizer::serve_node_api, balance, bind, description, directory_id, handover,
     new_metadata_log, serve, zookeeper::ZooKeeperParts,
 };
 use crate::{
@@ -199,7 +199,13 @@ fn serve_description(apis: &mut ApiTable, services: &Arc<Broker>, census: Arc<Ce
     serve_node_api(apis, move |request| {
         ready(match request {
             NodeRequest::Describe => NodeReply::Described(Box::new(describe(&services, started_ms))),
-            NodeRequest::Census => old_clients(&census),
+            NodeRequest::Census => NodeReply::Census { clients: list_old_clients(&census) },
+            NodeRequest::HandoverBroker => handover::broker_facts(
+                &services.config,
+                &services.image.load().image,
+                services.replicas.logs(),
+                &census,
+            ),
             NodeRequest::Balance(Ask::Traffic) => NodeReply::Balance(balance::traffic(&services.replicas)),
             _ => {
                 let place = format!("broker {} runs in KRaft mode (process.roles is set)", services.broker_id);
@@ -209,8 +215,8 @@ fn serve_description(apis: &mut ApiTable, services: &Arc<Broker>, census: Arc<Ce
     });
 }
 
-/// The answer to [`NodeRequest::Census`].
-pub(super) fn old_clients(census: &Census) -> NodeReply {
+/// The clients that have used an API version which Apache Kafka 4 has removed.
+pub(super) fn list_old_clients(census: &Census) -> Vec<OldClient> {
     let clients = census.old_clients.list().into_iter().map(|((client_id, address), heard)| OldClient {
         client_id,
         address: address.to_string(),
@@ -218,7 +224,7 @@ pub(super) fn old_clients(census: &Census) -> NodeReply {
         lowest_versions: heard.lowest.into_iter().map(|(key, version)| (key.name().to_owned(), version)).collect(),
         last_seen_ms: heard.last_ms,
     });
-    NodeReply::Census { clients: clients.collect() }
+    clients.collect()
 }
 
 fn describe(services: &Broker, started_ms: TimestampMs) -> NodeDescription {

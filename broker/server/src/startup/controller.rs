@@ -117,6 +117,7 @@ pub(super) async fn start(
         nodes,
         started_ms: common.clock.now_ms(),
         voters: config.controller_quorum_voters.clone(),
+        listener_name: listener.name.clone(),
         raft: raft.clone(),
         migration,
         balance: balance::start(config, &handle, common),

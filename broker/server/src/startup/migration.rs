@@ -25,6 +25,7 @@ use kedge_migration::{
     codes,
     decide::Settings,
     files::{ClosedWay, FileSecurity, Files, acl_places},
+    handover::ClusterFacts,
     node_api::{MigrationStatus, NodeDescription, NodeReply, NodeRequest, Ways},
     readiness::{Findings, Problem, QuorumFindings},
     runtime::{
@@ -428,6 +429,8 @@ pub(super) struct ControllerNodeApi {
     pub(super) files: FileSecurity,
     pub(super) nodes: Arc<Nodes>,
     pub(super) started_ms: TimestampMs,
+    /// The name of the controller listener.
+    pub(super) listener_name: String,
     pub(super) voters: BTreeMap<BrokerId, String>,
     pub(super) raft: RaftNode,
     pub(super) migration: Option<MigrationHandle>,
@@ -453,6 +456,7 @@ impl ControllerNodeApi {
                 Some(told) => NodeReply::Balance(told),
                 None => NodeReply::NotActive { leader: self.status().leader },
             },
+            (_, NodeRequest::HandoverCluster) => self.handover_facts(),
             (Some(migration), request) => match migration.answer(request).await {
                 Some(reply) => reply,
                 None => self.wrong_role(),
@@ -464,9 +468,23 @@ impl ControllerNodeApi {
             }
             (
                 None,
-                NodeRequest::Census | NodeRequest::Arm(_) | NodeRequest::ReadAhead | NodeRequest::TakeOver { .. },
+                NodeRequest::Census
+                | NodeRequest::HandoverBroker
+                | NodeRequest::Arm(_)
+                | NodeRequest::ReadAhead
+                | NodeRequest::TakeOver { .. },
             ) => self.wrong_role(),
         }
+    }
+
+    fn handover_facts(&self) -> NodeReply {
+        let status = self.status();
+        if !status.is_active {
+            return NodeReply::NotActive { leader: status.leader };
+        }
+        let image = self.raft.metadata_log().image();
+        let facts = may_block(|| ClusterFacts::of(&image, self.listener_name.clone(), self.voters.clone()));
+        NodeReply::HandoverCluster(facts)
     }
 
     fn wrong_role(&self) -> NodeReply {

@@ -9,6 +9,7 @@ mod broker;
 mod controller;
 mod crash_detectors;
 mod environment;
+mod handover;
 mod migration;
 mod new_metadata_log;
 mod node_keys;

@@ -31,11 +31,11 @@ use super::{ToolError, servers};
 use crate::read_properties;
 
 /// Nobody could be asked.
-const COULD_NOT_LOOK: u8 = 4;
+pub(crate) const COULD_NOT_LOOK: u8 = 4;
 /// The command line is wrong: sysexits' EX_USAGE, since 1 to 4 are answers, and 4 says that it may be tried again.
 pub const USAGE: u8 = 64;
 /// Something blocks, or an order was refused.
-const BLOCKED: u8 = 3;
+pub(crate) const BLOCKED: u8 = 3;
 /// How long the active controller is looked for: an election takes a few seconds.
 const SEARCH_TIMEOUT: Duration = Duration::from_secs(15);
 
@@ -106,6 +106,11 @@ pub struct Places {
 }
 
 impl PlaceArgs {
+    /// The file that `--from` names.
+    pub(crate) fn node_file(&self) -> Option<&std::path::Path> {
+        self.from.as_deref()
+    }
+
     /// Reads the file, if one is named.
     ///
     /// # Errors

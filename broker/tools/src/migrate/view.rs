@@ -99,8 +99,9 @@ fn places(problem: &ProblemView) -> String {
     // Where things are only counted, the one place is the count.
     let is_cut = problem.places.len() > 1;
     let more = if is_cut { problem.count.saturating_sub(shown.len()) } else { 0 };
+    let command = if problem.code.starts_with("KM8") { "handover check" } else { "preflight" };
     let more =
-        if more > 0 { format!(", and {} more (preflight --json lists all)", thousands(more)) } else { String::new() };
+        if more > 0 { format!(", and {} more ({command} --json lists all)", thousands(more)) } else { String::new() };
     format!("{}{more}", shown.join(", "))
 }
 

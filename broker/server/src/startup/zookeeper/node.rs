@@ -27,7 +27,7 @@ use crate::{
         rpc::RpcInlet,
         switch::{QuorumSide, SwitchProgress, TreeView},
     },
-    startup::{authorizer::serve_node_api, balance, broker::old_clients, description},
+    startup::{authorizer::serve_node_api, balance, broker::list_old_clients, description, handover},
 };
 
 pub(super) struct NodeServices {
@@ -71,7 +71,10 @@ impl NodeServices {
     async fn answer(&self, request: NodeRequest, listener_name: &str) -> NodeReply {
         match request {
             NodeRequest::Describe => NodeReply::Described(Box::new(self.describe())),
-            NodeRequest::Census => old_clients(&self.census),
+            NodeRequest::Census => NodeReply::Census { clients: list_old_clients(&self.census) },
+            NodeRequest::HandoverBroker => {
+                handover::broker_facts(&self.config, &self.image.load().image, &self.logs, &self.census)
+            }
             NodeRequest::Try(asked) => {
                 let voters = asked.controllers_among(&self.config.controller_quorum_voters);
                 NodeReply::Tried { closed: ways::closed(&self.arming.connector, "controller", &voters).await }
@@ -89,9 +92,11 @@ impl NodeServices {
                 Some(told) => NodeReply::Balance(told),
                 None => NodeReply::NotActive { leader: self.ruling_broker(listener_name) },
             },
-            NodeRequest::Status | NodeRequest::Order { .. } | NodeRequest::Verify | NodeRequest::Announce { .. } => {
-                NodeReply::NotActive { leader: None }
-            }
+            NodeRequest::Status
+            | NodeRequest::Order { .. }
+            | NodeRequest::Verify
+            | NodeRequest::Announce { .. }
+            | NodeRequest::HandoverCluster => NodeReply::NotActive { leader: None },
         }
     }
 

@@ -1,0 +1,118 @@
+//! Writes a node's properties file for Apache Kafka 4. `kedge_config::apache_4` decides what it contains.
+
+use std::{fs::OpenOptions, io::Write as _, os::unix::fs::OpenOptionsExt as _, path::Path};
+
+use kedge_config::{
+    Found, KafkaConfig,
+    apache_4::{self, Node},
+};
+use kedge_log::{MetaProperties, OsFileSystem};
+use kedge_migration::handover::ClusterFacts;
+use serde::Serialize;
+
+use crate::{ToolError, in_file, read_properties};
+
+/// The file may contain passwords.
+const OWNER_ONLY: u32 = 0o600;
+
+#[derive(Debug, Serialize)]
+pub(super) struct WrittenFile {
+    pub(super) path: String,
+    pub(super) changes: Vec<String>,
+}
+
+/// Converts the file `from`. An existing file is never replaced.
+pub(super) fn write(
+    from: &Path,
+    to: &Path,
+    cluster_id: &str,
+    cluster: &ClusterFacts,
+) -> Result<WrittenFile, ToolError> {
+    let mut properties = read_properties(from)?;
+    properties.settle_directories(Found::under).map_err(in_file(from))?;
+    let (config, _) = KafkaConfig::from_properties(&properties, &[]).map_err(in_file(from))?;
+    if config.process_roles.controller && cluster.voters.len() > 1 {
+        let problem =
+            "this is a controller's file, and Apache Kafka cannot replace a voter of a quorum that has several";
+        return Err(in_file(from)(problem));
+    }
+    let node = Node {
+        node_id: node_id(&config, cluster_id).map_err(in_file(from))?,
+        listeners: &config.listeners,
+        voters: &cluster.voters,
+        controller_listener_name: &cluster.controller_listener_name,
+    };
+    let converted = apache_4::convert(&properties, node).map_err(in_file(from))?;
+    let mut file = OpenOptions::new().write(true).create_new(true).mode(OWNER_ONLY).open(to).map_err(in_file(to))?;
+    file.write_all(converted.text().as_bytes()).and_then(|()| file.sync_all()).map_err(in_file(to))?;
+    Ok(WrittenFile { path: to.display().to_string(), changes: converted.changes })
+}
+
+/// The node's ID according to its log directories, which must belong to this cluster. A generated ID is stored nowhere else.
+fn node_id(config: &KafkaConfig, cluster_id: &str) -> Result<i32, ToolError> {
+    for dir in &config.log_dirs {
+        let Some(stored) = MetaProperties::read(&OsFileSystem, dir).map_err(ToolError::new)? else { continue };
+        if let Some(other) = stored.cluster_id.filter(|stored_id| stored_id != cluster_id) {
+            return Err(ToolError(format!("{} belongs to cluster {other}, not {cluster_id}", dir.display())));
+        }
+        if let Some(node_id) = stored.node_id {
+            return Ok(node_id);
+        }
+    }
+    match config.node_id {
+        KafkaConfig::NO_NODE_ID => Err(ToolError::new(
+            "broker.id is not set, and no log directory has a meta.properties; run the command on the broker's host",
+        )),
+        node_id => Ok(node_id),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::{collections::BTreeMap, os::unix::fs::PermissionsExt as _};
+
+    use super::*;
+
+    fn cluster_with(voters: &[i32]) -> ClusterFacts {
+        ClusterFacts {
+            problems: Vec::new(),
+            brokers: BTreeMap::new(),
+            unregistered_brokers: Default::default(),
+            controller_listener_name: "CONTROLLER".to_owned(),
+            voters: voters.iter().map(|id| (*id, format!("ctl{id}:9093"))).collect(),
+        }
+    }
+
+    #[test]
+    fn only_the_single_voter_of_a_quorum_gets_a_file() {
+        let dir = tempfile::tempdir().unwrap();
+        let from = dir.path().join("server.properties");
+        let to = dir.path().join("apache-4.properties");
+        let file = "process.roles=controller\nnode.id=1\ncontroller.quorum.voters=1@ctl1:9093\n\
+            listeners=CONTROLLER://:9093\ncontroller.listener.names=CONTROLLER\n";
+        std::fs::write(&from, format!("{file}log.dirs={}\n", dir.path().display())).unwrap();
+        assert!(write(&from, &to, "ours", &cluster_with(&[1, 2, 3])).unwrap_err().0.contains("has several"));
+        write(&from, &to, "ours", &cluster_with(&[1])).unwrap();
+    }
+
+    #[test]
+    fn a_generated_id_is_read_from_the_log_directory_of_this_cluster_only() {
+        let dir = tempfile::tempdir().unwrap();
+        let from = dir.path().join("server.properties");
+        let to = dir.path().join("apache-4.properties");
+        std::fs::write(&from, format!("zookeeper.connect=zk:2181\nlog.dirs={}\n", dir.path().display())).unwrap();
+        let cluster = cluster_with(&[3001]);
+        let refusal = |cluster_id| write(&from, &to, cluster_id, &cluster).unwrap_err().0;
+        assert!(refusal("ours").contains("broker.id is not set"));
+
+        let stored = MetaProperties { cluster_id: Some("ours".to_owned()), node_id: Some(1001), ..Default::default() };
+        stored.write(&OsFileSystem, dir.path()).unwrap();
+        assert!(refusal("other").contains("belongs to cluster ours"));
+        assert!(!to.exists());
+
+        write(&from, &to, "ours", &cluster).unwrap();
+        assert_eq!(read_properties(&to).unwrap().get("node.id"), Some("1001"));
+        assert_eq!(std::fs::metadata(&to).unwrap().permissions().mode() & 0o777, OWNER_ONLY);
+        assert!(refusal("ours").contains("exists"));
+    }
+}

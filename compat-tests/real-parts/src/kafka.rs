@@ -33,6 +33,8 @@ pub struct KafkaConfig {
     as_shipped: bool,
     loggers: Properties,
     version: ClassPath,
+    /// A properties file that replaces `properties` when the node starts.
+    file: Option<PathBuf>,
 }
 
 impl KafkaConfig {
@@ -126,6 +128,7 @@ impl KafkaConfig {
             as_shipped: false,
             loggers: Properties::new(),
             version: ClassPath::Kafka3_9_2,
+            file: None,
         })
     }
 
@@ -205,6 +208,14 @@ impl KafkaConfig {
         self
     }
 
+    /// Starts the node with a KRaft-mode properties file that something else has written. It must have the same listeners and
+    /// directories as this configuration.
+    #[must_use]
+    pub fn with_kraft_file(mut self, file: &Path) -> KafkaConfig {
+        self.file = Some(file.to_owned());
+        self
+    }
+
     /// The lines of its `server.properties`.
     pub fn properties(&self) -> &Properties {
         &self.properties
@@ -247,6 +258,9 @@ impl KafkaConfig {
     /// # Errors
     /// [`PartsError::Io`].
     pub fn write(&self) -> Result<PathBuf, PartsError> {
+        if let Some(file) = &self.file {
+            return Ok(file.clone());
+        }
         let path = self.directory.join("server.properties");
         self.properties.write(&path)?;
         Ok(path)
@@ -300,6 +314,7 @@ impl KafkaConfig {
     fn started_words(&self) -> String {
         match self.properties.get("process.roles") {
             Some(_) => "Kafka Server started".to_owned(),
+            None if self.file.is_some() => "Kafka Server started".to_owned(),
             None if matches!(self.version, ClassPath::Kafka0_11_0_3) => "], started".to_owned(),
             None => format!("[KafkaServer id={}] started", self.properties.get("broker.id").unwrap_or_default()),
         }

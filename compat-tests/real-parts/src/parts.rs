@@ -34,6 +34,10 @@ pub enum ClassPath {
     Kafka3_7_1,
     /// Apache Kafka 3.9.2: broker, tools, metadata shell. It also holds a ZooKeeper 3.8 client and shell.
     Kafka3_9_2,
+    /// Apache Kafka 4.0.2: broker and tools (`--long`).
+    Kafka4_0_2,
+    /// Apache Kafka 4.4.0: broker and tools.
+    Kafka4_4_0,
     /// ZooKeeper 3.4.12, the tutorials' server.
     ZooKeeper3_4_12,
     /// ZooKeeper 3.4.14, the server.
@@ -69,6 +73,8 @@ impl ClassPath {
             ClassPath::Kafka3_6_2 => "kafka-3.6.2",
             ClassPath::Kafka3_7_1 => "kafka-3.7.1",
             ClassPath::Kafka3_9_2 => "kafka-3.9.2",
+            ClassPath::Kafka4_0_2 => "kafka-4.0.2",
+            ClassPath::Kafka4_4_0 => "kafka-4.4.0",
             ClassPath::ZooKeeper3_4_12 => "zookeeper-3.4.12",
             ClassPath::ZooKeeper3_4_14 => "zookeeper-3.4.14",
             ClassPath::ZooKeeper3_5_10 => "zookeeper-3.5.10",

@@ -1,5 +1,6 @@
 //! Kedge against real ZooKeeper, Apache Kafka and clients. `scripts/test.sh --real NAME` runs one test or module.
 
+mod apache_4;
 mod applications;
 mod authorizer;
 mod balance;

@@ -94,8 +94,12 @@ fn send_create(
     let topic = CreatableTopic { configs: configs.iter().map(config).collect(), ..topic };
     let request = CreateTopicsRequest { topics: vec![topic], timeout_ms: 1000, ..Default::default() };
     let there = [ErrorCode::NONE, ErrorCode::TOPIC_ALREADY_EXISTS];
-    let refused =
-        [ErrorCode::TOPIC_AUTHORIZATION_FAILED, ErrorCode::CLUSTER_AUTHORIZATION_FAILED, ErrorCode::POLICY_VIOLATION];
+    let refused = [
+        ErrorCode::INVALID_CONFIG,
+        ErrorCode::TOPIC_AUTHORIZATION_FAILED,
+        ErrorCode::CLUSTER_AUTHORIZATION_FAILED,
+        ErrorCode::POLICY_VIOLATION,
+    ];
     let is_last_word = |code: &ErrorCode| there.contains(code) || refused.contains(code);
     let code = ask_each(bootstrap, 2, &request, |it| Some(ErrorCode(it.topics[0].error_code)).filter(is_last_word))?;
     Ok(if there.contains(&code) { Ok(()) } else { Err(code) })

@@ -139,8 +139,9 @@ impl Loader {
         let log_end_offset = self.recover_or_trust()?;
         let (log_start_offset, log_end_offset) = self.settle_start(log_end_offset)?;
 
-        self.epochs_dirty |= self.epochs.truncate_from_end(log_end_offset);
+        // In this order, an empty log keeps no epoch that the next start would drop.
         self.epochs_dirty |= self.epochs.truncate_from_start(log_start_offset);
+        self.epochs_dirty |= self.epochs.truncate_from_end(log_end_offset);
         if !epochs_known && self.epochs.entries().is_empty() && log_end_offset > log_start_offset {
             self.rebuild_epochs(log_start_offset)?;
         }

@@ -170,6 +170,17 @@ fn segments_roll_by_size_and_reads_cross_them() {
     assert_eq!(sizes, bases.len() - 1);
 }
 
+/// Retention deleted every record, and the process crashed before it rewrote the leader epochs.
+#[test]
+fn recovery_leaves_no_leader_epoch_in_an_empty_log() {
+    let bench = Bench::new(LogConfig::default());
+    let directory = tempfile::tempdir().unwrap();
+    std::fs::write(directory.path().join("00000000000000000005.log"), "").unwrap();
+    std::fs::write(directory.path().join(LEADER_EPOCH_CHECKPOINT), "0\n1\n3 0\n").unwrap();
+    let log = open(&bench.cache, directory.path(), &LogConfig::default(), false);
+    assert_eq!((log.log_start_offset(), log.log_end_offset(), log.leader_epochs()), (5, 5, Vec::new()));
+}
+
 #[test]
 fn the_lowest_timestamp_does_not_roll_a_segment() {
     let bench = Bench::new(LogConfig::default());

@@ -2,9 +2,7 @@
 //! And what else an operator of a cluster that spreads itself meets: moves that he takes back, copies that get stuck, brokers that die for
 //! good, disks that are full.
 
-use std::{path::PathBuf, process::Command};
-
-use kedge_real_parts::{JavaTool, KafkaConfig, KedgeProcess, Properties, TestSite, ToolOutput, eventually, skipped};
+use kedge_real_parts::{JavaTool, KafkaConfig, KedgeProcess, Properties, TestSite, ToolOutput, eventually};
 use serde_json::Value;
 
 use crate::common::{
@@ -183,57 +181,67 @@ fn a_copy_that_gets_stuck_is_cancelled() {
     cluster.stop();
 }
 
-/// A disk of its own, in memory.
-struct Disk(PathBuf);
+/// Brokers report their disks only once a minute.
+#[cfg(feature = "long")]
+mod long {
+    use std::{path::PathBuf, process::Command};
 
-impl Disk {
-    const BYTES: u64 = 160 << 20;
+    use kedge_real_parts::skipped;
 
-    /// None if this machine does not let it be mounted.
-    fn mount(path: PathBuf) -> Option<Disk> {
-        std::fs::create_dir_all(&path).unwrap();
-        let size = format!("size={}", Disk::BYTES);
-        let mounted = Command::new("mount").args(["-t", "tmpfs", "-o", &size, "tmpfs"]).arg(&path).status();
-        mounted.is_ok_and(|status| status.success()).then_some(Disk(path))
+    use super::*;
+
+    /// A disk of its own, in memory.
+    struct Disk(PathBuf);
+
+    impl Disk {
+        const BYTES: u64 = 160 << 20;
+
+        /// None if this machine does not let it be mounted.
+        fn mount(path: PathBuf) -> Option<Disk> {
+            std::fs::create_dir_all(&path).unwrap();
+            let size = format!("size={}", Disk::BYTES);
+            let mounted = Command::new("mount").args(["-t", "tmpfs", "-o", &size, "tmpfs"]).arg(&path).status();
+            mounted.is_ok_and(|status| status.success()).then_some(Disk(path))
+        }
     }
-}
 
-impl Drop for Disk {
-    fn drop(&mut self) {
-        let _ = Command::new("umount").arg("--lazy").arg(&self.0).status();
+    impl Drop for Disk {
+        fn drop(&mut self) {
+            let _ = Command::new("umount").arg("--lazy").arg(&self.0).status();
+        }
     }
-}
 
-#[test]
-fn a_full_disk_is_relieved() {
-    let site = TestSite::new("balance_full").unwrap();
-    let mut cluster = Cluster::start(&site, Mode::KRaft, Shape { n_brokers: 0, ..QUORUM }, &Properties::new());
-    let mut disks = Vec::new();
-    for broker_id in 1..=3 {
-        let config = KafkaConfig::kraft_broker(&site, broker_id, cluster.controllers[0].config.voters()).unwrap();
-        let Some(disk) = Disk::mount(config.log_dir().to_owned()) else {
-            return skipped("a broker with a full disk", "nothing may be mounted here");
-        };
-        disks.push(disk);
-        cluster.brokers.push(Kedge::start(&site, with_all(config, &broker_properties(1))));
+    #[test]
+    fn a_full_disk_is_relieved() {
+        let site = TestSite::new("balance_full").unwrap();
+        let mut cluster = Cluster::start(&site, Mode::KRaft, Shape { n_brokers: 0, ..QUORUM }, &Properties::new());
+        let mut disks = Vec::new();
+        for broker_id in 1..=3 {
+            let config = KafkaConfig::kraft_broker(&site, broker_id, cluster.controllers[0].config.voters()).unwrap();
+            let Some(disk) = Disk::mount(config.log_dir().to_owned()) else {
+                return skipped("a broker with a full disk", "nothing may be mounted here");
+            };
+            disks.push(disk);
+            cluster.brokers.push(Kedge::start(&site, with_all(config, &broker_properties(1))));
+        }
+        let (bootstrap, on_first) = (cluster.bootstrap(), ["1"; 10].join(","));
+        let create = ["topics", "--bootstrap-server", &bootstrap, "--create", "--topic", "large"];
+        let create = [&create[..], &["--replica-assignment", &on_first]].concat();
+        KedgeProcess::run(&site, create, SOON).unwrap().success().unwrap();
+        fill(&site, &bootstrap, "large", 135_000);
+
+        let plan = balance(&cluster, &["plan", "--json"]).success().unwrap();
+        let plan: Value = serde_json::from_str(&plan).unwrap();
+        let first = &plan["moves"][0];
+        assert_eq!((first["goal"].as_str(), first["from"].as_i64()), (Some("room"), Some(1)), "{plan:#}");
+        balance(&cluster, &["start"]).success().unwrap();
+        // Brokers say once a minute what they hold.
+        eventually(2 * SOON, "the disk has room again", || {
+            let status = status(&cluster)?;
+            let bytes = status["brokers"]["1"]["bytes"].as_u64()?;
+            (status["activity"] == "resting" && bytes < Disk::BYTES * 8 / 10).then_some(())
+        })
+        .unwrap();
+        cluster.stop();
     }
-    let (bootstrap, on_first) = (cluster.bootstrap(), ["1"; 10].join(","));
-    let create = ["topics", "--bootstrap-server", &bootstrap, "--create", "--topic", "large"];
-    let create = [&create[..], &["--replica-assignment", &on_first]].concat();
-    KedgeProcess::run(&site, create, SOON).unwrap().success().unwrap();
-    fill(&site, &bootstrap, "large", 135_000);
-
-    let plan = balance(&cluster, &["plan", "--json"]).success().unwrap();
-    let plan: Value = serde_json::from_str(&plan).unwrap();
-    let first = &plan["moves"][0];
-    assert_eq!((first["goal"].as_str(), first["from"].as_i64()), (Some("room"), Some(1)), "{plan:#}");
-    balance(&cluster, &["start"]).success().unwrap();
-    // Brokers say once a minute what they hold.
-    eventually(2 * SOON, "the disk has room again", || {
-        let status = status(&cluster)?;
-        let bytes = status["brokers"]["1"]["bytes"].as_u64()?;
-        (status["activity"] == "resting" && bytes < Disk::BYTES * 8 / 10).then_some(())
-    })
-    .unwrap();
-    cluster.stop();
 }

@@ -1,6 +1,6 @@
 //! The source of running brokers changes fifty times under load: no leader epoch changes, nothing is truncated, no coordinator
 //! loads its groups again, no client loses a connection, no broker is another process. Then with a broker that is killed in the
-//! middle of it, where epochs may grow, and nothing is lost.
+//! middle of it, where epochs may grow, and nothing is lost. Without the feature `long`, it changes twenty times.
 
 use std::{
     collections::BTreeMap,
@@ -26,11 +26,11 @@ const RATE: u32 = 240;
 /// Between two flips.
 const RECORDS_BETWEEN: usize = 30;
 /// There and back; twice as many flips.
-const CALM_ROUNDS: u64 = 21;
+const CALM_ROUNDS: u64 = if cfg!(feature = "long") { 21 } else { 6 };
 const KILLED_BROKERS: [usize; 3] = [0, 1, 2];
 
 #[test]
-fn fifty_changes_of_source_under_load_are_not_noticed() {
+fn many_changes_of_source_under_load_are_not_noticed() {
     let site = TestSite::new("flips").unwrap();
     // A lagging replica on a busy machine would be a change of its own; only the deaths at the end need short sessions.
     let extra = Properties::new()

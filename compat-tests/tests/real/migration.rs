@@ -21,7 +21,9 @@ fn forward_back_forward_and_finalize_under_load() {
     walk_on(ZooKeeperVersion::V3_9_5);
 }
 
-/// The ZooKeeper of clusters that were never touched; `long_zookeeper_versions.rs` has those between.
+/// The ZooKeeper of clusters that were never touched; `long_zookeeper_versions.rs` has those between. In CI,
+/// `tutorial_zookeeper.rs` migrates from 3.4.
+#[cfg(feature = "long")]
 #[test]
 fn forward_back_forward_and_finalize_on_zookeeper_3_4() {
     walk_on(ZooKeeperVersion::V3_4_14);

@@ -289,7 +289,8 @@ impl Run {
 #[test]
 fn the_newest_record_of_every_key_outlives_any_death() {
     let (mut deaths, mut cleanings) = (0, 0);
-    for seed in 0..150 {
+    let seeds = if std::env::var_os("KEDGE_LONG").is_some() { 150 } else { 30 };
+    for seed in 0..seeds {
         let mut run = Run::new(seed);
         for round in 0..4 {
             for _ in 0..10 + run.rng.below(50) {
@@ -318,7 +319,7 @@ fn the_newest_record_of_every_key_outlives_any_death() {
             run.verify(seed);
         }
     }
-    assert!(deaths > 100 && cleanings > 40, "{deaths} deaths, {cleanings} cleanings");
+    assert!(deaths > seeds * 2 / 3 && cleanings > seeds * 4 / 15, "{deaths} deaths, {cleanings} cleanings");
 }
 
 /// What must be so when nothing runs.

@@ -40,6 +40,10 @@ fn a_plan_for_300_brokers_and_200_000_partitions_is_little_work() {
     let joined = planned("a broker joins", &site, &Limits::default());
     assert!(joined.steps < 5_000_000 && joined.bytes <= joined.least_bytes * 11 / 10);
 
+    // This plan takes most of the time.
+    if std::env::var_os("KEDGE_LONG").is_none() {
+        return;
+    }
     let rack: Vec<i32> = (0..300).filter(|id| id % 3 == 0).collect();
     rack.iter().for_each(|id| site.set_alive(*id, false));
     let lost = planned("a rack is lost", &site, &Limits { lost: rack.into_iter().collect(), ..Limits::default() });

@@ -5,8 +5,8 @@
 use std::collections::BTreeMap;
 
 use super::{
-    ConfigError, ListenerConfig, Properties, SecurityProtocol, Warning, directories::escaped, key_spec, key_spec::list,
-    old_spellings, properties::trim,
+    ConfigError, ListenerConfig, Properties, Warning, directories::escaped, key_spec, key_spec::list, old_spellings,
+    properties::trim,
 };
 
 /// Keys that Apache Kafka 4 has removed and that nothing replaces.
@@ -178,10 +178,7 @@ impl Converted {
                 self.set(&key, format!("{OAUTH_PACKAGE}.{class}"));
             }
         }
-        let has_sasl = |listener: &&ListenerConfig| {
-            matches!(listener.security_protocol, SecurityProtocol::SaslPlaintext | SecurityProtocol::SaslSsl)
-        };
-        for listener in listeners.iter().filter(has_sasl) {
+        for listener in listeners.iter().filter(|listener| listener.security_protocol.has_sasl()) {
             let prefix = format!("listener.name.{}.", listener.name.to_ascii_lowercase());
             let mechanisms = self.get(&format!("{prefix}{MECHANISMS}")).or(self.get(MECHANISMS)).unwrap_or_default();
             // A mechanism list that comes from a config provider may contain it.
@@ -230,7 +227,7 @@ fn escape(text: &str, separators: &str) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::KafkaConfig;
+    use crate::{KafkaConfig, SecurityProtocol};
 
     fn converted(file: &[u8]) -> Result<Converted, ConfigError> {
         converted_with(file, &[])

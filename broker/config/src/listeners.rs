@@ -22,6 +22,13 @@ pub enum SecurityProtocol {
     SaslSsl = 3,
 }
 
+impl SecurityProtocol {
+    /// Whether clients authenticate with SASL.
+    pub fn has_sasl(self) -> bool {
+        matches!(self, SecurityProtocol::SaslPlaintext | SecurityProtocol::SaslSsl)
+    }
+}
+
 /// One listener.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ListenerConfig {

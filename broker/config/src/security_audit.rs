@@ -80,7 +80,7 @@ impl Listener {
     }
 
     fn has_sasl(&self) -> bool {
-        matches!(self.protocol, SecurityProtocol::SaslPlaintext | SecurityProtocol::SaslSsl)
+        self.protocol.has_sasl()
     }
 
     /// Whether the listener has any use for a key.

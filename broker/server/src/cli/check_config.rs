@@ -182,7 +182,7 @@ fn check_logins(config: &KafkaConfig) -> Result<(), ConfigError> {
         Ok::<(), SaslError>(())
     };
     for listener in &config.listeners {
-        if matches!(listener.security_protocol, SecurityProtocol::SaslPlaintext | SecurityProtocol::SaslSsl) {
+        if listener.security_protocol.has_sasl() {
             check(&listener.name)
                 .map_err(|problem| ConfigError::new(format!("listener {}", listener.name), problem))?;
         }
@@ -201,7 +201,7 @@ fn check_outgoing(config: &KafkaConfig) -> Result<(), ConfigError> {
         if matches!(protocol, Some(SecurityProtocol::Ssl | SecurityProtocol::SaslSsl)) {
             ClientTls::new(&own).map_err(|error| tls_refusal(config, listener, error))?;
         }
-        if matches!(protocol, Some(SecurityProtocol::SaslPlaintext | SecurityProtocol::SaslSsl)) {
+        if protocol.is_some_and(|protocol| protocol.has_sasl()) {
             let must_be_enabled = listener == brokers && config.listeners.iter().any(|own| own.name == *listener);
             keys::login_mechanism(&own, mechanism_key, must_be_enabled)
                 .map_err(|problem| ConfigError::new(format!("listener {listener}"), problem))?;

@@ -53,10 +53,6 @@ fn is_encrypted(protocol: SecurityProtocol) -> bool {
     matches!(protocol, SecurityProtocol::Ssl | SecurityProtocol::SaslSsl)
 }
 
-fn has_sasl(protocol: SecurityProtocol) -> bool {
-    matches!(protocol, SecurityProtocol::SaslPlaintext | SecurityProtocol::SaslSsl)
-}
-
 /// Reads everything that secures the node, before it does anything: what is missing must stop it.
 pub(super) async fn read(config: &KafkaConfig, clock: &SharedClock) -> Result<Security, StartupError> {
     let jvm_options = std::env::var("KAFKA_OPTS").unwrap_or_default();
@@ -114,10 +110,10 @@ impl Reader<'_> {
         if is_encrypted(protocol) {
             // Not that of controllers: as in Kafka, a single one needs to trust nobody.
             let is_between_nodes = name == self.config.inter_broker_listener_name;
-            let tls = ServerTls::new(&keys, has_sasl(protocol), is_between_nodes);
+            let tls = ServerTls::new(&keys, protocol.has_sasl(), is_between_nodes);
             security.tls = Some(tls.map_err(|problem| problem.to_string())?);
         }
-        if !has_sasl(protocol) {
+        if !protocol.has_sasl() {
             return Ok(security);
         }
         let mut mechanisms = Vec::new();
@@ -177,7 +173,7 @@ impl Reader<'_> {
             clients.push((listener.clone(), client.clone()));
             below = connector::tls(below, client);
         }
-        if !has_sasl(protocol) {
+        if !protocol.has_sasl() {
             return Ok(below);
         }
         let is_own = mechanism_key == BETWEEN_BROKERS && self.config.listeners.iter().any(|own| own.name == *listener);

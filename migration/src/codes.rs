@@ -359,10 +359,10 @@ codes! {
         "The consumer group protocol (KIP-848) is enabled. An Apache Kafka 3.9 controller exits when it reads this \
          feature level.",
         "Use Apache Kafka 4.0 or later for the controller.";
-    pub(crate) HANDOVER_COMBINED_NODES 814 Block, "brokers that are also voters of a quorum with several voters",
-        "Apache Kafka would replace the voter together with the broker. It cannot take part in Kedge's quorum, and \
-         acknowledged metadata changes could be lost.",
-        "Keep these nodes on Kedge.";
+    pub(crate) HANDOVER_COMBINED_NODES 814 Warn, "brokers that are also voters of a quorum with several voters",
+        "Apache Kafka replaces the voter together with the broker, and does not start while Kedge's quorum still \
+         needs that voter.",
+        "Replace these nodes by the procedure for controllers, which begins with kedge handover release.";
     pub(crate) HANDOVER_READ_ONLY_RETENTION 815 Block, "retention settings that Apache Kafka ignores",
         "Kedge applies these dynamic broker configs if they make the retention longer. Apache Kafka ignores them, \
          and would delete the older records.",
@@ -375,6 +375,30 @@ codes! {
         "Apache Kafka may apply them, and they then take precedence over the properties file. That includes \
          security settings such as ssl.client.auth.",
         "Check each value with kedge configs --describe, and delete those that you do not want.";
+    pub(crate) HANDOVER_SMALL_QUORUM 818 Block, "a quorum with fewer than three voters",
+        "The quorum must keep a majority while one of its voters is replaced.",
+        "Replace a single voter by stopping it and starting the other program on its directory. A quorum of two \
+         voters cannot be handed over.";
+    pub(crate) HANDOVER_NOT_RELEASED 819 Block, "a voter that cannot be released",
+        "Only a follower that has caught up can be released, and the remaining Kedge voters must be a majority.",
+        "Choose another voter. If Apache Kafka already runs on one, continue with kedge handover start.";
+    pub(crate) HANDOVER_NO_KEDGE_LEADER 820 Block, "no Kedge voter leads the quorum",
+        "Kedge's voters lack a majority, an election is in progress, or they are passive and no Apache Kafka voter \
+         has been elected.",
+        "Run kedge handover status. Start the voters that are down, or use kedge handover take.";
+    pub HANDOVER_NO_SUCCESSOR 821 Block, "no Apache Kafka 4 voter is ready to become the leader",
+        "The log is sealed only when an Apache Kafka 4 voter has registered and has fetched all of it. Kedge \
+         remains the leader.",
+        "Release a voter with kedge handover release, start Apache Kafka 4 on it, and wait until it has started.";
+    pub(crate) HANDOVER_OLD_VOTERS 822 Block, "voters that run Apache Kafka 3",
+        "They have no pre-vote, so they keep disrupting a quorum that Kedge leads.",
+        "Run Apache Kafka 4.0 or later on these voters, or stop them.";
+    pub(crate) HANDOVER_NO_MAJORITY 823 Block, "too few Kedge voters to take the quorum over",
+        "Only a majority of the voters is certain to have every committed metadata change.",
+        "Replace Apache Kafka with Kedge on a majority of the voters, and wait until they have caught up.";
+    pub HANDOVER_REFUSED 824 Block, "a voter refused the command",
+        "The quorum changed while the command ran. The reason is shown with the code.",
+        "Run kedge handover status, and then run the command again.";
 }
 
 /// The row of a code.
@@ -406,7 +430,7 @@ const PAGE_HEAD: &str = "\
 
 The `kedge migrate` commands and the server log identify each migration problem by a code. A **blocking** problem stops the
 migration, or makes Kedge refuse the command. A **warning** does not. The [runbook](runbook.md) describes the migration itself.
-The codes from KM801 on come from `kedge handover check` ([apache-4.md](apache-4.md)).
+The codes from KM801 on come from `kedge handover` ([apache-4.md](apache-4.md)).
 
 To look up a code in a terminal, run `kedge explain KM102`. Numbers that are missing below are not in use.
 ";

@@ -1,14 +1,16 @@
 //! The checks of `kedge handover check`: what would break if Apache Kafka 4 replaced Kedge. Pure.
 //!
 //! The active controller judges the cluster's metadata ([`ClusterFacts::of`]). Each Kedge broker reports what only it knows
-//! ([`BrokerFacts`]), and the tool judges these reports ([`broker_problems`]).
+//! ([`BrokerFacts`]), and the tool judges these reports ([`broker_problems`]). [`voters`] plans the commands that hand the quorum over.
+
+pub mod voters;
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use kedge_metadata_state::{
     BrokerId, Image,
-    apache_4::{self, SEGMENT_SIZE_KEYS},
-    image::{BrokerRegistration, CORDONED_LOG_DIRS, ConfigResource, ConfigResourceType, ZkMigrationState},
+    apache_4::{self, READ_ONLY_RETENTION, SEGMENT_SIZE_KEYS},
+    image::{BrokerRegistration, CORDONED_LOG_DIRS, ConfigResource, ConfigResourceType, Endpoint, ZkMigrationState},
     metadata_version::GROUP_VERSION_FEATURE,
 };
 use serde::{Deserialize, Serialize};
@@ -30,14 +32,12 @@ const OTHER_REMOVED_KEYS: [&str; 4] = [
     "log.message.format.version",
     "log.message.downconversion.enable",
 ];
-/// Apache Kafka ignores these as dynamic broker configs. Kedge applies them if they make the retention longer.
-const READ_ONLY_RETENTION_KEYS: [&str; 2] = ["log.retention.hours", "log.retention.minutes"];
-/// Kafka's names of the security protocols, by their number.
-const SECURITY_PROTOCOLS: [&str; 4] = ["PLAINTEXT", "SSL", "SASL_PLAINTEXT", "SASL_SSL"];
 
 /// What the active controller knows.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ClusterFacts {
+    /// The cluster.
+    pub cluster_id: String,
     /// The problems in the cluster's metadata.
     pub problems: Vec<ProblemView>,
     /// The registered brokers.
@@ -84,11 +84,17 @@ pub struct BrokerFacts {
 
 impl ClusterFacts {
     /// Judges the image of the active controller.
-    pub fn of(image: &Image, controller_listener_name: String, voters: BTreeMap<BrokerId, String>) -> ClusterFacts {
+    pub fn of(
+        image: &Image,
+        cluster_id: String,
+        controller_listener_name: String,
+        voters: BTreeMap<BrokerId, String>,
+    ) -> ClusterFacts {
         let brokers = image.cluster.brokers.iter().map(|(id, registration)| (*id, RegisteredBroker::of(registration)));
         let replicas = image.topics.partitions().flat_map(|(_, _, partition)| partition.replicas.iter().copied());
         let problems = metadata_problems(image).into_iter().chain(combined_nodes(image, &voters));
         ClusterFacts {
+            cluster_id,
             problems: problems.map(|problem| ProblemView::from(&problem)).collect(),
             brokers: brokers.collect(),
             unregistered_brokers: replicas.filter(|id| !image.cluster.brokers.contains_key(id)).collect(),
@@ -101,8 +107,7 @@ impl ClusterFacts {
 impl RegisteredBroker {
     fn of(registration: &BrokerRegistration) -> RegisteredBroker {
         let listeners = registration.listeners.iter().filter_map(|endpoint| {
-            let protocol = SECURITY_PROTOCOLS.get(usize::try_from(endpoint.security_protocol).ok()?)?;
-            Some(((*protocol).to_owned(), endpoint.address()))
+            Some((Endpoint::protocol_name(endpoint.security_protocol)?.to_owned(), endpoint.address()))
         });
         RegisteredBroker {
             is_apache_kafka: apache_4::is_apache_kafka(registration),
@@ -110,6 +115,11 @@ impl RegisteredBroker {
             listeners: listeners.collect(),
         }
     }
+}
+
+/// The problems in the cluster's metadata under which Apache Kafka must not get the quorum.
+pub fn blocking_problems(image: &Image) -> Vec<ProblemView> {
+    metadata_problems(image).iter().filter(|problem| problem.is_blocking()).map(ProblemView::from).collect()
 }
 
 fn metadata_problems(image: &Image) -> Vec<Problem> {
@@ -161,7 +171,7 @@ fn config_problem(key: &str, value: &str) -> Option<Code> {
     } else if TIMESTAMP_DIFFERENCE_KEYS.contains(&key) {
         let is_unlimited = value.trim().parse() == Ok(i64::MAX);
         Some(if is_unlimited { codes::HANDOVER_REMOVED_CONFIGS } else { codes::HANDOVER_TIMESTAMP_DIFFERENCE })
-    } else if READ_ONLY_RETENTION_KEYS.contains(&key) {
+    } else if READ_ONLY_RETENTION.iter().any(|(name, _)| *name == key) {
         Some(codes::HANDOVER_READ_ONLY_RETENTION)
     } else if key == CORDONED_LOG_DIRS {
         Some(codes::HANDOVER_DRAINING)
@@ -275,13 +285,13 @@ mod tests {
     }
 
     #[test]
-    fn combined_nodes_block_unless_the_quorum_has_one_voter() {
+    fn combined_nodes_are_reported_unless_the_quorum_has_one_voter() {
         let mut image = finalized();
         let record = RegisterBrokerRecord { broker_id: 1, ..Default::default() };
         image.cluster.brokers.insert(1, BrokerRegistration::from_record(&record).into());
-        for (voters, is_blocked) in [(&[1][..], false), (&[1, 2, 3], true), (&[2, 3, 4], false)] {
+        for (voters, is_reported) in [(&[1][..], false), (&[1, 2, 3], true), (&[2, 3, 4], false)] {
             let voters = voters.iter().map(|id| (*id, String::new())).collect();
-            assert_eq!(combined_nodes(&image, &voters).is_some(), is_blocked, "{voters:?}");
+            assert_eq!(combined_nodes(&image, &voters).is_some(), is_reported, "{voters:?}");
         }
     }
 
@@ -295,7 +305,7 @@ mod tests {
         for record in [MetadataRecord::from(TopicRecord { name: "orders".to_owned(), topic_id }), partition.into()] {
             delta.replay(&record.into()).unwrap();
         }
-        let facts = ClusterFacts::of(&delta.apply().0, String::new(), BTreeMap::new());
+        let facts = ClusterFacts::of(&delta.apply().0, String::new(), String::new(), BTreeMap::new());
         assert_eq!(facts.unregistered_brokers, [7].into());
     }
 

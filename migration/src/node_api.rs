@@ -13,7 +13,10 @@ use crate::{
     codes,
     decide::{BrokerStatus, Order},
     files::{ClosedWay, FileSecurity},
-    handover::{BrokerFacts, ClusterFacts},
+    handover::{
+        BrokerFacts, ClusterFacts,
+        voters::{VoterFacts, VoterOrder},
+    },
     readiness::Problem,
     state::Word,
     verify::Proof,
@@ -73,6 +76,15 @@ pub enum NodeRequest {
     HandoverCluster,
     /// A broker: what on its disks, in its properties and among its clients would break under Apache Kafka 4.
     HandoverBroker,
+    /// A controller: its part in the quorum.
+    HandoverVoter,
+    /// A controller: carry out one step of the quorum's handover.
+    HandoverOrder {
+        /// The cluster meant. An order for another one is refused.
+        cluster_id: String,
+        /// The step.
+        order: VoterOrder,
+    },
 }
 
 impl NodeRequest {
@@ -91,10 +103,12 @@ impl NodeRequest {
             | NodeRequest::Census
             | NodeRequest::HandoverCluster
             | NodeRequest::HandoverBroker
+            | NodeRequest::HandoverVoter
             | NodeRequest::Balance(Ask::Status | Ask::Plan { .. }) => &[Operation::Describe],
             // What an order would do is as much as its problems say of every node.
             NodeRequest::Arm(_)
             | NodeRequest::Order { .. }
+            | NodeRequest::HandoverOrder { .. }
             | NodeRequest::Balance(Ask::Start { .. } | Ask::Stop { .. }) => &[Operation::Alter],
         }
     }
@@ -189,6 +203,8 @@ pub enum NodeReply {
     HandoverCluster(ClusterFacts),
     /// To [`NodeRequest::HandoverBroker`].
     HandoverBroker(BrokerFacts),
+    /// To [`NodeRequest::HandoverVoter`].
+    HandoverVoter(VoterFacts),
     /// Not here: ask the active controller.
     NotActive {
         /// Its node id and address, if known.

@@ -148,6 +148,10 @@ def write(name, definitions):
         # Version 1 is of Kafka 4.0: librdkafka sends no other.
         text = text.replace("versions=0 ", "versions=0-1 ")
         text = text.replace("  ServerAssignor ", "  SubscribedTopicRegex string 1+ null=1+ default=null\n  ServerAssignor ")
+    if name.startswith("api_52_"):
+        # Version 2 is of Kafka 4.0. A voter whose pre-vote is not understood starts a real election.
+        text = text.replace("versions=0-1 ", "versions=0-2 ")
+        text = text.replace("      LastOffset int64 0+\n", "      LastOffset int64 0+\n      PreVote bool 2+\n")
     (SCHEMAS / name).write_text(f"# Facts of Apache Kafka {KAFKA}, by scripts/xtask/convert_schemas.py.\n\n{text}")
 
 

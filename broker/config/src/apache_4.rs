@@ -33,7 +33,7 @@ const MINIMUM_SIZES: [(&str, i64); 4] = [
     ("metadata.log.segment.bytes", 8 * MEBIBYTE),
 ];
 
-const STANDARD_AUTHORIZER: &str = "org.apache.kafka.metadata.authorizer.StandardAuthorizer";
+pub(crate) const STANDARD_AUTHORIZER: &str = "org.apache.kafka.metadata.authorizer.StandardAuthorizer";
 const OAUTH_PACKAGE: &str = "org.apache.kafka.common.security.oauthbearer";
 const MECHANISMS: &str = "sasl.enabled.mechanisms";
 const PROTOCOL_MAP: &str = "listener.security.protocol.map";

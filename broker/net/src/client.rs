@@ -22,6 +22,8 @@ use crate::{
     connector::{Opened, SharedConnector, Stream},
     dispatch::KEDGE_SOFTWARE,
     limits::FIRST_READ_BYTES,
+    node_api::own_identity,
+    rights::RAFT_RPC_API,
 };
 
 /// A connection that was not used for so long is not used again: whatever lies between the two may have forgotten it, or the peer may have
@@ -88,6 +90,8 @@ pub struct NodeConnection {
     next_correlation_id: i32,
     /// What the peer lists in ApiVersions, once it was asked.
     served: Option<BTreeMap<ApiKey, RangeInclusive<i16>>>,
+    /// The result of [`NodeConnection::is_apache_voter`], once it was asked.
+    is_apache_voter: Option<bool>,
 }
 
 impl NodeConnection {
@@ -110,6 +114,7 @@ impl NodeConnection {
             addressee: None,
             next_correlation_id: 0,
             served: None,
+            is_apache_voter: None,
         })
     }
 
@@ -138,6 +143,19 @@ impl NodeConnection {
         newest
             .filter(|newest| spoken.contains(newest) && served.as_ref().is_some_and(|served| served.contains(newest)))
             .ok_or(ClientError::NotServed { key, served, spoken })
+    }
+
+    /// Whether the peer is a controller of Apache Kafka, which logs errors for Kedge's private APIs. The peer is asked once for each
+    /// connection.
+    pub async fn is_apache_voter(&mut self, deadline: Duration) -> Result<bool, ClientError> {
+        self.reopen_if_closed(deadline).await?;
+        if let Some(known) = self.is_apache_voter {
+            return Ok(known);
+        }
+        let listed = self.call(3, &own_identity(), deadline).await?.api_keys;
+        let lists = |key: ApiKey| listed.iter().any(|api| api.api_key == key.0);
+        // Early versions of Kedge list neither.
+        Ok(*self.is_apache_voter.insert(lists(ApiKey::VOTE) && !lists(RAFT_RPC_API)))
     }
 
     /// [`NodeConnection::call`] in the newest version that both speak.

@@ -11,6 +11,7 @@ use kedge_controller::{
 use kedge_log::LogConfig;
 use kedge_metadata_state::{
     BrokerId, Image,
+    apache_4::READ_ONLY_RETENTION,
     image::{ConfigResourceType, configs::CORDONED_LOG_DIRS},
     oldest_peer_version::APACHE_RELEASE,
 };
@@ -27,9 +28,6 @@ const LOOKED_UP: [&str; 3] = ["min.insync.replicas", "unclean.leader.election.en
 const CLEANUP_KEYS: [&str; 5] =
     ["cleanup.policy", "retention.ms", "retention.bytes", "min.compaction.lag.ms", "delete.retention.ms"];
 
-/// Retention keys that only a tool writing to ZooKeeper can have stored, with their units in milliseconds.
-const READ_ONLY_RETENTION: [(&str, i64); 2] = [("log.retention.minutes", 60_000), ("log.retention.hours", 3_600_000)];
-
 /// Rates of the replication throttles: of leaders, of followers, and between log directories. They are no keys of a properties file.
 pub(super) const RATES: [&str; 3] = [
     "leader.replication.throttled.rate",
@@ -38,7 +36,7 @@ pub(super) const RATES: [&str; 3] = [
 ];
 
 /// A dynamic config of this broker, else of all brokers.
-pub(super) fn broker_config<'a>(image: &'a Image, broker_id: BrokerId, name: &str) -> Option<&'a str> {
+pub fn broker_config<'a>(image: &'a Image, broker_id: BrokerId, name: &str) -> Option<&'a str> {
     let of = |resource_name: &str| image.configs.get(ConfigResourceType::Broker, resource_name)?.get(name);
     of(&broker_id.to_string()).or_else(|| of("")).map(String::as_str)
 }

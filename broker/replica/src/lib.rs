@@ -74,7 +74,7 @@ use tokio::sync::watch;
 pub use cells::{ImageCell, LinkCell, Linked, Published, SourceStamp};
 pub use cleaner::CleanerConfig;
 pub use config::ReplicaConfig;
-pub use dynamic_configs::unapplied_configs;
+pub use dynamic_configs::{broker_config, unapplied_configs};
 pub use kedge_log::{Guard, ProducerEntry};
 pub use metrics::{
     IsrGauges, PartitionGauges, PartitionTraffic, ReplicaGauges, ReplicaMetrics, ThrottledRates, TopicMetrics,

@@ -26,6 +26,7 @@ use kedge_metadata_state::{
 use kedge_metadata_store::{
     FetchAsk, FetchState, FetchVerdict, LeaderAndEpoch, MetadataStore, Observations, Observed, OffsetAndEpoch,
     Position, QuorumDescription,
+    handover::{VoterRequest, VoterResponse},
     memory::{MemoryCluster, MemoryFault},
 };
 use kedge_protocol::ErrorCode;
@@ -156,6 +157,9 @@ impl Quorum for Own {
         _: usize,
     ) -> (Result<(u64, Bytes), ErrorCode>, FetchState) {
         (Err(ErrorCode::SNAPSHOT_NOT_FOUND), self.agreed.state())
+    }
+    async fn answer_voter(&self, _: VoterRequest) -> VoterResponse {
+        VoterResponse { error: ErrorCode::UNSUPPORTED_VERSION, leader: self.agreed.state().leader, is_granted: false }
     }
     fn describe(&self) -> QuorumDescription {
         let FetchState { leader, high_watermark, .. } = self.agreed.state();

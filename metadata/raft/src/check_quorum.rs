@@ -13,7 +13,7 @@ use std::{collections::BTreeMap, time::Duration};
 use kedge_metadata_store::planted::{PlantedBug, has_bug};
 use tokio::time::Instant;
 
-use crate::node::Timeouts;
+use crate::config::Timeouts;
 
 /// When a voter was last heard from, in each direction.
 #[derive(Clone, Copy, Debug, Default)]

@@ -9,6 +9,7 @@ use std::{
     sync::Arc,
 };
 
+use bytes::Bytes;
 use kedge_metadata_state::{
     Delta, Dialect, Image, MetadataVersion, Record, SidecarRecord,
     loader::{CommittedBatch, CompleteRecords, TransactionBuffer},
@@ -23,7 +24,7 @@ use crate::{
     codec::CodecError,
     crash_points::CrashPoints,
     derived::DerivedLog,
-    entry::{Applied, BatchContent, MetadataEntry, merge, read_batch},
+    entry::{Applied, BatchContent, Effect, MetadataEntry, merge, read_batch},
     files,
     limits::{APPLIED_INTERVAL_BYTES, APPLIED_INTERVAL_ENTRIES, INDEX_OFFSETS_MAX},
     sealed,
@@ -82,10 +83,12 @@ pub(crate) struct Core {
     entries_since_written: u64,
     pub(crate) bytes_since_snapshot: u64,
     pub(crate) refused_entries: u64,
+    /// A seal has been applied. That is never written down, so a restart applies it again.
+    pub(crate) is_sealed: bool,
     closed: bool,
 }
 
-fn applied_path(dir: &Path) -> PathBuf {
+pub(crate) fn applied_path(dir: &Path) -> PathBuf {
     dir.join("kedge-applied")
 }
 
@@ -139,6 +142,7 @@ impl Core {
             entries_since_written: 0,
             bytes_since_snapshot: 0,
             refused_entries: 0,
+            is_sealed: false,
             closed: false,
         };
         core.replay_log(applied_file)?;
@@ -183,7 +187,7 @@ impl Core {
             EntryPayload::Normal(entry) => self.apply_metadata(log_id.leader_id.term, &entry)?,
         };
         self.applied.log_id = Some(log_id);
-        if !self.is_in_transaction() {
+        if !self.is_in_transaction() && !self.is_sealed {
             self.stable = self.applied.clone();
         }
         self.note_index();
@@ -197,17 +201,19 @@ impl Core {
 
     fn apply_metadata(&mut self, term: u64, entry: &MetadataEntry) -> io::Result<Applied> {
         let next_offset = self.log.end_offset();
-        if u64::try_from(entry.leader_epoch).ok() != Some(term) || entry.base_offset != next_offset {
-            self.refused_entries += 1;
-            return Ok(Applied::Refused { next_offset });
+        match if self.is_sealed { Effect::Refuse } else { entry.effect(term, next_offset) } {
+            Effect::Append => {}
+            Effect::Seal => {
+                self.is_sealed = true;
+                return Ok(Applied::NoRecords);
+            }
+            Effect::Nothing => return Ok(Applied::NoRecords),
+            Effect::Refuse => {
+                self.refused_entries += 1;
+                return Ok(Applied::Refused { next_offset });
+            }
         }
-        let (header, content) = read_batch(&entry.batch).map_err(invalid)?;
-        if header.base_offset != next_offset || header.partition_leader_epoch != entry.leader_epoch {
-            return Err(invalid(CodecError::new(
-                "metadata entry",
-                "the base offset or leader epoch of its batch does not match the entry",
-            )));
-        }
+        let (header, content) = read_entry_batch(entry)?;
         self.log.append(&header, &entry.batch)?;
         self.crash.hit("apply.appended")?;
         self.bytes_since_snapshot += entry.batch.len() as u64;
@@ -232,6 +238,20 @@ impl Core {
         self.applied.leader_epoch = entry.leader_epoch;
         self.applied.timestamp_ms = header.max_timestamp;
         Ok(Applied::Accepted { end_offset: header.next_offset() })
+    }
+
+    /// Appends the batches that these entries would append, without applying them, and syncs the log. This is the last use of a closed
+    /// core: in Kafka's protocol, the log also holds what the voter has acknowledged and does not know to be committed.
+    pub(crate) fn append_unapplied(&mut self, entries: Vec<Entry>) -> io::Result<()> {
+        for entry in entries.into_iter().filter(|_| !self.is_sealed) {
+            let EntryPayload::Normal(metadata) = entry.payload else { continue };
+            match metadata.effect(entry.log_id.leader_id.term, self.log.end_offset()) {
+                Effect::Append => self.log.append(&read_entry_batch(&metadata)?.0, &metadata.batch)?,
+                Effect::Seal => break,
+                Effect::Nothing | Effect::Refuse => {}
+            }
+        }
+        self.log.sync()
     }
 
     /// Makes complete records visible.
@@ -392,6 +412,38 @@ impl Core {
     }
 }
 
+fn read_entry_batch(entry: &MetadataEntry) -> io::Result<(BatchHeader, BatchContent)> {
+    let (header, content) = read_batch(&entry.batch).map_err(invalid)?;
+    if header.base_offset != entry.base_offset || header.partition_leader_epoch != entry.leader_epoch {
+        let problem = "the base offset or leader epoch of its batch does not match the entry";
+        return Err(invalid(CodecError::new("metadata entry", problem)));
+    }
+    Ok((header, content))
+}
+
+/// Replays one batch of a log on an image.
+pub(crate) fn replay_batch(
+    batch: &Bytes,
+    transaction: &mut TransactionBuffer,
+    image: &mut Image,
+) -> io::Result<BatchHeader> {
+    let (header, content) = read_batch(batch).map_err(invalid)?;
+    let records = match content {
+        BatchContent::Data(records) => records.into_iter().map(Record::Metadata).collect(),
+        _ => Vec::new(),
+    };
+    let batch = CommittedBatch {
+        base_offset: header.base_offset,
+        last_offset: header.last_offset(),
+        leader_epoch: header.partition_leader_epoch,
+        records,
+    };
+    for complete in transaction.feed(batch).map_err(invalid)? {
+        *image = replay(image, &complete.records)?;
+    }
+    Ok(header)
+}
+
 /// Replays a log on an image from where the buffer stands; `each` sees the batches.
 pub(crate) fn replay_from(
     log: &DerivedLog,
@@ -399,24 +451,10 @@ pub(crate) fn replay_from(
     mut image: Image,
     mut each: impl FnMut(&BatchHeader),
 ) -> io::Result<Image> {
-    while let Some(slice) = log.locate(transaction.next_offset(), 1 << 20)? {
-        let mut bytes = slice.read()?;
-        while !bytes.is_empty() {
-            let size_bytes = BatchHeader::parse(&bytes).map_err(invalid)?.size_bytes();
-            let (header, content) = read_batch(&bytes.split_to(size_bytes)).map_err(invalid)?;
-            each(&header);
-            let records = match content {
-                BatchContent::Data(records) => records.into_iter().map(Record::Metadata).collect(),
-                _ => Vec::new(),
-            };
-            let (base_offset, last_offset) = (header.base_offset, header.last_offset());
-            let leader_epoch = header.partition_leader_epoch;
-            let batch = CommittedBatch { base_offset, last_offset, leader_epoch, records };
-            for complete in transaction.feed(batch).map_err(invalid)? {
-                image = replay(&image, &complete.records)?;
-            }
-        }
-    }
+    log.for_each_batch(transaction.next_offset()..log.end_offset(), |_, batch| {
+        each(&replay_batch(&batch, transaction, &mut image)?);
+        Ok(())
+    })?;
     Ok(image)
 }
 

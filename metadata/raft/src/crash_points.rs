@@ -4,7 +4,7 @@
 
 use std::io;
 
-/// Every place, in the order they are passed. A test goes through all of them.
+/// The places in applying entries and snapshots, in the order they are passed. A test goes through all of them.
 pub const NAMES: [&str; 8] = [
     "apply.before-append",
     "apply.appended",
@@ -14,6 +14,21 @@ pub const NAMES: [&str; 8] = [
     "snapshot.written",
     "install.files-written",
     "install.log-started",
+];
+
+/// The places in the changes between openraft and passive mode.
+pub const HANDOVER_NAMES: [&str; 11] = [
+    "leave.log-synced",
+    "leave.vote-written",
+    "leave.committed",
+    "passive.cleaned",
+    "take.guarded",
+    "take.raft-log-written",
+    "take.snapshot-written",
+    "rejoin.guarded",
+    "rejoin.committed",
+    "rejoin.file-moved",
+    "rejoin.raft-log-written",
 ];
 
 /// The armed place of one node, shared with the test that arms it.
@@ -35,7 +50,7 @@ impl CrashPoints {
     /// Called at each place: fails there once armed, and everywhere after that.
     #[cfg(feature = "crash-points")]
     pub(crate) fn hit(&self, name: &'static str) -> io::Result<()> {
-        debug_assert!(NAMES.contains(&name), "{name} is not listed");
+        debug_assert!(NAMES.contains(&name) || HANDOVER_NAMES.contains(&name), "{name} is not listed");
         let mut armed = self.armed.lock().expect("no panic while armed");
         if armed.name == Some(name) && !armed.crashed {
             armed.crashed = armed.passes_left == 0;

@@ -23,7 +23,7 @@ use openraft::{
 };
 use tokio::{sync::Notify, time::Instant};
 
-use crate::{leadership::Leadership, newcomer::Newcomer, node::Timeouts, types::Raft};
+use crate::{config::Timeouts, leadership::Leadership, newcomer::Newcomer, types::Raft};
 
 /// The clock of one voter. Pure: time is an argument, and chance is a function of the term.
 #[derive(Clone, Debug)]
@@ -66,6 +66,11 @@ impl ElectionClock {
     /// The leader's process has ended. Only the lease is waited for: within it the others would refuse.
     pub(crate) fn leader_ended(&mut self, now: Instant) {
         self.from = self.from.min(now.max(self.heard_at + self.timeouts.lease() + self.timeouts.heartbeat / 20));
+    }
+
+    /// There is no leader to wait for, only the other voters that start at about the same time.
+    pub(crate) fn has_no_leader(&mut self, now: Instant) {
+        self.from = now + self.timeouts.heartbeat / 2;
     }
 
     /// Another one stands: it gets a moment, until this voter has decided about it.

@@ -13,6 +13,9 @@
 //! offset and has written broker epochs itself. The state machine takes an entry only if its leader epoch is the term of its
 //! log id and its base offset is the next offset; otherwise it is *refused* and leaves no byte. Blank and membership entries
 //! leave none either. An entry with sidecar records alone carries one NoOpRecord, so that every entry has an offset.
+//!
+//! Two entries of a handover have an empty batch. A *seal* names the end of the log as its base offset, and once it is applied, every
+//! later entry is refused. A *barrier* has the base offset −1 and does nothing: its commit shows that the leader has a majority.
 
 use bytes::{BufMut, Bytes};
 use kedge_metadata_state::{MetadataVersion, Record, SidecarRecord};
@@ -31,6 +34,16 @@ use crate::{
 
 /// The first byte of the format.
 const FORMAT: u8 = 1;
+const BARRIER_OFFSET: i64 = -1;
+
+/// See [`MetadataEntry::effect`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Effect {
+    Append,
+    Seal,
+    Nothing,
+    Refuse,
+}
 
 /// A sidecar record and its place among the entry's Kafka records.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -52,7 +65,7 @@ pub struct MetadataEntry {
     pub timestamp_ms: i64,
     /// Sidecar records in order.
     pub sidecar: Vec<SidecarAt>,
-    /// One v2 record batch, at least one record.
+    /// One v2 record batch with at least one record. Empty in a seal and a barrier.
     pub batch: Bytes,
 }
 
@@ -69,7 +82,7 @@ pub enum Applied {
         /// The offset the log ends at.
         next_offset: i64,
     },
-    /// A blank or membership entry.
+    /// A blank or membership entry, a barrier, or a seal that took effect.
     NoRecords,
 }
 
@@ -194,6 +207,27 @@ impl MetadataEntry {
         let value = control::leader_change(leader_id, voter_ids);
         builder.append_control(timestamp_ms, ControlType::LeaderChange, &value);
         MetadataEntry { leader_epoch, base_offset, timestamp_ms, sidecar: Vec::new(), batch: builder.build() }
+    }
+
+    /// A seal of the log at this offset: see the module.
+    pub(crate) fn seal(leader_epoch: i32, end_offset: i64, timestamp_ms: i64) -> MetadataEntry {
+        MetadataEntry { leader_epoch, base_offset: end_offset, timestamp_ms, sidecar: Vec::new(), batch: Bytes::new() }
+    }
+
+    /// A barrier: see the module.
+    pub(crate) fn barrier(leader_epoch: i32, timestamp_ms: i64) -> MetadataEntry {
+        MetadataEntry::seal(leader_epoch, BARRIER_OFFSET, timestamp_ms)
+    }
+
+    /// What applying it does, given the term of its log ID and the end of a log that is not sealed.
+    pub(crate) fn effect(&self, term: u64, end_offset: i64) -> Effect {
+        let fits = u64::try_from(self.leader_epoch).ok() == Some(term) && self.base_offset == end_offset;
+        match (self.batch.is_empty(), fits) {
+            (false, true) => Effect::Append,
+            (true, true) => Effect::Seal,
+            (true, false) if self.base_offset == BARRIER_OFFSET => Effect::Nothing,
+            (_, false) => Effect::Refuse,
+        }
     }
 
     /// Offset after its last record.

@@ -4,7 +4,8 @@
 //! ```text
 //! ours to the end? ──yes──▶ start
 //!       │ no
-//!       ├─ several voters ──▶ refused, nothing touched: another voter could go on with the old quorum
+//!       ├─ several voters, no Raft log ──▶ a passive voter (`handover`)
+//!       ├─ several voters and a Raft log ──▶ refused, nothing touched: that log may have changes that Apache never saw
 //!       └─ one voter ──▶ the image at the log's end ─▶ vote ─▶ .checkpoint ─▶ .kedge ──▶ start
 //!                                                                             from here on the log is ours
 //! ```
@@ -33,11 +34,11 @@ use kedge_protocol::batch::{BatchHeader, BatchIter};
 use openraft::{EmptyNode, EntryPayload, Membership};
 
 use crate::{
+    config::{RaftNodeConfig, StartError},
     core::{AppliedFile, invalid, read_applied, replay_from, with_sidecar},
     derived::DerivedLog,
     entry::{EncodedUnit, EntryBuilder},
-    files,
-    node::{RaftNodeConfig, StartError},
+    quorum_state::QuorumState,
     snapshot::{self, Listed, Point, sidecar_records},
     types::{StoredMembership, log_id, raft_node_id},
     wal::{
@@ -101,6 +102,16 @@ pub(crate) fn find(dir: &Path, raft_log_dir: &Path) -> Result<Option<ForeignLog>
     Ok(is_foreign.then_some(found))
 }
 
+/// Kedge cannot continue a migration from ZooKeeper that Apache Kafka began.
+pub(crate) fn check_not_migrating(image: &Image) -> Result<(), String> {
+    let state = image.features.zk_migration_state;
+    if matches!(state, ZkMigrationState::Migration | ZkMigrationState::PreMigration) {
+        let why = "is in the middle of a migration from ZooKeeper, which only Apache Kafka can complete";
+        return Err(format!("the cluster {why} (ZkMigrationState {state:?})"));
+    }
+    Ok(())
+}
+
 impl ForeignLog {
     /// The last state that Kedge wrote down.
     fn written(&self) -> Option<&Point> {
@@ -139,17 +150,13 @@ impl ForeignLog {
             [(&config.voter_ids, "controller.quorum.voters"), (&quorum_state.voter_ids, "its quorum-state file")]
         {
             if *voter_ids != alone {
-                let why = "Kedge can take over a metadata log only if this node is the only voter, \
-                           because other voters could continue to use the old log";
+                let why = "Kedge continues the log of a single voter, or of a voter that kedge handover has released. \
+                           Other voters could continue to use the old log";
                 return Err(self.refusal(format!("{source} lists the voters {voter_ids:?}. {why}")));
             }
         }
         let (image, mut point, open_transaction) = self.read_image().map_err(|error| self.refusal(error))?;
-        let state = image.features.zk_migration_state;
-        if matches!(state, ZkMigrationState::Migration | ZkMigrationState::PreMigration) {
-            let why = "is in the middle of a migration from ZooKeeper, which only Apache Kafka can complete";
-            return Err(self.refusal(format!("the cluster {why} (ZkMigrationState {state:?})")));
-        }
+        check_not_migrating(&image).map_err(|why| self.refusal(why))?;
 
         let dir = self.dir.clone();
         let in_dir = |source| StartError::Io { path: dir.clone(), source };
@@ -180,7 +187,7 @@ impl ForeignLog {
         Ok(())
     }
 
-    fn refusal(&self, why: impl fmt::Display) -> StartError {
+    pub(crate) fn refusal(&self, why: impl fmt::Display) -> StartError {
         StartError::Foreign { path: self.dir.clone(), problem: format!("{self}, which cannot be taken over: {why}") }
     }
 
@@ -250,30 +257,9 @@ impl ForeignLog {
         point: &Point,
         node_id: i32,
     ) -> Result<u64, StartError> {
-        let leader_epoch = quorum_state.leader_epoch.max(point.leader_epoch);
+        let leader_epoch = quorum_state.election.epoch.max(point.leader_epoch);
         wal.raise_vote(leader_epoch.unsigned_abs().into(), raft_node_id(node_id))
             .await
             .map_err(|error| StartError::Raft(error.to_string()))
-    }
-}
-
-/// What `quorum-state` tells: the epoch that the voter was in, which may lie beyond the log's, and the voters.
-pub(crate) struct QuorumState {
-    pub(crate) leader_epoch: i32,
-    voter_ids: BTreeSet<i32>,
-}
-
-impl QuorumState {
-    pub(crate) fn read(dir: &Path) -> io::Result<QuorumState> {
-        let Some(bytes) = files::read_optional(&dir.join("quorum-state"))? else {
-            return Err(io::Error::other("the quorum-state file, which lists the voters, is missing"));
-        };
-        let state: serde_json::Value = serde_json::from_slice(&bytes).map_err(invalid)?;
-        let number = |value: &serde_json::Value| value.as_i64().and_then(|number| i32::try_from(number).ok());
-        let voters = state["currentVoters"].as_array().into_iter().flatten();
-        Ok(QuorumState {
-            leader_epoch: number(&state["leaderEpoch"]).unwrap_or(0),
-            voter_ids: voters.filter_map(|voter| number(&voter["voterId"])).collect(),
-        })
     }
 }

@@ -9,11 +9,84 @@ use std::{
 use async_trait::async_trait;
 use bytes::Bytes;
 use kedge_metadata_state::split_mix;
+use kedge_metadata_store::{
+    FetchVerdict,
+    handover::{Candidacy, VoterRequest, VoterResponse},
+};
 
 use crate::{
     node::RaftNode,
-    transport::{RaftRpc, RaftTransport, TransportError},
+    transport::{KafkaBody, KafkaRequest, KafkaResponse, RaftRpc, RaftTransport, TransportError},
 };
+
+/// A voter that speaks Kafka's Raft protocol: a Kedge voter, or a test's model of Apache Kafka.
+#[async_trait]
+pub trait KafkaVoter: Send + Sync {
+    /// Answers Fetch and FetchSnapshot, and BeginQuorumEpoch and EndQuorumEpoch.
+    async fn answer(&self, from: i32, request: KafkaRequest) -> KafkaResponse;
+    /// Answers Vote.
+    async fn vote(&self, candidacy: Candidacy) -> VoterResponse;
+}
+
+#[async_trait]
+impl KafkaVoter for RaftNode {
+    async fn answer(&self, from: i32, request: KafkaRequest) -> KafkaResponse {
+        let log = self.metadata_log();
+        let request = match request {
+            KafkaRequest::Fetch(ask) => {
+                if log.fetch_verdict(ask).0 == FetchVerdict::Records {
+                    log.on_observer_fetch(from, ask.fetch_offset);
+                    log.wait_for_growth(ask.fetch_offset, Duration::from_millis(ask.max_wait_ms as u64)).await;
+                }
+                let (verdict, state) = log.fetch_verdict(ask);
+                let body = match verdict {
+                    FetchVerdict::Error(error) => KafkaBody::Code(error),
+                    FetchVerdict::Snapshot(id) => KafkaBody::Snapshot(id),
+                    FetchVerdict::Diverging(end) => KafkaBody::Diverging(end),
+                    FetchVerdict::Records => {
+                        let records = log.read(ask.fetch_offset, CHUNK_SIZE_BYTES).expect("the log is readable");
+                        KafkaBody::Records { records, high_watermark: state.high_watermark }
+                    }
+                };
+                return KafkaResponse { leader: state.leader, body };
+            }
+            KafkaRequest::FetchSnapshot { epoch, snapshot_id, position } => {
+                let (chunk, state) =
+                    log.read_snapshot(epoch, snapshot_id, position, CHUNK_SIZE_BYTES).expect("it is readable");
+                return KafkaResponse {
+                    leader: state.leader,
+                    body: chunk.map_or_else(KafkaBody::Code, KafkaBody::SnapshotChunk),
+                };
+            }
+            KafkaRequest::BeginEpoch { epoch } => VoterRequest::BeginEpoch { leader_id: from, epoch },
+            KafkaRequest::EndEpoch { epoch, .. } => VoterRequest::EndEpoch { leader_id: from, epoch },
+        };
+        let response = self.answer_voter(request).await;
+        KafkaResponse { leader: response.leader, body: KafkaBody::Code(response.error) }
+    }
+
+    async fn vote(&self, candidacy: Candidacy) -> VoterResponse {
+        self.answer_voter(VoterRequest::Vote(candidacy)).await
+    }
+}
+
+/// Small, so that a test's log and snapshots take several responses.
+const CHUNK_SIZE_BYTES: usize = 2_000;
+
+#[derive(Clone)]
+enum Plugged {
+    Kedge(RaftNode),
+    ApacheKafka(Arc<dyn KafkaVoter>),
+}
+
+impl Plugged {
+    fn as_kafka_voter(&self) -> &dyn KafkaVoter {
+        match self {
+            Plugged::Kedge(node) => node,
+            Plugged::ApacheKafka(voter) => &**voter,
+        }
+    }
+}
 
 /// The network between the voters of a process.
 #[derive(Default)]
@@ -23,7 +96,7 @@ pub struct InProcessNetwork {
 
 #[derive(Default)]
 struct State {
-    nodes: BTreeMap<i32, RaftNode>,
+    nodes: BTreeMap<i32, Plugged>,
     cut: BTreeSet<(i32, i32)>,
     blocked_listeners: BTreeSet<i32>,
     delay_ms_max: u64,
@@ -51,7 +124,23 @@ impl InProcessNetwork {
 
     /// Makes a node reachable, in place of an earlier one of the same id.
     pub fn plug(&self, node: &RaftNode) {
-        self.state().nodes.insert(node.node_id(), node.clone());
+        self.state().nodes.insert(node.node_id(), Plugged::Kedge(node.clone()));
+    }
+
+    /// The same for a model of Apache Kafka.
+    pub fn plug_apache_kafka(&self, node_id: i32, voter: Arc<dyn KafkaVoter>) {
+        self.state().nodes.insert(node_id, Plugged::ApacheKafka(voter));
+    }
+
+    /// Carries a Vote request, which Kedge never sends.
+    pub async fn ask_for_vote(
+        &self,
+        to: i32,
+        candidacy: Candidacy,
+        timeout: Duration,
+    ) -> Result<VoterResponse, TransportError> {
+        let answer = async move |node: Plugged| node.as_kafka_voter().vote(candidacy).await;
+        self.carry(candidacy.candidate_id, to, 0, timeout, answer).await
     }
 
     /// Makes a node unreachable for good.
@@ -97,7 +186,7 @@ impl InProcessNetwork {
         bytes_per_second.map_or(Duration::ZERO, |rate| Duration::from_secs(1) * size_bytes as u32 / rate)
     }
 
-    fn route(&self, from: i32, to: i32) -> Option<(RaftNode, u64, bool)> {
+    fn route(&self, from: i32, to: i32) -> Option<(Plugged, u64, bool)> {
         let mut state = self.state();
         if state.cut.contains(&(from, to)) {
             return None;
@@ -107,6 +196,35 @@ impl InProcessNetwork {
         let lost =
             state.lose_replies_in_100 > 0 && split_mix::next(&mut state.random) % 100 < state.lose_replies_in_100;
         state.nodes.get(&to).cloned().map(|node| (node, delay_ms, lost))
+    }
+
+    async fn carry<T, F: Future<Output = T>>(
+        &self,
+        from: i32,
+        target: i32,
+        size_bytes: usize,
+        timeout: Duration,
+        answer: impl FnOnce(Plugged) -> F,
+    ) -> Result<T, TransportError> {
+        let unreachable = |problem: &str| TransportError::Unreachable { target, problem: problem.to_owned() };
+        if self.state().blocked_listeners.contains(&target) {
+            return Err(unreachable("its listener is blocked"));
+        }
+        let Some((node, delay_ms, lost)) = self.route(from, target) else {
+            return Err(unreachable("the link is cut"));
+        };
+        let delay = Duration::from_millis(delay_ms) + self.sending_time(size_bytes);
+        let answer = tokio::time::timeout(timeout, async {
+            if delay > Duration::ZERO {
+                tokio::time::sleep(delay).await;
+            }
+            answer(node).await
+        });
+        let answer = answer.await.map_err(|_| TransportError::TimedOut { target, timeout })?;
+        if lost || self.route(target, from).is_none() {
+            return Err(TransportError::TimedOut { target, timeout });
+        }
+        Ok(answer)
     }
 }
 
@@ -124,24 +242,22 @@ impl RaftTransport for InProcessTransport {
         request: Bytes,
         timeout: Duration,
     ) -> Result<Bytes, TransportError> {
-        let unreachable = |problem: &str| TransportError::Unreachable { target, problem: problem.to_owned() };
-        if self.network.state().blocked_listeners.contains(&target) {
-            return Err(unreachable("its listener is blocked"));
-        }
-        let Some((node, delay_ms, lost)) = self.network.route(self.node_id, target) else {
-            return Err(unreachable("the link is cut"));
+        let size_bytes = request.len();
+        let answer = async move |node: Plugged| match node {
+            Plugged::Kedge(node) => Ok(node.handle_rpc(rpc, request).await),
+            Plugged::ApacheKafka(_) => Err(TransportError::ApacheKafka { target }),
         };
-        let delay = Duration::from_millis(delay_ms) + self.network.sending_time(request.len());
-        let answer = tokio::time::timeout(timeout, async {
-            if delay > Duration::ZERO {
-                tokio::time::sleep(delay).await;
-            }
-            node.handle_rpc(rpc, request).await
-        });
-        let answer = answer.await.map_err(|_| TransportError::TimedOut { target, timeout })?;
-        if lost || self.network.route(target, self.node_id).is_none() {
-            return Err(TransportError::TimedOut { target, timeout });
-        }
-        Ok(answer)
+        self.network.carry(self.node_id, target, size_bytes, timeout, answer).await?
+    }
+
+    async fn call_kafka(
+        &self,
+        target: i32,
+        request: KafkaRequest,
+        timeout: Duration,
+    ) -> Result<KafkaResponse, TransportError> {
+        let from = self.node_id;
+        let answer = async move |node: Plugged| node.as_kafka_voter().answer(from, request).await;
+        self.network.carry(from, target, 0, timeout, answer).await
     }
 }

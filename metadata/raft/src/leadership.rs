@@ -12,9 +12,8 @@
 //! applied too, and only this node's own proposals can advance the next offset.
 
 use std::{
-    collections::BTreeMap,
+    collections::{BTreeMap, BTreeSet},
     io,
-    path::PathBuf,
     sync::{
         Arc, Mutex, MutexGuard,
         atomic::{AtomicBool, AtomicU64, Ordering},
@@ -22,19 +21,19 @@ use std::{
     time::Duration,
 };
 
-use kedge_metadata_store::Observed;
+use kedge_metadata_store::{Observed, handover::Election};
 use openraft::{RaftMetrics, ServerState};
-use serde_json::json;
 use tokio::{sync::watch, time::Instant};
 
 use crate::{
     Clock,
     check_quorum::CheckQuorum,
+    config::RaftNodeConfig,
     entry::{Applied, MetadataEntry},
-    files,
     newcomer::Newcomer,
+    quorum_state::{Access, QuorumState},
     state_machine::Shared,
-    types::{Raft, leader_epoch_of},
+    types::{Raft, epoch_of, kafka_node_id, leader_epoch_of},
 };
 
 type Metrics = watch::Receiver<RaftMetrics<u64, openraft::EmptyNode>>;
@@ -54,6 +53,8 @@ pub(crate) struct Leadership {
     pub(crate) shutting_down: AtomicBool,
     /// When each voter last answered us, in milliseconds.
     pub(crate) contacts: Arc<Mutex<BTreeMap<i32, i64>>>,
+    /// The voters that were running Apache Kafka when they were last called.
+    pub(crate) apache_voters: Arc<Mutex<BTreeSet<i32>>>,
     /// Until when this node lets others win, after a resignation.
     pub(crate) standing_back: Mutex<Option<(i32, Instant)>>,
     /// Raft terms that began while this process ran.
@@ -189,15 +190,20 @@ async fn establish_term(leadership: &Leadership, raft: &Raft, shared: &Shared, t
     }
 }
 
+/// Notes the term, from which a single Apache Kafka voter would count on. A voter of a larger quorum writes the form that Apache Kafka
+/// refuses, because its metadata log can lack changes that it has acknowledged.
+pub(crate) fn write_quorum_state(config: &RaftNodeConfig, term: u64, current_leader: Option<u64>) -> io::Result<()> {
+    let election = Election { epoch: epoch_of(term), leader_id: current_leader.map(kafka_node_id), voted_id: None };
+    QuorumState::write(config, election, if config.voter_ids.len() > 1 { Access::KedgeOnly } else { Access::Any })
+}
+
 /// What is done on the side: depositions are told, `quorum-state` is kept, snapshots are cut, a resigned leader comes back.
 pub(crate) struct Housekeeping {
+    pub(crate) config: RaftNodeConfig,
     pub(crate) leadership: Arc<Leadership>,
     pub(crate) raft: Raft,
     pub(crate) shared: Arc<Shared>,
     pub(crate) newcomer: Arc<Newcomer>,
-    pub(crate) dir: PathBuf,
-    pub(crate) snapshot_interval_bytes: u64,
-    pub(crate) snapshot_interval_ms: i64,
 }
 
 impl Housekeeping {
@@ -224,7 +230,7 @@ impl Housekeeping {
             let standing_back = self.return_from_standing_back(term);
             if written != Some((term, current_leader)) {
                 // Only a hint for tools and for Apache's own start; losing it costs nothing.
-                if let Err(error) = self.write_quorum_state(term, current_leader) {
+                if let Err(error) = write_quorum_state(&self.config, term, current_leader) {
                     tracing::warn!(%error, "cannot write the quorum-state file");
                 }
                 written = Some((term, current_leader));
@@ -253,7 +259,7 @@ impl Housekeeping {
             return;
         }
         self.leadership.end_term(controller_term);
-        let controller_epoch = leader_epoch_of(term).unwrap_or(i32::MAX);
+        let controller_epoch = epoch_of(term);
         tracing::info!(
             controller_term,
             controller_epoch,
@@ -274,28 +280,14 @@ impl Housekeeping {
         false
     }
 
-    /// In Apache's form, with the epoch that this node is in: Apache's next start counts on from there.
-    fn write_quorum_state(&self, term: u64, current_leader: Option<u64>) -> io::Result<()> {
-        let state = json!({
-            "clusterId": "",
-            "leaderId": current_leader.map_or(-1, |leader| leader as i64),
-            "leaderEpoch": term,
-            "votedId": -1,
-            "appliedOffset": 0,
-            "currentVoters": self.leadership.voter_ids.iter().map(|id| json!({"voterId": id})).collect::<Vec<_>>(),
-            "data_version": 0,
-        });
-        files::replace(&self.dir.join("quorum-state"), state.to_string().as_bytes())
-    }
-
     async fn maybe_snapshot(&self, last_snapshot_ms: &mut i64) {
         let now_ms = (self.leadership.clock)();
         let due = {
             let core = self.shared.core();
             let grown = core.stable.end_offset > core.latest_snapshot_id().map_or(0, |id| id.end_offset);
-            let large = core.bytes_since_snapshot >= self.snapshot_interval_bytes;
-            let old = self.snapshot_interval_ms > 0 && now_ms - *last_snapshot_ms >= self.snapshot_interval_ms;
-            grown && !core.is_in_transaction() && (large || old)
+            grown
+                && !core.is_in_transaction()
+                && self.config.is_snapshot_due(core.bytes_since_snapshot, now_ms - *last_snapshot_ms)
         };
         if due {
             *last_snapshot_ms = now_ms;

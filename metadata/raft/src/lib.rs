@@ -7,7 +7,7 @@
 //! A *Raft term* is Kafka's leader epoch. A *controller term* is the time during which this node is the active controller. It begins
 //! after the node has won a Raft term, and it ends when the node resigns or loses the leadership.
 //!
-//! Begin with [`node`], then read [`store`].
+//! Begin with [`node`], then read `openraft_voter` and `openraft_store`.
 //!
 //! - [`node`]: [`RaftNode`], one voter. It starts, stops and answers the RPCs of other voters.
 //! - [`store`]: [`RaftStore`], the implementation of `MetadataStore` that the controller runtime uses.
@@ -21,6 +21,8 @@
 //! controller term), `newcomer` (a voter with an empty directory) and `check_quorum` (when a leader resigns). `state_machine`, `network`
 //! and `rpc` connect these to openraft.
 //!
+//! While Apache Kafka has the quorum, the voter is `passive` instead, and openraft is stopped. `handover` changes between the two modes.
+//!
 //! ```text
 //! commit ─▶ EntryBuilder ─▶ openraft ─▶ wal (fsync, quorum) ─▶ core.apply ─▶ derived log ─▶ observers
 //!                                                                       └──▶ image, Observed ─▶ controller, local broker
@@ -28,6 +30,7 @@
 
 mod check_quorum;
 mod codec;
+pub mod config;
 mod control;
 mod core;
 pub mod crash_points;
@@ -37,32 +40,42 @@ pub mod entry;
 pub mod epochs;
 mod files;
 mod foreign;
+mod handover;
 #[cfg(feature = "test-util")]
 pub mod in_process;
 mod leadership;
 pub mod limits;
 pub mod metadata_log;
+mod mode;
 mod network;
 mod newcomer;
 pub mod node;
 pub mod observers;
+mod openraft_log;
+mod openraft_store;
+mod openraft_voter;
+mod passive;
+mod quorum_state;
 mod rpc;
 mod sealed;
 mod snapshot;
 mod state_machine;
 pub mod store;
+mod tasks;
 pub mod transport;
 pub mod types;
 pub mod verdict;
 pub mod wal;
 
 pub use codec::CodecError;
+pub use config::{RaftNodeConfig, StartError, Timeouts};
 pub use core::Retention;
+pub use handover::HandoverError;
 pub use metadata_log::{MetadataLog, SnapshotChunk};
-pub use node::{RaftNode, RaftNodeConfig, StartError, Timeouts};
+pub use node::RaftNode;
 pub use state_machine::{Progress, StateMachine};
 pub use store::RaftStore;
-pub use transport::{RaftRpc, RaftTransport, TransportError};
+pub use transport::{KafkaBody, KafkaRequest, KafkaResponse, RaftRpc, RaftTransport, TransportError};
 pub use wal::WriteThread;
 
 #[cfg(test)]

@@ -22,12 +22,12 @@ use crate::{
     Clock,
     check_quorum::CheckQuorum,
     codec::CodecError,
+    config::Timeouts,
     elections::Elections,
     limits::{APPEND_BYTES_PER_SECOND_MIN, RPC_SIZE_BYTES_MAX},
-    node::Timeouts,
     rpc::{self, Address, Answer},
-    transport::{RaftRpc, RaftTransport, TransportError},
-    types::{Raft, TypeConfig, Vote, kafka_node_id, leader_epoch_of},
+    transport::{KafkaRequest, RaftRpc, RaftTransport, TransportError},
+    types::{Raft, TypeConfig, Vote, epoch_of, kafka_node_id, leader_epoch_of, raft_node_id, term_of},
 };
 
 /// Pause before a voter that could not be reached is tried again.
@@ -43,12 +43,15 @@ pub(crate) fn time_limit(timeouts: &Timeouts, size_bytes: usize) -> Duration {
 pub(crate) struct Network {
     pub(crate) cluster_id: String,
     pub(crate) node_id: i32,
+    pub(crate) generation: i32,
     pub(crate) transport: Arc<dyn RaftTransport>,
     pub(crate) clock: Clock,
     /// When each voter last answered, in milliseconds.
     pub(crate) contacts: Arc<Mutex<BTreeMap<i32, i64>>>,
     /// Voters that did not answer when they were last called.
     pub(crate) lost: Arc<Mutex<BTreeSet<i32>>>,
+    /// Voters that were running Apache Kafka when they were last called.
+    pub(crate) apache_voters: Arc<Mutex<BTreeSet<i32>>>,
     pub(crate) timeouts: Timeouts,
     pub(crate) elections: Arc<Elections>,
     pub(crate) check_quorum: Arc<Mutex<CheckQuorum>>,
@@ -57,6 +60,39 @@ pub(crate) struct Network {
 impl Network {
     fn check_quorum(&self) -> MutexGuard<'_, CheckQuorum> {
         self.check_quorum.lock().expect("no panic while locked")
+    }
+
+    fn address(&self, to: i32) -> Address {
+        Address { cluster_id: self.cluster_id.clone(), from: self.node_id, to, generation: self.generation }
+    }
+
+    /// Notes how a call ended, and logs what is new about it.
+    fn note_outcome(&self, target: i32, error: Option<&TransportError>) {
+        let mut apache_voters = self.apache_voters.lock().expect("no panic while locked");
+        if let Some(TransportError::ApacheKafka { .. }) = error {
+            if apache_voters.insert(target) {
+                tracing::info!("controller {target} runs Apache Kafka, and does not count towards Kedge's majority");
+            }
+            return;
+        }
+        apache_voters.remove(&target);
+        match error {
+            _ if !self.is_news(target, error.is_none()) => {}
+            None => tracing::info!("controller {target} is reachable again"),
+            Some(error) => tracing::warn!("{error}; further failures are not logged until it is reachable again"),
+        }
+    }
+
+    /// If the voter runs Apache Kafka, tells it who leads, so that it fetches. If its epoch is higher, it follows nobody until the term has
+    /// passed it, so this returns a vote that makes openraft hold an election.
+    async fn begin_epoch_on_apache(&self, target: i32, vote: Vote) -> Option<Vote> {
+        if !self.apache_voters.lock().expect("no panic while locked").contains(&target) {
+            return None;
+        }
+        let epoch = epoch_of(vote.leader_id().term);
+        let response = self.transport.call_kafka(target, KafkaRequest::BeginEpoch { epoch }, self.timeouts.silence);
+        let its_epoch = response.await.ok()?.leader.leader_epoch;
+        (epoch < its_epoch && its_epoch < i32::MAX).then(|| Vote::new(term_of(its_epoch), raft_node_id(target)))
     }
 
     fn note_append_answer(&self, voter_id: i32, answer: &Answer<AppendEntriesResponse<u64>>) {
@@ -81,8 +117,7 @@ impl Network {
             let leader_id = metrics.borrow_and_update().current_leader.map(kafka_node_id);
             let probe = async {
                 let Some(to) = leader_id.filter(|id| *id != self.node_id) else { return std::future::pending().await };
-                let request =
-                    rpc::probe_request(&Address { cluster_id: self.cluster_id.clone(), from: self.node_id, to });
+                let request = rpc::probe_request(&self.address(to));
                 // Only its arrival matters, and the leader judges that.
                 let _ = tokio::join!(
                     self.transport.call(to, RaftRpc::Pulse, request, self.timeouts.silence),
@@ -123,7 +158,7 @@ type Failure<E> = RPCError<u64, openraft::EmptyNode, RaftError<u64, E>>;
 
 impl Connection {
     fn address(&self) -> Address {
-        Address { cluster_id: self.network.cluster_id.clone(), from: self.network.node_id, to: self.target }
+        self.network.address(self.target)
     }
 
     async fn call<T, E>(&self, rpc: RaftRpc, request: Bytes, timeout: Duration) -> Result<Answer<T>, Failure<E>>
@@ -132,14 +167,11 @@ impl Connection {
         E: std::error::Error,
     {
         let answer = self.network.transport.call(self.target, rpc, request, timeout).await;
-        if self.network.is_news(self.target, answer.is_ok()) {
-            match &answer {
-                Ok(_) => tracing::info!("controller {} is reachable again", self.target),
-                Err(error) => tracing::warn!("{error}; further failures are not logged until it is reachable again"),
-            }
-        }
+        self.network.note_outcome(self.target, answer.as_ref().err());
         let answer = answer.map_err(|error| match &error {
-            TransportError::Unreachable { .. } => RPCError::Unreachable(Unreachable::new(&error)),
+            TransportError::Unreachable { .. } | TransportError::ApacheKafka { .. } => {
+                RPCError::Unreachable(Unreachable::new(&error))
+            }
             TransportError::TimedOut { .. } => RPCError::Network(NetworkError::new(&error)),
         })?;
         let answer =
@@ -190,9 +222,13 @@ impl RaftNetwork<TypeConfig> for Connection {
         }
         let time_limit = time_limit(&self.network.timeouts, bytes.len());
         let answer = tokio::select! {
-            answer = self.call(RaftRpc::Append, bytes, time_limit) => answer?,
+            answer = self.call(RaftRpc::Append, bytes, time_limit) => answer,
             never = self.pulse(request.vote) => never,
         };
+        if let Some(vote) = self.network.begin_epoch_on_apache(self.target, request.vote).await {
+            return Ok(AppendEntriesResponse::HigherVote(vote));
+        }
+        let answer = answer?;
         self.network.note_append_answer(self.target, &answer);
         Ok(answer.body)
     }
@@ -204,10 +240,14 @@ impl RaftNetwork<TypeConfig> for Connection {
     ) -> Result<InstallSnapshotResponse<u64>, Failure<InstallSnapshotError>> {
         self.check_not_muted(request.vote)?;
         let bytes = rpc::snapshot_request(&self.address(), &request);
-        let answer: Answer<Result<InstallSnapshotResponse<u64>, InstallSnapshotError>> = tokio::select! {
-            answer = self.call(RaftRpc::Snapshot, bytes, option.hard_ttl()) => answer?,
+        let answer = tokio::select! {
+            answer = self.call(RaftRpc::Snapshot, bytes, option.hard_ttl()) => answer,
             never = self.pulse(request.vote) => never,
         };
+        if let Some(vote) = self.network.begin_epoch_on_apache(self.target, request.vote).await {
+            return Ok(InstallSnapshotResponse { vote });
+        }
+        let answer: Answer<Result<InstallSnapshotResponse<u64>, InstallSnapshotError>> = answer?;
         if answer.body.as_ref().is_ok_and(|response| response.vote == request.vote) {
             self.network.check_quorum().answered(self.target, answer.sends_probes, Instant::now());
         }
@@ -245,12 +285,14 @@ mod tests {
     use tokio::sync::Notify;
 
     use super::*;
-    use crate::elections::ElectionClock;
+    use crate::{elections::ElectionClock, transport::KafkaResponse};
 
     fn network() -> Network {
         Network {
             cluster_id: "cluster".to_owned(),
             node_id: 1,
+            generation: 0,
+            apache_voters: Arc::default(),
             transport: crate::in_process::InProcessNetwork::new(1).transport(1),
             clock: Arc::new(|| 0),
             contacts: Arc::default(),
@@ -298,6 +340,10 @@ mod tests {
                 return Err(TransportError::TimedOut { target, timeout });
             }
             Ok(rpc::answered(&AppendEntriesResponse::<u64>::Success))
+        }
+
+        async fn call_kafka(&self, _: i32, _: KafkaRequest, _: Duration) -> Result<KafkaResponse, TransportError> {
+            unreachable!("the other voter runs Kedge")
         }
     }
 

@@ -20,7 +20,7 @@ use std::{
     },
 };
 
-use openraft::raft::{AppendEntriesRequest, AppendEntriesResponse, VoteRequest};
+use openraft::raft::{AppendEntriesRequest, VoteRequest};
 
 use crate::{
     files,
@@ -44,17 +44,24 @@ fn says_something(last_log_id: Option<LogId>) -> bool {
     last_log_id.is_some_and(|log_id| log_id.index > FORMING_INDEX)
 }
 
+/// The file that exists while the voter of this directory is a newcomer.
+pub(crate) fn path(dir: &Path) -> PathBuf {
+    dir.join("kedge-newcomer")
+}
+
+/// Makes the voter of this directory a newcomer.
+pub(crate) fn mark(dir: &Path) -> io::Result<()> {
+    files::replace(&path(dir), b"This voter started with an empty directory and has not caught up with a leader.\n")
+}
+
 impl Newcomer {
     /// Looks at the directory before the Raft log is made in it. Errors: the file cannot be written.
     pub(crate) fn open(dir: &Path, raft_log_dir: &Path, voters_count: usize) -> io::Result<Newcomer> {
-        let path = dir.join("kedge-newcomer");
+        let path = path(dir);
         let is_new = !raft_log_dir.exists() && voters_count > 1;
         if is_new {
             files::create_dir(dir)?;
-            files::replace(
-                &path,
-                b"This voter started with an empty directory and has not caught up with a leader.\n",
-            )?;
+            mark(dir)?;
         }
         let holds_back = is_new || path.exists();
         if holds_back {
@@ -119,19 +126,6 @@ impl Newcomer {
         })
     }
 
-    /// Looks at what a leader sent and how it was answered; with everything the leader has committed, holding back ends.
-    pub(crate) fn appended(
-        &self,
-        last_sent: Option<LogId>,
-        leader_commit: Option<LogId>,
-        answer: &AppendEntriesResponse<u64>,
-    ) {
-        let is_all = says_something(leader_commit) && last_sent >= leader_commit;
-        if is_all && matches!(answer, AppendEntriesResponse::Success) {
-            self.settle();
-        }
-    }
-
     /// Keeps RPCs that are still being handled from deleting the file.
     pub(crate) fn close(&self) {
         *self.is_closed.lock().expect("no panic while locked") = true;
@@ -167,7 +161,33 @@ fn is_first_of_quorum(request: &AppendEntriesRequest<TypeConfig>) -> bool {
         && entries.all(|entry| entry.log_id.leader_id.term == own_term)
 }
 
+/// Whether a voter that accepts this request has everything that was ever committed. A leader knows how much that is only when it has
+/// committed an entry of its own term.
+pub(crate) fn completes_the_log(request: &AppendEntriesRequest<TypeConfig>) -> bool {
+    let is_current = request.leader_commit.is_some_and(|commit| commit.leader_id.term == request.vote.leader_id().term);
+    is_current && last_sent(request) >= request.leader_commit
+}
+
 /// The last entry that a leader's request vouches for.
-pub(crate) fn last_sent(request: &AppendEntriesRequest<TypeConfig>) -> Option<LogId> {
+fn last_sent(request: &AppendEntriesRequest<TypeConfig>) -> Option<LogId> {
     request.entries.last().map_or(request.prev_log_id, |entry| Some(entry.log_id))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::types::{Vote, log_id};
+
+    /// The entries between that commit and the leader's term may have been committed with this voter's lost acknowledgement.
+    #[test]
+    fn a_commit_of_an_earlier_term_does_not_end_the_holding_back() {
+        let request = |commit_term| AppendEntriesRequest {
+            vote: Vote::new_committed(5, 1),
+            prev_log_id: Some(log_id(commit_term, 10)),
+            entries: Vec::new(),
+            leader_commit: Some(log_id(commit_term, 10)),
+        };
+        assert!(!completes_the_log(&request(4)));
+        assert!(completes_the_log(&request(5)));
+    }
 }

@@ -1,15 +1,17 @@
 //! The bytes of RPCs between voters.
 //!
 //! ```text
-//! request:  u8 format, cluster id, i32 from, i32 to, then
+//! request:  u8 format, cluster id, i32 from, i32 to, in format 2 the i32 generation, then
 //!   append:   JSON {vote, prev_log_id, leader_commit}, u32 count, entries as in the write-ahead log
 //!   vote:     JSON VoteRequest
 //!   snapshot: JSON {vote, meta, offset, done}, chunk
+//!   handover: JSON HandoverRpc
 //! answer:   u8 status (0 answered, 1 refused), then JSON of openraft's answer, or the reason as text
 //!           after the JSON, u8 1 if the voter probes its leader; older versions neither write nor read it
 //! ```
 //!
-//! A request names its cluster and both ends, so that a stale address or another cluster's controller is refused.
+//! A request names its cluster and both ends, so that a stale address or another cluster's controller is refused. Generation 0 uses
+//! format 1, which older versions read.
 
 use bytes::{BufMut, Bytes};
 use openraft::raft::{AppendEntriesRequest, InstallSnapshotRequest, VoteRequest};
@@ -17,11 +19,13 @@ use serde::{Deserialize, Serialize, de::DeserializeOwned};
 
 use crate::{
     codec::{CodecError, Reader, put_bytes, put_json},
+    transport::RaftRpc,
     types::{LogId, SnapshotMeta, TypeConfig, Vote, raft_node_id},
     wal::frame::{put_entry, read_entry},
 };
 
 const FORMAT: u8 = 1;
+const FORMAT_WITH_GENERATION: u8 = 2;
 const ANSWERED: u8 = 0;
 const REFUSED: u8 = 1;
 const SENDS_PROBES: u8 = 1;
@@ -32,6 +36,18 @@ pub(crate) struct Address {
     pub(crate) cluster_id: String,
     pub(crate) from: i32,
     pub(crate) to: i32,
+    /// The sender's generation: see [`kedge_metadata_store::handover`].
+    pub(crate) generation: i32,
+}
+
+/// What Kedge's voters tell each other in a handover.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub(crate) enum HandoverRpc {
+    /// To the leader: the sender has stopped its openraft, and asks for a commit without it.
+    CommitBarrier,
+    /// The seal of the sender's generation is committed.
+    Sealed,
 }
 
 #[derive(Serialize, Deserialize)]
@@ -50,10 +66,13 @@ struct SnapshotHead {
 }
 
 fn put_address(address: &Address) -> Vec<u8> {
-    let mut out = vec![FORMAT];
+    let mut out = vec![if address.generation == 0 { FORMAT } else { FORMAT_WITH_GENERATION }];
     put_bytes(&mut out, address.cluster_id.as_bytes());
     out.put_i32(address.from);
     out.put_i32(address.to);
+    if address.generation != 0 {
+        out.put_i32(address.generation);
+    }
     out
 }
 
@@ -61,13 +80,17 @@ fn put_address(address: &Address) -> Vec<u8> {
 pub(crate) fn read_address(request: Bytes) -> Result<(Address, Bytes), CodecError> {
     let mut reader = Reader(request);
     let format = reader.u8("RPC format")?;
-    if format != FORMAT {
-        return Err(CodecError::new("RPC format", format!("unknown format {format}, expected {FORMAT}")));
+    if format != FORMAT && format != FORMAT_WITH_GENERATION {
+        return Err(CodecError::new("RPC format", format!("unknown format {format}")));
     }
     let cluster_id = reader.bytes("RPC cluster ID")?;
     let cluster_id = std::str::from_utf8(&cluster_id).map_err(|error| CodecError::new("RPC cluster ID", error))?;
-    let address =
-        Address { cluster_id: cluster_id.to_owned(), from: reader.i32("RPC sender")?, to: reader.i32("RPC target")? };
+    let address = Address {
+        cluster_id: cluster_id.to_owned(),
+        from: reader.i32("RPC sender")?,
+        to: reader.i32("RPC target")?,
+        generation: if format == FORMAT { 0 } else { reader.i32("RPC generation")? },
+    };
     Ok((address, reader.0))
 }
 
@@ -133,6 +156,29 @@ pub(crate) fn read_snapshot(body: Bytes) -> Result<InstallSnapshotRequest<TypeCo
     let data = reader.bytes("snapshot chunk")?.to_vec();
     reader.end("snapshot request")?;
     Ok(InstallSnapshotRequest { vote, meta, offset, data, done })
+}
+
+pub(crate) fn handover_request(address: &Address, request: HandoverRpc) -> Bytes {
+    let mut out = put_address(address);
+    put_json(&mut out, &request);
+    Bytes::from(out)
+}
+
+pub(crate) fn read_handover(body: Bytes) -> Result<HandoverRpc, CodecError> {
+    let mut reader = Reader(body);
+    let request = reader.json("handover request")?;
+    reader.end("handover request")?;
+    Ok(request)
+}
+
+/// The term of the leader that sent a request. None for a request that any voter may send.
+pub(crate) fn leader_term(rpc: RaftRpc, body: Bytes) -> Result<Option<u64>, CodecError> {
+    let vote = match rpc {
+        RaftRpc::Append | RaftRpc::Pulse => Reader(body).json::<AppendHead>("append request")?.vote,
+        RaftRpc::Snapshot => Reader(body).json::<SnapshotHead>("snapshot request")?.vote,
+        RaftRpc::Vote | RaftRpc::Handover => return Ok(None),
+    };
+    Ok(Some(vote.leader_id().term).filter(|term| *term > 0))
 }
 
 /// An answer.

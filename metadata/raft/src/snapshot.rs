@@ -95,6 +95,11 @@ fn stem(id: OffsetAndEpoch) -> String {
     format!("{:020}-{:010}", id.end_offset, id.leader_epoch)
 }
 
+/// The `.checkpoint` file of a snapshot.
+pub(crate) fn checkpoint_path(dir: &Path, id: OffsetAndEpoch) -> PathBuf {
+    dir.join(format!("{}.checkpoint", stem(id)))
+}
+
 /// The id in a snapshot's file name.
 pub(crate) fn id_of(path: &Path) -> Option<OffsetAndEpoch> {
     let (end_offset, leader_epoch) = path.file_stem()?.to_str()?.split_once('-')?;
@@ -198,7 +203,7 @@ fn write_files(
         checkpoint_size_bytes: checkpoint.len() as u64,
         checkpoint_crc32c: crc32c::crc32c(checkpoint),
     };
-    let path = dir.join(format!("{stem}.checkpoint"));
+    let path = checkpoint_path(dir, point.snapshot_id());
     files::replace(&path, checkpoint)?;
     crash.hit("snapshot.checkpoint-written")?;
     files::replace(&dir.join(format!("{stem}.kedge")), &sealed::seal(&companion))?;

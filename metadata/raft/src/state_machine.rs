@@ -25,6 +25,8 @@ pub struct Progress {
     pub high_watermark: i64,
     /// Leader epoch of its last record.
     pub leader_epoch: i32,
+    /// A seal has been applied, so the log will not grow under openraft.
+    pub is_sealed: bool,
 }
 
 /// One node's applied state, shared by the state machine, the store and the observers' log.
@@ -63,7 +65,11 @@ impl Shared {
     fn publish(&self) {
         let progress = {
             let core = self.core();
-            Progress { high_watermark: core.applied.end_offset, leader_epoch: core.applied.leader_epoch }
+            Progress {
+                high_watermark: core.applied.end_offset,
+                leader_epoch: core.applied.leader_epoch,
+                is_sealed: core.is_sealed,
+            }
         };
         self.progress.send_if_modified(|known| std::mem::replace(known, progress) != progress);
         let index = self.core().written_index();

@@ -4,6 +4,10 @@ use std::time::Duration;
 
 use async_trait::async_trait;
 use bytes::Bytes;
+use kedge_metadata_store::{FetchAsk, LeaderAndEpoch, OffsetAndEpoch};
+use kedge_protocol::ErrorCode;
+
+use crate::SnapshotChunk;
 
 /// The kinds of RPC between voters. Bodies are opaque to the transport.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -17,6 +21,65 @@ pub enum RaftRpc {
     Vote,
     /// One chunk of a snapshot. Send these on a connection of their own: a heartbeat must not wait behind one.
     Snapshot,
+    /// A step of a handover.
+    Handover,
+}
+
+/// What a Kedge voter sends in Kafka's Raft protocol.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum KafkaRequest {
+    /// Fetch, by a passive voter. It acknowledges everything before its offset.
+    Fetch(FetchAsk),
+    /// FetchSnapshot, by a passive voter.
+    FetchSnapshot {
+        /// The sender's epoch.
+        epoch: i32,
+        /// The snapshot.
+        snapshot_id: OffsetAndEpoch,
+        /// The first byte to send.
+        position: i64,
+    },
+    /// BeginQuorumEpoch: the sender leads this epoch.
+    BeginEpoch {
+        /// The epoch.
+        epoch: i32,
+    },
+    /// EndQuorumEpoch: the sender no longer leads this epoch.
+    EndEpoch {
+        /// The epoch.
+        epoch: i32,
+        /// The voter that should become a candidate at once.
+        successor_id: i32,
+    },
+}
+
+/// The response to a [`KafkaRequest`].
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct KafkaResponse {
+    /// The leader according to the voter that responds.
+    pub leader: LeaderAndEpoch,
+    /// The rest.
+    pub body: KafkaBody,
+}
+
+/// See [`KafkaResponse`].
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum KafkaBody {
+    /// The partition's error code. BeginQuorumEpoch and EndQuorumEpoch have nothing else.
+    Code(ErrorCode),
+    /// Batches from the fetch offset on. The last one may be incomplete.
+    Records {
+        /// The batches.
+        records: Bytes,
+        /// The leader's high watermark, or −1 while it does not know it.
+        high_watermark: i64,
+    },
+    /// The logs diverge: this is where the epoch ends on the leader.
+    Diverging(OffsetAndEpoch),
+    /// The leader no longer has the fetch offset, and offers this snapshot.
+    Snapshot(OffsetAndEpoch),
+    /// A piece of a snapshot.
+    SnapshotChunk(SnapshotChunk),
 }
 
 /// Why no answer came back.
@@ -38,6 +101,12 @@ pub enum TransportError {
         /// The time it was given.
         timeout: Duration,
     },
+    /// Nothing was sent, because the voter does not know Kedge's RPCs.
+    #[error("controller {target} runs Apache Kafka")]
+    ApacheKafka {
+        /// The voter's node id.
+        target: i32,
+    },
 }
 
 /// Carries an RPC to a voter and its answer back.
@@ -46,4 +115,13 @@ pub trait RaftTransport: Send + Sync + 'static {
     /// Calls [`crate::RaftNode::handle_rpc`] on the node `target`. Dropped by the caller after `timeout`.
     async fn call(&self, target: i32, rpc: RaftRpc, request: Bytes, timeout: Duration)
     -> Result<Bytes, TransportError>;
+
+    /// Sends a request of Kafka's protocol to a voter of either kind. An error for the response as a whole is
+    /// [`TransportError::Unreachable`].
+    async fn call_kafka(
+        &self,
+        target: i32,
+        request: KafkaRequest,
+        timeout: Duration,
+    ) -> Result<KafkaResponse, TransportError>;
 }

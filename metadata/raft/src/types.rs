@@ -57,3 +57,13 @@ pub fn kafka_node_id(raft_node_id: u64) -> i32 {
 pub fn leader_epoch_of(term: u64) -> Option<i32> {
     i32::try_from(term).ok().filter(|leader_epoch| *leader_epoch < i32::MAX)
 }
+
+/// The leader epoch of a term that is in the Raft log, which stores no larger ones.
+pub(crate) fn epoch_of(term: u64) -> i32 {
+    leader_epoch_of(term).unwrap_or(i32::MAX)
+}
+
+/// The Raft term of a leader epoch.
+pub(crate) fn term_of(leader_epoch: i32) -> u64 {
+    leader_epoch.max(0).unsigned_abs().into()
+}

@@ -86,11 +86,18 @@ pub fn check_epoch(current_leader_epoch: i32, view: &QuorumView<'_>) -> Result<(
     if view.shutting_down {
         return Err(ErrorCode::BROKER_NOT_AVAILABLE);
     }
-    match current_leader_epoch.cmp(&view.leader.leader_epoch) {
-        std::cmp::Ordering::Less => Err(ErrorCode::FENCED_LEADER_EPOCH),
-        std::cmp::Ordering::Greater => Err(ErrorCode::UNKNOWN_LEADER_EPOCH),
-        std::cmp::Ordering::Equal if !view.is_leader => Err(ErrorCode::NOT_LEADER_OR_FOLLOWER),
-        std::cmp::Ordering::Equal => Ok(()),
+    if view.is_leader && current_leader_epoch == view.leader.leader_epoch {
+        return Ok(());
+    }
+    Err(not_leader_error(current_leader_epoch, view.leader.leader_epoch))
+}
+
+/// The error of a voter in `own_epoch` that does not lead the epoch which a request names.
+pub(crate) fn not_leader_error(current_leader_epoch: i32, own_epoch: i32) -> ErrorCode {
+    match current_leader_epoch.cmp(&own_epoch) {
+        std::cmp::Ordering::Less => ErrorCode::FENCED_LEADER_EPOCH,
+        std::cmp::Ordering::Greater => ErrorCode::UNKNOWN_LEADER_EPOCH,
+        std::cmp::Ordering::Equal => ErrorCode::NOT_LEADER_OR_FOLLOWER,
     }
 }
 

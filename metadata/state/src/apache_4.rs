@@ -1,6 +1,10 @@
-//! How to recognize an Apache Kafka 4 broker, and the limit that it puts on the cluster's configs.
+//! How to recognize an Apache Kafka 4 node, and the limit that such a broker puts on the cluster's configs.
 
-use crate::{Image, MetadataVersion, image::BrokerRegistration, metadata_version::METADATA_VERSION_FEATURE};
+use crate::{
+    Image, MetadataVersion,
+    image::{BrokerRegistration, ControllerRegistration},
+    metadata_version::METADATA_VERSION_FEATURE,
+};
 
 /// The smallest segment that Apache Kafka 4 accepts. With a smaller one in the metadata, a 4.4 broker does not start, and a running
 /// one leads partitions that it does not serve.
@@ -8,6 +12,11 @@ pub const SEGMENT_BYTES_MIN: i64 = 1024 * 1024;
 
 /// The topic config and the broker config that [`SEGMENT_BYTES_MIN`] applies to.
 pub const SEGMENT_SIZE_KEYS: [&str; 2] = ["segment.bytes", "log.segment.bytes"];
+
+/// Retention keys that only a tool writing to ZooKeeper can have stored as dynamic broker configs, with their units in milliseconds.
+/// Apache Kafka ignores them. Kedge applies them if they make the retention longer.
+pub const READ_ONLY_RETENTION: [(&str, i64); 2] =
+    [("log.retention.minutes", 60_000), ("log.retention.hours", 3_600_000)];
 
 /// The highest metadata.version of Apache Kafka 3.9.
 const LAST_LEVEL_OF_KAFKA_3: i16 = 21;
@@ -27,6 +36,13 @@ pub fn is_apache_kafka(broker: &BrokerRegistration) -> bool {
 pub fn is_apache_kafka_4(broker: &BrokerRegistration) -> bool {
     let levels = broker.features.get(METADATA_VERSION_FEATURE);
     is_apache_kafka(broker) && levels.is_some_and(|(_, highest)| *highest > LAST_LEVEL_OF_KAFKA_3)
+}
+
+/// Whether a controller runs Apache Kafka 4.0 or later.
+pub fn is_apache_kafka_4_controller(controller: &ControllerRegistration) -> bool {
+    controller.features.get(METADATA_VERSION_FEATURE).is_some_and(|(lowest, highest)| {
+        *lowest < MetadataVersion::MIN.feature_level() && *highest > LAST_LEVEL_OF_KAFKA_3
+    })
 }
 
 /// Checks a topic or broker config against what the registered Apache Kafka 4 brokers accept. A fenced broker counts too, because it

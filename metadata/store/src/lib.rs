@@ -9,11 +9,13 @@
 //! - [`memory`]: a store in memory. Tests use it, and it is the simplest example of the contract.
 //! - [`suite`]: the contract as tests. Every implementation runs them, including the one in memory.
 //! - [`quorum_log`]: the requests and responses for reading the quorum's committed metadata log.
+//! - [`handover`]: decides when a voter changes between openraft and Kafka's Raft protocol, and how it votes in the latter.
 //! - [`planted`]: deliberate bugs that the simulation must find.
 //!
 //! A broker does not use a [`MetadataStore`] directly. It receives a stream of deltas, and it sends requests to the controller.
 
 pub mod contract;
+pub mod handover;
 pub mod member;
 pub mod membership;
 pub mod memory;

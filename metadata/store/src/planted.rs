@@ -28,6 +28,8 @@ pub enum PlantedBug {
     EarlyPushIsRefused,
     /// A quorum leader keeps its role without a majority.
     LeaderNeverResigns,
+    /// A voter that leaves openraft may vote again in the same epoch.
+    VoteIsForgottenInHandover,
     /// A leader takes the end of its log for the high watermark.
     LeaderAloneCommits,
     /// A leader acknowledges what fewer than `min.insync.replicas` have.

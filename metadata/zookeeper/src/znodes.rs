@@ -70,16 +70,10 @@ pub fn decode_controller_epoch(data: &[u8]) -> Result<i32, Problem> {
 
 // ---- /brokers/ids/<id> -----------------------------------------------------------------------------------------------
 
-/// Kafka's names of security protocols, by their code.
-const SECURITY_PROTOCOLS: [&str; 4] = ["PLAINTEXT", "SSL", "SASL_PLAINTEXT", "SASL_SSL"];
-
 /// `/brokers/ids/<id>`, version 5 (2.7 and later). `features` is always empty: Apache brokers exit on anything else.
 pub fn encode_broker(registration: &Registration, timestamp_ms: i64) -> Vec<u8> {
     let broker = &registration.broker;
-    let protocol = |endpoint: &Endpoint| {
-        let code = usize::try_from(endpoint.security_protocol).unwrap_or(usize::MAX);
-        SECURITY_PROTOCOLS.get(code).copied().unwrap_or("PLAINTEXT")
-    };
+    let protocol = |endpoint: &Endpoint| Endpoint::protocol_name(endpoint.security_protocol).unwrap_or("PLAINTEXT");
     let protocols: BTreeMap<String, &str> =
         broker.listeners.iter().map(|endpoint| (endpoint.listener_name.clone(), protocol(endpoint))).collect();
     let map: Vec<String> = table_order(protocols.keys().map(String::as_str))
@@ -159,7 +153,7 @@ fn decode_endpoints(document: &Map<String, Value>) -> Result<Vec<Endpoint>, Prob
             Some(protocol) => protocol.as_str().ok_or_else(problem)?,
             None => &listener_name,
         };
-        let code = SECURITY_PROTOCOLS.iter().position(|known| *known == protocol);
+        let code = Endpoint::SECURITY_PROTOCOLS.iter().position(|known| *known == protocol);
         let code = code.ok_or_else(|| format!("{protocol:?} of endpoint {endpoint:?} is not a security protocol"))?;
         if !names.insert(listener_name.clone()) {
             return Err(format!("two endpoints have the listener name {listener_name}"));

@@ -94,6 +94,8 @@ impl MigrationHandle {
             | NodeRequest::ReadAhead
             | NodeRequest::TakeOver { .. }
             | NodeRequest::HandoverCluster
+            | NodeRequest::HandoverVoter
+            | NodeRequest::HandoverOrder { .. }
             | NodeRequest::HandoverBroker
             | NodeRequest::Balance(_) => None,
         }

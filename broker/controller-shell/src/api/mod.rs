@@ -18,6 +18,7 @@ pub mod quorum;
 mod reassignments;
 pub mod scram_users;
 pub mod topics;
+mod voters;
 
 use std::{future::Future, ops::RangeInclusive, sync::Arc};
 
@@ -28,10 +29,7 @@ use kedge_net::{
 };
 use kedge_protocol::{
     ErrorCode, Request,
-    messages::{
-        DescribeClusterRequest, DescribeQuorumRequest, EnvelopeRequest, FetchRequest, FetchSnapshotRequest,
-        UpdateFeaturesRequest,
-    },
+    messages::{EnvelopeRequest, UpdateFeaturesRequest},
 };
 
 use crate::runtime::{ControllerError, ControllerHandle};
@@ -111,10 +109,7 @@ fn serve_forwardable_on_quorum(table: &mut ApiTable, controller: &ControllerHand
     table.serve(0..=1, move |context, request: UpdateFeaturesRequest| {
         features::update_features(node.clone(), log.clone(), context, request)
     });
-    let log = quorum.clone();
-    table.serve(0..=2, move |context, request: DescribeQuorumRequest| {
-        quorum::describe_quorum(log.clone(), context, request)
-    });
+    serve_quorum(table, quorum, 0..=2, quorum::describe_quorum);
 }
 
 /// What the ruling broker of a ZooKeeper cluster decides for clients.
@@ -138,6 +133,21 @@ fn serve_envelope(table: &mut ApiTable, controller: &ControllerHandle, forwardab
     });
 }
 
+/// Serves an API whose handler needs nothing but the quorum.
+fn serve_quorum<R, Fut>(
+    table: &mut ApiTable,
+    quorum: &Arc<dyn Quorum>,
+    versions: RangeInclusive<i16>,
+    handler: fn(Arc<dyn Quorum>, RequestContext, R) -> Fut,
+) where
+    R: Request + Send + 'static,
+    R::Response: Send + 'static,
+    Fut: Future<Output = Answer<R::Response>> + Send + 'static,
+{
+    let quorum = quorum.clone();
+    table.serve(versions, move |context, request| handler(quorum.clone(), context, request));
+}
+
 /// What a KRaft controller serves on its own listener.
 pub fn controller_apis(controller: &ControllerHandle, quorum: &Arc<dyn Quorum>) -> ApiTable {
     let mut table = ApiTable::new();
@@ -152,15 +162,12 @@ pub fn controller_apis(controller: &ControllerHandle, quorum: &Arc<dyn Quorum>) 
     let mut forwardable = ApiTable::new();
     serve_forwardable_on_quorum(&mut forwardable, controller, quorum);
     serve_envelope(&mut table, controller, forwardable);
-    let log = quorum.clone();
-    table.serve(0..=1, move |context, request: DescribeClusterRequest| {
-        describe_cluster::handle(log.clone(), context, request)
-    });
-    let log = quorum.clone();
-    table.serve(13..=17, move |context, request: FetchRequest| quorum::fetch(log.clone(), context, request));
-    let log = quorum.clone();
-    table.serve(0..=1, move |context, request: FetchSnapshotRequest| {
-        quorum::fetch_snapshot(log.clone(), context, request)
-    });
+    serve_quorum(&mut table, quorum, 0..=1, describe_cluster::handle);
+    serve_quorum(&mut table, quorum, 13..=17, quorum::fetch);
+    serve_quorum(&mut table, quorum, 0..=1, quorum::fetch_snapshot);
+    serve_quorum(&mut table, quorum, 0..=2, voters::vote);
+    serve_quorum(&mut table, quorum, 0..=1, voters::begin_quorum_epoch);
+    serve_quorum(&mut table, quorum, 0..=1, voters::end_quorum_epoch);
+    serve_quorum(&mut table, quorum, 0..=0, voters::update_raft_voter);
     table
 }

@@ -7,7 +7,10 @@ use std::{fmt::Debug, sync::Arc, time::Duration};
 use async_trait::async_trait;
 use bytes::Bytes;
 use kedge_metadata_state::BrokerId;
-use kedge_metadata_store::{FetchAsk, FetchState, FetchVerdict, OffsetAndEpoch, QuorumDescription, ReplicaProgress};
+use kedge_metadata_store::{
+    FetchAsk, FetchState, FetchVerdict, OffsetAndEpoch, QuorumDescription, ReplicaProgress,
+    handover::{VoterRequest, VoterResponse},
+};
 use kedge_net::{
     context::{Operation, RequestContext, Resource},
     dispatch::Answer,
@@ -22,7 +25,7 @@ use kedge_protocol::{
 };
 
 /// Name of the metadata topic; FetchSnapshot uses the name, Fetch the id (`Uuid::ONE`).
-const METADATA_TOPIC: &str = "__cluster_metadata";
+pub const METADATA_TOPIC: &str = "__cluster_metadata";
 /// Bytes of the log in one answer, whatever the request says (Kafka ignores the request's limits, too).
 const FETCH_MAX_BYTES: usize = 8 * 1024 * 1024;
 /// Responses name the leader's endpoint from this version on.
@@ -48,6 +51,8 @@ pub trait Quorum: Send + Sync + Debug {
         position: i64,
         max_bytes: usize,
     ) -> (Result<(u64, Bytes), ErrorCode>, FetchState);
+    /// Answers a voter that speaks Kafka's Raft protocol. What the response promises is on disk.
+    async fn answer_voter(&self, request: VoterRequest) -> VoterResponse;
     /// Where the quorum stands, its voters and its observers; only the leader knows their progress.
     fn describe(&self) -> QuorumDescription;
     /// Where a voter's controller listener is: its name, host and port.

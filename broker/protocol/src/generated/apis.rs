@@ -689,7 +689,7 @@ pub const API_INFO: &[ApiInfo] = &[
         key: ApiKey::VOTE,
         name: "Vote",
         min_version: 0,
-        max_version: 1,
+        max_version: 2,
         first_flexible: 0,
         zk_broker: false,
         broker: false,

@@ -1826,6 +1826,7 @@ pub const ARRAYS: &[ArrayEntry] = &[
         least: &[
             least(0, 0, 29, 1 + size_of::<messages::vote_request::PartitionData>()),
             least(1, 1, 61, 1 + size_of::<messages::vote_request::PartitionData>()),
+            least(2, 2, 62, 1 + size_of::<messages::vote_request::PartitionData>()),
         ],
     },
     ArrayEntry {
@@ -1833,28 +1834,28 @@ pub const ARRAYS: &[ArrayEntry] = &[
         field: "TopicData.Partitions",
         lazy: false,
         element_bytes: size_of::<messages::vote_request::PartitionData>(),
-        least: &[least(0, 0, 25, 0), least(1, 1, 57, 0)],
+        least: &[least(0, 0, 25, 0), least(1, 1, 57, 0), least(2, 2, 58, 0)],
     },
     ArrayEntry {
         message: "VoteResponse",
         field: "VoteResponse.Topics",
         lazy: false,
         element_bytes: size_of::<messages::vote_response::TopicData>(),
-        least: &[least(0, 1, 20, 1 + size_of::<messages::vote_response::PartitionData>())],
+        least: &[least(0, 2, 20, 1 + size_of::<messages::vote_response::PartitionData>())],
     },
     ArrayEntry {
         message: "VoteResponse",
         field: "VoteResponse.NodeEndpoints",
         lazy: false,
         element_bytes: size_of::<messages::vote_response::NodeEndpoint>(),
-        least: &[least(1, 1, 9, 1)],
+        least: &[least(1, 2, 9, 1)],
     },
     ArrayEntry {
         message: "VoteResponse",
         field: "TopicData.Partitions",
         lazy: false,
         element_bytes: size_of::<messages::vote_response::PartitionData>(),
-        least: &[least(0, 1, 16, 0)],
+        least: &[least(0, 2, 16, 0)],
     },
     ArrayEntry {
         message: "BeginQuorumEpochRequest",

@@ -126,7 +126,7 @@ enum Command {
     /// Migrates a live cluster from ZooKeeper to KRaft, or rolls the migration back.
     #[command(subcommand, after_help = examples::MIGRATE)]
     Migrate(MigrateCommand),
-    /// Prepares the replacement of Kedge with Apache Kafka 4.
+    /// Replaces Kedge with Apache Kafka 4, and takes the quorum back.
     #[command(subcommand, after_help = examples::HANDOVER)]
     Handover(HandoverCommand),
     /// Prints the cause and fix of a migration problem code, such as KM102.

@@ -1,13 +1,9 @@
 //! The controller role: the Raft node, the controller runtime on it, and the controller listener.
 
-use std::{
-    collections::BTreeMap,
-    sync::{Arc, Mutex},
-    time::Duration,
-};
+use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use async_trait::async_trait;
-use bytes::{BufMut, Bytes, BytesMut};
+use bytes::Bytes;
 use kedge_config::{ConfigError, KafkaConfig};
 use kedge_controller::Settings;
 use kedge_controller_shell::{
@@ -15,16 +11,13 @@ use kedge_controller_shell::{
     runtime::{self as controller_runtime, ControllerConfig, ControllerHandle},
 };
 use kedge_metadata_state::BrokerId;
-use kedge_metadata_store::{FetchAsk, FetchState, FetchVerdict, OffsetAndEpoch, QuorumDescription};
-use kedge_net::{
-    client::{ClientError, NodeConnection},
-    connector::SharedConnector,
-    context::Operation,
-    listener::RunningListener,
-    rights::RAFT_RPC_API,
+use kedge_metadata_store::{
+    FetchAsk, FetchState, FetchVerdict, OffsetAndEpoch, QuorumDescription,
+    handover::{VoterRequest, VoterResponse},
 };
+use kedge_net::{context::Operation, listener::RunningListener, rights::RAFT_RPC_API};
 use kedge_protocol::{ErrorCode, Uuid};
-use kedge_raft::{MetadataLog, RaftNode, RaftNodeConfig, RaftRpc, RaftTransport, Retention, Timeouts, TransportError};
+use kedge_raft::{MetadataLog, RaftNode, RaftNodeConfig, Retention, Timeouts};
 use kedge_zookeeper::security_reader::SecurityReader;
 use tokio::task::JoinHandle;
 use tracing::{info, warn};
@@ -34,6 +27,7 @@ use super::{
     authorizer::{ControllerSecurity, serve_node_api},
     balance, bind, crash_detectors, directory_id, migration,
     node_keys::files,
+    raft_connections::{RaftConnections, handle_raft_rpc},
     registration, serve,
 };
 use crate::{
@@ -64,6 +58,7 @@ pub(super) async fn start(
     let transport = Arc::new(RaftConnections::new(
         common.security.to_controllers.clone(),
         config.node_id,
+        cluster_id,
         &config.controller_quorum_voters,
     ));
     let raft_clock = common.clock.clone();
@@ -95,6 +90,7 @@ pub(super) async fn start(
     };
     let migration = common.controller_threads.adopt(migration).await;
     let quorum: Arc<dyn Quorum> = Arc::new(RaftQuorum {
+        raft: raft.clone(),
         log: raft.metadata_log().clone(),
         cluster_id: cluster_id.to_owned(),
         listener_name: listener.name.clone(),
@@ -182,74 +178,9 @@ fn raft_config(config: &KafkaConfig, cluster_id: &str) -> RaftNodeConfig {
     raft_config
 }
 
-/// A body is one byte that says which RPC, then the RPC.
-async fn handle_raft_rpc(node: RaftNode, body: Bytes) -> Result<Bytes, String> {
-    let rpc = match body.first() {
-        Some(0) => RaftRpc::Append,
-        Some(1) => RaftRpc::Vote,
-        Some(2) => RaftRpc::Snapshot,
-        kind => return Err(format!("Raft RPC of unknown kind {kind:?}")),
-    };
-    Ok(node.handle_rpc(rpc, body.slice(1..)).await)
-}
-
-/// Raft between controllers: one connection per voter and kind, so that a heartbeat never waits behind a snapshot.
-struct RaftConnections {
-    connector: SharedConnector,
-    client_id: String,
-    voters: BTreeMap<BrokerId, String>,
-    open: BTreeMap<(BrokerId, RaftRpc), Mutex<Option<NodeConnection>>>,
-}
-
-impl RaftConnections {
-    fn new(connector: SharedConnector, node_id: BrokerId, voters: &BTreeMap<BrokerId, String>) -> RaftConnections {
-        let kinds = [RaftRpc::Append, RaftRpc::Pulse, RaftRpc::Vote, RaftRpc::Snapshot];
-        let open = voters.keys().flat_map(|voter| kinds.map(|kind| ((*voter, kind), Mutex::default()))).collect();
-        RaftConnections { connector, client_id: format!("raft-{node_id}"), voters: voters.clone(), open }
-    }
-}
-
-#[async_trait]
-impl RaftTransport for RaftConnections {
-    async fn call(
-        &self,
-        target: i32,
-        rpc: RaftRpc,
-        request: Bytes,
-        timeout: Duration,
-    ) -> Result<Bytes, TransportError> {
-        let failed = |error: ClientError| match error {
-            ClientError::TimedOut(_) => TransportError::TimedOut { target, timeout },
-            error => TransportError::Unreachable { target, problem: error.to_string() },
-        };
-        let (Some(address), Some(open)) = (self.voters.get(&target), self.open.get(&(target, rpc))) else {
-            let problem = "not in controller.quorum.voters".to_owned();
-            return Err(TransportError::Unreachable { target, problem });
-        };
-        let mut body = BytesMut::with_capacity(1 + request.len());
-        body.put_u8(match rpc {
-            RaftRpc::Append | RaftRpc::Pulse => 0,
-            RaftRpc::Vote => 1,
-            RaftRpc::Snapshot => 2,
-        });
-        body.extend_from_slice(&request);
-        // Taken out: a call that is dropped half-way leaves no connection whose next answer is another one's, and none waits for one
-        // that hangs.
-        let kept = open.lock().expect("no panic while locked").take();
-        let mut connection = match kept {
-            Some(connection) => connection,
-            None => NodeConnection::connect(&self.connector, address, &self.client_id, timeout)
-                .await
-                .map_err(|error| TransportError::Unreachable { target, problem: error.to_string() })?,
-        };
-        let mut answer = connection.exchange(RAFT_RPC_API, 0, body.freeze(), timeout).await.map_err(failed)?;
-        *open.lock().expect("no panic while locked") = Some(connection);
-        Ok(answer.take_rest())
-    }
-}
-
 /// The Raft node behind the handlers' view of it.
 struct RaftQuorum {
+    raft: RaftNode,
     log: MetadataLog,
     cluster_id: String,
     listener_name: String,
@@ -302,6 +233,10 @@ impl Quorum for RaftQuorum {
         }
     }
 
+    async fn answer_voter(&self, request: VoterRequest) -> VoterResponse {
+        self.raft.answer_voter(request).await
+    }
+
     fn describe(&self) -> QuorumDescription {
         let mut described = self.log.describe_quorum();
         let (own_id, own_directory) = self.own;
@@ -321,43 +256,5 @@ impl Quorum for RaftQuorum {
 
     fn cluster_id(&self) -> &str {
         &self.cluster_id
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use kedge_net::connector;
-    use tokio::{
-        io::{AsyncReadExt, AsyncWriteExt},
-        net::TcpListener,
-    };
-
-    use super::*;
-
-    /// Answers one request of each connection and closes it, as a voter does that is restarted between two of them.
-    async fn restarts_after_each_answer(listener: TcpListener) {
-        loop {
-            let (mut socket, _) = listener.accept().await.unwrap();
-            let mut frame = vec![0; socket.read_i32().await.unwrap() as usize];
-            socket.read_exact(&mut frame).await.unwrap();
-            // The correlation id stands behind key and version; tagged fields behind it in the answer.
-            let answer = [&frame[4..8], b"\0yes"].concat();
-            socket.write_all(&(answer.len() as u32).to_be_bytes()).await.unwrap();
-            socket.write_all(&answer).await.unwrap();
-        }
-    }
-
-    #[tokio::test]
-    async fn a_voter_that_was_restarted_is_reached_by_the_first_request() {
-        let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
-        let address = listener.local_addr().unwrap().to_string();
-        tokio::spawn(restarts_after_each_answer(listener));
-        let transport = RaftConnections::new(connector::plain(), 1, &BTreeMap::from([(2, address)]));
-        for request in 0..5 {
-            let answer = transport.call(2, RaftRpc::Vote, Bytes::from_static(b"ask"), Duration::from_secs(5)).await;
-            assert!(answer.is_ok(), "request {request}: {answer:?}");
-            // Let the other side close.
-            tokio::time::sleep(Duration::from_millis(20)).await;
-        }
     }
 }

@@ -1,17 +1,23 @@
-//! What a broker reports to `kedge handover check`.
+//! What brokers and controllers report to `kedge handover`, and how a controller carries out its commands.
 
 use kedge_config::{KafkaConfig, apache_4::TIMESTAMP_AFTER};
 use kedge_log::LogManager;
-use kedge_metadata_state::{Image, image::ConfigResourceType};
-use kedge_migration::{handover::BrokerFacts, node_api::NodeReply};
+use kedge_metadata_state::{Image, apache_4::is_apache_kafka_4_controller};
+use kedge_migration::{
+    codes,
+    handover::{
+        BrokerFacts, ClusterFacts, blocking_problems,
+        voters::{VoterFacts, VoterOrder},
+    },
+    node_api::NodeReply,
+    readiness::Problem,
+};
 use kedge_net::{blocking::may_block, listener::Census};
+use kedge_raft::HandoverError;
 
-use super::broker::list_old_clients;
+use super::{broker::list_old_clients, migration::ControllerNodeApi};
 
 pub(super) fn broker_facts(config: &KafkaConfig, image: &Image, logs: &LogManager, census: &Census) -> NodeReply {
-    let is_set_for = |name: &str| {
-        image.configs.get(ConfigResourceType::Broker, name).is_some_and(|configs| configs.contains_key(TIMESTAMP_AFTER))
-    };
     let offline = logs.dirs().into_iter().filter(|dir| !dir.online);
     NodeReply::HandoverBroker(BrokerFacts {
         broker_id: config.node_id,
@@ -19,8 +25,7 @@ pub(super) fn broker_facts(config: &KafkaConfig, image: &Image, logs: &LogManage
         offline_directories: offline.map(|dir| dir.path.display().to_string()).collect(),
         has_kraft_properties: config.is_kraft(),
         sets_future_timestamp_limit: config.static_configs.contains_key(TIMESTAMP_AFTER)
-            || is_set_for("")
-            || is_set_for(&config.node_id.to_string()),
+            || kedge_replica::broker_config(image, config.node_id, TIMESTAMP_AFTER).is_some(),
         overridden_keys: config.overridden_keys.clone(),
         unapplied_configs: kedge_replica::unapplied_configs(image, config.node_id).into_iter().collect(),
         old_clients: list_old_clients(census),
@@ -33,4 +38,54 @@ fn replicas_without_topic_id(image: &Image, logs: &LogManager) -> Vec<String> {
         image.topics.by_name.get(&*partition.topic).is_some_and(|topic_id| log.topic_id() != Some(*topic_id))
     });
     lacks_id.map(|(partition, _)| partition.to_string()).collect()
+}
+
+pub(super) fn cluster_facts(node: &ControllerNodeApi) -> NodeReply {
+    let status = node.status();
+    if !status.is_active {
+        return NodeReply::NotActive { leader: status.leader };
+    }
+    let image = node.raft.metadata_log().image();
+    let facts = || ClusterFacts::of(&image, node.cluster_id.clone(), node.listener_name.clone(), node.voters.clone());
+    NodeReply::HandoverCluster(may_block(facts))
+}
+
+pub(super) fn voter_facts(node: &ControllerNodeApi) -> NodeReply {
+    NodeReply::HandoverVoter(VoterFacts {
+        node_id: node.node_id,
+        cluster_id: node.cluster_id.clone(),
+        voters: node.voters.clone(),
+        status: node.raft.status(),
+        blocking_problems: may_block(|| blocking_problems(&node.raft.metadata_log().image())),
+    })
+}
+
+pub(super) async fn carry_out(node: &ControllerNodeApi, cluster_id: &str, order: VoterOrder) -> NodeReply {
+    let refused = |code, why: &dyn std::fmt::Display| {
+        NodeReply::refused(&Problem::new(code, [format!("controller {} ({why})", node.node_id)]))
+    };
+    if cluster_id != node.cluster_id {
+        return refused(codes::HANDOVER_REFUSED, &format!("it belongs to cluster {}", node.cluster_id));
+    }
+    let image = node.raft.metadata_log().image();
+    let problems = may_block(|| blocking_problems(&image));
+    let outcome = match order {
+        VoterOrder::Release | VoterOrder::Start if !problems.is_empty() => return NodeReply::Refused { problems },
+        VoterOrder::Release => node.raft.release().await.map(|()| format!("controller {} is released", node.node_id)),
+        VoterOrder::Start => {
+            // A controller registers when it has started and loaded the metadata, so it can become active at once.
+            let started = image.cluster.controllers.values().filter(|it| is_apache_kafka_4_controller(it));
+            let successor = node.raft.hand_over(&started.map(|it| it.controller_id).collect()).await;
+            successor.map(|id| format!("the metadata log is sealed, and controller {id} is asked to become the leader"))
+        }
+        VoterOrder::Take { generation } => {
+            node.raft.take(generation).await.map(|()| format!("controller {} has converted its log", node.node_id))
+        }
+    };
+    match outcome {
+        Ok(text) => NodeReply::Done { text },
+        Err(error @ HandoverError::Unknown) => NodeReply::Unknown { text: error.to_string() },
+        Err(error @ HandoverError::NoSuccessor) => refused(codes::HANDOVER_NO_SUCCESSOR, &error),
+        Err(error) => refused(codes::HANDOVER_REFUSED, &error),
+    }
 }

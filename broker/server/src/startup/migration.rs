@@ -25,7 +25,6 @@ use kedge_migration::{
     codes,
     decide::Settings,
     files::{ClosedWay, FileSecurity, Files, acl_places},
-    handover::ClusterFacts,
     node_api::{MigrationStatus, NodeDescription, NodeReply, NodeRequest, Ways},
     readiness::{Findings, Problem, QuorumFindings},
     runtime::{
@@ -49,7 +48,7 @@ use tracing::{error, warn};
 use super::{
     Common,
     announcements::{self, Announcements},
-    description,
+    description, handover,
 };
 use crate::{metadata_source::observer::records_in, metrics::MigrationView};
 
@@ -456,7 +455,11 @@ impl ControllerNodeApi {
                 Some(told) => NodeReply::Balance(told),
                 None => NodeReply::NotActive { leader: self.status().leader },
             },
-            (_, NodeRequest::HandoverCluster) => self.handover_facts(),
+            (_, NodeRequest::HandoverCluster) => handover::cluster_facts(self),
+            (_, NodeRequest::HandoverVoter) => handover::voter_facts(self),
+            (_, NodeRequest::HandoverOrder { cluster_id, order }) => {
+                handover::carry_out(self, &cluster_id, order).await
+            }
             (Some(migration), request) => match migration.answer(request).await {
                 Some(reply) => reply,
                 None => self.wrong_role(),
@@ -475,16 +478,6 @@ impl ControllerNodeApi {
                 | NodeRequest::TakeOver { .. },
             ) => self.wrong_role(),
         }
-    }
-
-    fn handover_facts(&self) -> NodeReply {
-        let status = self.status();
-        if !status.is_active {
-            return NodeReply::NotActive { leader: status.leader };
-        }
-        let image = self.raft.metadata_log().image();
-        let facts = may_block(|| ClusterFacts::of(&image, self.listener_name.clone(), self.voters.clone()));
-        NodeReply::HandoverCluster(facts)
     }
 
     fn wrong_role(&self) -> NodeReply {

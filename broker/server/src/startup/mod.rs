@@ -13,6 +13,7 @@ mod handover;
 mod migration;
 mod new_metadata_log;
 mod node_keys;
+mod raft_connections;
 mod registration;
 mod renewal;
 mod security;

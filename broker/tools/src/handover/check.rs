@@ -4,7 +4,7 @@ use std::{collections::BTreeMap, io::Write, path::PathBuf, time::Duration};
 
 use clap::Args;
 use futures_util::future::join_all;
-use kedge_inspect::brokers::{Connectors, describe};
+use kedge_inspect::brokers::Connectors;
 use kedge_metadata_state::BrokerId;
 use kedge_migration::{
     handover::{self, BrokerFacts, ClusterFacts, RegisteredBroker},
@@ -13,7 +13,10 @@ use kedge_migration::{
 use kedge_net::{connector::SharedConnector, node_api};
 use serde::Serialize;
 
-use super::properties_file::{self, WrittenFile};
+use super::{
+    properties_file::{self, WrittenFile},
+    quorum,
+};
 use crate::{
     ToolError,
     migrate::{BLOCKED, PlaceArgs, controllers, view},
@@ -50,9 +53,7 @@ struct Report {
 
 pub(super) async fn run(args: &CheckArgs, out: &mut impl Write) -> Result<u8, ToolError> {
     let places = args.places.resolve()?;
-    let quorum = places.find_controllers()?;
-    let cluster_id = quorum.find_active().await?.status.cluster_id;
-    let cluster = match quorum.ask(&NodeRequest::HandoverCluster).await? {
+    let cluster = match places.find_controllers()?.ask(&NodeRequest::HandoverCluster).await? {
         NodeReply::HandoverCluster(cluster) => cluster,
         other => return Err(controllers::unexpected(&other)),
     };
@@ -71,13 +72,13 @@ pub(super) async fn run(args: &CheckArgs, out: &mut impl Write) -> Result<u8, To
         false => WARNINGS_ONLY,
     };
     let written = match args.places.node_file().zip(args.write.as_deref()) {
-        Some((from, to)) if exit_code != BLOCKED => Some(properties_file::write(from, to, &cluster_id, &cluster)?),
+        Some((from, to)) if exit_code != BLOCKED => Some(properties_file::write(from, to, &cluster)?),
         _ => None,
     };
     let report = Report {
         schema_version: 1,
         exit_code,
-        cluster_id,
+        cluster_id: cluster.cluster_id,
         apache_kafka_brokers: cluster.brokers.keys().copied().filter(|id| !reports.contains_key(id)).collect(),
         kedge_brokers: reports.into_keys().collect(),
         voters: cluster.voters.into_keys().collect(),
@@ -125,9 +126,10 @@ async fn ask_broker(connectors: &Connectors, id: BrokerId, broker: &RegisteredBr
 }
 
 async fn silent_voters(connector: &SharedConnector, cluster: &ClusterFacts) -> BTreeMap<BrokerId, String> {
-    let asked = cluster.voters.iter().map(async |(id, address)| {
-        describe(connector, *id, address, NODE_TIMEOUT).await.err().map(|silence| (*id, silence.why))
-    });
+    let asked = cluster
+        .voters
+        .iter()
+        .map(async |(id, address)| quorum::ask(connector, address).await.err().map(|reason| (*id, reason)));
     join_all(asked).await.into_iter().flatten().collect()
 }
 

@@ -22,12 +22,7 @@ pub(super) struct WrittenFile {
 }
 
 /// Converts the file `from`. An existing file is never replaced.
-pub(super) fn write(
-    from: &Path,
-    to: &Path,
-    cluster_id: &str,
-    cluster: &ClusterFacts,
-) -> Result<WrittenFile, ToolError> {
+pub(super) fn write(from: &Path, to: &Path, cluster: &ClusterFacts) -> Result<WrittenFile, ToolError> {
     let mut properties = read_properties(from)?;
     properties.settle_directories(Found::under).map_err(in_file(from))?;
     let (config, _) = KafkaConfig::from_properties(&properties, &[]).map_err(in_file(from))?;
@@ -37,7 +32,7 @@ pub(super) fn write(
         return Err(in_file(from)(problem));
     }
     let node = Node {
-        node_id: node_id(&config, cluster_id).map_err(in_file(from))?,
+        node_id: node_id(&config, &cluster.cluster_id).map_err(in_file(from))?,
         listeners: &config.listeners,
         voters: &cluster.voters,
         controller_listener_name: &cluster.controller_listener_name,
@@ -75,6 +70,7 @@ mod tests {
 
     fn cluster_with(voters: &[i32]) -> ClusterFacts {
         ClusterFacts {
+            cluster_id: "ours".to_owned(),
             problems: Vec::new(),
             brokers: BTreeMap::new(),
             unregistered_brokers: Default::default(),
@@ -91,8 +87,8 @@ mod tests {
         let file = "process.roles=controller\nnode.id=1\ncontroller.quorum.voters=1@ctl1:9093\n\
             listeners=CONTROLLER://:9093\ncontroller.listener.names=CONTROLLER\n";
         std::fs::write(&from, format!("{file}log.dirs={}\n", dir.path().display())).unwrap();
-        assert!(write(&from, &to, "ours", &cluster_with(&[1, 2, 3])).unwrap_err().0.contains("has several"));
-        write(&from, &to, "ours", &cluster_with(&[1])).unwrap();
+        assert!(write(&from, &to, &cluster_with(&[1, 2, 3])).unwrap_err().0.contains("has several"));
+        write(&from, &to, &cluster_with(&[1])).unwrap();
     }
 
     #[test]
@@ -102,7 +98,8 @@ mod tests {
         let to = dir.path().join("apache-4.properties");
         std::fs::write(&from, format!("zookeeper.connect=zk:2181\nlog.dirs={}\n", dir.path().display())).unwrap();
         let cluster = cluster_with(&[3001]);
-        let refusal = |cluster_id| write(&from, &to, cluster_id, &cluster).unwrap_err().0;
+        let refusal =
+            |id: &str| write(&from, &to, &ClusterFacts { cluster_id: id.to_owned(), ..cluster.clone() }).unwrap_err().0;
         assert!(refusal("ours").contains("broker.id is not set"));
 
         let stored = MetaProperties { cluster_id: Some("ours".to_owned()), node_id: Some(1001), ..Default::default() };
@@ -110,7 +107,7 @@ mod tests {
         assert!(refusal("other").contains("belongs to cluster ours"));
         assert!(!to.exists());
 
-        write(&from, &to, "ours", &cluster).unwrap();
+        write(&from, &to, &cluster).unwrap();
         assert_eq!(read_properties(&to).unwrap().get("node.id"), Some("1001"));
         assert_eq!(std::fs::metadata(&to).unwrap().permissions().mode() & 0o777, OWNER_ONLY);
         assert!(refusal("ours").contains("exists"));

@@ -181,7 +181,9 @@ fn name_of(reply: &NodeReply) -> &'static str {
         NodeReply::Verified { .. } => "a verification result",
         NodeReply::Balance(_) => "a rebalancing status",
         NodeReply::Census { .. } => "a list of old clients",
-        NodeReply::HandoverCluster(_) | NodeReply::HandoverBroker(_) => "the result of a handover check",
+        NodeReply::HandoverCluster(_) | NodeReply::HandoverBroker(_) | NodeReply::HandoverVoter(_) => {
+            "the result of a handover check"
+        }
         NodeReply::NotActive { .. } => "not the active controller",
         NodeReply::Unknown { .. } => "an unknown outcome",
         NodeReply::Refused { .. } => "a refusal",

@@ -240,8 +240,9 @@ fn values_survive_both_codecs_both_ways() {
     let mut checked = 0;
     for theirs in THEIRS {
         let ours = MESSAGES.iter().find(|entry| entry.name == theirs.name).expect("the list names messages of ours");
-        // Its version 1 is of Kafka 4.0; `consumer_groups` has librdkafka speak it.
-        let max_version = ours.max_version - i16::from(ours.name.starts_with("ConsumerGroupHeartbeat"));
+        // Their newest versions are of Kafka 4.0. The real-process tests have librdkafka and Apache Kafka speak them.
+        let is_newer = ["ConsumerGroupHeartbeat", "VoteRe"].iter().any(|prefix| ours.name.starts_with(prefix));
+        let max_version = ours.max_version - i16::from(is_newer);
         assert_eq!((ours.min_version, max_version), theirs.versions, "{}", ours.name);
         for version in ours.min_version..=max_version {
             let bug = KNOWN_BUGS.iter().find(|(name, versions, _)| *name == ours.name && versions.contains(&version));

@@ -3,12 +3,15 @@
 //! Only committed data is ever in it, so every node holds the same bytes at the same offsets and the log end *is* the high
 //! watermark. It is not the source of truth: after a crash its tail is cut and written again from the Raft log. Segments are
 //! rolled where a snapshot is cut, so that the log can be started at a snapshot's end.
+//!
+//! A [passive voter](crate::passive) uses the same files as its only log, with an uncommitted tail.
 
 mod segment;
 
 use std::{
     fs::{self, File},
     io,
+    ops::Range,
     os::unix::fs::FileExt,
     path::{Path, PathBuf},
     sync::Arc,
@@ -23,6 +26,9 @@ use kedge_protocol::{
 use segment::{Segment, read_header};
 
 use crate::{epochs::EpochTable, files};
+
+/// How much of the log is read at once for a replay.
+const READ_SIZE_BYTES: usize = 1 << 20;
 
 /// The metadata log of one node.
 #[derive(Debug)]
@@ -189,6 +195,12 @@ impl DerivedLog {
         Ok(())
     }
 
+    /// Makes every segment durable, whoever wrote it.
+    pub(crate) fn sync_all(&mut self) -> io::Result<()> {
+        self.segments.iter().try_for_each(|segment| segment.file.sync_data())?;
+        files::sync_dir(&self.dir)
+    }
+
     /// Cuts everything from `end_offset` on.
     pub(crate) fn truncate_to(&mut self, end_offset: i64) -> io::Result<()> {
         if end_offset >= self.end_offset {
@@ -250,6 +262,32 @@ impl DerivedLog {
         let remaining = (segment.size_bytes - position) as usize;
         let size_bytes = size_bytes_max.max(first_batch).min(remaining);
         Ok(Some(LogSlice { file: segment.file.clone(), position, size_bytes }))
+    }
+
+    /// Visits the batches that lie wholly within these offsets, the first of which is a batch's base offset.
+    pub(crate) fn for_each_batch(
+        &self,
+        mut offsets: Range<i64>,
+        mut visit: impl FnMut(&BatchHeader, Bytes) -> io::Result<()>,
+    ) -> io::Result<()> {
+        while let Some(slice) = self.locate(offsets.start, READ_SIZE_BYTES)?.filter(|_| !offsets.is_empty()) {
+            let bytes = slice.read()?;
+            for batch in BatchIter::new(&bytes) {
+                let batch = batch.map_err(|error| io::Error::new(io::ErrorKind::InvalidData, error))?;
+                if batch.header.next_offset() > offsets.end {
+                    return Ok(());
+                }
+                offsets.start = batch.header.next_offset();
+                visit(&batch.header, bytes.slice_ref(batch.bytes))?;
+            }
+        }
+        Ok(())
+    }
+
+    /// The base offset of the segment that holds this offset, or of the last one if the log ends there.
+    pub(crate) fn segment_start(&self, offset: i64) -> i64 {
+        let bases = self.segments.iter().map(|segment| segment.base_offset);
+        bases.filter(|base_offset| *base_offset <= offset).next_back().unwrap_or(self.start_offset)
     }
 }
 

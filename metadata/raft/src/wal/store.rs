@@ -16,7 +16,7 @@ use tokio::sync::{oneshot, watch};
 
 use super::{
     frame::{self, HardState, WalRecord},
-    recover::{WalError, drop_purged, recover},
+    recover::{WalError, drop_purged, recover, segment_path},
     writer::{Command, Done, WriteThread, Writer},
 };
 use crate::{
@@ -53,6 +53,47 @@ struct Shared {
     entries: BTreeMap<u64, Entry>,
 }
 
+impl WalReader {
+    fn shared(&self) -> MutexGuard<'_, Shared> {
+        self.shared.lock().expect("no panic while the log is locked")
+    }
+
+    pub(crate) fn vote(&self) -> Vote {
+        self.shared().state.vote.unwrap_or_default()
+    }
+
+    /// The ID of the last entry, or of the last one that was purged.
+    pub(crate) fn last_log_id(&self) -> Option<LogId> {
+        let shared = self.shared();
+        shared.entries.last_key_value().map(|(_, entry)| *entry.get_log_id()).or(shared.state.purged)
+    }
+
+    /// The entries that follow this one without a gap.
+    pub(crate) fn entries_after(&self, log_id: Option<LogId>) -> Vec<Entry> {
+        let first = log_id.map_or(0, |log_id| log_id.index + 1);
+        let shared = self.shared();
+        let consecutive =
+            read_range(&shared, first..).zip(first..).take_while(|(entry, index)| entry.log_id.index == *index);
+        consecutive.map(|(entry, _)| entry.clone()).collect()
+    }
+}
+
+/// Writes a Raft log into a directory that does not exist yet. `purged` is the entry before the first of `entries`.
+pub(crate) fn create(
+    dir: &Path,
+    vote: Vote,
+    purged: Option<LogId>,
+    entries: impl IntoIterator<Item = Entry>,
+) -> std::io::Result<()> {
+    let mut frames = Vec::new();
+    frame::put(&mut frames, &WalRecord::State(HardState { vote: Some(vote), committed: None, purged }));
+    for entry in entries {
+        frame::put(&mut frames, &WalRecord::Entry(entry));
+    }
+    files::create_dir(dir)?;
+    files::replace(&segment_path(dir, 1), &frames)
+}
+
 impl WalStore {
     /// Opens the directory, creating it if need be, and recovers what is in it.
     ///
@@ -81,6 +122,10 @@ impl WalStore {
         let writer = Writer::start(dir, recovered.segments, recovered.state, write_thread)?;
         let shared = Shared { state: recovered.state, entries: recovered.entries };
         Ok(WalStore { shared: Arc::new(Mutex::new(shared)), writer, durable: None })
+    }
+
+    pub(crate) fn reader(&self) -> WalReader {
+        WalReader { shared: self.shared.clone() }
     }
 
     /// Whether this voter has ever voted.
@@ -157,13 +202,13 @@ impl RaftLogReader<TypeConfig> for WalReader {
         &mut self,
         range: RB,
     ) -> Result<Vec<Entry>, StorageError> {
-        let shared = self.shared.lock().expect("no panic while the log is locked");
+        let shared = self.shared();
         Ok(read_range(&shared, range).cloned().collect())
     }
 
     /// At least one entry, then as many as travel together.
     async fn limited_get_log_entries(&mut self, start: u64, end: u64) -> Result<Vec<Entry>, StorageError> {
-        let shared = self.shared.lock().expect("no panic while the log is locked");
+        let shared = self.shared();
         let mut size_bytes = 0;
         let mut entries = Vec::new();
         for entry in read_range(&shared, start..end) {
@@ -197,7 +242,7 @@ impl RaftLogStorage<TypeConfig> for WalStore {
     }
 
     async fn get_log_reader(&mut self) -> WalReader {
-        WalReader { shared: self.shared.clone() }
+        self.reader()
     }
 
     async fn save_vote(&mut self, vote: &Vote) -> Result<(), StorageError> {

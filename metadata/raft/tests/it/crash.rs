@@ -1,4 +1,4 @@
-//! Every crash point: the node stops there, comes back, and holds the same bytes as the others.
+//! Every crash point of applying and of snapshots: the node stops there, comes back, and holds the same bytes as the others.
 
 use kedge_metadata_store::{Fence, MetadataStore};
 use kedge_raft::crash_points::NAMES;

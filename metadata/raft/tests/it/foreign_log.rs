@@ -76,7 +76,7 @@ fn apache_appends(partition: &Path, batches: &[Vec<Record>]) -> i32 {
 }
 
 /// Every file below a directory with its bytes.
-fn content(dir: &Path) -> BTreeMap<PathBuf, Vec<u8>> {
+pub(crate) fn content(dir: &Path) -> BTreeMap<PathBuf, Vec<u8>> {
     let mut files = BTreeMap::new();
     for path in fs::read_dir(dir).unwrap().map(|file| file.unwrap().path()) {
         if path.is_dir() {

@@ -6,6 +6,7 @@ mod contract;
 mod crash;
 mod elections;
 mod foreign_log;
+mod handover;
 mod lost_disk;
 mod shutdown;
 mod sidecar_and_copies;

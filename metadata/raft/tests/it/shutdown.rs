@@ -5,7 +5,7 @@ use std::{
     time::Duration,
 };
 
-use kedge_raft::{Clock, RaftNode, RaftNodeConfig, in_process::InProcessNetwork, node::METADATA_LOG_DIR};
+use kedge_raft::{Clock, RaftNode, RaftNodeConfig, config::METADATA_LOG_DIR, in_process::InProcessNetwork};
 use tokio::sync::Notify;
 
 /// The housekeeping task reads the clock and then writes `quorum-state` without an await in between, so a slow clock holds it just

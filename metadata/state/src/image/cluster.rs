@@ -44,6 +44,14 @@ pub struct Endpoint {
 }
 
 impl Endpoint {
+    /// Kafka's names of the security protocols, by their number.
+    pub const SECURITY_PROTOCOLS: [&str; 4] = ["PLAINTEXT", "SSL", "SASL_PLAINTEXT", "SASL_SSL"];
+
+    /// The name of the security protocol with this number, if Kafka has one.
+    pub fn protocol_name(security_protocol: i16) -> Option<&'static str> {
+        Endpoint::SECURITY_PROTOCOLS.get(usize::try_from(security_protocol).ok()?).copied()
+    }
+
     /// Where a node calls a broker: the listener that its keys are for. Without one, a plain listener needs no keys.
     pub fn for_nodes<'a>(listeners: &'a [Endpoint], listener_name: &str) -> Option<&'a Endpoint> {
         const PLAINTEXT: i16 = 0;

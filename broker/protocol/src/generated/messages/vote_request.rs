@@ -5,7 +5,7 @@ use crate::api::ApiKey;
 use crate::sample::{self, Sample};
 use crate::uuid::Uuid;
 use crate::wire::{Body, Decoder, Encoder, Message, Request};
-/// `VoteRequest` of `VoteRequest`, versions 0–1.
+/// `VoteRequest` of `VoteRequest`, versions 0–2.
 #[derive(Clone, Debug, PartialEq)]
 pub struct VoteRequest {
     /// ClusterId: `string 0+ null=0+ default=null`.
@@ -56,14 +56,14 @@ impl Sample for VoteRequest {
 impl Message for VoteRequest {
     const NAME: &'static str = "VoteRequest";
     const MIN_VERSION: i16 = 0;
-    const MAX_VERSION: i16 = 1;
+    const MAX_VERSION: i16 = 2;
     const FIRST_FLEXIBLE: i16 = 0;
 }
 impl Request for VoteRequest {
     const KEY: ApiKey = ApiKey::VOTE;
     type Response = super::vote_response::VoteResponse;
 }
-/// `TopicData` of `VoteRequest`, versions 0–1.
+/// `TopicData` of `VoteRequest`, versions 0–2.
 #[derive(Clone, Debug, PartialEq, Default)]
 pub struct TopicData {
     /// TopicName: `string 0+`.
@@ -97,7 +97,7 @@ impl Sample for TopicData {
         this
     }
 }
-/// `PartitionData` of `VoteRequest`, versions 0–1.
+/// `PartitionData` of `VoteRequest`, versions 0–2.
 #[derive(Clone, Debug, PartialEq, Default)]
 pub struct PartitionData {
     /// PartitionIndex: `int32 0+`.
@@ -114,6 +114,8 @@ pub struct PartitionData {
     pub last_offset_epoch: i32,
     /// LastOffset: `int64 0+`.
     pub last_offset: i64,
+    /// PreVote: `bool 2+`.
+    pub pre_vote: bool,
 }
 impl Body for PartitionData {
     fn write(&self, version: i16, out: &mut Encoder) {
@@ -128,6 +130,11 @@ impl Body for PartitionData {
         }
         out.i32(self.last_offset_epoch);
         out.i64(self.last_offset);
+        if version >= 2 {
+            out.bool(self.pre_vote);
+        } else if self.pre_vote {
+            out.not_in_version("PartitionData.PreVote", version);
+        }
         out.uvarint(0);
     }
     fn read(version: i16, input: &mut Decoder) -> Self {
@@ -140,6 +147,7 @@ impl Body for PartitionData {
             voter_directory_id: if version >= 1 { input.uuid() } else { Default::default() },
             last_offset_epoch: input.i32(),
             last_offset: input.i64(),
+            pre_vote: if version >= 2 { input.bool() } else { false },
         };
         input.skip_tags();
         input.enter(outer);
@@ -161,6 +169,9 @@ impl Sample for PartitionData {
         }
         this.last_offset_epoch = sample::bits(random) as i32;
         this.last_offset = sample::bits(random) as i64;
+        if version >= 2 {
+            this.pre_vote = random() & 1 == 1;
+        }
         this
     }
 }

@@ -3,7 +3,7 @@
 #[cfg(feature = "test-util")]
 use crate::sample::{self, Sample};
 use crate::wire::{Body, Decoder, Encoder, Message};
-/// `VoteResponse` of `VoteResponse`, versions 0–1.
+/// `VoteResponse` of `VoteResponse`, versions 0–2.
 #[derive(Clone, Debug, PartialEq, Default)]
 pub struct VoteResponse {
     /// ErrorCode: `int16 0+`.
@@ -64,10 +64,10 @@ impl Sample for VoteResponse {
 impl Message for VoteResponse {
     const NAME: &'static str = "VoteResponse";
     const MIN_VERSION: i16 = 0;
-    const MAX_VERSION: i16 = 1;
+    const MAX_VERSION: i16 = 2;
     const FIRST_FLEXIBLE: i16 = 0;
 }
-/// `TopicData` of `VoteResponse`, versions 0–1.
+/// `TopicData` of `VoteResponse`, versions 0–2.
 #[derive(Clone, Debug, PartialEq, Default)]
 pub struct TopicData {
     /// TopicName: `string 0+`.
@@ -101,7 +101,7 @@ impl Sample for TopicData {
         this
     }
 }
-/// `PartitionData` of `VoteResponse`, versions 0–1.
+/// `PartitionData` of `VoteResponse`, versions 0–2.
 #[derive(Clone, Debug, PartialEq, Default)]
 pub struct PartitionData {
     /// PartitionIndex: `int32 0+`.
@@ -150,7 +150,7 @@ impl Sample for PartitionData {
         this
     }
 }
-/// `NodeEndpoint` of `VoteResponse`, versions 1–1.
+/// `NodeEndpoint` of `VoteResponse`, versions 1–2.
 #[derive(Clone, Debug, PartialEq, Default)]
 pub struct NodeEndpoint {
     /// NodeId: `int32 1+`.

@@ -32,7 +32,9 @@ use kedge_metadata_state::{
 };
 use kedge_metadata_store::{
     FetchAsk, FetchState, FetchVerdict, LeaderAndEpoch, OffsetAndEpoch, Position, QuorumDescription, Registration,
-    ReplicaProgress, memory::MemoryCluster,
+    ReplicaProgress,
+    handover::{VoterRequest, VoterResponse},
+    memory::MemoryCluster,
 };
 use kedge_net::{
     clock::SystemClock,
@@ -307,6 +309,9 @@ impl Quorum for OneVoter {
         _: usize,
     ) -> (Result<(u64, Bytes), ErrorCode>, FetchState) {
         (Err(ErrorCode::SNAPSHOT_NOT_FOUND), STATE)
+    }
+    async fn answer_voter(&self, _: VoterRequest) -> VoterResponse {
+        VoterResponse { error: ErrorCode::NONE, leader: LEADER, is_granted: false }
     }
     fn describe(&self) -> QuorumDescription {
         let replica = |replica_id| ReplicaProgress {

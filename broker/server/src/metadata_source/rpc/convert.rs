@@ -437,13 +437,13 @@ fn endpoints(broker: &UpdateMetadataBroker) -> Vec<Endpoint> {
     let port = |port: i32| u16::try_from(port).unwrap_or(0);
     if broker.endpoints.is_empty() && !broker.v0_host.is_empty() {
         let host = broker.v0_host.clone();
-        let listener_name = protocol_name(0).to_owned();
+        let listener_name = Endpoint::SECURITY_PROTOCOLS[0].to_owned();
         return vec![Endpoint { listener_name, host, port: port(broker.v0_port), security_protocol: 0 }];
     }
     let endpoint = |it: &kedge_protocol::messages::update_metadata_request::UpdateMetadataEndpoint| Endpoint {
         // Before version 3 a listener is named by its protocol.
         listener_name: if it.listener.is_empty() {
-            protocol_name(it.security_protocol).to_owned()
+            Endpoint::protocol_name(it.security_protocol).unwrap_or("PLAINTEXT").to_owned()
         } else {
             it.listener.clone()
         },
@@ -452,15 +452,6 @@ fn endpoints(broker: &UpdateMetadataBroker) -> Vec<Endpoint> {
         security_protocol: it.security_protocol,
     };
     broker.endpoints.iter().map(endpoint).collect()
-}
-
-fn protocol_name(security_protocol: i16) -> &'static str {
-    match security_protocol {
-        1 => "SSL",
-        2 => "SASL_PLAINTEXT",
-        3 => "SASL_SSL",
-        _ => "PLAINTEXT",
-    }
 }
 
 /// One replica of a StopReplica.

@@ -96,6 +96,8 @@ impl NodeServices {
             | NodeRequest::Order { .. }
             | NodeRequest::Verify
             | NodeRequest::Announce { .. }
+            | NodeRequest::HandoverVoter
+            | NodeRequest::HandoverOrder { .. }
             | NodeRequest::HandoverCluster => NodeReply::NotActive { leader: None },
         }
     }

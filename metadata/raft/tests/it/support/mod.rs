@@ -4,10 +4,7 @@
 use std::{
     collections::BTreeMap,
     path::PathBuf,
-    sync::{
-        Arc, Mutex,
-        atomic::{AtomicI64, Ordering},
-    },
+    sync::{Arc, Mutex},
     time::Duration,
 };
 
@@ -15,7 +12,8 @@ use kedge_metadata_state::{Record, records::*};
 use kedge_metadata_store::{Candidate, ControllerTerm, Fence, MetadataStore, Outcome, Position, Unit};
 use kedge_protocol::Uuid;
 use kedge_raft::{
-    Clock, RaftNode, RaftNodeConfig, RaftStore, Timeouts, crash_points::CrashPoints, in_process::InProcessNetwork,
+    Clock, RaftNode, RaftNodeConfig, RaftStore, StartError, Timeouts, crash_points::CrashPoints,
+    in_process::InProcessNetwork,
 };
 use tempfile::TempDir;
 
@@ -36,7 +34,7 @@ pub fn timeouts() -> Timeouts {
 pub struct Cluster {
     dir: TempDir,
     pub network: Arc<InProcessNetwork>,
-    voter_ids: Vec<i32>,
+    pub voter_ids: Vec<i32>,
     pub nodes: Mutex<BTreeMap<i32, RaftNode>>,
     stores: Mutex<BTreeMap<i32, Arc<RaftStore>>>,
     pub crash_points: BTreeMap<i32, CrashPoints>,
@@ -56,7 +54,7 @@ impl Cluster {
             let filter = tracing_subscriber::EnvFilter::from_default_env();
             let _ = tracing_subscriber::fmt().with_env_filter(filter).with_test_writer().try_init();
         }
-        let now_ms = Arc::new(AtomicI64::new(FIRST_TIMESTAMP_MS));
+        let began = tokio::time::Instant::now();
         let cluster = Cluster {
             dir: TempDir::new().expect("a temporary directory"),
             network: InProcessNetwork::new(7),
@@ -64,7 +62,7 @@ impl Cluster {
             nodes: Mutex::default(),
             stores: Mutex::default(),
             crash_points: voter_ids.iter().map(|voter_id| (*voter_id, CrashPoints::default())).collect(),
-            clock: Arc::new(move || now_ms.fetch_add(1, Ordering::SeqCst)),
+            clock: Arc::new(move || FIRST_TIMESTAMP_MS + began.elapsed().as_millis() as i64),
             adjust,
         };
         for voter_id in voter_ids {
@@ -87,13 +85,15 @@ impl Cluster {
     }
 
     pub async fn start_node(&self, node_id: i32) -> RaftNode {
-        let node = RaftNode::start(self.config(node_id), self.network.transport(node_id), self.clock.clone())
-            .await
-            .expect("the voter starts");
+        self.try_start_node(node_id).await.expect("the voter starts")
+    }
+
+    pub async fn try_start_node(&self, node_id: i32) -> Result<RaftNode, StartError> {
+        let node = RaftNode::start(self.config(node_id), self.network.transport(node_id), self.clock.clone()).await?;
         self.network.plug(&node);
         self.nodes.lock().unwrap().insert(node_id, node.clone());
         self.stores.lock().unwrap().insert(node_id, Arc::new(node.store()));
-        node
+        Ok(node)
     }
 
     pub async fn kill(&self, node_id: i32) {

@@ -1,0 +1,171 @@
+//! The wire form of the requests that a Kedge voter sends in Kafka's Raft protocol.
+//!
+//! They use the versions from before KIP-853. Static voters need no directory IDs and no endpoints, and Apache Kafka 4 still serves them.
+
+use std::time::Duration;
+
+use bytes::Bytes;
+use kedge_controller_shell::api::quorum::METADATA_TOPIC;
+use kedge_metadata_state::BrokerId;
+use kedge_metadata_store::{FetchAsk, LeaderAndEpoch, OffsetAndEpoch};
+use kedge_net::client::{ClientError, NodeConnection};
+use kedge_protocol::{
+    ErrorCode, Uuid,
+    messages::{
+        BeginQuorumEpochRequest, EndQuorumEpochRequest, FetchRequest, FetchResponse, FetchSnapshotRequest,
+        FetchSnapshotResponse, begin_quorum_epoch_request, end_quorum_epoch_request, fetch_request,
+        fetch_snapshot_request,
+    },
+    wire::Records,
+};
+use kedge_raft::{KafkaBody, KafkaRequest, KafkaResponse, SnapshotChunk, limits::FETCH_SIZE_BYTES_MAX};
+
+/// The first version with `ReplicaState`.
+const FETCH_VERSION: i16 = 15;
+
+/// The voter that sends.
+pub(super) struct Sender {
+    pub(super) node_id: BrokerId,
+    pub(super) cluster_id: String,
+}
+
+/// The only partition of a response that has no error as a whole.
+fn only<P>(error_code: i16, mut partitions: impl Iterator<Item = P>) -> Result<P, ClientError> {
+    if error_code != ErrorCode::NONE.0 {
+        return Err(ClientError::Protocol(ErrorCode(error_code).name().to_owned()));
+    }
+    partitions.next().ok_or_else(|| ClientError::Protocol("the response lacks the metadata partition".to_owned()))
+}
+
+fn response(leader_id: BrokerId, leader_epoch: i32, body: KafkaBody) -> KafkaResponse {
+    KafkaResponse { leader: LeaderAndEpoch { leader_id: (leader_id >= 0).then_some(leader_id), leader_epoch }, body }
+}
+
+fn bytes_of(records: Option<Records>) -> Bytes {
+    match records {
+        Some(Records::Bytes(bytes)) => bytes,
+        Some(Records::External { .. }) | None => Bytes::new(),
+    }
+}
+
+fn fetched(fetched: FetchResponse) -> Result<KafkaResponse, ClientError> {
+    let partition = only(fetched.error_code, fetched.responses.into_iter().flat_map(|topic| topic.partitions))?;
+    let diverging = partition.diverging_epoch;
+    let snapshot = partition.snapshot_id;
+    let body = if partition.error_code != ErrorCode::NONE.0 {
+        KafkaBody::Code(ErrorCode(partition.error_code))
+    } else if diverging.epoch >= 0 {
+        KafkaBody::Diverging(OffsetAndEpoch { end_offset: diverging.end_offset, leader_epoch: diverging.epoch })
+    } else if snapshot.epoch >= 0 {
+        KafkaBody::Snapshot(OffsetAndEpoch { end_offset: snapshot.end_offset, leader_epoch: snapshot.epoch })
+    } else {
+        KafkaBody::Records { records: bytes_of(partition.records), high_watermark: partition.high_watermark }
+    };
+    Ok(response(partition.current_leader.leader_id, partition.current_leader.leader_epoch, body))
+}
+
+fn fetched_snapshot(fetched: FetchSnapshotResponse) -> Result<KafkaResponse, ClientError> {
+    let partition = only(fetched.error_code, fetched.topics.into_iter().flat_map(|topic| topic.partitions))?;
+    let body = match (ErrorCode(partition.error_code), u64::try_from(partition.size)) {
+        (ErrorCode::NONE, Ok(size_bytes)) => {
+            KafkaBody::SnapshotChunk(SnapshotChunk { size_bytes, bytes: bytes_of(partition.unaligned_records) })
+        }
+        (error, _) => KafkaBody::Code(error),
+    };
+    Ok(response(partition.current_leader.leader_id, partition.current_leader.leader_epoch, body))
+}
+
+impl Sender {
+    pub(super) async fn send(
+        &self,
+        connection: &mut NodeConnection,
+        request: KafkaRequest,
+        timeout: Duration,
+    ) -> Result<KafkaResponse, ClientError> {
+        match request {
+            KafkaRequest::Fetch(ask) => fetched(connection.call(FETCH_VERSION, &self.fetch(ask), timeout).await?),
+            KafkaRequest::FetchSnapshot { epoch, snapshot_id, position } => {
+                fetched_snapshot(connection.call(0, &self.fetch_snapshot(epoch, snapshot_id, position), timeout).await?)
+            }
+            KafkaRequest::BeginEpoch { epoch } => {
+                let begun = connection.call(0, &self.begin_epoch(epoch), timeout).await?;
+                let partition = only(begun.error_code, begun.topics.into_iter().flat_map(|topic| topic.partitions))?;
+                Ok(response(
+                    partition.leader_id,
+                    partition.leader_epoch,
+                    KafkaBody::Code(ErrorCode(partition.error_code)),
+                ))
+            }
+            KafkaRequest::EndEpoch { epoch, successor_id } => {
+                let ended = connection.call(0, &self.end_epoch(epoch, successor_id), timeout).await?;
+                let partition = only(ended.error_code, ended.topics.into_iter().flat_map(|topic| topic.partitions))?;
+                Ok(response(
+                    partition.leader_id,
+                    partition.leader_epoch,
+                    KafkaBody::Code(ErrorCode(partition.error_code)),
+                ))
+            }
+        }
+    }
+
+    fn fetch(&self, ask: FetchAsk) -> FetchRequest {
+        let partition = fetch_request::FetchPartition {
+            current_leader_epoch: ask.current_leader_epoch,
+            fetch_offset: ask.fetch_offset,
+            last_fetched_epoch: ask.last_fetched_epoch,
+            ..Default::default()
+        };
+        FetchRequest {
+            cluster_id: Some(self.cluster_id.clone()),
+            replica_state: fetch_request::ReplicaState { replica_id: self.node_id, replica_epoch: -1 },
+            max_wait_ms: ask.max_wait_ms,
+            max_bytes: FETCH_SIZE_BYTES_MAX as i32,
+            topics: vec![fetch_request::FetchTopic {
+                topic_id: Uuid::ONE,
+                partitions: vec![partition],
+                ..Default::default()
+            }],
+            ..Default::default()
+        }
+    }
+
+    fn fetch_snapshot(&self, epoch: i32, id: OffsetAndEpoch, position: i64) -> FetchSnapshotRequest {
+        let partition = fetch_snapshot_request::PartitionSnapshot {
+            current_leader_epoch: epoch,
+            snapshot_id: fetch_snapshot_request::SnapshotId { end_offset: id.end_offset, epoch: id.leader_epoch },
+            position,
+            ..Default::default()
+        };
+        FetchSnapshotRequest {
+            cluster_id: Some(self.cluster_id.clone()),
+            replica_id: self.node_id,
+            max_bytes: FETCH_SIZE_BYTES_MAX as i32,
+            topics: vec![fetch_snapshot_request::TopicSnapshot {
+                name: METADATA_TOPIC.to_owned(),
+                partitions: vec![partition],
+            }],
+        }
+    }
+
+    fn begin_epoch(&self, leader_epoch: i32) -> BeginQuorumEpochRequest {
+        let partition =
+            begin_quorum_epoch_request::PartitionData { leader_id: self.node_id, leader_epoch, ..Default::default() };
+        let topic = begin_quorum_epoch_request::TopicData {
+            topic_name: METADATA_TOPIC.to_owned(),
+            partitions: vec![partition],
+        };
+        BeginQuorumEpochRequest { cluster_id: Some(self.cluster_id.clone()), topics: vec![topic], ..Default::default() }
+    }
+
+    fn end_epoch(&self, leader_epoch: i32, successor_id: BrokerId) -> EndQuorumEpochRequest {
+        let partition = end_quorum_epoch_request::PartitionData {
+            leader_id: self.node_id,
+            leader_epoch,
+            preferred_successors: vec![successor_id],
+            ..Default::default()
+        };
+        let topic =
+            end_quorum_epoch_request::TopicData { topic_name: METADATA_TOPIC.to_owned(), partitions: vec![partition] };
+        EndQuorumEpochRequest { cluster_id: Some(self.cluster_id.clone()), topics: vec![topic], ..Default::default() }
+    }
+}

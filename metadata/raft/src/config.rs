@@ -1,0 +1,202 @@
+//! How a voter is started, and why it may not start.
+
+use std::{
+    collections::BTreeSet,
+    io,
+    path::{Path, PathBuf},
+    sync::Arc,
+    time::Duration,
+};
+
+use crate::{
+    Clock,
+    core::Retention,
+    crash_points::CrashPoints,
+    transport::RaftTransport,
+    wal::{WalError, WriteThread},
+};
+
+/// Directory of the metadata log inside `metadata.log.dir`.
+pub const METADATA_LOG_DIR: &str = "__cluster_metadata-0";
+/// Directory of the Raft log inside that one. Apache looks at files only.
+const RAFT_LOG_DIR: &str = "kedge-raft";
+
+/// Pause between heartbeats, unless elections are to come sooner.
+const LONGEST_HEARTBEAT: Duration = Duration::from_millis(500);
+/// Below this, elections would race with fsyncs.
+const SHORTEST_ELECTION: Duration = Duration::from_millis(40);
+/// Kafka's keys go up to 2³¹−1 ms; nobody waits for a week.
+const LONGEST_TIMEOUT: Duration = Duration::from_secs(7 * 24 * 3_600);
+
+/// How patient a voter is.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Timeouts {
+    /// Pause between a leader's heartbeats.
+    pub heartbeat: Duration,
+    /// Time for the answers to a candidate; an election without a winner is repeated after it.
+    pub election: Duration,
+    /// Silence of a leader after which a voter stands for election.
+    pub silence: Duration,
+    /// Time for one chunk of a snapshot.
+    pub snapshot_chunk: Duration,
+    /// Time for a commit before its outcome is called unknown.
+    pub commit: Duration,
+}
+
+impl Timeouts {
+    /// From Kafka's two: `controller.quorum.election.timeout.ms` and `controller.quorum.fetch.timeout.ms`.
+    pub fn from_kafka(election_timeout: Duration, fetch_timeout: Duration) -> Timeouts {
+        let election = election_timeout.clamp(SHORTEST_ELECTION, LONGEST_TIMEOUT);
+        let silence = fetch_timeout.clamp(SHORTEST_ELECTION * 2, LONGEST_TIMEOUT);
+        Timeouts {
+            heartbeat: (silence / 4).min(LONGEST_HEARTBEAT),
+            election,
+            silence,
+            // The last one is answered when the snapshot is installed.
+            snapshot_chunk: Duration::from_secs(30),
+            commit: Duration::from_secs(10),
+        }
+    }
+
+    /// By how much voters that wait for the same election come one after the other.
+    pub(crate) fn turn(&self, voters_count: usize) -> Duration {
+        self.election * 3 / 8 / u32::try_from(voters_count.max(1)).unwrap_or(u32::MAX)
+    }
+
+    /// For so long after it has heard a leader a voter votes for nobody else: from one heartbeat to the next, and a half.
+    pub(crate) fn lease(&self) -> Duration {
+        self.heartbeat * 3 / 2
+    }
+}
+
+impl Default for Timeouts {
+    fn default() -> Timeouts {
+        Timeouts::from_kafka(Duration::from_millis(1_000), Duration::from_millis(2_000))
+    }
+}
+
+/// How to start a voter.
+#[derive(Clone, Debug)]
+pub struct RaftNodeConfig {
+    /// `node.id`.
+    pub node_id: i32,
+    /// Node ids of `controller.quorum.voters`. Static: the same on every voter, for the life of the quorum.
+    pub voter_ids: BTreeSet<i32>,
+    /// `metadata.log.dir`.
+    pub metadata_log_dir: PathBuf,
+    /// `cluster.id` of meta.properties.
+    pub cluster_id: String,
+    /// Timeouts of elections and commits.
+    pub timeouts: Timeouts,
+    /// What is kept on disk.
+    pub retention: Retention,
+    /// `metadata.log.max.record.bytes.between.snapshots`.
+    pub snapshot_interval_bytes: u64,
+    /// `metadata.log.max.snapshot.interval.ms`; 0 is off.
+    pub snapshot_interval_ms: i64,
+    /// Places where tests stop the node.
+    pub crash_points: CrashPoints,
+    /// Which thread writes the Raft log.
+    pub write_thread: WriteThread,
+}
+
+impl RaftNodeConfig {
+    /// A voter with Kafka's defaults.
+    pub fn new(
+        node_id: i32,
+        voter_ids: impl IntoIterator<Item = i32>,
+        metadata_log_dir: &Path,
+        cluster_id: &str,
+    ) -> RaftNodeConfig {
+        RaftNodeConfig {
+            node_id,
+            voter_ids: voter_ids.into_iter().collect(),
+            metadata_log_dir: metadata_log_dir.to_owned(),
+            cluster_id: cluster_id.to_owned(),
+            timeouts: Timeouts::default(),
+            retention: Retention::default(),
+            snapshot_interval_bytes: 20 << 20,
+            snapshot_interval_ms: 3_600_000,
+            crash_points: CrashPoints::default(),
+            write_thread: WriteThread::Dedicated,
+        }
+    }
+
+    /// The voter's `__cluster_metadata-0`.
+    pub(crate) fn dir(&self) -> PathBuf {
+        self.metadata_log_dir.join(METADATA_LOG_DIR)
+    }
+
+    pub(crate) fn raft_log_dir(&self) -> PathBuf {
+        self.dir().join(RAFT_LOG_DIR)
+    }
+
+    pub(crate) fn other_voters(&self) -> impl Iterator<Item = i32> + Clone {
+        self.voter_ids.iter().copied().filter(|voter_id| *voter_id != self.node_id)
+    }
+
+    /// Whether a snapshot is due after so many bytes and milliseconds since the last one.
+    pub(crate) fn is_snapshot_due(&self, size_bytes: u64, age_ms: i64) -> bool {
+        size_bytes >= self.snapshot_interval_bytes
+            || (self.snapshot_interval_ms > 0 && age_ms >= self.snapshot_interval_ms)
+    }
+
+    pub(crate) fn check(&self) -> Result<(), StartError> {
+        if !self.voter_ids.contains(&self.node_id) {
+            let problem = format!("node {} is not among the voters {:?}", self.node_id, self.voter_ids);
+            return Err(StartError::Config(problem));
+        }
+        if self.voter_ids.iter().any(|voter_id| *voter_id < 0) {
+            return Err(StartError::Config(format!("the voters {:?} include a negative node ID", self.voter_ids)));
+        }
+        Ok(())
+    }
+}
+
+/// Why a voter does not start.
+#[derive(Debug, thiserror::Error)]
+pub enum StartError {
+    /// The configuration contradicts itself or the directory.
+    #[error("{0}")]
+    Config(String),
+    /// The Raft log cannot be used.
+    #[error(transparent)]
+    Wal(#[from] WalError),
+    /// The metadata log or a snapshot cannot be used.
+    #[error("{path}: {source}")]
+    Io {
+        /// The directory.
+        path: PathBuf,
+        /// What is wrong.
+        source: io::Error,
+    },
+    /// The metadata log is Apache Kafka's, and cannot be taken over. Nothing was changed.
+    #[error(
+        "{path} {problem}. Nothing was changed. Start Apache Kafka on this directory again, or move the directory away \
+         if none of its data is needed"
+    )]
+    Foreign {
+        /// The directory.
+        path: PathBuf,
+        /// What is in it, and why it stays as it is.
+        problem: String,
+    },
+    /// openraft stopped at once.
+    #[error("cannot start Raft: {0}")]
+    Raft(String),
+}
+
+impl StartError {
+    pub(crate) fn io(path: &Path) -> impl Fn(io::Error) -> StartError + use<> {
+        let path = path.to_owned();
+        move |source| StartError::Io { path: path.clone(), source }
+    }
+}
+
+/// What a voter is given for its whole life, in every mode.
+#[derive(Clone)]
+pub(crate) struct Environment {
+    pub(crate) config: RaftNodeConfig,
+    pub(crate) transport: Arc<dyn RaftTransport>,
+    pub(crate) clock: Clock,
+}

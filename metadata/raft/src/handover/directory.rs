@@ -1,0 +1,222 @@
+//! The changes of a voter's directory between the two modes. A crash at any point leaves a directory in one mode or the other.
+//!
+//! The file `kedge-passive` decides. While it exists, the metadata log and `quorum-state` are the voter's whole state, and any files of
+//! openraft are leftovers. Apache Kafka ignores the file, so it also survives a period in which Apache Kafka runs.
+
+use std::{collections::BTreeMap, fs, io, path::Path};
+
+use kedge_metadata_state::{Image, SidecarRecord, sidecar::MigrationPhase};
+use kedge_metadata_store::handover::Election;
+use openraft::{EmptyNode, EntryPayload, Membership};
+use serde::{Deserialize, Serialize, de::DeserializeOwned};
+
+use crate::{
+    codec::CodecError,
+    config::RaftNodeConfig,
+    core::{applied_path, invalid},
+    entry::MetadataEntry,
+    files, newcomer,
+    openraft_voter::OpenraftVoter,
+    passive::log::{Committed, PassiveLog},
+    quorum_state::{Access, QuorumState},
+    sealed,
+    snapshot::{self, Point},
+    types::{Entry, LogId, StoredMembership, Vote, epoch_of, kafka_node_id, log_id, raft_node_id, term_of},
+    wal,
+};
+
+const PASSIVE_FILE: &str = "kedge-passive";
+const GENERATION_FILE: &str = "kedge-generation";
+/// Where a voter that rejoins keeps its former log and snapshots, until it rejoins again.
+const REPLACED_DIR: &str = "kedge-replaced";
+const FORMAT: u32 = 1;
+
+/// The content of `kedge-passive`.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub(crate) struct PassiveFile {
+    /// Kedge's own metadata that outlasts a handover.
+    pub(crate) sidecar: Vec<SidecarRecord>,
+    pub(crate) sealed_generation: Option<i32>,
+    /// The voter has begun to set its log aside, to join this generation.
+    pub(crate) rejoins: Option<i32>,
+}
+
+#[derive(Serialize, Deserialize)]
+struct Versioned<T> {
+    format: u32,
+    content: T,
+}
+
+fn read<T: DeserializeOwned>(dir: &Path, name: &'static str) -> io::Result<Option<T>> {
+    let Some(bytes) = files::read_optional(&dir.join(name))? else { return Ok(None) };
+    let Versioned { format, content } = sealed::open(name, &bytes).map_err(invalid)?;
+    if format != FORMAT {
+        return Err(invalid(CodecError::new(name, format!("unknown format {format}"))));
+    }
+    Ok(Some(content))
+}
+
+fn write<T: Serialize>(dir: &Path, name: &str, content: T) -> io::Result<()> {
+    files::replace(&dir.join(name), &sealed::seal(&Versioned { format: FORMAT, content }))
+}
+
+/// The generation of a voter that runs openraft. Only a handover writes the file.
+pub(crate) fn read_generation(dir: &Path) -> io::Result<i32> {
+    Ok(read(dir, GENERATION_FILE)?.unwrap_or(0))
+}
+
+impl PassiveFile {
+    pub(crate) fn read(dir: &Path) -> io::Result<Option<PassiveFile>> {
+        read(dir, PASSIVE_FILE)
+    }
+
+    fn read_existing(dir: &Path) -> io::Result<PassiveFile> {
+        PassiveFile::read(dir)?.ok_or_else(|| io::Error::other(format!("the file {PASSIVE_FILE} is missing")))
+    }
+
+    pub(crate) fn write(&self, dir: &Path) -> io::Result<()> {
+        write(dir, PASSIVE_FILE, self)
+    }
+}
+
+/// Of the sidecar, only the fact that the migration is finalized stays true while Apache Kafka leads.
+fn lasting_sidecar(image: &Image) -> Vec<SidecarRecord> {
+    let facts = image.sidecar.migration.clone().filter(|facts| facts.phase == MigrationPhase::Final);
+    facts.map(SidecarRecord::Migration).into_iter().collect()
+}
+
+/// Makes the directory of a stopped openraft voter a passive one. Apache Kafka can start on it once the passive voter has started.
+/// Returns the metadata that was applied, unless a transaction is open.
+pub(crate) fn leave_openraft(voter: &OpenraftVoter, is_sealed: bool) -> io::Result<Option<Committed>> {
+    let config = &voter.config;
+    let mut core = voter.shared.core();
+    let unapplied = voter.wal.entries_after(core.applied.log_id);
+    core.append_unapplied(unapplied)?;
+    config.crash_points.hit("leave.log-synced")?;
+    let vote = voter.wal.vote();
+    let leader_id = vote.leader_id().voted_for().filter(|_| vote.is_committed()).map(kafka_node_id);
+    QuorumState::write(
+        config,
+        Election::after_openraft(epoch_of(vote.leader_id().term), leader_id),
+        Access::KedgeOnly,
+    )?;
+    config.crash_points.hit("leave.vote-written")?;
+    let sealed_generation = (is_sealed || core.is_sealed).then_some(voter.generation);
+    PassiveFile { sidecar: lasting_sidecar(&core.image), sealed_generation, rejoins: None }.write(&config.dir())?;
+    config.crash_points.hit("leave.committed")?;
+    Ok((!core.is_in_transaction()).then(|| Committed { image: core.image.clone(), point: core.applied.clone() }))
+}
+
+/// Deletes what openraft has left in a passive directory.
+pub(crate) fn remove_openraft_files(config: &RaftNodeConfig) -> io::Result<()> {
+    let dir = config.dir();
+    files::remove_optional_dir(&config.raft_log_dir())?;
+    files::remove_optional(&applied_path(&dir))?;
+    files::remove_optional(&dir.join(GENERATION_FILE))?;
+    files::with_extensions(&dir, &["kedge"])?.iter().try_for_each(fs::remove_file)?;
+    files::sync_dir(&dir)?;
+    config.crash_points.hit("passive.cleaned")
+}
+
+/// Keeps Apache Kafka off a passive directory, and returns the voter's epoch.
+fn guard(config: &RaftNodeConfig) -> io::Result<i32> {
+    let election = QuorumState::read(&config.dir())?.election;
+    QuorumState::write(config, election, Access::KedgeOnly)?;
+    Ok(election.epoch)
+}
+
+/// A vote that grants nothing in this epoch, in which the voter may have voted already.
+fn used_vote(config: &RaftNodeConfig, epoch: i32) -> Vote {
+    Vote::new(term_of(epoch), raft_node_id(config.node_id))
+}
+
+/// The last step of a change to openraft.
+fn enter_generation(dir: &Path, generation: i32) -> io::Result<()> {
+    write(dir, GENERATION_FILE, generation)?;
+    fs::remove_file(dir.join(PASSIVE_FILE))?;
+    files::sync_dir(dir)
+}
+
+/// The log ID of the entry that ends at this offset. It depends only on Kafka's epoch and offset, so voters that convert their logs
+/// independently get equal IDs for equal logs, and openraft's election compares them as Kafka's does.
+fn converted_id(leader_epoch: i32, end_offset: i64) -> LogId {
+    log_id(term_of(leader_epoch), end_offset.unsigned_abs())
+}
+
+/// Converts the log of a stopped passive voter: a snapshot of what is known to be committed, and a Raft log with the rest.
+pub(crate) fn take(config: &RaftNodeConfig, known: Option<Committed>, generation: i32) -> io::Result<()> {
+    let dir = config.dir();
+    let mut log = PassiveLog::read(config, known, &PassiveFile::read_existing(&dir)?.sidecar)?;
+    log.image_at_end()?;
+    let epoch = guard(config)?;
+    config.crash_points.hit("take.guarded")?;
+    remove_openraft_files(config)?;
+    log.repair()?;
+
+    let Committed { image, point } = log.committed();
+    let voters: BTreeMap<u64, EmptyNode> =
+        config.voter_ids.iter().map(|id| (raft_node_id(*id), EmptyNode {})).collect();
+    let membership = Membership::new(vec![voters.keys().copied().collect()], voters);
+    let first_id = converted_id(0, 0);
+    let snapshot_id = (point.end_offset > 0).then(|| converted_id(point.leader_epoch, point.end_offset));
+    let mut entries = Vec::new();
+    if snapshot_id.is_none() {
+        entries.push(Entry { log_id: first_id, payload: EntryPayload::Membership(membership.clone()) });
+    }
+    log.segments.for_each_batch(point.end_offset..log.end().end_offset, |header, batch| {
+        let leader_epoch = header.partition_leader_epoch;
+        let blank = |end_offset| Entry { log_id: converted_id(leader_epoch, end_offset), payload: EntryPayload::Blank };
+        entries.extend((header.base_offset + 1..header.next_offset()).map(blank));
+        let entry = MetadataEntry {
+            leader_epoch,
+            base_offset: header.base_offset,
+            timestamp_ms: header.max_timestamp,
+            sidecar: Vec::new(),
+            batch,
+        };
+        entries.push(Entry { payload: EntryPayload::Normal(entry), ..blank(header.next_offset()) });
+        Ok(())
+    })?;
+    wal::create(&config.raft_log_dir(), used_vote(config, epoch.max(generation)), snapshot_id, entries)?;
+    config.crash_points.hit("take.raft-log-written")?;
+
+    if snapshot_id.is_some() {
+        let membership = StoredMembership::new(Some(first_id), membership);
+        snapshot::write(
+            &dir,
+            image,
+            &Point { log_id: snapshot_id, membership, ..point.clone() },
+            &config.crash_points,
+        )?;
+    }
+    config.crash_points.hit("take.snapshot-written")?;
+    enter_generation(&dir, generation)
+}
+
+/// Decides that a stopped passive voter joins this generation as a newcomer. [`finish_rejoin`] does the rest.
+pub(crate) fn begin_rejoin(config: &RaftNodeConfig, generation: i32) -> io::Result<()> {
+    let dir = config.dir();
+    guard(config)?;
+    files::remove_optional_dir(&dir.join(REPLACED_DIR))?;
+    config.crash_points.hit("rejoin.guarded")?;
+    PassiveFile { rejoins: Some(generation), ..PassiveFile::read_existing(&dir)? }.write(&dir)?;
+    config.crash_points.hit("rejoin.committed")
+}
+
+/// Sets the log aside, and leaves an empty Raft log that remembers the voter's epoch. It can be repeated after a crash.
+pub(crate) fn finish_rejoin(config: &RaftNodeConfig, generation: i32) -> io::Result<()> {
+    let dir = config.dir();
+    let replaced = dir.join(REPLACED_DIR);
+    newcomer::mark(&dir)?;
+    remove_openraft_files(config)?;
+    files::create_dir(&replaced)?;
+    for path in files::with_extensions(&dir, &["log", "checkpoint"])? {
+        fs::rename(&path, replaced.join(path.file_name().expect("it was listed")))?;
+        config.crash_points.hit("rejoin.file-moved")?;
+    }
+    files::sync_dir(&replaced)?;
+    wal::create(&config.raft_log_dir(), used_vote(config, guard(config)?), None, [])?;
+    config.crash_points.hit("rejoin.raft-log-written")?;
+    tracing::info!(former_log = %replaced.display(), "rejoining the quorum that Kedge leads, and copying its metadata");
+    enter_generation(&dir, generation)
+}

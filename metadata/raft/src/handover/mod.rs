@@ -1,0 +1,126 @@
+//! The handover of the quorum to Apache Kafka, and back. [`kedge_metadata_store::handover`] has the rules.
+//!
+//! This file has the leader's part: the seal, and the barrier that a release waits for.
+//!
+//! - [`supervisor`]: the task that changes a voter's mode.
+//! - [`directory`]: what a change does to the voter's files.
+
+pub(crate) mod directory;
+pub(crate) mod supervisor;
+
+use std::{collections::BTreeSet, time::Duration};
+
+use tokio::task::JoinSet;
+
+use crate::{
+    config::Environment,
+    entry::MetadataEntry,
+    openraft_voter::OpenraftVoter,
+    rpc::{self, Address, HandoverRpc},
+    transport::RaftRpc,
+};
+
+/// How often the leader looks whether its successor has fetched the whole log.
+const CATCH_UP_POLL_INTERVAL: Duration = Duration::from_millis(2);
+
+/// Why a step of a handover was not carried out.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum HandoverError {
+    /// The step does not apply to the voter's current mode or log.
+    #[error("the voter's mode or log has changed")]
+    WrongState,
+    /// Only a follower can be released.
+    #[error("the voter is the leader, or follows none")]
+    NotFollower,
+    /// Only the leader can seal the log.
+    #[error("the voter is not the leader")]
+    NotLeader,
+    /// The voter is needed, and runs openraft again.
+    #[error("the leader could not commit without this voter ({0})")]
+    NoMajority(String),
+    /// The log was not sealed, and metadata changes go on.
+    #[error("no Apache Kafka 4 voter has fetched the whole log")]
+    NoSuccessor,
+    /// The seal was proposed. It may still be committed.
+    #[error("the outcome of the seal is not known")]
+    Unknown,
+    /// The voter no longer works.
+    #[error("the voter has stopped: {0}")]
+    Stopped(String),
+}
+
+pub(crate) async fn call_voter(
+    environment: &Environment,
+    to: i32,
+    generation: i32,
+    request: HandoverRpc,
+    timeout: Duration,
+) -> Result<(), String> {
+    let config = &environment.config;
+    let address = Address { cluster_id: config.cluster_id.clone(), from: config.node_id, to, generation };
+    let answer =
+        environment.transport.call(to, RaftRpc::Handover, rpc::handover_request(&address, request), timeout).await;
+    let answer = rpc::read_answer::<()>(answer.map_err(|error| error.to_string())?);
+    answer.map(drop).map_err(|error| error.problem)
+}
+
+/// Tells the other Kedge voters that the seal is committed, and waits briefly until they are passive.
+pub(crate) async fn announce_seal(environment: &Environment, generation: i32) {
+    let mut calls = JoinSet::new();
+    for to in environment.config.other_voters() {
+        let environment = environment.clone();
+        let timeout = environment.config.timeouts.heartbeat;
+        calls.spawn(async move { call_voter(&environment, to, generation, HandoverRpc::Sealed, timeout).await });
+    }
+    // A voter that was not reached is told again for as long as there is no leader.
+    calls.join_all().await;
+}
+
+impl OpenraftVoter {
+    /// Commits an entry that changes nothing.
+    pub(crate) async fn commit_barrier(&self) -> Result<(), String> {
+        let epoch = self.established_epoch().ok_or_else(|| HandoverError::NotLeader.to_string())?;
+        let write = self.raft.client_write(MetadataEntry::barrier(epoch, (self.leadership.clock)()));
+        match tokio::time::timeout(self.config.timeouts.election, write).await {
+            Ok(written) => written.map(drop).map_err(|error| error.to_string()),
+            Err(_) => Err("no majority of the voters responded".to_owned()),
+        }
+    }
+
+    /// Holds metadata changes back until one of the `candidates` has fetched the whole log, and then commits the seal. Returns this
+    /// leader's epoch and that successor.
+    pub(crate) async fn seal(&self, candidates: &BTreeSet<i32>) -> Result<(i32, i32), HandoverError> {
+        let timeouts = self.config.timeouts;
+        let proposing = tokio::time::timeout(timeouts.commit, self.leadership.proposing.lock()).await;
+        let _proposing = proposing.map_err(|_| HandoverError::NotLeader)?;
+        let epoch = self.established_epoch().ok_or(HandoverError::NotLeader)?;
+        let end_offset = self.log.high_watermark();
+        let successor = tokio::time::timeout(timeouts.election, self.successor(candidates, end_offset)).await;
+        let successor_id = successor.map_err(|_| HandoverError::NoSuccessor)?;
+        let seal = MetadataEntry::seal(epoch, end_offset, (self.leadership.clock)());
+        // The supervisor may stop openraft before the write returns, so only the state machine can tell how it went.
+        let _ = tokio::time::timeout(timeouts.commit, self.raft.client_write(seal)).await;
+        if !self.shared.core().is_sealed {
+            return Err(HandoverError::Unknown);
+        }
+        self.leadership.end_term(epoch);
+        tracing::info!(epoch, end_offset, successor_id, "sealed the metadata log for the handover to Apache Kafka");
+        Ok((epoch, successor_id))
+    }
+
+    /// Waits for a candidate that runs Apache Kafka and has recently fetched at this offset.
+    async fn successor(&self, candidates: &BTreeSet<i32>, end_offset: i64) -> i32 {
+        loop {
+            let since_ms = (self.leadership.clock)() - self.config.timeouts.silence.as_millis() as i64;
+            let ready = self.log.apache_voters().into_iter().find(|voter| {
+                candidates.contains(&voter.replica_id)
+                    && voter.log_end_offset == end_offset
+                    && voter.last_fetch_timestamp_ms >= since_ms
+            });
+            if let Some(voter) = ready {
+                return voter.replica_id;
+            }
+            tokio::time::sleep(CATCH_UP_POLL_INTERVAL).await;
+        }
+    }
+}

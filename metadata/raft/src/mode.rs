@@ -1,0 +1,61 @@
+//! The two modes of a voter, and what they have in common.
+
+use std::sync::Arc;
+
+use kedge_metadata_state::Image;
+use kedge_metadata_store::{LeaderAndEpoch, handover::VoterStatus};
+
+use crate::{openraft_voter::OpenraftVoter, passive::PassiveVoter};
+
+/// What runs on the voter's directory. During a change of mode, it is the stopped voter of the old mode.
+#[derive(Clone)]
+pub(crate) enum Mode {
+    Openraft(Arc<OpenraftVoter>),
+    Passive(Arc<PassiveVoter>),
+}
+
+impl Mode {
+    pub(crate) fn openraft(&self) -> Option<Arc<OpenraftVoter>> {
+        match self {
+            Mode::Openraft(voter) => Some(voter.clone()),
+            Mode::Passive(_) => None,
+        }
+    }
+
+    pub(crate) fn status(&self) -> VoterStatus {
+        match self {
+            Mode::Openraft(voter) => voter.status(),
+            Mode::Passive(voter) => voter.status(),
+        }
+    }
+
+    pub(crate) fn image(&self) -> Arc<Image> {
+        match self {
+            Mode::Openraft(voter) => voter.log.image(),
+            Mode::Passive(voter) => voter.committed().image,
+        }
+    }
+
+    pub(crate) fn leader_and_epoch(&self) -> LeaderAndEpoch {
+        match self {
+            Mode::Openraft(voter) => voter.log.leader_and_epoch(),
+            Mode::Passive(voter) => voter.leader_and_epoch(),
+        }
+    }
+
+    /// Why it has stopped without having been told to, if it has.
+    pub(crate) fn failure(&self) -> Option<String> {
+        match self {
+            Mode::Openraft(voter) => voter.failure(),
+            Mode::Passive(voter) => voter.failure(),
+        }
+    }
+
+    /// Completes with the reason when a running voter fails.
+    pub(crate) async fn failed(&self) -> String {
+        match self {
+            Mode::Openraft(voter) => voter.ended().await,
+            Mode::Passive(voter) => voter.failed().await,
+        }
+    }
+}

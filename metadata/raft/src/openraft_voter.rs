@@ -1,0 +1,393 @@
+//! A voter while it runs openraft: the Raft log, the state machine and openraft, started and stopped together.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::{
+        Arc, Mutex,
+        atomic::{AtomicBool, AtomicU64, Ordering},
+    },
+    time::Duration,
+};
+
+use bytes::Bytes;
+use kedge_metadata_store::{
+    Observed,
+    handover::{VoterMode, VoterStatus},
+};
+use openraft::{
+    Config, EmptyNode, ServerState, SnapshotPolicy,
+    error::{InitializeError, InstallSnapshotError, RaftError},
+    raft::{AppendEntriesResponse, VoteResponse},
+};
+use tokio::{sync::watch, time::Instant};
+
+use crate::{
+    check_quorum::CheckQuorum,
+    codec::CodecError,
+    config::{Environment, RaftNodeConfig, StartError},
+    core::Core,
+    elections::{ElectionClock, Elections},
+    handover::directory::read_generation,
+    leadership::{Housekeeping, Leadership, establish, write_quorum_state},
+    limits::{LOG_ENTRIES_KEPT, RPC_SIZE_BYTES_MAX, SNAPSHOT_CHUNK_SIZE_BYTES, SNAPSHOT_SIZE_BYTES_MAX},
+    network::{self, Network},
+    newcomer::{self, Newcomer},
+    openraft_log::OpenraftLog,
+    quorum_state::QuorumState,
+    rpc::{self, Address},
+    state_machine::{Shared, StateMachine},
+    tasks::Tasks,
+    transport::RaftRpc,
+    types::{Raft, epoch_of, kafka_node_id, leader_epoch_of, raft_node_id, term_of},
+    wal::{WalReader, WalStore},
+};
+
+/// See the module.
+pub(crate) struct OpenraftVoter {
+    pub(crate) config: RaftNodeConfig,
+    /// See [`kedge_metadata_store::handover`].
+    pub(crate) generation: i32,
+    pub(crate) raft: Raft,
+    pub(crate) wal: WalReader,
+    pub(crate) shared: Arc<Shared>,
+    pub(crate) leadership: Arc<Leadership>,
+    pub(crate) log: OpenraftLog,
+    pub(crate) elections: Arc<Elections>,
+    newcomer: Arc<Newcomer>,
+    tasks: Tasks,
+}
+
+/// Opens the Raft log. If the quorum has other voters, Apache Kafka cannot start on the directory from then on.
+async fn open_wal(config: &RaftNodeConfig, shared: &Shared) -> Result<WalStore, StartError> {
+    let own_id = raft_node_id(config.node_id);
+    let held = shared.core().written_from_log();
+    let mut wal = WalStore::open_behind(&config.raft_log_dir(), own_id, held, config.write_thread)?;
+    // The last vote may be damaged, and look like a torn one that was never given.
+    if let Some(state) = QuorumState::read(&config.dir()).ok().filter(|_| wal.has_voted()) {
+        wal.raise_vote(term_of(state.election.epoch), own_id)
+            .await
+            .map_err(|error| StartError::Raft(error.to_string()))?;
+    }
+    if config.voter_ids.len() > 1 {
+        let term = wal.reader().vote().leader_id().term;
+        write_quorum_state(config, term, None).map_err(StartError::io(&config.dir()))?;
+    }
+    Ok(wal.purge_behind(shared.durable()))
+}
+
+impl OpenraftVoter {
+    /// Recovers the directory and joins the quorum. `is_after_take` says that the other voters are starting too, without a leader.
+    pub(crate) async fn start(environment: &Environment, is_after_take: bool) -> Result<OpenraftVoter, StartError> {
+        let Environment { config, transport, clock } = environment.clone();
+        let dir = config.dir();
+        let in_dir = StartError::io(&dir);
+        let newcomer = Newcomer::open(&dir, &config.raft_log_dir(), config.voter_ids.len()).map_err(&in_dir)?;
+        let newcomer = Arc::new(newcomer);
+        let generation = read_generation(&dir).map_err(&in_dir)?;
+        let core = Core::open(&dir, config.retention, config.crash_points.clone()).map_err(&in_dir)?;
+        let shared = Shared::new(core, &dir, config.crash_points.clone());
+        let wal = open_wal(&config, &shared).await?;
+        let wal_reader = wal.reader();
+        let voter_ids: Vec<i32> = config.voter_ids.iter().copied().collect();
+        let mut election_clock = ElectionClock::new(config.node_id, voter_ids.clone(), config.timeouts, Instant::now());
+        if is_after_take {
+            election_clock.has_no_leader(Instant::now());
+        }
+        let elections = Elections::new(election_clock);
+        let network = Network {
+            cluster_id: config.cluster_id.clone(),
+            node_id: config.node_id,
+            generation,
+            transport,
+            clock: clock.clone(),
+            contacts: Arc::default(),
+            lost: Arc::default(),
+            apache_voters: Arc::default(),
+            timeouts: config.timeouts,
+            elections: elections.clone(),
+            check_quorum: Arc::new(Mutex::new(CheckQuorum::new(voter_ids.len(), config.timeouts))),
+        };
+        let state_machine = StateMachine { shared: shared.clone() };
+        let raft_config = Arc::new(openraft_config(&config));
+        let raft = Raft::new(raft_node_id(config.node_id), raft_config, network.clone(), wal, state_machine)
+            .await
+            .map_err(|error| StartError::Raft(error.to_string()))?;
+        newcomer.restrain_at_start(&raft);
+        if let Err(error) = join_quorum(&config, &raft, &elections).await {
+            stop_consensus(&raft).await;
+            shared.close();
+            return Err(error);
+        }
+        let leadership = Arc::new(Leadership {
+            node_id: config.node_id,
+            voter_ids,
+            metrics: raft.metrics(),
+            clock,
+            established: watch::Sender::new(None),
+            controller_term: Mutex::new(None),
+            proposing: Arc::default(),
+            shutting_down: AtomicBool::new(false),
+            contacts: network.contacts.clone(),
+            apache_voters: network.apache_voters.clone(),
+            standing_back: Mutex::new(None),
+            terms_begun: AtomicU64::new(0),
+            check_quorum: network.check_quorum.clone(),
+        });
+        let housekeeping = Housekeeping {
+            config: config.clone(),
+            leadership: leadership.clone(),
+            raft: raft.clone(),
+            shared: shared.clone(),
+            newcomer: newcomer.clone(),
+        };
+        let tasks = Tasks::default();
+        tasks.spawn(establish(leadership.clone(), raft.clone(), shared.clone()));
+        tasks.spawn(elections.clone().run(raft.clone(), leadership.clone(), newcomer.clone()));
+        tasks.spawn(housekeeping.run());
+        tasks.spawn(network.probe_leaders(raft.clone()));
+        let log = OpenraftLog::new(shared.clone(), leadership.clone());
+        Ok(OpenraftVoter {
+            config,
+            generation,
+            raft,
+            wal: wal_reader,
+            shared,
+            leadership,
+            log,
+            elections,
+            newcomer,
+            tasks,
+        })
+    }
+
+    /// Also valid after the voter has stopped, except for the leader.
+    pub(crate) fn status(&self) -> VoterStatus {
+        VoterStatus {
+            mode: VoterMode::Openraft { generation: self.generation },
+            epoch: epoch_of(self.wal.vote().leader_id().term),
+            leader_id: self.log.leader_and_epoch().leader_id,
+            last_epoch: self.wal.last_log_id().map_or(0, |log_id| epoch_of(log_id.leader_id.term)),
+            log_end_offset: self.log.high_watermark(),
+            is_newcomer: self.newcomer.holds_back(),
+        }
+    }
+
+    /// The epoch this process leads, once its LeaderChange has been applied.
+    pub(crate) fn established_epoch(&self) -> Option<i32> {
+        let established = *self.leadership.established.borrow();
+        established.filter(|leader_epoch| self.leadership.raft_leads(*leader_epoch))
+    }
+
+    /// See [`crate::RaftNode::vote`].
+    pub(crate) fn vote(&self) -> (&'static str, u64, Option<i32>) {
+        let metrics = self.leadership.metrics.borrow();
+        let state = match metrics.state {
+            ServerState::Leader => "leader",
+            ServerState::Candidate => "candidate",
+            _ if metrics.current_leader.is_some() => "follower",
+            _ => "unattached",
+        };
+        (state, metrics.current_term, metrics.vote.leader_id.voted_for().map(kafka_node_id))
+    }
+
+    /// Why openraft has stopped without having been told to, if it has.
+    pub(crate) fn failure(&self) -> Option<String> {
+        self.leadership.stopped().filter(|_| !self.leadership.shutting_down.load(Ordering::Relaxed))
+    }
+
+    /// Completes with the reason when openraft's task has ended.
+    pub(crate) async fn ended(&self) -> String {
+        // These do not change with each entry, and end with openraft's task.
+        let mut roles = self.raft.server_metrics();
+        while roles.changed().await.is_ok() {}
+        self.leadership.stopped().unwrap_or_else(|| "the Raft task has stopped".to_owned())
+    }
+
+    /// Completes when a seal has been applied.
+    pub(crate) async fn sealed(&self) {
+        self.shared.progress().wait_for(|progress| progress.is_sealed).await.expect("self holds the sender");
+    }
+
+    /// Answers a voter of the same generation.
+    pub(crate) async fn answer(&self, rpc: RaftRpc, address: &Address, body: Bytes) -> Result<Bytes, String> {
+        let OpenraftVoter { raft, newcomer, elections, leadership, .. } = self;
+        let text = |error: CodecError| error.to_string();
+        match rpc {
+            RaftRpc::Append | RaftRpc::Pulse => {
+                let request = rpc::read_append(body).map_err(text)?;
+                if rpc::is_probe(&request) {
+                    leadership.check_quorum().probed(address.from, Instant::now());
+                    return Ok(rpc::answered(&()));
+                }
+                check_term(request.vote.leader_id().term)?;
+                let has_caught_up = newcomer::completes_the_log(&request);
+                elections.heard_leader(raft, request.vote.leader_id().term);
+                newcomer.before_append(&request);
+                let answer = raft.append_entries(request).await.map_err(|error| error.to_string())?;
+                if has_caught_up && matches!(answer, AppendEntriesResponse::Success) {
+                    newcomer.settle();
+                }
+                Ok(rpc::answered(&answer))
+            }
+            RaftRpc::Vote => {
+                let request = rpc::read_vote(body).map_err(text)?;
+                check_term(request.vote.leader_id().term)?;
+                if let Some(reason) = newcomer.refuses(&request) {
+                    return Err(reason);
+                }
+                if self.leads_without(address.from) {
+                    let vote = leadership.metrics.borrow().vote;
+                    return Ok(rpc::answered(&VoteResponse { vote, vote_granted: false, last_log_id: None }));
+                }
+                let answer = elections.vote(raft, request).await;
+                answer.map(|answer| rpc::answered(&answer)).map_err(|error| error.to_string())
+            }
+            RaftRpc::Snapshot => {
+                let request = rpc::read_snapshot(body).map_err(text)?;
+                check_term(request.vote.leader_id().term)?;
+                if request.offset.saturating_add(request.data.len() as u64) > SNAPSHOT_SIZE_BYTES_MAX {
+                    return Err(format!("the snapshot exceeds the limit of {SNAPSHOT_SIZE_BYTES_MAX} bytes"));
+                }
+                elections.heard_leader(raft, request.vote.leader_id().term);
+                newcomer.restrain();
+                let answer: Result<_, InstallSnapshotError> = match raft.install_snapshot(request).await {
+                    Ok(answer) => Ok(answer),
+                    Err(RaftError::APIError(error)) => Err(error),
+                    Err(RaftError::Fatal(error)) => return Err(error.to_string()),
+                };
+                Ok(rpc::answered(&answer))
+            }
+            RaftRpc::Handover => Err("a handover request is not for openraft".to_owned()),
+        }
+    }
+
+    /// Whether this node leads a majority and cannot reach that voter. A voter that can send but not receive hears no leader and
+    /// starts one election after another, each of which would otherwise depose a working leader.
+    fn leads_without(&self, voter_id: i32) -> bool {
+        let leadership = &self.leadership;
+        let is_reached = leadership.check_quorum().reaches(voter_id, Instant::now());
+        !is_reached && self.established_epoch().is_some() && !leadership.stands_back()
+    }
+
+    /// Stops the voter and writes down what it has applied, so that the next start has nothing to do again.
+    /// Nothing writes to its directory after this returns.
+    pub(crate) async fn shutdown(&self) {
+        self.stop().await;
+        if let Err(error) = self.shared.core().write_applied() {
+            tracing::warn!(%error, "cannot write the file kedge-applied at shutdown; the next start replays more of the Raft log");
+        }
+        self.close_files().await;
+    }
+
+    /// Stops the voter for a change of its mode. The controller runtime ends its term, and keeps running.
+    pub(crate) async fn step_aside(&self) {
+        self.stop().await;
+        let controller_epoch = self.status().epoch;
+        self.shared.core().tell(Observed::Deposed { controller_epoch });
+        self.close_files().await;
+    }
+
+    /// Stops the voter as if its process had been killed: nothing more is written.
+    #[cfg(feature = "test-util")]
+    pub(crate) async fn kill(&self) {
+        self.shared.close();
+        self.stop().await;
+        self.close_files().await;
+    }
+
+    async fn stop(&self) {
+        self.leadership.shutting_down.store(true, Ordering::Relaxed);
+        self.tasks.stop().await;
+        stop_consensus(&self.raft).await;
+    }
+
+    /// Locks out the writers that cannot be joined: RPC handlers and openraft's state machine tasks.
+    async fn close_files(&self) {
+        self.newcomer.close();
+        self.shared.close();
+        // A snapshot under way writes files that a next start in this process would meet half done.
+        let _built = self.shared.building.lock().await;
+    }
+}
+
+/// Ends openraft's main task, which joins the thread that writes the Raft log.
+async fn stop_consensus(raft: &Raft) {
+    if let Err(error) = raft.shutdown().await {
+        tracing::warn!(%error, "Raft did not shut down cleanly");
+    }
+}
+
+fn check_term(term: u64) -> Result<(), String> {
+    leader_epoch_of(term).map(|_| ()).ok_or_else(|| format!("Raft term {term} exceeds the largest Kafka leader epoch"))
+}
+
+/// openraft's clock stands still: [`crate::elections`] has ours. What is left of its times are bounds above those that
+/// [`crate::network`] sets, and the lease, which it calls the longest election time-out. Its `validate` would tie all of them together.
+fn openraft_config(config: &RaftNodeConfig) -> Config {
+    let millis = |duration: Duration| duration.as_millis() as u64;
+    let timeouts = &config.timeouts;
+    let lease = millis(timeouts.lease());
+    Config {
+        cluster_name: config.cluster_id.clone(),
+        enable_tick: false,
+        heartbeat_interval: millis(network::time_limit(timeouts, RPC_SIZE_BYTES_MAX)),
+        election_timeout_min: millis(timeouts.election).min(lease - 1),
+        election_timeout_max: lease,
+        install_snapshot_timeout: millis(timeouts.snapshot_chunk),
+        snapshot_policy: SnapshotPolicy::Never,
+        snapshot_max_chunk_size: SNAPSHOT_CHUNK_SIZE_BYTES,
+        max_in_snapshot_log_to_keep: LOG_ENTRIES_KEPT,
+        ..Config::default()
+    }
+}
+
+/// Forms the quorum if this directory knows none, else checks that it is the configured one.
+async fn join_quorum(config: &RaftNodeConfig, raft: &Raft, elections: &Elections) -> Result<(), StartError> {
+    let fatal = |error: &dyn std::fmt::Display| StartError::Raft(error.to_string());
+    if !raft.is_initialized().await.map_err(|error| fatal(&error))? {
+        let voters: BTreeMap<u64, EmptyNode> =
+            config.voter_ids.iter().map(|voter_id| (raft_node_id(*voter_id), EmptyNode {})).collect();
+        // That is an election too.
+        elections.begins();
+        return match raft.initialize(voters).await {
+            // Another voter was faster and has already written to us.
+            Ok(()) | Err(RaftError::APIError(InitializeError::NotAllowed(_))) => Ok(()),
+            Err(error) => Err(fatal(&error)),
+        };
+    }
+    let stored: BTreeSet<i32> =
+        raft.metrics().borrow().membership_config.membership().voter_ids().map(kafka_node_id).collect();
+    if stored.is_empty() || stored == config.voter_ids {
+        return Ok(());
+    }
+    Err(StartError::Config(format!(
+        "controller.quorum.voters lists {:?}, but this directory belongs to a quorum with the voters {stored:?}; \
+             the set of voters cannot be changed",
+        config.voter_ids
+    )))
+}
+
+#[cfg(test)]
+mod tests {
+    use std::path::Path;
+
+    use super::*;
+    use crate::config::Timeouts;
+
+    #[test]
+    fn openraft_takes_kafkas_timeouts_whatever_they_are() {
+        let millis = Duration::from_millis;
+        assert_eq!(Timeouts::default().heartbeat, millis(500));
+        let all = [1, 100, 500, 1_000, 2_000, 30_000, i32::MAX as u64];
+        for (election, fetch) in all.into_iter().flat_map(|election| all.map(|fetch| (election, fetch))) {
+            let timeouts = Timeouts::from_kafka(millis(election), millis(fetch));
+            let config = openraft_config(&RaftNodeConfig {
+                timeouts,
+                ..RaftNodeConfig::new(1, [1, 2, 3], Path::new("unused"), "cluster")
+            });
+            // It draws a number from this range though it never uses it.
+            assert!(config.election_timeout_min < config.election_timeout_max, "{timeouts:?}");
+            assert!(timeouts.heartbeat * 2 <= timeouts.silence && timeouts.lease() < timeouts.silence, "{timeouts:?}");
+        }
+    }
+}

@@ -1,0 +1,163 @@
+//! The tasks of a passive voter: fetching from the leader, taking snapshots, and telling other Kedge voters about the seal.
+
+use std::{io, sync::Arc};
+
+use bytes::{Bytes, BytesMut};
+use kedge_metadata_store::{FetchAsk, OffsetAndEpoch};
+
+use super::{Committed, PassiveVoter, State};
+use crate::{
+    core::invalid,
+    handover::announce_seal,
+    limits::SNAPSHOT_SIZE_BYTES_MAX,
+    snapshot,
+    transport::{KafkaBody, KafkaRequest, KafkaResponse},
+};
+
+/// What to do after a fetch.
+enum Next {
+    Fetch,
+    FetchSnapshot(OffsetAndEpoch),
+    /// That voter is not the leader, or cannot be used. Pause, and ask another one.
+    FindLeader,
+}
+
+impl PassiveVoter {
+    pub(super) async fn fetch_for_ever(self: Arc<Self>) {
+        let config = &self.environment.config;
+        let mut others = config.other_voters().cycle();
+        let mut is_leader_lost = false;
+        loop {
+            let election = self.election();
+            let leader_id = election.leader_id.filter(|id| !is_leader_lost && *id != config.node_id);
+            let Some(target) = leader_id.or_else(|| others.next()) else { return };
+            let fetch = async {
+                let is_leader = self.fetch_from(target, election.epoch).await;
+                if !is_leader {
+                    tokio::time::sleep(config.timeouts.heartbeat / 10).await;
+                }
+                !is_leader
+            };
+            // The old leader may never respond, and the new one cannot commit without this voter.
+            is_leader_lost = tokio::select! {
+                is_lost = fetch => is_lost,
+                () = self.until(|| (self.election().epoch != election.epoch).then_some(())) => false,
+                () = self.until(|| self.election().leader_id.filter(|id| *id != target).map(drop)),
+                    if election.leader_id.is_none() => false,
+            };
+        }
+    }
+
+    async fn call(&self, target: i32, request: KafkaRequest) -> Option<KafkaResponse> {
+        let environment = &self.environment;
+        let response = environment.transport.call_kafka(target, request, environment.config.timeouts.silence).await;
+        response.inspect_err(|error| tracing::debug!(%error, "cannot fetch the metadata log")).ok()
+    }
+
+    /// Returns whether the voter responded as the leader of this epoch.
+    async fn fetch_from(&self, target: i32, epoch: i32) -> bool {
+        let end = self.state().log.end();
+        let ask = FetchAsk {
+            current_leader_epoch: epoch,
+            fetch_offset: end.end_offset,
+            last_fetched_epoch: end.leader_epoch,
+            max_wait_ms: self.environment.config.timeouts.heartbeat.as_millis() as i32,
+        };
+        let Some(response) = self.call(target, KafkaRequest::Fetch(ask)).await else { return false };
+        match self.update(|state| self.on_fetch(state, target, epoch, response)) {
+            Some(Next::Fetch) => true,
+            Some(Next::FetchSnapshot(snapshot_id)) => self.fetch_snapshot(target, epoch, snapshot_id).await.is_some(),
+            Some(Next::FindLeader) | None => false,
+        }
+    }
+
+    /// Takes in the leader that a response names. Returns whether it is a successful response of the leader of the current epoch.
+    fn is_from_leader(&self, state: &mut State, target: i32, epoch: i32, response: &KafkaResponse) -> io::Result<bool> {
+        self.store(state, state.election.observe(response.leader))?;
+        let is_current = state.election.epoch == epoch && state.election.leader_id == Some(target);
+        let is_from_leader = is_current && !matches!(response.body, KafkaBody::Code(_));
+        if is_from_leader {
+            state.fetched_at = Some(tokio::time::Instant::now());
+        }
+        Ok(is_from_leader)
+    }
+
+    fn on_fetch(&self, state: &mut State, target: i32, epoch: i32, response: KafkaResponse) -> io::Result<Next> {
+        if !self.is_from_leader(state, target, epoch, &response)? {
+            return Ok(Next::FindLeader);
+        }
+        match response.body {
+            KafkaBody::Records { records, high_watermark } => {
+                if let Err(problem) = state.log.append(&records, epoch)? {
+                    tracing::warn!(leader_id = target, problem, "the leader sent an invalid batch of the metadata log");
+                    return Ok(Next::FindLeader);
+                }
+                state.log.commit(high_watermark)?;
+                if (0..=state.log.end().end_offset).contains(&high_watermark) {
+                    self.settle(state)?;
+                }
+            }
+            KafkaBody::Diverging(on_leader) => state.log.truncate(on_leader)?,
+            KafkaBody::Snapshot(snapshot_id) => return Ok(Next::FetchSnapshot(snapshot_id)),
+            KafkaBody::Code(_) | KafkaBody::SnapshotChunk(_) => return Ok(Next::FindLeader),
+        }
+        Ok(Next::Fetch)
+    }
+
+    /// Downloads a snapshot and installs it. None if the leader or the snapshot is gone.
+    async fn fetch_snapshot(&self, target: i32, epoch: i32, snapshot_id: OffsetAndEpoch) -> Option<()> {
+        let mut checkpoint = BytesMut::new();
+        loop {
+            let request = KafkaRequest::FetchSnapshot { epoch, snapshot_id, position: checkpoint.len() as i64 };
+            let response = self.call(target, request).await?;
+            self.update(|state| self.is_from_leader(state, target, epoch, &response))?.then_some(())?;
+            let KafkaBody::SnapshotChunk(chunk) = response.body else { return None };
+            if chunk.size_bytes > SNAPSHOT_SIZE_BYTES_MAX {
+                let problem = format!("the leader's snapshot exceeds the limit of {SNAPSHOT_SIZE_BYTES_MAX} bytes");
+                return self.update(|_| Err(io::Error::other(problem)));
+            }
+            checkpoint.extend_from_slice(&chunk.bytes);
+            if checkpoint.len() as u64 >= chunk.size_bytes {
+                return self.install(epoch, snapshot_id, &checkpoint.freeze());
+            }
+            (!chunk.bytes.is_empty()).then_some(())?;
+        }
+    }
+
+    fn install(&self, epoch: i32, snapshot_id: OffsetAndEpoch, checkpoint: &Bytes) -> Option<()> {
+        let snapshot = Committed::of_checkpoint(snapshot_id, checkpoint, &self.sidecar);
+        self.update(|state| match state.election.epoch == epoch {
+            true => state.log.install(snapshot?, checkpoint),
+            false => Ok(()),
+        })
+    }
+
+    pub(super) async fn take_snapshots(self: Arc<Self>) {
+        let config = &self.environment.config;
+        let clock = &self.environment.clock;
+        let mut last_snapshot_ms = clock();
+        loop {
+            let is_due = |size_bytes: &u64| config.is_snapshot_due(*size_bytes, clock() - last_snapshot_ms);
+            self.until(|| self.state().log.bytes_since_snapshot().filter(is_due)).await;
+            last_snapshot_ms = clock();
+            let Committed { image, point } = self.committed();
+            let snapshot_id = point.snapshot_id();
+            let encoded = tokio::task::spawn_blocking(move || snapshot::checkpoint_bytes(&image, &point)).await;
+            let add = |state: &mut State| state.log.add_snapshot(snapshot_id, &encoded?.map_err(invalid)?);
+            if self.update(add).is_none() {
+                return;
+            }
+        }
+    }
+
+    /// A voter that has missed the commit of the seal still runs openraft, and an Apache Kafka candidate may need its vote.
+    pub(super) async fn announce_seal(self: Arc<Self>) {
+        let Some(generation) = self.sealed_generation else { return };
+        loop {
+            tokio::time::sleep(self.environment.config.timeouts.heartbeat).await;
+            if self.heard_leader(&self.state()).is_none() {
+                announce_seal(&self.environment, generation).await;
+            }
+        }
+    }
+}

@@ -1,0 +1,275 @@
+//! A passive voter's log and snapshots. They are those of an Apache Kafka follower: the log ends with records that may not be
+//! committed, and a snapshot is a `.checkpoint` file alone.
+
+use std::{collections::BTreeMap, fs, io, path::PathBuf, sync::Arc};
+
+use bytes::Bytes;
+use kedge_metadata_state::{
+    Dialect, Image, MetadataVersion, SidecarRecord, loader::TransactionBuffer, metadata_version::supported_features,
+};
+use kedge_metadata_store::OffsetAndEpoch;
+use kedge_protocol::batch::{BatchError, BatchHeader, BatchIter};
+
+use crate::{
+    config::RaftNodeConfig,
+    core::{Retention, invalid, replay_batch, with_sidecar},
+    derived::DerivedLog,
+    files,
+    snapshot::{self, Point},
+};
+
+/// Files that Apache Kafka derives from the segments, and rebuilds at each start. They would outlive the segments that Kedge deletes.
+const APACHE_INDEX_EXTENSIONS: [&str; 4] = ["index", "timeindex", "txnindex", "snapshot"];
+
+/// The metadata at a committed offset outside any transaction.
+#[derive(Clone)]
+pub(crate) struct Committed {
+    pub(crate) image: Arc<Image>,
+    pub(crate) point: Point,
+}
+
+impl Committed {
+    /// Reads a snapshot, whoever wrote it.
+    pub(crate) fn of_checkpoint(id: OffsetAndEpoch, bytes: &Bytes, sidecar: &[SidecarRecord]) -> io::Result<Committed> {
+        let image = snapshot::read_checkpoint(bytes, sidecar).map_err(invalid)?;
+        check_features(&image)?;
+        let timestamp_ms = BatchHeader::parse(bytes).map_err(invalid)?.max_timestamp;
+        let point =
+            Point { end_offset: id.end_offset, leader_epoch: id.leader_epoch, timestamp_ms, ..Point::default() };
+        Ok(Committed { image: Arc::new(image), point })
+    }
+}
+
+/// A position in the replay of the log.
+#[derive(Clone)]
+struct Replay {
+    /// The last batch end outside a transaction.
+    stable: Committed,
+    image: Image,
+    transaction: TransactionBuffer,
+    size_bytes: u64,
+}
+
+impl Replay {
+    fn from(stable: Committed) -> Replay {
+        let transaction = TransactionBuffer::new(stable.point.end_offset);
+        Replay { image: Image::clone(&stable.image), transaction, stable, size_bytes: 0 }
+    }
+
+    fn advance(&mut self, log: &DerivedLog, end_offset: i64) -> io::Result<()> {
+        log.for_each_batch(self.transaction.next_offset()..end_offset, |_, batch| {
+            let header = replay_batch(&batch, &mut self.transaction, &mut self.image)?;
+            self.size_bytes += batch.len() as u64;
+            if !self.transaction.is_in_transaction() {
+                let point = Point {
+                    end_offset: header.next_offset(),
+                    leader_epoch: header.partition_leader_epoch,
+                    timestamp_ms: header.max_timestamp,
+                    ..Point::default()
+                };
+                self.stable = Committed { image: Arc::new(self.image.clone()), point };
+            }
+            Ok(())
+        })?;
+        check_features(&self.image)
+    }
+}
+
+/// A level of metadata.version that is not supported already fails in the replay.
+fn check_features(image: &Image) -> io::Result<()> {
+    let supported = supported_features();
+    let is_supported = |name: &str, level: i16| supported.get(name).is_some_and(|(_, highest)| level <= *highest);
+    match image.features.finalized_levels.iter().find(|(name, level)| !is_supported(name, **level)) {
+        Some((name, level)) => Err(io::Error::other(format!("feature {name} at level {level} is not supported"))),
+        None => Ok(()),
+    }
+}
+
+/// Kafka's order of log positions.
+fn rank(end: OffsetAndEpoch) -> (i32, i64) {
+    (end.leader_epoch, end.end_offset)
+}
+
+/// See the module.
+pub(crate) struct PassiveLog {
+    dir: PathBuf,
+    retention: Retention,
+    pub(crate) segments: DerivedLog,
+    /// The size of each snapshot in bytes.
+    snapshots: BTreeMap<OffsetAndEpoch, u64>,
+    replay: Replay,
+}
+
+impl PassiveLog {
+    /// Reads the directory and changes nothing: call [`PassiveLog::repair`] before any write. `known` saves the replay up to that point.
+    pub(crate) fn read(
+        config: &RaftNodeConfig,
+        known: Option<Committed>,
+        sidecar: &[SidecarRecord],
+    ) -> io::Result<PassiveLog> {
+        let dir = config.dir();
+        let mut snapshots = BTreeMap::new();
+        for path in files::with_extensions(&dir, &["checkpoint"])? {
+            // The snapshot at offset 0 has the records for a new cluster, which the first leader writes to the log.
+            if let Some(id) = snapshot::id_of(&path).filter(|id| id.end_offset > 0) {
+                snapshots.insert(id, fs::metadata(&path)?.len());
+            }
+        }
+        let newest = snapshots.keys().next_back().copied();
+        let base = match (known, newest) {
+            (Some(known), _) => known,
+            (None, Some(id)) => {
+                Committed::of_checkpoint(id, &fs::read(snapshot::checkpoint_path(&dir, id))?.into(), &[])?
+            }
+            (None, None) => Committed {
+                image: Arc::new(Image::empty(Dialect::kraft(MetadataVersion::LATEST))),
+                point: Point::default(),
+            },
+        };
+        let image = Arc::new(with_sidecar(Image::clone(&base.image), sidecar.to_vec())?);
+        let segments = DerivedLog::open(&dir, config.retention.segment_size_bytes_max, base.point.snapshot_id())?;
+        if segments.is_damaged() {
+            return Err(io::Error::other("a segment in the middle of the log is damaged"));
+        }
+        if segments.start_offset() > base.point.end_offset {
+            let start_offset = segments.start_offset();
+            return Err(io::Error::other(format!(
+                "the log starts at offset {start_offset}, but no snapshot reaches it"
+            )));
+        }
+        let replay = Replay::from(Committed { image, ..base });
+        Ok(PassiveLog { dir, retention: config.retention, segments, snapshots, replay })
+    }
+
+    /// A crash came between the download of a snapshot and the deletion of the segments that it replaces.
+    fn is_behind_snapshot(&self) -> bool {
+        let Some(leader_epoch) = self.segments.epochs().last_epoch() else {
+            return self.segments.end_offset() < self.replay.stable.point.end_offset;
+        };
+        let end = OffsetAndEpoch { end_offset: self.segments.end_offset(), leader_epoch };
+        rank(end) < rank(self.replay.stable.point.snapshot_id())
+    }
+
+    /// The metadata if the whole log were committed. It fails on anything that Kedge does not support.
+    pub(crate) fn image_at_end(&self) -> io::Result<Image> {
+        let mut replay = self.replay.clone();
+        if !self.is_behind_snapshot() {
+            replay.advance(&self.segments, self.segments.end_offset())?;
+        }
+        Ok(replay.image)
+    }
+
+    /// Completes what a crash interrupted, and syncs the log, because the first fetch acknowledges all of it.
+    pub(crate) fn repair(&mut self) -> io::Result<()> {
+        files::with_extensions(&self.dir, &APACHE_INDEX_EXTENSIONS)?.iter().try_for_each(fs::remove_file)?;
+        self.segments.mend()?;
+        if self.is_behind_snapshot() {
+            self.segments.start_at(self.replay.stable.point.snapshot_id())?;
+        }
+        self.segments.sync_all()
+    }
+
+    pub(crate) fn committed(&self) -> &Committed {
+        &self.replay.stable
+    }
+
+    /// The end of the log, with the epoch of the last batch.
+    pub(crate) fn end(&self) -> OffsetAndEpoch {
+        let leader_epoch = self.segments.epochs().last_epoch().unwrap_or(self.committed().point.leader_epoch);
+        OffsetAndEpoch { end_offset: self.segments.end_offset(), leader_epoch }
+    }
+
+    /// Appends and syncs what the leader of `epoch` sent. The inner error says why it stopped at a batch, which is then fetched again.
+    pub(crate) fn append(&mut self, records: &Bytes, epoch: i32) -> io::Result<Result<(), String>> {
+        let mut outcome = Ok(());
+        for batch in BatchIter::new(records) {
+            let end = self.end();
+            let batch = match batch.and_then(|batch| batch.validate_crc().map(|_| batch)) {
+                Ok(batch) => batch,
+                // The leader cuts the response at its size limit.
+                Err(BatchError::Incomplete { .. }) => break,
+                Err(error) => {
+                    outcome = Err(error.to_string());
+                    break;
+                }
+            };
+            let BatchHeader { base_offset, partition_leader_epoch, .. } = batch.header;
+            if base_offset != end.end_offset || !(end.leader_epoch..=epoch).contains(&partition_leader_epoch) {
+                outcome = Err(format!(
+                    "a batch with offset {base_offset} and epoch {partition_leader_epoch} is out of order"
+                ));
+                break;
+            }
+            self.segments.append(&batch.header, batch.bytes)?;
+        }
+        if self.segments.unsynced_bytes() > 0 {
+            self.segments.sync()?;
+        }
+        Ok(outcome)
+    }
+
+    /// Applies the log up to the leader's high watermark.
+    pub(crate) fn commit(&mut self, high_watermark: i64) -> io::Result<()> {
+        self.replay.advance(&self.segments, high_watermark)
+    }
+
+    /// Cuts off what the leader does not have, as Kafka's `truncateToEndOffset` does. `on_leader` is where an epoch ends there.
+    pub(crate) fn truncate(&mut self, on_leader: OffsetAndEpoch) -> io::Result<()> {
+        let own = self.segments.epochs().end_offset_for(on_leader.leader_epoch, self.segments.end_offset());
+        let end_offset = match own {
+            Some(own) if own.leader_epoch != on_leader.leader_epoch => own.end_offset,
+            _ => on_leader.end_offset.min(own.unwrap_or(self.end()).end_offset),
+        };
+        let high_watermark = self.replay.transaction.next_offset();
+        if end_offset < high_watermark {
+            let problem =
+                format!("the leader's log diverges at offset {end_offset}, below the high watermark {high_watermark}");
+            return Err(io::Error::other(problem));
+        }
+        tracing::info!(end_offset, "truncating uncommitted records of the metadata log that the leader does not have");
+        self.segments.truncate_to(end_offset)?;
+        self.segments.sync()
+    }
+
+    /// Replaces the log with a snapshot from the leader, unless the log has got as far.
+    pub(crate) fn install(&mut self, snapshot: Committed, checkpoint: &[u8]) -> io::Result<()> {
+        let id = snapshot.point.snapshot_id();
+        if rank(id) <= rank(self.end()) {
+            return Ok(());
+        }
+        files::replace(&snapshot::checkpoint_path(&self.dir, id), checkpoint)?;
+        self.segments.start_at(id)?;
+        for old in std::mem::replace(&mut self.snapshots, BTreeMap::from([(id, checkpoint.len() as u64)])).into_keys() {
+            files::remove_optional(&snapshot::checkpoint_path(&self.dir, old))?;
+        }
+        self.replay = Replay::from(snapshot);
+        Ok(())
+    }
+
+    /// The size of what was committed since the last snapshot, if a new snapshot would be later than that.
+    pub(crate) fn bytes_since_snapshot(&self) -> Option<u64> {
+        let newest = self.snapshots.keys().next_back().map_or(0, |id| id.end_offset);
+        (self.committed().point.end_offset > newest).then_some(self.replay.size_bytes)
+    }
+
+    /// Stores a snapshot of this log, and deletes what the retention no longer covers.
+    pub(crate) fn add_snapshot(&mut self, id: OffsetAndEpoch, checkpoint: &[u8]) -> io::Result<()> {
+        if id.end_offset <= self.segments.start_offset() {
+            // The leader's snapshot has replaced the log meanwhile.
+            return Ok(());
+        }
+        files::replace(&snapshot::checkpoint_path(&self.dir, id), checkpoint)?;
+        self.snapshots.insert(id, checkpoint.len() as u64);
+        self.replay.size_bytes = 0;
+        self.segments.roll()?;
+        while self.segments.size_bytes() + self.snapshots.values().sum::<u64>()
+            > self.retention.retention_size_bytes_max
+            && let Some(next) = self.snapshots.keys().nth(1).copied()
+            && let Some((oldest, _)) = self.snapshots.pop_first()
+        {
+            self.segments.advance_start(self.segments.segment_start(next.end_offset))?;
+            files::remove_optional(&snapshot::checkpoint_path(&self.dir, oldest))?;
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,246 @@
+//! A passive voter: a follower in Kafka's Raft protocol (KIP-595) that votes and fetches, and never becomes a candidate.
+//!
+//! Apache Kafka can start on its directory at any moment, because every vote and every acknowledged record is in Kafka's own files
+//! before another voter hears of it. The rules for votes are in [`kedge_metadata_store::handover`].
+//!
+//! - [`log`]: its log and snapshots.
+//! - `follower`: its tasks.
+
+mod follower;
+pub(crate) mod log;
+
+use std::{
+    io,
+    sync::{Arc, Mutex, MutexGuard},
+};
+
+use kedge_metadata_state::SidecarRecord;
+use kedge_metadata_store::{
+    LeaderAndEpoch,
+    handover::{Election, VoterMode, VoterRequest, VoterResponse, VoterStatus},
+};
+use kedge_protocol::ErrorCode;
+use tokio::{sync::watch, time::Instant};
+
+use self::log::{Committed, PassiveLog};
+use crate::{
+    config::Environment,
+    files, newcomer,
+    quorum_state::{Access, QuorumState},
+    tasks::Tasks,
+};
+
+/// What a passive voter starts with.
+pub(crate) struct Start {
+    pub(crate) election: Election,
+    pub(crate) log: PassiveLog,
+    /// Kedge's own metadata, which the leader's snapshots lack.
+    pub(crate) sidecar: Vec<SidecarRecord>,
+    pub(crate) sealed_generation: Option<i32>,
+    pub(crate) is_released: bool,
+}
+
+/// See the module.
+pub(crate) struct PassiveVoter {
+    environment: Environment,
+    sidecar: Vec<SidecarRecord>,
+    sealed_generation: Option<i32>,
+    is_released: bool,
+    /// Held for writes to the directory, and never across an await.
+    state: Mutex<State>,
+    /// Signals each change of the state.
+    changes: watch::Sender<()>,
+    tasks: Tasks,
+}
+
+struct State {
+    /// The same as on disk.
+    election: Election,
+    /// When a fetch from the leader of the current epoch last succeeded.
+    fetched_at: Option<Instant>,
+    log: PassiveLog,
+    is_newcomer: bool,
+    failure: Option<String>,
+    is_stopped: bool,
+}
+
+impl State {
+    /// A newcomer may have lost what it acknowledged, and Apache Kafka would vote regardless.
+    fn access(&self) -> Access {
+        if self.is_newcomer { Access::KedgeOnly } else { Access::Any }
+    }
+}
+
+impl PassiveVoter {
+    pub(crate) fn start(environment: &Environment, start: Start) -> io::Result<Arc<PassiveVoter>> {
+        let Start { election, mut log, sidecar, sealed_generation, is_released } = start;
+        let config = &environment.config;
+        log.repair()?;
+        let election = election.observe(LeaderAndEpoch { leader_id: None, leader_epoch: log.end().leader_epoch });
+        let is_newcomer = newcomer::path(&config.dir()).try_exists()?;
+        let state = State { election, fetched_at: None, log, is_newcomer, failure: None, is_stopped: false };
+        QuorumState::write(config, election, state.access())?;
+        tracing::info!(
+            epoch = election.epoch,
+            log_end_offset = state.log.end().end_offset,
+            "this voter is passive: it votes and fetches in Apache Kafka's Raft protocol, and does not become the leader"
+        );
+        let voter = Arc::new(PassiveVoter {
+            environment: environment.clone(),
+            sidecar,
+            sealed_generation,
+            is_released,
+            state: Mutex::new(state),
+            changes: watch::Sender::new(()),
+            tasks: Tasks::default(),
+        });
+        voter.tasks.spawn(voter.clone().fetch_for_ever());
+        voter.tasks.spawn(voter.clone().take_snapshots());
+        voter.tasks.spawn(voter.clone().announce_seal());
+        Ok(voter)
+    }
+
+    fn state(&self) -> MutexGuard<'_, State> {
+        self.state.lock().expect("no panic while locked")
+    }
+
+    /// Changes the state, unless the voter has stopped. An error stops it for good, because its files are then in an unknown state.
+    fn update<T>(&self, change: impl FnOnce(&mut State) -> io::Result<T>) -> Option<T> {
+        let mut state = self.state();
+        if state.is_stopped {
+            return None;
+        }
+        let result = change(&mut state);
+        if let Err(error) = &result {
+            state.failure = Some(error.to_string());
+            state.is_stopped = true;
+        }
+        drop(state);
+        self.changes.send_replace(());
+        result.ok()
+    }
+
+    fn store(&self, state: &mut State, election: Election) -> io::Result<()> {
+        if election == state.election {
+            return Ok(());
+        }
+        QuorumState::write(&self.environment.config, election, state.access())?;
+        tracing::info!(
+            election.epoch,
+            election.leader_id,
+            election.voted_id,
+            "the quorum's epoch or leader has changed"
+        );
+        state.election = election;
+        state.fetched_at = None;
+        Ok(())
+    }
+
+    /// The voter has everything that is committed.
+    fn settle(&self, state: &mut State) -> io::Result<()> {
+        if std::mem::take(&mut state.is_newcomer) {
+            let config = &self.environment.config;
+            files::remove_optional(&newcomer::path(&config.dir()))?;
+            // This syncs the directory too.
+            QuorumState::write(config, state.election, state.access())?;
+        }
+        Ok(())
+    }
+
+    /// The leader, if a fetch from it has succeeded within the fetch timeout.
+    fn heard_leader(&self, state: &State) -> Option<i32> {
+        let is_recent = state.fetched_at.is_some_and(|at| at.elapsed() < self.environment.config.timeouts.silence);
+        state.election.leader_id.filter(|_| is_recent)
+    }
+
+    /// Answers an Apache Kafka voter. None if this voter has stopped.
+    pub(crate) fn answer(&self, request: VoterRequest) -> Option<VoterResponse> {
+        self.update(|state| {
+            let (sender_id, epoch) = request.sender();
+            let is_fenced = epoch < state.election.epoch;
+            let as_leader = state.election.observe(LeaderAndEpoch { leader_id: Some(sender_id), leader_epoch: epoch });
+            let (election, is_granted) = match request {
+                VoterRequest::Vote(candidacy) => {
+                    let log_end = (!state.is_newcomer).then(|| state.log.end());
+                    state.election.vote(candidacy, log_end, self.heard_leader(state).is_some())
+                }
+                VoterRequest::BeginEpoch { .. } | VoterRequest::EndEpoch { .. } => (as_leader, false),
+            };
+            self.store(state, election)?;
+            if matches!(request, VoterRequest::EndEpoch { .. }) && !is_fenced {
+                state.fetched_at = None;
+            }
+            Ok(VoterResponse {
+                error: if is_fenced { ErrorCode::FENCED_LEADER_EPOCH } else { ErrorCode::NONE },
+                leader: LeaderAndEpoch { leader_id: self.heard_leader(state), leader_epoch: election.epoch },
+                is_granted,
+            })
+        })
+    }
+
+    pub(crate) fn election(&self) -> Election {
+        self.state().election
+    }
+
+    pub(crate) fn committed(&self) -> Committed {
+        self.state().log.committed().clone()
+    }
+
+    pub(crate) fn log_start_offset(&self) -> i64 {
+        self.state().log.segments.start_offset()
+    }
+
+    /// As on an openraft voter, a leader is named only when its first record has been applied.
+    pub(crate) fn leader_and_epoch(&self) -> LeaderAndEpoch {
+        let state = self.state();
+        let leader_epoch = state.log.committed().point.leader_epoch;
+        LeaderAndEpoch {
+            leader_id: self.heard_leader(&state).filter(|_| leader_epoch == state.election.epoch),
+            leader_epoch,
+        }
+    }
+
+    pub(crate) fn status(&self) -> VoterStatus {
+        let leader_id = self.leader_and_epoch().leader_id;
+        let state = self.state();
+        VoterStatus {
+            mode: VoterMode::Passive { sealed_generation: self.sealed_generation, is_released: self.is_released },
+            epoch: state.election.epoch,
+            leader_id,
+            last_epoch: state.log.end().leader_epoch,
+            log_end_offset: state.log.end().end_offset,
+            is_newcomer: state.is_newcomer,
+        }
+    }
+
+    pub(crate) fn failure(&self) -> Option<String> {
+        self.state().failure.clone()
+    }
+
+    async fn until<T>(&self, mut condition: impl FnMut() -> Option<T>) -> T {
+        let mut changes = self.changes.subscribe();
+        loop {
+            if let Some(value) = condition() {
+                return value;
+            }
+            changes.changed().await.expect("self holds the sender");
+        }
+    }
+
+    pub(crate) async fn failed(&self) -> String {
+        self.until(|| self.failure()).await
+    }
+
+    /// Completes when the committed log ends past `offset`, or the leader changes.
+    pub(crate) async fn wait_for_growth(&self, offset: i64) {
+        let leader = self.leader_and_epoch();
+        self.until(|| (self.committed().point.end_offset > offset || self.leader_and_epoch() != leader).then_some(()))
+            .await;
+    }
+
+    /// It neither votes nor writes after this.
+    pub(crate) async fn stop(&self) {
+        self.state().is_stopped = true;
+        self.tasks.stop().await;
+    }
+}

@@ -1,0 +1,13 @@
+//! The handover of the quorum to Apache Kafka, and back.
+//!
+//! - `apache_kafka`: a model of Apache Kafka's voter, which shares no code with Kedge's passive voter.
+//! - `mixed`: a quorum of real Kedge voters and such models, with the checks that every test makes.
+//! - `scenarios`: one test for each step and each crash.
+//! - `simulation`: seeded runs of random steps and faults.
+//! - `model_check`: every order of steps, on an abstract quorum that uses the real rules.
+
+mod apache_kafka;
+mod mixed;
+mod model_check;
+mod scenarios;
+mod simulation;

@@ -1,0 +1,444 @@
+//! Visits every state that three voters can reach within a bound on the epoch. The rules for votes in Kafka's protocol and for changes
+//! of mode are the real ones. openraft and Apache Kafka are reduced to Raft's own rules, with one request and its response as a step.
+//!
+//! The operator may swap the program of a passive voter at any time, so each passive voter can act as Kedge and as Apache Kafka. A leader
+//! leads until it hears of a higher epoch, so obsolete leaders keep acting. A planned `take` may reach a voter at any later time.
+
+use std::collections::HashSet;
+
+use kedge_metadata_store::{
+    LeaderAndEpoch, OffsetAndEpoch,
+    handover::{Candidacy, Election, VoterMode, VoterStatus, generation_for_take},
+    planted::{PlantedBug, with_bug},
+};
+
+const VOTERS: usize = 3;
+
+/// What a leader can write, each at most once and in this order. Only a batch is part of the metadata log.
+#[derive(Clone, Copy)]
+enum Kind {
+    Blank,
+    Batch,
+    Seal,
+}
+
+/// A log, as a set of entries. It has three bits for each epoch.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+struct Log(u32);
+
+impl Log {
+    const BATCHES: u32 = 0o22222222;
+    const SEALS: u32 = 0o44444444;
+
+    fn with(self, epoch: i32, kind: Kind) -> Log {
+        Log(self.0 | 1 << (epoch * 3 + kind as i32))
+    }
+
+    fn has(self, epoch: i32, kind: Kind) -> bool {
+        self.with(epoch, kind) == self
+    }
+
+    fn is_sealed(self) -> bool {
+        self.0 & Log::SEALS != 0
+    }
+
+    /// The metadata log. No batch is written after a seal, because it would be refused.
+    fn batches(self) -> Log {
+        Log(self.0 & Log::BATCHES)
+    }
+
+    fn end(self) -> OffsetAndEpoch {
+        OffsetAndEpoch { end_offset: self.0.count_ones().into(), leader_epoch: (self.0 | 1).ilog2() as i32 / 3 }
+    }
+
+    fn starts_with(self, prefix: Log) -> bool {
+        prefix.0 == 0 || self.0 & ((2 << prefix.0.ilog2()) - 1) == prefix.0
+    }
+
+    /// Both protocols take two logs for equal up to a position where their epochs are equal.
+    fn check_matches(self, other: Log) -> Result<(), String> {
+        let (mut own, mut theirs, mut differ) = (self.0, other.0, false);
+        while own != 0 && theirs != 0 {
+            differ |= own.trailing_zeros() != theirs.trailing_zeros();
+            if differ && own.trailing_zeros() / 3 == theirs.trailing_zeros() / 3 {
+                return Err("equal log IDs stand for different entries".to_owned());
+            }
+            (own, theirs) = (own & (own - 1), theirs & (theirs - 1));
+        }
+        Ok(())
+    }
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Role {
+    Follower,
+    Candidate,
+    /// So many entries of its own epoch are committed.
+    Leader {
+        committed: u32,
+    },
+}
+
+#[derive(Clone, Copy, Debug)]
+struct Voter {
+    mode: VoterMode,
+    is_newcomer: bool,
+    election: Election,
+    role: Role,
+    log: Log,
+}
+
+/// Mistakes in the shell around the rules, which the check must find.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Mistake {
+    ReleaseWithoutBarrier,
+    GenerationsMix,
+}
+
+#[derive(Clone, Copy, Debug)]
+struct World {
+    voters: [Voter; VOTERS],
+    /// The generation of the last `take` that was planned, or 0.
+    planned_take: i32,
+    /// A bit for each epoch that has had a leader.
+    led_epochs: u32,
+    /// The longest metadata log that a leader has acknowledged.
+    acknowledged: Log,
+}
+
+#[derive(Clone, Copy, Debug)]
+enum Step {
+    Stand,
+    Write,
+    Seal,
+    ApplySeal,
+    Release,
+    Restart,
+    Take,
+    AskForVote(usize),
+    Replicate(usize),
+    AnnounceSeal(usize),
+    PlanTake(usize),
+}
+
+impl Voter {
+    fn generation(&self) -> Option<i32> {
+        match self.mode {
+            VoterMode::Openraft { generation } => Some(generation),
+            VoterMode::Passive { .. } => None,
+        }
+    }
+
+    fn is_passive(&self) -> bool {
+        self.generation().is_none()
+    }
+
+    fn status(&self) -> VoterStatus {
+        let end = self.log.end();
+        VoterStatus {
+            mode: self.mode,
+            epoch: self.election.epoch,
+            leader_id: self.election.leader_id,
+            last_epoch: end.leader_epoch,
+            log_end_offset: end.end_offset,
+            is_newcomer: self.is_newcomer,
+        }
+    }
+
+    fn own_entries(&self) -> u32 {
+        (self.log.0 >> (self.election.epoch * 3)).count_ones()
+    }
+
+    /// It leads with openraft, and has committed its whole log.
+    fn is_idle_leader(&self) -> bool {
+        !self.is_passive() && self.role == Role::Leader { committed: self.own_entries() }
+    }
+
+    /// It leads with openraft, and its batch is committed.
+    fn is_established(&self) -> bool {
+        matches!(self.role, Role::Leader { committed: 2.. }) && self.log.has(self.election.epoch, Kind::Batch)
+    }
+
+    fn set_election(&mut self, election: Election) {
+        if election.epoch > self.election.epoch || election.leader_id != self.election.leader_id {
+            self.role = Role::Follower;
+        }
+        self.election = election;
+    }
+
+    fn observe(&mut self, leader_id: Option<usize>, leader_epoch: i32) {
+        let leader_id = leader_id.map(|id| id as i32);
+        self.set_election(self.election.observe(LeaderAndEpoch { leader_id, leader_epoch }));
+    }
+
+    fn leave_openraft(&mut self, is_sealed: bool) {
+        self.mode =
+            VoterMode::Passive { sealed_generation: self.generation().filter(|_| is_sealed), is_released: false };
+        self.election = Election::after_openraft(self.election.epoch, self.election.leader_id);
+        self.role = Role::Follower;
+        self.log = self.log.batches();
+    }
+
+    fn enter_openraft(&mut self, id: usize, generation: i32, epoch_at_least: i32) {
+        if !self.is_passive() {
+            self.leave_openraft(false);
+        }
+        self.mode = VoterMode::Openraft { generation };
+        self.role = Role::Follower;
+        self.election =
+            Election { epoch: self.election.epoch.max(epoch_at_least), leader_id: None, voted_id: Some(id as i32) };
+    }
+
+    /// The state as a number, with the other voters' IDs counted from its own, upwards or downwards.
+    fn key(&self, id: usize, direction: i32) -> u64 {
+        let relative =
+            |other: Option<i32>| other.map_or(3, |other| ((other - id as i32) * direction).rem_euclid(3)) as u64;
+        let mode = match self.mode {
+            VoterMode::Openraft { generation } => generation + 16,
+            VoterMode::Passive { sealed_generation, .. } => sealed_generation.map_or(0, |generation| generation + 1),
+        };
+        let role = match self.role {
+            Role::Follower => 0,
+            Role::Candidate => 1,
+            Role::Leader { committed } => 2 + committed,
+        };
+        let election = (self.election.epoch as u64) << 4
+            | relative(self.election.leader_id) << 2
+            | relative(self.election.voted_id);
+        u64::from(self.log.0) << 17
+            | (mode as u64) << 12
+            | u64::from(role) << 9
+            | u64::from(self.is_newcomer) << 8
+            | election
+    }
+}
+
+impl World {
+    /// Voter 0 leads epoch 1 with openraft, and has not written its batch yet.
+    fn first() -> World {
+        let voter = |id| Voter {
+            mode: VoterMode::Openraft { generation: 0 },
+            is_newcomer: false,
+            election: Election { epoch: 1, leader_id: Some(0), voted_id: None },
+            role: if id == 0 { Role::Leader { committed: 1 } } else { Role::Follower },
+            log: Log::default().with(1, Kind::Blank),
+        };
+        World { voters: [0, 1, 2].map(voter), planned_take: 0, led_epochs: 1 << 1, acknowledged: Log::default() }
+    }
+
+    /// The same for states that differ only in the numbering of the voters.
+    fn key(&self) -> (u128, u64) {
+        let mut lowest = u128::MAX;
+        for (direction, order) in [(1, [0, 1, 2]), (-1, [2, 1, 0])] {
+            let [a, b, c] = order.map(|id| u128::from(self.voters[id].key(id, direction)));
+            lowest = lowest.min(a << 84 | b << 42 | c).min(b << 84 | c << 42 | a).min(c << 84 | a << 42 | b);
+        }
+        (lowest, u64::from(self.acknowledged.0) << 16 | u64::from(self.led_epochs) << 4 | self.planned_take as u64)
+    }
+}
+
+struct Check {
+    epoch_max: i32,
+    mistake: Option<Mistake>,
+}
+
+impl Check {
+    fn are_peers(&self, a: &Voter, b: &Voter) -> bool {
+        let mixes = self.mistake == Some(Mistake::GenerationsMix) && a.is_passive() == b.is_passive();
+        a.generation() == b.generation() || mixes
+    }
+
+    /// Returns whether the step is possible, or the violation that it causes.
+    fn step(&self, world: &mut World, id: usize, step: Step) -> Result<bool, String> {
+        let voter = &mut world.voters[id];
+        let epoch = voter.election.epoch;
+        match step {
+            Step::Stand if !voter.is_newcomer && epoch < self.epoch_max => {
+                voter.election = Election { epoch: epoch + 1, leader_id: None, voted_id: Some(id as i32) };
+                voter.role = Role::Candidate;
+            }
+            Step::Write if voter.is_idle_leader() && !voter.log.is_sealed() => {
+                voter.log = voter.log.with(epoch, Kind::Batch)
+            }
+            Step::Seal if voter.is_established() => voter.log = voter.log.with(epoch, Kind::Seal),
+            Step::ApplySeal if voter.is_idle_leader() && voter.log.is_sealed() => voter.leave_openraft(true),
+            Step::Release if !voter.is_passive() && !voter.is_newcomer => return self.release(world, id),
+            Step::Restart if voter.role != Role::Follower => {
+                voter.role = Role::Follower;
+                if !voter.is_passive() {
+                    // A restarted openraft leader knows only that it has voted.
+                    voter.election = Election { epoch, leader_id: None, voted_id: Some(id as i32) };
+                }
+            }
+            Step::Take if voter.status().accepts_take(world.planned_take) => {
+                voter.enter_openraft(id, world.planned_take, world.planned_take);
+            }
+            Step::PlanTake(other) if id < other => {
+                let pair = [world.voters[id].status(), world.voters[other].status()];
+                world.planned_take = generation_for_take(&pair);
+                return Ok(pair.iter().all(VoterStatus::is_ready_for_take));
+            }
+            Step::AnnounceSeal(other) => match voter.status().mode {
+                VoterMode::Passive { sealed_generation: sealed @ Some(_), .. }
+                    if sealed == world.voters[other].generation() =>
+                {
+                    world.voters[other].leave_openraft(true);
+                }
+                _ => return Ok(false),
+            },
+            Step::AskForVote(other) if voter.role == Role::Candidate => self.ask_for_vote(world, id, other)?,
+            Step::Replicate(other) if matches!(voter.role, Role::Leader { .. }) => {
+                self.replicate(world, id, other)?;
+            }
+            _ => return Ok(false),
+        }
+        Ok(true)
+    }
+
+    /// The voter stops, and its leader commits with the third voter.
+    fn release(&self, world: &mut World, id: usize) -> Result<bool, String> {
+        let voter = &world.voters[id];
+        let leader_id =
+            voter.election.leader_id.map(|leader_id| leader_id as usize).filter(|leader_id| *leader_id != id);
+        let is_its_leader = |leader: &Voter| leader.is_established() && self.are_peers(voter, leader);
+        let Some(leader_id) = leader_id.filter(|leader_id| is_its_leader(&world.voters[*leader_id])) else {
+            return Ok(false);
+        };
+        let skips_barrier = self.mistake == Some(Mistake::ReleaseWithoutBarrier);
+        let is_committed = skips_barrier || self.replicate(world, leader_id, VOTERS - id - leader_id)?;
+        world.voters[id].leave_openraft(false);
+        if is_committed && world.voters.iter().filter(|voter| voter.is_passive()).count() > 1 {
+            return Err("a majority is released".to_owned());
+        }
+        Ok(is_committed)
+    }
+
+    fn ask_for_vote(&self, world: &mut World, id: usize, other: usize) -> Result<(), String> {
+        let [candidate, voter] = world.voters.get_disjoint_mut([id, other]).unwrap();
+        if !self.are_peers(candidate, voter) {
+            return Ok(());
+        }
+        let epoch = candidate.election.epoch;
+        let candidacy = Candidacy { candidate_id: id as i32, epoch, log_end: candidate.log.end(), is_pre_vote: false };
+        let (election, is_granted) =
+            voter.election.vote(candidacy, (!voter.is_newcomer).then(|| voter.log.end()), false);
+        voter.set_election(election);
+        candidate.observe(None, election.epoch);
+        if !is_granted {
+            return Ok(());
+        }
+        // Two of three are a majority, so a second vote in an epoch shows as a second leader.
+        if world.led_epochs & 1 << epoch != 0 {
+            return Err(format!("two leaders in epoch {epoch}"));
+        }
+        world.led_epochs |= 1 << epoch;
+        if world.acknowledged.end().leader_epoch < epoch && !candidate.log.batches().starts_with(world.acknowledged) {
+            return Err(format!("the leader of epoch {epoch} lacks an acknowledged batch"));
+        }
+        candidate.election = Election { epoch, leader_id: Some(id as i32), voted_id: None };
+        candidate.role = Role::Leader { committed: 0 };
+        candidate.log = candidate.log.with(epoch, if candidate.is_passive() { Kind::Batch } else { Kind::Blank });
+        Ok(())
+    }
+
+    /// Returns whether the other voter acknowledged the leader's whole log, which commits it.
+    fn replicate(&self, world: &mut World, id: usize, other: usize) -> Result<bool, String> {
+        let [leader, voter] = world.voters.get_disjoint_mut([id, other]).unwrap();
+        let epoch = leader.election.epoch;
+        if !self.are_peers(leader, voter) {
+            // A passive voter first fetches from an openraft leader, as Apache Kafka does, and rejoins when it is asked again.
+            let fetches = voter.is_passive() && leader.is_established() && voter.election.epoch <= epoch;
+            match leader.generation() {
+                Some(_) if fetches && voter.log != leader.log.batches() => {
+                    voter.log.check_matches(leader.log.batches())?;
+                    voter.observe(Some(id), epoch);
+                    voter.log = leader.log.batches();
+                }
+                Some(generation) if voter.status().rejoins(generation, epoch) => {
+                    voter.enter_openraft(other, generation, 0);
+                    (voter.log, voter.is_newcomer) = (Log::default(), true);
+                }
+                None if voter.status().yields_to(epoch) => voter.leave_openraft(false),
+                _ => {}
+            }
+            return Ok(false);
+        }
+        leader.observe(None, voter.election.epoch);
+        if voter.election.epoch > epoch {
+            return Ok(false);
+        }
+        voter.log.check_matches(leader.log)?;
+        voter.observe(Some(id), epoch);
+        (voter.log, voter.is_newcomer) = (leader.log, false);
+        leader.role = Role::Leader { committed: leader.own_entries() };
+        let committed = leader.log.batches();
+        if committed.has(epoch, Kind::Batch) && !world.acknowledged.starts_with(committed) {
+            if !committed.starts_with(world.acknowledged) {
+                return Err("an acknowledged batch is replaced".to_owned());
+            }
+            world.acknowledged = committed;
+        }
+        Ok(true)
+    }
+
+    /// Returns all states, or the first violation with the steps that lead to it.
+    fn explore(&self) -> Result<Vec<World>, String> {
+        use Step::*;
+        let with_other = |other| [AskForVote(other), Replicate(other), AnnounceSeal(other), PlanTake(other)];
+        let steps_of = |id| {
+            let with_others = (0..VOTERS).filter(move |other| *other != id).flat_map(with_other);
+            [Stand, Write, Seal, ApplySeal, Release, Restart, Take]
+                .into_iter()
+                .chain(with_others)
+                .map(move |step| (id, step))
+        };
+        let steps: Vec<(usize, Step)> = (0..VOTERS).flat_map(steps_of).collect();
+        let mut seen = HashSet::from([World::first().key()]);
+        let mut worlds = vec![World::first()];
+        // For each state, the state before it and the step from there.
+        let mut origins = vec![(0, steps[0])];
+        let mut index = 0;
+        while let Some(world) = worlds.get(index).copied() {
+            for (id, step) in &steps {
+                let mut next = world;
+                let is_possible = self.step(&mut next, *id, *step).map_err(|violation| {
+                    let before = |(index, _): &(usize, _)| (*index > 0).then(|| origins[*index]);
+                    let backwards: Vec<_> = std::iter::successors(Some((index, (*id, *step))), before).collect();
+                    format!("{violation}: {:?}", backwards.iter().rev().map(|(_, step)| step).collect::<Vec<_>>())
+                })?;
+                let epochs = next.voters.map(|voter| voter.election.epoch.max(next.planned_take));
+                if is_possible && epochs[0].max(epochs[1]).max(epochs[2]) <= self.epoch_max && seen.insert(next.key()) {
+                    worlds.push(next);
+                    origins.push((index, (*id, *step)));
+                }
+            }
+            index += 1;
+        }
+        Ok(worlds)
+    }
+}
+
+#[test]
+fn each_epoch_has_one_leader_and_nothing_acknowledged_is_lost() {
+    let epoch_max = std::env::var("EM").map_or(3, |it| it.parse().unwrap());
+    let worlds = Check { epoch_max, mistake: None }.explore().unwrap();
+    println!("{} states up to epoch {epoch_max}", worlds.len());
+    let is_reached = |wanted: fn(&Voter) -> bool| worlds.iter().any(|world| world.voters.iter().any(wanted));
+    assert!(
+        is_reached(|voter| voter.is_passive() && voter.role == Role::Leader { committed: 1 }),
+        "Apache Kafka leads"
+    );
+    assert!(is_reached(|voter| voter.generation() > Some(0) && voter.is_established()), "Kedge leads again");
+    assert!(is_reached(|voter| voter.generation() > Some(0) && voter.is_newcomer), "a voter rejoins");
+}
+
+#[test]
+fn the_check_finds_what_each_rule_prevents() {
+    let violation = |mistake| Check { epoch_max: 3, mistake }.explore().map(|worlds| worlds.len()).unwrap_err();
+    let forgotten = with_bug(Some(PlantedBug::VoteIsForgottenInHandover), || violation(None));
+    assert!(forgotten.starts_with("two leaders"), "{forgotten}");
+    let unconfirmed = violation(Some(Mistake::ReleaseWithoutBarrier));
+    assert!(unconfirmed.starts_with("a majority is released"), "{unconfirmed}");
+    let mixed = violation(Some(Mistake::GenerationsMix));
+    assert!(mixed.starts_with("equal log IDs"), "{mixed}");
+}

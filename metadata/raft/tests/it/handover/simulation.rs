@@ -1,0 +1,131 @@
+//! Real Kedge voters and models of Apache Kafka under an operator who gives commands in any order, with kills, crash points, partitions
+//! and lost responses. [`super::mixed::History`] checks leaders, votes and committed batches as they happen.
+//!
+//! `KEDGE_HANDOVER_SEEDS=100..200` runs other seeds.
+
+use std::{collections::BTreeMap, ops::Range, time::Duration};
+
+use kedge_metadata_state::split_mix;
+use kedge_raft::crash_points::HANDOVER_NAMES;
+use tokio::time::{sleep, timeout};
+
+use super::mixed::{Mixed, is_passive};
+
+const STEPS: usize = 120;
+
+struct Run {
+    mixed: Mixed,
+    random: u64,
+    /// A `take` that was planned, and may reach a voter much later.
+    generation: Option<i32>,
+    /// How often each command succeeded.
+    counts: BTreeMap<&'static str, usize>,
+}
+
+impl Run {
+    fn below(&mut self, bound: usize) -> usize {
+        (split_mix::next(&mut self.random) % bound as u64) as usize
+    }
+
+    fn count(&mut self, what: &'static str, has_succeeded: bool) {
+        *self.counts.entry(what).or_default() += usize::from(has_succeeded);
+    }
+
+    async fn step(&mut self) {
+        let ids = self.mixed.cluster.voter_ids.clone();
+        let index = self.below(ids.len());
+        let (id, network) = (ids[index], self.mixed.cluster.network.clone());
+        match (self.below(24), self.mixed.kedge(id)) {
+            (0..=2, Some(node)) => self.count("release", node.release().await.is_ok()),
+            (3..=7, Some(node)) if is_passive(&node) || self.below(8) == 0 => {
+                let has_started = self.mixed.replace_with_apache(id).await.is_ok();
+                self.count("apache", has_started);
+                if !has_started {
+                    self.mixed.replace_with_kedge(id).await;
+                }
+            }
+            (8..=11, _) => {
+                let wait = Duration::from_millis([5, 20, 2_000, 2_000][self.below(4)]);
+                self.count("seal", matches!(timeout(wait, self.mixed.hand_over()).await, Ok(Ok(_))));
+            }
+            (12, _) => drop(self.mixed.replace_with_kedge(id).await),
+            (13 | 14, _) => self.take(&ids).await,
+            (15, Some(node)) => {
+                if let Some(generation) = self.generation {
+                    let _ = node.take(generation).await;
+                }
+            }
+            (16, _) => self.mixed.kill(id).await,
+            (17, _) => network.isolate(id),
+            (18, _) => network.block_listener(id),
+            (19, Some(node)) if node.stopped().is_none() => {
+                let name = HANDOVER_NAMES[self.below(HANDOVER_NAMES.len())];
+                self.mixed.cluster.crash_points[&id].arm(name, 0);
+            }
+            (20..=22, _) => self.repair(&ids).await,
+            _ => network.disturb(self.below(30) as u64, self.below(5) as u64),
+        }
+    }
+
+    /// Plans a take with the voters that are ready, and sends it to most of them.
+    async fn take(&mut self, ids: &[i32]) {
+        let is_ready = |id: &i32| self.mixed.kedge(*id).is_some_and(|node| node.status().is_ready_for_take());
+        let ready: Vec<i32> = ids.iter().copied().filter(is_ready).collect();
+        let Some(generation) = self.mixed.plan_take(&ready) else { return };
+        self.generation = Some(generation);
+        for id in ready {
+            if self.below(6) > 0 {
+                self.count("take", self.mixed.cluster.node(id).take(generation).await.is_ok());
+            }
+        }
+    }
+
+    async fn repair(&mut self, ids: &[i32]) {
+        self.mixed.cluster.network.heal();
+        for id in ids {
+            let runs =
+                self.mixed.apache.contains_key(id) || self.mixed.kedge(*id).is_some_and(|it| it.stopped().is_none());
+            if !runs {
+                self.count("crash point", self.mixed.cluster.crash_points[id].crashed());
+                self.mixed.replace_with_kedge(*id).await;
+            }
+        }
+    }
+}
+
+async fn run(seed: u64) -> BTreeMap<&'static str, usize> {
+    let mixed = Mixed::start(if seed % 3 == 0 { 5 } else { 3 }).await;
+    let mut run = Run { mixed, random: seed, generation: None, counts: BTreeMap::new() };
+    for _ in 0..STEPS {
+        run.step().await;
+        sleep(Duration::from_millis([0, 10, 300, 1_500][run.below(4)])).await;
+        let is_acknowledged = run.mixed.try_write().await;
+        run.count("write", is_acknowledged);
+    }
+    run.mixed.return_to_kedge_and_check().await;
+    run.counts
+}
+
+fn seeds() -> Range<u64> {
+    let Ok(seeds) = std::env::var("KEDGE_HANDOVER_SEEDS") else {
+        return if std::env::var_os("KEDGE_LONG").is_some() { 0..200 } else { 0..8 };
+    };
+    let (first, end) = seeds.split_once("..").expect("a range such as 100..200");
+    first.parse().unwrap()..end.parse().unwrap()
+}
+
+#[test]
+fn no_order_of_commands_and_faults_loses_an_acknowledged_change() {
+    let mut totals: BTreeMap<&str, usize> = BTreeMap::new();
+    for seed in seeds() {
+        eprintln!("seed {seed}");
+        let runtime = tokio::runtime::Builder::new_current_thread().enable_time().start_paused(true).build().unwrap();
+        for (what, count) in runtime.block_on(run(seed)) {
+            *totals.entry(what).or_default() += count;
+        }
+    }
+    eprintln!("{totals:?}");
+    for what in ["release", "apache", "seal", "take", "write"] {
+        assert!(totals.get(what) > Some(&0), "no {what} succeeded: {totals:?}");
+    }
+}

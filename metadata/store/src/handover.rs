@@ -1,0 +1,273 @@
+//! The rules by which a voter changes between openraft and Kafka's Raft protocol. Pure.
+//!
+//! ```text
+//!            release · the seal · a leader that it yields to
+//! openraft ─────────────────────────────────────────────────▶ passive ◀──▶ Apache Kafka on the same directory
+//!          ◀─────────────────────────────────────────────────
+//!            take, with its log · rejoin, without its log
+//! ```
+//!
+//! A *passive* voter votes and fetches in Kafka's protocol, and never becomes a candidate. Its directory is that of an Apache Kafka
+//! follower. A Raft term and a leader epoch are the same number, and a voter keeps that number and its vote across every change.
+//!
+//! Each `take` numbers the Raft log anew, so the log IDs from before and after it cannot be compared. The *generation* tells them
+//! apart: it is 0 in a quorum that Kedge created, and otherwise an epoch above every batch that the `take` converted. openraft voters
+//! exchange entries and votes only within one generation.
+//!
+//! `docs/decisions/0021-the-handover-of-the-quorum.md` has the reasons. `kedge_raft` carries the rules out, and its model check
+//! explores them.
+
+use kedge_metadata_state::{BrokerId, ErrorCode};
+use serde::{Deserialize, Serialize};
+
+use crate::{
+    LeaderAndEpoch, OffsetAndEpoch,
+    planted::{PlantedBug, has_bug},
+};
+
+/// What Kafka's `quorum-state` file stores.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
+pub struct Election {
+    /// The highest epoch that the voter has heard of.
+    pub epoch: i32,
+    /// The leader of that epoch, if it is known.
+    pub leader_id: Option<BrokerId>,
+    /// The candidate that has this voter's vote in that epoch, while no leader is known.
+    pub voted_id: Option<BrokerId>,
+}
+
+/// A Vote request.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub struct Candidacy {
+    /// Who asks.
+    pub candidate_id: BrokerId,
+    /// The epoch that it wants to lead. In a pre-vote, its current epoch.
+    pub epoch: i32,
+    /// The end of its log.
+    pub log_end: OffsetAndEpoch,
+    /// It only asks whether it would win (KIP-996).
+    pub is_pre_vote: bool,
+}
+
+/// The requests that voters send each other in Kafka's protocol, except for fetches.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum VoterRequest {
+    /// Vote.
+    Vote(Candidacy),
+    /// BeginQuorumEpoch: this voter leads this epoch.
+    BeginEpoch {
+        /// The leader.
+        leader_id: BrokerId,
+        /// Its epoch.
+        epoch: i32,
+    },
+    /// EndQuorumEpoch: this leader resigns.
+    EndEpoch {
+        /// The leader.
+        leader_id: BrokerId,
+        /// Its epoch.
+        epoch: i32,
+    },
+}
+
+/// The response to a [`VoterRequest`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct VoterResponse {
+    /// The partition's error code.
+    pub error: ErrorCode,
+    /// The leader according to the voter that responds.
+    pub leader: LeaderAndEpoch,
+    /// Whether a Vote is granted.
+    pub is_granted: bool,
+}
+
+impl VoterRequest {
+    /// The sender and its epoch.
+    pub fn sender(&self) -> (BrokerId, i32) {
+        match *self {
+            VoterRequest::Vote(Candidacy { candidate_id, epoch, .. }) => (candidate_id, epoch),
+            VoterRequest::BeginEpoch { leader_id, epoch } | VoterRequest::EndEpoch { leader_id, epoch } => {
+                (leader_id, epoch)
+            }
+        }
+    }
+}
+
+impl Election {
+    /// The state of a voter that leaves openraft in this term. `leader_id` is the term's leader, if the voter has accepted one.
+    ///
+    /// Without a leader it moves to the next epoch, in which it cannot have voted. openraft's stored vote cannot be handed on, because
+    /// Kedge also stores votes that nobody asked for, to keep a voter from voting in a term.
+    pub fn after_openraft(term: i32, leader_id: Option<BrokerId>) -> Election {
+        let is_kept = leader_id.is_some() || has_bug(PlantedBug::VoteIsForgottenInHandover);
+        Election { epoch: if is_kept { term } else { term.saturating_add(1) }, leader_id, voted_id: None }
+    }
+
+    /// Takes in what another voter knows.
+    #[must_use]
+    pub fn observe(self, heard: LeaderAndEpoch) -> Election {
+        let names_leader = heard.leader_epoch == self.epoch && self.leader_id.is_none() && heard.leader_id.is_some();
+        if heard.leader_epoch > self.epoch || names_leader {
+            return Election { epoch: heard.leader_epoch, leader_id: heard.leader_id, voted_id: None };
+        }
+        self
+    }
+
+    /// Decides about a candidacy by Kafka's rules. The new state must be on disk before the response is sent.
+    ///
+    /// `log_end` is the end of this voter's log, or none if it may have lost records that it acknowledged. `hears_leader` says whether it
+    /// has fetched from the leader of its epoch recently.
+    pub fn vote(self, candidacy: Candidacy, log_end: Option<OffsetAndEpoch>, hears_leader: bool) -> (Election, bool) {
+        let Candidacy { candidate_id, epoch, .. } = candidacy;
+        let election = self.observe(LeaderAndEpoch { leader_id: None, leader_epoch: epoch });
+        let rank = |end: OffsetAndEpoch| (end.leader_epoch, end.end_offset);
+        let is_up_to_date = log_end.is_some_and(|own| rank(candidacy.log_end) >= rank(own));
+        if epoch < election.epoch || !is_up_to_date {
+            return (election, false);
+        }
+        if candidacy.is_pre_vote {
+            return (election, election.leader_id.is_none() || !hears_leader);
+        }
+        if election.leader_id.is_some() || election.voted_id.is_some_and(|voted_id| voted_id != candidate_id) {
+            return (election, false);
+        }
+        (Election { voted_id: Some(candidate_id), ..election }, true)
+    }
+}
+
+/// What decides whether a voter changes its mode.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum VoterMode {
+    /// It runs openraft.
+    Openraft {
+        /// See the module.
+        generation: i32,
+    },
+    /// It follows Kafka's protocol.
+    Passive {
+        /// A generation whose seal is known to be committed. Its leaders are obsolete.
+        sealed_generation: Option<i32>,
+        /// This process was released, so it stays passive until it is replaced or restarted.
+        is_released: bool,
+    },
+}
+
+/// One Kedge voter's view of itself.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
+pub struct VoterStatus {
+    /// Its mode.
+    pub mode: VoterMode,
+    /// Its epoch, or Raft term.
+    pub epoch: i32,
+    /// The leader that it follows, or itself.
+    pub leader_id: Option<BrokerId>,
+    /// The epoch of the last entry of its Raft log, or of the last batch of a passive voter's log.
+    pub last_epoch: i32,
+    /// The end of its metadata log.
+    pub log_end_offset: i64,
+    /// It started without a log and has not caught up yet.
+    pub is_newcomer: bool,
+}
+
+impl VoterStatus {
+    /// Whether an openraft voter leaves its generation for the leader of this epoch: an Apache Kafka voter, or a Kedge voter of another
+    /// generation. That leader was elected after everything in this voter's log was written, so it has all of it that is committed.
+    pub fn yields_to(&self, epoch: i32) -> bool {
+        matches!(self.mode, VoterMode::Openraft { generation } if epoch > self.last_epoch && epoch >= generation)
+    }
+
+    /// Whether this voter sets its log aside to join the openraft leader of this generation and term.
+    pub fn rejoins(&self, generation: i32, term: i32) -> bool {
+        match self.mode {
+            VoterMode::Openraft { generation: own } => own != generation && self.yields_to(term),
+            VoterMode::Passive { sealed_generation, is_released } => {
+                !is_released && sealed_generation != Some(generation) && term >= self.last_epoch
+            }
+        }
+    }
+
+    /// Whether it can be part of the majority for a `take`: it is passive, or an earlier `take` converted it and no leader has
+    /// written to it since.
+    pub fn is_ready_for_take(&self) -> bool {
+        !self.is_newcomer
+            && match self.mode {
+                VoterMode::Openraft { generation } => self.last_epoch < generation,
+                VoterMode::Passive { .. } => true,
+            }
+    }
+
+    /// Whether it converts its log for a `take` into this generation. A batch of that epoch or a later one may come from a leader of the
+    /// same generation, and would get a log ID that the leader has given to another entry.
+    pub fn accepts_take(&self, generation: i32) -> bool {
+        let is_converted = matches!(self.mode, VoterMode::Openraft { generation: own } if own >= generation);
+        self.is_ready_for_take() && !is_converted && self.last_epoch < generation
+    }
+}
+
+/// The generation for a `take` by these voters, which are a majority and ready for it. An interrupted `take` is continued if possible.
+pub fn generation_for_take(voters: &[VoterStatus]) -> i32 {
+    let generations = voters.iter().filter_map(|voter| match voter.mode {
+        VoterMode::Openraft { generation } => Some(generation),
+        VoterMode::Passive { .. } => None,
+    });
+    let begun = generations.max().filter(|begun| voters.iter().all(|voter| voter.last_epoch < *begun));
+    begun.unwrap_or_else(|| voters.iter().map(|voter| voter.epoch).max().unwrap_or(0).saturating_add(1))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const OWN_END: OffsetAndEpoch = OffsetAndEpoch { end_offset: 10, leader_epoch: 4 };
+
+    fn candidacy(candidate_id: BrokerId, epoch: i32, is_pre_vote: bool) -> Candidacy {
+        Candidacy { candidate_id, epoch, log_end: OWN_END, is_pre_vote }
+    }
+
+    #[test]
+    fn one_candidate_gets_the_vote_of_an_epoch() {
+        let follower = Election::after_openraft(4, Some(1));
+        assert_eq!(follower.vote(candidacy(2, 4, false), Some(OWN_END), false), (follower, false));
+        let (voted, is_granted) = follower.vote(candidacy(2, 5, false), Some(OWN_END), true);
+        assert!(is_granted);
+        assert_eq!(voted, Election { epoch: 5, leader_id: None, voted_id: Some(2) });
+        assert_eq!(voted.vote(candidacy(2, 5, false), Some(OWN_END), false), (voted, true));
+        assert_eq!(voted.vote(candidacy(3, 5, false), Some(OWN_END), false), (voted, false));
+        assert_eq!(voted.vote(candidacy(3, 4, false), Some(OWN_END), false), (voted, false));
+    }
+
+    #[test]
+    fn a_log_is_compared_by_epoch_and_then_by_offset() {
+        for (end_offset, leader_epoch, expected) in [(10, 4, true), (9, 4, false), (99, 3, false), (1, 5, true)] {
+            let log_end = OffsetAndEpoch { end_offset, leader_epoch };
+            let asked = Candidacy { log_end, ..candidacy(2, 6, false) };
+            assert_eq!(Election::default().vote(asked, Some(OWN_END), false).1, expected, "{log_end:?}");
+        }
+        assert!(!Election::default().vote(candidacy(2, 6, false), None, false).1, "a newcomer does not vote");
+    }
+
+    #[test]
+    fn a_pre_vote_is_not_stored_and_is_refused_while_the_leader_is_heard() {
+        let follower = Election::after_openraft(4, Some(1));
+        assert_eq!(follower.vote(candidacy(2, 4, true), Some(OWN_END), true), (follower, false));
+        assert_eq!(follower.vote(candidacy(2, 4, true), Some(OWN_END), false), (follower, true));
+    }
+
+    #[test]
+    fn an_interrupted_take_keeps_its_generation_unless_a_log_has_passed_it() {
+        let passive = |last_epoch| VoterStatus {
+            mode: VoterMode::Passive { sealed_generation: None, is_released: false },
+            epoch: last_epoch,
+            leader_id: None,
+            last_epoch,
+            log_end_offset: 10,
+            is_newcomer: false,
+        };
+        assert_eq!(generation_for_take(&[passive(4), passive(3)]), 5);
+        let converted = VoterStatus { mode: VoterMode::Openraft { generation: 5 }, epoch: 9, ..passive(4) };
+        assert_eq!(generation_for_take(&[converted, passive(4)]), 5);
+        assert_eq!(generation_for_take(&[converted, passive(6)]), 10);
+        assert!(converted.accepts_take(10) && !converted.accepts_take(5) && !passive(6).accepts_take(5));
+    }
+}

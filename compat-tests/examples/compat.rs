@@ -103,7 +103,7 @@ fn run_matrix(arguments: &Arguments) -> bool {
     let matrix = Mutex::new(matrix);
     side_by_side(TOURS_AT_ONCE, due.into_iter(), |tour| {
         let began = Instant::now();
-        let cells = if tour.zookeeper.is_some() { walk(tour, &apache) } else { frameworks(tour) };
+        let cells = if tour.phases().is_empty() { frameworks(tour) } else { walk(tour, &apache) };
         println!(
             "{}: {} of {} cells fail unexplained, {} s",
             tour.name,

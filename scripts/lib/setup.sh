@@ -169,12 +169,14 @@ setup_nextest() (
         || setup_fail "cargo-nextest cannot be installed (log: $log); install it yourself and set KEDGE_NEXTEST to its path"
 )
 
-# What scripts/demo.sh uses: ZooKeeper, Apache Kafka's Java client and tools, and librdkafka.
+# What scripts/demo.sh uses: ZooKeeper, Apache Kafka's Java client and tools, and librdkafka. The arguments name further class paths.
 kedge_setup_demo() (
+    local name
     setup_lock || exit
     setup_debian_packages || exit
-    setup_class_path "$KEDGE_PARTS_DIR/zookeeper-3.9.5.xml" || exit
-    setup_class_path "$KEDGE_PARTS_DIR/kafka-3.9.2.xml" || exit
+    for name in zookeeper-3.9.5 kafka-3.9.2 "$@"; do
+        setup_class_path "$KEDGE_PARTS_DIR/$name.xml" || exit
+    done
     setup_python confluent-kafka || exit
     setup_say "ready, cache in $KEDGE_CACHE"
 )

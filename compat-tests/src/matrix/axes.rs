@@ -8,6 +8,8 @@ use super::{Cell, Outcome, Phase};
 pub const ZOOKEEPERS: [&str; 6] = ["3.4.14", "3.5.10", "3.6.4", "3.7.2", "3.8.6", "3.9.5"];
 /// Apache Kafka as the cluster's first brokers.
 pub const PEERS: [&str; 8] = ["0.11.0.3", "1.1.1", "2.0.0", "2.4.1", "2.8.2", "3.3.2", "3.6.2", "3.9.2"];
+/// Apache Kafka as a broker and as a controller in a handover.
+pub const SUCCESSORS: [&str; 2] = ["4.0.2", "4.4.0"];
 /// The client of tours which vary something else.
 pub const USUAL_CLIENT: &str = "java-3.9.2";
 /// The step that a client without it leaves out.
@@ -164,7 +166,7 @@ pub fn is_at_least(version: &str, least: &str) -> bool {
 pub struct Tour {
     /// What `--tour` takes.
     pub name: String,
-    /// None for the frameworks.
+    /// None for a handover and for the frameworks.
     pub zookeeper: Option<&'static str>,
     /// Without one it is Kedge from the beginning.
     pub peer: Option<&'static str>,
@@ -181,9 +183,18 @@ impl Tour {
 
     /// Its clients, or the frameworks.
     pub fn subjects(&self) -> Vec<&'static str> {
-        match self.zookeeper {
-            Some(_) => self.clients.iter().map(|client| client.name).collect(),
-            None => FRAMEWORKS.iter().map(|framework| framework.name).collect(),
+        match self.phases() {
+            [] => FRAMEWORKS.iter().map(|framework| framework.name).collect(),
+            _ => self.clients.iter().map(|client| client.name).collect(),
+        }
+    }
+
+    /// Its phases. The frameworks have none.
+    pub fn phases(&self) -> &'static [Phase] {
+        match (self.zookeeper, self.peer) {
+            (Some(_), _) => &Phase::ALL,
+            (None, Some(_)) => &Phase::HANDOVER,
+            (None, None) => &[],
         }
     }
 
@@ -209,7 +220,8 @@ impl Tour {
 
     /// All its cells, with the same outcome.
     pub fn blank(&self, outcome: &Outcome) -> Vec<Cell> {
-        let phases = if self.zookeeper.is_some() { Phase::ALL.map(Some).to_vec() } else { vec![None] };
+        let phases =
+            if self.phases().is_empty() { vec![None] } else { self.phases().iter().copied().map(Some).collect() };
         let of = |client| phases.iter().map(move |phase| self.cell(client, *phase, outcome.clone()));
         self.subjects().into_iter().flat_map(of).collect()
     }
@@ -233,6 +245,13 @@ pub fn tours(seed: u64) -> Vec<Tour> {
     let mut tours = vec![Tour::of_clients(|_| true)];
     tours.extend(ZOOKEEPERS.map(|it| Tour { name: format!("zookeeper-{it}"), zookeeper: Some(it), ..usual.clone() }));
     tours.extend(PEERS.map(|it| Tour { name: format!("kafka-{it}"), peer: Some(it), ..usual.clone() }));
+    let recent = Tour::of_clients(|name| [USUAL_CLIENT, "java-4.4.0", "confluent-kafka-2.16.1"].contains(&name));
+    tours.extend(SUCCESSORS.map(|it| Tour {
+        name: format!("handover-{it}"),
+        zookeeper: None,
+        peer: Some(it),
+        ..recent.clone()
+    }));
     let mut random = seed;
     let mut draw = |n: usize| (split_mix::next(&mut random) % n as u64) as usize;
     // Brokers are restarted under them: a reader without a group follows no leader.

@@ -31,12 +31,20 @@ pub enum Phase {
     Final,
     /// It never had a ZooKeeper.
     BornKraft,
+    /// One broker runs Apache Kafka 4, under Kedge's controllers.
+    ApacheBroker,
+    /// Apache Kafka 4 also leads the quorum, with passive Kedge voters.
+    ApacheController,
+    /// Kedge has taken the quorum back, and an Apache Kafka 4 voter follows it.
+    TakenBack,
 }
 
 impl Phase {
     /// In the order of a tour.
     pub const ALL: [Phase; 6] =
         [Phase::Zookeeper, Phase::Joining, Phase::Dual, Phase::Back, Phase::Final, Phase::BornKraft];
+    /// The same for a tour with Apache Kafka 4.
+    pub const HANDOVER: [Phase; 3] = [Phase::ApacheBroker, Phase::ApacheController, Phase::TakenBack];
 }
 
 /// What a cell says.
@@ -58,7 +66,7 @@ pub struct Cell {
     pub tour: String,
     /// The version of the server.
     pub zookeeper: Option<String>,
-    /// The version of the Apache Kafka that the cluster began with.
+    /// The version of the Apache Kafka that the cluster began with, or that it is handed over to.
     pub peer: Option<String>,
     /// Library and version, or a framework.
     pub client: String,

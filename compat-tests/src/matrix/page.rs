@@ -8,6 +8,7 @@ use super::{
 };
 
 const PHASES: &str = "ZooKeeper | `joining` | `dual` | Rollback | `final` | New KRaft |";
+const HANDOVER_PHASES: &str = "Broker | Broker and controller | After `take` |";
 
 /// Reasons, each once; a table has their numbers.
 #[derive(Default)]
@@ -28,7 +29,7 @@ impl Notes {
 
     /// A row for each client of each tour whose name begins so.
     fn table(&mut self, matrix: &Matrix, tours: &str, head: &str, name: impl Fn(&Cell) -> String) -> String {
-        let head = format!("| {head} | {PHASES}");
+        let head = format!("| {head} | {}", if tours == "handover" { HANDOVER_PHASES } else { PHASES });
         let mut table = format!("{head}\n|{}", "---|".repeat(head.matches('|').count() - 1));
         for row in rows(matrix, tours) {
             let words: Vec<String> = row.iter().map(|cell| self.word(&cell.outcome)).collect();
@@ -80,6 +81,7 @@ pub fn to_markdown(matrix: &Matrix) -> String {
     let (peer, server) = (|it: &Cell| version(it.peer.as_ref()), |it: &Cell| version(it.zookeeper.as_ref()));
     let with_lacks = |it: &Cell| format!("{} | {}", spaced(&it.client), left_out(matrix, &it.client));
     let combination = |it: &Cell| format!("{} | {} | {}", server(it), peer(it), spaced(&it.client));
+    let successor = |it: &Cell| format!("{} | {}", peer(it), spaced(&it.client));
     let mut parts = vec![
         ("peers-run", format!("{} to {}", PEERS[0], PEERS[PEERS.len() - 1])),
         ("servers-run", format!("{} to {}", ZOOKEEPERS[0], ZOOKEEPERS[ZOOKEEPERS.len() - 1])),
@@ -87,9 +89,11 @@ pub fn to_markdown(matrix: &Matrix) -> String {
         ("servers-work", answer(matrix, "zookeeper", server)),
         ("clients-work", answer(matrix, "clients", |it| spaced(&it.client))),
         ("samples-work", answer(matrix, "sample", |it| format!("{} with Kafka {}", spaced(&it.client), peer(it)))),
+        ("successors-work", answer(matrix, "handover", |it| format!("{} with Kafka {}", spaced(&it.client), peer(it)))),
         ("frameworks-work", answer(matrix, "frameworks", |it| it.client.clone())),
         ("seed", matrix.seed.to_string()),
         ("peers", notes.table(matrix, "kafka", "Apache Kafka", peer)),
+        ("successors", notes.table(matrix, "handover", "Apache Kafka | Client", successor)),
         ("servers", notes.table(matrix, "zookeeper", "ZooKeeper version", server)),
         ("clients", notes.table(matrix, "clients", "Client | Not supported by the client", with_lacks)),
         ("samples", notes.table(matrix, "sample", "ZooKeeper version | Apache Kafka | Client", combination)),

@@ -5,7 +5,7 @@ mod page;
 mod plot;
 mod shares;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use serde::Serialize;
 
@@ -153,6 +153,9 @@ pub struct Evidence {
     pub brokers: Vec<BrokerIdentity>,
     /// Connections, by client process.
     pub connections: BTreeMap<String, ConnectionCount>,
+    /// The brokers that were fenced while Apache Kafka replaced the controllers, if it did.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub fenced_in_handover: Option<BTreeSet<i32>>,
     /// Topics, partitions and configs that clients saw differently after the last phase than before the first.
     pub differences: Vec<String>,
 }
@@ -192,7 +195,12 @@ impl Report {
         if !self.evidence.verify.is_empty() {
             checks.push("ZooKeeper and the KRaft quorum had the same metadata in every comparison.");
         }
-        if self.evidence.shares.is_empty() {
+        if self.evidence.fenced_in_handover.is_some() {
+            checks.extend([
+                "Topics, partitions and configs are unchanged.",
+                "No broker was fenced while the controllers were replaced.",
+            ]);
+        } else if self.evidence.shares.is_empty() {
             checks.extend(["Topics, partitions and configs are unchanged.", "No broker restarted."]);
         } else {
             checks.extend(["Configs are unchanged.", "The brokers that were meant to keep running did not restart."]);
@@ -256,6 +264,9 @@ fn violations(evidence: &Evidence, latencies: &BTreeMap<String, Vec<Latencies>>)
         let lost = count.lost_after.saturating_sub(count.lost_before);
         violations.push(format!("{client} lost {lost} connections"));
     }
+    let fenced = evidence.fenced_in_handover.iter().flatten();
+    violations
+        .extend(fenced.map(|broker_id| format!("broker {broker_id} was fenced while the controllers were replaced")));
     violations.extend(evidence.differences.iter().map(|difference| format!("metadata changed: {difference}")));
     violations
 }

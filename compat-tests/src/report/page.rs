@@ -19,8 +19,13 @@ const STYLE: &str = "body{font:15px/1.5 sans-serif;max-width:1180px;margin:2em a
 pub fn to_html(report: &Report, samples: &BTreeMap<String, Vec<LatencySample>>) -> String {
     let evidence = &report.evidence;
     let scenario = &evidence.scenario;
-    let what =
-        if evidence.shares.is_empty() { "live migration from ZooKeeper to KRaft" } else { "partition rebalancing" };
+    let what = if evidence.fenced_in_handover.is_some() {
+        "from ZooKeeper to Apache Kafka 4"
+    } else if evidence.shares.is_empty() {
+        "live migration from ZooKeeper to KRaft"
+    } else {
+        "partition rebalancing"
+    };
     let mut page = format!(
         "<!doctype html><html lang=\"en\"><head><meta charset=\"utf-8\"><title>Kedge under load</title>\
          <style>{STYLE}</style></head><body>\n<h1>Kedge: {what} under load</h1>\n\

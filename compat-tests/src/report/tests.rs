@@ -43,6 +43,7 @@ fn evidence() -> Evidence {
             resident_mebibytes: 31,
         }],
         connections: BTreeMap::from([("java-0".to_owned(), connections)]),
+        fenced_in_handover: None,
         differences: Vec::new(),
     }
 }
@@ -140,4 +141,14 @@ fn whatever_must_not_be_is_found() {
         ["invalid run: java-0 reached 100 records/s, below the required 200"]
     );
     assert_eq!(Report::new(evidence(), &BTreeMap::new()).violations, ["invalid run: no producer reported any records"]);
+}
+
+#[test]
+fn a_broker_that_is_fenced_in_a_handover_fails_the_report() {
+    let violations = |fenced: &[i32]| {
+        let evidence = Evidence { fenced_in_handover: Some(fenced.iter().copied().collect()), ..evidence() };
+        Report::new(evidence, &samples()).violations
+    };
+    assert_eq!(violations(&[]), [""; 0]);
+    assert_eq!(violations(&[2]), ["broker 2 was fenced while the controllers were replaced"]);
 }

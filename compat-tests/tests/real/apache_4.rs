@@ -1,244 +1,236 @@
-//! `docs/apache-4.md` under load: Apache Kafka 4 replaces the brokers and the controller of a finalized cluster, and Kedge replaces
-//! it again. CI runs the first part with 4.4; `--long` adds 4.0 and the feature upgrade.
+//! `docs/apache-4.md` under load: Apache Kafka 4 replaces the brokers and the controllers of a finalized cluster, and Kedge replaces
+//! it again. CI goes there and back with 4.4. `--long` adds 4.0, the feature upgrade, and the cases of the module `long`.
 
-use std::{fs, path::PathBuf};
+#[cfg(feature = "long")]
+mod long;
+
+use std::fs;
 
 use kedge_protocol::{ErrorCode, messages::FetchRequest};
-use kedge_real_parts::{ClassPath, KafkaConfig, KafkaNode, KedgeProcess, Properties, TestSite, ToolOutput, eventually};
+use kedge_real_parts::{ClassPath, Properties, TestSite, eventually};
 use serde_json::Value;
 
 use crate::common::{
-    Kedge, SOON,
-    cluster::{Shape, node_id},
+    SOON,
+    cluster::{Cluster, Shape},
+    handover::Handover,
     load::Load,
+    metadata_watch::{MetadataWatch, Watched},
     migration::Move,
     page::Page,
-    recovery::{PARTITIONS, TOPIC, assert_equal_replicas, start_load},
+    recovery::{PARTITIONS, TOPIC, assert_equal_segments, start_load},
     topics::{all_in_sync, create_on_the_wire, wait_for_full_isr},
     wire,
 };
 
-const SHAPE: Shape = Shape { n_zookeeper_servers: 1, n_controllers: 1, n_brokers: 2 };
+/// The cluster ID that the page shows.
+const SHOWN_CLUSTER_ID: &str = "q1Sh-9_ISia_zwGINzRvyQ";
 
-struct Handover {
-    subject: Move,
+/// A cluster under load, whose operator follows the page.
+struct Journey {
+    handover: Handover,
     page: Page,
     load: Load,
-    version: ClassPath,
+    watched: Vec<Watched>,
     /// Counts the steps, and names the topic that each creates.
     step: usize,
 }
 
-/// Where the page's `--write` puts a node's file.
-fn new_file(site: &TestSite, config: &KafkaConfig) -> PathBuf {
-    site.directory().join(format!("apache-4-{}.properties", node_id(config)))
-}
-
-impl Handover {
-    /// The brokers keep their ZooKeeper-mode files, which do not name the quorum.
-    fn begin(version: ClassPath) -> Handover {
+impl Journey {
+    /// A migrated cluster with two brokers. They keep their ZooKeeper-mode files, which do not name the quorum.
+    fn after_migration(version: ClassPath, n_controllers: usize) -> Journey {
         let site = TestSite::new("apache_4").unwrap();
-        let mut subject = Move::prepare_unarmed(&site, SHAPE, &Properties::new());
+        let shape = Shape { n_zookeeper_servers: 1, n_controllers, n_brokers: 2 };
+        // Apache Kafka's snapshots have no ZkMigrationState, so a test must meet one.
+        let extra = Properties::new().with("metadata.log.max.record.bytes.between.snapshots", 2_000);
+        let mut subject = Move::prepare_unarmed(&site, shape, &extra);
         let load = start_load(&subject.cluster);
         subject.forward();
-        assert!(blocking_codes(&subject).contains(&"KM801".to_owned()));
+        let controller = subject.cluster.controllers[0].address_of("CONTROLLER");
+        let refused =
+            site.shell(&format!("{} handover check --bootstrap-controller {controller}", kedge()), "").unwrap();
+        assert!(refused.exit_code() == Some(3) && refused.stdout.contains("KM801"), "{}", refused.stdout);
         subject.finalize();
         subject.stop_zookeeper();
-        let mut page = Page::read(&site, "apache-4.md");
-        let controller = subject.cluster.controllers[0].address_of("CONTROLLER");
-        page.names =
-            vec![("ctl1:9093".to_owned(), controller), ("kafka1:9092".to_owned(), subject.cluster.bootstrap())];
-        Handover { subject, page, load, version, step: 0 }
+        Journey::of_cluster(subject.cluster, &subject.cluster_id, version, load)
     }
 
-    fn run(&self, phase: &str) {
+    fn of_cluster(cluster: Cluster, cluster_id: &str, version: ClassPath, load: Load) -> Journey {
+        Journey::new(Handover::of_cluster(cluster, cluster_id, version), load)
+    }
+
+    fn new(handover: Handover, load: Load) -> Journey {
+        let mut page = Page::read(&handover.site, "apache-4.md");
+        page.names = vec![
+            ("ctl1:9093,ctl2:9093,ctl3:9093".to_owned(), handover.controllers()),
+            ("kafka1:9092".to_owned(), handover.bootstrap()),
+            (SHOWN_CLUSTER_ID.to_owned(), handover.cluster_id.clone()),
+        ];
+        Journey { handover, page, load, watched: Vec::new(), step: 0 }
+    }
+
+    /// Runs a phase of the page, with further names replaced.
+    fn run(&mut self, phase: &str, names: &[(&str, String)]) {
+        let usual = self.page.names.len();
+        self.page.names.extend(names.iter().map(|(shown, real)| ((*shown).to_owned(), real.clone())));
         self.page.phase(phase).iter().for_each(|block| self.page.run(block));
+        self.page.names.truncate(usual);
+    }
+
+    fn problems(&self) -> Vec<Value> {
+        self.handover.json("check")["problems"].as_array().unwrap().clone()
+    }
+
+    fn codes(&self) -> Vec<String> {
+        self.problems().iter().map(|problem| problem["code"].as_str().unwrap().to_owned()).collect()
     }
 
     fn check_and_fix(&mut self) {
-        let bootstrap = self.subject.cluster.bootstrap();
+        let bootstrap = self.handover.bootstrap();
         let configs = [("segment.bytes", "100000"), ("message.timestamp.difference.max.ms", "60000")];
         create_on_the_wire(&bootstrap, "audit", (1, 2), &configs).unwrap().unwrap();
-        self.run("check");
-        self.run("fix");
+        self.run("check", &[]);
+        self.run("fix", &[]);
 
-        self.subject.cluster.brokers[1].stop();
-        assert_eq!(blocking_codes(&self.subject), ["KM805"]);
-        self.subject.cluster.brokers[1].restart();
-        let first = self.subject.cluster.brokers[0].bootstrap();
-        wire::call(&first, 3, &FetchRequest::default(), SOON).unwrap();
-        let problems = problems(&self.subject);
-        let codes: Vec<&str> = problems.iter().map(|problem| problem["code"].as_str().unwrap()).collect();
-        assert_eq!(codes, ["KM809", "KM810", "KM811"]);
+        self.handover.node(2).stop();
+        assert_eq!(self.codes(), ["KM805", "KM809", "KM811"]);
+        self.handover.replace_with_kedge(2);
+        wire::call(&self.handover.config(1).bootstrap(), 3, &FetchRequest::default(), SOON).unwrap();
+        assert_eq!(self.codes(), ["KM809", "KM810", "KM811"]);
+        let problems = self.problems();
         assert!(problems[1]["places"][0].as_str().unwrap().ends_with(" at 127.0.0.1"), "{problems:?}");
         self.assert_healthy();
     }
 
     fn write_files(&mut self) {
-        let cluster = &self.subject.cluster;
-        let names = self.page.names.clone();
-        for node in cluster.brokers.iter().chain(&cluster.controllers) {
-            let files = [("server", node.config.write().unwrap()), ("apache-4", new_file(&cluster.site, &node.config))];
-            let files = files.map(|(name, path)| (format!("/etc/kafka/{name}.properties"), path.display().to_string()));
-            self.page.names = [&names[..], &files].concat();
-            self.page.phase("write").iter().for_each(|block| self.page.run(block));
+        for id in [&self.handover.broker_ids[..], &self.handover.voter_ids].concat() {
+            let [from, to] = [self.handover.config(id).write().unwrap(), self.handover.new_file(id)]
+                .map(|it| it.display().to_string());
+            self.run("write", &[("/etc/kafka/server.properties", from), ("/etc/kafka/apache-4.properties", to)]);
         }
-        self.page.names = names;
     }
 
-    fn on_new_file(&self, config: &KafkaConfig) -> KafkaConfig {
-        config.clone().with_kraft_file(&new_file(&self.subject.cluster.site, config))
-    }
-
-    fn start_apache(&self, config: &KafkaConfig) -> KafkaNode {
-        self.on_new_file(config).with_version(self.version).start().unwrap()
-    }
-
-    fn replace_broker(&mut self, index: usize) -> KafkaNode {
-        self.subject.cluster.brokers[index].stop();
-        let apache = self.start_apache(&self.subject.cluster.brokers[index].config);
+    fn replace_with_apache(&mut self, id: i32) {
+        self.handover.replace_with_apache(id);
         self.assert_healthy();
-        apache
     }
 
-    /// Returns when Apache Kafka has written a snapshot, which has no ZkMigrationState.
-    fn replace_controller(&mut self) -> KafkaNode {
-        self.subject.cluster.controllers[0].stop();
-        let config = self.subject.cluster.controllers[0].config.clone();
-        let file = new_file(&self.subject.cluster.site, &config);
-        let text = fs::read_to_string(&file).unwrap();
-        fs::write(&file, format!("{text}metadata.log.max.record.bytes.between.snapshots=500\n")).unwrap();
-        let newest_snapshot = || {
-            let names = fs::read_dir(config.log_dir().join("__cluster_metadata-0")).unwrap();
-            names
-                .map(|entry| entry.unwrap().file_name().into_string().unwrap())
-                .filter(|it| it.ends_with(".checkpoint"))
-                .max()
-        };
-        let before = newest_snapshot();
-        let apache = self.start_apache(&config);
-        fs::write(&file, text).unwrap();
+    fn replace_with_kedge(&mut self, id: i32) {
+        self.handover.replace_with_kedge(id);
         self.assert_healthy();
-        eventually(SOON, "a snapshot by Apache Kafka", || newest_snapshot() > before).unwrap();
-        apache
     }
 
-    fn switch_back(&self, mut apache: KafkaNode) -> Kedge {
-        apache.stop().unwrap();
-        let mut kedge = Kedge::spawn_formatted(&self.subject.cluster.site, apache.config().clone());
-        kedge.wait_until_started();
-        kedge
+    /// Does something to the controllers under a stream of metadata changes. No broker may be fenced.
+    fn watching<T>(&mut self, act: impl FnOnce(&mut Journey) -> T) -> T {
+        let watch = MetadataWatch::start(&self.handover.bootstrap());
+        let result = act(self);
+        self.record(watch.stop());
+        result
+    }
+
+    fn record(&mut self, watched: Watched) {
+        println!("step {}: metadata changes paused for at most {:?}", self.step, watched.longest_gap);
+        assert!(watched.fenced_brokers.is_empty(), "brokers {:?} were fenced", watched.fenced_brokers);
+        self.watched.push(watched);
+        self.assert_healthy();
+    }
+
+    /// Step 4 of the page, up to the change of the leader. Returns the voter that runs Apache Kafka.
+    fn hand_quorum_over(&mut self) -> i32 {
+        let id = self.handover.followers_first("kedge")[0];
+        self.run("status", &[]);
+        self.run("release", &[("3003", id.to_string())]);
+        self.handover.replace_with_apache(id);
+        self.handover.wait_until_led_by("kedge");
+        self.watching(|journey| journey.run("start", &[]));
+        assert_eq!(self.handover.wait_until_led_by("apache-kafka"), id);
+        id
+    }
+
+    fn take_quorum(&mut self) {
+        self.handover.wait_until_led_by("apache-kafka");
+        self.watching(|journey| journey.run("take", &[]));
+        self.handover.wait_until_led_by("kedge");
+    }
+
+    fn newest_snapshot(&self, id: i32) -> Option<String> {
+        let files = fs::read_dir(self.handover.config(id).log_dir().join("__cluster_metadata-0")).unwrap();
+        files
+            .map(|file| file.unwrap().file_name().into_string().unwrap())
+            .filter(|it| it.ends_with(".checkpoint"))
+            .max()
+    }
+
+    /// Waits until a controller has written another snapshot.
+    fn wait_for_snapshot(&mut self, id: i32) {
+        let before = self.newest_snapshot(id);
+        self.watching(|journey| eventually(SOON, "a new snapshot", || journey.newest_snapshot(id) > before).unwrap());
+    }
+
+    fn assert_migration_is_final(&self) {
+        let status =
+            format!("{} migrate status --json --bootstrap-controller {}", kedge(), self.handover.controllers());
+        eventually(SOON, "the state final", || {
+            let status: Value =
+                serde_json::from_str(&self.handover.site.shell(&status, "").unwrap().stdout).unwrap_or_default();
+            if status["state"] == "final" { Ok(()) } else { Err(status.to_string()) }
+        })
+        .unwrap();
     }
 
     /// All replicas are in sync, records are acknowledged, and the metadata can be changed.
     fn assert_healthy(&mut self) {
-        let bootstrap = self.subject.cluster.bootstrap();
+        let bootstrap = self.handover.bootstrap();
         self.step += 1;
         let topic = format!("step-{}", self.step);
         create_on_the_wire(&bootstrap, &topic, (2, 2), &[]).unwrap().unwrap();
         wait_for_full_isr(&bootstrap, &topic, SOON);
         all_in_sync(&bootstrap);
-        self.run("in-sync");
+        self.run("in-sync", &[]);
         self.load.wait_for_more(100, SOON);
     }
 
     fn end(self) {
         assert_eq!(self.load.stop_and_judge(SOON).faults, []);
-        assert_equal_replicas(&self.subject.cluster, TOPIC, PARTITIONS);
+        self.watched.iter().for_each(|watched| watched.assert_nothing_is_lost(&self.handover.bootstrap()));
+        let brokers: Vec<_> = self.handover.broker_ids.iter().map(|id| self.handover.config(*id)).collect();
+        assert_equal_segments(&brokers, TOPIC, PARTITIONS);
     }
 }
 
-fn check(subject: &Move) -> ToolOutput {
-    let controller = subject.cluster.controllers[0].address_of("CONTROLLER");
-    let args = ["handover", "check", "--json", "--bootstrap-controller", &controller];
-    KedgeProcess::run(&subject.cluster.site, args, SOON).unwrap()
+fn kedge() -> String {
+    kedge_real_parts::KedgeProcess::binary().unwrap().display().to_string()
 }
 
-fn problems(subject: &Move) -> Vec<Value> {
-    let output = check(subject);
-    let report: Value = serde_json::from_str(&output.stdout).unwrap_or_else(|_| panic!("{}", output.stderr));
-    assert_eq!(report["exit_code"].as_i64(), output.exit_code().map(i64::from));
-    report["problems"].as_array().unwrap().clone()
-}
+/// One broker and the quorum go to Apache Kafka and come back. The other broker stays on Kedge, with its ZooKeeper-mode file.
+fn there_and_back(version: ClassPath) -> Journey {
+    let mut journey = Journey::after_migration(version, 3);
+    journey.check_and_fix();
+    journey.write_files();
 
-fn blocking_codes(subject: &Move) -> Vec<String> {
-    let blocking = problems(subject).into_iter().filter(|problem| problem["is_blocking"] == true);
-    blocking.map(|problem| problem["code"].as_str().unwrap().to_owned()).collect()
-}
-
-/// One broker and the controller go to Apache Kafka and come back. The other broker stays on Kedge, with its ZooKeeper-mode file.
-fn there_and_back(version: ClassPath) -> Handover {
-    let mut handover = Handover::begin(version);
-    handover.check_and_fix();
-    handover.write_files();
-
-    let broker = handover.replace_broker(0);
-    let small = create_on_the_wire(&broker.bootstrap(), "small", (1, 2), &[("segment.bytes", "100000")]);
+    journey.replace_with_apache(1);
+    let small =
+        create_on_the_wire(&journey.handover.config(1).bootstrap(), "small", (1, 2), &[("segment.bytes", "100000")]);
     assert_eq!(small.unwrap(), Err(ErrorCode::INVALID_CONFIG));
-    assert!(problems(&handover.subject).iter().any(|problem| problem["code"] == "KM812"));
+    assert!(journey.codes().contains(&"KM812".to_owned()));
 
-    let controller = handover.replace_controller();
-    let restart_second_broker = |handover: &mut Handover| {
-        handover.subject.cluster.brokers[1].stop();
-        handover.subject.cluster.brokers[1].restart();
-        handover.assert_healthy();
-    };
-    restart_second_broker(&mut handover);
+    let refused = journey.handover.execute("start", &[]);
+    assert!(refused.exit_code() == Some(3) && refused.stdout.contains("KM821"), "{}", refused.stdout);
+    let apache_id = journey.hand_quorum_over();
+    journey.wait_for_snapshot(apache_id);
+    journey.replace_with_kedge(2);
 
-    handover.subject.cluster.controllers[0] = handover.switch_back(controller);
-    handover.subject.wait_for_state(&["final"], SOON, |_| ());
-    restart_second_broker(&mut handover);
-    handover.subject.cluster.brokers[0] = handover.switch_back(broker);
-    handover.assert_healthy();
-    handover
+    journey.take_quorum();
+    journey.assert_migration_is_final();
+    journey.replace_with_kedge(apache_id);
+    journey.handover.wait_until_led_by("kedge");
+    journey.replace_with_kedge(2);
+    journey.replace_with_kedge(1);
+    journey
 }
 
 #[cfg(not(feature = "long"))]
 #[test]
 fn apache_4_4_replaces_kedge_and_kedge_returns() {
     there_and_back(ClassPath::Kafka4_4_0).end();
-}
-
-#[cfg(feature = "long")]
-mod long {
-    use std::os::unix::fs::PermissionsExt;
-
-    use kedge_real_parts::JavaTool;
-
-    use super::*;
-
-    /// Writes the script that the page calls, and returns the directory that stands for `/opt/kafka-4`.
-    fn install_features_tool(site: &TestSite, version: ClassPath) -> String {
-        let tool = JavaTool::new(site, "org.apache.kafka.tools.FeatureCommand").of_version(version).command().unwrap();
-        let words = [tool.get_program()].into_iter().chain(tool.get_args());
-        let words: Vec<String> = words.map(|word| format!("'{}'", word.display())).collect();
-        let home = site.directory().join("kafka-4");
-        let script = home.join("bin/kafka-features.sh");
-        fs::create_dir_all(home.join("bin")).unwrap();
-        fs::write(&script, format!("#!/bin/sh\nexec {} \"$@\"\n", words.join(" "))).unwrap();
-        fs::set_permissions(&script, fs::Permissions::from_mode(0o755)).unwrap();
-        home.display().to_string()
-    }
-
-    fn ends_on_apache_kafka(version: ClassPath, release: &str) {
-        let mut handover = there_and_back(version);
-        let _nodes = [handover.replace_broker(0), handover.replace_broker(1), handover.replace_controller()];
-        assert_eq!(check(&handover.subject).exit_code(), Some(4), "no Kedge controller is left");
-        let home = install_features_tool(&handover.subject.cluster.site, version);
-        let release = ("--release-version 4.4".to_owned(), format!("--release-version {release}"));
-        handover.page.names.extend([("/opt/kafka-4".to_owned(), home), release]);
-        handover.run("upgrade");
-        handover.assert_healthy();
-        handover.end();
-    }
-
-    #[test]
-    fn the_cluster_ends_on_4_0() {
-        ends_on_apache_kafka(ClassPath::Kafka4_0_2, "4.0");
-    }
-
-    #[test]
-    fn the_cluster_ends_on_4_4() {
-        ends_on_apache_kafka(ClassPath::Kafka4_4_0, "4.4");
-    }
 }

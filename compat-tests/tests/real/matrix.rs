@@ -29,6 +29,13 @@ fn clients() {
 
 #[cfg(feature = "long")]
 #[test]
+fn the_newest_apache_kafka_as_broker_and_controller() {
+    let tours = kedge_compat_tests::matrix::axes::tours(0);
+    still_passes(tours.iter().rfind(|tour| tour.name.starts_with("handover")).unwrap());
+}
+
+#[cfg(feature = "long")]
+#[test]
 fn an_old_server_and_an_old_peer() {
     let tours = kedge_compat_tests::matrix::axes::tours(0);
     tours.iter().filter(|tour| ["zookeeper-3.4.14", "kafka-2.0.0"].contains(&&*tour.name)).for_each(still_passes);

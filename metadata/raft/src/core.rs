@@ -123,6 +123,8 @@ impl Core {
             log.start_at(base.point.snapshot_id())?;
         }
         log.truncate_to(target.end_offset)?;
+        // A tail that a passive voter left may not be committed, so it must not come back after a power loss.
+        log.sync()?;
         let mut core = Core {
             dir: dir.to_owned(),
             retention,

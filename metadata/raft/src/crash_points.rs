@@ -31,6 +31,9 @@ pub const HANDOVER_NAMES: [&str; 11] = [
     "rejoin.raft-log-written",
 ];
 
+/// A passive voter has written fetched records, and has not synced them.
+pub const PASSIVE_APPENDED: &str = "passive.appended";
+
 /// The armed place of one node, shared with the test that arms it.
 #[derive(Clone, Debug, Default)]
 pub struct CrashPoints {
@@ -50,7 +53,10 @@ impl CrashPoints {
     /// Called at each place: fails there once armed, and everywhere after that.
     #[cfg(feature = "crash-points")]
     pub(crate) fn hit(&self, name: &'static str) -> io::Result<()> {
-        debug_assert!(NAMES.contains(&name) || HANDOVER_NAMES.contains(&name), "{name} is not listed");
+        debug_assert!(
+            NAMES.contains(&name) || HANDOVER_NAMES.contains(&name) || name == PASSIVE_APPENDED,
+            "{name} is not listed"
+        );
         let mut armed = self.armed.lock().expect("no panic while armed");
         if armed.name == Some(name) && !armed.crashed {
             armed.crashed = armed.passes_left == 0;

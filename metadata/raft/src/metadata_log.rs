@@ -72,6 +72,12 @@ impl MetadataLog {
         self.mode().image()
     }
 
+    /// The image, if this voter names a leader. It then has everything that was committed before that leader's election.
+    pub fn image_under_leader(&self) -> Option<Arc<Image>> {
+        let mode = self.mode();
+        mode.leader_and_epoch().leader_id.map(|_| mode.image())
+    }
+
     /// The newest snapshot observers may be sent to.
     pub fn latest_snapshot_id(&self) -> Option<OffsetAndEpoch> {
         self.openraft()?.log.latest_snapshot_id()

@@ -11,7 +11,7 @@ use std::{
 use bytes::Bytes;
 use kedge_metadata_store::{
     LeaderAndEpoch,
-    handover::{VoterMode, VoterRequest, VoterResponse, VoterStatus},
+    handover::{Reaction, VoterMode, VoterRequest, VoterResponse, VoterStatus},
 };
 use kedge_protocol::ErrorCode;
 use tokio::sync::{mpsc, oneshot, watch};
@@ -31,7 +31,7 @@ use crate::{
     rpc::{self, Address, HandoverRpc},
     store::RaftStore,
     transport::{KafkaRequest, RaftRpc, RaftTransport},
-    types::{leader_epoch_of, raft_node_id, term_of},
+    types::{Vote, leader_epoch_of, raft_node_id, term_of},
 };
 
 /// Requests for a change of mode that may wait. Their senders wait beyond that.
@@ -305,8 +305,18 @@ impl RaftNode {
             },
             (_, Some(voter)) => return voter.answer(rpc, &address, body).await,
             (_, None) => {
-                if let Some(term) = rpc::leader_term(rpc, body).map_err(text)?.and_then(leader_epoch_of) {
-                    self.change_if_due(Change::Rejoin { generation, term }).await;
+                if let Some(term) = rpc::committed_term(rpc, body).map_err(text)?.and_then(leader_epoch_of) {
+                    match self.status().react_to(generation, term) {
+                        Reaction::Refuse => {}
+                        Reaction::BecomePassive => {
+                            self.change_if_due(Change::LeaveGeneration { generation, term }).await
+                        }
+                        Reaction::ReportEpoch(epoch) => {
+                            let vote = Vote::new(term_of(epoch), raft_node_id(self.node_id()));
+                            return Ok(rpc::higher_vote(rpc, vote));
+                        }
+                        Reaction::Rejoin => self.change_if_due(Change::Rejoin { generation, term }).await,
+                    }
                 }
                 // This is normal during a handover, so it is not logged.
                 return Ok(rpc::refused("this voter is passive, or its Raft log is of another generation"));

@@ -162,11 +162,13 @@ impl OpenraftVoter {
 
     /// Also valid after the voter has stopped, except for the leader.
     pub(crate) fn status(&self) -> VoterStatus {
+        let vote = self.wal.vote();
+        let last_term = self.wal.last_log_id().map_or(0, |log_id| log_id.leader_id.term);
         VoterStatus {
             mode: VoterMode::Openraft { generation: self.generation },
-            epoch: epoch_of(self.wal.vote().leader_id().term),
+            epoch: epoch_of(vote.leader_id().term),
             leader_id: self.log.leader_and_epoch().leader_id,
-            last_epoch: self.wal.last_log_id().map_or(0, |log_id| epoch_of(log_id.leader_id.term)),
+            last_epoch: epoch_of(if vote.is_committed() { vote.leader_id().term } else { last_term }),
             log_end_offset: self.log.high_watermark(),
             is_newcomer: self.newcomer.holds_back(),
         }

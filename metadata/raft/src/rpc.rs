@@ -14,7 +14,10 @@
 //! format 1, which older versions read.
 
 use bytes::{BufMut, Bytes};
-use openraft::raft::{AppendEntriesRequest, InstallSnapshotRequest, VoteRequest};
+use openraft::{
+    error::InstallSnapshotError,
+    raft::{AppendEntriesRequest, AppendEntriesResponse, InstallSnapshotRequest, InstallSnapshotResponse, VoteRequest},
+};
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
 
 use crate::{
@@ -171,14 +174,17 @@ pub(crate) fn read_handover(body: Bytes) -> Result<HandoverRpc, CodecError> {
     Ok(request)
 }
 
-/// The term of the leader that sent a request. None for a request that any voter may send.
-pub(crate) fn leader_term(rpc: RaftRpc, body: Bytes) -> Result<Option<u64>, CodecError> {
-    let vote = match rpc {
-        RaftRpc::Append | RaftRpc::Pulse => Reader(body).json::<AppendHead>("append request")?.vote,
-        RaftRpc::Snapshot => Reader(body).json::<SnapshotHead>("snapshot request")?.vote,
-        RaftRpc::Vote | RaftRpc::Handover => return Ok(None),
-    };
-    Ok(Some(vote.leader_id().term).filter(|term| *term > 0))
+/// The term of the leader that sent a request to a voter that has refused all its entries, if it has committed an entry of that term.
+pub(crate) fn committed_term(rpc: RaftRpc, body: Bytes) -> Result<Option<u64>, CodecError> {
+    Ok(match rpc {
+        RaftRpc::Append | RaftRpc::Pulse => {
+            let head: AppendHead = Reader(body).json("append request")?;
+            head.leader_commit.map(|commit| commit.leader_id.term).filter(|term| *term == head.vote.leader_id().term)
+        }
+        // Such a voter is sent a snapshot only when the leader has purged its own first entry.
+        RaftRpc::Snapshot => Some(Reader(body).json::<SnapshotHead>("snapshot request")?.vote.leader_id().term),
+        RaftRpc::Vote | RaftRpc::Handover => None,
+    })
 }
 
 /// An answer.
@@ -187,6 +193,14 @@ pub(crate) fn answered<T: Serialize>(answer: &T) -> Bytes {
     put_json(&mut out, answer);
     out.put_u8(SENDS_PROBES);
     Bytes::from(out)
+}
+
+/// The answer to a leader's request that makes it step down, and stand again above this vote.
+pub(crate) fn higher_vote(rpc: RaftRpc, vote: Vote) -> Bytes {
+    match rpc {
+        RaftRpc::Snapshot => answered(&Ok::<_, InstallSnapshotError>(InstallSnapshotResponse { vote })),
+        _ => answered(&AppendEntriesResponse::HigherVote(vote)),
+    }
 }
 
 /// A refusal that says why.

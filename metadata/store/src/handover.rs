@@ -162,7 +162,8 @@ pub struct VoterStatus {
     pub epoch: i32,
     /// The leader that it follows, or itself.
     pub leader_id: Option<BrokerId>,
-    /// The epoch of the last entry of its Raft log, or of the last batch of a passive voter's log.
+    /// The epoch of the last batch of a passive voter's log. Under openraft, the term of the last entry, or the current term if the voter
+    /// has accepted its leader.
     pub last_epoch: i32,
     /// The end of its metadata log.
     pub log_end_offset: i64,
@@ -170,20 +171,44 @@ pub struct VoterStatus {
     pub is_newcomer: bool,
 }
 
+/// What a voter does when an openraft leader of another mode or generation sends it entries.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Reaction {
+    /// Nothing: that leader is obsolete, or this voter is released.
+    Refuse,
+    /// It becomes passive, so that its epoch stops rising, and keeps its log.
+    BecomePassive,
+    /// It makes the leader step down and stand again above this epoch, which an obsolete leader cannot. If it rejoined with a higher
+    /// epoch, it would depose the leader that it has to catch up with.
+    ReportEpoch(i32),
+    /// It sets its log aside, and joins that leader's generation as a newcomer.
+    Rejoin,
+}
+
 impl VoterStatus {
-    /// Whether an openraft voter leaves its generation for the leader of this epoch: an Apache Kafka voter, or a Kedge voter of another
-    /// generation. That leader was elected after everything in this voter's log was written, so it has all of it that is committed.
+    /// Whether an openraft voter becomes passive for the leader of this epoch, which runs Apache Kafka or another generation. That
+    /// leader was elected after everything in this voter's log was written, so it has all of it that is committed.
     pub fn yields_to(&self, epoch: i32) -> bool {
         matches!(self.mode, VoterMode::Openraft { generation } if epoch > self.last_epoch && epoch >= generation)
     }
 
-    /// Whether this voter sets its log aside to join the openraft leader of this generation and term.
-    pub fn rejoins(&self, generation: i32, term: i32) -> bool {
+    /// What it does about the openraft leader of this generation and term, once that leader has committed an entry of its term. Before
+    /// that, a voter that has elected the leader may still leave, and then a `take` needs this voter with its log.
+    pub fn react_to(&self, generation: i32, term: i32) -> Reaction {
         match self.mode {
-            VoterMode::Openraft { generation: own } => own != generation && self.yields_to(term),
-            VoterMode::Passive { sealed_generation, is_released } => {
-                !is_released && sealed_generation != Some(generation) && term >= self.last_epoch
+            VoterMode::Openraft { generation: own } if own != generation && term > self.last_epoch => {
+                if self.yields_to(term) { Reaction::BecomePassive } else { Reaction::ReportEpoch(own) }
             }
+            VoterMode::Passive { sealed_generation, is_released: false }
+                if sealed_generation != Some(generation) && term >= self.last_epoch =>
+            {
+                if term >= self.epoch {
+                    Reaction::Rejoin
+                } else {
+                    Reaction::ReportEpoch(self.epoch)
+                }
+            }
+            _ => Reaction::Refuse,
         }
     }
 

@@ -2,7 +2,7 @@
 //!
 //! These checks give the operator an early and clear refusal. The voters check again whatever safety depends on.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use kedge_metadata_state::BrokerId;
 use kedge_metadata_store::handover::{VoterMode, VoterStatus, generation_for_take};
@@ -21,6 +21,8 @@ pub struct VoterFacts {
     pub voters: BTreeMap<BrokerId, String>,
     /// Its part in the quorum.
     pub status: VoterStatus,
+    /// The controllers that have registered as Apache Kafka 4, which they do once they have started.
+    pub apache_4_controllers: BTreeSet<BrokerId>,
     /// The problems in its metadata that block a handover.
     pub blocking_problems: Vec<ProblemView>,
 }

@@ -1,8 +1,10 @@
 //! What brokers and controllers report to `kedge handover`, and how a controller carries out its commands.
 
+use std::collections::BTreeSet;
+
 use kedge_config::{KafkaConfig, apache_4::TIMESTAMP_AFTER};
 use kedge_log::LogManager;
-use kedge_metadata_state::{Image, apache_4::is_apache_kafka_4_controller};
+use kedge_metadata_state::{BrokerId, Image, apache_4::is_apache_kafka_4_controller};
 use kedge_migration::{
     codes,
     handover::{
@@ -50,13 +52,21 @@ pub(super) fn cluster_facts(node: &ControllerNodeApi) -> NodeReply {
     NodeReply::HandoverCluster(may_block(facts))
 }
 
+/// A controller registers when it has started and loaded the metadata, so each of these can become active at once.
+fn apache_4_controllers(image: &Image) -> BTreeSet<BrokerId> {
+    let registered = image.cluster.controllers.values().filter(|controller| is_apache_kafka_4_controller(controller));
+    registered.map(|controller| controller.controller_id).collect()
+}
+
 pub(super) fn voter_facts(node: &ControllerNodeApi) -> NodeReply {
+    let image = node.raft.metadata_log().image();
     NodeReply::HandoverVoter(VoterFacts {
         node_id: node.node_id,
         cluster_id: node.cluster_id.clone(),
         voters: node.voters.clone(),
         status: node.raft.status(),
-        blocking_problems: may_block(|| blocking_problems(&node.raft.metadata_log().image())),
+        apache_4_controllers: apache_4_controllers(&image),
+        blocking_problems: may_block(|| blocking_problems(&image)),
     })
 }
 
@@ -73,9 +83,7 @@ pub(super) async fn carry_out(node: &ControllerNodeApi, cluster_id: &str, order:
         VoterOrder::Release | VoterOrder::Start if !problems.is_empty() => return NodeReply::Refused { problems },
         VoterOrder::Release => node.raft.release().await.map(|()| format!("controller {} is released", node.node_id)),
         VoterOrder::Start => {
-            // A controller registers when it has started and loaded the metadata, so it can become active at once.
-            let started = image.cluster.controllers.values().filter(|it| is_apache_kafka_4_controller(it));
-            let successor = node.raft.hand_over(&started.map(|it| it.controller_id).collect()).await;
+            let successor = node.raft.hand_over(&apache_4_controllers(&image)).await;
             successor.map(|id| format!("the metadata log is sealed, and controller {id} is asked to become the leader"))
         }
         VoterOrder::Take { generation } => {

@@ -28,6 +28,8 @@ use crate::{lifecycle::Lifecycle, settings};
 const METADATA_LOG: &str = "__cluster_metadata-0";
 /// The directory of a Kedge voter's Raft log, inside [`METADATA_LOG`].
 const RAFT_LOG: &str = "kedge-raft";
+/// The file that a passive voter has in place of it.
+const PASSIVE_VOTER_FILE: &str = "kedge-passive";
 const FIRST_VERSION_WITH_FEATURES: i16 = 3;
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(5);
 const RETRY_INTERVAL: Duration = Duration::from_millis(500);
@@ -35,7 +37,9 @@ const RETRY_INTERVAL: Duration = Duration::from_millis(500);
 /// Refuses to start a controller that would begin an empty cluster beside partitions. Writes nothing.
 pub(super) async fn check(config: &KafkaConfig, to_controllers: &SharedConnector) -> Result<(), StartupError> {
     let metadata_log = config.metadata_log_dir.join(METADATA_LOG);
-    if OsFileSystem.exists(&metadata_log.join(RAFT_LOG))? {
+    if OsFileSystem.exists(&metadata_log.join(RAFT_LOG))?
+        || OsFileSystem.exists(&metadata_log.join(PASSIVE_VOTER_FILE))?
+    {
         return Ok(());
     }
     let dirs = settings::all_dirs(config);

@@ -98,7 +98,7 @@ pub(super) async fn run(
         }
         Err(problem) => return refused(&[ProblemView::from(&problem)], out),
     };
-    let mut blocking = to.iter().filter_map(|id| survey.blocking_problems.get(id));
+    let mut blocking = to.iter().filter_map(|id| survey.facts.get(id)).map(|facts| &facts.blocking_problems);
     if let Some(problems) = blocking.find(|problems| !problems.is_empty() && !matches!(order, VoterOrder::Take { .. }))
     {
         return refused(problems, out);

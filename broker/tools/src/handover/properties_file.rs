@@ -26,11 +26,6 @@ pub(super) fn write(from: &Path, to: &Path, cluster: &ClusterFacts) -> Result<Wr
     let mut properties = read_properties(from)?;
     properties.settle_directories(Found::under).map_err(in_file(from))?;
     let (config, _) = KafkaConfig::from_properties(&properties, &[]).map_err(in_file(from))?;
-    if config.process_roles.controller && cluster.voters.len() > 1 {
-        let problem =
-            "this is a controller's file, and Apache Kafka cannot replace a voter of a quorum that has several";
-        return Err(in_file(from)(problem));
-    }
     let node = Node {
         node_id: node_id(&config, &cluster.cluster_id).map_err(in_file(from))?,
         listeners: &config.listeners,
@@ -77,18 +72,6 @@ mod tests {
             controller_listener_name: "CONTROLLER".to_owned(),
             voters: voters.iter().map(|id| (*id, format!("ctl{id}:9093"))).collect(),
         }
-    }
-
-    #[test]
-    fn only_the_single_voter_of_a_quorum_gets_a_file() {
-        let dir = tempfile::tempdir().unwrap();
-        let from = dir.path().join("server.properties");
-        let to = dir.path().join("apache-4.properties");
-        let file = "process.roles=controller\nnode.id=1\ncontroller.quorum.voters=1@ctl1:9093\n\
-            listeners=CONTROLLER://:9093\ncontroller.listener.names=CONTROLLER\n";
-        std::fs::write(&from, format!("{file}log.dirs={}\n", dir.path().display())).unwrap();
-        assert!(write(&from, &to, &cluster_with(&[1, 2, 3])).unwrap_err().0.contains("has several"));
-        write(&from, &to, &cluster_with(&[1])).unwrap();
     }
 
     #[test]

@@ -6,7 +6,7 @@ use futures_util::future::join_all;
 use kedge_metadata_state::BrokerId;
 use kedge_migration::{
     handover::voters::{Leader, Voter, VoterFacts, Voters},
-    node_api::{NodeReply, NodeRequest, ProblemView},
+    node_api::{NodeReply, NodeRequest},
 };
 use kedge_net::{connector::SharedConnector, node_api};
 use kedge_protocol::{
@@ -79,8 +79,8 @@ pub(super) struct Quorum {
 pub(super) struct Survey {
     pub(super) voters: Voters,
     pub(super) log_end_offsets: BTreeMap<BrokerId, i64>,
-    /// What blocks a handover, according to each Kedge voter.
-    pub(super) blocking_problems: BTreeMap<BrokerId, Vec<ProblemView>>,
+    /// What each Kedge voter said.
+    pub(super) facts: BTreeMap<BrokerId, VoterFacts>,
 }
 
 impl Quorum {
@@ -108,7 +108,7 @@ impl Quorum {
         let asked = self.addresses.iter().map(async |(id, address)| (*id, ask(&self.connector, address).await));
         let mut voters = BTreeMap::new();
         let mut log_end_offsets = BTreeMap::new();
-        let mut blocking_problems = BTreeMap::new();
+        let mut all_facts = BTreeMap::new();
         let mut seen_by_apache_leader = BTreeMap::new();
         for (id, answer) in join_all(asked).await {
             let voter = match answer {
@@ -123,8 +123,7 @@ impl Quorum {
                 }
                 Ok(Answer::Kedge(facts)) => {
                     log_end_offsets.insert(id, facts.status.log_end_offset);
-                    blocking_problems.insert(id, facts.blocking_problems);
-                    Voter::Kedge(facts.status)
+                    Voter::Kedge(all_facts.entry(id).or_insert(facts).status)
                 }
                 Ok(Answer::ApacheKafka { is_version_4, as_leader }) => {
                     let offsets = as_leader.filter(|(leader_id, _)| *leader_id == id).map(|(_, offsets)| offsets);
@@ -136,7 +135,7 @@ impl Quorum {
             };
             voters.insert(id, voter);
         }
-        let mut survey = Survey { voters: Voters(voters), log_end_offsets, blocking_problems };
+        let mut survey = Survey { voters: Voters(voters), log_end_offsets, facts: all_facts };
         let seen = match survey.voters.leader() {
             Some(Leader::Kedge(id)) => self.offsets_on_leader(id).await,
             _ => seen_by_apache_leader,

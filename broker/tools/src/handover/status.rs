@@ -5,7 +5,7 @@ use std::io::Write;
 use clap::Args;
 use kedge_metadata_state::BrokerId;
 use kedge_metadata_store::handover::VoterMode;
-use kedge_migration::handover::voters::{Leader, Voter, Voters};
+use kedge_migration::handover::voters::{Leader, Voter};
 use serde::Serialize;
 
 use super::quorum::{Quorum, Survey};
@@ -49,10 +49,15 @@ struct VoterRow {
 const KEDGE: &str = "kedge";
 const APACHE_KAFKA: &str = "apache-kafka";
 
-fn role(id: BrokerId, voter: &Voter) -> &'static str {
-    match voter {
+fn role(survey: &Survey, id: BrokerId) -> &'static str {
+    let is_unregistered = match survey.voters.leader() {
+        Some(Leader::Kedge(leader_id)) => !survey.facts[&leader_id].apache_4_controllers.contains(&id),
+        _ => false,
+    };
+    match &survey.voters.0[&id] {
         Voter::Silent(_) => "unknown",
         Voter::ApacheKafka { is_leader: true, .. } => "leader",
+        Voter::ApacheKafka { is_version_4: true, .. } if is_unregistered => "catching-up",
         Voter::ApacheKafka { .. } => "follower",
         Voter::Kedge(status) => match status.mode {
             _ if status.is_newcomer => "catching-up",
@@ -64,8 +69,9 @@ fn role(id: BrokerId, voter: &Voter) -> &'static str {
     }
 }
 
-fn next_step(voters: &Voters) -> &'static str {
-    let has = |wanted: &str| voters.0.iter().any(|(id, voter)| role(*id, voter) == wanted);
+fn next_step(survey: &Survey) -> &'static str {
+    let voters = &survey.voters;
+    let has = |wanted: &str| voters.0.keys().any(|id| role(survey, *id) == wanted);
     let has_apache_kafka = voters.0.values().any(|voter| matches!(voter, Voter::ApacheKafka { .. }));
     match voters.leader() {
         None if voters.take().is_ok() => "start an Apache Kafka voter, or run kedge handover take",
@@ -97,7 +103,7 @@ fn report(quorum: &Quorum, survey: &Survey) -> Report {
             id: *id,
             address: quorum.addresses[id].clone(),
             runs,
-            role: role(*id, voter),
+            role: role(survey, *id),
             log_end_offset,
             problem,
         }
@@ -112,7 +118,7 @@ fn report(quorum: &Quorum, survey: &Survey) -> Report {
         led_by: leader.map(|(program, _)| program),
         leader_id: leader.map(|(_, id)| id),
         voters: survey.voters.0.iter().map(row).collect(),
-        next_step: next_step(&survey.voters),
+        next_step: next_step(survey),
     }
 }
 

@@ -6,6 +6,7 @@ mod consume;
 mod controller;
 mod coordinator;
 mod failover;
+mod handover;
 mod large;
 mod large_move;
 mod latency;
@@ -44,6 +45,7 @@ pub(crate) const ALL: &[Case] = &[
     reassign::CASE,
     migration::CASE,
     large_move::CASE,
+    handover::CASE,
     tls::CASE,
     log_ins::CASE,
     acls::CASE,

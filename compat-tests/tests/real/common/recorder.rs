@@ -42,6 +42,7 @@ pub struct Recorder {
     connections: BTreeMap<String, (u64, u64)>,
     seen_before: BTreeSet<String>,
     is_spreading: bool,
+    fenced_in_handover: Option<BTreeSet<i32>>,
 }
 
 impl Recorder {
@@ -64,6 +65,7 @@ impl Recorder {
             connections: load.connections(),
             seen_before: dump(site, bootstrap),
             is_spreading: false,
+            fenced_in_handover: None,
             load,
         }
     }
@@ -102,6 +104,16 @@ impl Recorder {
     pub fn brokers_come_and_go(&mut self) {
         self.connections.clear();
         self.is_spreading = true;
+    }
+
+    /// Brokers restart on purpose, so clients lose connections.
+    pub fn brokers_restart(&mut self) {
+        self.connections.clear();
+    }
+
+    /// Notes that the quorum was handed over to Apache Kafka, and which brokers were fenced meanwhile.
+    pub fn handed_over(&mut self, fenced_brokers: BTreeSet<i32>) {
+        self.fenced_in_handover = Some(fenced_brokers);
     }
 
     /// Notes what the brokers held meanwhile.
@@ -190,6 +202,7 @@ impl Recorder {
             verify: self.verify,
             brokers,
             connections,
+            fenced_in_handover: self.fenced_in_handover,
             differences: differences(&self.seen_before, &seen_after),
         };
         Recorded { report: Report::new(evidence, self.load.latencies()), load: self.load }

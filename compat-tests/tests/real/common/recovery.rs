@@ -64,10 +64,19 @@ pub fn assert_recovered(cluster: &mut Cluster, mut load: Load) {
 
 /// Waits until all brokers have the same bytes in each partition of the topic.
 pub fn assert_equal_replicas(cluster: &Cluster, topic: &str, n_partitions: i32) {
+    assert_equal_segments(
+        &cluster.brokers.iter().map(|broker| &broker.config).collect::<Vec<_>>(),
+        topic,
+        n_partitions,
+    );
+}
+
+/// The same for brokers of either program.
+pub fn assert_equal_segments(brokers: &[&KafkaConfig], topic: &str, n_partitions: i32) {
     for partition in 0..n_partitions {
         eventually(SOON, format!("equal replicas of {topic}-{partition}"), || {
             let mut distinct = BTreeMap::new();
-            for Kedge { config, .. } in &cluster.brokers {
+            for config in brokers {
                 let path = segment(config, topic, partition).ok_or_else(|| format!("{} has none", config.name()))?;
                 distinct.insert(fs::read(path).unwrap(), config.name());
             }

@@ -221,8 +221,10 @@ impl DerivedLog {
 
     /// Forgets everything and starts at a snapshot's end.
     pub(crate) fn start_at(&mut self, snapshot: OffsetAndEpoch) -> io::Result<()> {
-        for segment in self.segments.drain(..) {
+        // A crash leaves a log that still starts at or before the snapshot's end.
+        while let Some(segment) = self.segments.pop() {
             files::remove_optional(&segment.path)?;
+            files::sync_dir(&self.dir)?;
         }
         (self.start_offset, self.end_offset) = (snapshot.end_offset, snapshot.end_offset);
         self.epochs = EpochTable::default();

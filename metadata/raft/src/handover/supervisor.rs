@@ -5,7 +5,7 @@
 
 use std::sync::Arc;
 
-use kedge_metadata_store::handover::{VoterMode, VoterStatus};
+use kedge_metadata_store::handover::{Reaction, VoterMode, VoterStatus};
 use tokio::sync::{mpsc, oneshot, watch};
 
 use super::{
@@ -34,6 +34,8 @@ pub(crate) enum Change {
     Sealed { generation: i32 },
     /// An Apache Kafka voter leads this epoch.
     Yield { epoch: i32 },
+    /// A Kedge voter leads another generation in this term.
+    LeaveGeneration { generation: i32, term: i32 },
     /// A Kedge voter leads this generation in this term.
     Rejoin { generation: i32, term: i32 },
     /// The operator takes the quorum over.
@@ -46,7 +48,10 @@ impl Change {
             Change::Release => matches!(status.mode, VoterMode::Openraft { .. }) && !status.is_newcomer,
             Change::Sealed { generation } => status.mode == VoterMode::Openraft { generation },
             Change::Yield { epoch } => status.yields_to(epoch),
-            Change::Rejoin { generation, term } => status.rejoins(generation, term),
+            Change::Rejoin { generation, term } => status.react_to(generation, term) == Reaction::Rejoin,
+            Change::LeaveGeneration { generation, term } => {
+                status.react_to(generation, term) == Reaction::BecomePassive
+            }
             Change::Take { generation } => status.accepts_take(generation),
         }
     }

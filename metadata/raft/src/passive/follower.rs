@@ -56,7 +56,8 @@ impl PassiveVoter {
 
     /// Returns whether the voter responded as the leader of this epoch.
     async fn fetch_from(&self, target: i32, epoch: i32) -> bool {
-        let end = self.state().log.end();
+        // A fetch acknowledges the log, which after a failed write has records that are not on disk.
+        let Some(end) = self.update(|state| Ok(state.log.end())) else { return false };
         let ask = FetchAsk {
             current_leader_epoch: epoch,
             fetch_offset: end.end_offset,

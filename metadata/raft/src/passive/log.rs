@@ -13,6 +13,7 @@ use kedge_protocol::batch::{BatchError, BatchHeader, BatchIter};
 use crate::{
     config::RaftNodeConfig,
     core::{Retention, invalid, replay_batch, with_sidecar},
+    crash_points::{CrashPoints, PASSIVE_APPENDED},
     derived::DerivedLog,
     files,
     snapshot::{self, Point},
@@ -94,6 +95,7 @@ fn rank(end: OffsetAndEpoch) -> (i32, i64) {
 pub(crate) struct PassiveLog {
     dir: PathBuf,
     retention: Retention,
+    crash_points: CrashPoints,
     pub(crate) segments: DerivedLog,
     /// The size of each snapshot in bytes.
     snapshots: BTreeMap<OffsetAndEpoch, u64>,
@@ -138,7 +140,14 @@ impl PassiveLog {
             )));
         }
         let replay = Replay::from(Committed { image, ..base });
-        Ok(PassiveLog { dir, retention: config.retention, segments, snapshots, replay })
+        Ok(PassiveLog {
+            dir,
+            retention: config.retention,
+            crash_points: config.crash_points.clone(),
+            segments,
+            snapshots,
+            replay,
+        })
     }
 
     /// A crash came between the download of a snapshot and the deletion of the segments that it replaces.
@@ -203,6 +212,7 @@ impl PassiveLog {
             self.segments.append(&batch.header, batch.bytes)?;
         }
         if self.segments.unsynced_bytes() > 0 {
+            self.crash_points.hit(PASSIVE_APPENDED)?;
             self.segments.sync()?;
         }
         Ok(outcome)

@@ -4,10 +4,7 @@
 //! read from ZooKeeper. Ignoring the copy would not be enough, because brokers and operators may depend on them to finish the rollback.
 
 use std::{
-    sync::{
-        Arc,
-        atomic::{AtomicBool, Ordering},
-    },
+    sync::{Arc, Mutex},
     time::Duration,
 };
 
@@ -25,7 +22,8 @@ const POLL_INTERVAL: Duration = Duration::from_secs(1);
 /// See the module.
 pub(in crate::startup) struct ControllerSecurity {
     pub(super) log: MetadataLog,
-    has_caught_up: AtomicBool,
+    /// The last image that was known to be complete. It outlasts an election, and a rejoin, in which the log starts empty again.
+    committed: Mutex<Option<Arc<Image>>>,
     /// What ZooKeeper was last known to hold; none while that is unknown.
     in_zookeeper: watch::Sender<Option<SecurityImage>>,
 }
@@ -46,13 +44,13 @@ impl ControllerSecurity {
     /// Without access to ZooKeeper, no ACL or user is in force after a rollback.
     pub(in crate::startup) fn new(log: MetadataLog, reads_zookeeper: bool) -> Arc<ControllerSecurity> {
         let in_zookeeper = watch::Sender::new((!reads_zookeeper).then(SecurityImage::default));
-        Arc::new(ControllerSecurity { log, has_caught_up: AtomicBool::new(false), in_zookeeper })
+        Arc::new(ControllerSecurity { log, committed: Mutex::default(), in_zookeeper })
     }
 
-    /// A leader is shown once everything committed before its election has been applied here.
     fn committed_image(&self) -> Option<Arc<Image>> {
-        self.has_caught_up.fetch_or(self.log.leader_and_epoch().leader_id.is_some(), Ordering::Relaxed);
-        self.has_caught_up.load(Ordering::Relaxed).then(|| self.log.image())
+        let mut committed = self.committed.lock().expect("no panic while locked");
+        *committed = self.log.image_under_leader().or(committed.take());
+        committed.clone()
     }
 
     /// The log's image with the security metadata that is in force; none until that is known.

@@ -8,7 +8,7 @@ use std::{
 
 use kedge_compat_tests::matrix::{
     Cell, Outcome, Phase, Reference, Seen,
-    axes::{Client, PEERS, STAYING_CONNECTED, Tour, ZOOKEEPERS},
+    axes::{Client, PEERS, STAYING_CONNECTED, SUCCESSORS, Tour, ZOOKEEPERS},
     differences,
 };
 use kedge_real_parts::{
@@ -24,6 +24,7 @@ use super::{
 use crate::common::{
     Kedge, SOON,
     cluster::{Cluster, Mode, Shape, started, wait_for_controller},
+    handover::Handover,
     migration::{Move, unarmed},
     topics::{all_in_sync, wait_for_preferred_leaders},
 };
@@ -35,6 +36,7 @@ const PEER_CLASS_PATHS: [ClassPath; PEERS.len()] = {
     use ClassPath::*;
     [Kafka0_11_0_3, Kafka1_1_1, Kafka2_0_0, Kafka2_4_1, Kafka2_8_2, Kafka3_3_2, Kafka3_6_2, Kafka3_9_2]
 };
+const SUCCESSOR_CLASS_PATHS: [ClassPath; SUCCESSORS.len()] = [ClassPath::Kafka4_0_2, ClassPath::Kafka4_4_0];
 const SERVERS: [ZooKeeperVersion; ZOOKEEPERS.len()] = {
     use ZooKeeperVersion::*;
     [V3_4_14, V3_5_10, V3_6_4, V3_7_2, V3_8_6, V3_9_5]
@@ -100,7 +102,12 @@ pub fn walk(tour: &Tour, apache: &BTreeMap<String, Reference>) -> Vec<Cell> {
     let (built, lacking) = build(&tour.clients);
     let mut walk = Walk { tour, built, apache, cells: Vec::new() };
     for (client, what) in lacking {
-        walk.cells.extend(Phase::ALL.map(|it| tour.cell(client, Some(it), Outcome::NotApplicable(what.clone()))));
+        walk.cells
+            .extend(tour.phases().iter().map(|it| tour.cell(client, Some(*it), Outcome::NotApplicable(what.clone()))));
+    }
+    if tour.phases() == Phase::HANDOVER {
+        walk.or_fail(&Phase::HANDOVER, Walk::through_the_handover);
+        return walk.cells;
     }
     walk.or_fail(&Phase::ALL[..5], Walk::through_the_move);
     match tour.why_not_born_kraft() {
@@ -134,7 +141,8 @@ impl Walk<'_> {
     }
 
     fn peer(&self) -> Option<ClassPath> {
-        PEERS.iter().position(|it| Some(*it) == self.tour.peer).map(|at| PEER_CLASS_PATHS[at])
+        let mut known = PEERS.iter().zip(PEER_CLASS_PATHS).chain(SUCCESSORS.iter().zip(SUCCESSOR_CLASS_PATHS));
+        known.find(|(version, _)| Some(**version) == self.tour.peer).map(|(_, class_path)| class_path)
     }
 
     fn arrive(&self, site: &TestSite, bootstrap: &str) -> Guests {
@@ -219,6 +227,20 @@ impl Walk<'_> {
         subject.finalize();
         subject.stop_zookeeper();
         self.visit(guests, Phase::Final);
+    }
+
+    fn through_the_handover(&mut self, site: &TestSite) {
+        let cluster = Cluster::start(site, Mode::KRaft, Shape { n_controllers: 3, ..SHAPE }, &properties());
+        let mut handover = Handover::of_cluster(cluster, TEST_CLUSTER_ID, self.peer().unwrap());
+        let guests = &mut self.arrive(site, &handover.bootstrap());
+        handover.write_files();
+        handover.replace_with_apache(1);
+        all_in_sync(&handover.bootstrap());
+        self.visit(guests, Phase::ApacheBroker);
+        handover.hand_quorum_over();
+        self.visit(guests, Phase::ApacheController);
+        handover.change_leader("take");
+        self.visit(guests, Phase::TakenBack);
     }
 
     fn born_on_kraft(&mut self, site: &TestSite) {

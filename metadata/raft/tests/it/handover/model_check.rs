@@ -2,13 +2,14 @@
 //! of mode are the real ones. openraft and Apache Kafka are reduced to Raft's own rules, with one request and its response as a step.
 //!
 //! The operator may swap the program of a passive voter at any time, so each passive voter can act as Kedge and as Apache Kafka. A leader
-//! leads until it hears of a higher epoch, so obsolete leaders keep acting. A planned `take` may reach a voter at any later time.
+//! leads until it hears of a higher epoch, so obsolete leaders keep acting. A planned `take` may reach any voter at any time until
+//! the operator seals the log again.
 
 use std::collections::HashSet;
 
 use kedge_metadata_store::{
     LeaderAndEpoch, OffsetAndEpoch,
-    handover::{Candidacy, Election, VoterMode, VoterStatus, generation_for_take},
+    handover::{Candidacy, Election, Reaction, VoterMode, VoterStatus, generation_for_take},
     planted::{PlantedBug, with_bug},
 };
 
@@ -135,11 +136,12 @@ impl Voter {
 
     fn status(&self) -> VoterStatus {
         let end = self.log.end();
+        let has_leader = !self.is_passive() && self.election.leader_id.is_some();
         VoterStatus {
             mode: self.mode,
             epoch: self.election.epoch,
             leader_id: self.election.leader_id,
-            last_epoch: end.leader_epoch,
+            last_epoch: if has_leader { self.election.epoch } else { end.leader_epoch },
             log_end_offset: end.end_offset,
             is_newcomer: self.is_newcomer,
         }
@@ -226,6 +228,17 @@ impl World {
         World { voters: [0, 1, 2].map(voter), planned_take: 0, led_epochs: 1 << 1, acknowledged: Log::default() }
     }
 
+    /// Two voters can elect a leader, at once or after a `take` or the news of a seal, so a quorum whose voters all run is never stuck.
+    fn can_elect(&self) -> bool {
+        let can_elect = |a: &Voter, b: &Voter| {
+            let tells_of_seal =
+                matches!(a.mode, VoterMode::Passive { sealed_generation, .. } if sealed_generation == b.generation());
+            let is_ready = a.status().is_ready_for_take() && b.status().is_ready_for_take();
+            !a.is_newcomer && !b.is_newcomer && (a.generation() == b.generation() || tells_of_seal || is_ready)
+        };
+        (0..VOTERS).any(|id| (1..VOTERS).any(|step| can_elect(&self.voters[id], &self.voters[(id + step) % VOTERS])))
+    }
+
     /// The same for states that differ only in the numbering of the voters.
     fn key(&self) -> (u128, u64) {
         let mut lowest = u128::MAX;
@@ -250,6 +263,8 @@ impl Check {
 
     /// Returns whether the step is possible, or the violation that it causes.
     fn step(&self, world: &mut World, id: usize, step: Step) -> Result<bool, String> {
+        let batches = world.voters[id].log.batches();
+        let has_successor = world.voters.iter().any(|other| other.is_passive() && other.log == batches);
         let voter = &mut world.voters[id];
         let epoch = voter.election.epoch;
         match step {
@@ -260,7 +275,10 @@ impl Check {
             Step::Write if voter.is_idle_leader() && !voter.log.is_sealed() => {
                 voter.log = voter.log.with(epoch, Kind::Batch)
             }
-            Step::Seal if voter.is_established() => voter.log = voter.log.with(epoch, Kind::Seal),
+            Step::Seal if voter.is_established() && has_successor => {
+                voter.log = voter.log.with(epoch, Kind::Seal);
+                world.planned_take = 0;
+            }
             Step::ApplySeal if voter.is_idle_leader() && voter.log.is_sealed() => voter.leave_openraft(true),
             Step::Release if !voter.is_passive() && !voter.is_newcomer => return self.release(world, id),
             Step::Restart if voter.role != Role::Follower => {
@@ -292,7 +310,11 @@ impl Check {
             }
             _ => return Ok(false),
         }
-        Ok(true)
+        if world.can_elect() || self.mistake.is_some() {
+            Ok(true)
+        } else {
+            Err("no leader can be elected any more".to_owned())
+        }
     }
 
     /// The voter stops, and its leader commits with the third voter.
@@ -354,10 +376,16 @@ impl Check {
                     voter.observe(Some(id), epoch);
                     voter.log = leader.log.batches();
                 }
-                Some(generation) if voter.status().rejoins(generation, epoch) => {
-                    voter.enter_openraft(other, generation, 0);
-                    (voter.log, voter.is_newcomer) = (Log::default(), true);
-                }
+                Some(_) if leader.role == (Role::Leader { committed: 0 }) => {}
+                Some(generation) => match voter.status().react_to(generation, epoch) {
+                    Reaction::Refuse => {}
+                    Reaction::BecomePassive => voter.leave_openraft(false),
+                    Reaction::ReportEpoch(higher) => leader.observe(None, higher),
+                    Reaction::Rejoin => {
+                        voter.enter_openraft(other, generation, 0);
+                        (voter.log, voter.is_newcomer) = (Log::default(), true);
+                    }
+                },
                 None if voter.status().yields_to(epoch) => voter.leave_openraft(false),
                 _ => {}
             }
@@ -419,8 +447,8 @@ impl Check {
 }
 
 #[test]
-fn each_epoch_has_one_leader_and_nothing_acknowledged_is_lost() {
-    let epoch_max = std::env::var("EM").map_or(3, |it| it.parse().unwrap());
+fn each_epoch_has_one_leader_nothing_acknowledged_is_lost_and_no_quorum_is_stuck() {
+    let epoch_max = if std::env::var_os("KEDGE_LONG").is_some() { 5 } else { 4 };
     let worlds = Check { epoch_max, mistake: None }.explore().unwrap();
     println!("{} states up to epoch {epoch_max}", worlds.len());
     let is_reached = |wanted: fn(&Voter) -> bool| worlds.iter().any(|world| world.voters.iter().any(wanted));

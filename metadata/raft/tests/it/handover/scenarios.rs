@@ -7,7 +7,10 @@ use kedge_metadata_state::{
     records::{BeginTransactionRecord, FeatureLevelRecord, MetadataRecord},
 };
 use kedge_metadata_store::{Fence, MetadataStore};
-use kedge_raft::{HandoverError, crash_points::HANDOVER_NAMES};
+use kedge_raft::{
+    HandoverError,
+    crash_points::{HANDOVER_NAMES, PASSIVE_APPENDED},
+};
 use tokio::time::{Instant, sleep};
 
 use super::{
@@ -241,8 +244,8 @@ async fn a_voter_that_missed_the_seal_and_the_take_rejoins() {
     mixed.take(&ids[1..4]).await;
     mixed.write(3).await;
     mixed.replace_with_kedge(ids[4]).await;
+    until("it sets its log aside", || mixed.dir(ids[4]).join("kedge-replaced").exists().then_some(())).await;
     mixed.caught_up().await;
-    assert!(mixed.dir(ids[4]).join("kedge-replaced").exists(), "its Raft log is of the old generation");
     mixed.return_to_kedge_and_check().await;
 }
 
@@ -377,4 +380,29 @@ async fn a_log_with_features_that_kedge_lacks_is_refused_and_not_changed() {
         assert!(refusal.contains(name) && refusal.contains("Nothing was changed"), "{refusal}");
         assert!(content(&mixed.dir(ids[0])) == before, "something was changed");
     }
+}
+
+/// The first `take` reaches one voter, whose epoch has run ahead. The second one is planned without it, and gets a lower generation.
+#[tokio::test(start_paused = true)]
+async fn a_voter_in_a_higher_generation_than_the_leader_rejoins() {
+    let (mut mixed, ids) = Mixed::under_apache_kafka(3).await;
+    mixed.cluster.node(ids[2]).take(50).await.unwrap();
+    mixed.kill(ids[2]).await;
+    mixed.replace_with_kedge(ids[0]).await;
+    mixed.take(&ids[..2]).await;
+    mixed.write(3).await;
+    let generation = mixed.cluster.node(ids[0]).status().mode;
+    let node = mixed.replace_with_kedge(ids[2]).await;
+    until("it joins the leader's generation", || (node.status().mode == generation).then_some(())).await;
+    mixed.return_to_kedge_and_check().await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_passive_voter_acknowledges_nothing_that_it_could_not_sync() {
+    let (mut mixed, ids) = Mixed::under_apache_kafka(3).await;
+    mixed.kill(ids[1]).await;
+    mixed.cluster.crash_points[&ids[2]].arm(PASSIVE_APPENDED, 0);
+    assert!(!mixed.try_write().await);
+    assert!(mixed.cluster.node(ids[2]).stopped().is_some());
+    mixed.return_to_kedge_and_check().await;
 }

@@ -1,0 +1,135 @@
+//! The whole way under load: three Apache Kafka 2.0 brokers on ZooKeeper become Kedge, migrate to KRaft, and end as Apache Kafka 4 with
+//! its features upgraded. Each broker restarts twice. Then a report; exit code 0 only if it is good.
+//!
+//! `scripts/demo.sh --to-apache` runs it.
+
+#[path = "../tests/real/common/mod.rs"]
+mod common;
+
+use std::{process::ExitCode, time::Instant};
+
+use common::{
+    Kedge, SOON,
+    cluster::{CHROOT, Shape},
+    handover::Handover,
+    many_topics::create_topics,
+    metadata_watch::MetadataWatch,
+    migration::{Move, unarmed},
+    recorder::Recorder,
+    shown::{self, RECORDS_PER_SECOND, show},
+    topics::all_in_sync,
+};
+use kedge_compat_tests::report::Scenario;
+use kedge_real_parts::{ClassPath, KafkaConfig, KafkaNode, Properties, TestSite, ZooKeeperEnsemble, ZooKeeperVersion};
+use serde_json::json;
+
+const SHAPE: Shape = Shape { n_zookeeper_servers: 1, n_controllers: 3, n_brokers: 3 };
+const TOPICS: usize = 20;
+const PARTITIONS_PER_TOPIC: usize = 5;
+/// Of each producer after each step.
+const RECORDS_PER_STEP: usize = 500;
+
+fn main() -> ExitCode {
+    let began = Instant::now();
+    let say = move |what: &str| println!("{:>6.1} s  {what}", began.elapsed().as_secs_f32());
+    let site = TestSite::new("to_apache").unwrap();
+    let zookeeper = ZooKeeperEnsemble::start(&site, SHAPE.n_zookeeper_servers, ZooKeeperVersion::V3_9_5).unwrap();
+    say(&format!("Started ZooKeeper at {}", zookeeper.connect_string(CHROOT)));
+    // Kafka's own session timeout, so that a fenced broker would be a real one.
+    let properties = Properties::new().with("min.insync.replicas", 2).with("broker.session.timeout.ms", 9_000);
+    let mut recorder = None;
+    let mut subject = Move::prepare_by(&site, zookeeper, SHAPE, &properties, |_, configs| {
+        let (started, old) = start_on_kafka_2_0(&site, &configs, say);
+        replace_with_kedge(recorder.insert(started), &site, old)
+    });
+    let mut recorder = recorder.expect("the brokers were started");
+    migrate(&mut recorder, &mut subject);
+
+    let mut handover = Handover::of_cluster(subject.cluster, &subject.cluster_id, ClassPath::Kafka4_4_0);
+    replace_with_kafka_4(&mut recorder, &mut handover);
+    hand_quorum_over(&mut recorder, &mut handover);
+    recorder.phase("Apache Kafka 4.4 with its features upgraded");
+    handover.upgrade_features().lines().for_each(say);
+    recorder.steady(RECORDS_PER_STEP * 4, SOON, "no Kedge process is left");
+
+    say("Stopping the clients, and checking that every acknowledged record can be read");
+    let scenario = Scenario {
+        n_zookeeper_servers: SHAPE.n_zookeeper_servers,
+        n_brokers: SHAPE.n_brokers,
+        n_controllers: SHAPE.n_controllers,
+        n_topics: TOPICS,
+        n_partitions: TOPICS * PARTITIONS_PER_TOPIC,
+        replication_factor: SHAPE.n_brokers,
+        records_per_second: RECORDS_PER_SECOND,
+        n_loaded_topics: TOPICS,
+    };
+    let recorded = recorder.end(scenario, &handover.cluster_id, &handover.bootstrap(), &[]);
+    show(&recorded, "to-apache-report", &site, &say)
+}
+
+fn start_on_kafka_2_0(
+    site: &TestSite,
+    configs: &[KafkaConfig],
+    say: impl Fn(&str) + 'static,
+) -> (Recorder, Vec<KafkaNode>) {
+    let start = |config| unarmed(config).with_version(ClassPath::Kafka2_0_0).start_without_waiting().unwrap();
+    let mut old: Vec<KafkaNode> = configs.iter().map(start).collect();
+    old.iter_mut().for_each(|node| node.wait_until_started().unwrap());
+    let bootstrap = configs.iter().map(KafkaConfig::bootstrap).collect::<Vec<_>>().join(",");
+    let topics = create_topics(site, &bootstrap, "orders", TOPICS, PARTITIONS_PER_TOPIC, SHAPE.n_brokers);
+    say(&format!("Started 3 Apache Kafka 2.0 brokers, and created {} partitions", TOPICS * PARTITIONS_PER_TOPIC));
+    let load = shown::load(site, &bootstrap, &topics, &say);
+    let mut recorder = Recorder::begin(site, load, &bootstrap, &[], Box::new(say));
+    recorder.brokers_restart();
+    recorder.phase("Apache Kafka 2.0 on ZooKeeper");
+    recorder.steady(RECORDS_PER_STEP, SOON, "");
+    (recorder, old)
+}
+
+fn replace_with_kedge(recorder: &mut Recorder, site: &TestSite, old: Vec<KafkaNode>) -> Vec<Kedge> {
+    recorder.phase("Kedge replaces the brokers");
+    let replace = |(number, mut node): (i32, KafkaNode)| {
+        node.stop().unwrap();
+        let kedge = Kedge::start(site, node.config().clone());
+        all_in_sync(&kedge.bootstrap());
+        recorder.steady(RECORDS_PER_STEP, SOON, &format!("broker {number} runs Kedge"));
+        kedge
+    };
+    (1..).zip(old).map(replace).collect()
+}
+
+fn migrate(recorder: &mut Recorder, subject: &mut Move) {
+    recorder.phase("migration to KRaft");
+    subject.forward();
+    recorder.steady(RECORDS_PER_STEP, SOON, "state dual");
+    let (exit_code, proof) = subject.verify();
+    recorder.verified(exit_code, proof);
+    subject.finalize();
+    subject.stop_zookeeper();
+    recorder.steady(RECORDS_PER_STEP, SOON, "state final, ZooKeeper stopped");
+}
+
+fn replace_with_kafka_4(recorder: &mut Recorder, handover: &mut Handover) {
+    recorder.phase("Apache Kafka 4.4 replaces the brokers");
+    handover.write_files();
+    for id in handover.broker_ids.clone() {
+        handover.replace_with_apache(id);
+        all_in_sync(&handover.config(id).bootstrap());
+        recorder.steady(RECORDS_PER_STEP, SOON, &format!("broker {id} runs Apache Kafka 4.4"));
+    }
+}
+
+fn hand_quorum_over(recorder: &mut Recorder, handover: &mut Handover) {
+    recorder.phase("Apache Kafka 4.4 replaces the controllers");
+    let watch = MetadataWatch::start(&handover.bootstrap());
+    let (leader_id, at_start) = handover.hand_quorum_over();
+    recorder.figure(
+        "longest pause of metadata changes at the handover, ms",
+        json!(at_start.longest_gap.as_millis() as u64),
+    );
+    recorder.steady(RECORDS_PER_STEP, SOON, &format!("controller {leader_id} runs Apache Kafka and leads the quorum"));
+    handover.replace_passive_voters();
+    let watched = watch.stop();
+    watched.assert_nothing_is_lost(&handover.bootstrap());
+    recorder.handed_over(watched.fenced_brokers);
+}

@@ -1,0 +1,375 @@
+//! The handover with other quorums, with security, at scale and with faults.
+
+use std::{collections::BTreeMap, os::unix::fs::PermissionsExt, path::PathBuf, thread::sleep, time::Duration};
+
+use kedge_real_parts::{JavaTool, KafkaConfig, KedgeProcess, ManagedProcess, Python, TEST_CLUSTER_ID};
+use serde_json::json;
+
+use super::*;
+use crate::common::{
+    Kedge,
+    cluster::{Mode, broker_properties, started, with_all, with_two_log_dirs},
+    combined_configs,
+    handover::Node,
+    load::{Library, client_source},
+    many_topics::create_topics,
+    secured::{Credentials, Login, PLAIN, SCRAM, STANDARD_AUTHORIZER},
+};
+
+const NEWEST: ClassPath = ClassPath::Kafka4_4_0;
+
+/// A JVM that starts beside many others can miss the short sessions of the other tests.
+fn default_sessions() -> Properties {
+    Properties::new().with("broker.session.timeout.ms", 9_000)
+}
+
+fn load_on(site: &TestSite, bootstrap: &str, settings: &Value) -> Load {
+    let replicas = bootstrap.split(',').count() as i16;
+    create_on_the_wire(bootstrap, TOPIC, (PARTITIONS, replicas), &[]).unwrap().unwrap();
+    wait_for_full_isr(bootstrap, TOPIC, SOON);
+    let mut load = Load::new(site, settings["bootstrap.servers"].as_str().unwrap_or(bootstrap), &[TOPIC.to_owned()])
+        .with_settings(settings);
+    load.add_producer(Library::Librdkafka, 100);
+    load.add_group(Library::Librdkafka, "oracle", 1);
+    load.wait_for_more(200, SOON);
+    load
+}
+
+fn of_nodes(site: &TestSite, nodes: Vec<Node>, settings: &Value) -> Journey {
+    let handover = Handover::of_nodes(site, nodes, TEST_CLUSTER_ID, NEWEST);
+    let load = load_on(site, &handover.bootstrap(), settings);
+    Journey::new(handover, load)
+}
+
+fn created_in_kraft(n_controllers: usize) -> Journey {
+    let site = TestSite::new("apache_4").unwrap();
+    let shape = Shape { n_zookeeper_servers: 0, n_controllers, n_brokers: 2 };
+    let cluster = Cluster::start(&site, Mode::KRaft, shape, &default_sessions());
+    let load = start_load(&cluster);
+    let journey = Journey::of_cluster(cluster, TEST_CLUSTER_ID, NEWEST, load);
+    journey.handover.write_files();
+    journey
+}
+
+/// Writes the script that the page calls, and returns the directory that stands for `/opt/kafka-4`.
+fn install_features_tool(handover: &Handover) -> String {
+    let tool = handover.features_tool().command().unwrap();
+    let words = [tool.get_program()].into_iter().chain(tool.get_args());
+    let words: Vec<String> = words.map(|word| format!("'{}'", word.display())).collect();
+    let home = handover.site.directory().join("kafka-4");
+    let script = home.join("bin/kafka-features.sh");
+    fs::create_dir_all(home.join("bin")).unwrap();
+    fs::write(&script, format!("#!/bin/sh\nexec {} \"$@\"\n", words.join(" "))).unwrap();
+    fs::set_permissions(&script, fs::Permissions::from_mode(0o755)).unwrap();
+    home.display().to_string()
+}
+
+fn ends_on_apache_kafka(version: ClassPath, release: &str) {
+    let mut journey = there_and_back(version);
+    journey.replace_with_apache(1);
+    journey.replace_with_apache(2);
+    journey.hand_quorum_over();
+    let args = ["--bootstrap-server", &journey.handover.bootstrap(), "upgrade", "--release-version", release];
+    let early = journey.handover.features_tool().args(args).run().unwrap();
+    assert_eq!(early.exit_code(), Some(1), "the passive voters' registrations prevent an upgrade: {}", early.stdout);
+    journey.watching(|journey| journey.handover.replace_passive_voters());
+    assert_eq!(journey.handover.command("check", &[]).exit_code(), Some(4), "no Kedge controller is left");
+    let home = install_features_tool(&journey.handover);
+    journey
+        .run("upgrade", &[("/opt/kafka-4", home), ("--release-version 4.4", format!("--release-version {release}"))]);
+    journey.assert_healthy();
+
+    let id = journey.handover.followers_first("apache-kafka")[0];
+    journey.handover.node(id).stop();
+    assert_kedge_refuses(&journey.handover, id);
+    journey.replace_with_apache(id);
+    journey.end();
+}
+
+/// Kedge does not start on a stopped voter's directory, and changes no byte of it.
+fn assert_kedge_refuses(handover: &Handover, id: i32) {
+    let content = || -> BTreeMap<PathBuf, Option<Vec<u8>>> {
+        let files = fs::read_dir(handover.config(id).log_dir().join("__cluster_metadata-0")).unwrap();
+        files.map(|file| file.unwrap().path()).map(|path| (path.clone(), fs::read(path).ok())).collect()
+    };
+    let before = content();
+    let mut kedge = KedgeProcess::start_server(&handover.site, handover.config(id)).unwrap();
+    assert_eq!(kedge.wait_for_exit(SOON).unwrap().code(), Some(1));
+    let refusal = kedge.wait_for_log_line(&["Nothing was changed"], SOON).unwrap();
+    println!("{refusal}");
+    assert!(content() == before, "the directory was changed");
+}
+
+#[test]
+fn the_cluster_ends_on_4_0() {
+    ends_on_apache_kafka(ClassPath::Kafka4_0_2, "4.0");
+}
+
+#[test]
+fn the_cluster_ends_on_4_4() {
+    ends_on_apache_kafka(NEWEST, "4.4");
+}
+
+#[test]
+fn a_single_voter_is_replaced_by_a_restart() {
+    let mut journey = Journey::after_migration(NEWEST, 1);
+    let id = journey.handover.voter_ids[0];
+    journey.write_files();
+    assert!(journey.handover.execute("start", &[]).stdout.contains("KM818"));
+    journey.replace_with_apache(id);
+    journey.wait_for_snapshot(id);
+    journey.replace_with_kedge(2);
+    journey.replace_with_kedge(id);
+    journey.assert_migration_is_final();
+    journey.replace_with_kedge(2);
+    journey.end();
+}
+
+#[test]
+fn five_voters() {
+    let mut journey = created_in_kraft(5);
+    let ids = journey.handover.followers_first("kedge");
+    journey.handover.release_to_apache(ids[0]);
+    journey.handover.release_to_apache(ids[1]);
+    let third = journey.handover.execute("release", &["--voter", &ids[2].to_string()]);
+    assert!(third.exit_code() == Some(3) && third.stdout.contains("KM819"), "{}", third.stdout);
+    journey.record(journey.handover.change_leader("start"));
+    journey.replace_with_apache(ids[2]);
+    assert!(journey.handover.execute("take", &[]).stdout.contains("KM823"));
+    journey.replace_with_kedge(ids[2]);
+    journey.take_quorum();
+    journey.replace_with_kedge(ids[0]);
+    journey.replace_with_kedge(ids[1]);
+    journey.handover.wait_until_led_by("kedge");
+    journey.end();
+}
+
+fn apache_epoch(journey: &Journey, id: i32) -> Value {
+    let state = fs::read(journey.handover.config(id).log_dir().join("__cluster_metadata-0/quorum-state")).unwrap();
+    serde_json::from_slice::<Value>(&state).unwrap()["leaderEpoch"].clone()
+}
+
+#[test]
+fn mistakes_and_crashes_on_the_way() {
+    let mut journey = created_in_kraft(3);
+    let [first, second, leader] = journey.handover.followers_first("kedge")[..] else { unreachable!() };
+    journey.replace_with_apache(1);
+
+    // Apache Kafka is started on a voter that was not released.
+    journey.handover.node(first).stop();
+    let mut early = journey.handover.apache_config(first).start_without_waiting().unwrap();
+    assert_eq!(early.process().wait_for_exit(SOON).unwrap().code(), Some(1));
+    early.process().wait_for_log_line(&["run kedge handover release first"], SOON).unwrap();
+    journey.replace_with_kedge(first);
+
+    // Kedge has no majority for ten seconds.
+    journey.handover.wait_until_led_by("kedge");
+    journey.handover.release_to_apache(first);
+    let epoch = apache_epoch(&journey, first);
+    journey.handover.node(leader).process().kill_hard();
+    sleep(Duration::from_secs(10));
+    assert_eq!(apache_epoch(&journey, first), epoch);
+    journey.replace_with_kedge(leader);
+    journey.handover.wait_until_led_by("kedge");
+    journey.replace_with_apache(1);
+    journey.replace_with_kedge(2);
+    assert_eq!(journey.handover.node(first).process().log_lines(&[" ERROR ["]).unwrap(), [""; 0]);
+
+    // A passive voter is killed, another loses its disk, and Apache Kafka starts on a killed one.
+    journey.record(journey.handover.change_leader("start"));
+    journey.watching(|journey| {
+        let handover = &mut journey.handover;
+        handover.node(second).process().kill_hard();
+        handover.replace_with_kedge(second);
+        handover.wait_until_led_by("apache-kafka");
+        handover.node(leader).process().kill_hard();
+        fs::remove_dir_all(handover.config(leader).log_dir().join("__cluster_metadata-0")).unwrap();
+        handover.replace_with_kedge(leader);
+        handover.wait_until_led_by("apache-kafka");
+        handover.node(leader).process().kill_hard();
+        handover.replace_with_apache(leader);
+        handover.wait_until_led_by("apache-kafka");
+    });
+
+    // Apache Kafka's leader dies with a batch that nobody else has, and Kedge starts on its directory.
+    journey.handover.node(second).process().pause();
+    journey.handover.node(leader).process().pause();
+    sleep(Duration::from_secs(2));
+    journey.handover.node(first).process().kill_hard();
+    journey.handover.node(second).process().resume();
+    journey.handover.node(leader).process().resume();
+    journey.assert_healthy();
+    journey.replace_with_kedge(first);
+    journey.handover.wait_until_led_by("apache-kafka");
+    journey.handover.node(first).process().wait_for_log_line(&["truncating uncommitted records"], SOON).unwrap();
+
+    // No Apache Kafka voter is left.
+    journey.handover.node(leader).process().kill_hard();
+    assert_eq!(journey.handover.command("status", &[]).exit_code(), Some(3));
+    journey.handover.execute("take", &[]).success().unwrap();
+    journey.replace_with_kedge(leader);
+    journey.handover.wait_until_led_by("kedge");
+    journey.end();
+}
+
+#[test]
+fn kedge_takes_a_quorum_that_apache_kafka_formatted() {
+    let site = TestSite::new("apache_4").unwrap();
+    let controllers = KafkaConfig::kraft_controllers(&site, &[3000, 3001, 3002]).unwrap();
+    let brokers = [1, 2].map(|id| KafkaConfig::kraft_broker(&site, id, controllers[0].voters()).unwrap());
+    let brokers = brokers.map(|config| with_all(config, &broker_properties(2).merged(&default_sessions())));
+    let mut apache = Vec::new();
+    for config in controllers {
+        let config = config.with_version(NEWEST);
+        let file = config.write().unwrap().display().to_string();
+        let format = ["format", "-t", TEST_CLUSTER_ID, "-c", &file, "--release-version", "3.9"];
+        JavaTool::storage(&site).of_version(NEWEST).args(format).run().unwrap().success().unwrap();
+        apache.push(config.start_without_waiting().unwrap());
+    }
+    apache.iter_mut().for_each(|node| node.wait_until_started().unwrap());
+    let brokers = started(brokers.into_iter().map(|config| Kedge::spawn(&site, config)).collect());
+    let nodes = apache.into_iter().map(Node::Apache).chain(brokers.into_iter().map(Node::Kedge));
+    let mut journey = of_nodes(&site, nodes.collect(), &json!({}));
+
+    let ids = journey.handover.followers_first("apache-kafka");
+    journey.replace_with_kedge(ids[0]);
+    assert!(journey.handover.execute("take", &[]).stdout.contains("KM823"));
+    journey.replace_with_kedge(ids[1]);
+    journey.take_quorum();
+    journey.replace_with_kedge(ids[2]);
+    journey.handover.wait_until_led_by("kedge");
+    journey.end();
+}
+
+#[test]
+fn combined_nodes() {
+    let site = TestSite::new("apache_4").unwrap();
+    let nodes = started(
+        combined_configs(&site, &Properties::new()).into_iter().map(|config| Kedge::spawn(&site, config)).collect(),
+    );
+    let mut journey = of_nodes(&site, nodes.into_iter().map(Node::Kedge).collect(), &json!({}));
+    assert!(journey.codes().contains(&"KM814".to_owned()));
+    journey.handover.write_files();
+    let ids = journey.handover.followers_first("kedge");
+    journey.handover.release_to_apache(ids[0]);
+    journey.assert_healthy();
+    journey.record(journey.handover.change_leader("start"));
+    journey.replace_with_apache(ids[1]);
+    journey.replace_with_kedge(ids[1]);
+    journey.take_quorum();
+    journey.replace_with_kedge(ids[0]);
+    journey.handover.wait_until_led_by("kedge");
+    journey.end();
+}
+
+#[test]
+fn ten_thousand_partitions() {
+    let mut journey = created_in_kraft(3);
+    create_topics(&journey.handover.site, &journey.handover.bootstrap(), "archive", 100, 100, 2);
+    journey.assert_healthy();
+    let (apache_id, watched) = journey.handover.hand_quorum_over();
+    journey.record(watched);
+    journey.take_quorum();
+    journey.replace_with_kedge(apache_id);
+    journey.handover.wait_until_led_by("kedge");
+    journey.end();
+}
+
+/// Every connection between nodes, and the load, use TLS and SASL. The first listener of each broker is for the test's own requests.
+fn secured_nodes(site: &TestSite, credentials: &Credentials) -> Vec<Kedge> {
+    let node = "user_node=\"hare\" username=\"node\" password=\"hare\"";
+    let common = credentials
+        .stores_of("node")
+        .merged(&default_sessions())
+        .with("ssl.keystore.type", "PKCS12")
+        .with("listener.security.protocol.map", "PLAINTEXT:PLAINTEXT,SECURE:SASL_SSL,CONTROLLER:SASL_SSL")
+        .with("authorizer.class.name", STANDARD_AUTHORIZER)
+        .with("super.users", "User:node;User:ANONYMOUS")
+        .with("sasl.mechanism.controller.protocol", "PLAIN")
+        .with("listener.name.controller.sasl.enabled.mechanisms", "PLAIN")
+        .with("listener.name.controller.plain.sasl.jaas.config", format!("{PLAIN} {node};"));
+    let controllers = KafkaConfig::kraft_controllers(site, &[3000, 3001, 3002]).unwrap();
+    let brokers = [1, 2].map(|id| {
+        let config = KafkaConfig::kraft_broker(site, id, controllers[0].voters()).unwrap();
+        let listeners = format!("PLAINTEXT://{},SECURE://127.0.0.1:{}", config.bootstrap(), site.next_port());
+        with_two_log_dirs(with_all(config, &broker_properties(2)))
+            .0
+            .without("controlled.shutdown.enable")
+            .with("listeners", listeners)
+            .with("inter.broker.listener.name", "SECURE")
+            .with("sasl.mechanism.inter.broker.protocol", "PLAIN")
+            .with("listener.name.secure.sasl.enabled.mechanisms", "PLAIN,SCRAM-SHA-512")
+            .with("listener.name.secure.plain.sasl.jaas.config", format!("{PLAIN} {node};"))
+            .with("listener.name.secure.scram-sha-512.sasl.jaas.config", format!("{SCRAM};"))
+            .with("transaction.state.log.replication.factor", 2)
+    });
+    started(
+        controllers.into_iter().chain(brokers).map(|config| Kedge::spawn(site, with_all(config, &common))).collect(),
+    )
+}
+
+#[test]
+fn a_secured_cluster_with_an_open_transaction_and_two_log_directories() {
+    const MALLORY: Login = Login::Password("SCRAM-SHA-512", "mallory", "fox");
+    let site = TestSite::new("apache_4").unwrap();
+    let credentials = Credentials::new(&site);
+    let nodes = secured_nodes(&site, &credentials);
+    let plain = nodes[3].bootstrap();
+    let secure = [3, 4].map(|index| nodes[index].address_of("SECURE")).join(",");
+    for line in [
+        "configs --alter --entity-type users --entity-name alice --add-config SCRAM-SHA-512=[password=tiger]",
+        "configs --alter --entity-type users --entity-name mallory --add-config SCRAM-SHA-512=[password=fox]",
+        "acls --add --allow-principal User:alice --producer --consumer --topic orders --topic payments --group * --transactional-id *",
+        "topics --create --topic payments --replica-assignment 1:2",
+    ] {
+        KedgeProcess::run(&site, line.split(' ').chain(["--bootstrap-server", &plain]), SOON)
+            .unwrap()
+            .success()
+            .unwrap();
+    }
+    let alice = json!({
+        "bootstrap.servers": secure,
+        "security.protocol": "SASL_SSL",
+        "ssl.ca.location": credentials.path("ca.pem"),
+        "sasl.mechanism": "SCRAM-SHA-512",
+        "sasl.username": "alice",
+        "sasl.password": "tiger",
+    });
+    let mut journey = of_nodes(&site, nodes.into_iter().map(Node::Kedge).collect(), &alice);
+    assert_eq!(journey.handover.command("status", &[]).exit_code(), Some(4), "the tool must authenticate");
+    journey.handover.login = Some(credentials.client_file(Login::Password("PLAIN", "node", "hare")));
+    let assert_acls_hold = || {
+        for address in secure.split(',') {
+            let list = |login| credentials.tool(address, login, "topics --list");
+            assert_eq!(
+                (list(Login::Password("SCRAM-SHA-512", "alice", "tiger")), list(MALLORY)),
+                ("orders\npayments\n".to_owned(), String::new())
+            );
+        }
+    };
+
+    let mut command = Python::command(&client_source("open_transaction.py"), ["payments"]).unwrap();
+    command.env("CLIENT_SETTINGS", alice.to_string());
+    let mut transaction = ManagedProcess::spawn(&site, "open-transaction", command).unwrap();
+    transaction.wait_for_log_line(&["the transaction is open"], SOON).unwrap();
+
+    journey.handover.write_files();
+    journey.replace_with_apache(1);
+    journey.replace_with_apache(2);
+    let (apache_id, watched) = journey.handover.hand_quorum_over();
+    journey.record(watched);
+    assert_acls_hold();
+    let passive_id = journey.handover.followers_first("apache-kafka")[0];
+    journey.replace_with_apache(passive_id);
+    journey.replace_with_kedge(passive_id);
+    journey.handover.wait_until_led_by("apache-kafka");
+    journey.record(journey.handover.change_leader("take"));
+    journey.replace_with_kedge(apache_id);
+    journey.handover.wait_until_led_by("kedge");
+    journey.replace_with_kedge(2);
+    assert_acls_hold();
+
+    assert!(transaction.terminate_and_wait(SOON).unwrap().success());
+    transaction.wait_for_log_line(&["committed: before after"], SOON).unwrap();
+    journey.end();
+}

@@ -1,0 +1,235 @@
+//! A KRaft cluster whose nodes change between Kedge and Apache Kafka 4, and the operator's commands for that.
+
+use std::path::PathBuf;
+
+use kedge_real_parts::{
+    ClassPath, JavaTool, KafkaConfig, KafkaNode, KedgeProcess, ManagedProcess, TestSite, ToolOutput, eventually,
+};
+use serde_json::Value;
+
+use super::{
+    Kedge, SOON,
+    cluster::{Cluster, node_id},
+    metadata_watch::{MetadataWatch, Watched},
+};
+
+/// One node, whichever program runs it.
+pub enum Node {
+    Kedge(Kedge),
+    Apache(KafkaNode),
+}
+
+impl Node {
+    pub fn config(&self) -> &KafkaConfig {
+        match self {
+            Node::Kedge(node) => &node.config,
+            Node::Apache(node) => node.config(),
+        }
+    }
+
+    pub fn process(&mut self) -> &mut ManagedProcess {
+        match self {
+            Node::Kedge(node) => &mut node.process,
+            Node::Apache(node) => node.process(),
+        }
+    }
+
+    pub fn is_kedge(&self) -> bool {
+        matches!(self, Node::Kedge(_))
+    }
+
+    /// A clean shutdown, unless it has ended already.
+    pub fn stop(&mut self) {
+        if !self.process().is_running() {
+            return;
+        }
+        match self {
+            Node::Kedge(node) => node.stop(),
+            Node::Apache(node) => node.stop().unwrap(),
+        }
+    }
+}
+
+/// See the module. Nodes are named by their ID.
+pub struct Handover {
+    pub site: TestSite,
+    pub cluster_id: String,
+    pub version: ClassPath,
+    /// The `--command-config` of every command, if it has to authenticate.
+    pub login: Option<String>,
+    pub voter_ids: Vec<i32>,
+    pub broker_ids: Vec<i32>,
+    nodes: Vec<Node>,
+}
+
+impl Handover {
+    pub fn of_cluster(cluster: Cluster, cluster_id: &str, version: ClassPath) -> Handover {
+        let nodes = cluster.controllers.into_iter().chain(cluster.brokers).map(Node::Kedge).collect();
+        Handover::of_nodes(&cluster.site, nodes, cluster_id, version)
+    }
+
+    pub fn of_nodes(site: &TestSite, nodes: Vec<Node>, cluster_id: &str, version: ClassPath) -> Handover {
+        let with_role = |role: &str| {
+            let has_role =
+                |config: &&KafkaConfig| config.properties().get("process.roles").unwrap_or("broker").contains(role);
+            nodes.iter().map(Node::config).filter(has_role).map(node_id).collect()
+        };
+        let (voter_ids, broker_ids) = (with_role("controller"), with_role("broker"));
+        Handover {
+            site: site.clone(),
+            cluster_id: cluster_id.to_owned(),
+            version,
+            login: None,
+            voter_ids,
+            broker_ids,
+            nodes,
+        }
+    }
+
+    pub fn config(&self, id: i32) -> &KafkaConfig {
+        self.nodes.iter().map(Node::config).find(|config| node_id(config) == id).unwrap()
+    }
+
+    pub fn node(&mut self, id: i32) -> &mut Node {
+        self.nodes.iter_mut().find(|node| node_id(node.config()) == id).unwrap()
+    }
+
+    pub fn bootstrap(&self) -> String {
+        self.broker_ids.iter().map(|id| self.config(*id).bootstrap()).collect::<Vec<_>>().join(",")
+    }
+
+    pub fn controllers(&self) -> String {
+        let voters = self.config(self.voter_ids[0]).voters().split(',');
+        voters.map(|voter| voter.split_once('@').unwrap().1).collect::<Vec<_>>().join(",")
+    }
+
+    /// Runs `kedge handover VERB … ARGS` to its end.
+    pub fn command(&self, verb: &str, args: &[&str]) -> ToolOutput {
+        let controllers = self.controllers();
+        let login = self.login.iter().flat_map(|file| ["--command-config", file]);
+        let args = ["handover", verb, "--bootstrap-controller", &controllers].into_iter().chain(args.iter().copied());
+        KedgeProcess::run(&self.site, args.chain(login), SOON * 2).unwrap()
+    }
+
+    /// The same with `--execute`.
+    pub fn execute(&self, verb: &str, args: &[&str]) -> ToolOutput {
+        self.command(verb, &[args, &["--execute", "--cluster", &self.cluster_id]].concat())
+    }
+
+    /// What a command prints with `--json`.
+    pub fn json(&self, verb: &str) -> Value {
+        let output = self.command(verb, &["--json"]);
+        serde_json::from_str(&output.stdout).unwrap_or_else(|_| panic!("{verb}: {}", output.stderr))
+    }
+
+    /// Waits until `kedge` or `apache-kafka` leads, and every voter answers and has reached the leader's epoch. Returns the leader.
+    pub fn wait_until_led_by(&self, program: &str) -> i32 {
+        let mut wanted_offset = None;
+        eventually(SOON, format!("a complete quorum that {program} leads"), || {
+            let status = self.json("status");
+            let voters = status["voters"].as_array().unwrap();
+            let leader = voters.iter().find(|voter| voter["role"] == "leader" && voter["runs"] == program);
+            let leader = leader.filter(|_| status["led_by"] == program).ok_or_else(|| status.to_string())?;
+            let wanted = *wanted_offset.get_or_insert(leader["log_end_offset"].as_i64());
+            let is_ready = |voter: &Value| {
+                let roles = if voter["runs"] == program || program == "kedge" {
+                    ["leader", "follower"]
+                } else {
+                    ["passive", "released"]
+                };
+                let has_role = roles.iter().any(|role| voter["role"] == *role);
+                has_role && voter["log_end_offset"].as_i64() >= wanted
+            };
+            if voters.iter().all(is_ready) {
+                Ok(leader["id"].as_i64().unwrap() as i32)
+            } else {
+                Err(status.to_string())
+            }
+        })
+        .unwrap()
+    }
+
+    /// The voters with the leader last.
+    pub fn followers_first(&self, program: &str) -> Vec<i32> {
+        let leader_id = self.wait_until_led_by(program);
+        self.voter_ids.iter().copied().filter(|id| *id != leader_id).chain([leader_id]).collect()
+    }
+
+    /// Where a node's properties for Apache Kafka 4 are written.
+    pub fn new_file(&self, id: i32) -> PathBuf {
+        self.site.directory().join(format!("apache-4-{id}.properties"))
+    }
+
+    /// Converts every node's properties.
+    pub fn write_files(&self) {
+        for config in self.nodes.iter().map(Node::config) {
+            let [from, to] =
+                [config.write().unwrap(), self.new_file(node_id(config))].map(|it| it.display().to_string());
+            let output = self.command("check", &["--from", &from, "--write", &to]);
+            assert!(matches!(output.exit_code(), Some(0 | 2)), "{}{}", output.stdout, output.stderr);
+        }
+    }
+
+    /// The node's configuration for Apache Kafka, with the converted file if there is one.
+    pub fn apache_config(&self, id: i32) -> KafkaConfig {
+        let (config, file) = (self.config(id).clone().with_version(self.version), self.new_file(id));
+        if file.exists() { config.with_kraft_file(&file) } else { config }
+    }
+
+    pub fn replace_with_apache(&mut self, id: i32) {
+        self.node(id).stop();
+        *self.node(id) = Node::Apache(self.apache_config(id).start().unwrap());
+    }
+
+    /// Also restarts a node that runs Kedge, with the file that it had.
+    pub fn replace_with_kedge(&mut self, id: i32) {
+        self.node(id).stop();
+        let mut kedge = Kedge::spawn_formatted(&self.site, self.config(id).clone());
+        kedge.wait_until_started();
+        *self.node(id) = Node::Kedge(kedge);
+    }
+
+    /// Releases a follower, and waits until Apache Kafka follows in its place.
+    pub fn release_to_apache(&mut self, id: i32) {
+        self.execute("release", &["--voter", &id.to_string()]).success().unwrap();
+        self.replace_with_apache(id);
+        self.wait_until_led_by("kedge");
+    }
+
+    /// Runs `start` or `take` under a stream of metadata changes.
+    pub fn change_leader(&self, verb: &str) -> Watched {
+        let watch = MetadataWatch::start(&self.bootstrap());
+        self.execute(verb, &[]).success().unwrap();
+        self.wait_until_led_by(if verb == "start" { "apache-kafka" } else { "kedge" });
+        watch.stop()
+    }
+
+    /// From a quorum of Kedge voters to one that Apache Kafka leads. Returns that leader, and how the change went.
+    pub fn hand_quorum_over(&mut self) -> (i32, Watched) {
+        let id = self.followers_first("kedge")[0];
+        self.release_to_apache(id);
+        (id, self.change_leader("start"))
+    }
+
+    /// Replaces the passive voters with Apache Kafka, one at a time.
+    pub fn replace_passive_voters(&mut self) {
+        for id in self.voter_ids.clone() {
+            if self.node(id).is_kedge() {
+                self.replace_with_apache(id);
+                self.wait_until_led_by("apache-kafka");
+            }
+        }
+    }
+
+    /// Apache Kafka's `kafka-features.sh`.
+    pub fn features_tool(&self) -> JavaTool {
+        JavaTool::new(&self.site, "org.apache.kafka.tools.FeatureCommand").of_version(self.version)
+    }
+
+    /// Upgrades the features to those of the release, and returns what the tool prints.
+    pub fn upgrade_features(&self) -> String {
+        let release = if self.version == ClassPath::Kafka4_0_2 { "4.0" } else { "4.4" };
+        let args = ["--bootstrap-server", &self.bootstrap(), "upgrade", "--release-version", release];
+        self.features_tool().args(args).run().unwrap().success().unwrap()
+    }
+}

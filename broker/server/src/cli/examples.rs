@@ -132,8 +132,11 @@ pub(super) const BALANCE: &str = r"Examples:
   kedge balance start --bootstrap-server localhost:9092 --drain 4
   kedge balance status --bootstrap-server localhost:9092";
 
-pub(super) const HANDOVER: &str = r"Example:
-  kedge handover check --bootstrap-controller ctl1:9093";
+pub(super) const HANDOVER: &str = r"Examples:
+  # List what would break under Apache Kafka 4
+  kedge handover check --bootstrap-controller ctl1:9093
+  # Show what runs on each voter, and the next step
+  kedge handover status --bootstrap-controller ctl1:9093";
 
 pub(super) const MIGRATE: &str = r"Examples:
   # Check whether the cluster can be migrated

@@ -53,6 +53,8 @@ const FETCH_SNAPSHOT_VERSIONS: RangeInclusive<i16> = 0..=1;
 const SNAPSHOT_STEP_BYTES: i32 = 1024 * 1024;
 /// A snapshot larger than this is not a metadata snapshot.
 const SNAPSHOT_MAX_BYTES: i64 = 2 << 30;
+/// A leader does not track the progress of fetches with this replica ID.
+const NO_REPLICA_ID: BrokerId = -1;
 
 /// What is known of the leader before any voter has answered.
 pub const NO_LEADER: QuorumLeader = QuorumLeader { leader_id: None, leader_epoch: 0 };
@@ -70,6 +72,16 @@ pub struct ObserverConfig {
     pub voters: BTreeMap<BrokerId, String>,
     /// The way to them.
     pub connector: SharedConnector,
+}
+
+impl ObserverConfig {
+    /// The replica ID in fetch requests.
+    ///
+    /// An Apache Kafka leader takes a fetch with a voter's ID as proof that the voter has stored the log up to that offset. The broker of a
+    /// combined node has the ID of a voter but stores nothing, so it must fetch without an ID.
+    fn replica_id(&self) -> BrokerId {
+        if self.voters.contains_key(&self.node_id) { NO_REPLICA_ID } else { self.node_id }
+    }
 }
 
 /// A running observer.
@@ -90,7 +102,7 @@ impl LogSource {
     /// The same, telling who leads through a cell that outlives the source.
     pub fn start_telling(config: ObserverConfig, leader: Arc<watch::Sender<QuorumLeader>>) -> LogSource {
         let (sender, events) = mpsc::channel(EVENTS_MAX);
-        let observer = Observer::new(config.node_id, config.cluster_id.clone(), config.directory_id);
+        let observer = Observer::new(config.replica_id(), config.cluster_id.clone(), config.directory_id);
         let last = observer.delivered();
         let leader_seen = leader.subscribe();
         let task = tokio::spawn(async move {
@@ -340,7 +352,7 @@ impl Follower {
             };
             let request = FetchSnapshotRequest {
                 cluster_id: Some(self.config.cluster_id.clone()),
-                replica_id: self.config.node_id,
+                replica_id: self.config.replica_id(),
                 max_bytes: SNAPSHOT_STEP_BYTES,
                 topics: vec![TopicSnapshot { name: "__cluster_metadata".to_owned(), partitions: vec![partition] }],
             };
@@ -457,6 +469,23 @@ mod tests {
         assert!(matches!(next().await, SourceEvent::CaughtUp { .. }));
         let end = next().await;
         assert!(matches!(&end, SourceEvent::Unreadable { reason } if reason.contains("offset 1")), "{end:?}");
+    }
+
+    /// Apache Kafka counted the broker's fetches as acknowledgements of the voter, and committed records that the voter did not have.
+    #[tokio::test]
+    async fn the_broker_of_a_combined_node_does_not_fetch_in_the_name_of_its_voter() {
+        for (voter_id, expected) in [(1, 7), (7, NO_REPLICA_ID)] {
+            let (sender, mut replica_ids) = mpsc::unbounded_channel();
+            let mut apis = ApiTable::new();
+            apis.serve(FETCH_VERSIONS, move |_, request: FetchRequest| {
+                let _ = sender.send(request.replica_state.replica_id);
+                async { FetchResponse::default().into() }
+            });
+            let socket = TcpListener::bind("127.0.0.1:0").await.unwrap();
+            let voter = listener::start(socket, ListenerShared::for_test("CONTROLLER", apis)).unwrap();
+            let _source = observe([(voter_id, voter.local_address)]);
+            assert_eq!(timeout(Duration::from_secs(20), replica_ids.recv()).await.unwrap(), Some(expected));
+        }
     }
 
     #[test]

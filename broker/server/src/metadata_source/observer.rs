@@ -110,7 +110,7 @@ struct Uncommitted {
 
 /// An observer's position in the metadata log.
 pub struct Observer {
-    node_id: BrokerId,
+    replica_id: BrokerId,
     cluster_id: String,
     directory_id: Uuid,
     leader: QuorumLeader,
@@ -125,9 +125,9 @@ pub struct Observer {
 
 impl Observer {
     /// An observer with an empty log.
-    pub fn new(node_id: BrokerId, cluster_id: String, directory_id: Uuid) -> Observer {
+    pub fn new(replica_id: BrokerId, cluster_id: String, directory_id: Uuid) -> Observer {
         Observer {
-            node_id,
+            replica_id,
             cluster_id,
             directory_id,
             leader: QuorumLeader { leader_id: None, leader_epoch: 0 },
@@ -168,7 +168,7 @@ impl Observer {
         };
         FetchRequest {
             cluster_id: Some(self.cluster_id.clone()),
-            replica_state: ReplicaState { replica_id: self.node_id, replica_epoch: -1 },
+            replica_state: ReplicaState { replica_id: self.replica_id, replica_epoch: -1 },
             max_wait_ms: FETCH_MAX_WAIT_MS,
             min_bytes: 0,
             max_bytes: FETCH_MAX_BYTES,

@@ -340,10 +340,10 @@ fn a_secured_cluster_with_an_open_transaction_and_two_log_directories() {
     journey.handover.login = Some(credentials.client_file(Login::Password("PLAIN", "node", "hare")));
     let assert_acls_hold = || {
         for address in secure.split(',') {
-            let list = |login| credentials.tool(address, login, "topics --list");
+            let list = |login| credentials.tool(address, login, "topics --list").trim().to_owned();
             assert_eq!(
                 (list(Login::Password("SCRAM-SHA-512", "alice", "tiger")), list(MALLORY)),
-                ("orders\npayments\n".to_owned(), String::new())
+                ("orders\npayments".to_owned(), String::new())
             );
         }
     };

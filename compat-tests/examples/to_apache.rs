@@ -20,7 +20,9 @@ use common::{
     topics::all_in_sync,
 };
 use kedge_compat_tests::report::Scenario;
-use kedge_real_parts::{ClassPath, KafkaConfig, KafkaNode, Properties, TestSite, ZooKeeperEnsemble, ZooKeeperVersion};
+use kedge_real_parts::{
+    ClassPath, KafkaConfig, KafkaNode, KedgeProcess, Properties, TestSite, ZooKeeperEnsemble, ZooKeeperVersion,
+};
 use serde_json::json;
 
 const SHAPE: Shape = Shape { n_zookeeper_servers: 1, n_controllers: 3, n_brokers: 3 };
@@ -46,6 +48,7 @@ fn main() -> ExitCode {
     migrate(&mut recorder, &mut subject);
 
     let mut handover = Handover::of_cluster(subject.cluster, &subject.cluster_id, ClassPath::Kafka4_4_0);
+    delete_old_version_configs(&handover);
     replace_with_kafka_4(&mut recorder, &mut handover);
     hand_quorum_over(&mut recorder, &mut handover);
     recorder.phase("Apache Kafka 4.4 with its features upgraded");
@@ -107,6 +110,17 @@ fn migrate(recorder: &mut Recorder, subject: &mut Move) {
     subject.finalize();
     subject.stop_zookeeper();
     recorder.steady(RECORDS_PER_STEP, SOON, "state final, ZooKeeper stopped");
+}
+
+/// Kedge noted in these configs that the brokers ran Kafka 2.0. They have no effect after the migration is finalized.
+fn delete_old_version_configs(handover: &Handover) {
+    let bootstrap = handover.bootstrap();
+    for id in &handover.broker_ids {
+        let line = format!(
+            "configs --bootstrap-server {bootstrap} --alter --broker {id} --delete-config kedge.apache.release"
+        );
+        KedgeProcess::run(&handover.site, line.split(' '), SOON).unwrap().success().unwrap();
+    }
 }
 
 fn replace_with_kafka_4(recorder: &mut Recorder, handover: &mut Handover) {

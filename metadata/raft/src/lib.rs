@@ -41,12 +41,14 @@ pub mod epochs;
 mod files;
 mod foreign;
 mod handover;
+mod handover_calls;
 #[cfg(feature = "test-util")]
 pub mod in_process;
 mod leadership;
 pub mod limits;
 pub mod metadata_log;
 mod mode;
+mod mode_files;
 mod network;
 mod newcomer;
 pub mod node;

@@ -21,9 +21,10 @@ use crate::{
     codec::CodecError,
     config::{Environment, RaftNodeConfig, StartError},
     handover::{
-        HandoverError, announce_seal,
+        HandoverError,
         supervisor::{self, Change, Command, Supervisor},
     },
+    handover_calls::announce_seal,
     limits::RPC_SIZE_BYTES_MAX,
     metadata_log::MetadataLog,
     mode::Mode,

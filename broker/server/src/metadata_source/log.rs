@@ -475,10 +475,10 @@ mod tests {
     #[tokio::test]
     async fn the_broker_of_a_combined_node_does_not_fetch_in_the_name_of_its_voter() {
         for (voter_id, expected) in [(1, 7), (7, NO_REPLICA_ID)] {
-            let (sender, mut replica_ids) = mpsc::unbounded_channel();
+            let (sender, mut replica_ids) = mpsc::channel(1);
             let mut apis = ApiTable::new();
             apis.serve(FETCH_VERSIONS, move |_, request: FetchRequest| {
-                let _ = sender.send(request.replica_state.replica_id);
+                let _ = sender.try_send(request.replica_state.replica_id);
                 async { FetchResponse::default().into() }
             });
             let socket = TcpListener::bind("127.0.0.1:0").await.unwrap();

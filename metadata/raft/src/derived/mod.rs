@@ -288,8 +288,8 @@ impl DerivedLog {
 
     /// The base offset of the segment that holds this offset, or of the last one if the log ends there.
     pub(crate) fn segment_start(&self, offset: i64) -> i64 {
-        let bases = self.segments.iter().map(|segment| segment.base_offset);
-        bases.filter(|base_offset| *base_offset <= offset).next_back().unwrap_or(self.start_offset)
+        let mut bases = self.segments.iter().map(|segment| segment.base_offset);
+        bases.rfind(|base_offset| *base_offset <= offset).unwrap_or(self.start_offset)
     }
 }
 

@@ -3,81 +3,29 @@
 //! The file `kedge-passive` decides. While it exists, the metadata log and `quorum-state` are the voter's whole state, and any files of
 //! openraft are leftovers. Apache Kafka ignores the file, so it also survives a period in which Apache Kafka runs.
 
-use std::{collections::BTreeMap, fs, io, path::Path};
+use std::{collections::BTreeMap, fs, io};
 
 use kedge_metadata_state::{Image, SidecarRecord, sidecar::MigrationPhase};
 use kedge_metadata_store::handover::Election;
 use openraft::{EmptyNode, EntryPayload, Membership};
-use serde::{Deserialize, Serialize, de::DeserializeOwned};
 
 use crate::{
-    codec::CodecError,
     config::RaftNodeConfig,
-    core::{applied_path, invalid},
+    core::applied_path,
     entry::MetadataEntry,
-    files, newcomer,
+    files,
+    mode_files::{GENERATION_FILE, PassiveFile, enter_generation},
+    newcomer,
     openraft_voter::OpenraftVoter,
     passive::log::{Committed, PassiveLog},
     quorum_state::{Access, QuorumState},
-    sealed,
     snapshot::{self, Point},
     types::{Entry, LogId, StoredMembership, Vote, epoch_of, kafka_node_id, log_id, raft_node_id, term_of},
     wal,
 };
 
-const PASSIVE_FILE: &str = "kedge-passive";
-const GENERATION_FILE: &str = "kedge-generation";
 /// Where a voter that rejoins keeps its former log and snapshots, until it rejoins again.
 const REPLACED_DIR: &str = "kedge-replaced";
-const FORMAT: u32 = 1;
-
-/// The content of `kedge-passive`.
-#[derive(Clone, Debug, Default, Serialize, Deserialize)]
-pub(crate) struct PassiveFile {
-    /// Kedge's own metadata that outlasts a handover.
-    pub(crate) sidecar: Vec<SidecarRecord>,
-    pub(crate) sealed_generation: Option<i32>,
-    /// The voter has begun to set its log aside, to join this generation.
-    pub(crate) rejoins: Option<i32>,
-}
-
-#[derive(Serialize, Deserialize)]
-struct Versioned<T> {
-    format: u32,
-    content: T,
-}
-
-fn read<T: DeserializeOwned>(dir: &Path, name: &'static str) -> io::Result<Option<T>> {
-    let Some(bytes) = files::read_optional(&dir.join(name))? else { return Ok(None) };
-    let Versioned { format, content } = sealed::open(name, &bytes).map_err(invalid)?;
-    if format != FORMAT {
-        return Err(invalid(CodecError::new(name, format!("unknown format {format}"))));
-    }
-    Ok(Some(content))
-}
-
-fn write<T: Serialize>(dir: &Path, name: &str, content: T) -> io::Result<()> {
-    files::replace(&dir.join(name), &sealed::seal(&Versioned { format: FORMAT, content }))
-}
-
-/// The generation of a voter that runs openraft. Only a handover writes the file.
-pub(crate) fn read_generation(dir: &Path) -> io::Result<i32> {
-    Ok(read(dir, GENERATION_FILE)?.unwrap_or(0))
-}
-
-impl PassiveFile {
-    pub(crate) fn read(dir: &Path) -> io::Result<Option<PassiveFile>> {
-        read(dir, PASSIVE_FILE)
-    }
-
-    fn read_existing(dir: &Path) -> io::Result<PassiveFile> {
-        PassiveFile::read(dir)?.ok_or_else(|| io::Error::other(format!("the file {PASSIVE_FILE} is missing")))
-    }
-
-    pub(crate) fn write(&self, dir: &Path) -> io::Result<()> {
-        write(dir, PASSIVE_FILE, self)
-    }
-}
 
 /// Of the sidecar, only the fact that the migration is finalized stays true while Apache Kafka leads.
 fn lasting_sidecar(image: &Image) -> Vec<SidecarRecord> {
@@ -128,13 +76,6 @@ fn guard(config: &RaftNodeConfig) -> io::Result<i32> {
 /// A vote that grants nothing in this epoch, in which the voter may have voted already.
 fn used_vote(config: &RaftNodeConfig, epoch: i32) -> Vote {
     Vote::new(term_of(epoch), raft_node_id(config.node_id))
-}
-
-/// The last step of a change to openraft.
-fn enter_generation(dir: &Path, generation: i32) -> io::Result<()> {
-    write(dir, GENERATION_FILE, generation)?;
-    fs::remove_file(dir.join(PASSIVE_FILE))?;
-    files::sync_dir(dir)
 }
 
 /// The log ID of the entry that ends at this offset. It depends only on Kafka's epoch and offset, so voters that convert their logs

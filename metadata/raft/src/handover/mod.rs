@@ -10,15 +10,7 @@ pub(crate) mod supervisor;
 
 use std::{collections::BTreeSet, time::Duration};
 
-use tokio::task::JoinSet;
-
-use crate::{
-    config::Environment,
-    entry::MetadataEntry,
-    openraft_voter::OpenraftVoter,
-    rpc::{self, Address, HandoverRpc},
-    transport::RaftRpc,
-};
+use crate::{entry::MetadataEntry, openraft_voter::OpenraftVoter};
 
 /// How often the leader looks whether its successor has fetched the whole log.
 const CATCH_UP_POLL_INTERVAL: Duration = Duration::from_millis(2);
@@ -47,33 +39,6 @@ pub enum HandoverError {
     /// The voter no longer works.
     #[error("the voter has stopped: {0}")]
     Stopped(String),
-}
-
-pub(crate) async fn call_voter(
-    environment: &Environment,
-    to: i32,
-    generation: i32,
-    request: HandoverRpc,
-    timeout: Duration,
-) -> Result<(), String> {
-    let config = &environment.config;
-    let address = Address { cluster_id: config.cluster_id.clone(), from: config.node_id, to, generation };
-    let answer =
-        environment.transport.call(to, RaftRpc::Handover, rpc::handover_request(&address, request), timeout).await;
-    let answer = rpc::read_answer::<()>(answer.map_err(|error| error.to_string())?);
-    answer.map(drop).map_err(|error| error.problem)
-}
-
-/// Tells the other Kedge voters that the seal is committed, and waits briefly until they are passive.
-pub(crate) async fn announce_seal(environment: &Environment, generation: i32) {
-    let mut calls = JoinSet::new();
-    for to in environment.config.other_voters() {
-        let environment = environment.clone();
-        let timeout = environment.config.timeouts.heartbeat;
-        calls.spawn(async move { call_voter(&environment, to, generation, HandoverRpc::Sealed, timeout).await });
-    }
-    // A voter that was not reached is told again for as long as there is no leader.
-    calls.join_all().await;
 }
 
 impl OpenraftVoter {

@@ -8,14 +8,13 @@ use std::sync::Arc;
 use kedge_metadata_store::handover::{Reaction, VoterMode, VoterStatus};
 use tokio::sync::{mpsc, oneshot, watch};
 
-use super::{
-    HandoverError, call_voter,
-    directory::{self, PassiveFile},
-};
+use super::{HandoverError, directory};
 use crate::{
     config::{Environment, RaftNodeConfig, StartError},
     foreign::{self, check_not_migrating},
+    handover_calls::call_voter,
     mode::Mode,
+    mode_files::PassiveFile,
     openraft_voter::OpenraftVoter,
     passive::{
         self, PassiveVoter,

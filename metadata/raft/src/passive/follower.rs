@@ -8,7 +8,7 @@ use kedge_metadata_store::{FetchAsk, OffsetAndEpoch};
 use super::{Committed, PassiveVoter, State};
 use crate::{
     core::invalid,
-    handover::announce_seal,
+    handover_calls::announce_seal,
     limits::SNAPSHOT_SIZE_BYTES_MAX,
     snapshot,
     transport::{KafkaBody, KafkaRequest, KafkaResponse},

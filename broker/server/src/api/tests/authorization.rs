@@ -358,6 +358,10 @@ fn between_nodes() -> Vec<(ApiKey, Sample)> {
         one(AssignReplicasToDirsRequest { broker_id: 2, ..Default::default() }),
         one(EnvelopeRequest::default()),
         one(FetchSnapshotRequest::default()),
+        one(VoteRequest::default()),
+        one(BeginQuorumEpochRequest::default()),
+        one(EndQuorumEpochRequest::default()),
+        one(UpdateRaftVoterRequest::default()),
     ]
 }
 

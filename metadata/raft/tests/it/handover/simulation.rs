@@ -94,7 +94,7 @@ impl Run {
 }
 
 async fn run(seed: u64) -> BTreeMap<&'static str, usize> {
-    let mixed = Mixed::start(if seed % 3 == 0 { 5 } else { 3 }).await;
+    let mixed = Mixed::start(if seed.is_multiple_of(3) { 5 } else { 3 }).await;
     let mut run = Run { mixed, random: seed, generation: None, counts: BTreeMap::new() };
     for _ in 0..STEPS {
         run.step().await;

@@ -1,0 +1,38 @@
+//! The requests that Kedge voters send to each other during a handover, in either mode.
+
+use std::time::Duration;
+
+use tokio::task::JoinSet;
+
+use crate::{
+    config::Environment,
+    rpc::{self, Address, HandoverRpc},
+    transport::RaftRpc,
+};
+
+pub(crate) async fn call_voter(
+    environment: &Environment,
+    to: i32,
+    generation: i32,
+    request: HandoverRpc,
+    timeout: Duration,
+) -> Result<(), String> {
+    let config = &environment.config;
+    let address = Address { cluster_id: config.cluster_id.clone(), from: config.node_id, to, generation };
+    let answer =
+        environment.transport.call(to, RaftRpc::Handover, rpc::handover_request(&address, request), timeout).await;
+    let answer = rpc::read_answer::<()>(answer.map_err(|error| error.to_string())?);
+    answer.map(drop).map_err(|error| error.problem)
+}
+
+/// Tells the other Kedge voters that the seal is committed, and waits briefly until they are passive.
+pub(crate) async fn announce_seal(environment: &Environment, generation: i32) {
+    let mut calls = JoinSet::new();
+    for to in environment.config.other_voters() {
+        let environment = environment.clone();
+        let timeout = environment.config.timeouts.heartbeat;
+        calls.spawn(async move { call_voter(&environment, to, generation, HandoverRpc::Sealed, timeout).await });
+    }
+    // A voter that was not reached is told again for as long as there is no leader.
+    calls.join_all().await;
+}

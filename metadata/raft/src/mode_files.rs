@@ -1,0 +1,67 @@
+//! The files that say in which mode a voter is: `kedge-passive` and `kedge-generation`.
+
+use std::{fs, io, path::Path};
+
+use kedge_metadata_state::SidecarRecord;
+use serde::{Deserialize, Serialize, de::DeserializeOwned};
+
+use crate::{codec::CodecError, core::invalid, files, sealed};
+
+const PASSIVE_FILE: &str = "kedge-passive";
+pub(crate) const GENERATION_FILE: &str = "kedge-generation";
+const FORMAT: u32 = 1;
+
+/// The content of `kedge-passive`.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub(crate) struct PassiveFile {
+    /// Kedge's own metadata that outlasts a handover.
+    pub(crate) sidecar: Vec<SidecarRecord>,
+    pub(crate) sealed_generation: Option<i32>,
+    /// The voter has begun to set its log aside, to join this generation.
+    pub(crate) rejoins: Option<i32>,
+}
+
+#[derive(Serialize, Deserialize)]
+struct Versioned<T> {
+    format: u32,
+    content: T,
+}
+
+fn read<T: DeserializeOwned>(dir: &Path, name: &'static str) -> io::Result<Option<T>> {
+    let Some(bytes) = files::read_optional(&dir.join(name))? else { return Ok(None) };
+    let Versioned { format, content } = sealed::open(name, &bytes).map_err(invalid)?;
+    if format != FORMAT {
+        return Err(invalid(CodecError::new(name, format!("unknown format {format}"))));
+    }
+    Ok(Some(content))
+}
+
+fn write<T: Serialize>(dir: &Path, name: &str, content: T) -> io::Result<()> {
+    files::replace(&dir.join(name), &sealed::seal(&Versioned { format: FORMAT, content }))
+}
+
+/// The generation of a voter that runs openraft. Only a handover writes the file.
+pub(crate) fn read_generation(dir: &Path) -> io::Result<i32> {
+    Ok(read(dir, GENERATION_FILE)?.unwrap_or(0))
+}
+
+impl PassiveFile {
+    pub(crate) fn read(dir: &Path) -> io::Result<Option<PassiveFile>> {
+        read(dir, PASSIVE_FILE)
+    }
+
+    pub(crate) fn read_existing(dir: &Path) -> io::Result<PassiveFile> {
+        PassiveFile::read(dir)?.ok_or_else(|| io::Error::other(format!("the file {PASSIVE_FILE} is missing")))
+    }
+
+    pub(crate) fn write(&self, dir: &Path) -> io::Result<()> {
+        write(dir, PASSIVE_FILE, self)
+    }
+}
+
+/// The last step of a change to openraft.
+pub(crate) fn enter_generation(dir: &Path, generation: i32) -> io::Result<()> {
+    write(dir, GENERATION_FILE, generation)?;
+    fs::remove_file(dir.join(PASSIVE_FILE))?;
+    files::sync_dir(dir)
+}

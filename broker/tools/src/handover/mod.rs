@@ -32,12 +32,12 @@ const RELEASE_HELP: &str = "Example:
 
 Then stop Kedge on that voter and start Apache Kafka. To undo the release, restart Kedge there.
 
-Exit codes: 0 done or possible, 3 refused, 4 no answer.";
+Exit codes: 0 done or possible, 3 refused, 4 no answer or unknown outcome (safe to repeat).";
 
 const START_HELP: &str = "Example:
   kedge handover start --bootstrap-controller ctl1:9093 --execute --cluster CLUSTER_ID
 
-Exit codes: 0 done or possible, 3 refused or no leader was elected, 4 no answer.";
+Exit codes: 0 done or possible, 3 refused or no leader was elected, 4 no answer or unknown outcome (safe to repeat).";
 
 const STATUS_HELP: &str = "Example:
   kedge handover status --bootstrap-controller ctl1:9093
@@ -49,7 +49,7 @@ const TAKE_HELP: &str = "Example:
 
 Kedge must already run on a majority of the voters.
 
-Exit codes: 0 done or possible, 3 refused or no leader was elected, 4 no answer.";
+Exit codes: 0 done or possible, 3 refused or no leader was elected, 4 no answer or unknown outcome (safe to repeat).";
 
 /// Arguments of `kedge handover`.
 #[derive(Debug, Subcommand)]

@@ -1,6 +1,8 @@
 //! The handover with other quorums, with security, at scale and with faults.
 
-use std::{collections::BTreeMap, os::unix::fs::PermissionsExt, path::PathBuf, thread::sleep, time::Duration};
+use std::{
+    cell::RefCell, collections::BTreeMap, os::unix::fs::PermissionsExt, path::PathBuf, thread::sleep, time::Duration,
+};
 
 use kedge_real_parts::{JavaTool, KafkaConfig, KedgeProcess, ManagedProcess, Python, TEST_CLUSTER_ID};
 use serde_json::json;
@@ -8,8 +10,9 @@ use serde_json::json;
 use super::*;
 use crate::common::{
     Kedge,
-    cluster::{Mode, broker_properties, started, with_all, with_two_log_dirs},
+    cluster::{Mode, broker_properties, node_id, started, with_all, with_two_log_dirs},
     combined_configs,
+    disk::disk_or_skip,
     handover::Node,
     load::{Library, client_source},
     many_topics::create_topics,
@@ -209,6 +212,62 @@ fn mistakes_and_crashes_on_the_way() {
     journey.handover.execute("take", &[]).success().unwrap();
     journey.replace_with_kedge(leader);
     journey.handover.wait_until_led_by("kedge");
+    journey.end();
+}
+
+/// The Apache Kafka leader's log is never used again, so each acknowledged change must survive on the disks of the other two voters.
+#[test]
+fn voters_lose_power_in_each_mode() {
+    let site = TestSite::new("apache_4").unwrap();
+    let disks = RefCell::new(BTreeMap::new());
+    let attach_disk = |config: KafkaConfig| {
+        if config.properties().get("process.roles") == Some("controller") {
+            disks.borrow_mut().extend(disk_or_skip(&site, &config).map(|disk| (node_id(&config), disk)));
+        }
+        config
+    };
+    let cut_power = |handover: &mut Handover, ids: &[i32]| {
+        ids.iter().for_each(|id| handover.node(*id).process().kill_hard());
+        for id in ids {
+            disks.borrow_mut().get_mut(id).into_iter().for_each(|disk| disk.cut_power().unwrap());
+        }
+    };
+    let restart_all = |handover: &mut Handover, ids: &[i32]| {
+        let spawned = ids.iter().map(|id| Kedge::spawn_formatted(&site, handover.config(*id).clone()));
+        for (id, kedge) in ids.iter().zip(started(spawned.collect())) {
+            *handover.node(*id) = Node::Kedge(kedge);
+        }
+    };
+    let shape = Shape { n_zookeeper_servers: 0, n_controllers: 3, n_brokers: 2 };
+    let cluster = Cluster::in_kraft(&site, shape, &default_sessions(), attach_disk);
+    let load = start_load(&cluster);
+    let mut journey = Journey::of_cluster(cluster, TEST_CLUSTER_ID, NEWEST, load);
+    let handover = &mut journey.handover;
+    handover.write_files();
+    let [apache_id, second, third] = handover.followers_first("kedge")[..] else { unreachable!() };
+
+    // Apache Kafka starts on what a released voter had synced.
+    handover.execute("release", &["--voter", &apache_id.to_string()]).success().unwrap();
+    cut_power(handover, &[apache_id]);
+    handover.replace_with_apache(apache_id);
+    handover.wait_until_led_by("kedge");
+    journey.watched.push(handover.change_leader("start"));
+
+    // All voters fail under a stream of changes, and the passive ones take the quorum.
+    let watch = MetadataWatch::start(&handover.bootstrap());
+    cut_power(handover, &[apache_id, second, third]);
+    restart_all(handover, &[second, third]);
+    handover.execute("take", &[]).success().unwrap();
+
+    // The converted logs and the log of the voter that rejoins must survive as well.
+    cut_power(handover, &[second, third]);
+    restart_all(handover, &[apache_id, second, third]);
+    handover.wait_until_led_by("kedge");
+    cut_power(handover, &[apache_id, second, third]);
+    restart_all(handover, &[apache_id, second, third]);
+    handover.wait_until_led_by("kedge");
+    journey.watched.push(watch.stop());
+    journey.assert_healthy();
     journey.end();
 }
 

@@ -1,7 +1,7 @@
 //! A passive voter: a follower in Kafka's Raft protocol (KIP-595) that votes and fetches, and never becomes a candidate.
 //!
-//! Apache Kafka can start on its directory at any moment, because every vote and every acknowledged record is in Kafka's own files
-//! before another voter hears of it. The rules for votes are in [`kedge_metadata_store::handover`].
+//! Every vote and every acknowledged record is in Kafka's own files before another voter hears of it. Apache Kafka can therefore start on
+//! its directory at any moment, unless the voter is a newcomer. The rules for votes are in [`kedge_metadata_store::handover`].
 //!
 //! - [`log`]: its log and snapshots.
 //! - `follower`: its tasks.

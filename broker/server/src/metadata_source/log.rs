@@ -11,6 +11,7 @@ use std::{
 
 use async_trait::async_trait;
 use bytes::{Bytes, BytesMut};
+use kedge_controller_shell::api::quorum::METADATA_TOPIC;
 use kedge_metadata_state::BrokerId;
 use kedge_net::{
     client::{ClientError, NodeConnection},
@@ -354,7 +355,7 @@ impl Follower {
                 cluster_id: Some(self.config.cluster_id.clone()),
                 replica_id: self.config.replica_id(),
                 max_bytes: SNAPSHOT_STEP_BYTES,
-                topics: vec![TopicSnapshot { name: "__cluster_metadata".to_owned(), partitions: vec![partition] }],
+                topics: vec![TopicSnapshot { name: METADATA_TOPIC.to_owned(), partitions: vec![partition] }],
             };
             let response = connection.call_newest(FETCH_SNAPSHOT_VERSIONS, &request, REQUEST_TIMEOUT).await?;
             let Some(piece) = response.topics.into_iter().flat_map(|topic| topic.partitions).next() else {

@@ -78,9 +78,13 @@ pub(super) async fn carry_out(node: &ControllerNodeApi, cluster_id: &str, order:
         return refused(codes::HANDOVER_REFUSED, &format!("it belongs to cluster {}", node.cluster_id));
     }
     let image = node.raft.metadata_log().image();
-    let problems = may_block(|| blocking_problems(&image));
+    if matches!(order, VoterOrder::Release | VoterOrder::Start) {
+        let problems = may_block(|| blocking_problems(&image));
+        if !problems.is_empty() {
+            return NodeReply::Refused { problems };
+        }
+    }
     let outcome = match order {
-        VoterOrder::Release | VoterOrder::Start if !problems.is_empty() => return NodeReply::Refused { problems },
         VoterOrder::Release => node.raft.release().await.map(|()| format!("controller {} is released", node.node_id)),
         VoterOrder::Start => {
             let successor = node.raft.hand_over(&apache_4_controllers(&image)).await;

@@ -155,8 +155,14 @@ impl JavaTool {
     }
 
     /// ZooKeeper's shell, the one of Kafka's class path: it works against every server version.
+    ///
+    /// Another thread prints the event of its connection. Without `-waitforconnection`, that may come after the answer or within it.
     pub fn zookeeper_shell(site: &TestSite, connect_string: &str) -> JavaTool {
-        JavaTool::new(site, "org.apache.zookeeper.ZooKeeperMain").args(["-server", connect_string])
+        JavaTool::new(site, "org.apache.zookeeper.ZooKeeperMain").args([
+            "-server",
+            connect_string,
+            "-waitforconnection",
+        ])
     }
 
     /// Takes the main class from the class path of another version.

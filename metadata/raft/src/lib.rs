@@ -73,7 +73,7 @@ pub use codec::CodecError;
 pub use config::{RaftNodeConfig, StartError, Timeouts};
 pub use core::Retention;
 pub use handover::HandoverError;
-pub use metadata_log::{MetadataLog, SnapshotChunk};
+pub use metadata_log::{AppliedImage, MetadataLog, SnapshotChunk};
 pub use node::RaftNode;
 pub use state_machine::{Progress, StateMachine};
 pub use store::RaftStore;

@@ -21,6 +21,17 @@ pub struct SnapshotChunk {
     pub bytes: Bytes,
 }
 
+/// What a voter has applied.
+#[derive(Clone, Debug)]
+pub struct AppliedImage {
+    /// The voter names a leader. It then has everything that was committed before that leader's election.
+    pub has_leader: bool,
+    /// The high watermark. It starts again at 0 when the voter rejoins the quorum with an empty log.
+    pub end_offset: i64,
+    /// See [`MetadataLog::image`].
+    pub image: Arc<Image>,
+}
+
 /// See the module. Cheap to clone.
 #[derive(Clone)]
 pub struct MetadataLog {
@@ -42,10 +53,7 @@ impl MetadataLog {
 
     /// End of the committed log as this node has applied it.
     pub fn high_watermark(&self) -> i64 {
-        match self.mode() {
-            Mode::Openraft(voter) => voter.log.high_watermark(),
-            Mode::Passive(voter) => voter.committed().point.end_offset,
-        }
+        self.mode().high_watermark()
     }
 
     /// First offset kept: 0, or the end of a snapshot.
@@ -72,10 +80,11 @@ impl MetadataLog {
         self.mode().image()
     }
 
-    /// The image, if this voter names a leader. It then has everything that was committed before that leader's election.
-    pub fn image_under_leader(&self) -> Option<Arc<Image>> {
+    /// The image, with what says how recent it is. A change of the voter's mode cannot come between the three.
+    pub fn applied(&self) -> AppliedImage {
         let mode = self.mode();
-        mode.leader_and_epoch().leader_id.map(|_| mode.image())
+        let has_leader = mode.leader_and_epoch().leader_id.is_some();
+        AppliedImage { has_leader, end_offset: mode.high_watermark(), image: mode.image() }
     }
 
     /// The newest snapshot observers may be sent to.

@@ -29,6 +29,13 @@ impl Mode {
         }
     }
 
+    pub(crate) fn high_watermark(&self) -> i64 {
+        match self {
+            Mode::Openraft(voter) => voter.log.high_watermark(),
+            Mode::Passive(voter) => voter.committed().point.end_offset,
+        }
+    }
+
     pub(crate) fn image(&self) -> Arc<Image> {
         match self {
             Mode::Openraft(voter) => voter.log.image(),

@@ -12,7 +12,7 @@ use kedge_metadata_state::{
     Image,
     image::{SecurityImage, ZkMigrationState},
 };
-use kedge_raft::MetadataLog;
+use kedge_raft::{AppliedImage, MetadataLog};
 use kedge_zookeeper::security_reader::SecurityReader;
 use tokio::sync::watch;
 use tracing::{info, warn};
@@ -22,8 +22,8 @@ const POLL_INTERVAL: Duration = Duration::from_secs(1);
 /// See the module.
 pub(in crate::startup) struct ControllerSecurity {
     pub(super) log: MetadataLog,
-    /// The last image that was known to be complete. It outlasts an election, and a rejoin, in which the log starts empty again.
-    committed: Mutex<Option<Arc<Image>>>,
+    /// The last image that was known to be complete. It outlasts a rejoin, in which the log starts empty again.
+    committed: Mutex<Option<AppliedImage>>,
     /// What ZooKeeper was last known to hold; none while that is unknown.
     in_zookeeper: watch::Sender<Option<SecurityImage>>,
 }
@@ -31,6 +31,12 @@ pub(in crate::startup) struct ControllerSecurity {
 pub(super) fn is_rolled_back(image: &Image) -> bool {
     image.features.zk_migration_state == ZkMigrationState::PreMigration
         && image.sidecar.migration.as_ref().is_some_and(|facts| facts.has_copied)
+}
+
+/// During an election, the log may have applied changes since it was last looked at under a leader.
+fn newest_complete(known: Option<AppliedImage>, present: AppliedImage) -> Option<AppliedImage> {
+    let is_complete = present.has_leader || known.as_ref().is_some_and(|known| present.end_offset >= known.end_offset);
+    if is_complete { Some(present) } else { known }
 }
 
 fn in_force(image: Arc<Image>, in_zookeeper: Option<&SecurityImage>) -> Option<Arc<Image>> {
@@ -49,8 +55,8 @@ impl ControllerSecurity {
 
     fn committed_image(&self) -> Option<Arc<Image>> {
         let mut committed = self.committed.lock().expect("no panic while locked");
-        *committed = self.log.image_under_leader().or(committed.take());
-        committed.clone()
+        *committed = newest_complete(committed.take(), self.log.applied());
+        committed.as_ref().map(|applied| applied.image.clone())
     }
 
     /// The log's image with the security metadata that is in force; none until that is known.
@@ -104,6 +110,16 @@ mod tests {
         let facts = serde_json::json!({"generation": 1, "phase": "prepared", "has_copied": has_copied});
         image.sidecar.migration = serde_json::from_value(facts).unwrap();
         Arc::new(image)
+    }
+
+    #[test]
+    fn a_change_that_was_applied_before_an_election_is_in_force_during_it() {
+        let image = log_with_an_acl(ZkMigrationState::None, false);
+        let at = |has_leader, end_offset| AppliedImage { has_leader, end_offset, image: image.clone() };
+        let in_force = |known, present| newest_complete(known, present).map(|applied| applied.end_offset);
+        assert_eq!(in_force(None, at(false, 7)), None);
+        assert_eq!(in_force(Some(at(true, 7)), at(false, 9)), Some(9));
+        assert_eq!(in_force(Some(at(true, 7)), at(false, 0)), Some(7), "a rejoin starts with an empty log");
     }
 
     #[test]

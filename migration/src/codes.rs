@@ -99,11 +99,12 @@ codes! {
          quorum's voters.",
         "Run kedge migrate start with --zookeeper, which sends the settings. If a broker is down, start it or \
          exclude it with --without-broker ID.";
-    pub BROKER_NOT_KEDGE 202 Block, "brokers that do not run this version of Kedge",
-        "The migration requires brokers that can switch their metadata source without a restart. The listed brokers \
-         run other software or another version, or did not answer.",
-        "Replace the listed brokers with Kedge, or upgrade them. If they already run this version, check that they \
-         are reachable.";
+    pub BROKER_NOT_KEDGE 202 Block, "brokers that cannot follow the quorum",
+        "Every broker must run this version of Kedge, or Apache Kafka 3.7 to 3.9 in migration mode. The listed \
+         brokers run something else, or did not answer.",
+        "Replace the listed brokers with Kedge, or restart Apache Kafka with \
+         zookeeper.metadata.migration.enable=true, controller.quorum.voters and controller.listener.names. If that \
+         is done already, check that they are reachable.";
     pub(crate) BROKER_ID_INVALID 203 Block, "broker IDs that were generated or are out of range",
         "A generated ID is above reserved.broker.max.id, and the broker would be rejected at its next start.",
         "To keep the ID, set broker.id=ID and broker.id.generation.enable=false in the broker's properties file and \
@@ -122,6 +123,11 @@ codes! {
         "Apache Kafka 3.x silently ignores these keys and listens on port 9092. If the broker were later replaced \
          with Apache Kafka 3.x, its address would change.",
         "In the broker's properties file, replace the old keys with the line shown.";
+    pub APACHE_BROKER_UNFIT 209 Block, "Apache Kafka brokers whose version or settings prevent a migration",
+        "An Apache Kafka broker needs release 3.7 to 3.9, the quorum's controller.quorum.voters, and \
+         inter.broker.protocol.version 3.4 or later (3.7 with several log directories). Checking its settings \
+         requires the DescribeConfigs permission on the cluster.",
+        "Correct what is shown for each broker, and restart the brokers that you changed.";
     pub QUORUM_STATE_NONE 301 Block, "the quorum was created in KRaft mode",
         "The controllers were first started without zookeeper.metadata.migration.enable=true. Such a quorum cannot \
          take over a ZooKeeper cluster once it holds brokers, topics or configs.",
@@ -135,7 +141,8 @@ codes! {
          controller.quorum.voters.";
     pub(crate) METADATA_VERSION 303 Block, "brokers that do not support the quorum's metadata.version",
         "The quorum rejects the registration of a broker that does not support the finalized metadata.version.",
-        "Format the controllers with a metadata.version that all brokers support.";
+        "Format the controllers with a metadata.version that all brokers support. Restart any Apache Kafka broker in \
+         migration mode before you start them, or it will stop.";
     pub(crate) CLUSTER_ID 304 Block, "the quorum has a different cluster ID",
         "The controllers were formatted with a cluster ID other than the one in the /cluster/id znode.",
         "Format the controllers again with the cluster ID from /cluster/id.";
@@ -198,6 +205,16 @@ codes! {
          could later become active without an authorizer.",
         "Start these nodes or make them reachable from the active controller, then run kedge migrate preflight \
          again. To migrate without a node, compare its properties file with the others before it returns.";
+    pub(crate) UNSUPPORTED_SETTINGS 420 Block, "broker settings that a Kedge controller does not support",
+        "A Kedge controller cannot load Java classes, so it would not apply a custom authorizer, policy or \
+         principal builder to the requests that brokers forward. It does not support tiered storage or a control \
+         plane listener either.",
+        "Remove these settings and restart the brokers. If the cluster needs them, migrate with Apache Kafka's own \
+         controllers.";
+    pub SETTINGS_UNCOMPARED 421 Warn, "settings of Apache Kafka brokers that could not be compared",
+        "Apache Kafka shows that these keys are set, but not their values. If the controllers have other values, \
+         permissions change with the migration, or secrets cannot be used.",
+        "Compare these keys in the properties files of the brokers and the controllers yourself.";
     pub(crate) CONTROL_LOST 501 Block, "another KRaft controller holds /controller",
         "Either this quorum has just elected a new active controller, and the problem clears in a moment, or \
          another quorum uses the same ZooKeeper path.",
@@ -232,10 +249,12 @@ codes! {
          processed.",
         "Stop the tool and repeat the change through the brokers. Then run kedge migrate acknowledge to clear this \
          warning.";
-    pub(crate) ZOOKEEPER_MODE_BROKER 509 Warn, "Apache Kafka brokers in ZooKeeper mode while the quorum is in control",
-        "The quorum sends no LeaderAndIsr or UpdateMetadata requests. It rejects the registration of these brokers, \
-         and they serve no partitions. A client that bootstraps from one of them finds no brokers and no topics.",
-        "Run Kedge on these brokers, restart them in KRaft mode, or roll back.";
+    pub(crate) ZOOKEEPER_MODE_BROKER 509 Warn, "Apache Kafka brokers on ZooKeeper that cannot follow the quorum",
+        "These brokers run without zookeeper.metadata.migration.enable=true, or the quorum refuses their \
+         registration. They serve no partitions, and a client that bootstraps from one of them finds no brokers and \
+         no topics.",
+        "Correct the reason shown, and restart these brokers in migration mode or in KRaft mode. Alternatively, \
+         run Kedge on them, or roll back.";
     pub(crate) ISR_RESTARTED 510 Block, "partitions whose in-sync replicas all restarted just before the copy",
         "The quorum knows only the earlier processes of these brokers, and would fence all of them after the copy. \
          It has returned the controller role to a broker instead.",
@@ -259,8 +278,8 @@ codes! {
         "Start a broker.";
     pub(crate) NOT_SWITCHED 606 Block, "brokers that have not switched to the metadata log",
         "After the migration is finalized, these brokers would receive no leadership changes (KAFKA-20960).",
-        "Wait for the brokers to switch. If a broker has failed since the migration started, restart it, or roll \
-         back and start again with --without-broker ID.";
+        "Restart each Apache Kafka broker in KRaft mode. A Kedge broker switches by itself. If a broker has failed \
+         since the migration started, restart it, or roll back and start again with --without-broker ID.";
     pub(crate) HELD 607 Block, "the migration is on hold",
         "An operator ran kedge migrate hold.",
         "Run kedge migrate resume.";
@@ -286,8 +305,8 @@ codes! {
     pub(crate) KRAFT_MODE_BROKER 613 Block, "brokers that run in KRaft mode",
         "A broker with process.roles=broker cannot follow a ZooKeeper controller. After a rollback, it would keep \
          acting on outdated partition leadership.",
-        "Restart these brokers as Kedge with their ZooKeeper-mode properties, or stop them and pass \
-         --without-broker ID.";
+        "Restart these brokers one at a time with the properties file that they had before KRaft mode, on Kedge or \
+         on Apache Kafka 3.7 to 3.9. Alternatively, stop them and pass --without-broker ID.";
     pub ARM_REFUSED 701 Block, "a broker rejected the migration settings",
         "The broker belongs to another cluster, is configured for another quorum, received an invalid list of \
          voters, or could not save the settings.",

@@ -7,6 +7,10 @@ use serde::{Deserialize, Serialize};
 
 use crate::{codes, readiness::Problem};
 
+/// Secrets that every node needs alike, each by its present name and its former ones.
+pub const SHARED_SECRETS: [&[&str]; 2] =
+    [&["password.encoder.secret"], &["delegation.token.secret.key", "delegation.token.master.key"]];
+
 /// What a node says of its own files. There is no secret in it: a digest of one byte tells that two nodes differ, and proves no guess.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]

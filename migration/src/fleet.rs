@@ -5,9 +5,54 @@ use std::collections::{BTreeMap, BTreeSet};
 use kedge_metadata_state::BrokerId;
 use serde::{Deserialize, Serialize};
 
+/// Which program a broker runs, and in which mode.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum BrokerKind {
+    /// Kedge, which changes its mode without a restart.
+    Kedge,
+    /// Apache Kafka on ZooKeeper, without `zookeeper.metadata.migration.enable`. It cannot follow the quorum.
+    #[serde(rename = "apache-zookeeper")]
+    ApacheZooKeeper,
+    /// Apache Kafka on ZooKeeper, with that setting. It follows whichever controller sends it metadata.
+    ApacheMigration,
+    /// Apache Kafka with `process.roles=broker`.
+    #[serde(rename = "apache-kraft")]
+    ApacheKRaft,
+    /// It does not answer, and its registration does not say.
+    #[default]
+    #[serde(other)]
+    Unknown,
+}
+
+impl BrokerKind {
+    /// It is Apache Kafka, and can become the ZooKeeper controller.
+    pub fn is_apache_on_zookeeper(self) -> bool {
+        matches!(self, BrokerKind::ApacheZooKeeper | BrokerKind::ApacheMigration)
+    }
+}
+
 /// A broker, as the active controller sees it.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct BrokerStatus {
+    /// Its program and mode.
+    #[serde(default)]
+    pub kind: BrokerKind,
+    /// The release of Apache Kafka that answers, such as `3.9` or `4.x`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub apache_release: Option<String>,
+    /// The restart that the migration needs of it next, if it needs one.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub next_restart: Option<String>,
+    /// Why the quorum refuses its registration.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub registration_refusal: Option<String>,
+    /// It is Apache Kafka in migration mode, and has accepted the quorum's metadata.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub follows_pushes: bool,
+    /// Why the quorum's latest LeaderAndIsr, UpdateMetadata or StopReplica request to it failed.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub push_failure: Option<String>,
     /// Registered with the quorum, as a migrating broker or as one that follows the log.
     pub is_registered: bool,
     /// That registration belongs to an earlier process, although the running one is registered in ZooKeeper and may have roles.
@@ -48,17 +93,48 @@ impl BrokerStatus {
         if let Some(why) = &self.unreachable {
             return Some(format!("does not answer ({why})"));
         }
+        if let Some(why) = self.registration_refusal.as_ref().filter(|_| !self.has_stale_registration) {
+            return Some(format!("cannot register with the quorum ({why})"));
+        }
+        let is_migrating_apache = self.kind == BrokerKind::ApacheMigration;
         let lack = match self {
+            broker if broker.kind == BrokerKind::ApacheZooKeeper => {
+                "runs Apache Kafka without zookeeper.metadata.migration.enable=true"
+            }
+            broker if broker.kind == BrokerKind::ApacheKRaft => "runs Apache Kafka in KRaft mode",
+            broker if is_migrating_apache && !broker.is_registered => {
+                "has not reached the quorum (check its controller.quorum.voters and controller.listener.names)"
+            }
             broker if !broker.is_armed => "has not received the migration settings",
             broker if !broker.is_registered => "is not registered with the quorum",
             // After the copy, the quorum would fence it and remove it from its ISRs, although it is healthy.
             broker if broker.has_stale_registration => "has restarted and is not registered with the quorum yet",
+            broker if is_migrating_apache && !broker.is_alive => {
+                "is fenced (it is starting, or cannot reach the active controller)"
+            }
             broker if !broker.is_alive => "is fenced",
             broker if !broker.has_read_log => "is still reading the metadata log",
             broker if !broker.has_ephemeral => "is not registered in ZooKeeper",
             _ => return None,
         };
         Some(lack.to_owned())
+    }
+
+    /// The quorum's decisions reach it, through the metadata log or through pushes.
+    pub fn follows_quorum(&self) -> bool {
+        self.follows_log || self.follows_pushes
+    }
+
+    /// See [`Self::next_restart`]. `is_copied` says whether the quorum is in control.
+    pub fn needed_restart(&self, is_copied: bool) -> Option<&'static str> {
+        match (self.kind, is_copied) {
+            (BrokerKind::ApacheZooKeeper, false) => Some("in migration mode"),
+            (BrokerKind::ApacheZooKeeper, true) => Some("now, in migration mode or KRaft mode"),
+            (BrokerKind::ApacheMigration, false) => Some("in KRaft mode, once the state is dual"),
+            (BrokerKind::ApacheMigration, true) => Some("in KRaft mode"),
+            (BrokerKind::ApacheKRaft, false) => Some("now, in migration mode"),
+            (BrokerKind::ApacheKRaft, true) | (BrokerKind::Kedge | BrokerKind::Unknown, _) => None,
+        }
     }
 }
 

@@ -92,7 +92,12 @@ impl ClusterFacts {
     ) -> ClusterFacts {
         let brokers = image.cluster.brokers.iter().map(|(id, registration)| (*id, RegisteredBroker::of(registration)));
         let replicas = image.topics.partitions().flat_map(|(_, _, partition)| partition.replicas.iter().copied());
-        let problems = metadata_problems(image).into_iter().chain(combined_nodes(image, &voters));
+        // A broker in migration mode leaves it by a restart in KRaft mode, which may be on Apache Kafka 4.
+        let awaits_restarts = image.features.zk_migration_state == ZkMigrationState::Migration
+            && image.cluster.apache_brokers_in_migration_mode().next().is_some();
+        let mut problems = metadata_problems(image);
+        problems.retain(|problem| !(awaits_restarts && problem.code == codes::HANDOVER_NOT_FINALIZED));
+        let problems = problems.into_iter().chain(combined_nodes(image, &voters));
         ClusterFacts {
             cluster_id,
             problems: problems.map(|problem| ProblemView::from(&problem)).collect(),

@@ -7,6 +7,7 @@
 //! - [`decide`]: the driver, a state machine that takes an event and returns actions.
 //! - [`runtime`]: runs the driver on the active controller and performs its actions.
 //! - [`readiness`] and [`files`]: the checks of `kedge migrate preflight`, which also run before the copy.
+//! - [`apache_brokers`]: the same checks for Apache Kafka brokers, from what DescribeConfigs shows of them.
 //! - [`codes`]: the `KM` codes, each with its cause and fix.
 //! - [`reconcile`]: computes the records for the initial copy, for dual-write and for repairs.
 //! - [`verify`]: compares the metadata in ZooKeeper with the quorum's.
@@ -15,6 +16,7 @@
 //! - [`handover`]: the checks of `kedge handover check`, before Apache Kafka 4 replaces Kedge.
 //! - [`node_api`]: the requests that Kedge's nodes and tools send each other.
 
+pub mod apache_brokers;
 pub mod codes;
 pub mod decide;
 pub mod files;

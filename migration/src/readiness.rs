@@ -10,8 +10,10 @@ use kedge_metadata_store::{BadContent, Progress};
 pub use kedge_metadata_store::{MigrationZnode, UncarriedCounts};
 
 use crate::{
+    apache_brokers::{self, ApacheFindings},
     codes::{self, Code, Severity},
     files::{self, Files},
+    fleet::BrokerKind,
 };
 
 /// Default of `reserved.broker.max.id`: ids above it may have been generated.
@@ -74,6 +76,8 @@ pub struct Findings {
     pub cluster_id: String,
     /// Brokers that are registered, that hold a replica, or both.
     pub brokers: BTreeMap<BrokerId, BrokerFindings>,
+    /// Those of them that answer as Apache Kafka.
+    pub apache_brokers: BTreeMap<BrokerId, ApacheFindings>,
     /// Replicas by broker that some topic assigns.
     pub replicas: BTreeMap<BrokerId, usize>,
     /// Partitions whose ISR is not full, with the replicas that are not in it, or that have no leader, with those that could lead.
@@ -132,7 +136,9 @@ pub fn check(findings: &Findings) -> Vec<Problem> {
     brokers(findings, &mut problems);
     quorum(findings, &mut problems);
     carry(&findings.uncarried, &mut problems);
-    files::check(&findings.files, &mut problems);
+    let voters = findings.quorum.iter().flat_map(|quorum| quorum.controllers.keys().copied()).collect();
+    apache_brokers::check(&findings.apache_brokers, &voters, &mut problems);
+    files::check(&apache_brokers::with_files_of(&findings.apache_brokers, &findings.files), &mut problems);
     let kept = findings.consumer_offsets.iter().map(|(group, offsets)| format!("{group} ({offsets} offsets)"));
     problems.push(Problem::new(codes::ZOOKEEPER_OFFSETS, kept));
     problems.retain(|problem| problem.count > 0);
@@ -176,12 +182,23 @@ fn brokers(findings: &Findings, problems: &mut Vec<Problem>) {
     let with_meta_v1 = live().filter(|(_, broker)| broker.meta_properties_v1 > 0);
     problems.push(Problem::new(codes::META_PROPERTIES_V1, with_meta_v1.map(|(broker_id, _)| named(broker_id))));
     let foreign = live().filter(|(_, broker)| broker.is_kedge_of_this_version != Some(true));
-    problems.push(Problem::new(codes::BROKER_NOT_KEDGE, foreign.map(|(broker_id, _)| named(broker_id))));
+    let unable =
+        foreign.filter_map(|(broker_id, _)| match findings.apache_brokers.get(broker_id).map(|it| it.broker) {
+            None => Some(named(broker_id)),
+            Some(apache) if apache.kind == BrokerKind::ApacheMigration => None,
+            Some(apache) => {
+                Some(format!("broker {broker_id} (Apache Kafka {}, not in migration mode)", apache.release_name()))
+            }
+        });
+    problems.push(Problem::new(codes::BROKER_NOT_KEDGE, unable));
     if !findings.arming_follows {
         let unarmed = live().filter(|(_, broker)| broker.is_kedge_of_this_version == Some(true) && !broker.is_armed);
         problems.push(Problem::new(codes::BROKER_NOT_ARMED, unarmed.map(|(broker_id, _)| named(broker_id))));
     }
-    let invalid = findings.brokers.iter().filter(|(broker_id, broker)| **broker_id < 0 || broker.has_generated_id);
+    let invalid = findings.brokers.iter().filter(|(broker_id, broker)| {
+        let settings = findings.apache_brokers.get(broker_id).and_then(ApacheFindings::known_settings);
+        **broker_id < 0 || settings.map_or(broker.has_generated_id, |settings| settings.reserves(**broker_id))
+    });
     problems.push(Problem::new(codes::BROKER_ID_INVALID, invalid.map(|(broker_id, _)| named(broker_id))));
     let dead = findings.replicas.iter().filter(|(broker_id, _)| {
         !accepted(broker_id) && !findings.brokers.get(broker_id).is_some_and(|broker| broker.has_ephemeral)
@@ -225,7 +242,8 @@ fn quorum(findings: &Findings, problems: &mut Vec<Problem>) {
     }
     if let Some(level) = quorum.metadata_version {
         let outside = findings.brokers.iter().filter_map(|(broker_id, broker)| {
-            let (lowest, highest) = broker.metadata_versions?;
+            let apache = findings.apache_brokers.get(broker_id).filter(|found| found.broker.can_migrate());
+            let (lowest, highest) = broker.metadata_versions.or_else(|| apache?.broker.metadata_versions())?;
             (!(lowest..=highest).contains(&level))
                 .then(|| format!("broker {broker_id} supports {lowest} to {highest}, finalized is {level}"))
         });
@@ -279,11 +297,11 @@ pub fn is_our_progress(
 }
 
 #[cfg(test)]
-mod tests {
+pub(crate) mod tests {
     use super::*;
 
     /// Three live, armed Kedge brokers and a quorum that is ready.
-    fn clean() -> Findings {
+    pub(crate) fn clean() -> Findings {
         let broker = BrokerFindings {
             has_ephemeral: true,
             is_kedge_of_this_version: Some(true),
@@ -395,7 +413,7 @@ mod tests {
             &[
                 "KM106 a log directory has a meta.properties file of version 1 (1): broker 2",
                 "KM201 brokers without the migration settings (1): broker 0",
-                "KM202 brokers that do not run this version of Kedge (1): broker 1",
+                "KM202 brokers that cannot follow the quorum (1): broker 1",
             ],
         );
         check_with(
@@ -510,6 +528,8 @@ mod tests {
         findings.consumer_offsets.insert("group".to_owned(), 1);
         findings.files = files::tests::nodes_that_disagree();
         findings.files.unchecked.push("controller 101".to_owned());
+        let unfit = [("inter.broker.protocol.version", "3.3"), ("create.topic.policy.class.name", "Policy")];
+        findings.apache_brokers.insert(4, apache_brokers::tests::migrating(&unfit, &["password.encoder.secret"]));
         let broker = findings.files.brokers.get_mut(&1).expect("there");
         broker.controller_settings.insert("num.partitions".to_owned(), "3".to_owned());
         let quorum = findings.quorum.as_mut().expect("there");

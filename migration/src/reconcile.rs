@@ -324,6 +324,11 @@ impl MirrorQueue {
         self.mirrored.map(|mirrored| mirrored.last_offset)
     }
 
+    /// What the tree is known to hold.
+    pub fn tree(&self) -> Option<&Arc<Image>> {
+        self.base.as_ref()
+    }
+
     /// The latest image of the log.
     pub fn latest(&self) -> Option<&Arc<Image>> {
         self.latest.as_ref().map(|(image, _)| image)

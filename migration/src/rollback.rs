@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::{
     codes,
-    fleet::{BrokerStatus, Fleet},
+    fleet::{BrokerKind, BrokerStatus, Fleet},
     readiness::Problem,
     reconcile::CanHold,
 };
@@ -53,15 +53,28 @@ pub fn problems(input: RollbackInput<'_>) -> Vec<Problem> {
     if !input.order.accept_loss {
         problems.push(Problem::new(codes::WOULD_BE_LOST, losses(input.image, input.can_hold)));
     }
-    if successor(input.fleet, input.order.successor, None).is_none() {
+    let can_be_elected = |broker: &BrokerStatus| broker.kind.is_apache_on_zookeeper() && broker.has_ephemeral;
+    if successor(input.fleet, input.order.successor, None).is_none()
+        && !input.fleet.brokers.values().any(can_be_elected)
+    {
         problems.push(Problem::new(codes::NO_SUCCESSOR, ["no live broker".to_owned()]));
     }
     // `--without-broker` is for dead brokers, and these are running.
     let kraft_only = input.fleet.brokers.iter().filter(|(_, broker)| broker.is_kraft_only);
-    problems
-        .push(Problem::new(codes::KRAFT_MODE_BROKER, kraft_only.map(|(broker_id, _)| format!("broker {broker_id}"))));
+    problems.push(Problem::new(codes::KRAFT_MODE_BROKER, kraft_only.map(|(id, broker)| with_needed_file(*id, broker))));
     problems.retain(|problem| problem.count > 0);
     problems
+}
+
+/// A broker in KRaft mode, and what its properties file needs before a rollback.
+fn with_needed_file(broker_id: BrokerId, broker: &BrokerStatus) -> String {
+    if broker.kind != BrokerKind::ApacheKRaft {
+        return format!("broker {broker_id}");
+    }
+    format!(
+        "broker {broker_id} (needs its file with broker.id={broker_id}, zookeeper.connect and \
+         zookeeper.metadata.migration.enable=true, and without process.roles)"
+    )
 }
 
 /// A killed process keeps its znode until its session expires. Until then the new process cannot register, and after a rollback it
@@ -70,6 +83,10 @@ fn missing_registration(broker_id: BrokerId, broker: &BrokerStatus) -> Option<St
     match (broker.has_ephemeral, broker.lacks_zookeeper_registration) {
         (false, _) => Some(format!("broker {broker_id}")),
         (true, true) => Some(format!("broker {broker_id} (its znode belongs to an earlier process)")),
+        // Apache Kafka creates its znode without waiting to be removed from the ISRs of its predecessor.
+        (true, false) if broker.is_foreign && broker.has_stale_registration => {
+            Some(format!("broker {broker_id} (it has restarted, and is not registered with the quorum yet)"))
+        }
         (true, false) => None,
     }
 }
@@ -85,14 +102,18 @@ pub fn pending(fleet: &Fleet, without_brokers: &[BrokerId], lowest_epoch: Option
     };
     let awaited = fleet.brokers.iter().filter(|(broker_id, broker)| {
         let is_required = **broker_id == controller_id || !without_brokers.contains(broker_id);
-        // Apache Kafka cannot be asked.
-        is_required && broker.has_ephemeral && !broker.is_foreign
+        // Without the migration settings, Apache Kafka has not followed the quorum, and is not asked.
+        let can_be_asked = !broker.is_foreign || broker.kind == BrokerKind::ApacheMigration;
+        is_required && broker.has_ephemeral && can_be_asked
     });
     let missing = awaited.filter_map(|(broker_id, broker)| {
         if let Some(why) = &broker.unreachable {
             return Some(format!("broker {broker_id} does not answer ({why})"));
         }
-        let follows = broker.zk_controller_epoch.map_or(!broker.follows_log, |accepted| accepted == epoch);
+        let follows = match broker.zk_controller_epoch {
+            Some(accepted) => accepted == epoch,
+            None => !broker.follows_log && !broker.is_foreign,
+        };
         (!follows).then(|| format!("broker {broker_id} has not accepted controller {controller_id} (epoch {epoch})"))
     });
     missing.collect()
@@ -104,13 +125,15 @@ pub fn losses(image: &Image, can_hold: CanHold) -> Vec<String> {
     everything.iter().filter(|record| !can_hold(record)).map(Record::to_string).collect()
 }
 
-/// The broker to take over: the wanted one if it can, else the lowest that can. `failed` has just been tried in vain.
+/// The Kedge broker to take over: the wanted one if it can, else the lowest that can. `failed` has just been tried in vain.
 ///
 /// It has to answer. A fenced broker, or one without a znode, is only a worse choice: a frozen controller lifts no fence, a broker
 /// that restarted during the rollback registers only after the hand-over, and somebody has to take over.
 pub fn successor(fleet: &Fleet, wanted: Option<BrokerId>, failed: Option<BrokerId>) -> Option<BrokerId> {
     // Only a broker that is registered somewhere has an address, and so has been asked.
-    let can = |broker: &BrokerStatus| (broker.has_ephemeral || broker.is_registered) && broker.unreachable.is_none();
+    let answers =
+        |broker: &BrokerStatus| (broker.has_ephemeral || broker.is_registered) && broker.unreachable.is_none();
+    let can = |broker: &BrokerStatus| answers(broker) && !broker.is_foreign;
     let able = fleet.brokers.iter().filter(|(_, broker)| can(broker));
     // The one that failed may be the only one left; then it is asked again.
     let best = able.min_by_key(|(broker_id, broker)| {

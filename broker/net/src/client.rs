@@ -87,6 +87,8 @@ pub struct NodeConnection {
     last_used: Instant,
     client_id: String,
     addressee: Option<i32>,
+    /// A closed connection is replaced without the caller noticing.
+    reopens: bool,
     next_correlation_id: i32,
     /// What the peer lists in ApiVersions, once it was asked.
     served: Option<BTreeMap<ApiKey, RangeInclusive<i16>>>,
@@ -112,6 +114,7 @@ impl NodeConnection {
             last_used: Instant::now(),
             client_id: client_id.to_owned(),
             addressee: None,
+            reopens: true,
             next_correlation_id: 0,
             served: None,
             is_apache_voter: None,
@@ -122,6 +125,18 @@ impl NodeConnection {
     /// asks anew where the name leads.
     pub fn meant_for(self, node_id: i32) -> NodeConnection {
         NodeConnection { addressee: Some(node_id), ..self }
+    }
+
+    /// Lets calls fail once the connection is closed, so that they all reach the same process.
+    pub fn without_reopening(self) -> NodeConnection {
+        NodeConnection { reopens: false, ..self }
+    }
+
+    /// Whether the next request can be sent on the present connection.
+    pub async fn is_open(&mut self) -> bool {
+        // Nothing is due between two requests: what can be read is the end, or the late answer to a request that was given up.
+        let is_logged_in = self.until.is_none_or(|until| Instant::now() < until);
+        is_logged_in && self.last_used.elapsed() < IDLE_MAX && self.stream.is_quiet().await
     }
 
     /// The newest version of an API that the peer serves and this node speaks. The peer is asked once for each connection.
@@ -170,10 +185,11 @@ impl NodeConnection {
     }
 
     async fn reopen_if_closed(&mut self, deadline: Duration) -> Result<(), ClientError> {
-        // Nothing is due between two requests: what can be read is the end, or the late answer to a request that was given up.
-        let is_logged_in = self.until.is_none_or(|until| Instant::now() < until);
-        if is_logged_in && self.last_used.elapsed() < IDLE_MAX && self.stream.is_quiet().await {
+        if self.is_open().await {
             return Ok(());
+        }
+        if !self.reopens {
+            return Err(ClientError::Unreachable(Box::new(io::Error::from(io::ErrorKind::NotConnected).into())));
         }
         let opened = NodeConnection::connect(&self.connector, &self.address, &self.client_id, deadline).await;
         let opened = opened.map_err(|error| ClientError::Unreachable(Box::new(error)))?;

@@ -11,6 +11,7 @@
 //!
 //! For outgoing requests, [`client`] uses a connection that a [`connector`] opens.
 
+pub mod apache_probes;
 pub mod blocking;
 pub mod client;
 pub mod clock;

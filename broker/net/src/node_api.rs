@@ -9,7 +9,7 @@ use std::{convert::Infallible, future::Future, io::ErrorKind, time::Duration};
 use bytes::Bytes;
 use kedge_protocol::{
     ApiKey,
-    messages::{ApiVersionsRequest, api_versions_response::ApiVersion},
+    messages::{ApiVersionsRequest, ApiVersionsResponse, api_versions_response::ApiVersion},
 };
 use serde::{Serialize, de::DeserializeOwned};
 use tokio::time::sleep;
@@ -49,6 +49,8 @@ pub enum NodeCallError {
         address: String,
         /// What went wrong.
         problem: String,
+        /// Its answer to ApiVersions, if that lists only Kafka's APIs.
+        served: Option<Box<ApiVersionsResponse>>,
     },
 }
 
@@ -123,19 +125,19 @@ pub async fn call<Q: Serialize, A: DeserializeOwned>(
     timeout: Duration,
 ) -> Result<A, NodeCallError> {
     let failed = |source: ClientError| NodeCallError::Client { address: address.to_owned(), source };
-    let foreign = |problem: String| NodeCallError::Foreign { address: address.to_owned(), problem };
+    let foreign = |problem: String, served| NodeCallError::Foreign { address: address.to_owned(), problem, served };
     let body = serde_json::to_vec(request).expect("a request has string keys only");
     let mut connection = NodeConnection::connect(connector, address, "kedge", timeout).await.map_err(failed)?;
     let served = match connection.call(3, &own_identity(), timeout).await {
         // Before 2.4, Apache Kafka answers in version 0.
-        Err(ClientError::Decode(problem)) => return Err(foreign(problem.to_string())),
+        Err(ClientError::Decode(problem)) => return Err(foreign(problem.to_string(), None)),
         served => served.map_err(failed)?,
     };
     if served.api_keys.iter().all(|api| api.api_key != NODE_API.0) {
-        return Err(foreign("it supports only the standard Kafka APIs".to_owned()));
+        return Err(foreign("it supports only the standard Kafka APIs".to_owned(), Some(Box::new(served))));
     }
     let mut answer = connection.exchange(NODE_API, 0, Bytes::from(body), timeout).await.map_err(failed)?;
-    serde_json::from_slice(&answer.take_rest()).map_err(|problem| foreign(problem.to_string()))
+    serde_json::from_slice(&answer.take_rest()).map_err(|problem| foreign(problem.to_string(), None))
 }
 
 /// Asks for what takes as long as the cluster is large. No clock ends the wait while the node shows on a second connection that it is

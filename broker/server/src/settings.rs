@@ -40,6 +40,7 @@ pub fn controller_settings(config: &KafkaConfig, cluster_id: &str) -> Settings {
         auto_leader_rebalance_enable: config.auto_leader_rebalance_enable,
         leader_imbalance_per_broker_percentage: config.leader_imbalance_per_broker_percentage,
         zookeeper_metadata_migration_enable: config.zookeeper_metadata_migration_enable,
+        inter_broker_listener_name: push_listener_name(config),
         bootstrap_metadata_version: MetadataVersion::LATEST,
         bootstrap_scram_users: Vec::new(),
         has_password_encoder_secret: config
@@ -63,6 +64,15 @@ pub fn controller_settings(config: &KafkaConfig, cluster_id: &str) -> Settings {
                 ..=config.group_consumer_max_heartbeat_interval_ms,
         },
         static_configs: config.static_configs.clone(),
+    }
+}
+
+/// The listener on which a controller sends metadata to brokers in ZooKeeper mode. A dedicated controller may name none, and then uses
+/// Kafka's default.
+pub fn push_listener_name(config: &KafkaConfig) -> String {
+    match config.inter_broker_listener_name.as_str() {
+        "" => "PLAINTEXT".to_owned(),
+        name => name.to_owned(),
     }
 }
 

@@ -151,6 +151,22 @@ pub fn replicas_offline(context: &mut Context<'_>, broker_id: BrokerId, replicas
     Decision { units: units.collect(), response: () }
 }
 
+/// Gives these partitions a new leader epoch under the same leader. Only then does a follower on Apache Kafka start its fetcher.
+pub fn raise_leader_epochs(context: &mut Context<'_>, partitions: &[TopicIdPartition]) -> Decision<()> {
+    let units = partitions.iter().filter_map(|at| {
+        // A leader in the record raises the epoch, even if it is the same one.
+        let leader = context.image.topics.partition(&at.topic_id, at.partition_id)?.leader;
+        let record = PartitionChangeRecord {
+            topic_id: at.topic_id,
+            partition_id: at.partition_id,
+            leader,
+            ..Default::default()
+        };
+        Some(partition_unit(*at, record))
+    });
+    Decision { units: units.collect(), response: () }
+}
+
 /// Elects a leader for each partition without one, counting the arriving broker as alive. Partitions that nobody has
 /// decided on yet (ZooKeeper: no `state` znode) get their first state. A topic that waits for its deletion is left alone.
 pub(crate) fn revisit_leaderless(image: &Image, settings: &Settings, arriving: Option<BrokerId>) -> Vec<DecisionUnit> {

@@ -33,6 +33,8 @@ pub struct Settings {
     pub leader_imbalance_per_broker_percentage: i32,
     /// `zookeeper.metadata.migration.enable`: a new quorum starts in PRE_MIGRATION.
     pub zookeeper_metadata_migration_enable: bool,
+    /// `inter.broker.listener.name`: where the quorum reaches Apache Kafka brokers in migration mode.
+    pub inter_broker_listener_name: String,
     /// The level a new quorum is formatted at.
     pub bootstrap_metadata_version: MetadataVersion,
     /// Users whom it was formatted with.
@@ -68,6 +70,7 @@ impl Settings {
             auto_leader_rebalance_enable: true,
             leader_imbalance_per_broker_percentage: 10,
             zookeeper_metadata_migration_enable: false,
+            inter_broker_listener_name: "PLAINTEXT".to_owned(),
             bootstrap_metadata_version: MetadataVersion::LATEST,
             bootstrap_scram_users: Vec::new(),
             controller_quota_window_num: 11,

@@ -26,10 +26,11 @@ pub fn is_segment_too_small(value: &str) -> bool {
     value.trim().parse::<i64>().is_ok_and(|bytes| bytes < SEGMENT_BYTES_MIN)
 }
 
-/// Whether a KRaft-mode broker runs Apache Kafka. Every version of it supports a lower metadata.version than Kedge does.
+/// Whether a broker runs Apache Kafka. In KRaft mode, every version of it supports a lower metadata.version than Kedge does.
 pub fn is_apache_kafka(broker: &BrokerRegistration) -> bool {
     let levels = broker.features.get(METADATA_VERSION_FEATURE);
-    levels.is_some_and(|(lowest, _)| *lowest < MetadataVersion::MIN.feature_level())
+    broker.is_apache_in_migration_mode()
+        || levels.is_some_and(|(lowest, _)| *lowest < MetadataVersion::MIN.feature_level())
 }
 
 /// Whether a broker runs Apache Kafka 4.0 or later.

@@ -14,6 +14,7 @@
 //!
 //! A broker does not use a [`MetadataStore`] directly. It receives a stream of deltas, and it sends requests to the controller.
 
+mod broker_contact;
 pub mod contract;
 pub mod handover;
 pub mod member;
@@ -23,6 +24,7 @@ pub mod planted;
 pub mod quorum_log;
 pub mod suite;
 
+pub use broker_contact::{PushProgress, RefusedRegistration};
 pub use contract::*;
 pub use member::*;
 pub use quorum_log::*;

@@ -370,6 +370,11 @@ pub trait Mirror: Send + Sync {
     /// Raises dataVersions of `state` znodes by repeated fenced writes.
     async fn pad(&self, claim: &Claim, partitions: Vec<PartitionPad>) -> Result<(), CommitError>;
 
+    /// Ends the quorum's claim without naming a successor, so that the brokers elect a controller. One multi raises
+    /// `/controller_epoch` to at least `highest_stamp` and deletes `/controller` and `/migration`. It applies only while
+    /// `/controller_epoch` has this dataVersion. Without `highest_stamp`, every `state` znode is read for it.
+    async fn release(&self, highest_stamp: Option<i32>, controller_epoch_zk_version: i32) -> Result<(), ClaimError>;
+
     /// Closes the session; `/controller` and `/migration` stay. A later call opens a new one.
     async fn close(&self);
 }

@@ -26,6 +26,10 @@ pub enum PlantedBug {
     ListenersWaitForRegistration,
     /// A broker that still follows the log after a rollback refuses the controller's requests, which are then not sent again.
     EarlyPushIsRefused,
+    /// A new active controller pushes to Apache Kafka brokers in the controller epoch of its predecessor.
+    PushEpochIsNotRaised,
+    /// A rollback takes an Apache Kafka broker for up to date, although it has not answered every push.
+    UnansweredPushIsIgnored,
     /// A quorum leader keeps its role without a majority.
     LeaderNeverResigns,
     /// A voter that leaves openraft may vote again in the same epoch.

@@ -23,7 +23,7 @@ use crate::{
     plan::{PlanError, PlanInput, PlanMode, plan, schedule},
     reader::Reader,
     store::{can_hold, now_ms},
-    takeover::epoch_of,
+    takeover::{epoch_of, release},
     tree::{self, ReadTree, Tree},
     zk::{CreateKind, MultiError, Op, OpResult, Zk, ZkError, ZkEvents},
     znodes,
@@ -326,7 +326,9 @@ impl Mirror for ZooKeeperMirror {
                 diff_holdable(&before, &wanted.image, DiffScope::Shared, &|record| can_hold(record) != Held::No);
             let mut delta = Delta::new(&before);
             delta.replay_all(&records).expect("a difference replays");
-            let (after, touched) = delta.apply();
+            let (mut after, touched) = delta.apply();
+            // The plan depends on the kinds of brokers, which only the quorum's registrations show.
+            after.cluster = wanted.image.cluster.clone();
             for topic in touched.topics_deleted.values() {
                 let zk = self.session(&mut state).await.map_err(|error| CommitError::Unavailable(error.to_string()))?;
                 let mut reader = Reader { zk: &zk, armed: None };
@@ -445,6 +447,21 @@ impl Mirror for ZooKeeperMirror {
             }
         }
     }
+
+    async fn release(&self, highest_stamp: Option<i32>, controller_epoch_zk_version: i32) -> Result<(), ClaimError> {
+        let mut state = self.state.lock().await;
+        let highest_stamp = match highest_stamp {
+            Some(known) => known,
+            None => {
+                self.refresh(&mut state).await.map_err(|error| ClaimError::Unavailable(error.into_cause()))?;
+                state.tree.decode().highest_stamp
+            }
+        };
+        let zk = self.session(&mut state).await.map_err(claim_error)?;
+        let control = read_control(&zk).await.map_err(claim_error)?;
+        release(&*zk, &control, highest_stamp, controller_epoch_zk_version).await
+    }
+
     async fn close(&self) {
         let mut state = self.state.lock().await;
         (state.image, state.tree.changes) = (None, None);

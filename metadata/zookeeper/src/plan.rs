@@ -192,6 +192,10 @@ impl<'a> Planner<'a> {
             Some(_) => {}
             None => ops.push(Op::create(config_path, config)),
         }
+        // After a failover, the new controller may have told these brokers of the topic before its configs were stored.
+        if self.input.after.cluster.apache_brokers_in_migration_mode().next().is_some() {
+            ops.push(config_notice(&format!("topics/{name}")));
+        }
         ops.push(Op::create(topic_path, topic_znode(topic).encode()));
         // Kafka before 2.8 drops the id from the topic's znode; this one's data it neither reads nor writes.
         let kept = if oldest_peer_version::is_provisional(topic.topic_id) {
@@ -358,7 +362,7 @@ impl<'a> Planner<'a> {
         }
     }
 
-    /// The entity's znode, then the notice that makes brokers read it. A topic that is created needs no notice.
+    /// The entity's znode, then the notice that makes brokers read it. [`Self::create_topic`] writes the config of a new topic.
     fn change_configs(&mut self) -> Result<(), PlanError> {
         if self.input.mode == PlanMode::Mirror && has_bug(PlantedBug::PlanLeavesConfigsOut) {
             return Ok(());
@@ -384,13 +388,8 @@ impl<'a> Planner<'a> {
                 Some(node) => Op::set(path, znodes::encode_config(&config), Some(node.stat.zk_version)),
                 None => Op::create(path, znodes::encode_config(&config)),
             };
-            let notice = Op::Create {
-                path: znodes::CONFIG_CHANGE_PREFIX.to_owned(),
-                data: znodes::encode_config_change(&entity),
-                kind: CreateKind::PersistentSequential,
-            };
             let lane = if is_topic { format!("topic {}", resource.resource_name) } else { format!("config {entity}") };
-            self.lane(&lane).extend([ops, notice]);
+            self.lane(&lane).extend([ops, config_notice(&entity)]);
         }
         Ok(())
     }
@@ -550,6 +549,15 @@ pub fn topic_znode(topic: &TopicImage) -> TopicZnode {
 fn config_of(image: &Image, resource: &ConfigResource) -> BTreeMap<String, String> {
     let config = image.configs.by_resource.get(resource);
     config.map(|config| config.iter().map(|(key, value)| (key.clone(), value.clone())).collect()).unwrap_or_default()
+}
+
+/// Makes brokers read the configs of an entity such as `topics/orders`.
+fn config_notice(entity: &str) -> Op {
+    Op::Create {
+        path: znodes::CONFIG_CHANGE_PREFIX.to_owned(),
+        data: znodes::encode_config_change(entity),
+        kind: CreateKind::PersistentSequential,
+    }
 }
 
 fn encode_config(image: &Image, resource_type: ConfigResourceType, name: &str) -> Vec<u8> {

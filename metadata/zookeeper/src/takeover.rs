@@ -1,5 +1,5 @@
-//! `/controller` taken from another: the successor broker's half of a rollback (`docs/decisions/0004-the-switch.md`, Back5), and the
-//! end of a dead broker's term. One multi each.
+//! `/controller` taken from another: the successor broker's half of a rollback (`docs/decisions/0004-the-switch.md`, Back5), the same
+//! step without a successor, and the end of a dead broker's term. One multi each.
 
 use std::sync::Arc;
 
@@ -85,6 +85,28 @@ pub(crate) async fn take_over(
         }
     }
     Err(ClaimError::Raced("the controller znodes changed during every attempt".to_owned()))
+}
+
+/// Deletes the quorum's `/controller` and `/migration`, as `control` shows them. The broker that wins the following election adds one
+/// to `/controller_epoch`, which puts it above `highest_stamp`.
+pub(crate) async fn release(
+    zk: &dyn Zk,
+    control: &Tree,
+    highest_stamp: i32,
+    controller_epoch_zk_version: i32,
+) -> Result<(), ClaimError> {
+    let (controller_epoch, _) = epoch_of(control)?;
+    if tree::read_controller(control).map_err(ClaimError::Refused)?.kraft_controller_epoch < 0 {
+        return Err(ClaimError::Raced("the quorum no longer holds /controller".to_owned()));
+    }
+    let epoch = znodes::encode_controller_epoch(controller_epoch.max(highest_stamp));
+    let mut ops = vec![Op::set(znodes::CONTROLLER_EPOCH, epoch, Some(controller_epoch_zk_version))];
+    let present = [znodes::CONTROLLER, znodes::MIGRATION];
+    ops.extend(present.into_iter().filter_map(|path| Some(Op::delete(path, Some(control.zk_version(path)?)))));
+    zk.multi(ops).await.map(drop).map_err(|failed| match failed.error {
+        ZkError::BadVersion | ZkError::NoNode => ClaimError::Raced("the controller znodes changed".to_owned()),
+        error => ClaimError::Unavailable(error.to_string()),
+    })
 }
 
 /// Deletes `/controller` if it is that broker's ephemeral.

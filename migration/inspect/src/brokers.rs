@@ -4,15 +4,19 @@ use std::{collections::BTreeMap, time::Duration};
 
 use kedge_metadata_state::BrokerId;
 use kedge_migration::{
+    apache_brokers::ApacheFindings,
+    decide::BrokerKind,
     node_api::{ARMED_ALREADY, ArmOrder, NodeDescription, NodeReply, NodeRequest, ProblemView},
     runtime::ports::Silence,
 };
 use kedge_net::{
     connector::SharedConnector,
-    node_api::{KEDGE_VERSION, call},
+    node_api::{KEDGE_VERSION, NodeCallError, call},
 };
 use kedge_tree_reader::{BrokerSummary, Summary};
 use tokio::task::JoinSet;
+
+use crate::apache;
 
 /// One question to a broker.
 const ASK_TIMEOUT: Duration = Duration::from_secs(5);
@@ -26,12 +30,19 @@ pub struct AskedBroker {
     pub way: Option<(SharedConnector, String)>,
     /// What it said, or why it could not be asked.
     pub answer: Result<Box<NodeDescription>, String>,
+    /// What is known of it, if it answered as Apache Kafka.
+    pub apache: Option<ApacheFindings>,
 }
 
 impl AskedBroker {
     /// It is a Kedge of this version.
     pub fn is_ours(&self) -> bool {
         self.answer.as_ref().is_ok_and(|node| node.kedge_version == KEDGE_VERSION)
+    }
+
+    /// It is Apache Kafka in migration mode, which has the migration settings from its properties file.
+    pub fn is_migrating_apache(&self) -> bool {
+        self.apache.as_ref().is_some_and(|found| found.broker.kind == BrokerKind::ApacheMigration)
     }
 }
 
@@ -55,17 +66,24 @@ async fn ask_broker(connectors: &Connectors, broker_id: BrokerId, broker: &Broke
         for endpoint in broker.endpoints.iter().filter(|endpoint| endpoint.security_protocol == *protocol) {
             let address = endpoint.address();
             match describe(connector, broker_id, &address, ASK_TIMEOUT).await {
-                Ok(node) => return AskedBroker { way: Some((connector.clone(), address)), answer: Ok(node) },
+                Ok(node) => {
+                    return AskedBroker { way: Some((connector.clone(), address)), answer: Ok(node), apache: None };
+                }
+                Err(Silence { why, apache: Some(broker), .. }) => {
+                    let found = apache::inspect(connector, broker_id, &address, broker).await;
+                    return AskedBroker { way: None, answer: Err(why), apache: Some(found) };
+                }
                 Err(silence) => silences.push(silence.why),
             }
         }
         if !silences.is_empty() {
-            return AskedBroker { way: None, answer: Err(silences.join("; ")) };
+            return AskedBroker { way: None, answer: Err(silences.join("; ")), apache: None };
         }
     }
     AskedBroker {
         way: None,
         answer: Err("the broker has no listener whose security protocol is configured in --command-config".to_owned()),
+        apache: None,
     }
 }
 
@@ -73,6 +91,11 @@ async fn ask_broker(connectors: &Connectors, broker_id: BrokerId, broker: &Broke
 pub fn descriptions(brokers: &BTreeMap<BrokerId, AskedBroker>) -> BTreeMap<BrokerId, Option<NodeDescription>> {
     let described = |asked: &AskedBroker| asked.answer.as_ref().ok().map(|node| (**node).clone());
     brokers.iter().map(|(broker_id, asked)| (*broker_id, described(asked))).collect()
+}
+
+/// Those of them that answered as Apache Kafka.
+pub fn apache_findings(brokers: &BTreeMap<BrokerId, AskedBroker>) -> BTreeMap<BrokerId, ApacheFindings> {
+    brokers.iter().filter_map(|(broker_id, asked)| Some((*broker_id, asked.apache.clone()?))).collect()
 }
 
 /// A plain listener if there is one: it is the only kind that can be spoken to without keys.
@@ -88,7 +111,7 @@ pub async fn describe(
     address: &str,
     timeout: Duration,
 ) -> Result<Box<NodeDescription>, Silence> {
-    let silence = |why, is_foreign| Err(Silence { why, is_foreign });
+    let silence = |why, is_foreign| Err(Silence { why, is_foreign, apache: None });
     match call(connector, address, &NodeRequest::Describe, timeout).await {
         // The address of a broker that is gone may be another's by now.
         Ok(NodeReply::Described(node)) if node.node_id != broker_id => {
@@ -99,7 +122,13 @@ pub async fn describe(
             silence(format!("{address}: {}", problems.iter().map(refusal).collect::<Vec<_>>().join("; ")), false)
         }
         Ok(_) => silence(format!("{address} did not identify itself as a Kedge node"), true),
-        Err(error) => silence(error.to_string(), error.is_foreign()),
+        Err(error) => {
+            let apache = match &error {
+                NodeCallError::Foreign { served: Some(served), .. } => apache::identify(served),
+                _ => None,
+            };
+            Err(Silence { why: error.to_string(), is_foreign: error.is_foreign(), apache })
+        }
     }
 }
 

@@ -7,15 +7,19 @@ use std::{collections::BTreeMap, io::ErrorKind, time::Duration};
 use kedge_metadata_state::BrokerId;
 use kedge_migration::{
     codes,
+    decide::BrokerKind,
     files::ClosedWay,
     node_api::{NodeReply, NodeRequest, Ways},
 };
 use kedge_net::{
-    client::ClientError,
+    apache_probes::{self, ProbeError},
+    client::{ClientError, NodeConnection},
     connector::SharedConnector,
     node_api::{NodeCallError, call},
 };
 use tokio::task::JoinSet;
+
+use crate::apache;
 
 /// How long a node may take for each step of letting another one in.
 const WAY_TIMEOUT: Duration = Duration::from_secs(3);
@@ -54,13 +58,31 @@ pub async fn closed(connector: &SharedConnector, role: &str, nodes: &BTreeMap<Br
 
 async fn try_way(connector: SharedConnector, to: String, address: String) -> Option<ClosedWay> {
     // Every Kedge answers this, if only by a refusal.
-    if let Err(error) = call::<_, NodeReply>(&connector, &address, &NodeRequest::Describe, WAY_TIMEOUT).await {
-        return is_turned_away(&error).then(|| ClosedWay { to, why: error.to_string(), is_denied: false });
+    match call::<_, NodeReply>(&connector, &address, &NodeRequest::Describe, WAY_TIMEOUT).await {
+        Ok(_) => {}
+        Err(NodeCallError::Foreign { served: Some(served), .. })
+            if apache::identify(&served).is_some_and(|broker| broker.kind == BrokerKind::ApacheMigration) =>
+        {
+            return try_push(&connector, to, &address).await;
+        }
+        Err(error) => {
+            return is_turned_away(&error).then(|| ClosedWay { to, why: error.to_string(), is_denied: false });
+        }
     }
     let asked = call(&connector, &address, &NodeRequest::Try(Ways::default()), WAY_TIMEOUT).await;
     let Ok(NodeReply::Refused { problems }) = asked else { return None };
     let denial = problems.into_iter().find(|problem| problem.code == codes::NOT_AUTHORIZED.to_string())?;
     Some(ClosedWay { to, why: denial.places.join(", "), is_denied: true })
+}
+
+/// Sends an Apache Kafka broker in migration mode a controller's request that has no effect.
+async fn try_push(connector: &SharedConnector, to: String, address: &str) -> Option<ClosedWay> {
+    let probed = async {
+        let mut connection = NodeConnection::connect(connector, address, "kedge", WAY_TIMEOUT).await?;
+        apache_probes::is_registered(&mut connection, 0, WAY_TIMEOUT).await
+    };
+    let error = probed.await.err()?;
+    Some(ClosedWay { to, why: error.to_string(), is_denied: matches!(error, ProbeError::NotAuthorized) })
 }
 
 /// Of a node that is down, or no Kedge, other checks tell.

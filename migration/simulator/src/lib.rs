@@ -8,6 +8,7 @@
 //! - the driver, and the choice of a broker's metadata source at startup (`kedge-migration`);
 //! - the brokers' state machine (`kedge_metadata_store::membership`) and the controller (`kedge-controller`);
 //! - dual-write and the planning of ZooKeeper writes (`kedge-zookeeper`), and the Raft entries (`kedge-raft`);
+//! - the quorum's requests to Apache Kafka brokers in migration mode (`kedge_controller_shell::push::plan`);
 //! - records, images and their differences (`kedge-metadata-state`).
 //!
 //! Models replace the quorum ([`quorum`], and [`quorum_store`] as a metadata store), the ZooKeeper ensemble
@@ -27,4 +28,4 @@ pub mod random;
 pub mod world;
 
 pub use kedge_metadata_store::planted::PlantedBug;
-pub use world::{Failure, run, run_with_partitions, run_with_restart};
+pub use world::{Failure, run, run_with_apache_brokers, run_with_partitions, run_with_restart};

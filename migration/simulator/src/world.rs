@@ -23,8 +23,8 @@ use kedge_metadata_store::{
 };
 use kedge_migration::{
     decide::{
-        Action, BrokerStatus, Driver, Event, Fleet, Inspection, Listing, Loaded, Order, Reply, Settings, Staged,
-        Ticket, Work,
+        Action, BrokerKind, BrokerStatus, Driver, Event, Fleet, Inspection, Listing, Loaded, Order, Reply, Settings,
+        Staged, Ticket, Work,
     },
     readiness::{Findings, QuorumFindings},
     reconcile::LogPosition,
@@ -47,15 +47,19 @@ use crate::{
     random::Random,
 };
 
+mod apache;
 mod brokers;
 mod change;
 mod controllers;
 mod network;
+mod pushes;
 mod work;
 
+use apache::ApacheBroker;
 use brokers::Broker;
 use controllers::Controller;
 use network::Network;
+use pushes::{LateRequest, Pushes};
 
 const CONTROLLERS: [BrokerId; 3] = [100, 101, 102];
 const BROKERS: [BrokerId; 3] = [1, 2, 3];
@@ -69,8 +73,8 @@ const CALM_STEPS: usize = 3000;
 pub struct Failure {
     /// The seed.
     pub seed: u64,
-    /// It ran under [`run_with_partitions`].
-    pub has_partitions: bool,
+    /// The environment variable that selects the kind of run for a replay, if it was not [`run`].
+    pub variable: Option<&'static str>,
     /// What was wrong.
     pub problem: String,
     /// What led to it, the last steps.
@@ -83,7 +87,7 @@ impl fmt::Display for Failure {
             writeln!(f, "  {line}")?;
         }
         writeln!(f, "seed {}: {}", self.seed, self.problem)?;
-        let kind = if self.has_partitions { " KEDGE_SIMULATOR_PARTITIONS=1" } else { "" };
+        let kind = self.variable.map(|name| format!(" {name}=1")).unwrap_or_default();
         write!(
             f,
             "replay: KEDGE_SIMULATOR_SEED={}{kind} cargo test -p kedge-simulator one_seed -- --nocapture",
@@ -112,6 +116,12 @@ struct World {
     quorum: QuorumCluster,
     controllers: BTreeMap<BrokerId, Controller>,
     brokers: BTreeMap<BrokerId, Broker>,
+    /// Pushes that were on their way when their sender stopped.
+    late_requests: Vec<LateRequest>,
+    /// The controller epoch of each start of the pushes.
+    push_epochs: Vec<i32>,
+    /// No broker handles a push, although all send heartbeats.
+    are_pushes_stalled: bool,
     goals: VecDeque<Order>,
     /// The ruling image after the last change that somebody was entitled to.
     agreed: Image,
@@ -145,18 +155,27 @@ pub fn run_with_partitions(seed: u64, bug: Option<PlantedBug>) -> Result<Vec<Str
             if let Some(broker) = world.brokers.get_mut(&((seed % 4) as BrokerId)) {
                 broker.has_failing_writes = true;
             }
-            for _ in 0..2 * CHAOS_STEPS {
-                if world.random.one_in(8) {
-                    world.disturb_network();
-                }
-                let is_chaos = world.random.one_in(2);
-                world.step(is_chaos)?;
-            }
-            world.calm();
-            Ok(())
+            world.disturb_with_partitions()
         })
     });
-    result.map_err(|failure| Box::new(Failure { has_partitions: true, ..*failure }))
+    result.map_err(|failure| Box::new(Failure { variable: Some("KEDGE_SIMULATOR_PARTITIONS"), ..*failure }))
+}
+
+/// As [`run_with_partitions`], with Apache Kafka brokers in migration mode. In one seed of three, one broker is Kedge.
+pub fn run_with_apache_brokers(seed: u64, bug: Option<PlantedBug>) -> Result<Vec<String>, Box<Failure>> {
+    let mut world = World::new(seed);
+    for broker in world.brokers.values_mut().skip(usize::from(seed.is_multiple_of(3))) {
+        broker.apache = Some(ApacheBroker::default());
+    }
+    let result = with_bug(bug, || {
+        world.run(|world| {
+            if seed % 4 == 1 {
+                world.roll_back_while_pushes_stall()?;
+            }
+            world.disturb_with_partitions()
+        })
+    });
+    result.map_err(|failure| Box::new(Failure { variable: Some("KEDGE_SIMULATOR_APACHE"), ..*failure }))
 }
 
 /// Runs a migration, a rollback and a second migration with one fault: these brokers lose power and start again at once, after
@@ -211,6 +230,9 @@ impl World {
             quorum: QuorumCluster::new(log),
             controllers: BTreeMap::new(),
             brokers: BROKERS.map(|broker_id| (broker_id, Broker::default())).into(),
+            late_requests: Vec::new(),
+            push_epochs: Vec::new(),
+            are_pushes_stalled: false,
             goals: VecDeque::from([
                 Order::Start { without_brokers: BTreeSet::new() },
                 Order::Rollback(RollbackOrder::default()),
@@ -230,9 +252,7 @@ impl World {
     fn run(mut self, faults: impl FnOnce(&mut World) -> Checked) -> Result<Vec<String>, Box<Failure>> {
         match self.live(faults) {
             Ok(()) => Ok(self.trace),
-            Err(problem) => {
-                Err(Box::new(Failure { seed: self.seed, has_partitions: false, problem, trace: self.trace }))
-            }
+            Err(problem) => Err(Box::new(Failure { seed: self.seed, variable: None, problem, trace: self.trace })),
         }
     }
 
@@ -253,6 +273,18 @@ impl World {
         self.check_end()
     }
 
+    fn disturb_with_partitions(&mut self) -> Checked {
+        for _ in 0..2 * CHAOS_STEPS {
+            if self.random.one_in(8) {
+                self.disturb_network();
+            }
+            let is_chaos = self.random.one_in(2);
+            self.step(is_chaos)?;
+        }
+        self.calm();
+        Ok(())
+    }
+
     /// Takes steps without new faults.
     fn run_until(&mut self, is_done: impl Fn(&World) -> bool) -> Checked {
         for _ in 0..CALM_STEPS {
@@ -267,6 +299,7 @@ impl World {
     }
 
     fn step(&mut self, is_chaos: bool) -> Checked {
+        self.deliver_pushes()?;
         match self.random.below(if is_chaos { 24 } else { 18 }) {
             0..=8 => self.work()?,
             9..=11 => self.tick()?,
@@ -362,6 +395,9 @@ impl World {
         if is_reached {
             self.goals.pop_front();
         } else if let Some(order) = self.goals.front().cloned() {
+            if order == Order::Finalize && state == DriverState::Dual {
+                self.restart_one_in_kraft_mode();
+            }
             // Who is dead has to be accepted by name.
             let without_brokers = self.dead_brokers();
             let (order, is_due) = match order {
@@ -468,6 +504,8 @@ impl World {
             return Err(problem);
         }
         self.check_inherited_roles(&active_controller)?;
+        self.check_push_epochs()?;
+        self.check_apache_leaders()?;
         self.agreed = active_controller;
         let leader = self.leader();
         let status = leader.driver.status();

@@ -3,7 +3,9 @@
 //! From Back1 no leader claims `/controller`. From Back4 the tree's content counts, and whoever leads only sees to it
 //! that a broker takes over; at every instant some live node is able to.
 
-use kedge_metadata_state::{image::ZkMigrationState, sidecar::MigrationPhase};
+use std::collections::BTreeSet;
+
+use kedge_metadata_state::{BrokerId, image::ZkMigrationState, sidecar::MigrationPhase};
 use kedge_metadata_store::{ClaimError, CommitError};
 
 use super::{Driver, Inspection, Listing, Work, wrong_state};
@@ -23,11 +25,21 @@ pub(super) const PROOFS_FAILED_MAX: u32 = 3;
 #[derive(Clone, Debug, Default)]
 pub(super) struct RollbackState {
     /// Back3: the leader epochs were bumped.
-    is_evened: bool,
+    pub(super) is_evened: bool,
+    /// Back3: the brokers that have accepted every push, once that is known.
+    pub(super) up_to_date_brokers: Option<BTreeSet<BrokerId>>,
     /// Back3: comparisons that did not end as equal.
     proofs_failed: u32,
     /// Back5: the last request to the successor failed.
     successor_failed: bool,
+}
+
+impl RollbackState {
+    /// Back3 has to be done again.
+    pub(super) fn forget_evening(&mut self) {
+        self.is_evened = false;
+        self.up_to_date_brokers = None;
+    }
 }
 
 impl Driver {
@@ -108,7 +120,7 @@ impl Driver {
         let successor = rollback::successor(&self.fleet, order.successor, None);
         let without = order.without_brokers.iter().copied().collect();
         self.begin_ahead();
-        self.rollback.is_evened = false;
+        self.rollback.forget_evening();
         self.rollback.proofs_failed = 0;
         self.commit_and_go(DriverState::GoingBack, None, |facts| {
             // Facts that an earlier version wrote do not say it.
@@ -136,8 +148,14 @@ impl Driver {
     }
 
     pub(super) fn pump_evening(&mut self) {
-        if self.log_work.is_none() && self.to_commit.is_empty() {
-            self.relist_or_drain();
+        // The last topics are released before the pushes are listed, and the pushes stop before any epoch is raised.
+        self.pump_pushes();
+        if self.log_work.is_some() || !self.to_commit.is_empty() {
+            return;
+        }
+        match self.has_migrating_apache_brokers() && self.rollback.up_to_date_brokers.is_none() {
+            true => self.send_zk(Work::ListPushes),
+            false => self.relist_or_drain(),
         }
     }
 
@@ -154,7 +172,11 @@ impl Driver {
     }
 
     pub(super) fn evening_listed(&mut self, listing: &Listing) {
-        let uneven = reconcile::uneven_partitions(self.latest(), &listing.tree);
+        let up_to_date = self.rollback.up_to_date_brokers.take().unwrap_or_default();
+        let mut uneven = reconcile::uneven_partitions(self.latest(), &listing.tree);
+        uneven.extend(self.partitions_of_outdated_leaders(&up_to_date));
+        uneven.sort_unstable();
+        uneven.dedup();
         self.mirror.listed(listing.tree.clone());
         self.report(format!("raising the leader epoch of {} partitions", uneven.len()));
         self.rollback.is_evened = true;
@@ -265,8 +287,17 @@ impl Driver {
     fn ask_successor(&mut self, controller_epoch_zk_version: Option<i32>) {
         let named = self.facts().successor;
         let failed = named.filter(|_| self.rollback.successor_failed);
+        // They need not answer: each of them campaigns whenever it finds no controller.
+        let has_apache_brokers = self.fleet.brokers.values().any(|broker| broker.kind.is_apache_on_zookeeper());
         match rollback::successor(&self.fleet, named, failed) {
-            None => self.retry_later(codes::row(codes::NO_SUCCESSOR).title),
+            None => match controller_epoch_zk_version.filter(|_| has_apache_brokers) {
+                Some(controller_epoch_zk_version) => {
+                    self.rollback.successor_failed = false;
+                    let highest_stamp = self.highest_zk_controller_epoch();
+                    self.send_zk(Work::Release { highest_stamp, controller_epoch_zk_version });
+                }
+                None => self.retry_later(codes::row(codes::NO_SUCCESSOR).title),
+            },
             Some(successor) if named == Some(successor) => {
                 self.rollback.successor_failed = false;
                 let highest_stamp = self.highest_zk_controller_epoch();
@@ -284,6 +315,13 @@ impl Driver {
         if let Err(error) = result {
             self.rollback.successor_failed = true;
             self.retry_later(error.to_string());
+        }
+    }
+
+    pub(super) fn released(&mut self, result: Result<(), ClaimError>) {
+        match result {
+            Ok(()) => self.report("deleted /controller and /migration; the brokers elect a controller".to_owned()),
+            Err(error) => self.retry_later(error.to_string()),
         }
     }
 

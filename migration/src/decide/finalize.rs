@@ -1,6 +1,8 @@
 //! The end: last drain, last proof, POST_MIGRATION, the mirror closed. Pure.
 
-use kedge_metadata_state::{image::ZkMigrationState, sidecar::MigrationPhase};
+use std::collections::BTreeSet;
+
+use kedge_metadata_state::{BrokerId, image::ZkMigrationState, sidecar::MigrationPhase};
 
 use super::{
     Action, Driver,
@@ -38,15 +40,13 @@ impl Driver {
 
     fn finalize_problems(&self) -> Vec<Problem> {
         let facts = self.facts();
-        let unswitched = self
-            .fleet
-            .brokers
-            .iter()
-            .filter(|(broker_id, broker)| !broker.follows_log && !facts.without_brokers.contains(broker_id));
-        let mut problems = vec![
-            Problem::new(codes::HELD, facts.holding.clone()),
-            Problem::new(codes::NOT_SWITCHED, unswitched.map(|(broker_id, _)| format!("broker {broker_id}"))),
-        ];
+        let unswitched = self.fleet.brokers.iter().filter(|(broker_id, broker)| {
+            // `--without-broker` is for dead brokers, and Apache Kafka does not switch by itself when it returns.
+            let has_returned = broker.kind.is_apache_on_zookeeper() && (broker.is_alive || broker.has_ephemeral);
+            !broker.follows_log && (has_returned || !facts.without_brokers.contains(broker_id))
+        });
+        let unswitched = unswitched.map(|(broker_id, _)| *broker_id).chain(self.registered_in_migration_mode());
+        let mut problems = vec![Problem::new(codes::HELD, facts.holding.clone()), not_switched(unswitched.collect())];
         problems.extend(self.mirror_problem());
         let unready = self.fleet.controllers.iter().filter(|(_, is_ready)| !**is_ready);
         problems.push(Problem::new(
@@ -55,6 +55,14 @@ impl Driver {
         ));
         problems.retain(|problem| problem.count > 0);
         problems
+    }
+
+    /// The Apache Kafka brokers whose registration needs pushes, except for those that the operator has accepted as dead.
+    fn registered_in_migration_mode(&self) -> BTreeSet<BrokerId> {
+        let without = self.facts().without_brokers;
+        let migrating = self.latest().cluster.apache_brokers_in_migration_mode();
+        let counted = migrating.filter(|broker| !broker.fenced || !without.contains(&broker.broker_id));
+        counted.map(|broker| broker.broker_id).collect()
     }
 
     pub(super) fn pump_closing(&mut self) {
@@ -66,7 +74,10 @@ impl Driver {
     }
 
     pub(super) fn closing_verified(&mut self, verdict: Verdict, why: Vec<String>) {
+        // A broker may have been restarted in migration mode between the command and the pause.
+        let unswitched = not_switched(self.registered_in_migration_mode());
         match verdict {
+            _ if unswitched.count > 0 => self.finalize_failed(unswitched),
             Verdict::Equal => {
                 let state = ZkMigrationState::PostMigration;
                 self.commit_and_go(DriverState::Finalizing, Some(state), |facts| {
@@ -101,4 +112,8 @@ impl Driver {
             self.accept(order_number, "finalized");
         }
     }
+}
+
+fn not_switched(broker_ids: BTreeSet<BrokerId>) -> Problem {
+    Problem::new(codes::NOT_SWITCHED, broker_ids.iter().map(|broker_id| format!("broker {broker_id}")))
 }

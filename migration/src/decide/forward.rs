@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use kedge_metadata_state::{BrokerId, Image, sidecar::MigrationPhase};
 use kedge_metadata_store::LoadError;
 
-use super::{BrokerStatus, Driver, Listing, Staged, Work, wrong_state};
+use super::{BrokerKind, BrokerStatus, Driver, Listing, Staged, Work, wrong_state};
 use crate::{
     codes::{self, Code},
     readiness::{self, Findings, Problem},
@@ -82,23 +82,26 @@ impl Driver {
     /// Brokers for which it is of no use to wait.
     fn foreign_brokers(&self) -> Option<Problem> {
         let without = self.facts().without_brokers;
-        let is_foreign =
-            |broker_id: &BrokerId, broker: &BrokerStatus| broker.is_foreign && !without.contains(broker_id);
-        let foreign = self.fleet.brokers.iter().filter(|(broker_id, broker)| is_foreign(broker_id, broker));
-        let why = |broker: &BrokerStatus| broker.unreachable.clone().unwrap_or_default();
+        let foreign = self.fleet.brokers.iter().filter(|(broker_id, broker)| {
+            broker.is_foreign && broker.kind != BrokerKind::ApacheMigration && !without.contains(broker_id)
+        });
+        let why = |broker: &BrokerStatus| broker.unreachable.clone().or_else(|| broker.lacks()).unwrap_or_default();
         let places = foreign.map(|(broker_id, broker)| format!("broker {broker_id} ({})", why(broker)));
         Some(Problem::new(codes::BROKER_NOT_KEDGE, places)).filter(|problem| problem.count > 0)
     }
 
-    /// Apache Kafka brokers that were started in ZooKeeper mode after the copy.
+    /// Apache Kafka brokers that were started on ZooKeeper after the copy, and that the quorum cannot send its metadata to.
     pub(super) fn zookeeper_mode_brokers(&self) -> Option<Problem> {
-        let brokers = self
-            .fleet
-            .brokers
-            .iter()
-            .filter(|(_, broker)| broker.is_foreign && broker.has_ephemeral && !broker.follows_log);
-        let problem =
-            Problem::new(codes::ZOOKEEPER_MODE_BROKER, brokers.map(|(broker_id, _)| format!("broker {broker_id}")));
+        let on_zookeeper = |broker: &BrokerStatus| broker.is_foreign && broker.has_ephemeral && !broker.follows_log;
+        let brokers = self.fleet.brokers.iter().filter(|(_, broker)| on_zookeeper(broker));
+        let places = brokers.filter_map(|(broker_id, broker)| match (broker.kind, &broker.registration_refusal) {
+            (BrokerKind::ApacheMigration, Some(why)) if !broker.has_stale_registration => {
+                Some(format!("broker {broker_id} ({why})"))
+            }
+            (BrokerKind::ApacheMigration, _) => None,
+            _ => Some(format!("broker {broker_id} (not in migration mode)")),
+        });
+        let problem = Problem::new(codes::ZOOKEEPER_MODE_BROKER, places);
         (self.state == DriverState::Dual && problem.count > 0).then_some(problem)
     }
 

@@ -191,8 +191,12 @@ pub enum Reply {
     Verified(Verdict, Vec<String>),
     /// To [`Work::ReadAhead`]; the error says why the tree cannot be read.
     ReadAhead(Result<(), String>),
+    /// To [`Work::ListPushes`]: the brokers that had accepted every push.
+    PushesListed(BTreeSet<BrokerId>),
     /// To [`Work::HandOver`]; the tree, not this answer, says who rules.
     HandedOver(Result<(), ClaimError>),
+    /// To [`Work::Release`].
+    Released(Result<(), ClaimError>),
 }
 
 /// Names one work, so that a late reply is not taken for that of another.
@@ -310,6 +314,15 @@ pub enum Work {
         /// The dataVersion of `/controller_epoch` under the claim that the broker may replace.
         controller_epoch_zk_version: Option<i32>,
     },
+    /// Ends the claim without a successor, because Apache Kafka cannot be asked to take over. The brokers then elect a controller.
+    Release {
+        /// As for [`Work::HandOver`].
+        highest_stamp: Option<i32>,
+        /// The dataVersion of `/controller_epoch` under the claim that may be ended.
+        controller_epoch_zk_version: i32,
+    },
+    /// Waits briefly for the pushes that are under way, and asks which brokers have accepted all of them.
+    ListPushes,
 }
 
 impl Reply {
@@ -323,12 +336,12 @@ impl Reply {
             Reply::Applied(reply) => reply.is_err(),
             Reply::Marked(reply) => reply.is_err(),
             Reply::Padded(reply) => reply.is_err(),
-            Reply::HandedOver(reply) => reply.is_err(),
+            Reply::HandedOver(reply) | Reply::Released(reply) => reply.is_err(),
             Reply::Verified(verdict, _) => *verdict == Verdict::NotComparable,
             Reply::ReadAhead(read) => read.is_err(),
             Reply::Commit(reply) => *reply != CommitReply::Committed,
             Reply::Loaded(loaded) => loaded.is_none(),
-            Reply::Confirmed(_) => false,
+            Reply::Confirmed(_) | Reply::PushesListed(_) => false,
         }
     }
 }
@@ -376,6 +389,15 @@ pub enum Action {
         /// The answer.
         answer: Answer,
     },
+    /// Send the committed metadata, and then every change, to the Apache Kafka brokers in migration mode.
+    StartPushes {
+        /// The controller epoch of the requests. It is committed.
+        controller_epoch: i32,
+    },
+    /// Send them nothing that is committed from now on. The end of a term stops the pushes too.
+    StopPushes,
+    /// ZooKeeper holds the topics of this image, so those brokers may learn of them.
+    Mirrored(Arc<Image>),
     /// Close the ZooKeeper sessions; `/controller` and `/migration` stay as a lock.
     CloseMirror,
     /// For the log and the timeline.

@@ -153,7 +153,10 @@ impl Driver {
         if self.has_untold_foreign_writes() {
             return;
         }
-        if self.mirror.needs_listing() || self.full_diff_at().is_some_and(|due| due <= self.now) {
+        // If somebody deletes `/controller`, an Apache Kafka broker takes it at once. The listing then finds the claim lost.
+        let is_deposed =
+            self.fleet.zookeeper_controller.take_if(|(_, epoch)| *epoch > claim.zk_controller_epoch).is_some();
+        if is_deposed || self.mirror.needs_listing() || self.full_diff_at().is_some_and(|due| due <= self.now) {
             return self.send_zk(Work::Relist { claim });
         }
         if let Some(plan) = self.mirror.next_plan(self.settings.can_hold) {

@@ -6,6 +6,7 @@
 //!
 //! - [`mod@messages`]: events and actions. [`mod@forward`]: Fwd0 to Fwd3. [`mod@mirror`]: claim, Fwd4 and the mirror. [`mod@back`]: Back1 to Back7.
 //!   [`mod@ahead`]: what of the way back is done before the freeze. [`mod@finalize`]: the end.
+//!   [`mod@pushes`]: metadata for Apache Kafka brokers in migration mode. [`mod@status`]: what an operator sees.
 //!
 //! **What the shell owes.** It runs the [`Work`] of each kind in the order it was given, one at a time, also when the
 //! driver no longer waits for the first. It delivers [`Event::Committed`] in the order of the log, and before the reply
@@ -23,30 +24,32 @@ mod finalize;
 mod forward;
 mod messages;
 mod mirror;
+mod pushes;
+mod status;
 #[cfg(test)]
 mod tests;
 
-use std::{
-    collections::{BTreeSet, VecDeque},
-    sync::Arc,
-};
+use std::{collections::VecDeque, sync::Arc};
 
 use kedge_metadata_state::{
-    BrokerId, Image, Record, SidecarRecord, TimestampMs,
+    Image, Record, SidecarRecord, TimestampMs,
     image::ZkMigrationState,
     sidecar::{ForeignWrite, ForeignWrites, MigrationFacts, MigrationPhase},
 };
 use kedge_metadata_store::{Claim, CommitReply, KRaftEpoch};
 
-pub use crate::fleet::{BrokerStatus, Fleet};
+pub use crate::fleet::{BrokerKind, BrokerStatus, Fleet};
 pub use messages::{Action, Answer, Event, Inspection, Listing, Loaded, Order, Reply, Settings, Staged, Ticket, Work};
+pub use status::Status;
 
-use self::{ahead::Ahead, back::RollbackState, finalize::FinalizeState, forward::HandBack, mirror::ClaimState};
+use self::{
+    ahead::Ahead, back::RollbackState, finalize::FinalizeState, forward::HandBack, mirror::ClaimState, pushes::Pushes,
+};
 use crate::{
     codes,
     readiness::Problem,
     reconcile::{LogPosition, MirrorQueue, zk_migration_state},
-    state::{CREATED_IN_KRAFT, DriverState, Word, is_created_in_kraft, resumed},
+    state::{CREATED_IN_KRAFT, DriverState, resumed},
 };
 
 /// What a commit in flight is for.
@@ -106,39 +109,9 @@ pub struct Driver {
     wake_at: Option<TimestampMs>,
     rollback: RollbackState,
     finalize: FinalizeState,
+    pushes: Pushes,
     actions: Vec<Action>,
     now: TimestampMs,
-}
-
-/// What an operator sees.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Status {
-    /// The one word.
-    pub word: Word,
-    /// The quorum was created in KRaft mode, so there is no migration.
-    pub is_created_in_kraft: bool,
-    /// Which attempt, 0 before the first.
-    pub generation: u32,
-    /// Why nothing happens, if nothing does.
-    pub waiting: Option<String>,
-    /// What stops the move.
-    pub blocked: Vec<Problem>,
-    /// Why the last way back was given up, while the quorum rules on.
-    pub given_up: Option<Problem>,
-    /// See [`crate::rollback::pending`].
-    pub rollback_pending: Vec<String>,
-    /// Offsets that the mirror is behind; none while it is not known.
-    pub mirror_lag: Option<i64>,
-    /// Offset of the log that the tree is known to have reached.
-    pub mirrored_offset: Option<i64>,
-    /// The ZooKeeper controller epoch of the claim.
-    pub zk_controller_epoch: Option<i32>,
-    /// Dead brokers that the operator accepted: nobody waits for them.
-    pub left_behind: BTreeSet<BrokerId>,
-    /// Brokers that follow the log, of how many that are waited for.
-    pub brokers_switched: (usize, usize),
-    /// What others wrote into the tree.
-    pub foreign_writes: ForeignWrites,
 }
 
 impl Driver {
@@ -175,6 +148,7 @@ impl Driver {
             wake_at: None,
             rollback: RollbackState::default(),
             finalize: FinalizeState::default(),
+            pushes: Pushes::default(),
             actions: Vec::new(),
             now: 0,
         }
@@ -196,6 +170,7 @@ impl Driver {
             self.wake_at = None;
         }
         self.pump();
+        self.pump_pushes();
         self.settle_freeze();
         std::mem::take(&mut self.actions)
     }
@@ -215,69 +190,6 @@ impl Driver {
     /// Where it stands.
     pub fn state(&self) -> DriverState {
         self.state
-    }
-
-    /// What an operator sees.
-    pub fn status(&self) -> Status {
-        let facts = self.facts();
-        let word = match (self.blocked.iter().find(|problem| problem.is_blocking()), facts.holding, facts.blocked) {
-            (Some(problem), _, _) => Word::Blocked(problem.code.to_string()),
-            (None, Some(reason), _) if self.is_at_a_gate() => Word::Holding(reason),
-            (None, _, Some(code)) if self.state == DriverState::Prepared => Word::Blocked(code),
-            _ => self.state.word(),
-        };
-        let switched = self.fleet.brokers.values().filter(|broker| broker.follows_log).count();
-        let is_dead = |broker: &BrokerStatus| !broker.is_alive && !broker.follows_log;
-        let is_left_behind = |id: &BrokerId| self.fleet.brokers.get(id).is_some_and(is_dead);
-        let left_behind: BTreeSet<BrokerId> = facts.without_brokers.into_iter().filter(is_left_behind).collect();
-        Status {
-            word,
-            is_created_in_kraft: self.mirror.latest().is_some_and(|image| is_created_in_kraft(image)),
-            generation: facts.generation,
-            waiting: self.waiting.clone().or_else(|| self.followers_awaited()).or_else(|| self.work_awaited()),
-            blocked: self
-                .blocked
-                .iter()
-                .cloned()
-                .chain(self.zookeeper_mode_brokers())
-                .chain(self.why_handed_back())
-                .collect(),
-            given_up: self.why_given_up(),
-            rollback_pending: self.rollback_pending(),
-            mirror_lag: self.mirror.lag(),
-            mirrored_offset: self.mirror.mirrored_offset(),
-            zk_controller_epoch: self.claim.as_ref().map(|claim| claim.zk_controller_epoch),
-            brokers_switched: (switched, self.fleet.brokers.len() - left_behind.len()),
-            left_behind,
-            foreign_writes: facts.foreign_writes,
-        }
-    }
-
-    /// In `dual` the quorum rules; its brokers follow a moment later, one by one.
-    fn followers_awaited(&self) -> Option<String> {
-        let without = self.facts().without_brokers;
-        let is_awaited =
-            |broker_id: &BrokerId, broker: &BrokerStatus| !broker.follows_log && !without.contains(broker_id);
-        let awaited = self.fleet.brokers.iter().filter(|(broker_id, broker)| is_awaited(broker_id, broker));
-        let awaited: Vec<String> = awaited
-            .map(|(broker_id, broker)| match &broker.unreachable {
-                Some(why) => format!("broker {broker_id}, which does not answer ({why})"),
-                None => format!("broker {broker_id}"),
-            })
-            .collect();
-        let is_dual = self.state == DriverState::Dual && !awaited.is_empty();
-        is_dual.then(|| format!("not yet switched to the metadata log: {}", awaited.join("; ")))
-    }
-
-    /// While nobody may decide, and before that, whoever waits is told for what.
-    fn work_awaited(&self) -> Option<String> {
-        let is_long = self.state.is_frozen()
-            || matches!(self.state, DriverState::ReadingAhead | DriverState::ClosingAhead | DriverState::Ordering);
-        is_long.then(|| self.state.doing().to_owned())
-    }
-
-    fn is_at_a_gate(&self) -> bool {
-        matches!(self.state, DriverState::Prepared | DriverState::Joining | DriverState::Dual)
     }
 
     fn elected(&mut self, kraft_epoch: KRaftEpoch, loaded: Loaded) {
@@ -327,6 +239,7 @@ impl Driver {
                 // A work that was begun under it is not awaited. It ends before the next one begins.
                 self.zk_work = None;
                 self.mirror.forget();
+                self.rollback.forget_evening();
                 self.claiming = ClaimState { may_have_sent: state == DriverState::Seizing, ..ClaimState::default() };
                 self.go(state);
                 if state == DriverState::Final {
@@ -433,7 +346,9 @@ impl Driver {
             Reply::Padded(padded) => self.padded(padded),
             Reply::Verified(verdict, why) => self.verified(verdict, why),
             Reply::ReadAhead(read) => self.read_ahead(read),
+            Reply::PushesListed(up_to_date) => self.rollback.up_to_date_brokers = Some(up_to_date),
             Reply::HandedOver(result) => self.handed_over(result),
+            Reply::Released(result) => self.released(result),
             Reply::Commit(_) | Reply::Loaded(_) => panic!("a reply of the log came for a work of ZooKeeper"),
         }
     }
@@ -557,6 +472,9 @@ impl Driver {
             if let Record::Sidecar(SidecarRecord::Migration(facts)) = record {
                 facts.holding.clone_from(&present.holding);
                 facts.foreign_writes.clone_from(&present.foreign_writes);
+                // Pushes may have begun in a new epoch meanwhile.
+                facts.highest_zk_controller_epoch =
+                    facts.highest_zk_controller_epoch.max(present.highest_zk_controller_epoch);
             }
         }
         records

@@ -1,5 +1,6 @@
 //! The driver against a small world of its own: transcripts, a crash at each point, and the rules that may not break.
 
+mod apache_brokers;
 mod foreign;
 mod late_requests;
 mod orders;
@@ -8,12 +9,12 @@ mod world;
 
 use std::collections::BTreeSet;
 
-use kedge_metadata_state::image::ZkMigrationState;
+use kedge_metadata_state::{BrokerId, image::ZkMigrationState};
 use kedge_metadata_store::Progress;
 
 use self::world::World;
 use super::*;
-use crate::{readiness::MigrationZnode, rollback::RollbackOrder, verify::Verdict};
+use crate::{readiness::MigrationZnode, rollback::RollbackOrder, state::Word, verify::Verdict};
 
 #[test]
 fn forward_to_dual() {
@@ -435,5 +436,8 @@ fn an_apache_broker_in_zookeeper_mode_is_reported_in_dual() {
     world.tell(Event::Fleet(fleet));
     let status = world.driver.status();
     assert_eq!(status.word, Word::Dual);
-    assert_eq!(status.blocked, [Problem::new(codes::ZOOKEEPER_MODE_BROKER, ["broker 4".to_owned()])]);
+    assert_eq!(
+        status.blocked,
+        [Problem::new(codes::ZOOKEEPER_MODE_BROKER, ["broker 4 (not in migration mode)".to_owned()])]
+    );
 }

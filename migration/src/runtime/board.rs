@@ -7,7 +7,7 @@ use kedge_metadata_state::{BrokerId, Image, TimestampMs, sidecar::ForeignWrites}
 use super::progress::{COPIED, Progress};
 use crate::{
     codes,
-    decide::{Driver, Fleet},
+    decide::{BrokerStatus, Driver, Fleet},
     node_api::{CopyView, FaultsView, MigrationStatus, TimelineEntry},
     readiness::Problem,
     state::{CREATED_IN_KRAFT, DriverState, Word, is_created_in_kraft, resumed},
@@ -137,6 +137,11 @@ impl Board {
 
     pub(super) fn fleet(&mut self, fleet: &Fleet) {
         self.fleet = fleet.clone();
+    }
+
+    /// The brokers as they were last seen.
+    pub(super) fn brokers(&self) -> BTreeMap<BrokerId, BrokerStatus> {
+        self.fleet.brokers.clone()
     }
 
     /// The document; `node` says what only the process knows.

@@ -3,16 +3,17 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use kedge_metadata_state::{
-    BrokerId, Image,
+    BrokerId, ErrorCode, Image, apache_4,
     image::{BrokerRegistration, Endpoint},
 };
-use kedge_metadata_store::membership::is_log_authoritative;
+use kedge_metadata_store::{PushProgress, RefusedRegistration, membership::is_log_authoritative};
 
-use super::ports::{Described, Ports, voter_ids};
+use super::ports::{Described, Ports, Silence, voter_ids};
 use crate::{
-    decide::{BrokerStatus, Fleet},
+    decide::{BrokerKind, BrokerStatus, Fleet},
+    files::ClosedWay,
     node_api::MetadataAuthority,
-    readiness::QuorumFindings,
+    readiness::{Findings, QuorumFindings},
     reconcile::assigned_brokers,
 };
 
@@ -67,15 +68,21 @@ pub(super) fn quorum_findings(ports: &Ports, image: &Image, cluster_id: &str) ->
 pub(super) async fn gather(ports: &Ports, image: &Image, ephemerals: &BTreeMap<BrokerId, Vec<Endpoint>>) -> Fleet {
     let described = ports.fleet.describe(addresses(ports, image, ephemerals)).await;
     let mut broker_ids: BTreeSet<BrokerId> = image.cluster.brokers.keys().chain(ephemerals.keys()).copied().collect();
-    if is_log_authoritative(image.features.zk_migration_state) {
+    let is_copied = is_log_authoritative(image.features.zk_migration_state);
+    if is_copied {
         broker_ids.extend(assigned_brokers(image));
     }
+    let refusals = ports.quorum.refused_registrations();
+    let pushes = if is_copied { ports.pushes.progress() } else { BTreeMap::new() };
     let status = |id: BrokerId| {
-        broker_status(
-            image.cluster.brokers.get(&id).map(AsRef::as_ref),
-            described.get(&id),
-            ephemerals.contains_key(&id),
-        )
+        let status = broker_status(Evidence {
+            registration: image.cluster.brokers.get(&id).map(AsRef::as_ref),
+            answer: described.get(&id),
+            has_ephemeral: ephemerals.contains_key(&id),
+            refusal: refusals.get(&id),
+            pushes: pushes.get(&id),
+        });
+        BrokerStatus { next_restart: status.needed_restart(is_copied).map(str::to_owned), ..status }
     };
     let brokers = broker_ids.into_iter().map(|broker_id| (broker_id, status(broker_id))).collect();
     Fleet {
@@ -87,47 +94,137 @@ pub(super) async fn gather(ports: &Ports, image: &Image, ephemerals: &BTreeMap<B
     }
 }
 
-fn broker_status(
-    registration: Option<&BrokerRegistration>,
-    answer: Option<&Described>,
+/// After a rollback, finds out which Apache Kafka brokers have accepted the ZooKeeper controller with this epoch. The question leaves
+/// a warning in the broker's log, so a broker that had accepted it `before` is not asked again.
+pub(super) async fn ask_for_controller_epoch(
+    ports: &Ports,
+    mut addresses: BTreeMap<BrokerId, String>,
+    epoch: i32,
+    before: &BTreeMap<BrokerId, BrokerStatus>,
+    fleet: &mut Fleet,
+) {
+    let was_accepted = |id: &BrokerId| before.get(id).is_some_and(|broker| broker.zk_controller_epoch == Some(epoch));
+    let mut migrating = fleet.brokers.clone();
+    migrating.retain(|_, broker| broker.kind == BrokerKind::ApacheMigration && broker.unreachable.is_none());
+    addresses.retain(|id, _| migrating.contains_key(id) && !was_accepted(id));
+    let accepting = ports.fleet.accepting_controller(addresses, epoch).await;
+    for (id, broker) in fleet.brokers.iter_mut().filter(|(id, _)| migrating.contains_key(id)) {
+        broker.zk_controller_epoch = (was_accepted(id) || accepting.contains(id)).then_some(epoch);
+    }
+}
+
+/// Apache Kafka cannot be asked to test its connection to the quorum, but its attempts to register have tested it. A broker that has
+/// made none is left out.
+pub(super) fn ways_of_apache_brokers(
+    ports: &Ports,
+    image: &Image,
+    findings: &Findings,
+) -> BTreeMap<BrokerId, Vec<ClosedWay>> {
+    let refusals = ports.quorum.refused_registrations();
+    let migrating =
+        findings.apache_brokers.iter().filter(|(_, found)| found.broker.kind == BrokerKind::ApacheMigration);
+    let ways = migrating.filter_map(|(broker_id, _)| match refusals.get(broker_id) {
+        Some(refusal) if refusal.error_code == ErrorCode::DUPLICATE_BROKER_REGISTRATION => {
+            Some((*broker_id, Vec::new()))
+        }
+        Some(refusal) => {
+            let is_denied = refusal.error_code == ErrorCode::CLUSTER_AUTHORIZATION_FAILED;
+            let way = ClosedWay { to: "the active controller".to_owned(), why: refusal.reason.clone(), is_denied };
+            Some((*broker_id, vec![way]))
+        }
+        None => image.cluster.is_active(*broker_id).then(|| (*broker_id, Vec::new())),
+    });
+    ways.collect()
+}
+
+/// Everything that the active controller knows about one broker.
+#[derive(Clone, Copy, Default)]
+struct Evidence<'a> {
+    registration: Option<&'a BrokerRegistration>,
+    answer: Option<&'a Described>,
     has_ephemeral: bool,
-) -> BrokerStatus {
+    refusal: Option<&'a RefusedRegistration>,
+    pushes: Option<&'a PushProgress>,
+}
+
+fn broker_status(evidence: Evidence<'_>) -> BrokerStatus {
+    let Evidence { registration, answer, has_ephemeral, refusal, pushes } = evidence;
     let description = answer.and_then(|answer| answer.as_ref().ok());
     let silence = answer.and_then(|answer| answer.as_ref().err());
+    let apache = silence.and_then(|silence| silence.apache);
+    let kind = broker_kind(evidence);
     let is_migrating = registration.is_some_and(|known| known.is_migrating_zk_broker);
     let says_log = description.is_some_and(|known| known.authority == Some(MetadataAuthority::KRaft));
     let is_alive = registration.is_some_and(|known| !known.fenced);
     let is_foreign = silence.is_some_and(|silence| silence.is_foreign);
+    let has_stale_registration = has_stale_registration(evidence, kind);
     // Apache Kafka has no node API, but its registration says which mode it runs in.
-    let is_apache_on_kraft = is_foreign && is_alive && !is_migrating;
-    // A process that is not registered in ZooKeeper has no role yet, so fencing its predecessor takes nothing from it.
-    let serving = description.filter(|node| !node.lacks_zookeeper_registration);
-    let incarnations = registration.zip(serving.and_then(|node| node.incarnation_id.as_ref()));
+    let is_apache_on_kraft = is_foreign && is_alive && !is_migrating && !has_stale_registration;
+    // The quorum unfences a broker only when it has read its own registration.
+    let has_read_log = match kind {
+        BrokerKind::ApacheMigration => is_alive,
+        _ => registration.zip(description).is_some_and(|(known, node)| node.metadata_offset >= known.broker_epoch),
+    };
     BrokerStatus {
+        kind,
+        apache_release: apache.map(|apache| apache.release_name()),
+        next_restart: None,
+        registration_refusal: refusal.map(|refusal| refusal.reason.clone()),
+        follows_pushes: pushes.is_some_and(|pushes| pushes.has_caught_up) && !has_stale_registration,
+        push_failure: pushes.and_then(|pushes| pushes.failure.clone()),
         is_registered: registration.is_some(),
-        has_stale_registration: incarnations
-            .is_some_and(|(known, running)| known.incarnation_id.to_string() != *running),
-        is_armed: is_migrating || description.is_some_and(|known| known.is_armed),
+        has_stale_registration,
+        is_armed: is_migrating
+            || kind == BrokerKind::ApacheMigration
+            || description.is_some_and(|known| known.is_armed),
         is_alive,
-        has_read_log: registration
-            .zip(description)
-            .is_some_and(|(known, node)| node.metadata_offset >= known.broker_epoch),
+        has_read_log,
         has_ephemeral,
         lacks_zookeeper_registration: description.is_some_and(|known| known.lacks_zookeeper_registration),
         follows_log: is_apache_on_kraft || (registration.is_some() && !is_migrating && says_log),
         zk_controller_epoch: description.and_then(|known| known.zk_controller_epoch),
-        unreachable: silence.map(|silence| silence.why.clone()),
+        unreachable: silence.filter(|_| apache.is_none()).map(|silence| silence.why.clone()),
         is_foreign,
-        is_kraft_only: is_apache_on_kraft || description.is_some_and(|known| known.is_kraft_only),
+        is_kraft_only: is_apache_on_kraft
+            || kind == BrokerKind::ApacheKRaft
+            || description.is_some_and(|known| known.is_kraft_only),
     }
+}
+
+/// By the answer of the running process, or else by the registration of the last one.
+fn broker_kind(evidence: Evidence<'_>) -> BrokerKind {
+    match evidence.answer {
+        Some(Ok(_)) => BrokerKind::Kedge,
+        Some(Err(Silence { apache: Some(apache), .. })) => apache.kind,
+        _ if evidence.registration.is_some_and(|it| it.is_apache_in_migration_mode()) => BrokerKind::ApacheMigration,
+        _ => BrokerKind::Unknown,
+    }
+}
+
+fn has_stale_registration(evidence: Evidence<'_>, kind: BrokerKind) -> bool {
+    let Some(known) = evidence.registration else { return false };
+    if let Some(Ok(node)) = evidence.answer {
+        // A process that is not registered in ZooKeeper has no role yet, so fencing its predecessor takes nothing from it.
+        let running = node.incarnation_id.as_ref().filter(|_| !node.lacks_zookeeper_registration);
+        return running.is_some_and(|running| known.incarnation_id.to_string() != *running);
+    }
+    // Apache Kafka does not show its incarnation ID. A new process is refused as a duplicate, or runs in another mode.
+    let is_duplicate = evidence.refusal.is_some_and(|it| it.error_code == ErrorCode::DUPLICATE_BROKER_REGISTRATION);
+    let is_other_process = match kind {
+        BrokerKind::ApacheMigration => is_duplicate || !known.is_apache_in_migration_mode(),
+        BrokerKind::ApacheZooKeeper => apache_4::is_apache_kafka(known),
+        BrokerKind::ApacheKRaft => is_duplicate || known.is_migrating_zk_broker,
+        BrokerKind::Kedge | BrokerKind::Unknown => false,
+    };
+    is_other_process && !known.fenced
 }
 
 #[cfg(test)]
 mod tests {
-    use kedge_metadata_state::Uuid;
+    use kedge_metadata_state::{Uuid, metadata_version::METADATA_VERSION_FEATURE, oldest_peer_version::Release};
 
     use super::*;
-    use crate::{node_api::NodeDescription, runtime::ports::Silence};
+    use crate::{apache_brokers::ApacheBroker, node_api::NodeDescription};
 
     fn registration() -> BrokerRegistration {
         BrokerRegistration {
@@ -149,7 +246,8 @@ mod tests {
         let lacks = |incarnation_id: Uuid| {
             let incarnation_id = Some(incarnation_id.to_string());
             let running = NodeDescription { incarnation_id, metadata_offset: 9, ..NodeDescription::default() };
-            broker_status(Some(&registration()), Some(&Ok(running)), true).lacks()
+            let (registration, answer) = (Some(&registration()), Some(&Ok(running)));
+            broker_status(Evidence { registration, answer, has_ephemeral: true, ..Evidence::default() }).lacks()
         };
         assert_eq!(lacks(Uuid::ONE), None);
         assert_eq!(
@@ -160,13 +258,77 @@ mod tests {
 
     #[test]
     fn an_apache_broker_follows_the_log_if_it_is_alive_in_kraft_mode() {
-        let apache = Err(Silence { why: "not Kedge".to_owned(), is_foreign: true });
+        let apache = Err(Silence { why: "not Kedge".to_owned(), is_foreign: true, apache: None });
         for (is_migrating_zk_broker, fenced, expected) in
             [(false, false, true), (true, false, false), (false, true, false)]
         {
             let registration = BrokerRegistration { fenced, is_migrating_zk_broker, ..registration() };
-            let status = broker_status(Some(&registration), Some(&apache), false);
+            let status = broker_status(Evidence {
+                registration: Some(&registration),
+                answer: Some(&apache),
+                ..Evidence::default()
+            });
             assert_eq!((status.follows_log, status.is_kraft_only), (expected, expected));
         }
+    }
+
+    fn apache(kind: BrokerKind) -> Described {
+        let apache = Some(ApacheBroker { kind, release: Release(3, 9) });
+        Err(Silence { why: "not Kedge".to_owned(), is_foreign: true, apache })
+    }
+
+    fn apache_registration(is_migrating_zk_broker: bool) -> BrokerRegistration {
+        let levels = if is_migrating_zk_broker { (21, 21) } else { (1, 21) };
+        let features = [(METADATA_VERSION_FEATURE.to_owned(), levels)].into();
+        BrokerRegistration { features, is_migrating_zk_broker, ..registration() }
+    }
+
+    #[test]
+    fn every_wait_for_an_apache_broker_names_its_reason() {
+        let refused = |error_code, reason: &str| RefusedRegistration { error_code, reason: reason.to_owned() };
+        let (migrating, plain) = (apache(BrokerKind::ApacheMigration), apache(BrokerKind::ApacheZooKeeper));
+        let alive = apache_registration(true);
+        let fenced = BrokerRegistration { fenced: true, ..alive.clone() };
+        let ready = Evidence {
+            registration: Some(&alive),
+            answer: Some(&migrating),
+            has_ephemeral: true,
+            ..Evidence::default()
+        };
+        let duplicate = refused(ErrorCode::DUPLICATE_BROKER_REGISTRATION, "another process");
+        let invalid = refused(ErrorCode::INVALID_REGISTRATION, "no listener");
+        let cases = [
+            ready,
+            Evidence { answer: Some(&plain), ..ready },
+            Evidence { registration: None, ..ready },
+            Evidence { registration: None, refusal: Some(&invalid), ..ready },
+            Evidence { refusal: Some(&duplicate), ..ready },
+            Evidence { registration: Some(&fenced), ..ready },
+            Evidence { has_ephemeral: false, ..ready },
+        ];
+        let reasons = cases.map(|evidence| broker_status(evidence).lacks().unwrap_or_else(|| "is ready".to_owned()));
+        insta::assert_snapshot!(reasons.join("\n"), @"
+        is ready
+        runs Apache Kafka without zookeeper.metadata.migration.enable=true
+        has not reached the quorum (check its controller.quorum.voters and controller.listener.names)
+        cannot register with the quorum (no listener)
+        has restarted and is not registered with the quorum yet
+        is fenced (it is starting, or cannot reach the active controller)
+        is not registered in ZooKeeper
+        ");
+    }
+
+    /// Otherwise, the migration could be finalized, or rolled back, in the seconds after a broker has changed its mode.
+    #[test]
+    fn the_mode_of_the_running_process_counts_and_not_that_of_its_predecessor() {
+        let status = |kind, was_migrating| {
+            let (registration, answer) = (Some(&apache_registration(was_migrating)), Some(&apache(kind)));
+            broker_status(Evidence { registration, answer, ..Evidence::default() })
+        };
+        for kind in [BrokerKind::ApacheMigration, BrokerKind::ApacheZooKeeper] {
+            assert!(!status(kind, false).follows_log && status(kind, false).has_stale_registration);
+        }
+        assert!(status(BrokerKind::ApacheKRaft, true).is_kraft_only);
+        assert!(status(BrokerKind::ApacheKRaft, false).follows_log);
     }
 }

@@ -335,6 +335,9 @@ impl MigrationRuntime {
                     let _ = waiting.send(answer);
                 }
             }
+            Action::StartPushes { controller_epoch } => self.worker.ports.pushes.start(kraft_epoch, controller_epoch),
+            Action::StopPushes => self.worker.ports.pushes.stop(),
+            Action::Mirrored(tree) => self.worker.ports.pushes.mirrored(&tree),
             Action::CloseMirror => self.zookeeper.waiting.push_back(Job::CloseMirror),
             Action::Report(text) => {
                 let now = self.now();
@@ -405,7 +408,16 @@ impl MigrationRuntime {
         }
         if self.gathering.is_empty() {
             let (ports, ephemerals) = (self.worker.ports.clone(), self.ephemerals.clone());
-            self.gathering.spawn(async move { fleet::gather(&ports, &term.image, &ephemerals).await });
+            let rolled_back_to = self.zookeeper_controller.filter(|_| self.driver.state() == DriverState::Prepared);
+            let before = self.board().brokers();
+            self.gathering.spawn(async move {
+                let mut fleet = fleet::gather(&ports, &term.image, &ephemerals).await;
+                if let Some((_, epoch)) = rolled_back_to.filter(|_| term.image.sidecar.migration.is_some()) {
+                    let addresses = fleet::addresses(&ports, &term.image, &ephemerals);
+                    fleet::ask_for_controller_epoch(&ports, addresses, epoch, &before, &mut fleet).await;
+                }
+                fleet
+            });
         }
     }
 

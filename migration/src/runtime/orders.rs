@@ -15,7 +15,7 @@ pub(super) fn steps(order: &Order) -> Vec<String> {
             "claim the controller role in ZooKeeper and pause metadata changes; partition leaders keep serving clients",
             "read ZooKeeper again and copy its metadata to the metadata log in one transaction",
             "resume metadata changes under the quorum, which also writes them to ZooKeeper (state dual)",
-            "switch each broker to the metadata log without a restart",
+            "switch each Kedge broker to the metadata log, and send metadata to Apache Kafka brokers, without a restart",
         ],
         Order::Rollback(_) => &[
             "stop the KRaft controllers from claiming the controller role in ZooKeeper again",

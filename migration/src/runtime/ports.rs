@@ -8,10 +8,11 @@ use std::{
 
 use async_trait::async_trait;
 use kedge_metadata_state::{BrokerId, Image, Record, image::ZkMigrationState};
-use kedge_metadata_store::{ClaimError, CommitReply, KRaftEpoch, Position};
+use kedge_metadata_store::{ClaimError, CommitReply, KRaftEpoch, Position, PushProgress, RefusedRegistration};
 use tokio::sync::watch;
 
 use crate::{
+    apache_brokers::{ApacheBroker, ApacheFindings},
     files::Files,
     node_api::NodeDescription,
     readiness::{Findings, QuorumFindings},
@@ -113,6 +114,20 @@ pub trait QuorumPort: Send + Sync {
     fn silent_voters(&self) -> BTreeSet<BrokerId>;
     /// The leader, as far as this node knows, and its epoch.
     fn leader(&self) -> (Option<BrokerId>, i32);
+    /// Why this controller refuses the registrations that brokers keep sending.
+    fn refused_registrations(&self) -> BTreeMap<BrokerId, RefusedRegistration>;
+}
+
+/// The active controller's requests to Apache Kafka brokers in migration mode.
+pub trait PushPort: Send + Sync {
+    /// See [`crate::decide::Action::StartPushes`]. Does nothing if that term is over.
+    fn start(&self, kraft_epoch: KRaftEpoch, controller_epoch: i32);
+    /// See [`crate::decide::Action::StopPushes`].
+    fn stop(&self);
+    /// See [`crate::decide::Action::Mirrored`].
+    fn mirrored(&self, tree: &Image);
+    /// How far each broker is. Empty while the pushes are stopped.
+    fn progress(&self) -> BTreeMap<BrokerId, PushProgress>;
 }
 
 /// Why a broker does not say who it is.
@@ -120,8 +135,10 @@ pub trait QuorumPort: Send + Sync {
 pub struct Silence {
     /// With the address that was asked.
     pub why: String,
-    /// Something answers there that is no Kedge of this version: to wait for it is of no use.
+    /// Something answers there that is no Kedge of this version.
     pub is_foreign: bool,
+    /// What answers, if it is Apache Kafka 2.4 or later.
+    pub apache: Option<ApacheBroker>,
 }
 
 /// What a broker said of itself, or why it did not.
@@ -139,6 +156,13 @@ pub trait FleetPort: Send + Sync {
     /// Who is there: [`crate::node_api::NodeRequest::Describe`] to every address at once; where nobody of ours answers, why,
     /// with the address.
     async fn describe(&self, addresses: BTreeMap<BrokerId, String>) -> BTreeMap<BrokerId, Described>;
+    /// Reads the settings of these Apache Kafka brokers, each at its address.
+    async fn inspect_apache_brokers(
+        &self,
+        brokers: BTreeMap<BrokerId, (String, ApacheBroker)>,
+    ) -> BTreeMap<BrokerId, ApacheFindings>;
+    /// Those of these Apache Kafka brokers that have accepted a request of the ZooKeeper controller with this epoch.
+    async fn accepting_controller(&self, addresses: BTreeMap<BrokerId, String>, epoch: i32) -> BTreeSet<BrokerId>;
     /// [`crate::node_api::NodeRequest::ReadAhead`] to one of them. Ends when it has read, or does not answer.
     async fn read_ahead(&self, address: &str);
     /// [`crate::node_api::NodeRequest::TakeOver`] to one of them.
@@ -185,6 +209,8 @@ pub struct Ports {
     pub mirror: Arc<dyn kedge_metadata_store::Mirror>,
     /// The brokers.
     pub fleet: Arc<dyn FleetPort>,
+    /// The requests to those brokers that do not read the metadata log.
+    pub pushes: Arc<dyn PushPort>,
     /// The tree, by other code.
     pub second_reader: Arc<dyn SecondReader>,
     /// Wall-clock time.

@@ -1,13 +1,17 @@
 //! The works of the driver, carried out.
 
 use std::{
+    collections::BTreeSet,
     sync::{Arc, Mutex, PoisonError},
     time::Duration,
 };
 
 use kedge_metadata_state::{BrokerId, image::ZkMigrationState};
 use kedge_metadata_store::{ClaimError, KRaftEpoch, LoadError, TreeControl, TreeListing, UncarriedCounts};
-use tokio::sync::watch;
+use tokio::{
+    sync::watch,
+    time::{Instant, sleep},
+};
 
 use super::{
     board::Board,
@@ -20,6 +24,9 @@ use crate::{
     verify::{self, Proof, Verdict},
 };
 
+/// How long a rollback waits for Apache Kafka brokers to accept their last pushes. Metadata changes are paused meanwhile.
+const LAST_PUSHES_TIMEOUT: Duration = Duration::from_secs(2);
+const LAST_PUSHES_INTERVAL: Duration = Duration::from_millis(10);
 /// How often a comparison that found a difference is made again, and how long it waits before that: the mirror may just
 /// have been writing.
 const VERIFY_ATTEMPTS_MAX: u32 = 5;
@@ -53,7 +60,8 @@ impl Worker {
             }
             Work::Confirm => Reply::Confirmed(quorum.confirm(self.kraft_epoch).await),
             Work::Seize { kraft_epoch, controller_epoch_zk_version } => {
-                Reply::Claimed(mirror.seize(self.controller_id, kraft_epoch, controller_epoch_zk_version).await)
+                let seized = mirror.seize(self.controller_id, kraft_epoch, controller_epoch_zk_version);
+                Reply::Claimed(seized.await)
             }
             Work::Adopt { kraft_epoch } => Reply::Claimed(mirror.adopt(self.controller_id, kraft_epoch).await),
             Work::Relist { claim } => Reply::Listed(mirror.barrier_and_relist(&claim).await.map(Listing::from)),
@@ -74,6 +82,22 @@ impl Worker {
             Work::HandOver { successor, highest_stamp, controller_epoch_zk_version } => {
                 Reply::HandedOver(self.hand_over(successor, highest_stamp, controller_epoch_zk_version).await)
             }
+            Work::Release { highest_stamp, controller_epoch_zk_version } => {
+                Reply::Released(mirror.release(highest_stamp, controller_epoch_zk_version).await)
+            }
+            Work::ListPushes => Reply::PushesListed(self.up_to_date_brokers().await),
+        }
+    }
+
+    /// Gives healthy brokers time for their last pushes: no later controller would repeat a deletion that they have missed.
+    async fn up_to_date_brokers(&self) -> BTreeSet<BrokerId> {
+        let deadline = Instant::now() + LAST_PUSHES_TIMEOUT;
+        loop {
+            let progress = self.ports.pushes.progress();
+            if progress.values().all(|it| it.is_up_to_date || it.failure.is_some()) || Instant::now() >= deadline {
+                return progress.into_iter().filter(|(_, it)| it.is_up_to_date).map(|(id, _)| id).collect();
+            }
+            sleep(LAST_PUSHES_INTERVAL).await;
         }
     }
 
@@ -117,6 +141,10 @@ impl Worker {
         let in_tree = inspected.as_ref().map(|control| control.brokers.clone()).unwrap_or_default();
         let mut brokers = fleet::addresses(&self.ports, &image, &in_tree);
         let described = self.ports.fleet.describe(brokers.clone()).await;
+        let apache_brokers = described.iter().filter(|(broker_id, _)| in_tree.contains_key(broker_id));
+        let apache_brokers = apache_brokers
+            .filter_map(|(id, answer)| Some((*id, (brokers.get(id)?.clone(), answer.as_ref().err()?.apache?))))
+            .collect();
         let described = described.into_iter().map(|(broker_id, answer)| (broker_id, answer.ok())).collect();
         let quorum = fleet::quorum_findings(&self.ports, &image, &self.cluster_id);
         let found = self.ports.second_reader.findings(described, quorum).await;
@@ -131,6 +159,8 @@ impl Worker {
         brokers.retain(|broker_id, _| in_tree.contains_key(broker_id));
         let voters = self.ports.quorum.voters();
         self.ports.fleet.meet(brokers.clone(), voters.clone(), &mut findings.files).await;
+        findings.apache_brokers = self.ports.fleet.inspect_apache_brokers(apache_brokers).await;
+        findings.files.closed_to_brokers.extend(fleet::ways_of_apache_brokers(&self.ports, &image, &findings));
         findings.files.record_unchecked(&brokers, &voters);
         Ok(findings)
     }
@@ -186,7 +216,7 @@ impl Worker {
             if proof.verdict == Verdict::Equal || attempt == VERIFY_ATTEMPTS_MAX {
                 return Ok(if is_mirrored { proof } else { proof.with_lagging_mirror() });
             }
-            tokio::time::sleep(VERIFY_PAUSE).await;
+            sleep(VERIFY_PAUSE).await;
         }
     }
 

@@ -1,10 +1,7 @@
 //! BrokerRegistration (62), BrokerHeartbeat (63), UnregisterBroker (64) and ControllerRegistration (70).
 
 use kedge_controller::{ApiError, ApiResult, Context, Decision, brokers, controllers};
-use kedge_metadata_state::{
-    image::{ControllerRegistration, Endpoint, ZkMigrationState},
-    metadata_version::METADATA_VERSION_FEATURE,
-};
+use kedge_metadata_state::image::{ControllerRegistration, Endpoint};
 use kedge_net::{
     blocking::may_take_long_over,
     context::{Operation, RequestContext, Resource},
@@ -27,9 +24,12 @@ pub(crate) async fn broker_registration(
     context: RequestContext,
     request: BrokerRegistrationRequest,
 ) -> Answer<BrokerRegistrationResponse> {
+    let broker_id = request.broker_id;
     if !context.authorize(Operation::ClusterAction, Resource::Cluster) {
-        let error_code = ErrorCode::CLUSTER_AUTHORIZATION_FAILED.0;
-        return BrokerRegistrationResponse { error_code, ..Default::default() }.into();
+        let why = format!("{} lacks the ClusterAction permission", context.principal);
+        let error = ApiError::new(ErrorCode::CLUSTER_AUTHORIZATION_FAILED, why);
+        controller.refused_registrations().record(broker_id, Some(&error));
+        return BrokerRegistrationResponse { error_code: error.error_code.0, ..Default::default() }.into();
     }
     let asked = brokers::RegisterBrokerRequest {
         broker_id: request.broker_id,
@@ -56,31 +56,15 @@ pub(crate) async fn broker_registration(
         directories: request.log_dirs,
     };
     let decided = controller
-        .decide_membership(move |context, soft| {
-            match check_can_be_served(context.image.features.zk_migration_state, &asked) {
-                Ok(()) => brokers::register_broker(context, &mut soft.liveness, &asked),
-                Err(error) => Decision::unchanged(Err(error)),
-            }
-        })
+        .decide_membership(move |context, soft| brokers::register_broker(context, &mut soft.liveness, &asked))
         .await;
+    if let Ok(result) = &decided {
+        controller.refused_registrations().record(broker_id, result.as_ref().err());
+    }
     match flatten(decided) {
         Ok(broker_epoch) => BrokerRegistrationResponse { broker_epoch, ..Default::default() }.into(),
         Err(error) => BrokerRegistrationResponse { error_code: error.0, ..Default::default() }.into(),
     }
-}
-
-/// Apache Kafka in ZooKeeper mode learns its roles from LeaderAndIsr requests, which the quorum does not send, so it must get none.
-/// It registers a single metadata.version, its `inter.broker.protocol.version`; Kedge registers a range.
-fn check_can_be_served(state: ZkMigrationState, request: &brokers::RegisterBrokerRequest) -> ApiResult<()> {
-    let has_one_version = request.features.get(METADATA_VERSION_FEATURE).is_some_and(|(min, max)| min == max);
-    if state == ZkMigrationState::Migration && request.is_migrating_zk_broker && has_one_version {
-        let why = format!(
-            "broker {} runs Apache Kafka in ZooKeeper mode, which this quorum does not support",
-            request.broker_id
-        );
-        return Err(ApiError::new(ErrorCode::BROKER_ID_NOT_REGISTERED, why));
-    }
-    Ok(())
 }
 
 pub(crate) async fn broker_heartbeat(
@@ -195,33 +179,4 @@ pub(crate) async fn controller_registration(
         .await;
     let error_code = decided.err().map_or(ErrorCode::NONE, |error| error.error_code());
     ControllerRegistrationResponse { error_code: error_code.0, ..Default::default() }.into()
-}
-
-#[cfg(test)]
-mod tests {
-    use kedge_metadata_state::MetadataVersion;
-
-    use super::*;
-
-    #[test]
-    fn apache_kafka_in_zookeeper_mode_cannot_register_after_the_copy() {
-        let is_accepted = |state, is_migrating_zk_broker, versions| {
-            let request = brokers::RegisterBrokerRequest {
-                broker_id: 1,
-                cluster_id: String::new(),
-                incarnation_id: Default::default(),
-                listeners: Vec::new(),
-                features: [(METADATA_VERSION_FEATURE.to_owned(), versions)].into(),
-                rack: None,
-                is_migrating_zk_broker,
-                directories: Vec::new(),
-                previous_broker_epoch: -1,
-            };
-            check_can_be_served(state, &request).is_ok()
-        };
-        assert!(!is_accepted(ZkMigrationState::Migration, true, (21, 21)));
-        assert!(is_accepted(ZkMigrationState::Migration, true, MetadataVersion::supported_levels()));
-        assert!(is_accepted(ZkMigrationState::Migration, false, (21, 21)));
-        assert!(is_accepted(ZkMigrationState::PreMigration, true, (21, 21)));
-    }
 }

@@ -121,8 +121,11 @@ pub fn zookeeper_admin_apis(controller: &ControllerHandle) -> ApiTable {
 
 /// Serves the admin requests that other brokers of a ZooKeeper cluster forward. The sender of an Envelope chooses the principal, so this
 /// is only for the inter-broker listener.
-pub fn serve_forwarded_zookeeper_apis(table: &mut ApiTable, controller: &ControllerHandle) {
-    serve_envelope(table, controller, zookeeper_admin_apis(controller));
+///
+/// `member_apis` are those of [`member_apis`]. Kedge does not forward them, but Apache Kafka in migration mode does.
+pub fn serve_forwarded_zookeeper_apis(table: &mut ApiTable, controller: &ControllerHandle, mut member_apis: ApiTable) {
+    serve_forwardable(&mut member_apis, controller);
+    serve_envelope(table, controller, member_apis);
 }
 
 fn serve_envelope(table: &mut ApiTable, controller: &ControllerHandle, forwardable: ApiTable) {

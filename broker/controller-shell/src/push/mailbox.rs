@@ -6,6 +6,7 @@ use std::{
 };
 
 use kedge_metadata_state::{Image, TopicId, TopicIdPartition, image::BrokerRegistration};
+use kedge_metadata_store::PushProgress;
 use kedge_protocol::messages::{
     StopReplicaRequest, UpdateMetadataRequest,
     stop_replica_request::{StopReplicaPartitionState, StopReplicaTopicState},
@@ -13,7 +14,7 @@ use kedge_protocol::messages::{
 };
 use tokio::sync::Notify;
 
-use super::plan::{LEADER_DURING_DELETE, PushRequest, Pusher, Resync};
+use super::plan::{LEADER_DURING_DELETE, PushRequest, Pusher, Resync, TYPE_UNKNOWN};
 
 /// Requests that may wait for a broker.
 pub const QUEUED_REQUESTS_MAX: usize = 256;
@@ -21,18 +22,27 @@ pub const QUEUED_REQUESTS_MAX: usize = 256;
 pub const QUEUED_STATES_MAX: usize = 200_000;
 
 /// What waits for one broker.
-#[derive(Debug, Default)]
+#[derive(Debug)]
 pub struct Mailbox {
     inbox: Mutex<Inbox>,
     posted: Notify,
 }
 
-#[derive(Debug, Default)]
+#[derive(Debug)]
 struct Inbox {
+    /// The metadata after the last posted request. It changes together with the queue, so that no request which follows the marker
+    /// is older than the image that the marker stands for.
+    image: Arc<Image>,
     requests: VecDeque<PushRequest>,
     states: usize,
     /// Requests were given up: the broker is to be sent everything, and this.
     missed: Option<Missed>,
+    /// Mail was taken, and has not been accepted yet.
+    is_sending: bool,
+    has_caught_up: bool,
+    failure: Option<String>,
+    /// Outlasts later requests, which need not name the same partitions.
+    partition_failure: Option<String>,
 }
 
 /// What the present image no longer shows of requests that were given up.
@@ -49,14 +59,33 @@ pub struct Missed {
 pub enum Mail {
     /// Send this.
     Request(PushRequest),
-    /// Send everything, and what was missed beyond it.
-    Everything(Missed),
+    /// Send everything in this image, and what was missed beyond it.
+    Everything(Missed, Arc<Image>),
 }
 
 impl Mailbox {
-    /// Adds requests in order. Too many become the marker.
-    pub fn post(&self, requests: Vec<PushRequest>) {
+    /// An empty mailbox. `is_sending` says that the worker begins with requests of its own.
+    pub fn new(image: Arc<Image>, is_sending: bool) -> Mailbox {
+        let inbox = Inbox {
+            image,
+            requests: VecDeque::new(),
+            states: 0,
+            missed: None,
+            is_sending,
+            has_caught_up: false,
+            failure: None,
+            partition_failure: None,
+        };
+        Mailbox { inbox: Mutex::new(inbox), posted: Notify::new() }
+    }
+
+    /// Adds the requests that lead to this image, in order. Too many become the marker.
+    pub fn post(&self, requests: Vec<PushRequest>, image: &Arc<Image>) {
         let mut inbox = self.lock();
+        inbox.image = image.clone();
+        if requests.is_empty() {
+            return;
+        }
         for request in requests {
             match &mut inbox.missed {
                 Some(missed) => missed.keep(request),
@@ -89,14 +118,47 @@ impl Mailbox {
         }
     }
 
+    /// Records why a request failed. The reason is kept until the mail that is being sent has been accepted.
+    pub fn failed(&self, reason: String) {
+        self.lock().failure = Some(reason);
+    }
+
+    /// Records why the broker has rejected single partitions, or that it has accepted all of its partitions.
+    pub fn set_partition_failure(&self, reason: Option<String>) {
+        self.lock().partition_failure = reason;
+    }
+
+    /// The broker has accepted the mail that was taken last.
+    pub fn accepted(&self) {
+        let mut inbox = self.lock();
+        inbox.is_sending = false;
+        inbox.failure = None;
+        inbox.has_caught_up = true;
+    }
+
+    /// How far the broker is.
+    pub fn progress(&self) -> PushProgress {
+        let inbox = self.lock();
+        let failure = inbox.failure.clone().or_else(|| inbox.partition_failure.clone());
+        PushProgress {
+            has_caught_up: inbox.has_caught_up,
+            is_up_to_date: inbox.has_caught_up && !inbox.is_sending && inbox.is_empty() && failure.is_none(),
+            failure,
+        }
+    }
+
     fn take(&self) -> Option<Mail> {
         let mut inbox = self.lock();
-        if let Some(missed) = inbox.missed.take() {
-            return Some(Mail::Everything(missed));
-        }
-        let request = inbox.requests.pop_front()?;
-        inbox.states -= states(&request);
-        Some(Mail::Request(request))
+        let mail = match inbox.missed.take() {
+            Some(missed) => Mail::Everything(missed, inbox.image.clone()),
+            None => {
+                let request = inbox.requests.pop_front()?;
+                inbox.states -= states(&request);
+                Mail::Request(request)
+            }
+        };
+        inbox.is_sending = true;
+        Some(mail)
     }
 
     fn lock(&self) -> MutexGuard<'_, Inbox> {
@@ -105,6 +167,10 @@ impl Mailbox {
 }
 
 impl Inbox {
+    fn is_empty(&self) -> bool {
+        self.requests.is_empty() && self.missed.is_none()
+    }
+
     fn give_up(&mut self) {
         let missed = self.missed.get_or_insert_default();
         self.requests.drain(..).for_each(|request| missed.keep(request));
@@ -163,10 +229,11 @@ impl Missed {
         let mut first = Vec::new();
         let marks: Vec<_> = self.marks.into_values().collect();
         if !marks.is_empty() {
-            let Some(PushRequest::UpdateMetadata(brokers_only)) = requests.first() else {
+            let Some(PushRequest::UpdateMetadata(with_brokers)) = requests.first() else {
                 unreachable!("a resync begins with the broker list");
             };
-            let request = UpdateMetadataRequest { topic_states: marks.into(), ..brokers_only.clone() };
+            let request =
+                UpdateMetadataRequest { r#type: TYPE_UNKNOWN, topic_states: marks.into(), ..with_brokers.clone() };
             first.push(PushRequest::UpdateMetadata(request));
         }
         if !deletes.is_empty() {
@@ -181,6 +248,7 @@ impl Missed {
                 .map(|(topic_name, partition_states)| StopReplicaTopicState { topic_name, partition_states });
             let request = StopReplicaRequest {
                 controller_id: pusher.controller_id,
+                is_kraft_controller: pusher.is_kraft_controller,
                 controller_epoch: pusher.controller_epoch,
                 broker_epoch: broker.broker_epoch,
                 topic_states: topic_states.collect(),
@@ -195,7 +263,7 @@ impl Missed {
 
 #[cfg(test)]
 mod tests {
-    use kedge_metadata_state::Uuid;
+    use kedge_metadata_state::{Dialect, Uuid};
     use kedge_protocol::messages::update_metadata_request::UpdateMetadataPartitionState;
 
     use super::*;
@@ -209,20 +277,38 @@ mod tests {
 
     #[tokio::test]
     async fn requests_come_in_order_until_there_are_too_many() {
-        let mailbox = Mailbox::default();
-        mailbox.post(vec![told(Uuid::ONE, 1), told(Uuid::ONE, 2)]);
+        let image = Arc::new(Image::empty(Dialect::ZOOKEEPER));
+        let mailbox = Mailbox::new(image.clone(), false);
+        mailbox.post(vec![told(Uuid::ONE, 1), told(Uuid::ONE, 2)], &image);
         assert_eq!(mailbox.next().await, Mail::Request(told(Uuid::ONE, 1)));
         assert_eq!(mailbox.next().await, Mail::Request(told(Uuid::ONE, 2)));
         assert_eq!(mailbox.take(), None);
 
-        mailbox.post(vec![told(Uuid::ONE, LEADER_DURING_DELETE)]);
-        mailbox.post(vec![told(Uuid::ZERO, 1); QUEUED_REQUESTS_MAX]);
-        mailbox.post(vec![told(Uuid::ZERO, LEADER_DURING_DELETE)]);
-        let Some(Mail::Everything(missed)) = mailbox.take() else { panic!("no marker") };
+        mailbox.post(vec![told(Uuid::ONE, LEADER_DURING_DELETE)], &image);
+        mailbox.post(vec![told(Uuid::ZERO, 1); QUEUED_REQUESTS_MAX], &image);
+        mailbox.post(vec![told(Uuid::ZERO, LEADER_DURING_DELETE)], &image);
+        let Some(Mail::Everything(missed, _)) = mailbox.take() else { panic!("no marker") };
         assert_eq!(missed.marks.keys().copied().collect::<Vec<_>>(), [Uuid::ZERO, Uuid::ONE], "deletions are kept");
         assert_eq!(mailbox.take(), None, "the marker stands for all of it");
 
-        mailbox.post(vec![told(Uuid::ONE, 3)]);
+        mailbox.post(vec![told(Uuid::ONE, 3)], &image);
         assert_eq!(mailbox.take(), Some(Mail::Request(told(Uuid::ONE, 3))));
+    }
+
+    #[test]
+    fn a_broker_is_up_to_date_only_when_it_has_accepted_everything() {
+        let image = Arc::new(Image::empty(Dialect::ZOOKEEPER));
+        let mailbox = Mailbox::new(image.clone(), true);
+        assert_eq!(mailbox.progress(), PushProgress::default());
+        mailbox.accepted();
+        assert!(mailbox.progress().is_up_to_date);
+        mailbox.post(vec![told(Uuid::ONE, 1)], &image);
+        assert!(!mailbox.progress().is_up_to_date);
+        mailbox.take().unwrap();
+        mailbox.failed("refused".to_owned());
+        let failure = Some("refused".to_owned());
+        assert_eq!(mailbox.progress(), PushProgress { has_caught_up: true, is_up_to_date: false, failure });
+        mailbox.accepted();
+        assert_eq!(mailbox.progress(), PushProgress { has_caught_up: true, is_up_to_date: true, failure: None });
     }
 }

@@ -5,6 +5,7 @@
 //! broker it keeps a single marker instead of a growing queue, and sends everything that the broker missed once it is
 //! reachable again.
 //!
+//! - [`QuorumPush`]: does the same for a quorum, while Apache Kafka brokers in ZooKeeper mode take part in a migration.
 //! - [`plan`]: computes the requests for each broker from a metadata change. Pure.
 //! - `versions`: converts these requests for older brokers. Pure.
 //! - [`mailbox`]: the bounded queue of requests for one broker.
@@ -12,23 +13,25 @@
 
 pub mod mailbox;
 pub mod plan;
+mod quorum;
 mod versions;
 mod worker;
 
 use std::{
-    collections::BTreeMap,
+    collections::{BTreeMap, BTreeSet},
     sync::{Arc, Mutex, OnceLock, PoisonError},
     time::Duration,
 };
 
-use kedge_controller::election;
+use kedge_controller::{Context, Decision, election};
 use kedge_metadata_state::{BrokerId, Image, TopicIdPartition, Touched, image::Endpoint};
 use kedge_metadata_store::Position;
 use kedge_net::{blocking::may_take_long, connector::SharedConnector};
 use kedge_protocol::ErrorCode;
-use tokio::{sync::watch, task::JoinHandle};
+use tokio::task::JoinHandle;
 use tracing::{debug, info, warn};
 
+pub use self::quorum::QuorumPush;
 use self::{
     mailbox::Mailbox,
     plan::{Pusher, Resync},
@@ -36,7 +39,7 @@ use self::{
 };
 use crate::{
     origin::Origin,
-    runtime::{CommitListener, ControllerHandle},
+    runtime::{CommitListener, ControllerHandle, SoftState},
 };
 
 /// What a broker's answers tell the controller.
@@ -58,12 +61,20 @@ pub enum PushEvent {
         /// Why.
         error: ErrorCode,
     },
-    /// These replicas lie on a failed disk (KAFKA_STORAGE_ERROR in a LeaderAndIsr response).
+    /// It cannot serve these replicas: they lie on a failed disk, or it rejects the quorum's LeaderAndIsr for them.
     ReplicasOffline {
         /// The broker.
         broker_id: BrokerId,
         /// What it cannot use.
         replicas: Vec<TopicIdPartition>,
+    },
+    /// It has failed halfway through a LeaderAndIsr request for these partitions, and has accepted them since. Apache Kafka records a
+    /// leader epoch before it starts the fetcher, so it has taken the repetition for nothing new.
+    RolesInterrupted {
+        /// The broker.
+        broker_id: BrokerId,
+        /// The partitions of that request.
+        partitions: Vec<TopicIdPartition>,
     },
 }
 
@@ -99,8 +110,6 @@ impl std::fmt::Debug for BrokerPush {
 /// A term's pushes. Dropped with it, and its workers with it.
 struct ActivePushes {
     pusher: Arc<Pusher>,
-    /// The image as last committed: what a broker that missed something is sent.
-    image: watch::Sender<Arc<Image>>,
     channels: BTreeMap<BrokerId, Channel>,
 }
 
@@ -129,11 +138,10 @@ impl BrokerPush {
             let Some(active) = term else { return };
             let many = touched.partitions.len();
             let pushes = may_take_long(many, || plan::change(&active.pusher, before, after, touched, origin));
-            active.image.send_replace(after.clone());
             if !touched.brokers.is_empty() {
-                active.open_and_close(&self.config, &self.events, None);
+                active.open_and_close(&self.config, &self.events, after, None);
             }
-            active.post(pushes);
+            active.post(pushes, after);
         });
     }
 
@@ -147,11 +155,10 @@ impl CommitListener for BrokerPush {
         let pusher = Arc::new(Pusher {
             controller_id: self.config.controller_id,
             controller_epoch,
+            is_kraft_controller: false,
             inter_broker_listener_name: self.config.inter_broker_listener_name.clone(),
         });
-        let first = Arc::new(Resync::new(pusher.clone(), image.clone()));
-        let mut active = ActivePushes { pusher, image: watch::Sender::new(image.clone()), channels: BTreeMap::new() };
-        active.open_and_close(&self.config, &self.events, Some(&first));
+        let active = ActivePushes::begin(&self.config, &self.events, pusher, image);
         self.with_term(|term| *term = Some(active));
     }
 
@@ -181,12 +188,25 @@ impl CommitListener for BrokerPush {
 }
 
 impl ActivePushes {
+    /// Sends every broker the whole image.
+    fn begin(config: &PushConfig, events: &PushEvents, pusher: Arc<Pusher>, image: &Arc<Image>) -> ActivePushes {
+        let first = Arc::new(Resync::new(pusher.clone(), image.clone()));
+        let mut active = ActivePushes { pusher, channels: BTreeMap::new() };
+        active.open_and_close(config, events, image, Some(&first));
+        active
+    }
+
     /// One channel per broker that is pushed to; a broker that came back, or elsewhere, gets a new one, which begins with
     /// `first`.
-    fn open_and_close(&mut self, config: &PushConfig, events: &PushEvents, first: Option<&Arc<Resync>>) {
-        let image = self.image.borrow().clone();
+    fn open_and_close(
+        &mut self,
+        config: &PushConfig,
+        events: &PushEvents,
+        image: &Arc<Image>,
+        first: Option<&Arc<Resync>>,
+    ) {
         let mut wanted = BTreeMap::new();
-        for broker in plan::targets(&image) {
+        for broker in self.pusher.targets(image) {
             match broker.listener(&config.inter_broker_listener_name).map(Endpoint::address) {
                 Some(address) => drop(wanted.insert(broker.broker_id, (broker.broker_epoch, address))),
                 None => warn!(
@@ -206,27 +226,27 @@ impl ActivePushes {
                 continue;
             }
             info!(broker_id, broker_epoch, address, "[Controller] sending metadata to a broker");
-            let mailbox = Arc::new(Mailbox::default());
+            let mailbox = Arc::new(Mailbox::new(image.clone(), first.is_some()));
             let worker = Worker {
                 broker_id,
+                broker_epoch,
                 address: address.clone(),
                 connector: config.connector.clone(),
                 request_timeout: config.request_timeout,
                 pusher: self.pusher.clone(),
-                image: self.image.subscribe(),
                 mailbox: mailbox.clone(),
                 events: events.clone(),
+                interrupted: BTreeSet::new(),
             };
             let task = tokio::spawn(worker.run(first.cloned()));
             self.channels.insert(broker_id, Channel { broker_epoch, address, mailbox, task });
         }
     }
 
-    fn post(&self, pushes: plan::Pushes) {
-        for (broker_id, requests) in pushes {
-            if let Some(channel) = self.channels.get(&broker_id) {
-                channel.mailbox.post(requests);
-            }
+    /// Posts the requests that lead to this image.
+    fn post(&self, mut pushes: plan::Pushes, image: &Arc<Image>) {
+        for (broker_id, channel) in &self.channels {
+            channel.mailbox.post(pushes.remove(broker_id).unwrap_or_default(), image);
         }
     }
 }
@@ -247,37 +267,40 @@ impl DeletionFeedback {
     /// The callback for [`BrokerPush::new`].
     pub fn events(self: &Arc<Self>) -> PushEvents {
         let feedback = self.clone();
-        Arc::new(move |event| feedback.clone().on_event(event))
+        Arc::new(move |event| feedback.on_event(event))
     }
 
-    fn on_event(self: Arc<Self>, event: PushEvent) {
+    fn on_event(&self, event: PushEvent) {
         match event {
             PushEvent::ReplicasDeleted { broker_id, replicas } => {
-                let Some(controller) = self.controller.get().cloned() else { return };
-                tokio::spawn(async move {
-                    let decided = controller
-                        .decide(move |context, soft| soft.deletions.acknowledged(context, broker_id, &replicas));
-                    if let Err(error) = decided.await {
-                        // The next term asks again.
-                        debug!(broker_id, %error, "failed to record an acknowledged replica deletion");
-                    }
-                });
+                self.decide(move |context, soft| soft.deletions.acknowledged(context, broker_id, &replicas));
             }
             PushEvent::DeletionFailed { broker_id, replica, error } => {
                 warn!(broker_id, ?replica, error = error.name(), "[Controller] a replica could not be deleted");
             }
             PushEvent::ReplicasOffline { broker_id, replicas } => {
-                warn!(broker_id, ?replicas, "[Controller] replicas are on a failed log directory");
-                let Some(controller) = self.controller.get().cloned() else { return };
-                tokio::spawn(async move {
-                    let decided =
-                        controller.decide(move |context, _| election::replicas_offline(context, broker_id, &replicas));
-                    if let Err(error) = decided.await {
-                        // The next term asks every broker for its replicas.
-                        debug!(broker_id, %error, "failed to mark the replicas on a failed log directory as offline");
-                    }
-                });
+                warn!(
+                    broker_id,
+                    ?replicas,
+                    "[Controller] a broker cannot serve these replicas, for example because their log directory has failed"
+                );
+                self.decide(move |context, _| election::replicas_offline(context, broker_id, &replicas));
+            }
+            PushEvent::RolesInterrupted { broker_id, partitions } => {
+                let count = partitions.len();
+                info!(broker_id, count, "[Controller] raising the leader epochs of a request that failed on a broker");
+                self.decide(move |context, _| election::raise_leader_epochs(context, &partitions));
             }
         }
+    }
+
+    /// A failure means that the term has ended. The next one sends every broker its replicas and deletions again.
+    fn decide(&self, decide: impl FnMut(&mut Context<'_>, &mut SoftState) -> Decision<()> + Send + 'static) {
+        let Some(controller) = self.controller.get().cloned() else { return };
+        tokio::spawn(async move {
+            if let Err(error) = controller.decide(decide).await {
+                debug!(%error, "failed to act on a broker's response");
+            }
+        });
     }
 }

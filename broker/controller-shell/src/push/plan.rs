@@ -6,6 +6,10 @@
 //! Differences from Kafka: the controller epoch of every partition is the present one (the image does not keep the epoch of the
 //! decision; receivers only log it), and StopReplica for a reassigned replica follows the LeaderAndIsr of the same change instead
 //! of waiting for a batch of its own.
+//!
+//! [`quorum`] has what differs when the sender is a KRaft controller.
+
+pub mod quorum;
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -38,15 +42,17 @@ pub const EPOCH_DURING_DELETE: i32 = -2;
 /// topics whose deletion it has missed. An Apache broker ignores it unless a KRaft controller sends it (`ZkMetadataCache.updateMetadata`).
 pub const TYPE_FULL: i8 = 2;
 /// The type of every other UpdateMetadata, as from Apache's ZooKeeper controller.
-const TYPE_UNKNOWN: i8 = 0;
+pub(super) const TYPE_UNKNOWN: i8 = 0;
 
 /// Who pushes.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Pusher {
-    /// The broker that rules.
+    /// The active controller.
     pub controller_id: BrokerId,
-    /// `/controller_epoch`.
+    /// `/controller_epoch`, or a number above it that the quorum has committed. Never a Raft term.
     pub controller_epoch: i32,
+    /// The sender is the active controller of a quorum, during a migration.
+    pub is_kraft_controller: bool,
     /// `inter.broker.listener.name`: where LeaderAndIsr says leaders are.
     pub inter_broker_listener_name: String,
 }
@@ -70,13 +76,24 @@ pub enum PushRequest {
 /// What each broker is to be sent, in order.
 pub type Pushes = BTreeMap<BrokerId, Vec<PushRequest>>;
 
-/// The brokers that take their metadata from pushes.
-pub fn targets(image: &Image) -> impl Iterator<Item = &BrokerRegistration> {
-    image.cluster.brokers.values().map(|broker| &**broker).filter(|broker| is_target(broker))
-}
+impl Pusher {
+    /// The brokers that take their metadata from its pushes.
+    pub fn targets<'a>(&'a self, image: &'a Image) -> impl Iterator<Item = &'a BrokerRegistration> {
+        image.cluster.brokers.values().map(|broker| &**broker).filter(|broker| self.is_target(broker))
+    }
 
-fn is_target(broker: &BrokerRegistration) -> bool {
-    broker.is_migrating_zk_broker && !broker.fenced
+    /// Under a quorum, a Kedge broker reads the metadata log instead.
+    fn is_target(&self, broker: &BrokerRegistration) -> bool {
+        let needs_pushes =
+            if self.is_kraft_controller { broker.is_apache_in_migration_mode() } else { broker.is_migrating_zk_broker };
+        needs_pushes && !broker.fenced
+    }
+
+    /// Whether this process of the broker was sent what `before` holds.
+    fn has_pushed_to(&self, before: &Image, broker: &BrokerRegistration) -> bool {
+        let known = before.cluster.brokers.get(&broker.broker_id);
+        known.is_some_and(|known| self.is_target(known) && known.broker_epoch == broker.broker_epoch)
+    }
 }
 
 /// Partitions as an UpdateMetadata tells of them. They are the same for every broker, and held once for all.
@@ -104,9 +121,12 @@ impl Resync {
     pub fn requests(&self, broker_id: BrokerId) -> Vec<PushRequest> {
         let Resync { pusher, image, told } = self;
         let Some(broker) = image.cluster.brokers.get(&broker_id) else { return Vec::new() };
+        let told = told.get_or_init(|| all_partitions(pusher, image));
+        if pusher.is_kraft_controller {
+            return quorum::everything(pusher, image, broker, told.clone());
+        }
         let mut requests = vec![update_metadata(pusher, image, broker, Told::default(), TYPE_UNKNOWN)];
         requests.extend(own_replicas(pusher, image, image, broker));
-        let told = told.get_or_init(|| all_partitions(pusher, image));
         requests.push(update_metadata(pusher, image, broker, told.clone(), TYPE_FULL));
         requests.extend(outstanding_deletions(pusher, image, broker));
         requests
@@ -121,18 +141,16 @@ fn arrival(pusher: &Pusher, before: &Image, image: &Image, broker: &BrokerRegist
     requests
 }
 
-/// What a change of the image sends to whom.
+/// What a ZooKeeper controller sends to whom after a change of the image.
 pub fn change(pusher: &Pusher, before: &Image, after: &Image, touched: &Touched, origin: Origin) -> Pushes {
     let changes = Changes::between(before, after, touched, origin);
     let told =
         Some(changes.told(pusher, after)).filter(|told| !told.is_empty() || brokers_differ(before, after, touched));
     let mut pushes = Pushes::new();
-    for broker in targets(after) {
-        let known = before.cluster.brokers.get(&broker.broker_id).filter(|known| is_target(known));
-        let requests = if known.is_none_or(|known| known.broker_epoch != broker.broker_epoch) {
-            arrival(pusher, before, after, broker)
-        } else {
-            changes.for_broker(pusher, after, broker, told.clone())
+    for broker in pusher.targets(after) {
+        let requests = match pusher.has_pushed_to(before, broker) {
+            true => changes.for_broker(pusher, after, broker, told.clone()),
+            false => arrival(pusher, before, after, broker),
         };
         if !requests.is_empty() {
             pushes.insert(broker.broker_id, requests);
@@ -215,7 +233,7 @@ impl<'a> Changes<'a> {
             }
         }
         for changed in &self.partitions {
-            match changed.role_of(broker) {
+            match changed.role_of(pusher, broker) {
                 Role::Take { is_new } => {
                     roles.take(changed.topic, changed.at.partition_id, changed.after, is_new, pusher)
                 }
@@ -231,6 +249,10 @@ impl<'a> Changes<'a> {
         let mut requests = Vec::new();
         requests.extend(roles.request(pusher, image, broker));
         requests.extend(told.map(|told| update_metadata(pusher, image, broker, told, TYPE_UNKNOWN)));
+        if pusher.is_kraft_controller {
+            // A quorum can unfence a broker and elect it in one change, and nobody follows a leader that is not known to be alive.
+            requests.reverse();
+        }
         requests.extend(stops.requests(pusher, broker));
         requests
     }
@@ -249,12 +271,12 @@ enum Role {
 }
 
 impl Changed<'_> {
-    fn role_of(&self, broker: &BrokerRegistration) -> Role {
+    fn role_of(&self, pusher: &Pusher, broker: &BrokerRegistration) -> Role {
         let broker_id = broker.broker_id;
         let is_replica = self.after.replicas.contains(&broker_id);
         let Some(before) = self.before else {
             // A replica outside the ISR was not there when the partition was made; it learns of it when it comes.
-            let is_new_here = is_replica && self.after.isr.contains(&broker_id);
+            let is_new_here = is_replica && (pusher.is_kraft_controller || self.after.isr.contains(&broker_id));
             return if is_new_here { Role::Take { is_new: true } } else { Role::Unchanged };
         };
         let was_replica = before.replicas.contains(&broker_id);
@@ -264,6 +286,10 @@ impl Changed<'_> {
         let leaves_isr = before.isr.contains(&broker_id) && !self.after.isr.contains(&broker_id);
         if broker.in_controlled_shutdown && leaves_isr && before.leader != broker_id {
             return Role::Stop;
+        }
+        // A quorum changes the partition epoch without the leader epoch, and a leader with an old one cannot change its ISR.
+        if pusher.is_kraft_controller {
+            return Role::Take { is_new: true };
         }
         // An ISR that a leader changed itself (AlterPartition) bumps no leader epoch: everybody is told, no role changes.
         let role_changes = before.leader_epoch != self.after.leader_epoch
@@ -312,9 +338,10 @@ impl RoleStates {
     }
 
     fn request(self, pusher: &Pusher, image: &Image, broker: &BrokerRegistration) -> Option<PushRequest> {
-        if self.topics.is_empty() {
-            return None;
-        }
+        (!self.topics.is_empty()).then(|| PushRequest::LeaderAndIsr(self.leader_and_isr(pusher, image, broker)))
+    }
+
+    fn leader_and_isr(self, pusher: &Pusher, image: &Image, broker: &BrokerRegistration) -> LeaderAndIsrRequest {
         let live_leaders = self.leaders.iter().filter_map(|leader| {
             let registration = image.cluster.brokers.get(leader)?;
             let endpoint = registration.listener(&pusher.inter_broker_listener_name)?;
@@ -325,14 +352,15 @@ impl RoleStates {
         let topic_states = self.topics.into_iter().map(|((topic_name, topic_id), partition_states)| {
             LeaderAndIsrTopicState { topic_name, topic_id, partition_states: partition_states.into() }
         });
-        Some(PushRequest::LeaderAndIsr(LeaderAndIsrRequest {
+        LeaderAndIsrRequest {
             controller_id: pusher.controller_id,
+            is_kraft_controller: pusher.is_kraft_controller,
             controller_epoch: pusher.controller_epoch,
             broker_epoch: broker.broker_epoch,
             topic_states: topic_states.collect(),
             live_leaders,
             ..Default::default()
-        }))
+        }
     }
 }
 
@@ -456,6 +484,7 @@ fn update_metadata(
     });
     PushRequest::UpdateMetadata(UpdateMetadataRequest {
         controller_id: pusher.controller_id,
+        is_kraft_controller: pusher.is_kraft_controller,
         controller_epoch: pusher.controller_epoch,
         broker_epoch: broker.broker_epoch,
         r#type,
@@ -501,6 +530,7 @@ impl Stops {
                 .map(|(topic_name, partition_states)| StopReplicaTopicState { topic_name, partition_states });
             let request = StopReplicaRequest {
                 controller_id: pusher.controller_id,
+                is_kraft_controller: pusher.is_kraft_controller,
                 controller_epoch: pusher.controller_epoch,
                 broker_epoch: broker.broker_epoch,
                 topic_states: topic_states.collect(),

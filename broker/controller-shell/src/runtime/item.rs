@@ -18,6 +18,7 @@ use super::{
     SoftState,
     gate::{Control, Kind},
 };
+use crate::refused_registrations::RefusedRegistrations;
 
 /// Why a request was not decided, or its decision not committed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
@@ -180,6 +181,7 @@ pub struct ControllerHandle {
     control: mpsc::Sender<Control>,
     active: watch::Receiver<Option<i32>>,
     unclean_elections: Arc<AtomicU64>,
+    refused_registrations: Arc<RefusedRegistrations>,
 }
 
 impl std::fmt::Debug for ControllerHandle {
@@ -195,7 +197,12 @@ impl ControllerHandle {
         active: watch::Receiver<Option<i32>>,
         unclean_elections: Arc<AtomicU64>,
     ) -> ControllerHandle {
-        ControllerHandle { queue, control, active, unclean_elections }
+        ControllerHandle { queue, control, active, unclean_elections, refused_registrations: Arc::default() }
+    }
+
+    /// Why brokers that keep trying to register are refused.
+    pub fn refused_registrations(&self) -> &RefusedRegistrations {
+        &self.refused_registrations
     }
 
     /// How often this node, as the controller, gave a partition a leader from outside its ISR.

@@ -100,6 +100,17 @@ pub struct ZooKeeperLinkConfig {
     pub clock: SharedClock,
 }
 
+impl ZooKeeperLinkConfig {
+    fn member_apis(&self) -> ApiTable {
+        member_apis(&OwnWrites {
+            image: self.image.clone(),
+            member: self.member.clone(),
+            settings: Arc::new(self.settings.clone()),
+            clock: self.clock.clone(),
+        })
+    }
+}
+
 /// The link to a ZooKeeper controller.
 pub struct ZooKeeperLink {
     config: ZooKeeperLinkConfig,
@@ -149,14 +160,8 @@ impl ZooKeeperLink {
                 find_controller(&znode, &image, &listener_name)
             })
         };
-        let own_writes = OwnWrites {
-            image: config.image.clone(),
-            member: config.member.clone(),
-            settings: Arc::new(config.settings.clone()),
-            clock: config.clock.clone(),
-        };
         ZooKeeperLink {
-            own_apis: member_apis(&own_writes),
+            own_apis: config.member_apis(),
             topics: way(),
             isr_changes: way(),
             producer_ids: way(),
@@ -169,6 +174,11 @@ impl ZooKeeperLink {
             tree,
             config,
         }
+    }
+
+    /// The admin requests that this broker carries out itself, whichever broker is the controller.
+    pub fn member_apis(&self) -> ApiTable {
+        self.config.member_apis()
     }
 
     /// What the session says of the tree, for whoever must hear of a change of authority.

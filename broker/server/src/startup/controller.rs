@@ -26,6 +26,7 @@ use super::{
     Common, StartupError,
     authorizer::{ControllerSecurity, serve_node_api},
     balance, bind, crash_detectors, directory_id, migration,
+    migration_commits::MigrationCommits,
     node_keys::files,
     raft_connections::{RaftConnections, handle_raft_rpc},
     registration, serve,
@@ -66,7 +67,7 @@ pub(super) async fn start(
         RaftNodeConfig { write_thread: common.environment.raft_write_thread, ..raft_config(config, cluster_id) };
     let raft = RaftNode::start(raft_config, transport, Arc::new(move || raft_clock.now_ms())).await?;
     let mut tasks = follow_security(config, common, &raft);
-    let (feed_sender, feed) = kedge_migration::runtime::ports::feed();
+    let commits = Arc::new(MigrationCommits::new(config, common));
     let bootstrap = Bootstrap::read(&config.metadata_log_dir)?;
     let handle = controller_runtime::start(ControllerConfig {
         store: Arc::new(raft.store()),
@@ -81,12 +82,12 @@ pub(super) async fn start(
         max_idle_interval: settings::millis(config.metadata_max_idle_interval_ms),
         clock: common.clock.clone(),
         seed: common.environment.seed,
-        listener: Arc::new(migration::FeedListener(feed_sender)),
+        listener: commits.clone(),
     });
     let nodes = Arc::new(migration::Nodes::new(config, common));
     let migration = async {
         migration::is_enabled(config)
-            .then(|| migration::start(config, cluster_id, common, &nodes, &raft, &handle, feed))
+            .then(|| migration::start(config, cluster_id, common, &nodes, &raft, &handle, &commits))
     };
     let migration = common.controller_threads.adopt(migration).await;
     let quorum: Arc<dyn Quorum> = Arc::new(RaftQuorum {

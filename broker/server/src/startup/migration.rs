@@ -9,19 +9,16 @@ use std::{
 
 use async_trait::async_trait;
 use kedge_config::KafkaConfig;
-use kedge_controller_shell::{
-    balance::BalanceHandle,
-    crash_points,
-    runtime::{CommitListener, ControllerHandle},
-};
+use kedge_controller_shell::{balance::BalanceHandle, crash_points, runtime::ControllerHandle};
 use kedge_inspect::{
-    brokers,
+    apache, brokers,
     tree::{self, FollowedTree, Place},
     ways,
 };
-use kedge_metadata_state::{BrokerId, Image, Record, TimestampMs, Touched};
-use kedge_metadata_store::{ClaimError, CommitReply, Held, KRaftEpoch, Position, ReplicaProgress};
+use kedge_metadata_state::{BrokerId, Record, TimestampMs};
+use kedge_metadata_store::{ClaimError, CommitReply, Held, KRaftEpoch, RefusedRegistration, ReplicaProgress};
 use kedge_migration::{
+    apache_brokers::{ApacheBroker, ApacheFindings},
     codes,
     decide::Settings,
     files::{ClosedWay, FileSecurity, Files, acl_places},
@@ -29,7 +26,7 @@ use kedge_migration::{
     readiness::{Findings, Problem, QuorumFindings},
     runtime::{
         self, IdleNode, MigrationConfig, MigrationHandle,
-        ports::{Described, Feed, FeedSender, FleetPort, Ports, QuorumPort, SecondReader},
+        ports::{Described, FleetPort, Ports, QuorumPort, SecondReader},
     },
     verify::{TreeSummary, ZooKeeperClient},
 };
@@ -49,6 +46,7 @@ use super::{
     Common,
     announcements::{self, Announcements},
     description, handover,
+    migration_commits::MigrationCommits,
 };
 use crate::{metadata_source::observer::records_in, metrics::MigrationView};
 
@@ -65,24 +63,6 @@ const VOTER_SILENCE_MS: i64 = 5_000;
 /// How long the second reader begins anew after a pass that failed.
 const TREE_TIMEOUT: Duration = Duration::from_secs(20);
 
-/// Feeds the move from the controller runtime.
-#[derive(Debug)]
-pub(super) struct FeedListener(pub(super) FeedSender);
-
-impl CommitListener for FeedListener {
-    fn activated(&self, controller_epoch: i32, image: &Arc<Image>, position: Position) {
-        self.0.activated(KRaftEpoch(controller_epoch), image, position);
-    }
-
-    fn committed(&self, _before: &Arc<Image>, after: &Arc<Image>, _touched: &Touched, position: Position) {
-        self.0.committed(after, position);
-    }
-
-    fn resigned(&self) {
-        self.0.resigned();
-    }
-}
-
 /// Whether this controller drives a move: `zookeeper.metadata.migration.enable` with `zookeeper.connect`.
 pub(super) fn is_enabled(config: &KafkaConfig) -> bool {
     config.zookeeper_metadata_migration_enable && config.zookeeper_connect.is_some()
@@ -96,8 +76,9 @@ pub(super) fn start(
     nodes: &Arc<Nodes>,
     raft: &RaftNode,
     handle: &ControllerHandle,
-    feed: watch::Receiver<Feed>,
+    commits: &Arc<MigrationCommits>,
 ) -> MigrationHandle {
+    commits.attach(handle.clone());
     let tree = nodes.place.sessions(common.environment.followed_zookeeper_or(common.zookeeper.tree()));
     let clock = common.clock.clone();
     let tree_reader =
@@ -110,6 +91,7 @@ pub(super) fn start(
         }),
         mirror: Arc::new(ZooKeeperMirror::knowing(Arc::new(tree), log_since(raft))),
         fleet: nodes.clone(),
+        pushes: commits.clone(),
         second_reader: common.environment.second_reader.clone().unwrap_or_else(|| Arc::new(tree_reader)),
         clock: Arc::new(move || clock.now_ms()),
         crash: Arc::new(crash_points::hit),
@@ -118,7 +100,7 @@ pub(super) fn start(
         cluster_id: cluster_id.to_owned(),
         settings: Settings::new(config.node_id, |record| can_hold(record) != Held::No),
         ports,
-        feed,
+        feed: commits.feed.clone(),
     });
     tokio::spawn(async move {
         if task.await.is_err_and(|error| error.is_panic()) {
@@ -194,6 +176,10 @@ impl QuorumPort for RaftQuorumPort {
     fn leader(&self) -> (Option<BrokerId>, i32) {
         let leader = self.raft.metadata_log().leader_and_epoch();
         (leader.leader_id, leader.leader_epoch)
+    }
+
+    fn refused_registrations(&self) -> BTreeMap<BrokerId, RefusedRegistration> {
+        self.handle.refused_registrations().recent()
     }
 }
 
@@ -314,6 +300,22 @@ impl FleetPort for Nodes {
         let judges = described.values().flatten().filter(|node| node.files.has_authorizer);
         self.acl_places.send_replace(judges.map(|node| (node.node_id, node.files.acl_place.clone())).collect());
         described
+    }
+
+    async fn inspect_apache_brokers(
+        &self,
+        brokers: BTreeMap<BrokerId, (String, ApacheBroker)>,
+    ) -> BTreeMap<BrokerId, ApacheFindings> {
+        let mut asked = JoinSet::new();
+        for (broker_id, (address, broker)) in brokers {
+            let connector = self.to_brokers.clone();
+            asked.spawn(async move { (broker_id, apache::inspect(&connector, broker_id, &address, broker).await) });
+        }
+        asked.join_all().await.into_iter().collect()
+    }
+
+    async fn accepting_controller(&self, addresses: BTreeMap<BrokerId, String>, epoch: i32) -> BTreeSet<BrokerId> {
+        apache::accepting_controller(&self.to_brokers, addresses, epoch).await
     }
 
     async fn read_ahead(&self, address: &str) {

@@ -11,6 +11,7 @@ mod crash_detectors;
 mod environment;
 mod handover;
 mod migration;
+mod migration_commits;
 mod new_metadata_log;
 mod node_keys;
 mod raft_connections;
@@ -28,6 +29,7 @@ use std::{
 };
 
 use kedge_config::{ConfigError, FirstStart, KafkaConfig, ListenerConfig};
+use kedge_controller_shell::push::PushConfig;
 use kedge_log::{MetaProperties, OsFileSystem};
 use kedge_metadata_state::{BrokerId, MetadataVersion, TimestampMs};
 use kedge_metadata_store::LeaderAndEpoch;
@@ -189,6 +191,18 @@ struct Common {
     incarnation_id: Uuid,
     zookeeper: ZooKeeperKeys,
     controller_threads: ControllerThreads,
+}
+
+impl Common {
+    /// How this node sends metadata to brokers in ZooKeeper mode while it is the active controller.
+    fn push_config(&self, config: &KafkaConfig) -> PushConfig {
+        PushConfig {
+            controller_id: config.node_id,
+            inter_broker_listener_name: settings::push_listener_name(config),
+            connector: self.security.to_brokers.clone(),
+            request_timeout: settings::millis(config.controller_socket_timeout_ms),
+        }
+    }
 }
 
 /// A running node.

@@ -8,7 +8,7 @@ use std::{
 
 use kedge_config::KafkaConfig;
 use kedge_inspect::tree::Place;
-use kedge_migration::files::FileSecurity;
+use kedge_migration::files::{FileSecurity, SHARED_SECRETS};
 use kedge_security::{
     ListenerKeys,
     password_encoder::{PasswordEncoder, PasswordEncoderConfig},
@@ -21,10 +21,6 @@ use kedge_zookeeper::{Access, Ensemble, ExistingTree, sealed::Sealed};
 
 use super::StartupError;
 use crate::settings;
-
-/// Secrets that every node needs alike, each by its present name and its former ones.
-const SHARED_SECRETS: [&[&str]; 2] =
-    [&["password.encoder.secret"], &["delegation.token.secret.key", "delegation.token.master.key"]];
 
 /// The options that a JVM would have been started with.
 fn jvm_options() -> String {

@@ -72,7 +72,8 @@ pub struct RollbackArgs {
     /// Accepts the loss of metadata that ZooKeeper cannot store. Run without this option first to list that metadata.
     #[arg(long)]
     accept_loss: bool,
-    /// The broker that becomes the ZooKeeper controller. By default, the active controller chooses one.
+    /// The Kedge broker that becomes the ZooKeeper controller. By default, the active controller chooses one. If all
+    /// brokers run Apache Kafka, they elect one.
     #[arg(long, value_name = "ID")]
     successor: Option<BrokerId>,
 }
@@ -129,14 +130,15 @@ pub(super) async fn start(args: &StartArgs, out: &mut impl Write) -> Result<u8, 
         None => BTreeMap::new(),
     };
     let order = Order::Start { without_brokers: args.without_broker.iter().copied().collect() };
-    let will_arm = !brokers.is_empty() && brokers.values().all(AskedBroker::is_ours);
+    let will_arm = !brokers.is_empty() && brokers.values().all(|asked| asked.is_ours() || asked.is_migrating_apache());
     if !args.act.execute {
         return preview(&controllers, &active, order, &arm_steps(&brokers), will_arm, out).await;
     }
     // The quorum would find it too, but only once the brokers are armed and the order is a fact.
     let (_, mut problems) = ask_preview(&controllers, &active, order.clone(), will_arm).await?;
     // Not everybody runs preflight first, and nothing later would show this.
-    let warnings = [codes::SETTINGS_DIFFER, codes::NODES_UNCHECKED].map(|code| code.to_string());
+    let warnings =
+        [codes::SETTINGS_DIFFER, codes::NODES_UNCHECKED, codes::SETTINGS_UNCOMPARED].map(|code| code.to_string());
     for warning in problems.iter().filter(|problem| warnings.contains(&problem.code)) {
         write!(out, "{}", view::problems(std::slice::from_ref(warning)))?;
     }
@@ -254,7 +256,7 @@ pub(super) async fn ask_preview(
         reply => return Err(unexpected(&reply)),
     };
     if will_arm {
-        // Every broker said here that it is a Kedge of this version; the quorum can only ask those that it knows already.
+        // Every broker said here that it can follow the quorum; the quorum can only ask those that it knows already.
         let is_seen_to =
             |code: &str| [codes::BROKER_NOT_ARMED, codes::BROKER_NOT_KEDGE].iter().any(|c| c.to_string() == code);
         problems.retain(|problem| !is_seen_to(&problem.code));
@@ -351,7 +353,7 @@ fn arm_steps(brokers: &BTreeMap<BrokerId, AskedBroker>) -> Vec<String> {
             broker_list(&unarmed)
         ));
     }
-    for (broker_id, asked) in brokers {
+    for (broker_id, asked) in brokers.iter().filter(|(_, asked)| asked.apache.is_none()) {
         if let Err(why) = &asked.answer {
             steps.push(format!("not send the migration settings to broker {broker_id}: {why}"));
         }

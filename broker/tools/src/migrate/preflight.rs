@@ -82,6 +82,9 @@ struct Report {
     zookeeper: String,
     /// Version of each registered broker's program; null if it is no Kedge or did not answer.
     brokers: BTreeMap<BrokerId, Option<String>>,
+    /// The release of each broker that runs Apache Kafka 2.4 or later.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    apache_kafka_brokers: BTreeMap<BrokerId, String>,
     /// The state that the quorum says the move is in; null if no quorum answered.
     state: Option<Word>,
     /// The quorum was looked at.
@@ -123,6 +126,7 @@ pub(super) async fn run(args: &PreflightArgs, out: &mut impl Write) -> Result<u8
         let described = brokers::describe(&places.connector(), controller_id, &address, FILES_TIMEOUT).await;
         findings.files.controllers.extend(described.ok().map(|node| (controller_id, node.files)));
     }
+    findings.apache_brokers = brokers::apache_findings(&brokers);
     findings.without_brokers = args.without_broker.iter().copied().collect();
     findings.arming_follows = true;
     let mut active = active.and_then(Result::ok);
@@ -153,7 +157,9 @@ async fn inspect(places: &Places, connect: &str) -> Result<(Summary, BTreeMap<Br
     let brokers = brokers::ask_brokers(&places.to_brokers(), &summary).await;
     for (broker_id, broker) in &summary.brokers {
         let is_secured = broker.endpoints.iter().any(|endpoint| endpoint.security_protocol != "PLAINTEXT");
-        if let (Err(why), true) = (&brokers[broker_id].answer, is_secured) {
+        if let AskedBroker { answer: Err(why), apache: None, .. } = &brokers[broker_id]
+            && is_secured
+        {
             eprintln!("WARN broker {broker_id}: {why}");
         }
     }
@@ -172,7 +178,7 @@ async fn tried_by_nodes(places: &Places, active: &Active, findings: &Findings) -
     let (_, mut problems) = order::ask_preview(&places.find_controllers()?, active, order, true).await?;
     let is_theirs = |code: codes::Code| {
         (codes::PASSWORDS_UNREADABLE..=codes::NODES_UNCHECKED).contains(&code)
-            || [codes::NOT_COMPARABLE, codes::NOT_AUTHORIZED].contains(&code)
+            || [codes::APACHE_BROKER_UNFIT, codes::NOT_COMPARABLE, codes::NOT_AUTHORIZED].contains(&code)
     };
     problems.retain(|problem| codes::find(&problem.code).is_some_and(|row| is_theirs(row.code)));
     Ok(problems)
@@ -265,6 +271,7 @@ fn report(
         cluster_id: findings.cluster_id.clone(),
         zookeeper,
         brokers: brokers.iter().map(|(broker_id, asked)| (*broker_id, version(asked))).collect(),
+        apache_kafka_brokers: findings.apache_brokers.iter().map(|(id, it)| (*id, it.broker.release_name())).collect(),
         state: active.map(|active| active.status.state.clone()),
         is_quorum_checked,
         scanned: Scanned {
@@ -302,9 +309,11 @@ fn is_looked_at(code: codes::Code, is_quorum_checked: bool) -> bool {
 
 fn screen(report: &Report) -> String {
     let scanned = &report.scanned;
-    let mut by_version: BTreeMap<&str, usize> = BTreeMap::new();
-    for version in report.brokers.values() {
-        *by_version.entry(version.as_deref().unwrap_or("not Kedge or unreachable")).or_default() += 1;
+    let mut by_version: BTreeMap<String, usize> = BTreeMap::new();
+    for (broker_id, version) in &report.brokers {
+        let apache = report.apache_kafka_brokers.get(broker_id).map(|release| format!("Apache Kafka {release}"));
+        let version = version.clone().or(apache).unwrap_or_else(|| "not Kedge or unreachable".to_owned());
+        *by_version.entry(version).or_default() += 1;
     }
     let versions: Vec<String> = by_version.iter().map(|(version, count)| format!("{version} ×{count}")).collect();
     let mut text = view::wrapped("cluster  ", &format!("{} · zookeeper {}", report.cluster_id, report.zookeeper));
@@ -377,6 +386,7 @@ pub(crate) mod tests {
         let summary = summary(nodes);
         let asked = |broker_id: &BrokerId| AskedBroker {
             way: None,
+            apache: None,
             answer: match brokers.contains(broker_id) {
                 true => Ok(Box::new(kedge(*broker_id))),
                 false => Err("a:2: the peer closed the connection".to_owned()),

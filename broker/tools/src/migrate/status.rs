@@ -5,7 +5,7 @@ use std::{io::Write, time::Duration};
 use clap::Args;
 use kedge_metadata_state::{BrokerId, sidecar::ForeignWrites};
 use kedge_migration::{
-    decide::BrokerStatus,
+    decide::{BrokerKind, BrokerStatus},
     node_api::{CopyView, MigrationStatus, TimelineEntry},
     state::{CREATED_IN_KRAFT, Word},
 };
@@ -198,7 +198,8 @@ fn brokers(status: &MigrationStatus) -> String {
         return String::new();
     }
     let (switched, all) = status.brokers_on_the_log();
-    let mut text = format!("brokers  {switched} of {all} use the metadata log\n");
+    let pushed = pushed_brokers(status).map(|text| format!(" · {text}")).unwrap_or_default();
+    let mut text = view::wrapped("brokers  ", &format!("{switched} of {all} use the metadata log{pushed}"));
     text.push_str("         id         registered  armed  alive  znode  metadata from\n");
     let yes = |is_so: bool| if is_so { "yes" } else { "no" };
     for (broker_id, broker) in &status.brokers {
@@ -211,6 +212,7 @@ fn brokers(status: &MigrationStatus) -> String {
             if status.zookeeper_silence.is_some() { "?" } else { yes(has_ephemeral) },
             match follows_log {
                 true => "log",
+                false if broker.follows_pushes => "quorum",
                 false if status.left_behind.contains(broker_id) => "(left behind)",
                 false => "zookeeper",
             }
@@ -220,6 +222,38 @@ fn brokers(status: &MigrationStatus) -> String {
         if let Some(why) = broker.unreachable.as_ref().filter(|_| !broker.follows_log) {
             text.push_str(&view::wrapped("         ", &format!("broker {broker_id} does not answer: {why}")));
         }
+    }
+    text + &restarts(status)
+}
+
+/// How many brokers get their metadata from the quorum although they are still on ZooKeeper, if any do.
+pub(super) fn pushed_brokers(status: &MigrationStatus) -> Option<String> {
+    let count = status.brokers.values().filter(|broker| broker.follows_pushes).count();
+    (count > 0).then(|| format!("{count} in migration mode under the quorum"))
+}
+
+/// Each broker's program, mode and next restart. A cluster of Kedge brokers needs no restart, and gets no such table.
+fn restarts(status: &MigrationStatus) -> String {
+    if status.brokers.values().all(|broker| matches!(broker.kind, BrokerKind::Kedge | BrokerKind::Unknown)) {
+        return String::new();
+    }
+    let mut text = "restarts id         runs        mode       next restart\n".to_owned();
+    for (broker_id, broker) in &status.brokers {
+        let apache = format!("Apache {}", broker.apache_release.as_deref().unwrap_or_default());
+        let (program, mode) = match broker.kind {
+            BrokerKind::Kedge => ("Kedge", if broker.follows_log { "KRaft" } else { "ZooKeeper" }),
+            BrokerKind::ApacheZooKeeper => (apache.as_str(), "ZooKeeper"),
+            BrokerKind::ApacheMigration => (apache.as_str(), "migration"),
+            BrokerKind::ApacheKRaft => (apache.as_str(), "KRaft"),
+            BrokerKind::Unknown => ("?", "?"),
+        };
+        let unneeded = if broker.kind == BrokerKind::Unknown { "?" } else { "none" };
+        let columns = format!("         {broker_id:<10} {:<11} {mode:<10} ", view::printable(program));
+        text.push_str(&view::wrapped(&columns, broker.next_restart.as_deref().unwrap_or(unneeded)));
+    }
+    if status.brokers.values().any(|broker| broker.follows_pushes) {
+        let note = "Brokers in migration mode still need ZooKeeper to start, and for configs, ACLs and new topics.";
+        text.push_str(&view::wrapped("         ", note));
     }
     text
 }
@@ -312,6 +346,20 @@ mod tests {
         for text in [screen(&joining, NOW_MS), screen(&dual, NOW_MS), screen(&blocked, NOW_MS)] {
             assert!(text.lines().all(|line| line.chars().count() <= view::WIDTH), "{text}");
         }
+    }
+
+    #[test]
+    fn each_broker_of_a_mixed_cluster_has_its_mode_and_next_restart() {
+        let mut dual = status("dual");
+        let kinds = [BrokerKind::Kedge, BrokerKind::ApacheMigration, BrokerKind::ApacheKRaft];
+        for ((broker, kind), release) in dual.brokers.values_mut().zip(kinds).zip([None, Some("3.9"), Some("4.x")]) {
+            broker.kind = kind;
+            broker.apache_release = release.map(str::to_owned);
+            broker.follows_pushes = kind == BrokerKind::ApacheMigration;
+            broker.follows_log = !broker.follows_pushes;
+            broker.next_restart = broker.needed_restart(true).map(str::to_owned);
+        }
+        insta::assert_snapshot!("status_with_apache_brokers", brokers(&dual));
     }
 
     #[test]

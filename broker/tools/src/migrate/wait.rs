@@ -6,7 +6,7 @@ use kedge_migration::{codes, node_api::MigrationStatus, state::Word};
 use kedge_net::clock::{Clock as _, SystemClock};
 use tokio::time::Instant;
 
-use super::{BLOCKED, controllers::Controllers, view};
+use super::{BLOCKED, controllers::Controllers, status, view};
 use crate::ToolError;
 
 /// Between two looks.
@@ -21,8 +21,8 @@ const LOOKS_MAX: u32 = 20;
 pub struct Target {
     /// The word of its success.
     pub arrived: Word,
-    /// Where every live broker must take its metadata from by then; none if that does not matter.
-    pub follows_log: Option<bool>,
+    /// Whether every live broker must follow the quorum by then, or none; none if that does not matter.
+    pub follows_quorum: Option<bool>,
     /// The word that, seen after another one, says that it was given up.
     pub gone_back: Option<Word>,
     /// A new ZooKeeper controller must be known to work.
@@ -33,26 +33,26 @@ impl Target {
     /// Start: the quorum rules, and every live broker follows it.
     pub const START: Target = Target {
         arrived: Word::Dual,
-        follows_log: Some(true),
+        follows_quorum: Some(true),
         gone_back: Some(Word::Prepared),
         awaits_controller: false,
     };
     /// Rollback: a broker rules again, and every live broker hears it.
     pub const ROLLBACK: Target = Target {
         arrived: Word::Prepared,
-        follows_log: Some(false),
+        follows_quorum: Some(false),
         gone_back: Some(Word::Dual),
         awaits_controller: true,
     };
     /// Finalize: the mirror is closed.
     pub const FINALIZE: Target =
-        Target { arrived: Word::Final, follows_log: None, gone_back: None, awaits_controller: false };
+        Target { arrived: Word::Final, follows_quorum: None, gone_back: None, awaits_controller: false };
 
     fn is_reached(&self, status: &MigrationStatus) -> bool {
         let mut live = status.brokers.values().filter(|broker| broker.is_alive);
         status.state == self.arrived
             && (!self.awaits_controller || status.rollback_pending.is_empty())
-            && self.follows_log.is_none_or(|follows_log| live.all(|broker| broker.follows_log == follows_log))
+            && self.follows_quorum.is_none_or(|follows| live.all(|broker| broker.follows_quorum() == follows))
     }
 }
 
@@ -118,6 +118,7 @@ pub async fn follow(
 pub fn progress_line(status: &MigrationStatus) -> String {
     let (switched, all) = status.brokers_on_the_log();
     let mut line = format!("{} · {switched}/{all} brokers use the metadata log", status.state);
+    line.extend(status::pushed_brokers(status).map(|text| format!(" · {text}")));
     match status.mirror_lag {
         Some(lag) if status.state == Word::Dual || lag > 0 => {
             line.push_str(&format!(" · mirror lag {}", view::thousands(lag)));

@@ -10,7 +10,11 @@
 //!         SHUTDOWN_NOW ◀──────────────── CONTROLLED_SHUTDOWN
 //! ```
 
-use kedge_metadata_state::{BrokerId, Image, Uuid, image::BrokerRegistration, records::BrokerRegistrationChangeRecord};
+use kedge_metadata_state::{
+    BrokerId, Image, Uuid,
+    image::{BrokerRegistration, ZkMigrationState},
+    records::BrokerRegistrationChangeRecord,
+};
 
 use super::{ENTER_CONTROLLED_SHUTDOWN, UNFENCE, fence, registration_change, registration_change_unit};
 use crate::{
@@ -134,6 +138,7 @@ fn next_state(
 ) -> BrokerState {
     match present {
         BrokerState::Fenced if request.want_shut_down => BrokerState::ShutdownNow,
+        BrokerState::Fenced if needs_pushes_after_finalize(image, request.broker_id) => BrokerState::Fenced,
         BrokerState::Fenced if !request.want_fence && is_caught_up => BrokerState::Unfenced,
         BrokerState::Unfenced if request.want_fence && request.want_shut_down => BrokerState::ShutdownNow,
         BrokerState::Unfenced if request.want_fence => BrokerState::Fenced,
@@ -156,6 +161,12 @@ fn next_state(
         }
         unchanged => unchanged,
     }
+}
+
+/// An Apache Kafka broker in migration mode that was left behind as dead. Nobody would tell it of the roles that it gets.
+fn needs_pushes_after_finalize(image: &Image, broker_id: BrokerId) -> bool {
+    image.features.zk_migration_state == ZkMigrationState::PostMigration
+        && image.cluster.brokers.get(&broker_id).is_some_and(|broker| broker.is_apache_in_migration_mode())
 }
 
 fn transition(

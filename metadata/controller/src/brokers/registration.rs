@@ -16,6 +16,12 @@ use crate::{
 
 /// What brokers that list no metadata.version range are taken for.
 const OLDEST_METADATA_VERSION_RANGE: (i16, i16) = (1, 1);
+/// 3.4-IV0, the first `inter.broker.protocol.version` with which Apache Kafka accepts requests from a KRaft controller.
+const FIRST_MIGRATING_LEVEL: i16 = 8;
+/// 3.9-IV0. Followers in KRaft mode then send Fetch version 17, which Apache Kafka 3.7 and 3.8 do not serve.
+const FIRST_LEVEL_OF_KAFKA_3_9: i16 = 21;
+/// The feature that Apache Kafka lists from 3.9 on.
+const KRAFT_VERSION_FEATURE: &str = "kraft.version";
 
 /// BrokerRegistration (key 62, versions 0–4).
 #[derive(Clone, Debug, PartialEq)]
@@ -61,9 +67,6 @@ pub fn register_broker(
     // Expired brokers are fenced first, so that the one with complete logs is the last in-sync replica.
     let awaits_fencing = has_stopped_cleanly
         && liveness.stale_broker(image, context.now_ms).is_some_and(|broker_id| broker_id != request.broker_id);
-    if let Err(error) = validate(image, context.settings, request, (has_session || awaits_fencing) && !is_amendment) {
-        return Decision::unchanged(Err(error));
-    }
     let mut features = request.features.clone();
     features.entry(METADATA_VERSION_FEATURE.to_owned()).or_insert(OLDEST_METADATA_VERSION_RANGE);
     let mut registration = BrokerRegistration {
@@ -78,6 +81,12 @@ pub fn register_broker(
         is_migrating_zk_broker: request.is_migrating_zk_broker,
         directories: request.directories.clone(),
     };
+    let other_incarnation_lives = (has_session || awaits_fencing) && !is_amendment;
+    if let Err(error) = validate(image, context.settings, request, other_incarnation_lives)
+        .and_then(|()| validate_features(image, context.settings, &registration))
+    {
+        return Decision::unchanged(Err(error));
+    }
     let mut units = Vec::new();
     match existing {
         Some(existing) if is_amendment => {
@@ -122,8 +131,7 @@ fn validate(
         let why = "brokers in KRaft mode cannot register until the metadata has been copied from ZooKeeper".to_owned();
         return refuse(ErrorCode::BROKER_ID_NOT_REGISTERED, why);
     }
-    validate_directories(image, request)?;
-    validate_features(image, request)
+    validate_directories(image, request)
 }
 
 fn validate_directories(image: &Image, request: &RegisterBrokerRequest) -> ApiResult<()> {
@@ -153,7 +161,7 @@ fn validate_directories(image: &Image, request: &RegisterBrokerRequest) -> ApiRe
 }
 
 /// Every finalized level must lie in the broker's range; a feature that it does not list it does not have.
-fn validate_features(image: &Image, request: &RegisterBrokerRequest) -> ApiResult<()> {
+fn validate_features(image: &Image, settings: &Settings, broker: &BrokerRegistration) -> ApiResult<()> {
     let check = |name: &str, finalized: i16, (min, max): (i16, i16)| {
         if (min..=max).contains(&finalized) {
             return Ok(());
@@ -163,18 +171,39 @@ fn validate_features(image: &Image, request: &RegisterBrokerRequest) -> ApiResul
             format!("{name} is finalized at {finalized}, but the broker supports {min} to {max}"),
         ))
     };
-    if let Some(metadata_version) = image.features.metadata_version {
-        let range = request.features.get(METADATA_VERSION_FEATURE).copied();
-        let range = range.unwrap_or(OLDEST_METADATA_VERSION_RANGE);
-        check(METADATA_VERSION_FEATURE, metadata_version.feature_level(), range)?;
+    if let Some(level) = image.features.metadata_version.map(|version| version.feature_level()) {
+        match broker.is_apache_in_migration_mode() {
+            true => validate_migrating_apache_broker(settings, broker, level)?,
+            false => check(METADATA_VERSION_FEATURE, level, broker.features[METADATA_VERSION_FEATURE])?,
+        }
     }
-    for (name, range) in request.features.iter().filter(|(name, _)| *name != METADATA_VERSION_FEATURE) {
+    for (name, range) in broker.features.iter().filter(|(name, _)| *name != METADATA_VERSION_FEATURE) {
         check(name, image.features.finalized_levels.get(name).copied().unwrap_or(0), *range)?;
     }
     for (name, finalized) in &image.features.finalized_levels {
-        if !request.features.contains_key(name) {
+        if !broker.features.contains_key(name) {
             check(name, *finalized, (0, 0))?;
         }
+    }
+    Ok(())
+}
+
+/// Such a broker decodes the metadata log but applies none of it. Unlike Apache Kafka's controller, this one therefore does not
+/// require its `inter.broker.protocol.version` to equal the metadata.version.
+fn validate_migrating_apache_broker(settings: &Settings, broker: &BrokerRegistration, level: i16) -> ApiResult<()> {
+    let (protocol_level, _) = broker.features[METADATA_VERSION_FEATURE];
+    if protocol_level < FIRST_MIGRATING_LEVEL {
+        let why = "its inter.broker.protocol.version is below 3.4";
+        return Err(ApiError::new(ErrorCode::UNSUPPORTED_VERSION, why));
+    }
+    if level >= FIRST_LEVEL_OF_KAFKA_3_9 && !broker.features.contains_key(KRAFT_VERSION_FEATURE) {
+        let why = "the quorum's metadata.version is 3.9-IV0, which requires Apache Kafka 3.9";
+        return Err(ApiError::new(ErrorCode::UNSUPPORTED_VERSION, why));
+    }
+    let listener_name = &settings.inter_broker_listener_name;
+    if broker.listener(listener_name).is_none() {
+        let why = format!("it does not advertise {listener_name}, the controllers' inter.broker.listener.name");
+        return Err(ApiError::new(ErrorCode::INVALID_REGISTRATION, why));
     }
     Ok(())
 }

@@ -130,6 +130,43 @@ fn migration_state_decides_who_may_register() {
 }
 
 #[test]
+fn an_apache_broker_in_migration_mode_may_have_an_older_protocol_version() {
+    let (unsupported, invalid) = (Err(ErrorCode::UNSUPPORTED_VERSION), Err(ErrorCode::INVALID_REGISTRATION));
+    for (name, protocol_level, is_kafka_3_9, listener_name, expected) in [
+        ("3.9", 21, true, "PLAINTEXT", Ok(())),
+        ("3.9 with protocol version 3.4", 8, true, "PLAINTEXT", Ok(())),
+        ("3.9 with protocol version 3.3", 7, true, "PLAINTEXT", unsupported),
+        ("3.7 under metadata.version 3.9", 19, false, "PLAINTEXT", unsupported),
+        ("no inter-broker listener", 21, true, "CLIENTS", invalid),
+    ] {
+        let mut cluster = Cluster::kraft();
+        cluster.image.features.zk_migration_state = ZkMigrationState::PreMigration;
+        let mut request = cluster.register_request(1, 1);
+        request.is_migrating_zk_broker = true;
+        request.listeners[0].listener_name = listener_name.to_owned();
+        request.features = [("metadata.version".to_owned(), (protocol_level, protocol_level))].into();
+        request.features.extend(is_kafka_3_9.then(|| ("kraft.version".to_owned(), (0, 1))));
+        let decision = cluster.quietly(|context, liveness| register_broker(context, liveness, &request));
+        assert_eq!(decision.response.map(drop).map_err(|error| error.error_code), expected, "{name}");
+    }
+}
+
+#[test]
+fn an_apache_broker_in_migration_mode_stays_fenced_after_finalize() {
+    for (state, is_fenced) in [(ZkMigrationState::Migration, false), (ZkMigrationState::PostMigration, true)] {
+        let mut cluster = Cluster::kraft();
+        cluster.image.features.zk_migration_state = ZkMigrationState::Migration;
+        let mut request = cluster.register_request(1, 1);
+        request.is_migrating_zk_broker = true;
+        request.features = [("metadata.version".to_owned(), (21, 21)), ("kraft.version".to_owned(), (0, 1))].into();
+        cluster.quietly(|context, liveness| register_broker(context, liveness, &request)).response.unwrap();
+        cluster.image.features.zk_migration_state = state;
+        let ready = cluster.heartbeat_request(1);
+        assert_eq!(beat(&mut cluster, "heartbeat", &ready).is_fenced, is_fenced, "{state:?}");
+    }
+}
+
+#[test]
 fn the_switch_of_a_broker_amends_and_elects_nobody() {
     let mut cluster = Cluster::kraft();
     cluster.image.features.zk_migration_state = ZkMigrationState::PreMigration;

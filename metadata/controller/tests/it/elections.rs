@@ -150,3 +150,14 @@ fn a_pass_of_the_balance_is_bounded() {
     let first = cluster.quietly(|context, _| rebalance_leaders(context));
     assert_eq!((first.units.len(), first.response), (limits::ELECTIONS_PER_PASS_MAX, true));
 }
+
+#[test]
+fn a_raised_leader_epoch_keeps_the_leader_and_the_isr() {
+    let mut cluster = Cluster::kraft_with([1, 2]);
+    cluster.create("t", &[&[2, 1]]);
+    let topic_id = cluster.image.topics.get("t").unwrap().topic_id;
+    let partitions = [0, 1].map(|partition_id| kedge_metadata_state::TopicIdPartition { topic_id, partition_id });
+    cluster.quietly(|context, _| kedge_controller::election::raise_leader_epochs(context, &partitions));
+    let partition = cluster.partition("t", 0);
+    assert_eq!((partition.leader, partition.leader_epoch, partition.isr.as_slice()), (2, 1, &[2, 1][..]));
+}

@@ -12,7 +12,7 @@ use kedge_protocol::{
     },
 };
 
-use crate::BrokerId;
+use crate::{BrokerId, metadata_version::METADATA_VERSION_FEATURE};
 
 /// Brokers and controllers, by node id.
 #[derive(Clone, Debug, Default, PartialEq)]
@@ -27,6 +27,11 @@ impl ClusterImage {
     /// The broker is registered, unfenced and not shutting down.
     pub fn is_active(&self, broker_id: BrokerId) -> bool {
         self.brokers.get(&broker_id).is_some_and(|registration| registration.is_active())
+    }
+
+    /// The registrations of Apache Kafka brokers in migration mode, fenced ones included.
+    pub fn apache_brokers_in_migration_mode(&self) -> impl Iterator<Item = &BrokerRegistration> {
+        self.brokers.values().map(AsRef::as_ref).filter(|broker| broker.is_apache_in_migration_mode())
     }
 }
 
@@ -141,6 +146,13 @@ impl BrokerRegistration {
             in_controlled_shutdown: self.in_controlled_shutdown,
             log_dirs: self.directories.clone(),
         }
+    }
+
+    /// It is Apache Kafka on ZooKeeper with `zookeeper.metadata.migration.enable=true`, to which the quorum has to push its metadata.
+    /// Such a broker registers a single metadata.version, its `inter.broker.protocol.version`. Kedge registers a range.
+    pub fn is_apache_in_migration_mode(&self) -> bool {
+        let levels = self.features.get(METADATA_VERSION_FEATURE);
+        self.is_migrating_zk_broker && levels.is_some_and(|(lowest, highest)| lowest == highest)
     }
 
     /// May lead partitions and stay in ISRs: registered, unfenced, not shutting down.

@@ -1,6 +1,7 @@
 //! Integration tests of `kedge-zookeeper`.
 
 mod active_controller_model;
+mod apache_brokers_model;
 mod load_model;
 mod model_suite;
 mod move_model;

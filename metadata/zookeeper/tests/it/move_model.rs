@@ -31,11 +31,11 @@ fn store(cluster: &ModelCluster, node_id: i32) -> ZooKeeperStore {
     ZooKeeperStore::open(Arc::new(cluster.connector(node_id)))
 }
 
-fn mirror(cluster: &ModelCluster, node_id: i32) -> ZooKeeperMirror {
+pub(crate) fn mirror(cluster: &ModelCluster, node_id: i32) -> ZooKeeperMirror {
     ZooKeeperMirror::new(Arc::new(cluster.connector(node_id)))
 }
 
-fn candidate(node_id: i32) -> Candidate {
+pub(crate) fn candidate(node_id: i32) -> Candidate {
     Candidate { node_id, at: 1 }
 }
 
@@ -79,7 +79,7 @@ fn config(name: &str, value: Option<&str>) -> Record {
     MetadataRecord::Config(record).into()
 }
 
-fn data_at(cluster: &ModelCluster, path: &str) -> Option<String> {
+pub(crate) fn data_at(cluster: &ModelCluster, path: &str) -> Option<String> {
     cluster.tree().node(path).map(|node| String::from_utf8_lossy(&node.data).into_owned())
 }
 
@@ -94,14 +94,14 @@ async fn heard(notices: &mut Notices) -> Option<Notice> {
 }
 
 /// Seizes as the driver does: at the version that a look at the tree has shown.
-async fn seize(quorum: &ZooKeeperMirror, controller_id: i32, kraft_epoch: i32) -> Result<Claim, ClaimError> {
+pub(crate) async fn seize(quorum: &ZooKeeperMirror, controller_id: i32, kraft_epoch: i32) -> Result<Claim, ClaimError> {
     let control = quorum.inspect().await.expect("ZooKeeper answers");
     let zk_version = control.controller_epoch_zk_version.expect("somebody ruled once");
     quorum.seize(controller_id, KRaftEpoch(kraft_epoch), zk_version).await
 }
 
 /// A tree that broker 1 rules, with the topic `orders`.
-async fn ruled(creates_in_multi: bool) -> (ModelCluster, ZooKeeperStore, ControllerTerm) {
+pub(crate) async fn ruled(creates_in_multi: bool) -> (ModelCluster, ZooKeeperStore, ControllerTerm) {
     let cluster = cluster(creates_in_multi);
     let broker = store(&cluster, 1);
     let term = broker.campaign(candidate(1)).await.expect("a term");
@@ -288,7 +288,7 @@ async fn a_topic_without_an_id_gets_one_under_the_claim() {
     assert_eq!(again.topics.get("old").expect("there").topic_id, topic.topic_id);
 }
 
-fn registration(broker_id: i32, port: u16) -> Registration {
+pub(crate) fn registration(broker_id: i32, port: u16) -> Registration {
     let listener =
         Endpoint { listener_name: "PLAINTEXT".to_owned(), host: "127.0.0.1".to_owned(), port, security_protocol: 0 };
     let broker = BrokerRegistration {

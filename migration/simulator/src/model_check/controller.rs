@@ -110,6 +110,9 @@ impl Controller {
                     self.unanswered.retain(|command| *command as u64 != order_number)
                 }
                 Action::CloseMirror | Action::Report(_) => {}
+                Action::StartPushes { .. } | Action::StopPushes | Action::Mirrored(_) => {
+                    unreachable!("the model has no Apache Kafka brokers")
+                }
             }
         }
     }

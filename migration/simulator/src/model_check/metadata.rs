@@ -8,6 +8,7 @@ use kedge_controller::{
 use kedge_metadata_state::{
     Authority, BrokerId, Delta, Dialect, Image, MetadataVersion, Record, TopicIdPartition, Uuid,
     image::{ConfigResourceType, PartitionImage, ZkMigrationState},
+    metadata_version::METADATA_VERSION_FEATURE,
     records::{ConfigRecord, MetadataRecord, PartitionRecord, RegisterBrokerRecord, TopicRecord},
 };
 use kedge_migration::reconcile::zk_migration_state;
@@ -124,7 +125,7 @@ fn decide(image: &Image, request: &Request) -> Option<Vec<Record>> {
                 cluster_id: CLUSTER_ID.to_owned(),
                 incarnation_id,
                 listeners: Vec::new(),
-                features: Default::default(),
+                features: [(METADATA_VERSION_FEATURE.to_owned(), (17, 21))].into(),
                 rack: None,
                 is_migrating_zk_broker: source == Authority::ZooKeeper,
                 directories: vec![Uuid::from_bytes([100 + broker_id as u8; 16])],

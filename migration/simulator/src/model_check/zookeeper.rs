@@ -276,6 +276,7 @@ fn failure(work: &Work, delivery: Delivery) -> Option<Reply> {
         (Work::ReadAhead { .. }, _) => Reply::ReadAhead(Err(cause())),
         (Work::Verify, _) => Reply::Verified(Verdict::NotComparable, Vec::new()),
         (Work::Commit { .. } | Work::Reload, _) => unreachable!("{work:?} is for the log"),
+        (Work::Release { .. } | Work::ListPushes, _) => unreachable!("the model has no Apache Kafka brokers"),
     })
 }
 
@@ -335,6 +336,7 @@ impl Model {
                 })
             }
             work @ (Work::Commit { .. } | Work::Reload) => unreachable!("{work:?} is for the log"),
+            Work::Release { .. } | Work::ListPushes => unreachable!("the model has no Apache Kafka brokers"),
         }
     }
 }

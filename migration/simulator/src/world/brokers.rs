@@ -22,12 +22,14 @@ pub(super) struct Broker {
     followed_log: bool,
     /// Writes of that file fail, which does not stop a broker.
     pub(super) has_failing_writes: bool,
-    processes: u8,
+    pub(super) processes: u8,
     /// Partitions whose log lost its tail in a crash, and whose ISR it has not left since.
     truncated: BTreeSet<TopicIdPartition>,
     /// The session of an earlier process has not expired yet.
-    has_old_znode: bool,
+    pub(super) has_old_znode: bool,
     pub(super) process: Option<Process>,
+    /// It runs Apache Kafka in migration mode, and has no [`Self::process`].
+    pub(super) apache: Option<ApacheBroker>,
 }
 
 /// A process that has found its source.
@@ -53,6 +55,10 @@ impl Broker {
         matches!(self.step(), Some(Step::AwaitRoles | Step::Serve))
     }
 
+    fn is_running(&self) -> bool {
+        self.process.is_some() || self.apache.as_ref().is_some_and(|apache| apache.process.is_some())
+    }
+
     fn remember(&mut self, source: Authority) {
         if !self.has_failing_writes {
             self.followed_log = source == Authority::KRaft;
@@ -68,6 +74,25 @@ fn listener(broker_id: BrokerId) -> Endpoint {
     Endpoint { listener_name: "PLAINTEXT".to_owned(), host: format!("b{broker_id}"), port: 9092, security_protocol: 0 }
 }
 
+/// What a Kedge broker sends to register.
+pub(super) fn registration_request(
+    broker_id: BrokerId,
+    incarnation_id: Uuid,
+    is_migrating_zk_broker: bool,
+) -> RegisterBrokerRequest {
+    RegisterBrokerRequest {
+        broker_id,
+        cluster_id: CLUSTER_ID.to_owned(),
+        incarnation_id,
+        listeners: vec![listener(broker_id)],
+        features: [(METADATA_VERSION_FEATURE.to_owned(), (17, 21))].into(),
+        rack: None,
+        is_migrating_zk_broker,
+        directories: vec![Uuid::from_bytes([100 + broker_id as u8; 16])],
+        previous_broker_epoch: -1,
+    }
+}
+
 impl World {
     /// The brokers as this controller sees them.
     pub(super) fn fleet(&self, controller_id: BrokerId) -> Fleet {
@@ -75,8 +100,8 @@ impl World {
         let sees_tree = self.reaches_zookeeper(controller_id);
         let status = |broker_id: BrokerId, broker: &Broker| {
             let registration = log.image.cluster.brokers.get(&broker_id);
-            let answers = broker.process.is_some() && self.network.connects(controller_id, broker_id);
-            BrokerStatus {
+            let answers = broker.is_running() && self.network.connects(controller_id, broker_id);
+            let status = BrokerStatus {
                 is_registered: registration.is_some(),
                 has_stale_registration: registration
                     .zip(broker.process.as_ref().filter(|_| answers && !broker.has_old_znode))
@@ -89,6 +114,15 @@ impl World {
                 follows_log: answers && broker.follows(Authority::KRaft),
                 unreachable: (!answers).then(|| "it does not answer".to_owned()),
                 ..BrokerStatus::default()
+            };
+            match &broker.apache {
+                None => status,
+                Some(apache) => BrokerStatus {
+                    kind: BrokerKind::ApacheMigration,
+                    is_foreign: answers,
+                    has_stale_registration: status.is_alive && apache.is_refused(),
+                    ..status
+                },
             }
         };
         Fleet {
@@ -101,7 +135,7 @@ impl World {
     }
 
     pub(super) fn dead_brokers(&self) -> BTreeSet<BrokerId> {
-        let dead = self.brokers.iter().filter(|(_, broker)| broker.process.is_none());
+        let dead = self.brokers.iter().filter(|(_, broker)| !broker.is_running());
         dead.map(|(broker_id, _)| *broker_id).collect()
     }
 
@@ -112,7 +146,11 @@ impl World {
         let truncated = self.active_image().topics.partitions().map(|(at, _, _)| at).collect();
         let broker = self.brokers.get_mut(&broker_id).expect("there are three");
         broker.process = None;
-        broker.truncated = truncated;
+        match &mut broker.apache {
+            // Whether Apache Kafka's own controller notices a restart is not under test.
+            Some(apache) => apache.process = None,
+            None => broker.truncated = truncated,
+        }
         broker.has_old_znode = has_znode;
         if self.zookeeper_rules() && self.controller_znode().controller_id == Some(broker_id) {
             self.zookeeper.outside_write(&[Op::delete(znodes::CONTROLLER, None)]).expect("it is there");
@@ -132,7 +170,9 @@ impl World {
     /// A broker starts if it is down, and does what its state machine asks for. Then the controller reacts.
     pub(super) fn refresh_broker(&mut self, broker_id: BrokerId) -> Checked {
         self.maybe_expire_old_session(broker_id);
-        if self.brokers[&broker_id].process.is_none() {
+        if self.brokers[&broker_id].apache.is_some() {
+            self.refresh_apache_broker(broker_id)?;
+        } else if self.brokers[&broker_id].process.is_none() {
             self.boot_broker(broker_id)?;
         }
         if self.brokers[&broker_id].process.is_some() {
@@ -262,14 +302,15 @@ impl World {
             membership.on_isrs(&self.isr_memberships(broker_id), self.now);
         }
         if is_id_free && (membership.step() == Step::Register(Authority::ZooKeeper) || membership.needs_znode()) {
-            self.create_znode(broker_id);
+            let incarnation_id = self.process(broker_id).incarnation_id;
+            self.create_znode(broker_id, incarnation_id);
             membership.on_registered_in_zookeeper();
         }
         let process = self.process(broker_id);
         let may_campaign = membership.may_campaign(process.image.features.zk_migration_state);
         process.membership = membership;
         if may_campaign && controller.controller_id.is_none() {
-            self.write_controller(broker_id);
+            self.write_controller(broker_id, None);
         }
     }
 
@@ -294,11 +335,11 @@ impl World {
         }
     }
 
-    fn create_znode(&mut self, broker_id: BrokerId) {
+    pub(super) fn create_znode(&mut self, broker_id: BrokerId, incarnation_id: Uuid) {
         let broker = BrokerRegistration {
             broker_id,
             broker_epoch: -1,
-            incarnation_id: self.process(broker_id).incarnation_id,
+            incarnation_id,
             listeners: vec![listener(broker_id)],
             features: BTreeMap::new(),
             rack: None,
@@ -323,33 +364,11 @@ impl World {
             (Step::Register(source @ Authority::KRaft), _) | (_, QuorumStep::Register(source)) => source,
             (_, QuorumStep::Wait) => return Ok(()),
             (_, QuorumStep::Heartbeat(_)) => {
-                let request = HeartbeatRequest {
-                    broker_id,
-                    broker_epoch: process.broker_epoch,
-                    current_metadata_offset: process.log.visible_offset,
-                    want_fence: false,
-                    want_shut_down: false,
-                    offline_directories: Vec::new(),
-                };
-                return match self
-                    .decide_in_quorum(log.leader, |context, liveness| heartbeat(context, liveness, &request))?
-                {
-                    Some(Err(error)) => Err(format!("the heartbeat of broker {broker_id} is refused: {error}")),
-                    _ => Ok(()),
-                };
+                let (broker_epoch, offset) = (process.broker_epoch, process.log.visible_offset);
+                return self.send_heartbeat(broker_id, broker_epoch, offset);
             }
         };
-        let request = RegisterBrokerRequest {
-            broker_id,
-            cluster_id: CLUSTER_ID.to_owned(),
-            incarnation_id: process.incarnation_id,
-            listeners: vec![listener(broker_id)],
-            features: [(METADATA_VERSION_FEATURE.to_owned(), (17, 21))].into(),
-            rack: None,
-            is_migrating_zk_broker: source == Authority::ZooKeeper,
-            directories: vec![Uuid::from_bytes([100 + broker_id as u8; 16])],
-            previous_broker_epoch: -1,
-        };
+        let request = registration_request(broker_id, process.incarnation_id, source == Authority::ZooKeeper);
         let response =
             self.decide_in_quorum(log.leader, |context, liveness| register_broker(context, liveness, &request))?;
         if let Some(Ok(broker_epoch)) = response.filter(|_| self.network.delivers(log.leader, broker_id)) {
@@ -360,11 +379,26 @@ impl World {
         Ok(())
     }
 
+    pub(super) fn send_heartbeat(&mut self, broker_id: BrokerId, broker_epoch: i64, offset: i64) -> Checked {
+        let request = HeartbeatRequest {
+            broker_id,
+            broker_epoch,
+            current_metadata_offset: offset,
+            want_fence: false,
+            want_shut_down: false,
+            offline_directories: Vec::new(),
+        };
+        match self.decide_in_quorum(self.log().leader, |context, liveness| heartbeat(context, liveness, &request))? {
+            Some(Err(error)) => Err(format!("the heartbeat of broker {broker_id} is refused: {error}")),
+            _ => Ok(()),
+        }
+    }
+
     /// A broker's claim: the epoch first, then what stands in the way, then its own znode.
-    pub(super) fn write_controller(&mut self, broker_id: BrokerId) {
+    pub(super) fn write_controller(&mut self, broker_id: BrokerId, highest_stamp: Option<i32>) {
         let tree = self.raw_tree();
         let zk_version = tree.zk_version(znodes::CONTROLLER_EPOCH);
-        let next_epoch = znodes::encode_controller_epoch(self.controller_epoch() + 1);
+        let next_epoch = znodes::encode_controller_epoch(self.controller_epoch().max(highest_stamp.unwrap_or(0)) + 1);
         let mut ops = vec![Op::set(znodes::CONTROLLER_EPOCH, next_epoch, zk_version)];
         let in_the_way = [znodes::CONTROLLER, znodes::MIGRATION].into_iter().filter(|path| tree.contains(path));
         ops.extend(in_the_way.map(|path| Op::delete(path, tree.zk_version(path))));
@@ -384,6 +418,9 @@ impl World {
             let is_accepted = broker.follows(Authority::ZooKeeper) && !broker.has_old_znode;
             if is_accepted && self.network.delivers(controller_id, *broker_id) {
                 self.process(*broker_id).image = image.clone();
+            }
+            if self.network.delivers(controller_id, *broker_id) {
+                self.push_from_zookeeper(*broker_id, &image);
             }
         }
     }

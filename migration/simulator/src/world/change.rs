@@ -153,7 +153,11 @@ impl World {
         let image = self.active_image();
         let (partition_id, partition) = self.some_partition(topic);
         let Some(leader) = image.cluster.brokers.get(&partition.leader) else { return Ok(()) };
-        let is_there = |replica: &&BrokerId| self.brokers[replica].is_registered();
+        let at = TopicIdPartition { topic_id: topic.topic_id, partition_id };
+        let is_there = |replica: &&BrokerId| match &self.brokers[replica].apache {
+            Some(apache) => apache.role(&at).is_some_and(|role| role.leader_epoch == partition.leader_epoch),
+            None => self.brokers[replica].is_registered(),
+        };
         let change = AlterPartitionChange {
             partition_id,
             leader_epoch: partition.leader_epoch,
@@ -163,7 +167,12 @@ impl World {
         };
         let topics = vec![AlterPartitionTopic { topic: TopicReference::Id(topic.topic_id), partitions: vec![change] }];
         let request = AlterPartitionRequest { broker_id: partition.leader, broker_epoch: leader.broker_epoch, topics };
-        self.decide(|context| alter_partition(context, &request)).map(drop)
+        let response = self.decide(|context| alter_partition(context, &request))?;
+        let state = response.and_then(|results| results.ok()?.pop()?.result.ok());
+        if let Some((apache, state)) = self.apache(partition.leader).zip(state) {
+            apache.isr_changed(&at, &state);
+        }
+        Ok(())
     }
 
     /// A controller that was deposed just now still takes a block: nothing fences it.

@@ -12,6 +12,7 @@ pub(super) struct Controller {
     /// It believes that it rules.
     pub(super) term: Option<ControllerTerm>,
     pub(super) liveness: Liveness,
+    pub(super) pushes: Pushes,
 }
 
 impl World {
@@ -36,8 +37,11 @@ impl World {
             is_frozen: false,
             term: None,
             liveness: self.no_contacts(),
+            pushes: Pushes::new(controller_id),
         };
-        self.controllers.insert(controller_id, controller);
+        if let Some(mut dead) = self.controllers.insert(controller_id, controller) {
+            self.late_requests.extend(dead.pushes.stop());
+        }
     }
 
     /// What a controller that begins now knows of the brokers' heartbeats.
@@ -106,6 +110,7 @@ impl World {
     pub(super) fn tell(&mut self, controller_id: BrokerId, event: Event) {
         let (now, fresh) = (self.now, self.no_contacts());
         let controller = self.controllers.get_mut(&controller_id).expect("there are three");
+        self.late_requests.extend(controller.pushes.hear(&event));
         let before = controller.driver.state();
         let actions = controller.driver.handle(event, now);
         let after = controller.driver.state();
@@ -124,6 +129,13 @@ impl World {
                 Action::Answer { answer, .. } => {
                     self.trace.push(format!("controller {controller_id} answers {answer:?}"))
                 }
+                Action::StartPushes { controller_epoch } => {
+                    self.trace.push(format!("controller {controller_id} pushes in epoch {controller_epoch}"));
+                    self.push_epochs.push(controller_epoch);
+                    controller.pushes.start(controller_epoch);
+                }
+                Action::StopPushes => self.late_requests.extend(controller.pushes.stop()),
+                Action::Mirrored(tree) => controller.pushes.mirrored(&tree),
                 Action::CloseMirror => {}
             }
         }

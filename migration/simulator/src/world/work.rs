@@ -55,7 +55,13 @@ impl World {
                 let tree = verify::summarize(&self.tree());
                 Reply::Verified(verify::compare(&tree, &self.log().image, false).verdict, Vec::new())
             }
-            Work::HandOver { successor, .. } => Reply::HandedOver(self.take_over(controller_id, successor)),
+            Work::HandOver { successor, highest_stamp, .. } => {
+                Reply::HandedOver(self.take_over(controller_id, successor, highest_stamp))
+            }
+            Work::Release { highest_stamp, controller_epoch_zk_version } => {
+                Reply::Released(self.runtime.block_on(mirror.release(highest_stamp, controller_epoch_zk_version)))
+            }
+            Work::ListPushes => Reply::PushesListed(self.controllers[&controller_id].pushes.up_to_date()),
         })
     }
 
@@ -141,14 +147,19 @@ impl World {
     }
 
     /// Back5. The reply, or the request, may be lost.
-    fn take_over(&mut self, controller_id: BrokerId, successor: BrokerId) -> Result<(), ClaimError> {
+    fn take_over(
+        &mut self,
+        controller_id: BrokerId,
+        successor: BrokerId,
+        highest_stamp: Option<i32>,
+    ) -> Result<(), ClaimError> {
         let unavailable = || ClaimError::Unavailable("the successor does not answer".to_owned());
         let arrives = self.brokers[&successor].process.is_some() && self.network.delivers(controller_id, successor);
         if !arrives || !self.reaches_zookeeper(successor) || self.random.one_in(6) {
             return Err(unavailable());
         }
         if self.controller_znode().kraft_controller_epoch >= 0 {
-            self.write_controller(successor);
+            self.write_controller(successor, highest_stamp);
         }
         let is_answered = self.network.delivers(successor, controller_id) && !self.random.one_in(6);
         if is_answered { Ok(()) } else { Err(unavailable()) }

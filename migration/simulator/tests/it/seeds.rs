@@ -1,6 +1,6 @@
 //! Two hundred seeds, and bugs that are there on purpose.
 
-use kedge_simulator::{Failure, PlantedBug, run, run_with_partitions, run_with_restart};
+use kedge_simulator::{Failure, PlantedBug, run, run_with_apache_brokers, run_with_partitions, run_with_restart};
 
 const SEEDS: u64 = 200;
 
@@ -45,6 +45,27 @@ fn a_migration_survives_partitions_and_lost_zookeeper_requests() {
 }
 
 #[test]
+fn apache_brokers_keep_their_logs_and_get_every_epoch() {
+    let waypoints = [
+        "pushes in epoch",
+        "does ListPushes",
+        "does Release",
+        "does HandOver",
+        "gets a late request",
+        "rejects a stale request",
+        "removes its log",
+        "is fenced",
+    ];
+    all_end_well(run_with_apache_brokers, SEEDS / 4, &waypoints);
+}
+
+#[test]
+fn a_bug_in_the_pushes_is_found() {
+    is_found(run_with_apache_brokers, PlantedBug::PushEpochIsNotRaised, "twice in epoch");
+    is_found(run_with_apache_brokers, PlantedBug::UnansweredPushIsIgnored, "with outdated epochs");
+}
+
+#[test]
 fn a_controller_that_returns_reports_no_write_of_its_successor_as_foreign() {
     run_with_partitions(204, None).unwrap_or_else(|failure| panic!("\n{failure}"));
 }
@@ -66,7 +87,9 @@ fn all_end_well(run: Run, seeds: u64, waypoints: &[&str]) {
 #[test]
 fn one_seed() {
     let seed = std::env::var("KEDGE_SIMULATOR_SEED").ok().and_then(|seed| seed.parse().ok()).unwrap_or(0);
-    let run: Run = if std::env::var_os("KEDGE_SIMULATOR_PARTITIONS").is_some() { run_with_partitions } else { run };
+    let kinds: [(&str, Run); 2] =
+        [("KEDGE_SIMULATOR_PARTITIONS", run_with_partitions), ("KEDGE_SIMULATOR_APACHE", run_with_apache_brokers)];
+    let run = kinds.into_iter().find(|(name, _)| std::env::var_os(name).is_some()).map_or(run as Run, |(_, run)| run);
     match run(seed, None) {
         Ok(trace) => println!("{}", trace.join("\n")),
         Err(failure) => panic!("{}\n{failure}", failure.trace.join("\n")),

@@ -44,6 +44,10 @@ pub(super) struct World {
     pub(super) successor_dies: bool,
     pub(super) reports: Vec<String>,
     pub(super) foreign_writes: Vec<ForeignWrite>,
+    /// The brokers are Apache Kafka in migration mode.
+    pub(super) has_apache_brokers: bool,
+    /// Those of them that have accepted every push.
+    pub(super) up_to_date_brokers: BTreeSet<BrokerId>,
 }
 
 fn holds_everything(_: &Record) -> bool {
@@ -96,6 +100,8 @@ impl World {
             successor_dies: false,
             reports: Vec::new(),
             foreign_writes: Vec::new(),
+            has_apache_brokers: false,
+            up_to_date_brokers: BROKERS.collect(),
         };
         world.append(vec![zk_migration_state(ZkMigrationState::PreMigration)]);
         world
@@ -117,7 +123,9 @@ impl World {
             is_alive: true,
             has_read_log: true,
             has_ephemeral: true,
-            follows_log: true,
+            kind: if self.has_apache_brokers { BrokerKind::ApacheMigration } else { BrokerKind::Kedge },
+            is_foreign: self.has_apache_brokers,
+            follows_log: !self.has_apache_brokers,
             unreachable: None,
             ..BrokerStatus::default()
         };
@@ -165,6 +173,9 @@ impl World {
             Action::Freeze => "freeze".to_owned(),
             Action::Unfreeze => "unfreeze".to_owned(),
             Action::CloseMirror => "close the mirror".to_owned(),
+            Action::StartPushes { controller_epoch } => format!("push in epoch {controller_epoch}"),
+            Action::StopPushes => "stop pushing".to_owned(),
+            Action::Mirrored(_) => return,
             Action::Report(text) => return self.reports.push(text),
             Action::Answer { answer, .. } => {
                 let answer = match answer {
@@ -325,6 +336,15 @@ impl World {
                 let why = (self.verdict == Verdict::Different).then(|| "partitions a-0".to_owned());
                 Reply::Verified(self.verdict, why.into_iter().collect())
             }
+            Work::ListPushes => Reply::PushesListed(self.up_to_date_brokers.clone()),
+            Work::Release { highest_stamp, controller_epoch_zk_version } => {
+                assert_eq!(*controller_epoch_zk_version, self.zk_controller_epoch);
+                // Broker 2 wins the election at once.
+                self.zk_controller_epoch = self.zk_controller_epoch.max(highest_stamp.unwrap_or(0)) + 1;
+                self.controller = ControllerZnode { controller_id: Some(2), kraft_controller_epoch: -1 };
+                self.migration = MigrationZnode::Absent;
+                Reply::Released(Ok(()))
+            }
             Work::HandOver { successor, highest_stamp, controller_epoch_zk_version } => {
                 assert_eq!(*controller_epoch_zk_version, Some(self.zk_controller_epoch));
                 let highest_stamp = highest_stamp.unwrap_or(self.findings.highest_stamp);
@@ -395,6 +415,8 @@ fn show(work: &Work) -> String {
         Work::Seize { controller_epoch_zk_version, .. } => format!("seize at version {controller_epoch_zk_version}"),
         Work::Pad { pads, .. } => format!("pad {} partitions", pads.len()),
         Work::HandOver { successor, .. } => format!("hand over to {successor}"),
+        Work::Release { .. } => "release the claim".to_owned(),
+        Work::ListPushes => "list the pushes".to_owned(),
         Work::Relist { .. } => "relist".to_owned(),
         Work::Adopt { .. } => "adopt the claim".to_owned(),
         Work::ReadAhead { successor: None } => "read ahead".to_owned(),

@@ -1,5 +1,7 @@
 //! The plan as text, for each event of a ZooKeeper controller.
 
+mod quorum;
+
 use std::fmt::Write as _;
 
 use kedge_metadata_state::{
@@ -16,7 +18,12 @@ use super::*;
 const ORDERS: Uuid = Uuid::from_bytes([7; 16]);
 
 fn pusher() -> Pusher {
-    Pusher { controller_id: 1, controller_epoch: 5, inter_broker_listener_name: "INTERNAL".to_owned() }
+    Pusher {
+        controller_id: 1,
+        controller_epoch: 5,
+        is_kraft_controller: false,
+        inter_broker_listener_name: "INTERNAL".to_owned(),
+    }
 }
 
 fn broker(broker_id: BrokerId, broker_epoch: i64) -> Record {
@@ -312,7 +319,7 @@ fn activation_while_a_deletion_is_queued() {
 
 fn resync(image: Image) -> Pushes {
     let resync = Resync::new(Arc::new(pusher()), Arc::new(image));
-    targets(&resync.image).map(|broker| (broker.broker_id, resync.requests(broker.broker_id))).collect()
+    resync.pusher.targets(&resync.image).map(|broker| (broker.broker_id, resync.requests(broker.broker_id))).collect()
 }
 
 #[test]

@@ -253,7 +253,7 @@ async fn start_broker(
     let mut apis = ApiTable::new();
     serve_zookeeper_apis(&mut apis, &inlet, &hosted, &controller);
     if extra_apis.contains(&ApiKey::ENVELOPE) {
-        controller_api::serve_forwarded_zookeeper_apis(&mut apis, &controller);
+        controller_api::serve_forwarded_zookeeper_apis(&mut apis, &controller, link.member_apis());
     }
     if extra_apis.contains(&NODE_API) {
         apis.serve_private(NODE_API, Operation::Describe, |_, body| async move { Ok(body) });

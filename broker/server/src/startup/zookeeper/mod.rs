@@ -20,7 +20,7 @@ use async_trait::async_trait;
 use kedge_config::{ConfigError, KafkaConfig};
 use kedge_controller_shell::{
     api as controller_api,
-    push::{BrokerPush, DeletionFeedback, PushConfig},
+    push::{BrokerPush, DeletionFeedback},
     runtime::{self as controller_runtime, ControllerConfig, ControllerHandle},
 };
 use kedge_log::{LogManager, MetaProperties, OsFileSystem};
@@ -330,15 +330,7 @@ impl Found {
     /// Starts the controller that this broker is while it rules the tree.
     fn rule(&self, config: &Arc<KafkaConfig>, common: &Common) -> EmbeddedController {
         let feedback = Arc::new(DeletionFeedback::default());
-        let push = BrokerPush::new(
-            PushConfig {
-                controller_id: config.node_id,
-                inter_broker_listener_name: config.inter_broker_listener_name.clone(),
-                connector: common.security.to_brokers.clone(),
-                request_timeout: settings::millis(config.controller_socket_timeout_ms),
-            },
-            feedback.events(),
-        );
+        let push = BrokerPush::new(common.push_config(config), feedback.events());
         let image = self.image.clone();
         let known_ids = move |name: &str| image.load().image.topics.by_name.get(name).copied();
         let store = ZooKeeperStore::open_knowing(self.sessions.clone(), Arc::new(known_ids));
@@ -549,7 +541,11 @@ pub(super) async fn start(config: &Arc<KafkaConfig>, common: &Common) -> Result<
         let hosted: Arc<dyn HostedReplicas> = services.replicas.clone();
         serve_zookeeper_apis(&mut table, &inlet, &hosted, &embedded.controller);
         if listener.name == config.inter_broker_listener_name {
-            controller_api::serve_forwarded_zookeeper_apis(&mut table, &embedded.controller);
+            controller_api::serve_forwarded_zookeeper_apis(
+                &mut table,
+                &embedded.controller,
+                embedded.link.member_apis(),
+            );
         }
         node.serve(&mut table, &listener.name);
         table.hold_until(loaded.clone(), SERVED_FIRST);

@@ -16,8 +16,9 @@ use kedge_metadata_state::{
     image::{BrokerRegistration, ControllerRegistration, Endpoint},
     records::{FeatureLevelRecord, MetadataRecord, PartitionRecord, TopicRecord},
 };
-use kedge_metadata_store::{ClaimError, CommitReply, KRaftEpoch, Position};
+use kedge_metadata_store::{ClaimError, CommitReply, KRaftEpoch, Position, PushProgress, RefusedRegistration};
 use kedge_migration::{
+    apache_brokers::{ApacheBroker, ApacheFindings},
     decide::{Order, Settings},
     files::Files,
     node_api::{MetadataAuthority, NodeDescription, NodeReply, NodeRequest},
@@ -25,7 +26,7 @@ use kedge_migration::{
     rollback::RollbackOrder,
     runtime::{
         self, MigrationConfig, MigrationHandle,
-        ports::{Described, FeedSender, FleetPort, Ports, QuorumPort, SecondReader, Silence, feed},
+        ports::{Described, FeedSender, FleetPort, Ports, PushPort, QuorumPort, SecondReader, Silence, feed},
     },
     verify::{self, TreeSummary},
 };
@@ -125,6 +126,21 @@ impl QuorumPort for Controller {
         let quorum = self.shared.quorum();
         (Some(quorum.leader), quorum.leader_epoch())
     }
+    fn refused_registrations(&self) -> BTreeMap<BrokerId, RefusedRegistration> {
+        BTreeMap::new()
+    }
+}
+
+/// These brokers are all Kedge.
+impl PushPort for Brokers {
+    fn start(&self, _: KRaftEpoch, _: i32) {
+        panic!("no broker needs pushes");
+    }
+    fn stop(&self) {}
+    fn mirrored(&self, _: &Image) {}
+    fn progress(&self) -> BTreeMap<BrokerId, PushProgress> {
+        BTreeMap::new()
+    }
 }
 
 struct Brokers(Arc<Shared>);
@@ -179,11 +195,22 @@ impl FleetPort for Brokers {
             Some(broker_id) if broker_id == id => {
                 let is_foreign = self.0.is_silent_broker_foreign.load(Ordering::SeqCst);
                 let what = if is_foreign { "connection closed" } else { "connection refused" };
-                Err(Silence { why: format!("{address}: {what}"), is_foreign })
+                Err(Silence { why: format!("{address}: {what}"), is_foreign, apache: None })
             }
             _ => Ok(describe(id)),
         };
         addresses.into_iter().map(|(id, address)| (id, answer(id, address))).collect()
+    }
+
+    async fn inspect_apache_brokers(
+        &self,
+        _: BTreeMap<BrokerId, (String, ApacheBroker)>,
+    ) -> BTreeMap<BrokerId, ApacheFindings> {
+        BTreeMap::new()
+    }
+
+    async fn accepting_controller(&self, _: BTreeMap<BrokerId, String>, _: i32) -> BTreeSet<BrokerId> {
+        BTreeSet::new()
     }
 
     async fn read_ahead(&self, _: &str) {
@@ -341,6 +368,7 @@ impl World {
                 self.shared.quorum().log_since(),
             )),
             fleet: Arc::new(Brokers(self.shared.clone())),
+            pushes: Arc::new(Brokers(self.shared.clone())),
             second_reader: Arc::new(Reader(self.shared.clone())),
             clock: Arc::new(move || started.elapsed().as_millis() as i64),
             crash: Arc::new(move |name| shared.hits.lock().unwrap().push(name)),

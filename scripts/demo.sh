@@ -6,18 +6,20 @@
 #   scripts/demo.sh --partitions N   migrates N partitions with three replicas each, using the release build (or KEDGE_BIN)
 #   scripts/demo.sh --spread         shows rebalancing instead: three brokers become five, two are drained, and one is replaced
 #   scripts/demo.sh --to-apache      goes from Apache Kafka 2.0 on ZooKeeper to Apache Kafka 4.4, and leaves no Kedge process
+#   scripts/demo.sh --apache-brokers migrates Apache Kafka 3.9 brokers under Kedge controllers, and ends on Apache Kafka 4.4 too
 #
 # The demo writes a report as HTML and JSON. KEDGE_REPORT sets its path, without the extension. The exit code is 0 only if no record was
 # lost, duplicated, reordered or read at another offset, the metadata is unchanged, no broker restarted unexpectedly, and no client lost a
 # connection unexpectedly.
 set -euo pipefail
-usage() { echo "usage: scripts/demo.sh [--spread | --to-apache | --partitions N]${1:+: $1}" >&2; exit 64; }
+usage() { echo "usage: scripts/demo.sh [--spread | --to-apache | --apache-brokers | --partitions N]${1:+: $1}" >&2; exit 64; }
 example=demo
 partitions=
 case "$#:${1-}" in
     0:) ;;
     1:--spread) example=spread ;;
     1:--to-apache) example=to_apache ;;
+    1:--apache-brokers) example=apache_brokers ;;
     2:--partitions)
         [[ $2 =~ ^[1-9][0-9]{0,8}$ ]] && [ "$2" -ge 5 ] || usage "N must be a number, 5 or more"
         partitions=$2 ;;
@@ -27,7 +29,11 @@ cd "$(dirname "${BASH_SOURCE[0]}")/.."
 source scripts/lib/cargo.sh
 source scripts/lib/setup.sh
 echo "==> Step 1 of 3: fetching ZooKeeper and the clients"
-if [ "$example" = to_apache ]; then kedge_setup_demo kafka-2.0.0 kafka-4.4.0; else kedge_setup_demo; fi
+case "$example" in
+    to_apache) kedge_setup_demo kafka-2.0.0 kafka-4.4.0 ;;
+    apache_brokers) kedge_setup_demo kafka-4.4.0 ;;
+    *) kedge_setup_demo ;;
+esac
 
 echo "==> Step 2 of 3: building Kedge and the demo (several minutes the first time)"
 build=(--package kedge-compat-tests --features kedge-compat-tests/real-parts --example "$example")

@@ -13,23 +13,19 @@ use common::{
     cluster::{CHROOT, Shape},
     handover::Handover,
     many_topics::create_topics,
-    metadata_watch::MetadataWatch,
     migration::{Move, unarmed},
     recorder::Recorder,
-    shown::{self, RECORDS_PER_SECOND, show},
+    shown::{self, RECORDS_PER_SECOND, RECORDS_PER_STEP, show},
     topics::all_in_sync,
 };
 use kedge_compat_tests::report::Scenario;
 use kedge_real_parts::{
     ClassPath, KafkaConfig, KafkaNode, KedgeProcess, Properties, TestSite, ZooKeeperEnsemble, ZooKeeperVersion,
 };
-use serde_json::json;
 
 const SHAPE: Shape = Shape { n_zookeeper_servers: 1, n_controllers: 3, n_brokers: 3 };
 const TOPICS: usize = 20;
 const PARTITIONS_PER_TOPIC: usize = 5;
-/// Of each producer after each step.
-const RECORDS_PER_STEP: usize = 500;
 
 fn main() -> ExitCode {
     let began = Instant::now();
@@ -50,12 +46,7 @@ fn main() -> ExitCode {
     let mut handover = Handover::of_cluster(subject.cluster, &subject.cluster_id, ClassPath::Kafka4_4_0);
     delete_old_version_configs(&handover);
     replace_with_kafka_4(&mut recorder, &mut handover);
-    hand_quorum_over(&mut recorder, &mut handover);
-    recorder.phase("Apache Kafka 4.4 with its features upgraded");
-    handover.upgrade_features().lines().for_each(say);
-    recorder.steady(RECORDS_PER_STEP * 4, SOON, "no Kedge process is left");
-
-    say("Stopping the clients, and checking that every acknowledged record can be read");
+    shown::end_on_apache_kafka(&mut recorder, &mut handover, &say);
     let scenario = Scenario {
         n_zookeeper_servers: SHAPE.n_zookeeper_servers,
         n_brokers: SHAPE.n_brokers,
@@ -131,19 +122,4 @@ fn replace_with_kafka_4(recorder: &mut Recorder, handover: &mut Handover) {
         all_in_sync(&handover.config(id).bootstrap());
         recorder.steady(RECORDS_PER_STEP, SOON, &format!("broker {id} runs Apache Kafka 4.4"));
     }
-}
-
-fn hand_quorum_over(recorder: &mut Recorder, handover: &mut Handover) {
-    recorder.phase("Apache Kafka 4.4 replaces the controllers");
-    let watch = MetadataWatch::start(&handover.bootstrap());
-    let (leader_id, at_start) = handover.hand_quorum_over();
-    recorder.figure(
-        "longest pause of metadata changes at the handover, ms",
-        json!(at_start.longest_gap.as_millis() as u64),
-    );
-    recorder.steady(RECORDS_PER_STEP, SOON, &format!("controller {leader_id} runs Apache Kafka and leads the quorum"));
-    handover.replace_passive_voters();
-    let watched = watch.stop();
-    watched.assert_nothing_is_lost(&handover.bootstrap());
-    recorder.handed_over(watched.fenced_brokers);
 }

@@ -48,12 +48,11 @@ fn assert_finalizes(subject: &Move, mut load: Load) {
 }
 
 #[test]
-fn a_broker_in_zookeeper_mode_is_refused_and_reported() {
+fn a_broker_without_the_migration_settings_is_reported() {
     let site = TestSite::new("apache_zookeeper_mode").unwrap();
     let mut subject = Move::prepare(&site, SHAPE, &Properties::new());
     let (load, config) = migrate_and_stop_broker(&mut subject);
-    let mut apache = config.with_logger("kafka.server.BrokerLifecycleManager", "INFO").start_without_waiting().unwrap();
-    apache.process().wait_for_log_line(&["Unable to register broker 2"], SOON).unwrap();
+    let mut apache = unarmed(&config).start().unwrap();
     eventually(SOON, "KM509 in the status", || {
         let status = subject.status()?.document().to_string();
         if status.contains("KM509") { Ok(()) } else { Err(status) }
@@ -62,7 +61,7 @@ fn a_broker_in_zookeeper_mode_is_refused_and_reported() {
     let bootstrap = subject.cluster.brokers[0].bootstrap();
     assert_eq!(all_topics(&bootstrap).unwrap().brokers.len(), 1);
     create_on_brokers(&bootstrap, "later", &[2, 1], &[]);
-    // The rejected broker answers Metadata with no brokers and no topics, so a client that bootstraps from it gets no further.
+    // That broker answers Metadata with no brokers and no topics, so a client that bootstraps from it gets no further.
     let mut later = Load::separate(&site, &bootstrap, "later");
     later.add_producer(Library::Librdkafka, 200);
     later.wait_for_more(100, SOON);

@@ -1,6 +1,7 @@
 //! Kedge against real ZooKeeper, Apache Kafka and clients. `scripts/test.sh --real NAME` runs one test or module.
 
 mod apache_4;
+mod apache_brokers;
 mod applications;
 mod authorizer;
 mod balance;

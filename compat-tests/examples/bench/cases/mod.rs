@@ -1,6 +1,7 @@
 //! The cases, a file each. A new one gives a name and a function that measures one system; it stands in [`ALL`].
 
 mod acls;
+mod apache_brokers;
 mod connections;
 mod consume;
 mod controller;
@@ -45,6 +46,7 @@ pub(crate) const ALL: &[Case] = &[
     reassign::CASE,
     migration::CASE,
     large_move::CASE,
+    apache_brokers::CASE,
     handover::CASE,
     tls::CASE,
     log_ins::CASE,

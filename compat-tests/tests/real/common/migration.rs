@@ -88,7 +88,8 @@ pub fn unarmed(config: &KafkaConfig) -> KafkaConfig {
 pub struct Move {
     pub cluster: Cluster,
     pub cluster_id: String,
-    controllers: String,
+    /// `--bootstrap-controller` of every command.
+    pub controllers: String,
     connect: String,
     /// `--command-config` of every command, if they have to log in.
     login: Option<String>,
@@ -209,7 +210,12 @@ impl Move {
 
     /// Runs `kedge migrate VERB --bootstrap-controller … ARGS` to its end.
     pub fn command(&self, verb: &str, args: &[&str]) -> ToolOutput {
-        let mut all = vec!["migrate", verb, "--bootstrap-controller", &self.controllers];
+        self.run("migrate", verb, args)
+    }
+
+    /// The same for another family of commands.
+    pub fn run(&self, family: &str, verb: &str, args: &[&str]) -> ToolOutput {
+        let mut all = vec![family, verb, "--bootstrap-controller", &self.controllers];
         all.extend(args);
         if let Some(file) = &self.login {
             all.extend(["--command-config", file]);

@@ -1,6 +1,7 @@
 //! Kedge nodes as the tests start them, and the oracle's load.
 #![allow(dead_code, unreachable_pub, reason = "the tests and each example use a different part of this module")]
 
+pub mod apache_move;
 pub mod cluster;
 pub mod conductor;
 pub mod controller_watch;

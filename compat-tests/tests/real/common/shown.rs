@@ -7,12 +7,14 @@ use std::{
 
 use kedge_compat_tests::report::{Report, figure_label, to_html};
 use kedge_real_parts::TestSite;
-use serde_json::Value;
+use serde_json::{Value, json};
 
 use super::{
     SOON,
+    handover::Handover,
     load::{Library, Load},
-    recorder::Recorded,
+    metadata_watch::MetadataWatch,
+    recorder::{Recorded, Recorder},
 };
 
 /// Asked of each producer; it is run a little faster.
@@ -20,6 +22,8 @@ pub const RECORDS_PER_SECOND: u32 = 200;
 const PRODUCER_RATE: u32 = 240;
 /// Of each producer in each quiet phase.
 pub const RECORDS_PER_PHASE: usize = 2_000;
+/// Of each producer after each restart of a node.
+pub const RECORDS_PER_STEP: usize = 500;
 
 /// Two producers and two groups, which have begun.
 pub fn load(site: &TestSite, bootstrap: &str, topics: &[String], say: &impl Fn(&str)) -> Load {
@@ -31,6 +35,27 @@ pub fn load(site: &TestSite, bootstrap: &str, topics: &[String], say: &impl Fn(&
     load.wait_for_more(RECORDS_PER_PHASE, SOON);
     say("Started a Java and a librdkafka producer (idempotent, acks=all), and two consumer groups");
     load
+}
+
+/// Replaces the controllers of a finalized cluster with Apache Kafka 4.4, and upgrades its features.
+pub fn end_on_apache_kafka(recorder: &mut Recorder, handover: &mut Handover, say: &impl Fn(&str)) {
+    recorder.phase("Apache Kafka 4.4 replaces the controllers");
+    let watch = MetadataWatch::start(&handover.bootstrap());
+    let (leader_id, at_start) = handover.hand_quorum_over();
+    recorder.figure(
+        "longest pause of metadata changes at the handover, ms",
+        json!(at_start.longest_gap.as_millis() as u64),
+    );
+    recorder.steady(RECORDS_PER_STEP, SOON, &format!("controller {leader_id} runs Apache Kafka and leads the quorum"));
+    handover.replace_passive_voters();
+    let watched = watch.stop();
+    watched.assert_nothing_is_lost(&handover.bootstrap());
+    recorder.handed_over(watched.fenced_brokers);
+    recorder.phase("Apache Kafka 4.4 with its features upgraded");
+    handover.upgrade_features().lines().for_each(say);
+    recorder.steady(RECORDS_PER_STEP * 4, SOON, "no Kedge process is left");
+
+    say("Stopping the clients, and checking that every acknowledged record can be read");
 }
 
 /// Writes the report as `NAME.json` and `NAME.html`, and prints it. The exit code says whether it is good.

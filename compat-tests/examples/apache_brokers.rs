@@ -1,0 +1,83 @@
+//! A migration under load in which Kedge holds no record: three Apache Kafka 3.9 brokers migrate under a Kedge quorum, roll back,
+//! migrate again, and end as Apache Kafka 4 under Apache Kafka's own controllers. Then a report; exit code 0 only if it is good.
+//!
+//! `scripts/demo.sh --apache-brokers` runs it.
+
+#[path = "../tests/real/common/mod.rs"]
+mod common;
+
+use std::{process::ExitCode, time::Instant};
+
+use common::{
+    SOON,
+    apache_move::{ApacheMove, Start},
+    many_topics::create_topics,
+    recorder::Recorder,
+    shown::{self, RECORDS_PER_SECOND, RECORDS_PER_STEP, show},
+};
+use kedge_compat_tests::report::Scenario;
+use kedge_real_parts::{ClassPath, Properties, TestSite};
+
+const BROKERS: usize = 3;
+const CONTROLLERS: usize = 3;
+const TOPICS: usize = 20;
+const PARTITIONS_PER_TOPIC: usize = 5;
+const KAFKA_4: ClassPath = ClassPath::Kafka4_4_0;
+
+fn main() -> ExitCode {
+    let began = Instant::now();
+    let say = move |what: &str| println!("{:>6.1} s  {what}", began.elapsed().as_secs_f32());
+    let site = TestSite::new("apache_brokers").unwrap();
+    let properties = Properties::new().with("min.insync.replicas", 2);
+    let mut subject = ApacheMove::prepare(&site, CONTROLLERS, &[Start::ZooKeeperMode; BROKERS], &properties, |it| it);
+    let bootstrap = subject.bootstrap();
+    let topics = create_topics(&site, &bootstrap, "orders", TOPICS, PARTITIONS_PER_TOPIC, BROKERS);
+    say("Started ZooKeeper, 3 Apache Kafka 3.9 brokers and 3 Kedge controllers");
+    let load = shown::load(&site, &bootstrap, &topics, &say);
+    let mut recorder = Recorder::begin(&site, load, &bootstrap, &[], Box::new(say));
+    recorder.brokers_restart();
+    recorder.phase("Apache Kafka 3.9 on ZooKeeper");
+    recorder.steady(RECORDS_PER_STEP, SOON, "");
+
+    recorder.phase("first restart: migration mode");
+    roll(&mut recorder, &mut subject, Start::MigrationMode, "is in migration mode");
+    for (phase, verb) in [("migration", "start"), ("rollback", "rollback"), ("second migration", "start")] {
+        recorder.phase(phase);
+        subject.execute(verb);
+        let status = subject.operator.status().unwrap();
+        recorder.steady(RECORDS_PER_STEP * 2, SOON, &format!("state {}", status.state()));
+        if verb == "start" {
+            let (exit_code, proof) = subject.operator.verify();
+            recorder.verified(exit_code, proof);
+        }
+    }
+    recorder.phase("second restart: Apache Kafka 4.4 in KRaft mode");
+    subject.write_kraft_files();
+    roll(&mut recorder, &mut subject, Start::KRaftMode(KAFKA_4), "runs Apache Kafka 4.4");
+    subject.execute("finalize");
+    subject.operator.stop_zookeeper();
+    recorder.steady(RECORDS_PER_STEP, SOON, "state final, ZooKeeper stopped");
+
+    let mut handover = subject.into_handover(KAFKA_4);
+    handover.write_files();
+    shown::end_on_apache_kafka(&mut recorder, &mut handover, &say);
+    let scenario = Scenario {
+        n_zookeeper_servers: 1,
+        n_brokers: BROKERS,
+        n_controllers: CONTROLLERS,
+        n_topics: TOPICS,
+        n_partitions: TOPICS * PARTITIONS_PER_TOPIC,
+        replication_factor: BROKERS,
+        records_per_second: RECORDS_PER_SECOND,
+        n_loaded_topics: TOPICS,
+    };
+    let recorded = recorder.end(scenario, &handover.cluster_id, &bootstrap, &[]);
+    show(&recorded, "apache-brokers-report", &site, &say)
+}
+
+fn roll(recorder: &mut Recorder, subject: &mut ApacheMove, start: Start, result: &str) {
+    for id in 1..=BROKERS as i32 {
+        subject.roll(id, start);
+        recorder.steady(RECORDS_PER_STEP, SOON, &format!("broker {id} {result}"));
+    }
+}

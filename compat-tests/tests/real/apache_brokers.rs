@@ -1,0 +1,131 @@
+//! `docs/apache-brokers.md` under load: Apache Kafka 3.9 brokers migrate under a Kedge quorum, roll back, migrate again and end as
+//! Apache Kafka 4. `--long` adds the first restart, the way back from KRaft mode, and the cases of the module `long`.
+
+#[cfg(feature = "long")]
+mod long;
+
+use kedge_real_parts::{ClassPath, KafkaConfig, Properties, TestSite};
+
+use crate::common::{
+    SOON,
+    apache_move::{ApacheMove, Start, kraft_file},
+    cluster::{CHROOT, controller_id},
+    load::{Library, Load},
+    page::Page,
+    recovery::{PARTITIONS, TOPIC, assert_equal_segments},
+    topics::{create_on_the_wire, delete_on_the_wire, wait_for_full_isr},
+};
+
+const KAFKA_4: Start = Start::KRaftMode(ClassPath::Kafka4_4_0);
+
+/// A cluster under load, whose operator follows the page.
+struct Journey {
+    subject: ApacheMove,
+    page: Page,
+    load: Load,
+    /// Counts the checks, and names the topic that each creates.
+    step: usize,
+}
+
+impl Journey {
+    fn new(name: &str, n_controllers: usize, starts: &[Start], extra: &Properties) -> Journey {
+        Journey::of(ApacheMove::prepare(&TestSite::new(name).unwrap(), n_controllers, starts, extra, |config| config))
+    }
+
+    fn of(mut subject: ApacheMove) -> Journey {
+        let bootstrap = subject.bootstrap();
+        create_on_the_wire(&bootstrap, TOPIC, (PARTITIONS, subject.brokers.len() as i16), &[]).unwrap().unwrap();
+        wait_for_full_isr(&bootstrap, TOPIC, SOON);
+        let mut load = Load::new(subject.site(), &bootstrap, &[TOPIC.to_owned()]);
+        load.add_producer(Library::Java, 200);
+        load.add_group(Library::Librdkafka, "oracle", 2);
+        load.wait_for_more(200, SOON);
+        let mut page = Page::read(subject.site(), "apache-brokers.md");
+        page.names = vec![
+            ("3001@ctl1:9093,3002@ctl2:9093,3003@ctl3:9093".to_owned(), subject.config(1).voters().to_owned()),
+            ("ctl1:9093,ctl2:9093,ctl3:9093".to_owned(), subject.operator.controllers.clone()),
+            ("zk1:2181,zk2:2181,zk3:2181/kafka".to_owned(), subject.zookeeper().connect_string(CHROOT)),
+            ("kafka1:9092".to_owned(), bootstrap),
+            ("MkU3OEVBNTcwNTJENDM2Qg".to_owned(), subject.operator.cluster_id.clone()),
+        ];
+        Journey { subject, page, load, step: 0 }
+    }
+
+    fn run(&self, phase: &str) {
+        self.page.phase(phase).iter().for_each(|block| self.page.run(block));
+    }
+
+    fn write_kraft_files(&mut self) {
+        let usual = self.page.names.clone();
+        for config in &self.subject.configs {
+            let files = [config.write().unwrap(), kraft_file(self.subject.site(), config)];
+            let shown = ["/etc/kafka/server.properties", "/etc/kafka/kraft.properties"];
+            self.page.names.extend(shown.map(str::to_owned).into_iter().zip(files.map(|it| it.display().to_string())));
+            self.run("write");
+            self.page.names.clone_from(&usual);
+        }
+    }
+
+    fn roll(&mut self, id: i32, start: Start) {
+        self.subject.roll(id, start);
+        self.run("in-sync");
+        self.assert_healthy();
+    }
+
+    /// Records are acknowledged, and every broker creates the log of a new topic and deletes that of the last one.
+    fn assert_healthy(&mut self) {
+        let bootstrap = self.subject.bootstrap();
+        let (last, next) = (format!("step-{}", self.step), format!("step-{}", self.step + 1));
+        self.step += 1;
+        delete_on_the_wire(&bootstrap, &last);
+        create_on_the_wire(&bootstrap, &next, (1, self.subject.brokers.len() as i16), &[]).unwrap().unwrap();
+        let has_log = |config: &KafkaConfig, topic: &str| crate::common::recovery::segment(config, topic, 0).is_some();
+        let is_done = || self.subject.configs.iter().all(|config| has_log(config, &next) && !has_log(config, &last));
+        kedge_real_parts::eventually(SOON, format!("{next} in the place of {last} on every broker"), is_done).unwrap();
+        self.load.wait_for_more(100, SOON);
+    }
+
+    /// The rollback restarts no broker, and leaves no trace of the quorum in ZooKeeper.
+    fn roll_back(&mut self) {
+        let operator = &self.subject.operator;
+        kedge_real_parts::eventually(SOON, "a rollback is allowed", || operator.command("rollback", &[]).success())
+            .unwrap();
+        self.run("rollback");
+        let n_brokers = self.subject.brokers.len() as i32;
+        let zookeeper = self.subject.zookeeper();
+        assert!(controller_id(zookeeper).is_some_and(|id| id <= n_brokers));
+        assert_eq!(zookeeper.znode(&format!("{CHROOT}/migration")).unwrap(), None);
+        self.assert_healthy();
+    }
+
+    fn finish_on_kafka_4(&mut self) {
+        for id in 1..=self.subject.brokers.len() as i32 {
+            let refusal = self.subject.operator.try_order("finalize").unwrap_err().to_string();
+            assert!(refusal.contains("KM606") && refusal.contains(&format!("broker {id}")), "{refusal}");
+            self.roll(id, KAFKA_4);
+        }
+        self.subject.operator.wait_until_brokers_are(true, SOON);
+        self.run("finalize");
+        self.subject.operator.stop_zookeeper();
+        self.assert_healthy();
+    }
+
+    fn end(self) {
+        assert_eq!(self.load.stop_and_judge(SOON).faults, []);
+        assert_equal_segments(&self.subject.configs.iter().collect::<Vec<_>>(), TOPIC, PARTITIONS);
+    }
+}
+
+#[cfg(not(feature = "long"))]
+#[test]
+fn apache_brokers_migrate_roll_back_and_end_as_kafka_4() {
+    let mut journey = Journey::new("apache_brokers", 1, &[Start::MigrationMode; 2], &Properties::new());
+    journey.run("ready");
+    journey.run("start");
+    journey.assert_healthy();
+    journey.roll_back();
+    journey.run("start");
+    journey.write_kraft_files();
+    journey.finish_on_kafka_4();
+    journey.end();
+}

@@ -1,0 +1,419 @@
+//! The whole page, other versions and settings, and failures while Apache Kafka brokers follow the quorum.
+
+use std::fs;
+
+use kedge_real_parts::{JavaTool, KedgeProcess, eventually};
+use serde_json::Value;
+
+use super::*;
+use crate::common::{
+    Kedge,
+    cluster::{node_id, with_all, with_two_log_dirs},
+    migration::unarmed,
+    recovery::segment,
+    secured::{Credentials, Login, PLAIN, SCRAM},
+    topics::{create_on_brokers, describe, wait_for_partitions},
+};
+
+/// Sessions that a test can outwait.
+fn short_sessions() -> Properties {
+    Properties::new().with("zookeeper.session.timeout.ms", 6_000).with("broker.session.timeout.ms", 6_000)
+}
+
+fn contains(text: &Value, words: &str) -> bool {
+    text.as_str().is_some_and(|text| text.contains(words))
+}
+
+impl Journey {
+    /// Runs one of Kedge's tools against one broker, which forwards what it cannot do itself.
+    fn tool(&self, id: i32, line: &str) -> String {
+        let bootstrap = self.subject.config(id).bootstrap();
+        let args = line.split(' ').chain(["--bootstrap-server", &bootstrap]);
+        KedgeProcess::run(self.subject.site(), args, SOON).unwrap().success().unwrap()
+    }
+
+    /// Waits until the leader of the topic accepts a record of 2,000 bytes, or rejects it as too large.
+    fn wait_for_large_record(&self, topic: &str, is_accepted: bool) {
+        let line = format!("head -c 2000 /dev/zero | kcat -P -b {} -t {topic}", self.subject.bootstrap());
+        eventually(SOON, format!("a large record is accepted: {is_accepted}"), || {
+            let output = self.subject.site().shell(&line, "").unwrap();
+            let is_right =
+                if is_accepted { output.exit_code() == Some(0) } else { output.stderr.contains("too large") };
+            if is_right { Ok(()) } else { Err(output.stderr) }
+        })
+        .unwrap();
+    }
+
+    /// Writes records to a topic, and waits until these brokers have the same bytes of each partition.
+    fn assert_replicated(&self, topic: &str, partitions: i32, ids: &[i32]) {
+        let bootstrap = self.subject.bootstrap();
+        let mut load = Load::separate(self.subject.site(), &bootstrap, topic);
+        load.add_producer(Library::Librdkafka, 200);
+        load.wait_for_more(100, SOON);
+        load.stop_producers(SOON);
+        assert_eq!(load.judge_log(&bootstrap, SOON).faults, []);
+        assert_equal_segments(&ids.iter().map(|id| self.subject.config(*id)).collect::<Vec<_>>(), topic, partitions);
+    }
+
+    fn wait_until_fenced(&self, id: i32) {
+        let id = id.to_string();
+        self.subject.wait_for_status("a fenced broker", |status| status["brokers"][&id]["is_alive"] == false);
+    }
+
+    fn wait_until_all_follow(&self) {
+        self.subject.wait_for_status("every broker follows the quorum", |status| {
+            let brokers = status["brokers"].as_object().unwrap();
+            brokers.len() == self.subject.brokers.len() && status["state"] == "dual" && status["waiting"].is_null()
+        });
+    }
+
+    fn stray_directories(&self, id: i32, topic: &str) -> usize {
+        let names = fs::read_dir(self.subject.config(id).log_dir()).unwrap();
+        let names = names.map(|entry| entry.unwrap().file_name().into_string().unwrap());
+        names.filter(|name| name.starts_with(topic) && name.ends_with("-stray")).count()
+    }
+
+    /// Stops the only controller, and formats and starts it again.
+    fn format_again(&mut self, options: &[&str]) {
+        let site = self.subject.site().clone();
+        let operator = &mut self.subject.operator;
+        let controller = &mut operator.cluster.controllers[0];
+        controller.lose_disks();
+        Kedge::format(&site, &controller.config, &operator.cluster_id, options);
+        controller.restart();
+    }
+}
+
+#[test]
+fn the_page_does_what_it_says() {
+    let mut journey = Journey::new("apache_brokers", 3, &[Start::ZooKeeperMode; 2], &Properties::new());
+    journey.run("check");
+    let lines = journey.page.blocks.iter().find(|block| block.attribute("add").is_some()).unwrap();
+    let lines = journey.page.real(&lines.text);
+    for id in [1, 2] {
+        let added = lines.lines().map(|line| line.split_once('=').unwrap());
+        let config = added.fold(unarmed(journey.subject.config(id)), |config, (key, value)| config.with(key, value));
+        journey.subject.configs[id as usize - 1] = config;
+        journey.roll(id, Start::MigrationMode);
+    }
+    journey.run("ready");
+    journey.subject.operator.command("hold", &["not yet"]).success().unwrap();
+    journey.subject.operator.order("start");
+    journey.subject.operator.wait_for_state(&["holding(not yet)"], SOON, |_| ());
+    journey.subject.operator.command("resume", &[]).success().unwrap();
+    journey.wait_until_all_follow();
+    journey.write_kraft_files();
+    journey.roll(1, KAFKA_4);
+    journey.run("refused");
+    journey.roll(1, Start::MigrationMode);
+    journey.roll_back();
+
+    // The controllers that the brokers elect from now on must be able to change every ISR.
+    journey.roll(1, Start::MigrationMode);
+    journey.roll(2, Start::MigrationMode);
+    journey.run("ready");
+    journey.run("start");
+    journey.finish_on_kafka_4();
+    journey.end();
+}
+
+#[test]
+fn the_active_controller_dies_between_a_commit_and_its_push() {
+    let sessions = short_sessions().with("zookeeper.session.timeout.ms", 30_000);
+    let mut journey = Journey::new("apache_failover", 3, &[Start::MigrationMode; 3], &sessions);
+    journey.subject.execute("start");
+
+    // The topic is committed, but neither stored in ZooKeeper nor pushed.
+    journey.subject.zookeeper().server_process(0).unwrap().pause();
+    let controller = journey.subject.active_controller().address_of("CONTROLLER");
+    create_on_brokers(&controller, "small", &[1, 2, 3], &[("max.message.bytes", "1000")]);
+    journey.load.wait_for_more(200, SOON);
+    assert!(journey.subject.configs.iter().all(|config| segment(config, "small", 0).is_none()));
+    let mut controllers = journey.subject.operator.cluster.controllers.iter_mut();
+    let killed = controllers.find(|node| node.address_of("CONTROLLER") == controller).unwrap();
+    killed.kill();
+    killed.restart();
+    let address = journey.subject.config(1).bootstrap();
+    eventually(SOON, "the new controller's push", || describe(&address, "small")).unwrap();
+    journey.subject.zookeeper().server_process(0).unwrap().resume();
+    journey.wait_for_large_record("small", false);
+    journey.tool(2, "configs --alter --topic small --delete-config max.message.bytes");
+    journey.wait_for_large_record("small", true);
+
+    // Without ZooKeeper, the Raft epoch and the epoch of the pushes get far ahead of its controller epoch.
+    journey.subject.zookeeper().stop_all().unwrap();
+    for _ in 0..4 {
+        let controller = journey.subject.active_controller();
+        controller.kill();
+        controller.restart();
+        journey.wait_until_all_follow_without_zookeeper();
+    }
+    journey.subject.broker(3).process().kill_hard();
+    wait_for_partitions(&address, TOPIC, "leaders without broker 3", SOON, |line| !line.isr.contains(&3));
+    journey.load.wait_for_more(300, SOON);
+    journey.subject.zookeeper().restart_all().unwrap();
+    journey.subject.zookeeper().wait_until_gone(&format!("{CHROOT}/brokers/ids/3"), SOON).unwrap();
+    journey.roll(3, Start::MigrationMode);
+    journey.subject.operator.wait_until_equal();
+    journey.roll_back();
+    journey.roll(1, Start::ZooKeeperMode);
+    journey.end();
+}
+
+impl Journey {
+    fn wait_until_all_follow_without_zookeeper(&self) {
+        self.subject.wait_for_status("pushes of the new controller", |status| {
+            let brokers = status["brokers"].as_object().unwrap();
+            !brokers.is_empty() && brokers.values().all(|broker| broker["follows_pushes"] == true)
+        });
+    }
+}
+
+#[test]
+fn a_topic_is_deleted_and_created_again_while_a_broker_is_away() {
+    let mut journey = Journey::new("apache_recreated", 1, &[Start::MigrationMode; 3], &short_sessions());
+    journey.subject.execute("start");
+    let others = journey.subject.config(1).bootstrap();
+    for (topic, is_paused) in [("paused", true), ("killed", false)] {
+        create_on_the_wire(&others, topic, (3, 3), &[]).unwrap().unwrap();
+        journey.assert_replicated(topic, 3, &[1, 2, 3]);
+        let away = journey.subject.broker(3).process();
+        if is_paused {
+            away.pause()
+        } else {
+            away.kill_hard()
+        }
+        journey.wait_until_fenced(3);
+        delete_on_the_wire(&others, topic);
+        create_on_brokers(&others, topic, &[3, 1], &[]);
+        if is_paused {
+            journey.subject.broker(3).process().resume();
+        } else {
+            journey.subject.zookeeper().wait_until_gone(&format!("{CHROOT}/brokers/ids/3"), SOON).unwrap();
+            journey.subject.restart(3, Start::MigrationMode);
+        }
+        // Its follower fetches by the topic's ID, so the broker must know the new one.
+        let own = journey.subject.config(3).bootstrap();
+        wait_for_partitions(&own, topic, "broker 3 leads", SOON, |line| line.leader == Some(3) && line.isr.len() == 2);
+        assert_eq!((describe(&own, topic).unwrap().len(), journey.stray_directories(3, topic)), (1, 3));
+        let line = format!("seq 50 | kcat -P -X acks=all -X message.timeout.ms=20000 -b {own} -t {topic}");
+        journey.subject.site().shell(&line, "").unwrap().success().unwrap();
+        assert_equal_segments(&[journey.subject.config(1), journey.subject.config(3)], topic, 1);
+    }
+
+    // A reassignment begins in the same leader epoch, and its end deletes the old replica.
+    create_on_brokers(&others, "moved", &[1, 2], &[]);
+    journey.assert_replicated("moved", 1, &[1, 2]);
+    let plan = journey.subject.site().directory().join("plan.json");
+    fs::write(&plan, r#"{"version":1,"partitions":[{"topic":"moved","partition":0,"replicas":[3,2]}]}"#).unwrap();
+    let tool = JavaTool::new(journey.subject.site(), "org.apache.kafka.tools.reassign.ReassignPartitionsCommand");
+    let args = ["--bootstrap-server", &others, "--execute", "--reassignment-json-file", &plan.display().to_string()];
+    tool.args(args).run().unwrap().success().unwrap();
+    eventually(SOON, "the old replica is deleted", || segment(journey.subject.config(1), "moved", 0).is_none())
+        .unwrap();
+    assert_equal_segments(&[journey.subject.config(2), journey.subject.config(3)], "moved", 1);
+    journey.subject.operator.wait_until_equal();
+    journey.end();
+}
+
+/// ZooKeeper's session is shorter than the quorum's here, so the new process listens while the old one's registration is valid.
+#[test]
+fn a_restarted_broker_gets_no_role_of_its_predecessor_and_the_quorum_survives_operators() {
+    let sessions = short_sessions().with("broker.session.timeout.ms", 45_000);
+    let mut journey = Journey::new("apache_restart", 1, &[Start::MigrationMode; 2], &sessions);
+    journey.subject.execute("start");
+    journey.subject.broker(2).process().kill_hard();
+    let first = journey.subject.config(1).bootstrap();
+    create_on_brokers(&first, "pending", &[2, 1], &[]);
+    journey.subject.zookeeper().wait_until_gone(&format!("{CHROOT}/brokers/ids/2"), SOON).unwrap();
+    journey.subject.restart(2, Start::MigrationMode);
+    journey
+        .subject
+        .wait_for_status("the reason", |status| contains(&status["waiting"], "new process is not registered"));
+    assert_eq!(segment(journey.subject.config(2), "pending", 0), None);
+    let refusal = journey.subject.operator.try_order("rollback").unwrap_err().to_string();
+    assert!(refusal.contains("KM601") && refusal.contains("it has restarted"), "{refusal}");
+    journey.subject.wait_until_in_sync(2);
+    journey.assert_healthy();
+
+    // Deleting /controller is the usual way to get a new controller on ZooKeeper. The one that is elected takes the broker in
+    // KRaft mode for dead and moves its leaderships, so the other broker must not follow it.
+    journey.subject.write_kraft_files();
+    journey.roll(2, KAFKA_4);
+    create_on_brokers(&first, "led-by-2", &[2, 1], &[]);
+    journey.assert_replicated("led-by-2", 1, &[1, 2]);
+    let claimed = journey.subject.operator.status().unwrap().zk_controller_epoch();
+    journey.subject.active_controller().process.pause();
+    journey.subject.zookeeper().shell(&["delete", &format!("{CHROOT}/controller")]).unwrap().success().unwrap();
+    let state = format!("{CHROOT}/brokers/topics/led-by-2/partitions/0/state");
+    let zookeeper = journey.subject.zookeeper();
+    eventually(SOON, "an election on ZooKeeper", || zookeeper.znode(&state).unwrap().unwrap().contains("\"leader\":1"))
+        .unwrap();
+    journey.subject.operator.cluster.controllers[0].process.resume();
+    journey.subject.wait_for_status("a new claim", |status| status["zk_controller_epoch"].as_i64() > claimed);
+    journey.subject.operator.wait_until_equal();
+    assert_eq!(describe(&first, "led-by-2").unwrap()[0].leader, Some(2));
+    let line = format!("seq 50 | kcat -P -X acks=all -X message.timeout.ms=20000 -b {first} -t led-by-2");
+    journey.subject.site().shell(&line, "").unwrap().success().unwrap();
+    assert_equal_segments(&[journey.subject.config(1), journey.subject.config(2)], "led-by-2", 1);
+    journey.assert_healthy();
+    journey.end();
+}
+
+#[test]
+fn kedge_and_apache_kafka_with_an_old_protocol_version_migrate_together() {
+    let site = TestSite::new("apache_mixed").unwrap();
+    let authorizer = Properties::new()
+        .with("authorizer.class.name", "kafka.security.authorizer.AclAuthorizer")
+        .with("super.users", "User:ANONYMOUS");
+    let starts = [Start::Kedge, Start::MigrationMode];
+    let subject = ApacheMove::prepare(&site, 1, &starts, &authorizer, |config| {
+        config.with("inter.broker.protocol.version", "3.4")
+    });
+    let mut journey = Journey::of(subject);
+    journey.subject.operator.preflight_finds(&["KM421"]);
+    journey.subject.execute("start");
+    journey.assert_healthy();
+    journey.roll(2, Start::MigrationMode);
+    journey.roll_back();
+    assert_eq!(controller_id(journey.subject.zookeeper()), Some(1));
+
+    // Apache Kafka forwards these to the ZooKeeper controller, which is Kedge now.
+    let only_apache = journey.subject.config(2).bootstrap();
+    create_on_the_wire(&only_apache, "forwarded", (1, 2), &[]).unwrap().unwrap();
+    let acl = kedge_protocol::messages::create_acls_request::AclCreation {
+        resource_type: 2,
+        resource_name: "forwarded".to_owned(),
+        resource_pattern_type: 3,
+        principal: "User:ann".to_owned(),
+        host: "*".to_owned(),
+        operation: 3,
+        permission_type: 3,
+    };
+    let request = kedge_protocol::messages::CreateAclsRequest { creations: vec![acl].into() };
+    let response = crate::common::wire::call(&only_apache, 3, &request, SOON).unwrap();
+    assert_eq!(response.results[0].error_code, 0, "{response:?}");
+    journey.subject.execute("start");
+    assert_eq!(journey.subject.operator.wait_until_equal()["classes"]["acls"]["kraft_count"], 1);
+    journey.subject.write_kraft_files();
+    journey.roll(2, Start::KRaftMode(ClassPath::Kafka3_9_2));
+    journey.subject.execute("finalize");
+    journey.end();
+}
+
+#[test]
+fn every_reason_to_wait_is_named_and_apache_kafka_3_7_migrates_with_two_log_directories() {
+    let site = TestSite::new("apache_3_7").unwrap();
+    let on_3_7 = |config| with_two_log_dirs(config).0.with_version(ClassPath::Kafka3_7_1);
+    let mut journey = Journey::of(ApacheMove::prepare(&site, 1, &[Start::ZooKeeperMode; 2], &short_sessions(), on_3_7));
+    // This must show before the brokers restart: in migration mode, they would stop when the quorum is formatted again.
+    journey.subject.operator.preflight_finds(&["KM202", "KM303", "KM419"]);
+
+    let other_listener = Properties::new()
+        .with("inter.broker.listener.name", "OTHER")
+        .with("listener.security.protocol.map", "OTHER:PLAINTEXT,CONTROLLER:PLAINTEXT");
+    let controller = &mut journey.subject.operator.cluster.controllers[0];
+    let right = controller.config.clone();
+    controller.config = with_all(right.clone(), &other_listener);
+    journey.format_again(&["--release-version", "3.7"]);
+    journey.roll(1, Start::MigrationMode);
+    journey.subject.wait_for_status("the refusal", |status| {
+        contains(&status["brokers"]["1"]["registration_refusal"], "does not advertise OTHER")
+    });
+    journey.subject.operator.restart_controller(0, |_| right);
+
+    let fitting = journey.subject.config(2).clone();
+    let listeners = format!("PLAINTEXT://{},CONTROL://127.0.0.1:{}", fitting.bootstrap(), site.next_port());
+    journey.subject.configs[1] = fitting
+        .clone()
+        .with("listeners", listeners)
+        .with("control.plane.listener.name", "CONTROL")
+        .with("listener.security.protocol.map", "PLAINTEXT:PLAINTEXT,CONTROL:PLAINTEXT,CONTROLLER:PLAINTEXT");
+    journey.subject.restart(2, Start::MigrationMode);
+    journey.subject.operator.preflight_finds(&["KM420"]);
+    assert!(journey.subject.operator.try_order("start").unwrap_err().to_string().contains("KM420"));
+    journey.subject.configs[1] = fitting;
+    journey.roll(2, Start::MigrationMode);
+
+    journey.subject.execute("start");
+    journey.subject.write_kraft_files();
+    // In KRaft mode, it assigns its replicas to directories, which changes the partition epochs under the other broker.
+    journey.roll(1, KAFKA_4);
+    journey.roll(1, Start::MigrationMode);
+    journey.roll_back();
+    journey.roll(1, Start::MigrationMode);
+    journey.subject.execute("start");
+    journey.finish_on_kafka_4();
+    journey.end();
+}
+
+#[test]
+fn a_secured_cluster_keeps_its_users_and_acls() {
+    const ALICE: Login = Login::Password("SCRAM-SHA-512", "alice", "tiger");
+    const BOB: Login = Login::Password("SCRAM-SHA-512", "bob", "fox");
+    let site = TestSite::new("apache_secured").unwrap();
+    let credentials = Credentials::new(&site);
+    let node = format!("{PLAIN} user_node=\"hare\" username=\"node\" password=\"hare\";");
+    let secured = credentials
+        .stores_of("node")
+        .with("ssl.keystore.type", "PKCS12")
+        .with("listener.security.protocol.map", "PLAINTEXT:PLAINTEXT,SECURE:SASL_SSL,CONTROLLER:SASL_SSL")
+        .with("authorizer.class.name", "kafka.security.authorizer.AclAuthorizer")
+        .with("super.users", "User:node;User:ANONYMOUS")
+        .with("inter.broker.listener.name", "SECURE")
+        .with("sasl.mechanism.inter.broker.protocol", "PLAIN")
+        .with("sasl.mechanism.controller.protocol", "PLAIN")
+        .with("listener.name.controller.sasl.enabled.mechanisms", "PLAIN")
+        .with("listener.name.controller.plain.sasl.jaas.config", &node)
+        .with("listener.name.secure.sasl.enabled.mechanisms", "PLAIN,SCRAM-SHA-512")
+        .with("listener.name.secure.plain.sasl.jaas.config", &node)
+        .with("listener.name.secure.scram-sha-512.sasl.jaas.config", format!("{SCRAM};"));
+    let ports = [site.next_port(), site.next_port()];
+    let mut subject = ApacheMove::prepare(&site, 1, &[Start::MigrationMode; 2], &secured, |config| {
+        let secure = ports[node_id(&config) as usize - 1];
+        let listeners = format!("PLAINTEXT://{},SECURE://127.0.0.1:{secure}", config.bootstrap());
+        config.with("listeners", listeners)
+    });
+    subject.operator.log_in_with(credentials.client_file(Login::Password("PLAIN", "node", "hare")).as_ref());
+    let mut journey = Journey::of(subject);
+    let wait_for_topics = |login, expected: &str| {
+        for port in ports {
+            eventually(SOON, format!("{login:?} sees {expected:?}"), || {
+                let listed =
+                    credentials.tool_with(&format!("127.0.0.1:{port}"), &credentials.client(login), "topics --list");
+                listed
+                    .success()
+                    .map_err(|error| error.to_string())
+                    .and_then(|it| (it.trim() == expected).then_some(()).ok_or(it))
+            })
+            .unwrap();
+        }
+    };
+    journey
+        .tool(1, "configs --alter --entity-type users --entity-name alice --add-config SCRAM-SHA-512=[password=tiger]");
+    journey.tool(1, "acls --add --allow-principal User:alice --operation Describe --topic orders");
+    wait_for_topics(ALICE, "orders");
+    let report = journey.subject.operator.preflight_finds(&["KM421"]);
+    assert_eq!(report["problems"][0]["places"][0], "broker 1 (super.users)");
+
+    journey.subject.execute("start");
+    journey.tool(1, "configs --alter --entity-type users --entity-name bob --add-config SCRAM-SHA-512=[password=fox]");
+    journey.tool(2, "acls --add --allow-principal User:bob --operation Describe --topic orders");
+    journey.tool(2, "acls --remove --force --allow-principal User:alice --operation Describe --topic orders");
+    let assert_rights = || {
+        wait_for_topics(BOB, "orders");
+        wait_for_topics(ALICE, "");
+    };
+    assert_rights();
+    journey.subject.operator.wait_until_equal();
+    journey.subject.execute("rollback");
+    journey.assert_healthy();
+    assert_rights();
+    journey.subject.execute("start");
+    journey.subject.write_kraft_files();
+    journey.roll(1, KAFKA_4);
+    journey.roll(2, KAFKA_4);
+    journey.subject.execute("finalize");
+    assert_rights();
+    journey.end();
+}

@@ -51,7 +51,14 @@ async fn only_apache_brokers_get_a_config_notice_for_a_new_topic() {
         broker.is_migrating_zk_broker = true;
         broker.features.insert("metadata.version".to_owned(), levels);
         let topic_id = TopicId::from_bytes([9; 16]);
-        let partition = PartitionRecord { topic_id, replicas: vec![1], isr: vec![1], leader: 1, ..Default::default() };
+        let partition = PartitionRecord {
+            topic_id,
+            partition_id: 0,
+            replicas: vec![1],
+            isr: vec![1],
+            leader: 1,
+            ..Default::default()
+        };
         let mut delta = Delta::new(&quorum.barrier_and_relist(&claim).await.unwrap().image);
         let records = [
             MetadataRecord::RegisterBroker(broker.to_record()).into(),

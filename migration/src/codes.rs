@@ -66,7 +66,7 @@ macro_rules! codes {
 pub const RETIRED: &[Code] = &[Code(401), Code(402), Code(403), Code(404), Code(405), Code(407), Code(408)];
 
 codes! {
-    pub(crate) BAD_ZNODES 101 Block, "znodes that cannot be read",
+    pub BAD_ZNODES 101 Block, "znodes that cannot be read",
         "The content of these znodes is malformed, so Kedge cannot copy it to the metadata log.",
         "Repair every listed znode, then run kedge migrate preflight again.";
     pub(crate) EMPTY_MIGRATION 102 Block, "the /migration znode is empty",
@@ -399,7 +399,92 @@ codes! {
     pub HANDOVER_REFUSED 824 Block, "a voter refused the command",
         "The quorum changed while the command ran. The reason is shown with the code.",
         "Run kedge handover status, and then run the command again.";
+    pub OFFLINE_RUNNING 901 Block, "brokers that are still running",
+        "The offline conversion needs a stopped cluster. A broker that was killed stays registered until its \
+         ZooKeeper session expires.",
+        "Stop every broker, keep it from restarting, and run the command again.";
+    pub OFFLINE_OTHER_QUORUM 902 Block, "a KRaft quorum is in control of this cluster",
+        "A live migration has claimed /controller, so the metadata in ZooKeeper may be out of date.",
+        "Finalize that migration, which makes the conversion unnecessary, or roll it back.";
+    pub OFFLINE_REASSIGNMENTS 903 Block, "reassignments in progress",
+        "Replicas are moving between brokers or between log directories, and the conversion does not continue that.",
+        "Let the reassignments complete, or cancel them, before you stop the brokers. If /admin/reassign_partitions \
+         is left over from a failed tool, delete it.";
+    pub OFFLINE_CHANGED_CONFIGS 904 Warn, "configs that the conversion replaces or leaves out",
+        "Apache Kafka 4 has removed these configs. A timestamp difference becomes the limits \
+         message.timestamp.before.max.ms and message.timestamp.after.max.ms. The others are left out.",
+        "No action is needed, but a topic with an old message.format.version may have clients that Apache Kafka 4 \
+         rejects.";
+    pub OFFLINE_DYNAMIC_LISTENERS 905 Block, "listeners that are set as dynamic broker configs",
+        "In KRaft mode, a node's listeners must be in its properties file, together with the controller listener.",
+        "Copy the values to the properties file, and delete the dynamic configs with kafka-configs.";
+    pub OFFLINE_NO_LEADER 906 Warn, "partitions that will have no leader",
+        "Their ISR is empty, or contains only brokers that --without-broker excludes. The other replicas may lack \
+         records.",
+        "Include the broker if you can. Otherwise run an unclean leader election after the start, and accept the \
+         loss.";
+    pub OFFLINE_UNCLEAN_ELECTION 907 Warn, "unclean leader election is enabled",
+        "The first broker to start becomes the leader of such a partition, even if it stopped before the others and \
+         lacks the last records.",
+        "Stop the producers before you stop the first broker, or set unclean.leader.election.enable=false.";
+    pub OFFLINE_LOG_DIRS 908 Block, "log directories that cannot be converted",
+        "Every log directory must be present, and must belong to this broker and this cluster. Files that root \
+         creates would be unusable for a broker that runs as another user.",
+        "Check the reason shown. Run the command on the node's host, as the user that runs Kafka, with all disks \
+         mounted.";
+    pub OFFLINE_UNKNOWN_REPLICAS 909 Block, "directories that are not replicas of this broker",
+        "ZooKeeper does not assign these partitions to this broker, or a partition is in two log directories. They \
+         are usually left over from a deletion or a reassignment.",
+        "Check that you do not need their records, and move them out of the log directories.";
+    pub OFFLINE_OTHER_TOPIC_ID 910 Block, "replicas with a different topic ID on disk",
+        "Their partition.metadata file does not have the topic's ID, so a broker in KRaft mode would set them aside \
+         and start with empty replicas.",
+        "If the records belong to the current topic, delete the partition.metadata file. If they belong to an \
+         earlier topic of the same name, move the directory out of the log directories.";
+    pub OFFLINE_MISSING_REPLICAS 911 Block, "in-sync replicas that are missing on disk",
+        "This broker would become their leader with an empty log, and the other replicas would delete their \
+         records.",
+        "Check log.dirs and the mounts. If the records are lost on this broker, cancel and export again with \
+         --without-broker ID, or pass --accept-loss.";
+    pub OFFLINE_STALE_BUNDLE 912 Block, "the bundle is not the current export of this cluster",
+        "The bundle belongs to another cluster, or the conversion was cancelled or exported again. The cluster may \
+         have changed since.",
+        "Use the bundle of the latest export, or run kedge migrate offline export again.";
+    pub OFFLINE_NOT_EQUAL 913 Block, "the metadata in ZooKeeper differs from the converted metadata",
+        "A tool or a broker has written to ZooKeeper during or after the export.",
+        "Stop that program. Cancel the conversion on every adopted node, and export again. If other nodes already \
+         run in KRaft mode, pass --accept-loss to adopt, and repeat the change there.";
+    pub OFFLINE_ADOPTED_NODES 914 Block, "nodes that have adopted the current export",
+        "All nodes must start from the same export, and an adopted node cannot start on ZooKeeper.",
+        "Run kedge migrate offline cancel on each of these nodes. If one is permanently lost, pass --without-node \
+         ID to cancel.";
+    pub OFFLINE_STARTED 915 Block, "the node has run in KRaft mode",
+        "It has metadata, and possibly records, that ZooKeeper and its former version of Kafka do not know.",
+        "Stay in KRaft mode, or restore the log directories of all nodes from a backup. If a __cluster_metadata-0 \
+         directory is left over from a migration that was rolled back, move it out of the log directory.";
+    pub OFFLINE_SETTINGS 916 Block, "settings with which the converted node would not work",
+        "The node's role, the voters or the settings of the controller listener do not fit together.",
+        "Check the reason shown, and correct the options or a copy of the properties file.";
+    pub OFFLINE_UNCHECKED_SETTINGS 917 Warn, "settings that could not be checked",
+        "They depend on Java classes or on credentials. A mistake shows only when the node starts, and there is no \
+         way back then.",
+        "Check the settings shown, for example on a test cluster.";
+    pub OFFLINE_FILE_EXISTS 918 Block, "the output file exists and has other content",
+        "The conversion never replaces a file that it has not written.",
+        "Choose another name, or move the file away.";
+    pub OFFLINE_INVALID_METADATA 919 Block, "metadata that is invalid in KRaft mode",
+        "Old versions of Kafka accepted these values. A broker in KRaft mode could fail to load the topic.",
+        "Correct or delete the values with kafka-configs.";
+    pub OFFLINE_OTHER_CLUSTER 920 Block, "the cluster ID differs from --cluster",
+        "zookeeper.connect in the properties file leads to another cluster than the one that you named.",
+        "Check the properties file. kedge migrate offline plan shows the cluster ID.";
 }
+
+/// The preflight checks that also apply to an offline conversion.
+pub const OFFLINE_PREFLIGHT: [Code; 6] =
+    [BAD_ZNODES, STALE_MIGRATION, NO_CONTROLLER_EPOCH, CARRY_DELETIONS, ZOOKEEPER_OFFSETS, PASSWORDS_UNREADABLE];
+/// Those that apply to it only before the brokers are stopped.
+pub const OFFLINE_PREFLIGHT_WHILE_RUNNING: [Code; 2] = [DEAD_BROKER, UNDER_REPLICATED];
 
 /// The row of a code.
 pub fn row(code: Code) -> &'static Row {
@@ -411,8 +496,8 @@ pub fn find(text: &str) -> Option<&'static Row> {
     TABLE.iter().find(|row| row.code.to_string().eq_ignore_ascii_case(text))
 }
 
-/// The headings of the page, for KM1xx to KM8xx.
-const SECTIONS: [&str; 8] = [
+/// The headings of the page, for KM1xx to KM9xx.
+const SECTIONS: [&str; 9] = [
     "Metadata in ZooKeeper",
     "Brokers",
     "The KRaft quorum",
@@ -421,6 +506,7 @@ const SECTIONS: [&str; 8] = [
     "Rollback and finalization",
     "Rejected requests",
     "Handover to Apache Kafka 4",
+    "Offline conversion",
 ];
 
 const PAGE_HEAD: &str = "\
@@ -430,7 +516,8 @@ const PAGE_HEAD: &str = "\
 
 The `kedge migrate` commands and the server log identify each migration problem by a code. A **blocking** problem stops the
 migration, or makes Kedge refuse the command. A **warning** does not. The [runbook](runbook.md) describes the migration itself.
-The codes from KM801 on come from `kedge handover` ([apache-4.md](apache-4.md)).
+The KM8xx codes come from `kedge handover` ([apache-4.md](apache-4.md)), and the KM9xx codes from `kedge migrate offline`
+([offline.md](offline.md)).
 
 To look up a code in a terminal, run `kedge explain KM102`. Numbers that are missing below are not in use.
 ";

@@ -23,10 +23,10 @@ use crate::{
 };
 
 /// The topic config and the broker config that limit how far a record's timestamp may be from the broker's clock.
-const TIMESTAMP_DIFFERENCE_KEYS: [&str; 2] =
+pub const TIMESTAMP_DIFFERENCE_KEYS: [&str; 2] =
     ["message.timestamp.difference.max.ms", "log.message.timestamp.difference.max.ms"];
 /// The other topic and broker configs that Apache Kafka 4 has removed and that can be set dynamically.
-const OTHER_REMOVED_KEYS: [&str; 4] = [
+pub const OTHER_REMOVED_KEYS: [&str; 4] = [
     "message.format.version",
     "message.downconversion.enable",
     "log.message.format.version",
@@ -122,7 +122,8 @@ pub fn blocking_problems(image: &Image) -> Vec<ProblemView> {
     metadata_problems(image).iter().filter(|problem| problem.is_blocking()).map(ProblemView::from).collect()
 }
 
-fn metadata_problems(image: &Image) -> Vec<Problem> {
+/// The problems that Apache Kafka 4 would have with the cluster's metadata.
+pub fn metadata_problems(image: &Image) -> Vec<Problem> {
     let is_finished =
         image.features.zk_migration_state == ZkMigrationState::PostMigration || is_created_in_kraft(image);
     let unfinished = (!is_finished).then(|| "the cluster".to_owned());
@@ -154,8 +155,8 @@ fn combined_nodes(image: &Image, voters: &BTreeMap<BrokerId, String>) -> Option<
     (voters.len() > 1 && problem.count > 0).then_some(problem)
 }
 
-/// None for the kinds of resource whose configs are not checked.
-fn name_of(resource: &ConfigResource) -> Option<String> {
+/// Whose configs these are, in words. None for the kinds of resource whose configs are not checked.
+pub fn name_of(resource: &ConfigResource) -> Option<String> {
     let name = &resource.resource_name;
     match resource.resource_type {
         ConfigResourceType::Topic => Some(format!("topic {name}")),

@@ -117,7 +117,7 @@ pub fn copy(raft: &Image, tree: &Image, facts_after: MigrationFacts) -> Result<C
 }
 
 /// What the log is to hold: the tree's content, as a quorum keeps it.
-fn copy_target(raft: &Image, tree: &Image) -> Image {
+pub fn copy_target(raft: &Image, tree: &Image) -> Image {
     let mut target = tree.clone();
     for topic in tree.topics.by_id.values() {
         let settle = |partition: &Arc<PartitionImage>| with_known_directories(raft, &with_first_leader(partition));

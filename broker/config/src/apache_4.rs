@@ -2,11 +2,14 @@
 //!
 //! References to config providers stay unresolved, so that the new file contains no secret that the old one did not.
 
+mod new_quorum;
+
 use std::collections::BTreeMap;
 
+pub use self::new_quorum::{ControllerLogin, Role, ZooKeeperBroker};
 use super::{
-    ConfigError, ListenerConfig, Properties, Warning, directories::escaped, key_spec, key_spec::list, old_spellings,
-    properties::trim,
+    ConfigError, ListenerConfig, Properties, SecurityProtocol, Warning, check::AUTHORIZERS, directories::escaped,
+    key_spec, key_spec::list, old_spellings, properties::trim,
 };
 
 /// Keys that Apache Kafka 4 has removed and that nothing replaces.
@@ -74,36 +77,46 @@ impl std::fmt::Debug for Converted {
 /// # Errors
 /// A key of an old Kafka version has an invalid value, or a broker listener has the name of the controller listener.
 pub fn convert(properties: &Properties, node: Node<'_>) -> Result<Converted, ConfigError> {
-    let mut values = properties.iter().map(|(key, value)| (trim(key).to_owned(), trim(value).to_owned())).collect();
-    let mut warnings = Vec::new();
-    old_spellings::translate(&mut values, &mut warnings)?;
-    let changes = warnings.iter().filter_map(|warning| match warning {
-        Warning::Translated { old, new, .. } => Some(format!("replaced {old} with {new}")),
-        Warning::Superseded { old, .. } | Warning::NoEffect { key: old, .. } => Some(format!("removed {old}")),
-        _ => None,
-    });
-    let mut file = Converted { values, changes: changes.collect() };
+    let mut file = Converted::read(properties)?;
     if file.get("process.roles").is_none() {
         file.add_kraft_keys(node)?;
     }
-    file.replace_renamed_keys();
-    file.keep_token_validation(node.listeners);
-    file.keep_timestamp_limits();
-    file.raise_sizes();
-    let is_removed =
-        |key: &&String| REMOVED_KEYS.contains(&key.as_str()) || REMOVED_PREFIXES.iter().any(|it| key.starts_with(it));
-    let removed: Vec<String> = file.values.keys().filter(is_removed).cloned().collect();
-    for key in removed {
-        file.remove(&key);
-    }
+    file.update_old_keys(node.listeners);
     Ok(file)
 }
 
 impl Converted {
+    /// The original file, with the keys of old Kafka versions translated.
+    fn read(properties: &Properties) -> Result<Converted, ConfigError> {
+        let mut values = properties.iter().map(|(key, value)| (trim(key).to_owned(), trim(value).to_owned())).collect();
+        let mut warnings = Vec::new();
+        old_spellings::translate(&mut values, &mut warnings)?;
+        let changes = warnings.iter().filter_map(|warning| match warning {
+            Warning::Translated { old, new, .. } => Some(format!("replaced {old} with {new}")),
+            Warning::Superseded { old, .. } | Warning::NoEffect { key: old, .. } => Some(format!("removed {old}")),
+            _ => None,
+        });
+        Ok(Converted { values, changes: changes.collect() })
+    }
+
+    /// Removes or replaces what Apache Kafka 4 no longer accepts. These listeners must keep verifying OAUTHBEARER tokens.
+    fn update_old_keys(&mut self, listeners: &[ListenerConfig]) {
+        self.replace_renamed_keys();
+        self.keep_token_validation(listeners);
+        self.keep_timestamp_limits();
+        self.raise_sizes();
+        let is_removed = |key: &&String| {
+            REMOVED_KEYS.contains(&key.as_str()) || REMOVED_PREFIXES.iter().any(|it| key.starts_with(it))
+        };
+        let removed: Vec<String> = self.values.keys().filter(is_removed).cloned().collect();
+        for key in removed {
+            self.remove(&key);
+        }
+    }
+
     /// The file's text. It is ASCII, so it means the same in every encoding.
     pub fn text(&self) -> String {
-        let mut text =
-            String::from("# Written by kedge handover check. Apache Kafka 4 and Kedge both run on this file.\n");
+        let mut text = String::from("# Converted by Kedge for KRaft mode, with the keys of Apache Kafka 4.\n");
         for (key, value) in &self.values {
             text.push_str(&format!("{}={}\n", escape(key, "=: #!"), escape(value, "")));
         }
@@ -139,7 +152,10 @@ impl Converted {
             return Ok(());
         }
         // Without that key, the broker reaches the quorum by plaintext.
-        let name = node.controller_listener_name;
+        self.add_controller_listener_name(node.controller_listener_name, SecurityProtocol::Plaintext)
+    }
+
+    fn add_controller_listener_name(&mut self, name: &str, protocol: SecurityProtocol) -> Result<(), ConfigError> {
         let has_name = |entry: &String| entry.split(':').next().is_some_and(|it| it.eq_ignore_ascii_case(name));
         if list(self.get("listeners").unwrap_or_default()).iter().any(has_name) {
             let problem = format!(
@@ -150,15 +166,15 @@ impl Converted {
         let default_map = key_spec(PROTOCOL_MAP).and_then(|spec| spec.default);
         let mut protocols = list(self.get(PROTOCOL_MAP).or(default_map).unwrap_or_default());
         protocols.retain(|entry| !has_name(entry));
-        protocols.push(format!("{name}:PLAINTEXT"));
+        protocols.push(format!("{name}:{}", protocol.name()));
         self.set("controller.listener.names", name);
         self.set(PROTOCOL_MAP, protocols.join(","));
         Ok(())
     }
 
     fn replace_renamed_keys(&mut self) {
-        // Kedge starts only with one of Kafka's three ACL authorizers, of which Apache Kafka 4 has this one.
-        if self.get("authorizer.class.name").is_some() {
+        // Of Kafka's three ACL authorizers, Apache Kafka 4 has this one. Any other class decides differently, so it stays.
+        if self.get("authorizer.class.name").is_some_and(|class| AUTHORIZERS.contains(&class) || class.contains("${")) {
             self.set("authorizer.class.name", STANDARD_AUTHORIZER);
         }
         const SECRET_KEY: &str = "delegation.token.secret.key";
@@ -247,7 +263,7 @@ mod tests {
             log.message.timestamp.difference.max.ms=60000\nlog.message.timestamp.before.max.ms=5\n";
         let new = converted(file.as_bytes()).unwrap();
         let expected = "\
-            # Written by kedge handover check. Apache Kafka 4 and Kedge both run on this file.\n\
+            # Converted by Kedge for KRaft mode, with the keys of Apache Kafka 4.\n\
             authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer\n\
             controller.listener.names=CONTROLLER\n\
             controller.quorum.voters=3001@ctl1:9093,3002@ctl2:9093\n\

@@ -27,7 +27,7 @@ pub(super) fn check(config: &KafkaConfig) -> Checked {
 
 /// Kafka's own authorizers. The first two keep their ACLs in ZooKeeper, the last in the quorum's log; Kedge has one that follows the
 /// cluster's metadata, wherever it is.
-const AUTHORIZERS: [&str; 3] = [
+pub(super) const AUTHORIZERS: [&str; 3] = [
     "kafka.security.authorizer.AclAuthorizer",
     "kafka.security.auth.SimpleAclAuthorizer",
     crate::apache_4::STANDARD_AUTHORIZER,

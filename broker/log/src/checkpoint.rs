@@ -136,7 +136,8 @@ pub fn write_partition_metadata(file_system: &dyn FileSystem, path: &Path, topic
     write_atomically(file_system, path, partition_metadata_text(topic_id).as_bytes())
 }
 
-pub(crate) fn partition_metadata_text(topic_id: Uuid) -> String {
+/// The content of `partition.metadata`.
+pub fn partition_metadata_text(topic_id: Uuid) -> String {
     format!("version: 0\ntopic_id: {topic_id}\n")
 }
 

@@ -44,6 +44,7 @@ mod error;
 mod files;
 mod index;
 mod leader_epochs;
+mod lock;
 mod manager;
 mod meta_properties;
 mod names;
@@ -61,9 +62,10 @@ pub use config::LogConfig;
 pub use error::{LogError, Result};
 pub use files::{DirPath, FileCache, FileSystem, LogFile, OsFileSystem, RawFile, write_atomically};
 pub use leader_epochs::{EpochEndOffset, LeaderEpochCache};
+pub use lock::{is_log_dir_locked, lock_log_dir};
 pub use manager::{CleanerGauges, LogDirInfo, LogManager, LogManagerConfig, OpenReport, WantedLog};
 pub use meta_properties::{META_PROPERTIES, MetaProperties, parse_properties, verify_meta_properties};
-pub use names::TopicPartition;
+pub use names::{DirectoryKind, TopicPartition, directory_kind};
 pub use partition_log::{
     AppendOptions, CheckedBatch, FetchSlice, LoadReport, LogAppendInfo, OpenLog, PartitionLog, RecoveryPointLowered,
     TimestampedOffset,

@@ -35,7 +35,7 @@ impl fmt::Display for TopicPartition {
 
 /// What a directory inside a log directory is, by its name.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) enum DirectoryKind {
+pub enum DirectoryKind {
     /// `<topic>-<partition>`.
     Partition(TopicPartition),
     /// `….<32 hex>-delete`: waits for its removal.
@@ -44,7 +44,7 @@ pub(crate) enum DirectoryKind {
     Stray,
     /// `….<32 hex>-future`: a replica being moved between log directories.
     Future(TopicPartition),
-    /// The metadata log, the tiered-storage cache and [`STRAYS`]: not ours to load.
+    /// The metadata log, the tiered-storage cache and `__kedge_strays-0`: not ours to load.
     Foreign,
 }
 
@@ -57,7 +57,7 @@ const NAME_BYTES_MAX: usize = 255;
 const UNIQUE_BYTES: usize = 33;
 
 /// What the directory `name` is; None if it is nothing Kafka makes.
-pub(crate) fn directory_kind(name: &str) -> Option<DirectoryKind> {
+pub fn directory_kind(name: &str) -> Option<DirectoryKind> {
     if ["__cluster_metadata-0", "remote-log-index-cache", STRAYS].contains(&name) {
         return Some(DirectoryKind::Foreign);
     }

@@ -327,7 +327,7 @@ fn of_listener(name: &str) -> Option<&str> {
 }
 
 /// Checks one topic config; the error says what is wrong.
-pub(crate) fn validate_topic_config(name: &str, value: &str) -> Result<(), String> {
+pub fn validate_topic_config(name: &str, value: &str) -> Result<(), String> {
     let key = topic_config(name).ok_or_else(|| format!("Unknown topic config name: {name}"))?;
     validate(name, key, value)
 }

@@ -14,6 +14,7 @@
 //! - [`metadata_log`]: [`MetadataLog`], which serves Fetch, FetchSnapshot and DescribeQuorum. [`verdict`] holds its rules, without I/O.
 //! - [`entry`]: the format of a Raft entry: batch bytes, offsets and Kedge's own sidecar records.
 //! - [`transport`]: the trait through which the server carries RPCs. This crate opens no sockets.
+//! - [`initial_log`]: the metadata log with which the voters of an offline conversion start.
 //! - [`crash_points`]: the places where tests stop a node.
 //!
 //! The main private modules are `core` (the result of applying entries), `derived` (the files of the metadata log), `snapshot` (the two
@@ -44,6 +45,7 @@ mod handover;
 mod handover_calls;
 #[cfg(feature = "test-util")]
 pub mod in_process;
+pub mod initial_log;
 mod leadership;
 pub mod limits;
 pub mod metadata_log;

@@ -11,6 +11,7 @@
 //!   rollback.
 //! - [`member`]: [`ZooKeeperMember`], what a broker does in ZooKeeper without being the controller.
 //! - [`mirror`]: [`ZooKeeperMirror`], the KRaft controller's access to ZooKeeper during a migration, including dual-write.
+//! - [`offline`]: the lock and the read of an offline conversion.
 //! - [`follow`]: finds the znodes that changed since they were read.
 //! - [`sealed`]: encodes and decodes the passwords in dynamic broker configs.
 //! - [`separate_acls`]: ACLs that are stored in another ensemble or chroot.
@@ -26,6 +27,7 @@ pub mod member;
 pub mod mirror;
 pub mod model_client;
 mod notices;
+pub mod offline;
 pub mod ops;
 pub mod plan;
 mod reader;

@@ -9,6 +9,7 @@
 //! would parse it and fail every producer-id request: Kedge never creates that znode without a block in it.
 
 mod json;
+mod offline_lock;
 mod paths;
 pub mod security;
 
@@ -23,7 +24,7 @@ use kedge_metadata_store::{ControllerZnode, Progress, Registration};
 use serde_json::{Map, Value};
 
 use self::json::{array, int, ints, joined, object, string, table_order, text};
-pub use self::{paths::*, security::Subject};
+pub use self::{offline_lock::OfflineLock, paths::*, security::Subject};
 
 /// What is wrong with a znode's content.
 pub type Problem = String;

@@ -1,7 +1,7 @@
 //! One of `log.dirs`: its lock, its identity, its checkpoints.
 
 use std::collections::BTreeMap;
-use std::fs::{File, OpenOptions};
+use std::fs::File;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Mutex, MutexGuard, PoisonError};
@@ -14,6 +14,7 @@ use crate::checkpoint::{
 };
 use crate::error::{LogError, Result};
 use crate::files::FileSystem;
+use crate::lock::lock_log_dir;
 use crate::meta_properties::MetaProperties;
 use crate::names::TopicPartition;
 use crate::volume::Volume;
@@ -47,7 +48,7 @@ impl LogDir {
     /// Creates the directory if needed, takes its lock, reads its identity, and notes the clean-shutdown marker.
     pub(super) fn open(file_system: &dyn FileSystem, path: &Path, new_id: &dyn Fn() -> Uuid) -> Result<LogDir> {
         file_system.create_dir_all(path).map_err(LogError::storage("create", path))?;
-        let lock = take_lock(path)?;
+        let lock = lock_log_dir(path)?;
         let meta_properties = MetaProperties::read(file_system, path)?;
         let directory_id = meta_properties.as_ref().and_then(|meta| meta.directory_id).unwrap_or_else(new_id);
         let clean_shutdown = read_clean_shutdown(file_system, &path.join(CLEAN_SHUTDOWN))?;
@@ -217,17 +218,5 @@ impl KnownCheckpoint {
             *written = lowered;
         }
         Ok(())
-    }
-}
-
-/// Java's `FileLock` is a POSIX record lock over the whole file; `flock(2)` would not exclude a running Apache broker.
-fn take_lock(path: &Path) -> Result<File> {
-    let lock_path = path.join(".lock");
-    let file = OpenOptions::new().read(true).write(true).create(true).truncate(false).open(&lock_path);
-    let file = file.map_err(LogError::storage("open", &lock_path))?;
-    match rustix::fs::fcntl_lock(&file, rustix::fs::FlockOperation::NonBlockingLockExclusive) {
-        Ok(()) => Ok(file),
-        Err(rustix::io::Errno::AGAIN | rustix::io::Errno::ACCESS) => Err(LogError::Locked { path: path.to_path_buf() }),
-        Err(error) => Err(LogError::storage("lock", &lock_path)(error.into())),
     }
 }

@@ -123,7 +123,7 @@ enum Command {
     /// Controls automatic partition rebalancing, and drains brokers before they are removed.
     #[command(subcommand, after_help = examples::BALANCE)]
     Balance(BalanceCommand),
-    /// Migrates a live cluster from ZooKeeper to KRaft, or rolls the migration back.
+    /// Migrates a live or stopped cluster from ZooKeeper to KRaft, or rolls the migration back.
     #[command(subcommand, after_help = examples::MIGRATE)]
     Migrate(MigrateCommand),
     /// Replaces Kedge with Apache Kafka 4, and takes the quorum back.
@@ -183,7 +183,7 @@ pub fn main() -> ExitCode {
         Command::LeaderElection(args) => tool(|out| leader_election::run(&args, out)),
         Command::Reassign(args) => tool(|out| reassign::run(&args, out)),
         Command::Balance(command) => balance::main(&command),
-        Command::Migrate(command) => migrate::main(&command),
+        Command::Migrate(command) => migrate::main(&command, kedge_controller_shell::crash_points::hit),
         Command::Handover(command) => handover::main(&command),
         Command::Explain(args) => tool(|out| explain::run(&args, out)),
         Command::StartNode(args) => tool(|out| start_stop::start(&args, out)),

@@ -3,6 +3,7 @@
 //! - [`preflight`] checks whether a cluster can be migrated. [`census`] lists old clients.
 //! - [`order`] has start, rollback, finalize, hold, resume and acknowledge. [`wait`] implements their `--wait`.
 //! - [`status`] shows the state. [`verify`] compares ZooKeeper with the quorum.
+//! - [`offline`] converts a stopped cluster instead.
 //! - [`controllers`] finds the active controller. [`view`] formats the output.
 //!
 //! `help.rs` has the examples and exit codes of each command. An invalid command line exits with 64.
@@ -10,6 +11,7 @@
 pub mod census;
 pub mod controllers;
 mod help;
+pub mod offline;
 pub mod order;
 pub mod preflight;
 pub mod status;
@@ -73,6 +75,9 @@ pub enum MigrateCommand {
     /// Clears the warning about external writes to ZooKeeper (KM508).
     #[command(after_help = help::ACKNOWLEDGE)]
     Acknowledge(order::AcknowledgeArgs),
+    /// Converts a stopped cluster to KRaft in place, for Apache Kafka 4 or Kedge.
+    #[command(subcommand, after_help = offline::HELP)]
+    Offline(offline::OfflineCommand),
 }
 
 /// Where to look for the quorum and the tree.
@@ -196,8 +201,8 @@ fn jvm_options() -> String {
     std::env::var("KAFKA_OPTS").unwrap_or_default()
 }
 
-/// Runs a command; its exit code is that of the process.
-pub fn main(command: &MigrateCommand) -> ExitCode {
+/// Runs a command; its exit code is that of the process. Tests can end the process in `crash_point`.
+pub fn main(command: &MigrateCommand, crash_point: fn(&str)) -> ExitCode {
     let mut out = std::io::stdout().lock();
     let runtime = match tokio::runtime::Builder::new_current_thread().enable_all().build() {
         Ok(runtime) => runtime,
@@ -206,7 +211,10 @@ pub fn main(command: &MigrateCommand) -> ExitCode {
             return ExitCode::FAILURE;
         }
     };
-    let done = runtime.block_on(run(command, &mut out));
+    let done = match command {
+        MigrateCommand::Offline(command) => runtime.block_on(offline::run(command, crash_point, &mut out)),
+        other => runtime.block_on(run(other, &mut out)),
+    };
     match (done, out.flush()) {
         (Ok(code), Ok(())) => ExitCode::from(code),
         (Ok(_), Err(_)) => ExitCode::FAILURE,
@@ -231,6 +239,7 @@ async fn run(command: &MigrateCommand, out: &mut impl Write) -> Result<u8, ToolE
         MigrateCommand::Hold(args) => order::hold(args, out).await,
         MigrateCommand::Resume(args) => order::resume(args, out).await,
         MigrateCommand::Acknowledge(args) => order::acknowledge(args, out).await,
+        MigrateCommand::Offline(command) => offline::run(command, |_| (), out).await,
     }
 }
 

@@ -81,6 +81,12 @@ pub fn progress(progress: &ProgressView) -> String {
 
 /// A problem: code and what, where, why, what to do.
 pub fn problem(problem: &ProblemView) -> String {
+    let command = if problem.code.starts_with("KM8") { "handover check --json" } else { "preflight --json" };
+    problem_of(command, problem)
+}
+
+/// `command` lists all places of the problem.
+fn problem_of(command: &str, problem: &ProblemView) -> String {
     let count = if problem.count > 1 { format!(" ({})", thousands(problem.count)) } else { String::new() };
     let mut text = wrapped(&format!("    {}  ", problem.code), &format!("{}{count}", problem.title));
     let mut line = |label: &str, what: &str| {
@@ -88,25 +94,32 @@ pub fn problem(problem: &ProblemView) -> String {
             text.push_str(&wrapped(&format!("           {label:<6}"), what));
         }
     };
-    line("where", &places(problem));
+    line("where", &places(command, problem));
     line("why", codes::find(&problem.code).map_or("", |row| row.cause));
     line("fix", &problem.fix);
     text
 }
 
-fn places(problem: &ProblemView) -> String {
+fn places(command: &str, problem: &ProblemView) -> String {
     let shown: Vec<&str> = problem.places.iter().take(PLACES_SHOWN).map(String::as_str).collect();
     // Where things are only counted, the one place is the count.
     let is_cut = problem.places.len() > 1;
     let more = if is_cut { problem.count.saturating_sub(shown.len()) } else { 0 };
-    let command = if problem.code.starts_with("KM8") { "handover check" } else { "preflight" };
-    let more =
-        if more > 0 { format!(", and {} more ({command} --json lists all)", thousands(more)) } else { String::new() };
+    let more = if more > 0 { format!(", and {} more ({command} lists all)", thousands(more)) } else { String::new() };
     format!("{}{more}", shown.join(", "))
 }
 
 /// Problems under `BLOCK` and `warn`, the worst last, where the eye is.
 pub fn problems(problems: &[ProblemView]) -> String {
+    grouped(problems, problem)
+}
+
+/// The same for a command whose own `--json` lists all places.
+pub fn own_problems(problems: &[ProblemView]) -> String {
+    grouped(problems, |found| problem_of("--json", found))
+}
+
+fn grouped(problems: &[ProblemView], problem: fn(&ProblemView) -> String) -> String {
     let mut text = String::new();
     for (label, is_blocking) in [("warn", false), ("BLOCK", true)] {
         let of_kind: Vec<&ProblemView> = problems.iter().filter(|problem| problem.is_blocking == is_blocking).collect();

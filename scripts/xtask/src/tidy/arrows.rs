@@ -25,6 +25,7 @@ const RAFT: &str = "kedge-raft";
 const TREE_READER: &str = "kedge-tree-reader";
 const MIGRATION: &str = "kedge-migration";
 const INSPECT: &str = "kedge-inspect";
+const OFFLINE: &str = "kedge-offline";
 const REPLICA: &str = "kedge-replica";
 const COORDINATOR: &str = "kedge-coordinator";
 const SHELL: &str = "kedge-controller-shell";
@@ -81,6 +82,7 @@ const ARROWS: &[(&str, &[&str])] = &[
             STORE,
             MIGRATION,
             INSPECT,
+            OFFLINE,
             TREE_READER,
             ZOOKEEPER,
             SCHEMA,
@@ -96,6 +98,7 @@ const ARROWS: &[(&str, &[&str])] = &[
     (RAFT, &[STORE, STATE, PROTOCOL, LOG]),
     (MIGRATION, &[BALANCE, STORE, STATE]),
     (INSPECT, &[CONFIG, SECURITY, NET, STATE, STORE, MIGRATION, ZOOKEEPER, TREE_READER]),
+    (OFFLINE, &[CONFIG, SECURITY, LOG, STATE, STORE, CONTROLLER, MIGRATION, INSPECT, ZOOKEEPER, TREE_READER, RAFT]),
     (SIMULATOR, SERVER_ARROWS),
     (SERVER, SERVER_ARROWS),
     (

@@ -1,0 +1,195 @@
+//! Converts the file of a ZooKeeper-mode broker for a node of a quorum that does not exist yet, as an offline conversion needs it.
+//!
+//! The broker may be Apache Kafka, so the file is not held to what Kedge can run. A dedicated controller's file is derived from a
+//! broker's too, so that it has the same authorizer, super users and topic defaults.
+
+use std::{collections::BTreeMap, path::PathBuf};
+
+use super::{Converted, MECHANISMS};
+use crate::{
+    ConfigError, KafkaConfig, ListenerConfig, Properties, SecurityProtocol,
+    directories::KEYS as DIRECTORY_KEYS,
+    key_spec::list,
+    providers::{self, Sources},
+    read::{Values, derive},
+};
+
+const CONTROLLER_LISTENER: &str = "CONTROLLER";
+const AUTHORIZER: &str = "authorizer.class.name";
+const LISTENER_NAMES: &str = "controller.listener.names";
+const CONTROLLER_MECHANISM: &str = "sasl.mechanism.controller.protocol";
+const INTER_BROKER_MECHANISM: &str = "sasl.mechanism.inter.broker.protocol";
+const DEFAULT_MECHANISM: &str = "GSSAPI";
+
+/// What the node is in KRaft mode.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Role {
+    /// A broker. It is also a controller if it is one of the voters.
+    Broker,
+    /// A dedicated controller, with its log directory.
+    Controller(String),
+}
+
+/// How nodes authenticate on the controller listener.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct ControllerLogin {
+    /// The listener's security protocol.
+    pub protocol: SecurityProtocol,
+    /// The SASL mechanism, if the protocol has SASL.
+    pub mechanism: Option<String>,
+}
+
+/// The properties file of a ZooKeeper-mode broker.
+pub struct ZooKeeperBroker {
+    properties: Properties,
+    /// With references to config providers resolved.
+    values: Values,
+    inter_broker_listener: String,
+    controller_listener: Option<String>,
+    /// `broker.id`, unless it is generated.
+    pub broker_id: Option<i32>,
+    /// `listeners`.
+    pub listeners: Vec<ListenerConfig>,
+    /// `log.dirs`.
+    pub log_dirs: Vec<PathBuf>,
+    /// `metadata.log.dir`, or the first log directory.
+    pub metadata_log_dir: PathBuf,
+    /// `zookeeper.connect`.
+    pub zookeeper_connect: String,
+    /// By default that of the inter-broker listener, so that the quorum is secured like the traffic between brokers.
+    pub controller_login: ControllerLogin,
+}
+
+impl ZooKeeperBroker {
+    /// Reads the keys that the conversion needs.
+    ///
+    /// # Errors
+    /// One of them is invalid, or the file is for KRaft mode.
+    pub fn read(properties: &Properties) -> Result<ZooKeeperBroker, ConfigError> {
+        let mut values = Converted::read(properties)?.values;
+        providers::resolve(&mut values, Sources::LOCAL)?;
+        let values = Values { values };
+        if values.non_empty("process.roles").is_some() {
+            return Err(ConfigError::new(
+                "process.roles",
+                "it is set, so this is not the file of a ZooKeeper-mode broker",
+            ));
+        }
+        let derived = derive(&values)?;
+        let controller_listener = derived.controller_listener_names.first().cloned();
+        let (secured_like, mechanism_key) = match &controller_listener {
+            Some(name) => (name, CONTROLLER_MECHANISM),
+            None => (&derived.inter_broker_listener_name, INTER_BROKER_MECHANISM),
+        };
+        let protocol = *derived.listener_security_protocol_map.get(secured_like).ok_or_else(|| {
+            ConfigError::new(
+                super::PROTOCOL_MAP,
+                format!("no security protocol is defined for listener {secured_like}"),
+            )
+        })?;
+        let mechanism = values.non_empty(mechanism_key).unwrap_or(DEFAULT_MECHANISM).to_owned();
+        Ok(ZooKeeperBroker {
+            properties: properties.clone(),
+            listeners: derived.listeners,
+            inter_broker_listener: derived.inter_broker_listener_name,
+            controller_listener,
+            broker_id: (derived.node_id != KafkaConfig::NO_NODE_ID).then_some(derived.node_id),
+            log_dirs: derived.log_dirs,
+            metadata_log_dir: derived.metadata_log_dir,
+            zookeeper_connect: derived
+                .zookeeper_connect
+                .ok_or_else(|| ConfigError::new("zookeeper.connect", "it is not set"))?,
+            controller_login: ControllerLogin { protocol, mechanism: protocol.has_sasl().then_some(mechanism) },
+            values,
+        })
+    }
+
+    /// The value of a key, unless it is missing or empty.
+    pub fn get(&self, key: &str) -> Option<&str> {
+        self.values.non_empty(key)
+    }
+
+    /// The file of a node in the quorum of these voters.
+    ///
+    /// # Errors
+    /// A broker listener has the name of the controller listener.
+    pub fn convert(&self, node_id: i32, role: &Role, voters: &BTreeMap<i32, String>) -> Result<Converted, ConfigError> {
+        let mut file = Converted::read(&self.properties)?;
+        if let Some(class) = self.get(AUTHORIZER) {
+            // A reference to a config provider would hide whether it is one of Kafka's own.
+            file.set(AUTHORIZER, class);
+        }
+        file.update_old_keys(&self.listeners_that_verify_tokens());
+        let name = self.controller_listener.as_deref().unwrap_or(CONTROLLER_LISTENER);
+        if file.get(LISTENER_NAMES).is_none() {
+            file.add_controller_listener_name(name, self.controller_login.protocol)?;
+            self.copy_inter_broker_security(&mut file);
+        }
+        let voter_list: Vec<String> = voters.iter().map(|(id, address)| format!("{id}@{address}")).collect();
+        file.set("controller.quorum.voters", voter_list.join(","));
+        file.set("node.id", node_id);
+        file.remove("broker.id");
+
+        let own_listener = voters.get(&node_id).map(|address| format!("{name}://{address}"));
+        match (role, own_listener) {
+            (Role::Broker, None) => file.set("process.roles", "broker"),
+            (Role::Broker, Some(own_listener)) => {
+                let mut listeners = list(file.get("listeners").unwrap_or("PLAINTEXT://:9092"));
+                listeners.push(own_listener);
+                file.set("process.roles", "broker,controller");
+                file.set("listeners", listeners.join(","));
+            }
+            (Role::Controller(log_dir), Some(own_listener)) => {
+                let others = ["advertised.listeners", "broker.rack", "kedge.admin.listen"];
+                for key in DIRECTORY_KEYS.into_iter().filter(|key| *key != "log.dirs").chain(others) {
+                    file.remove(key);
+                }
+                file.set("process.roles", "controller");
+                file.set("listeners", own_listener);
+                file.set("log.dirs", log_dir);
+            }
+            (Role::Controller(_), None) => {
+                return Err(ConfigError::new(
+                    "controller.quorum.voters",
+                    format!("{node_id} is not one of the voters"),
+                ));
+            }
+        }
+        Ok(file)
+    }
+
+    /// A listener with its own callback handler keeps it, and without a key endpoint there is nothing to verify tokens with.
+    fn listeners_that_verify_tokens(&self) -> Vec<ListenerConfig> {
+        let has_keys = self.values.values.keys().any(|key| key.ends_with("sasl.oauthbearer.jwks.endpoint.url"));
+        let has_handler = |listener: &ListenerConfig| {
+            self.get(&format!("{}oauthbearer.sasl.server.callback.handler.class", prefix(&listener.name))).is_some()
+        };
+        self.listeners.iter().filter(|listener| has_keys && !has_handler(listener)).cloned().collect()
+    }
+
+    fn copy_inter_broker_security(&self, file: &mut Converted) {
+        let from = prefix(&self.inter_broker_listener);
+        let to = prefix(CONTROLLER_LISTENER);
+        for (key, value) in file.values.clone() {
+            if let Some(name) = key.strip_prefix(&from).filter(|name| is_security_key(name)) {
+                // The value may be a secret, so the change does not show it.
+                file.changes.push(format!("copied {key} to {to}{name}"));
+                file.values.insert(format!("{to}{name}"), value);
+            }
+        }
+        if let Some(mechanism) = &self.controller_login.mechanism {
+            file.set(CONTROLLER_MECHANISM, mechanism);
+            // Only nodes connect to this listener.
+            file.set(&format!("{to}{MECHANISMS}"), mechanism);
+        }
+    }
+}
+
+fn prefix(listener_name: &str) -> String {
+    format!("listener.name.{}.", listener_name.to_ascii_lowercase())
+}
+
+/// Connection limits are meant for the broker's listener alone.
+fn is_security_key(name: &str) -> bool {
+    !name.starts_with("max.connection") && name != "num.network.threads"
+}

@@ -1,0 +1,92 @@
+//! File operations that are durable when they return, and that can be repeated after a crash.
+
+use std::{
+    fs::{self, File, OpenOptions},
+    io::{self, ErrorKind, Write as _},
+    os::unix::fs::OpenOptionsExt as _,
+    path::{Path, PathBuf},
+};
+
+use crate::OfflineError;
+
+/// The bundle and the properties file contain credentials.
+const OWNER_ONLY: u32 = 0o600;
+
+/// Turns "not found" into None.
+pub(crate) fn optional<T>(result: io::Result<T>) -> io::Result<Option<T>> {
+    match result {
+        Err(error) if error.kind() == ErrorKind::NotFound => Ok(None),
+        other => other.map(Some),
+    }
+}
+
+pub(crate) fn read_optional(path: &Path) -> Result<Option<Vec<u8>>, OfflineError> {
+    optional(fs::read(path)).map_err(OfflineError::io("read", path))
+}
+
+/// Reads a file that is about to be written. Its directory must exist, so that a mistyped path stops a command before its first change.
+pub(crate) fn read_output(path: &Path) -> Result<Option<Vec<u8>>, OfflineError> {
+    fs::metadata(parent(path)).map_err(OfflineError::io("write to", parent(path)))?;
+    read_optional(path)
+}
+
+/// Replaces a file with one that only its owner can read. A crash leaves the old content or the new one.
+pub(crate) fn write_private(path: &Path, content: &[u8]) -> Result<(), OfflineError> {
+    let temporary = with_suffix(path, ".kedge-tmp");
+    let write = || {
+        // A leftover file would keep its mode.
+        optional(fs::remove_file(&temporary))?;
+        let mut file = OpenOptions::new().write(true).create_new(true).mode(OWNER_ONLY).open(&temporary)?;
+        file.write_all(content)?;
+        file.sync_all()?;
+        fs::rename(&temporary, path)
+    };
+    write().map_err(OfflineError::io("write", path))?;
+    sync_dir(parent(path))
+}
+
+/// Renames a node's KRaft-mode properties file, so that no service starts with it. The operator may have edited it, so it is kept.
+pub(crate) fn retire(path: &Path) -> Result<(), OfflineError> {
+    match optional(fs::rename(path, retired(path))).map_err(OfflineError::io("rename", path))? {
+        Some(()) => sync_dir(parent(path)),
+        None => Ok(()),
+    }
+}
+
+pub(crate) fn retired(path: &Path) -> PathBuf {
+    with_suffix(path, ".cancelled")
+}
+
+pub(crate) fn remove_file(path: &Path) -> Result<(), OfflineError> {
+    optional(fs::remove_file(path)).map_err(OfflineError::io("remove", path))?;
+    sync_dir(parent(path))
+}
+
+pub(crate) fn remove_dir(path: &Path) -> Result<(), OfflineError> {
+    optional(fs::remove_dir_all(path)).map_err(OfflineError::io("remove", path))?;
+    sync_dir(parent(path))
+}
+
+/// Creates a directory and its missing parents.
+pub(crate) fn create_dir(path: &Path) -> Result<(), OfflineError> {
+    if path.is_dir() {
+        return Ok(());
+    }
+    create_dir(parent(path))?;
+    fs::create_dir(path).map_err(OfflineError::io("create", path))?;
+    sync_dir(parent(path))
+}
+
+pub(crate) fn sync_dir(dir: &Path) -> Result<(), OfflineError> {
+    File::open(dir).and_then(|dir| dir.sync_all()).map_err(OfflineError::io("sync", dir))
+}
+
+fn parent(path: &Path) -> &Path {
+    path.parent().filter(|parent| !parent.as_os_str().is_empty()).unwrap_or(Path::new("."))
+}
+
+fn with_suffix(path: &Path, suffix: &str) -> PathBuf {
+    let mut name = path.as_os_str().to_owned();
+    name.push(suffix);
+    name.into()
+}

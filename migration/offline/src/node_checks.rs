@@ -1,0 +1,138 @@
+//! The checks of a node's log directories against the converted metadata. Pure.
+
+use std::collections::BTreeSet;
+
+use kedge_log::{DirectoryKind, TopicPartition};
+use kedge_metadata_state::{BrokerId, Image, TopicId};
+use kedge_migration::{codes, readiness::Problem};
+use kedge_raft::config::METADATA_LOG_DIR;
+
+use crate::{
+    conversion::NEVER_LED,
+    log_dirs::{Identity, LogDir},
+};
+
+/// The partition directories of one log directory that need a `partition.metadata`, each with its topic's ID.
+pub(crate) type MissingTopicIds = Vec<(String, TopicId)>;
+
+/// The node's ID: the configured one, or else the generated one, which only its directories have.
+pub(crate) fn node_id(configured: Option<BrokerId>, dirs: &[LogDir]) -> Option<BrokerId> {
+    configured.or_else(|| dirs.iter().find_map(|dir| dir.identity.node_id()))
+}
+
+/// The directories on which a node has run since they were adopted.
+pub(crate) fn started(dirs: &[LogDir]) -> Problem {
+    let started = dirs.iter().filter(|dir| matches!(dir.identity, Identity::Adopted { has_started: true, .. }));
+    Problem::new(codes::OFFLINE_STARTED, started.map(|dir| dir.path.display().to_string()))
+}
+
+pub(crate) fn in_use(dirs: &[LogDir]) -> Problem {
+    let in_use = dirs.iter().filter(|dir| dir.is_in_use);
+    Problem::new(codes::OFFLINE_RUNNING, in_use.map(|dir| format!("a process has locked {}", dir.path.display())))
+}
+
+/// The directories that do not belong to this node of this cluster.
+pub(crate) fn identities(dirs: &[LogDir], node_id: Option<BrokerId>, cluster_id: &str) -> Problem {
+    let reason = |dir: &LogDir| {
+        let other_cluster = dir.identity.cluster_id().filter(|id| *id != cluster_id);
+        let other_node = dir.identity.node_id().filter(|id| Some(*id) != node_id);
+        match (&dir.identity, other_cluster, other_node) {
+            (Identity::Unusable(reason), ..) => Some(reason.clone()),
+            (Identity::Missing, ..) if dir.holds_replicas && dir.exists => Some("it has no meta.properties".to_owned()),
+            (Identity::Missing, ..) if dir.holds_replicas => Some("it does not exist".to_owned()),
+            (_, Some(other), _) => Some(format!("it belongs to cluster {other}")),
+            (_, _, Some(other)) => Some(format!("it belongs to node {other}")),
+            _ if node_id.is_none() => {
+                Some("neither meta.properties nor the properties file has a broker.id".to_owned())
+            }
+            _ => None,
+        }
+    };
+    let places = dirs.iter().filter_map(|dir| Some(format!("{} ({})", dir.path.display(), reason(dir)?)));
+    Problem::new(codes::OFFLINE_LOG_DIRS, places)
+}
+
+/// The directories that this process must not write to.
+pub(crate) fn owners(dirs: &[LogDir]) -> Problem {
+    let foreign = dirs.iter().filter(|dir| dir.has_other_owner);
+    let places = foreign.map(|dir| format!("{} (it belongs to another user than root)", dir.path.display()));
+    Problem::new(codes::OFFLINE_LOG_DIRS, places)
+}
+
+/// The result of comparing a node's partition directories with the metadata.
+#[derive(Debug, Default)]
+pub(crate) struct Replicas {
+    pub(crate) count: usize,
+    /// For each log directory, in order.
+    pub(crate) missing_topic_ids: Vec<MissingTopicIds>,
+    pub(crate) problems: Vec<Problem>,
+}
+
+impl Replicas {
+    fn report(&mut self, code: codes::Code, place: String) {
+        match self.problems.iter_mut().find(|problem| problem.code == code) {
+            Some(problem) => {
+                problem.count += 1;
+                problem.places.push(place);
+            }
+            None => self.problems.push(Problem::new(code, [place])),
+        }
+    }
+}
+
+/// Finds everything that a broker in KRaft mode would set aside, or would lead without having it.
+pub(crate) fn replicas(dirs: &[LogDir], node_id: BrokerId, image: &Image) -> Replicas {
+    let mut result = Replicas::default();
+    let mut found = BTreeSet::new();
+    for dir in dirs {
+        let mut missing_topic_ids = Vec::new();
+        for entry in &dir.entries {
+            let path = || dir.path.join(&entry.name).display().to_string();
+            match &entry.kind {
+                Some(DirectoryKind::Partition(partition)) => {
+                    let topic_id = assigned_topic_id(image, partition, node_id).filter(|_| dir.holds_replicas);
+                    match (topic_id, &entry.topic_id) {
+                        (None, _) => result.report(codes::OFFLINE_UNKNOWN_REPLICAS, path()),
+                        _ if !found.insert(partition) => {
+                            let place = format!("{} (also in another log directory)", path());
+                            result.report(codes::OFFLINE_UNKNOWN_REPLICAS, place);
+                        }
+                        (Some(wanted), Ok(None)) => missing_topic_ids.push((entry.name.clone(), wanted)),
+                        (Some(wanted), Ok(Some(stored))) if *stored == wanted => {}
+                        (Some(wanted), Ok(Some(stored))) => {
+                            let place = format!("{} (has {stored}, and the topic has {wanted})", path());
+                            result.report(codes::OFFLINE_OTHER_TOPIC_ID, place);
+                        }
+                        (Some(_), Err(why)) => {
+                            result.report(codes::OFFLINE_OTHER_TOPIC_ID, format!("{} ({why})", path()))
+                        }
+                    }
+                }
+                Some(DirectoryKind::Future(_)) => result.report(codes::OFFLINE_REASSIGNMENTS, path()),
+                // In a directory with a journal, the metadata log is the one that the conversion has written.
+                Some(DirectoryKind::Foreign) if entry.name == METADATA_LOG_DIR && dir.identity.journal().is_none() => {
+                    result.report(codes::OFFLINE_STARTED, path());
+                }
+                None if dir.holds_replicas => result.report(codes::OFFLINE_UNKNOWN_REPLICAS, path()),
+                Some(DirectoryKind::Foreign | DirectoryKind::Delete | DirectoryKind::Stray) | None => {}
+            }
+        }
+        result.missing_topic_ids.push(missing_topic_ids);
+    }
+    result.count = found.len();
+    for (at, topic, partition) in image.topics.partitions() {
+        if partition.isr.contains(&node_id) && partition.leader_epoch != NEVER_LED {
+            let name = TopicPartition::new(&topic.name, at.partition_id);
+            if !found.contains(&name) {
+                result.report(codes::OFFLINE_MISSING_REPLICAS, name.to_string());
+            }
+        }
+    }
+    result
+}
+
+/// The topic's ID, if the partition has a replica on this broker.
+fn assigned_topic_id(image: &Image, partition: &TopicPartition, broker_id: BrokerId) -> Option<TopicId> {
+    let topic = image.topics.get(&partition.topic)?;
+    topic.partitions.get(&partition.partition)?.replicas.contains(&broker_id).then_some(topic.topic_id)
+}

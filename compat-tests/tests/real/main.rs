@@ -38,6 +38,8 @@ mod long_large_move;
 #[cfg(feature = "long")]
 mod long_network_faults;
 #[cfg(feature = "long")]
+mod long_offline;
+#[cfg(feature = "long")]
 mod long_old_java_clients;
 #[cfg(feature = "long")]
 mod long_streams;
@@ -48,6 +50,7 @@ mod migration;
 mod migration_corners;
 mod moving_partitions;
 mod n_minus_one;
+mod offline;
 mod old_clients;
 mod one_identity;
 mod pods;

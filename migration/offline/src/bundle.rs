@@ -118,7 +118,7 @@ mod tests {
 
     #[test]
     fn the_format_is_stable() {
-        insta::assert_snapshot!(String::from_utf8(file()).unwrap(), @"");
+        insta::assert_snapshot!(String::from_utf8(file()).unwrap());
         assert_eq!(Bundle::decode(&file().into()).unwrap().encode(), file());
     }
 

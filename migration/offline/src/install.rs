@@ -73,14 +73,13 @@ impl Installation<'_> {
     }
 
     fn journal(&self, dir: &LogDir, missing: &MissingTopicIds) -> Journal {
-        let (original_meta_properties, directory_id) = match &dir.identity {
-            Identity::ZooKeeper { properties, text } => {
-                (Some(text.clone()), properties.directory_id.map(|id| id.to_string()))
-            }
-            other => match other.journal() {
-                Some(earlier) => (earlier.original_meta_properties.clone(), Some(earlier.directory_id.clone())),
-                None => (None, None),
-            },
+        let original_meta_properties = match &dir.identity {
+            Identity::ZooKeeper { text, .. } => Some(text.clone()),
+            other => other.journal().and_then(|earlier| earlier.original_meta_properties.clone()),
+        };
+        let directory_id = match &dir.identity {
+            Identity::ZooKeeper { properties, .. } => properties.directory_id.map(|id| id.to_string()),
+            other => other.journal().map(|earlier| earlier.directory_id.clone()),
         };
         Journal {
             format: journal::FORMAT,

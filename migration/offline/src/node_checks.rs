@@ -120,7 +120,8 @@ pub(crate) fn replicas(dirs: &[LogDir], node_id: BrokerId, image: &Image) -> Rep
         result.missing_topic_ids.push(missing_topic_ids);
     }
     result.count = found.len();
-    for (at, topic, partition) in image.topics.partitions() {
+    let is_broker = dirs.iter().any(|dir| dir.holds_replicas);
+    for (at, topic, partition) in image.topics.partitions().filter(|_| is_broker) {
         if partition.isr.contains(&node_id) && partition.leader_epoch != NEVER_LED {
             let name = TopicPartition::new(&topic.name, at.partition_id);
             if !found.contains(&name) {

@@ -52,5 +52,9 @@ fn apply_conversion(tree: &mut TreeSummary, converted: &Image, options: &ExportO
         configs.values_mut().for_each(|values| convert_configs(values, options.target));
         configs.retain(|_, values| !values.is_empty());
     }
-    tree.next_producer_id += PRODUCER_ID_BLOCKS_SKIPPED * PRODUCER_ID_BLOCK_SIZE;
+    // An old broker takes a block of producer IDs whenever it starts. That does no harm within the blocks that the conversion skips.
+    let skipped = converted.next_producer_id - tree.next_producer_id;
+    if (0..=PRODUCER_ID_BLOCKS_SKIPPED * PRODUCER_ID_BLOCK_SIZE).contains(&skipped) {
+        tree.next_producer_id = converted.next_producer_id;
+    }
 }

@@ -77,10 +77,8 @@ impl ZooKeeperBroker {
         }
         let derived = derive(&values)?;
         let controller_listener = derived.controller_listener_names.first().cloned();
-        let (secured_like, mechanism_key) = match &controller_listener {
-            Some(name) => (name, CONTROLLER_MECHANISM),
-            None => (&derived.inter_broker_listener_name, INTER_BROKER_MECHANISM),
-        };
+        let secured_like = controller_listener.as_ref().unwrap_or(&derived.inter_broker_listener_name);
+        let mechanism_key = if controller_listener.is_some() { CONTROLLER_MECHANISM } else { INTER_BROKER_MECHANISM };
         let protocol = *derived.listener_security_protocol_map.get(secured_like).ok_or_else(|| {
             ConfigError::new(
                 super::PROTOCOL_MAP,
@@ -192,4 +190,66 @@ fn prefix(listener_name: &str) -> String {
 /// Connection limits are meant for the broker's listener alone.
 fn is_security_key(name: &str) -> bool {
     !name.starts_with("max.connection") && name != "num.network.threads"
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const SECURED: &str = "\
+        broker.id=1
+        zookeeper.connect=zk:2181
+        log.dirs=/data/a,/data/b
+        broker.rack=east
+        listeners=CLIENTS://:9092,NODES://:9094
+        advertised.listeners=CLIENTS://kafka1:9092,NODES://kafka1:9094
+        listener.security.protocol.map=CLIENTS:SSL,NODES:SASL_SSL
+        inter.broker.listener.name=NODES
+        sasl.mechanism.inter.broker.protocol=PLAIN
+        listener.name.nodes.sasl.enabled.mechanisms=PLAIN,SCRAM-SHA-512
+        listener.name.nodes.ssl.keystore.password=hunter2
+        listener.name.nodes.max.connections=50
+        default.replication.factor=3
+    ";
+
+    fn converted(text: &str, node_id: i32, role: &Role) -> Converted {
+        let voters = [(1, "kafka1:9093".to_owned()), (3001, "ctl1:9093".to_owned())].into();
+        ZooKeeperBroker::read(&Properties::parse(text).unwrap()).unwrap().convert(node_id, role, &voters).unwrap()
+    }
+
+    #[test]
+    fn the_controller_listener_is_secured_like_the_inter_broker_listener() {
+        let file = converted(SECURED, 1, &Role::Broker);
+        insta::assert_snapshot!(file.text());
+        assert!(!file.changes.concat().contains("hunter2"), "{:?}", file.changes);
+    }
+
+    #[test]
+    fn a_dedicated_controller_keeps_the_brokers_defaults_but_not_its_addresses() {
+        let file = converted(SECURED, 3001, &Role::Controller("/metadata".to_owned()));
+        let keys = ["process.roles", "listeners", "log.dirs", "default.replication.factor", "advertised.listeners"];
+        let expected = [Some("controller"), Some("CONTROLLER://ctl1:9093"), Some("/metadata"), Some("3"), None];
+        assert_eq!(keys.map(|key| file.get(key)), expected);
+    }
+
+    #[test]
+    fn a_controller_listener_that_the_file_names_is_kept() {
+        let file = converted(
+            &format!("{SECURED}\ncontroller.listener.names=QUORUM").replace("=CLIENTS:SSL", "=QUORUM:SSL,CLIENTS:SSL"),
+            2,
+            &Role::Broker,
+        );
+        assert_eq!([file.get("process.roles"), file.get(LISTENER_NAMES)], [Some("broker"), Some("QUORUM")]);
+        assert!(!file.text().contains("listener.name.controller."));
+    }
+
+    #[test]
+    fn a_custom_oauth_handler_is_kept() {
+        const HANDLER: &str = "listener.name.sasl_ssl.oauthbearer.sasl.server.callback.handler.class";
+        let oauth = "zookeeper.connect=zk:2181\nlisteners=PLAINTEXT://:1,SASL_SSL://:2\n\
+                     sasl.enabled.mechanisms=OAUTHBEARER\nsasl.oauthbearer.jwks.endpoint.url=https://idp/keys";
+        let handler = |text: &str| converted(text, 2, &Role::Broker).get(HANDLER).unwrap().to_owned();
+        assert!(handler(oauth).ends_with(".OAuthBearerValidatorCallbackHandler"));
+        assert_eq!(handler(&format!("{oauth}\n{HANDLER}=com.example.Handler")), "com.example.Handler");
+    }
 }

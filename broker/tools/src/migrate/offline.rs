@@ -246,11 +246,11 @@ impl Observer for Progress {
 
 /// What `--json` prints.
 #[derive(Serialize)]
-pub(super) struct Document<'a> {
-    pub(super) schema_version: u32,
-    pub(super) exit_code: u8,
+struct Document<'a> {
+    schema_version: u32,
+    exit_code: u8,
     #[serde(flatten)]
-    pub(super) report: &'a Report,
+    report: &'a Report,
 }
 
 pub(super) async fn run(
@@ -290,3 +290,6 @@ pub(super) async fn run(
     }
     Ok(exit_code)
 }
+
+#[cfg(test)]
+pub(super) mod tests;

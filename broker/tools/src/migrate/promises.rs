@@ -13,7 +13,7 @@ use kedge_migration::{
 use serde::Serialize;
 use serde_json::{Value, json};
 
-use super::{census, preflight, tests};
+use super::{census, offline, preflight, tests};
 
 #[path = "../../../../compat-tests/src/promises.rs"]
 #[allow(unreachable_pub, reason = "another crate's module")]
@@ -102,6 +102,7 @@ fn documents() -> Vec<(&'static str, Value)> {
         ("status", document(&status)),
         ("verify", document(&proof)),
         ("preflight", preflight::tests::document()),
+        ("offline", offline::tests::document()),
         ("census", document(&census::tests::report())),
     ];
     documents.extend(requests.iter().map(|request| ("node-request", tagged(document(request)))));

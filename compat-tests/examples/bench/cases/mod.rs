@@ -13,6 +13,7 @@ mod latency;
 mod log_ins;
 mod many_topics;
 mod migration;
+mod offline;
 mod old_consumer;
 mod produce;
 mod reassign;
@@ -46,6 +47,7 @@ pub(crate) const ALL: &[Case] = &[
     migration::CASE,
     large_move::CASE,
     handover::CASE,
+    offline::CASE,
     tls::CASE,
     log_ins::CASE,
     acls::CASE,

@@ -15,6 +15,7 @@ pub mod metadata_watch;
 pub mod migration;
 pub mod network;
 pub mod node_calls;
+pub mod offline;
 pub mod page;
 pub mod pair;
 pub mod recorder;

@@ -117,13 +117,14 @@ fn read_bundle(path: &Path) -> Result<Bundle, OfflineError> {
 }
 
 /// A one-shot container runs again whenever its services are started. That must succeed, even while the node runs and after ZooKeeper
-/// is gone.
+/// and the bundle are gone.
 fn already_started(node: &Node, options: &AdoptOptions, action: &Action, report: &mut Report) -> Result<(), Halt> {
     let journal = node.dirs.iter().find_map(|dir| dir.identity.journal()).expect("an adopted directory has one");
     report.cluster_id.clone_from(&journal.cluster_id);
     check_cluster_id(action, report)?;
     node.identify(report)?;
     if let Source::Bundle(path) = &options.source
+        && path.try_exists().map_err(OfflineError::io("read", path))?
         && read_bundle(path)?.export_id != journal.export_id
     {
         return Err(refuse(report, node_checks::started(&node.dirs)));

@@ -88,14 +88,10 @@ impl Offline<'_> {
     ) -> Result<NodeChanges, Halt> {
         let manifest = &converted.bundle.manifest;
         let node_id = node.identify(report)?;
-        let (roles, role_problem) = match (&node.role, manifest.options.voters.contains_key(&node_id)) {
-            (Role::Controller(_), _) => ("controller", settings_checks::dedicated_controller(node_id, manifest)),
-            (Role::Broker, true) => {
-                ("broker,controller", settings_checks::combined_node(&self.broker, node_id, manifest))
-            }
-            (Role::Broker, false) => ("broker", None),
-        };
-        report.add(role_problem);
+        report.add(match node.role {
+            Role::Controller(_) => settings_checks::dedicated_controller(node_id, manifest),
+            Role::Broker => settings_checks::combined_node(&self.broker, node_id, manifest),
+        });
 
         node.dirs.iter_mut().try_for_each(LogDir::list)?;
         let replicas = node_checks::replicas(&node.dirs, node_id, &converted.image);
@@ -109,7 +105,7 @@ impl Offline<'_> {
         if let Err(reason) = KafkaConfig::from_properties(&properties, &[]) {
             report.add([settings_checks::refused_by_kedge(&reason, manifest.options.target)]);
         }
-        let roles = roles.to_owned();
+        let roles = properties.get("process.roles").expect("the conversion sets it").to_owned();
         report.node = Some(NodeReport { node_id, roles, replicas: replicas.count, file_changes: file.changes });
         Ok(NodeChanges { node_id, missing_topic_ids: replicas.missing_topic_ids, new_file_text })
     }

@@ -10,6 +10,7 @@ use super::OfflineCommand;
 use crate::migrate::view::{self, thousands, wrapped};
 
 /// Apache Kafka brokers do not report the API versions of their clients over the Kafka protocol, so the clients cannot be named.
+/// Every command shows this, because it is not too late until a node starts.
 const OLD_CLIENTS: &str = "Apache Kafka 4 rejects Java clients, Streams and Connect before 2.1, the Scala clients, and \
     any other client that uses only API versions older than those of Kafka 2.1. Upgrade them first. docs/offline.md \
     shows how to find them.";
@@ -22,8 +23,7 @@ pub(super) fn screen(command: &OfflineCommand, report: &Report, exit_code: u8) -
         let voters: Vec<String> = report.voters.iter().map(|(id, address)| format!("{id}@{address}")).collect();
         text += &wrapped("target   ", &format!("{} · voters {}", program(target), voters.join(" ")));
     }
-    let is_ahead = !report.is_executed && !matches!(command, OfflineCommand::Cancel(_));
-    if is_ahead && report.target == Some(Target::ApacheKafka) {
+    if report.target == Some(Target::ApacheKafka) {
         text += &wrapped("clients  ", OLD_CLIENTS);
     }
     text.extend(report.metadata.as_ref().map(|counts| wrapped("metadata ", &metadata(counts))));

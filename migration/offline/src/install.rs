@@ -25,7 +25,7 @@ use crate::{
 
 /// Fewer files are synced one by one, because a sync of the whole file system also waits for other programs' writes.
 const BULK_FILES_MIN: usize = 400;
-const FILES_PER_PROGRESS_LINE: usize = 20_000;
+const FILES_PER_PROGRESS_LINE: usize = 10_000;
 
 /// What `adopt` writes on one node. The first directory is that of the metadata log.
 pub(crate) struct Installation<'a> {
@@ -95,14 +95,10 @@ impl Installation<'_> {
     }
 
     fn write_topic_ids(&self, dir: &Path, missing: &MissingTopicIds) -> Result<(), OfflineError> {
-        let mut written = 0;
-        change_partitions(dir, missing.iter().map(|(name, topic_id)| (name, topic_id)), |path, topic_id| {
+        let partitions = missing.iter().map(|(name, topic_id)| (name, topic_id));
+        change_partitions(dir, partitions, "wrote", self.observer, |path, topic_id| {
             fs::write(path, partition_metadata_text(*topic_id)).map_err(OfflineError::io("write", path))?;
             self.observer.crash_point("offline-topic-id-written");
-            written += 1;
-            if written % FILES_PER_PROGRESS_LINE == 0 || written == missing.len() {
-                self.observer.progress(&format!("wrote {written} of {} topic IDs in {}", missing.len(), dir.display()));
-            }
             Ok(())
         })
     }
@@ -157,7 +153,8 @@ pub(crate) fn restore(dirs: &[LogDir], observer: &dyn Observer) -> Result<(), Of
     }
     for (dir, journal) in &changed {
         // A later ZooKeeper controller may give the topics other IDs.
-        change_partitions(dir, journal.added_topic_ids.iter().map(|name| (name, ())), |path, ()| {
+        let partitions = journal.added_topic_ids.iter().map(|name| (name, ()));
+        change_partitions(dir, partitions, "removed", observer, |path, ()| {
             files::optional(fs::remove_file(path)).map_err(OfflineError::io("remove", path))?;
             observer.crash_point("offline-cancel-topic-id-removed");
             Ok(())
@@ -181,14 +178,18 @@ fn write_meta_properties(dir: &Path, text: &str) -> Result<(), OfflineError> {
     Ok(write_atomically(&OsFileSystem, &dir.join(META_PROPERTIES), text.as_bytes())?)
 }
 
-/// Calls `change` with the `partition.metadata` of each partition directory, and makes the results durable.
+/// Calls `change` with the `partition.metadata` of each partition directory, and makes the results durable. `verb` says in the
+/// progress lines what it does.
 fn change_partitions<'a, T>(
     dir: &Path,
     partitions: impl ExactSizeIterator<Item = (&'a String, T)>,
+    verb: &str,
+    observer: &dyn Observer,
     mut change: impl FnMut(&Path, T) -> Result<(), OfflineError>,
 ) -> Result<(), OfflineError> {
-    let volume = OsFileSystem.volume(dir).filter(|_| partitions.len() >= BULK_FILES_MIN);
-    for (name, value) in partitions {
+    let total = partitions.len();
+    let volume = OsFileSystem.volume(dir).filter(|_| total >= BULK_FILES_MIN);
+    for (done, (name, value)) in (1..).zip(partitions) {
         let partition_dir = dir.join(name);
         let path = partition_dir.join(PARTITION_METADATA);
         change(&path, value)?;
@@ -198,6 +199,9 @@ fn change_partitions<'a, T>(
                 let synced = fs::File::open(changed).and_then(|file| file.sync_all());
                 files::optional(synced).map_err(OfflineError::io("sync", changed))?;
             }
+        }
+        if done % FILES_PER_PROGRESS_LINE == 0 || done == total {
+            observer.progress(&format!("{verb} {done} of {total} topic IDs in {}", dir.display()));
         }
     }
     volume.map_or(Ok(()), |volume| volume.sync()).map_err(OfflineError::io("sync the file system of", dir))

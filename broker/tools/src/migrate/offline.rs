@@ -152,6 +152,7 @@ pub struct ExportArgs {
 
 /// Arguments of `kedge migrate offline adopt`.
 #[derive(Debug, Args)]
+#[command(mut_arg("controller", |controller| controller.requires("bundle")))]
 pub struct AdoptArgs {
     #[command(flatten)]
     common: CommonArgs,

@@ -61,6 +61,7 @@ fn flags_that_do_not_fit_together_are_rejected() {
         "adopt --from a --write b --bundle c --voters 1@a:1",
         "adopt --from a --write b --bundle c --to kedge",
         "adopt --from a --write b --bundle c --controller 3001",
+        "adopt --from a --write b --controller 3001 --log-dir d",
         "cancel --from a --log-dir b",
     ] {
         assert!(parse(line).is_err(), "{line}");

@@ -1,4 +1,4 @@
-//! The checks of the cluster and its metadata. Pure.
+//! The checks of the cluster and its metadata. No I/O.
 //!
 //! They add to those of `kedge migrate preflight` and `kedge handover check`.
 

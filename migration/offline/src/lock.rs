@@ -1,4 +1,4 @@
-//! The rules for the lock in `/controller`. Pure.
+//! The rules for the lock in `/controller`. No I/O.
 //!
 //! While the lock exists, no broker becomes the controller, so no partition has a leader and no record is written. The lock also names
 //! the current bundle and the nodes that have adopted it. Two rules follow from that list: a different bundle cannot replace one that

@@ -1,4 +1,4 @@
-//! The checks of a node's log directories against the converted metadata. Pure.
+//! The checks of a node's log directories against the converted metadata. No I/O.
 
 use std::collections::BTreeSet;
 

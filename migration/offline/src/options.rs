@@ -1,4 +1,4 @@
-//! What a caller passes to the commands.
+//! What a caller passes to the commands. Pure.
 
 use std::{
     collections::{BTreeMap, BTreeSet},

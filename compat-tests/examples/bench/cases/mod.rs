@@ -14,6 +14,7 @@ mod latency;
 mod log_ins;
 mod many_topics;
 mod migration;
+mod offline;
 mod old_consumer;
 mod produce;
 mod reassign;
@@ -48,6 +49,7 @@ pub(crate) const ALL: &[Case] = &[
     large_move::CASE,
     apache_brokers::CASE,
     handover::CASE,
+    offline::CASE,
     tls::CASE,
     log_ins::CASE,
     acls::CASE,

@@ -7,12 +7,13 @@
 #   scripts/demo.sh --spread         shows rebalancing instead: three brokers become five, two are drained, and one is replaced
 #   scripts/demo.sh --to-apache      goes from Apache Kafka 2.0 on ZooKeeper to Apache Kafka 4.4, and leaves no Kedge process
 #   scripts/demo.sh --apache-brokers migrates Apache Kafka 3.9 brokers under Kedge controllers, and ends on Apache Kafka 4.4 too
+#   scripts/demo.sh --offline        stops Apache Kafka 2.0, converts it in place, and starts Apache Kafka 4.4; it writes no report
 #
 # The demo writes a report as HTML and JSON. KEDGE_REPORT sets its path, without the extension. The exit code is 0 only if no record was
 # lost, duplicated, reordered or read at another offset, the metadata is unchanged, no broker restarted unexpectedly, and no client lost a
 # connection unexpectedly.
 set -euo pipefail
-usage() { echo "usage: scripts/demo.sh [--spread | --to-apache | --apache-brokers | --partitions N]${1:+: $1}" >&2; exit 64; }
+usage() { echo "usage: scripts/demo.sh [--spread | --to-apache | --apache-brokers | --offline | --partitions N]${1:+: $1}" >&2; exit 64; }
 example=demo
 partitions=
 case "$#:${1-}" in
@@ -20,6 +21,7 @@ case "$#:${1-}" in
     1:--spread) example=spread ;;
     1:--to-apache) example=to_apache ;;
     1:--apache-brokers) example=apache_brokers ;;
+    1:--offline) example=offline ;;
     2:--partitions)
         [[ $2 =~ ^[1-9][0-9]{0,8}$ ]] && [ "$2" -ge 5 ] || usage "N must be a number, 5 or more"
         partitions=$2 ;;
@@ -32,6 +34,7 @@ echo "==> Step 1 of 3: fetching ZooKeeper and the clients"
 case "$example" in
     to_apache) kedge_setup_demo kafka-2.0.0 kafka-4.4.0 ;;
     apache_brokers) kedge_setup_demo kafka-4.4.0 ;;
+    offline) kedge_setup_demo zookeeper-3.4.14 kafka-2.0.0 kafka-4.4.0 ;;
     *) kedge_setup_demo ;;
 esac
 

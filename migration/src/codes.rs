@@ -441,7 +441,7 @@ codes! {
         "Their ISR is empty, or contains only brokers that --without-broker excludes. The other replicas may lack \
          records.",
         "Include the broker if you can. Otherwise run an unclean leader election after the start, and accept the \
-         loss.";
+         loss. Until then, start no new broker with its ID: it would lead them with empty logs.";
     pub OFFLINE_UNCLEAN_ELECTION 907 Warn, "unclean leader election is enabled",
         "The first broker to start becomes the leader of such a partition, even if it stopped before the others and \
          lacks the last records.",
@@ -497,6 +497,15 @@ codes! {
     pub OFFLINE_OTHER_CLUSTER 920 Block, "the cluster ID differs from --cluster",
         "zookeeper.connect in the properties file leads to another cluster than the one that you named.",
         "Check the properties file. kedge migrate offline plan shows the cluster ID.";
+    pub OFFLINE_DYNAMIC_SECURITY 921 Block, "dynamic TLS or SASL settings that differ from the properties file",
+        "In KRaft mode, a broker opens its listeners with the settings in its file. It could fail to start, or admit \
+         clients that it rejects today.",
+        "Put the current values of these keys into the properties file, or into the copy that you pass to --from.";
+    pub OFFLINE_UNCLEAN_SHUTDOWN 922 Block, "the broker did not stop cleanly, and would lead other replicas",
+        "If its host crashed or lost power, its logs may lack acknowledged records, and the other replicas would \
+         delete them too.",
+        "If only the process was killed, pass --accept-loss. Otherwise cancel, start the other brokers on ZooKeeper \
+         before this one, and stop all of them cleanly.";
 }
 
 /// The preflight checks that also apply to an offline conversion.

@@ -88,7 +88,14 @@ pub fn convert(properties: &Properties, node: Node<'_>) -> Result<Converted, Con
 impl Converted {
     /// The original file, with the keys of old Kafka versions translated.
     fn read(properties: &Properties) -> Result<Converted, ConfigError> {
-        let mut values = properties.iter().map(|(key, value)| (trim(key).to_owned(), trim(value).to_owned())).collect();
+        let mut values: BTreeMap<String, String> =
+            properties.iter().map(|(key, value)| (trim(key).to_owned(), trim(value).to_owned())).collect();
+        // The file does not say which of the two has read it, and a wrong guess deletes records.
+        if values.contains_key("log.retention.size") && !values.contains_key("log.retention.bytes") {
+            let problem =
+                "Apache Kafka ignores this key, and Kedge reads it as log.retention.bytes; remove or rename it";
+            return Err(ConfigError::new("log.retention.size", problem));
+        }
         let mut warnings = Vec::new();
         old_spellings::translate(&mut values, &mut warnings)?;
         let changes = warnings.iter().filter_map(|warning| match warning {
@@ -127,8 +134,8 @@ impl Converted {
         self.values.get(key).map(String::as_str).filter(|value| !value.is_empty())
     }
 
-    /// Not for secrets: the value appears in [`Self::changes`].
-    fn set(&mut self, key: &str, value: impl ToString) {
+    /// Sets a key. Not for secrets: the value appears in [`Self::changes`].
+    pub fn set(&mut self, key: &str, value: impl ToString) {
         let value = value.to_string();
         if self.get(key) != Some(&value) {
             self.changes.push(format!("set {key}={value}"));

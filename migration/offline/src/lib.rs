@@ -14,6 +14,7 @@ mod bundle;
 mod cluster_checks;
 mod commands;
 mod conversion;
+mod dynamic_configs;
 mod error;
 mod files;
 mod install;

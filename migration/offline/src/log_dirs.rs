@@ -79,8 +79,10 @@ pub(crate) struct LogDir {
     pub(crate) identity: Identity,
     /// Another process has locked it.
     pub(crate) is_in_use: bool,
-    /// This process runs as root, and the directory belongs to another user.
+    /// The broker could not use the files that this process would create.
     pub(crate) has_other_owner: bool,
+    /// The broker has left the marker of a clean shutdown.
+    pub(crate) has_clean_shutdown: bool,
     /// Empty until [`LogDir::list`].
     pub(crate) entries: Vec<Entry>,
     lock: Option<File>,
@@ -89,10 +91,13 @@ pub(crate) struct LogDir {
 impl LogDir {
     /// Reads the directory's identity. With `takes_lock`, no node can start on the directory until the value is dropped.
     pub(crate) fn open(path: &Path, holds_replicas: bool, takes_lock: bool) -> Result<LogDir, OfflineError> {
-        let metadata = files::optional(fs::metadata(path)).map_err(OfflineError::io("read", path))?;
-        let exists = metadata.is_some();
-        let has_other_owner = rustix::process::geteuid().is_root() && metadata.is_some_and(|it| it.uid() != 0);
-        // Even a lock file that root creates would keep the broker from starting.
+        let user = rustix::process::geteuid();
+        let is_other = |owner: Option<u32>| owner.is_some_and(|owner| owner != user.as_raw());
+        let dir_owner = owner(path)?;
+        let exists = dir_owner.is_some();
+        // A volume often belongs to root, whoever runs Kafka. The broker has created `meta.properties` itself.
+        let has_other_owner = is_other(owner(&path.join(META_PROPERTIES))?) || (user.is_root() && is_other(dir_owner));
+        // Even a lock file that another user creates would keep the broker from starting.
         let (lock, is_in_use) = match exists && takes_lock && !has_other_owner {
             true => match lock_log_dir(path) {
                 Err(LogError::Locked { .. }) => (None, true),
@@ -100,9 +105,17 @@ impl LogDir {
             },
             false => (None, is_log_dir_locked(path)?),
         };
-        let identity = read_identity(path)?;
-        let path = path.to_owned();
-        Ok(LogDir { path, holds_replicas, exists, identity, is_in_use, has_other_owner, entries: Vec::new(), lock })
+        Ok(LogDir {
+            path: path.to_owned(),
+            holds_replicas,
+            exists,
+            identity: read_identity(path)?,
+            is_in_use,
+            has_other_owner,
+            has_clean_shutdown: owner(&path.join(CLEAN_SHUTDOWN))?.is_some(),
+            entries: Vec::new(),
+            lock,
+        })
     }
 
     /// Creates and locks a directory that did not exist.
@@ -131,6 +144,12 @@ impl LogDir {
         }
         Ok(())
     }
+}
+
+/// None if the path does not exist.
+fn owner(path: &Path) -> Result<Option<u32>, OfflineError> {
+    let metadata = files::optional(fs::metadata(path)).map_err(OfflineError::io("read", path))?;
+    Ok(metadata.map(|metadata| metadata.uid()))
 }
 
 fn read_topic_id(partition_dir: &Path) -> Result<Result<Option<TopicId>, String>, OfflineError> {

@@ -9,7 +9,7 @@ use kedge_raft::config::METADATA_LOG_DIR;
 
 use crate::{
     conversion::NEVER_LED,
-    log_dirs::{Identity, LogDir},
+    log_dirs::{Entry, Identity, LogDir},
 };
 
 /// The partition directories of one log directory that need a `partition.metadata`, each with its topic's ID.
@@ -55,7 +55,7 @@ pub(crate) fn identities(dirs: &[LogDir], node_id: Option<BrokerId>, cluster_id:
 /// The directories that this process must not write to.
 pub(crate) fn owners(dirs: &[LogDir]) -> Problem {
     let foreign = dirs.iter().filter(|dir| dir.has_other_owner);
-    let places = foreign.map(|dir| format!("{} (it belongs to another user than root)", dir.path.display()));
+    let places = foreign.map(|dir| format!("{} (its files belong to another user)", dir.path.display()));
     Problem::new(codes::OFFLINE_LOG_DIRS, places)
 }
 
@@ -130,6 +130,19 @@ pub(crate) fn replicas(dirs: &[LogDir], node_id: BrokerId, image: &Image) -> Rep
         }
     }
     result
+}
+
+/// The directories of a broker that did not stop cleanly, if it will lead a partition there that has other replicas. After a power loss,
+/// they would truncate their logs to what is left of this one.
+pub(crate) fn unclean_shutdown(dirs: &[LogDir], node_id: BrokerId, image: &Image) -> Problem {
+    let leads_others = |entry: &Entry| {
+        let Some(DirectoryKind::Partition(name)) = &entry.kind else { return false };
+        let partition = image.topics.get(&name.topic).and_then(|topic| topic.partitions.get(&name.partition));
+        partition.is_some_and(|partition| partition.replicas.len() > 1 && partition.isr.contains(&node_id))
+    };
+    let unclean = dirs.iter().filter(|dir| !dir.is_in_use && !dir.has_clean_shutdown);
+    let places = unclean.filter(|dir| dir.entries.iter().any(leads_others)).map(|dir| dir.path.display().to_string());
+    Problem::new(codes::OFFLINE_UNCLEAN_SHUTDOWN, places)
 }
 
 /// The topic's ID, if the partition has a replica on this broker.

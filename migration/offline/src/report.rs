@@ -14,7 +14,7 @@ use serde::Serialize;
 use crate::options::Target;
 
 /// The problems that `--accept-loss` turns into warnings.
-const LOSSES: [Code; 2] = [codes::OFFLINE_MISSING_REPLICAS, codes::OFFLINE_NOT_EQUAL];
+const LOSSES: [Code; 3] = [codes::OFFLINE_MISSING_REPLICAS, codes::OFFLINE_NOT_EQUAL, codes::OFFLINE_UNCLEAN_SHUTDOWN];
 
 /// See the module. It contains no secret.
 #[derive(Clone, Debug, Default, Serialize)]

@@ -51,6 +51,14 @@ fn super_users(broker: &ZooKeeperBroker) -> Option<Problem> {
     (!has_anonymous).then(|| unusable(format!("the nodes are {ANONYMOUS}, which is not in super.users, and {WHY}")))
 }
 
+/// A single broker's voter is at `localhost` by default, which is not the name in its certificate or its Kerberos principal.
+pub(crate) fn default_voter(broker: &ZooKeeperBroker) -> Option<Problem> {
+    let login = &broker.controller_login;
+    let has_tls = matches!(login.protocol, SecurityProtocol::Ssl | SecurityProtocol::SaslSsl);
+    (has_tls || login.mechanism.as_deref() == Some("GSSAPI"))
+        .then(|| unusable("the controller listener uses TLS or Kerberos; pass --voters with the broker's host name"))
+}
+
 /// Whether a broker can also listen as the voter that it is to be.
 pub(crate) fn combined_node(broker: &ZooKeeperBroker, node_id: BrokerId, manifest: &Manifest) -> Option<Problem> {
     let (_, port) = host_and_port(manifest.options.voters.get(&node_id)?)?;

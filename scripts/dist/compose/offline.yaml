@@ -5,7 +5,8 @@
 #
 #   docker compose -f compose.yaml -f offline.yaml run --rm --no-deps convert plan --from /etc/kafka/server.properties
 #   docker compose stop kafka
-#   CLUSTER_ID=... docker compose -f compose.yaml -f offline.yaml up --detach
+#   echo CLUSTER_ID=... >> .env
+#   docker compose -f compose.yaml -f offline.yaml up --detach
 services:
   convert:
     image: kedge:0.1.0

@@ -75,6 +75,12 @@ impl ZooKeeperBroker {
                 "it is set, so this is not the file of a ZooKeeper-mode broker",
             ));
         }
+        let ignored = ["advertised.host.name", "advertised.port"].into_iter().find(|key| properties.get(key).is_some());
+        if let Some(key) = ignored.filter(|_| values.non_empty("advertised.listeners").is_none()) {
+            let problem =
+                "beside listeners, only Kafka before 3.0 reads this key; replace it with advertised.listeners";
+            return Err(ConfigError::new(key, problem));
+        }
         let derived = derive(&values)?;
         let controller_listener = derived.controller_listener_names.first().cloned();
         let secured_like = controller_listener.as_ref().unwrap_or(&derived.inter_broker_listener_name);

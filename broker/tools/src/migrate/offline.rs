@@ -166,7 +166,8 @@ pub struct AdoptArgs {
     quorum: QuorumArgs,
     #[command(flatten)]
     controller: ControllerArgs,
-    /// Proceeds although in-sync replicas are missing on disk (KM911), or ZooKeeper has changed since the export (KM913).
+    /// Proceeds although in-sync replicas are missing on disk (KM911), ZooKeeper has changed since the export (KM913), or the broker
+    /// did not stop cleanly (KM922).
     #[arg(long)]
     accept_loss: bool,
     #[command(flatten)]

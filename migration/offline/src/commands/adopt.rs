@@ -43,13 +43,14 @@ impl Offline<'_> {
         let (converted, unpublished) = match &options.source {
             Source::Bundle(path) => (self.load(path, &state, report).await?, None),
             Source::ZooKeeper(export) => {
-                let export = node.with_default_voter(export, report)?;
+                let export = node.with_default_voter(export, &self.broker, report)?;
                 let (converted, timestamp_ms) = self.lock_and_convert(&state, &export, action, report).await?;
                 report.add(node.other_nodes(&converted.bundle.manifest, "run export, and pass --bundle"));
                 (converted, Some(timestamp_ms))
             }
         };
         let changes = self.check_node(&mut node, &converted, report)?;
+        report.add([node_checks::unclean_shutdown(&node.dirs, changes.node_id, &converted.image)]);
         if existing_file.is_some_and(|content| content != changes.new_file_text.as_bytes()) {
             report.add([Problem::new(codes::OFFLINE_FILE_EXISTS, [new_file.display().to_string()])]);
         }

@@ -49,7 +49,8 @@ impl Offline<'_> {
         report.add(cluster_checks::other_quorum(&state));
         let mut node = self.open_node(None, false)?;
         report.add([node_checks::started(&node.dirs)]);
-        let converted = self.convert(&node.with_default_voter(options, report)?, self.now_ms, true, report).await?;
+        let converted =
+            self.convert(&node.with_default_voter(options, &self.broker, report)?, self.now_ms, true, report).await?;
         if options.voters.is_empty() {
             report.add(node.other_nodes(&converted.bundle.manifest, "pass --voters"));
         }

@@ -1,13 +1,17 @@
 //! The node on which a command runs: its directories, its ID and its new properties file.
 
-use kedge_config::{KafkaConfig, Properties, apache_4::Role};
+use kedge_config::{
+    KafkaConfig, Properties,
+    apache_4::{Role, ZooKeeperBroker},
+};
 use kedge_metadata_state::BrokerId;
 use kedge_migration::readiness::Problem;
 
 use super::{Halt, Offline, export::Converted, refuse};
 use crate::{
-    DedicatedController, ExportOptions, NodeReport, OfflineError, Report,
+    DedicatedController, ExportOptions, NodeReport, OfflineError, Report, Target,
     bundle::Manifest,
+    dynamic_configs,
     log_dirs::LogDir,
     node_checks::{self, MissingTopicIds},
     settings_checks,
@@ -42,10 +46,12 @@ impl Node {
     pub(super) fn with_default_voter(
         &self,
         options: &ExportOptions,
+        broker: &ZooKeeperBroker,
         report: &mut Report,
     ) -> Result<ExportOptions, Halt> {
         let mut options = options.clone();
         if options.voters.is_empty() {
+            report.add(settings_checks::default_voter(broker));
             options.voters.insert(self.identify(report)?, DEFAULT_VOTER_ADDRESS.to_owned());
         }
         Ok(options)
@@ -99,7 +105,15 @@ impl Offline<'_> {
         report.add(replicas.problems);
 
         let file = self.broker.convert(node_id, &node.role, &manifest.options.voters);
-        let file = file.map_err(|error| refuse(report, settings_checks::unusable(error)))?;
+        let mut file = file.map_err(|error| refuse(report, settings_checks::unusable(error)))?;
+        if node.role == Role::Broker {
+            let configs = dynamic_configs::of_broker(&converted.image, node_id);
+            report.add([dynamic_configs::listener_security(&configs, &self.broker)]);
+            let copied = configs.iter().filter(|(key, _)| dynamic_configs::is_copied(key));
+            copied
+                .filter(|_| manifest.options.target == Target::ApacheKafka)
+                .for_each(|(key, value)| file.set(key, value));
+        }
         let new_file_text = file.text();
         let properties = Properties::parse(&new_file_text).expect("every key and value is escaped");
         if let Err(reason) = KafkaConfig::from_properties(&properties, &[]) {

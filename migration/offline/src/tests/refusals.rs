@@ -65,7 +65,7 @@ fn problems_on_the_disks_block_the_plan_and_the_adoption() {
         fs::create_dir_all(path.parent().unwrap()).unwrap();
         fs::write(path, content).unwrap();
     }
-    let cases: [(&str, Change); 14] = [
+    let cases: [(&str, Change); 16] = [
         ("KM903", |it| write(it, 0, "new-0.0123456789abcdef0123456789abcdef-future/x", "")),
         ("KM908", |it| fs::remove_dir_all(&it.log_dirs(1)[1]).unwrap()),
         ("KM908", |it| fs::remove_file(it.log_dirs(1)[1].join("meta.properties")).unwrap()),
@@ -80,6 +80,10 @@ fn problems_on_the_disks_block_the_plan_and_the_adoption() {
         ("KM911", |it| fs::remove_dir_all(it.log_dirs(1)[0].join("old-0")).unwrap()),
         ("KM915", |it| write(it, 0, "__cluster_metadata-0/00000000000000000000.log", "records")),
         ("KM916", |it| it.edit_file(1, |text| text.replace("port=9092", "port=9093"))),
+        ("KM916", |it| {
+            it.edit_file(1, |text| text.replace("port=9092", "listeners=SSL://:9092\ninter.broker.listener.name=SSL"))
+        }),
+        ("KM921", |it| it.set_config("brokers/1", "listener.name.plaintext.ssl.client.auth", "required")),
     ];
     for (code, change) in cases {
         let world = World::new(&[1]);
@@ -97,6 +101,49 @@ fn root_does_not_write_to_the_directories_of_another_user() {
     let report = world.adopt_alone(1, &execute()).unwrap();
     assert_eq!(blocking(&report), if is_root { vec!["KM908"] } else { vec![] });
     assert_eq!(world.log_dirs(1)[1].join(".lock").exists(), !is_root);
+}
+
+#[test]
+fn a_volume_of_root_with_the_files_of_another_user_is_refused_too() {
+    let world = World::new(&[1]);
+    let is_given_away = chown(world.log_dirs(1)[1].join("meta.properties"), Some(54_321), None).is_ok();
+    let report = world.adopt_alone(1, &execute()).unwrap();
+    assert_eq!(blocking(&report), if is_given_away { vec!["KM908"] } else { vec![] });
+}
+
+#[test]
+fn a_leader_that_did_not_stop_cleanly_needs_the_operator_s_consent() {
+    let world = World::new(&[1, 2]);
+    for id in [1, 2] {
+        fs::remove_file(world.log_dirs(id)[0].join(".kafka_cleanshutdown")).unwrap();
+    }
+    world.export(&world.options(&[1]), &execute()).unwrap();
+    assert!(world.adopt(1, &execute()).unwrap().is_executed);
+    assert_refused(&world, || world.adopt(2, &execute()), "KM922");
+    let options = AdoptOptions { accept_loss: true, ..world.adopt_options(2) };
+    assert!(world.adopt_with(2, &options, &execute()).unwrap().is_executed);
+}
+
+#[test]
+fn a_key_that_only_some_versions_read_is_refused() {
+    for lines in ["log.retention.size=1000", "listeners=PLAINTEXT://:9092\nadvertised.host.name=kafka1"] {
+        let world = World::new(&[1]);
+        append(&world, lines);
+        let key = lines.lines().last().unwrap().split('=').next().unwrap();
+        let error = world.plan(1, &ExportOptions::default()).unwrap_err();
+        assert!(format!("{error:?}").contains(key), "{error:?}");
+    }
+}
+
+#[test]
+fn dynamic_retention_and_thread_counts_are_copied_into_the_new_file() {
+    let world = World::new(&[1]);
+    let defaults = r#"{"version":1,"config":{"log.retention.ms":"-1","num.replica.fetchers":"4"}}"#;
+    world.set("/config/brokers/<default>", defaults);
+    world.set_config("brokers/1", "num.replica.fetchers", "8");
+    assert!(world.adopt_alone(1, &execute()).unwrap().is_executed);
+    let text = fs::read_to_string(world.new_file(1)).unwrap();
+    assert!(text.contains("log.retention.ms=-1\n") && text.contains("num.replica.fetchers=8\n"), "{text}");
 }
 
 #[test]

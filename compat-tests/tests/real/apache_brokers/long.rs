@@ -290,7 +290,7 @@ fn kedge_and_apache_kafka_with_an_old_protocol_version_migrate_together() {
         operation: 3,
         permission_type: 3,
     };
-    let request = kedge_protocol::messages::CreateAclsRequest { creations: vec![acl].into() };
+    let request = kedge_protocol::messages::CreateAclsRequest { creations: vec![acl] };
     let response = crate::common::wire::call(&only_apache, 3, &request, SOON).unwrap();
     assert_eq!(response.results[0].error_code, 0, "{response:?}");
     journey.subject.execute("start");

@@ -163,11 +163,10 @@ impl Worker {
             topic.partition_errors.iter().map(move |it| (at(it.partition_index), ErrorCode(it.error_code)))
         });
         let rejected: Vec<_> = answers.filter(|(_, error)| DIVERGED.contains(error)).collect();
-        let Some((first, error)) = rejected.first() else {
-            return if is_full {
-                self.mailbox.set_partition_failure(None)
-            };
-        };
+        if is_full && rejected.is_empty() {
+            self.mailbox.set_partition_failure(None);
+        }
+        let Some((first, error)) = rejected.first() else { return };
         // The broker has missed the deletion of a topic with the same name. A full request makes it set that log aside.
         if !is_full && rejected.iter().any(|(_, error)| *error == ErrorCode::INCONSISTENT_TOPIC_ID) {
             return self.mailbox.post_everything();

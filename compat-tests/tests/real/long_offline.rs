@@ -109,10 +109,10 @@ impl SecuredCluster {
         })
     }
 
-    fn convert(&self, export_options: &[&str]) {
+    fn convert(&self, export_options: &[&str], adopt_options: &[&str]) {
         let cluster = &self.cluster;
         let mut outputs = vec![cluster.run("export", 2, export_options)];
-        outputs.extend(BROKERS.map(|id| cluster.run("adopt", id, &[])));
+        outputs.extend(BROKERS.map(|id| cluster.run("adopt", id, adopt_options)));
         for output in &outputs {
             assert!(output.status.success(), "{output:?}");
             let printed = format!("{}{}", output.stdout, output.stderr);
@@ -156,7 +156,7 @@ impl SecuredCluster {
 fn from_0_11_to_kafka_4_4() {
     let mut subject = SecuredCluster::start(ClassPath::Kafka0_11_0_3);
     subject.cluster.stop_brokers();
-    subject.convert(&[]);
+    subject.convert(&[], &[]);
     let _nodes = subject.cluster.start_apache(ClassPath::Kafka4_4_0, &BROKERS);
     subject.assert_converted();
 }
@@ -192,7 +192,9 @@ fn from_2_8_after_a_kill_to_kafka_4_0() {
     subject.cluster.brokers.drain(..).for_each(|mut broker| broker.kill());
     subject.cluster.assert_refused("export", 1, "KM901");
     eventually(SOON, "the sessions expire", || subject.cluster.run("export", 1, &[]).status.success()).unwrap();
-    subject.convert(&[]);
+    // The command cannot tell a kill from a power loss.
+    subject.cluster.assert_refused("adopt", 1, "KM922");
+    subject.convert(&[], &["--accept-loss"]);
     let _nodes = subject.cluster.start_apache(ClassPath::Kafka4_0_2, &BROKERS);
     eventually(SOON, "the same leaders", || leaders(&subject.cluster) == before).unwrap();
     subject.assert_converted();
@@ -202,7 +204,7 @@ fn from_2_8_after_a_kill_to_kafka_4_0() {
 fn from_3_9_with_sasl_between_nodes_to_kafka_4_4() {
     let mut subject = SecuredCluster::start(ClassPath::Kafka3_9_2);
     subject.cluster.stop_brokers();
-    subject.convert(&[]);
+    subject.convert(&[], &[]);
     let file = fs::read_to_string(subject.cluster.new_file(1)).unwrap();
     assert!(file.contains("CONTROLLER:SASL_PLAINTEXT"), "the controller listener is not secured");
     let _nodes = subject.cluster.start_apache(ClassPath::Kafka4_4_0, &BROKERS);
@@ -213,7 +215,7 @@ fn from_3_9_with_sasl_between_nodes_to_kafka_4_4() {
 fn from_2_0_to_three_combined_kedge_nodes() {
     let mut subject = SecuredCluster::start(ClassPath::Kafka2_0_0);
     subject.cluster.stop_brokers();
-    subject.convert(&["--to", "kedge"]);
+    subject.convert(&["--to", "kedge"], &[]);
     let _nodes = subject.cluster.start_kedge(&BROKERS);
     subject.assert_converted();
 }
@@ -250,7 +252,7 @@ fn to_kedge_with_three_dedicated_controllers_and_without_a_lost_broker() {
     eventually(SOON, "the sessions expire", || cluster.run("export", 1, &options).success()).unwrap();
     let nodes = [&CONTROLLERS[..], &[1, 2]].concat();
     for id in &nodes {
-        cluster.run("adopt", *id, &[]).success().unwrap();
+        cluster.run("adopt", *id, &["--accept-loss"]).success().unwrap();
     }
     let mut processes = cluster.start_kedge(&nodes);
     cluster.assert_nothing_is_lost();

@@ -185,8 +185,9 @@ fn from_2_0_to_kafka_4_4_by_the_page_with_a_late_node() {
 #[test]
 fn from_2_8_after_a_kill_to_kafka_4_0() {
     let mut subject = SecuredCluster::start(ClassPath::Kafka2_8_2);
-    let leaders = |cluster: &OfflineCluster| -> Vec<Option<i32>> {
-        describe(&cluster.bootstrap(), TOPICS[0]).unwrap().iter().map(|partition| partition.leader).collect()
+    // Brokers list partitions in any order.
+    let leaders = |cluster: &OfflineCluster| -> std::collections::BTreeMap<i32, Option<i32>> {
+        describe(&cluster.bootstrap(), TOPICS[0]).unwrap().iter().map(|line| (line.partition, line.leader)).collect()
     };
     let before = leaders(&subject.cluster);
     subject.cluster.brokers.drain(..).for_each(|mut broker| broker.kill());

@@ -85,6 +85,11 @@ pub fn convert(properties: &Properties, node: Node<'_>) -> Result<Converted, Con
     Ok(file)
 }
 
+/// The beginning of the keys that apply to one listener.
+pub fn listener_prefix(listener_name: &str) -> String {
+    format!("listener.name.{}.", listener_name.to_ascii_lowercase())
+}
+
 impl Converted {
     /// The original file, with the keys of old Kafka versions translated.
     fn read(properties: &Properties) -> Result<Converted, ConfigError> {
@@ -152,14 +157,18 @@ impl Converted {
         self.set("node.id", node.node_id);
         self.remove("broker.id");
         if self.get("controller.quorum.voters").is_none() {
-            let voters: Vec<String> = node.voters.iter().map(|(id, address)| format!("{id}@{address}")).collect();
-            self.set("controller.quorum.voters", voters.join(","));
+            self.set_voters(node.voters);
         }
         if self.get("controller.listener.names").is_some() {
             return Ok(());
         }
         // Without that key, the broker reaches the quorum by plaintext.
         self.add_controller_listener_name(node.controller_listener_name, SecurityProtocol::Plaintext)
+    }
+
+    fn set_voters(&mut self, voters: &BTreeMap<i32, String>) {
+        let voters: Vec<String> = voters.iter().map(|(id, address)| format!("{id}@{address}")).collect();
+        self.set("controller.quorum.voters", voters.join(","));
     }
 
     fn add_controller_listener_name(&mut self, name: &str, protocol: SecurityProtocol) -> Result<(), ConfigError> {
@@ -202,7 +211,7 @@ impl Converted {
             }
         }
         for listener in listeners.iter().filter(|listener| listener.security_protocol.has_sasl()) {
-            let prefix = format!("listener.name.{}.", listener.name.to_ascii_lowercase());
+            let prefix = listener_prefix(&listener.name);
             let mechanisms = self.get(&format!("{prefix}{MECHANISMS}")).or(self.get(MECHANISMS)).unwrap_or_default();
             // A mechanism list that comes from a config provider may contain it.
             if mechanisms.contains("${") || list(mechanisms).iter().any(|it| it.eq_ignore_ascii_case("OAUTHBEARER")) {

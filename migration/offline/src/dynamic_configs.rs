@@ -4,7 +4,7 @@
 
 use std::collections::BTreeMap;
 
-use kedge_config::apache_4::ZooKeeperBroker;
+use kedge_config::apache_4::{ZooKeeperBroker, listener_prefix};
 use kedge_metadata_state::{BrokerId, Image, image::ConfigResourceType};
 use kedge_migration::{codes, readiness::Problem};
 
@@ -40,8 +40,7 @@ pub(crate) fn is_copied(key: &str) -> bool {
 
 /// The security settings of the broker's listeners that its file has otherwise, or lacks. The values are not shown.
 pub(crate) fn listener_security(configs: &BTreeMap<&str, &str>, broker: &ZooKeeperBroker) -> Problem {
-    let prefixes = broker.listeners.iter().map(|it| format!("listener.name.{}.", it.name.to_ascii_lowercase()));
-    let prefixes: Vec<String> = prefixes.collect();
+    let prefixes: Vec<String> = broker.listeners.iter().map(|it| listener_prefix(&it.name)).collect();
     let differing = configs.iter().filter(|(key, value)| {
         let setting = prefixes.iter().find_map(|prefix| key.strip_prefix(prefix.as_str())).unwrap_or(key);
         let is_security = setting.starts_with("ssl.") || setting.contains("sasl.");

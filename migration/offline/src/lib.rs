@@ -7,7 +7,8 @@
 //! Begin with `commands`, which has the steps of each command in order.
 //!
 //! - No I/O: `conversion` (the metadata that the cluster starts with), `verification` (its comparison with the second reader's
-//!   result), `bundle`, `lock` (the rules for the lock in ZooKeeper), `cluster_checks`, `node_checks`, `settings_checks` and `report`.
+//!   result), `bundle`, `lock` (the rules for the lock in ZooKeeper), `cluster_checks`, `node_checks`, `settings_checks`,
+//!   `dynamic_configs` and `report`.
 //! - I/O: `zookeeper`, `log_dirs` (reads a node's directories), `install` (changes and restores them), `journal` and `files`.
 
 mod bundle;

@@ -57,7 +57,7 @@ pub struct AdoptOptions {
     pub new_file: PathBuf,
     /// None for the broker whose file was given.
     pub controller: Option<DedicatedController>,
-    /// Missing in-sync replicas, and changes in ZooKeeper since the export, do not block.
+    /// Missing in-sync replicas, changes in ZooKeeper since the export, and an unclean shutdown do not block.
     pub accept_loss: bool,
 }
 

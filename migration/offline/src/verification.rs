@@ -2,7 +2,7 @@
 //!
 //! The comparison is that of `kedge migrate verify`. The second reader's result first gets the changes that a conversion must make.
 
-use kedge_metadata_state::Image;
+use kedge_metadata_state::{Image, image::PartitionImage};
 use kedge_migration::{
     codes,
     readiness::Problem,
@@ -14,8 +14,6 @@ use crate::{
     conversion::{convert_configs, initial_isr},
     options::ExportOptions,
 };
-
-const NO_LEADER: i32 = -1;
 
 /// The objects that differ, if any do. It shows no value.
 pub(crate) fn compare(mut tree: TreeSummary, converted: &Image, options: &ExportOptions) -> Option<Problem> {
@@ -44,7 +42,7 @@ fn apply_conversion(tree: &mut TreeSummary, converted: &Image, options: &ExportO
             let has_state = partition.leader_epoch >= 0;
             let isr = if has_state { &partition.isr } else { &partition.replicas };
             partition.isr = initial_isr(partition.leader, isr, &options.without_brokers);
-            partition.leader = NO_LEADER;
+            partition.leader = PartitionImage::NO_LEADER;
             partition.leader_epoch += 1;
         }
     }

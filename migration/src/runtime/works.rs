@@ -60,8 +60,7 @@ impl Worker {
             }
             Work::Confirm => Reply::Confirmed(quorum.confirm(self.kraft_epoch).await),
             Work::Seize { kraft_epoch, controller_epoch_zk_version } => {
-                let seized = mirror.seize(self.controller_id, kraft_epoch, controller_epoch_zk_version);
-                Reply::Claimed(seized.await)
+                Reply::Claimed(mirror.seize(self.controller_id, kraft_epoch, controller_epoch_zk_version).await)
             }
             Work::Adopt { kraft_epoch } => Reply::Claimed(mirror.adopt(self.controller_id, kraft_epoch).await),
             Work::Relist { claim } => Reply::Listed(mirror.barrier_and_relist(&claim).await.map(Listing::from)),

@@ -5,7 +5,7 @@
 
 use std::{collections::BTreeMap, path::PathBuf};
 
-use super::{Converted, MECHANISMS};
+use super::{Converted, MECHANISMS, listener_prefix};
 use crate::{
     ConfigError, KafkaConfig, ListenerConfig, Properties, SecurityProtocol,
     directories::KEYS as DIRECTORY_KEYS,
@@ -129,8 +129,7 @@ impl ZooKeeperBroker {
             file.add_controller_listener_name(name, self.controller_login.protocol)?;
             self.copy_inter_broker_security(&mut file);
         }
-        let voter_list: Vec<String> = voters.iter().map(|(id, address)| format!("{id}@{address}")).collect();
-        file.set("controller.quorum.voters", voter_list.join(","));
+        file.set_voters(voters);
         file.set("node.id", node_id);
         file.remove("broker.id");
 
@@ -166,14 +165,15 @@ impl ZooKeeperBroker {
     fn listeners_that_verify_tokens(&self) -> Vec<ListenerConfig> {
         let has_keys = self.values.values.keys().any(|key| key.ends_with("sasl.oauthbearer.jwks.endpoint.url"));
         let has_handler = |listener: &ListenerConfig| {
-            self.get(&format!("{}oauthbearer.sasl.server.callback.handler.class", prefix(&listener.name))).is_some()
+            self.get(&format!("{}oauthbearer.sasl.server.callback.handler.class", listener_prefix(&listener.name)))
+                .is_some()
         };
         self.listeners.iter().filter(|listener| has_keys && !has_handler(listener)).cloned().collect()
     }
 
     fn copy_inter_broker_security(&self, file: &mut Converted) {
-        let from = prefix(&self.inter_broker_listener);
-        let to = prefix(CONTROLLER_LISTENER);
+        let from = listener_prefix(&self.inter_broker_listener);
+        let to = listener_prefix(CONTROLLER_LISTENER);
         for (key, value) in file.values.clone() {
             if let Some(name) = key.strip_prefix(&from).filter(|name| is_security_key(name)) {
                 // The value may be a secret, so the change does not show it.
@@ -187,10 +187,6 @@ impl ZooKeeperBroker {
             file.set(&format!("{to}{MECHANISMS}"), mechanism);
         }
     }
-}
-
-fn prefix(listener_name: &str) -> String {
-    format!("listener.name.{}.", listener_name.to_ascii_lowercase())
 }
 
 /// Connection limits are meant for the broker's listener alone.

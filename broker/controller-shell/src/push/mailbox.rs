@@ -64,14 +64,14 @@ pub enum Mail {
 }
 
 impl Mailbox {
-    /// An empty mailbox. `is_sending` says that the worker begins with requests of its own.
-    pub fn new(image: Arc<Image>, is_sending: bool) -> Mailbox {
+    /// An empty mailbox of a broker that has accepted nothing yet.
+    pub fn new(image: Arc<Image>) -> Mailbox {
         let inbox = Inbox {
             image,
             requests: VecDeque::new(),
             states: 0,
             missed: None,
-            is_sending,
+            is_sending: false,
             has_caught_up: false,
             failure: None,
             partition_failure: None,
@@ -278,7 +278,7 @@ mod tests {
     #[tokio::test]
     async fn requests_come_in_order_until_there_are_too_many() {
         let image = Arc::new(Image::empty(Dialect::ZOOKEEPER));
-        let mailbox = Mailbox::new(image.clone(), false);
+        let mailbox = Mailbox::new(image.clone());
         mailbox.post(vec![told(Uuid::ONE, 1), told(Uuid::ONE, 2)], &image);
         assert_eq!(mailbox.next().await, Mail::Request(told(Uuid::ONE, 1)));
         assert_eq!(mailbox.next().await, Mail::Request(told(Uuid::ONE, 2)));
@@ -298,7 +298,7 @@ mod tests {
     #[test]
     fn a_broker_is_up_to_date_only_when_it_has_accepted_everything() {
         let image = Arc::new(Image::empty(Dialect::ZOOKEEPER));
-        let mailbox = Mailbox::new(image.clone(), true);
+        let mailbox = Mailbox::new(image.clone());
         assert_eq!(mailbox.progress(), PushProgress::default());
         mailbox.accepted();
         assert!(mailbox.progress().is_up_to_date);

@@ -94,6 +94,18 @@ pub struct PushConfig {
     pub request_timeout: Duration,
 }
 
+impl PushConfig {
+    /// This node as a ZooKeeper controller.
+    fn pusher(&self, controller_epoch: i32) -> Pusher {
+        Pusher {
+            controller_id: self.controller_id,
+            controller_epoch,
+            is_kraft_controller: false,
+            inter_broker_listener_name: self.inter_broker_listener_name.clone(),
+        }
+    }
+}
+
 /// Pushes what the controller commits. It is the controller runtime's [`CommitListener`] under ZooKeeper.
 pub struct BrokerPush {
     config: PushConfig,
@@ -152,12 +164,7 @@ impl BrokerPush {
 
 impl CommitListener for BrokerPush {
     fn activated(&self, controller_epoch: i32, image: &Arc<Image>, _position: Position) {
-        let pusher = Arc::new(Pusher {
-            controller_id: self.config.controller_id,
-            controller_epoch,
-            is_kraft_controller: false,
-            inter_broker_listener_name: self.config.inter_broker_listener_name.clone(),
-        });
+        let pusher = Arc::new(self.config.pusher(controller_epoch));
         let active = ActivePushes::begin(&self.config, &self.events, pusher, image);
         self.with_term(|term| *term = Some(active));
     }
@@ -226,7 +233,7 @@ impl ActivePushes {
                 continue;
             }
             info!(broker_id, broker_epoch, address, "[Controller] sending metadata to a broker");
-            let mailbox = Arc::new(Mailbox::new(image.clone(), first.is_some()));
+            let mailbox = Arc::new(Mailbox::new(image.clone()));
             let worker = Worker {
                 broker_id,
                 broker_epoch,

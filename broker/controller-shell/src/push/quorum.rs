@@ -47,12 +47,7 @@ impl QuorumPush {
         let mut term = self.term();
         let Some(term) = term.as_mut().filter(|term| term.kraft_epoch == kraft_epoch) else { return };
         info!(controller_epoch, "[Controller] sending metadata to the Apache Kafka brokers in ZooKeeper mode");
-        let pusher = Arc::new(Pusher {
-            controller_id: self.config.controller_id,
-            controller_epoch,
-            is_kraft_controller: true,
-            inter_broker_listener_name: self.config.inter_broker_listener_name.clone(),
-        });
+        let pusher = Arc::new(Pusher { is_kraft_controller: true, ..self.config.pusher(controller_epoch) });
         let plan = QuorumPlan::new(pusher.clone(), term.committed.clone());
         term.running = Some((plan, ActivePushes::begin(&self.config, &self.events, pusher, &term.committed)));
     }

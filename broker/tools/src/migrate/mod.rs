@@ -211,10 +211,7 @@ pub fn main(command: &MigrateCommand, crash_point: fn(&str)) -> ExitCode {
             return ExitCode::FAILURE;
         }
     };
-    let done = match command {
-        MigrateCommand::Offline(command) => runtime.block_on(offline::run(command, crash_point, &mut out)),
-        other => runtime.block_on(run(other, &mut out)),
-    };
+    let done = runtime.block_on(run(command, crash_point, &mut out));
     match (done, out.flush()) {
         (Ok(code), Ok(())) => ExitCode::from(code),
         (Ok(_), Err(_)) => ExitCode::FAILURE,
@@ -227,7 +224,7 @@ pub fn main(command: &MigrateCommand, crash_point: fn(&str)) -> ExitCode {
 }
 
 /// Runs a command and returns its exit code; an error means that nobody could be asked.
-async fn run(command: &MigrateCommand, out: &mut impl Write) -> Result<u8, ToolError> {
+async fn run(command: &MigrateCommand, crash_point: fn(&str), out: &mut impl Write) -> Result<u8, ToolError> {
     match command {
         MigrateCommand::Preflight(args) => preflight::run(args, out).await,
         MigrateCommand::Census(args) => census::run(args, out).await,
@@ -239,7 +236,7 @@ async fn run(command: &MigrateCommand, out: &mut impl Write) -> Result<u8, ToolE
         MigrateCommand::Hold(args) => order::hold(args, out).await,
         MigrateCommand::Resume(args) => order::resume(args, out).await,
         MigrateCommand::Acknowledge(args) => order::acknowledge(args, out).await,
-        MigrateCommand::Offline(command) => offline::run(command, |_| (), out).await,
+        MigrateCommand::Offline(command) => offline::run(command, crash_point, out).await,
     }
 }
 

@@ -328,10 +328,8 @@ fn screen(report: &Report) -> String {
         (scanned.delegation_tokens, "tokens"),
         (scanned.reassignments, "reassignments"),
     ];
-    let counts: Vec<String> =
-        counts.iter().map(|(count, what)| format!("{} {what}", view::thousands(*count))).collect();
     let elapsed = view::span(i64::try_from(scanned.elapsed_ms).unwrap_or(i64::MAX));
-    text.push_str(&view::wrapped("scanned  ", &format!("{} · in {elapsed}, read-only", counts.join(" · "))));
+    text.push_str(&view::wrapped("scanned  ", &format!("{} · in {elapsed}, read-only", view::counts(&counts))));
     let is_kraft = report.problems.iter().any(|problem| problem.code == codes::QUORUM_STATE_NONE.to_string());
     text.push_str(&match &report.state {
         Some(Word::Zk) if is_kraft => {

@@ -141,7 +141,7 @@ async fn kedge_migrate(node: &FakeNode, words: &str) -> (u8, String) {
     let words = format!("kedge {words} --bootstrap-controller {}", node.address);
     let cli = Cli::try_parse_from(words.split(' ')).unwrap_or_else(|error| panic!("{error}"));
     let mut out = Vec::new();
-    let code = match run(&cli.command, &mut out).await {
+    let code = match run(&cli.command, |_| (), &mut out).await {
         Ok(code) => code,
         Err(error) => panic!("{error}"),
     };
@@ -334,7 +334,7 @@ async fn an_unknown_outcome_is_an_error_that_says_that_the_order_may_be_given_ag
     let node = FakeNode::active(&["dual"], reply).await;
     let words = format!("kedge rollback --execute --cluster {CLUSTER} --bootstrap-controller {}", node.address);
     let cli = Cli::try_parse_from(words.split(' ')).expect("words");
-    let error = run(&cli.command, &mut Vec::new()).await.expect_err("nobody knows");
+    let error = run(&cli.command, |_| (), &mut Vec::new()).await.expect_err("nobody knows");
     assert!(
         error.to_string().contains("is unknown") && error.to_string().contains("safe to run the command again"),
         "{error}"
@@ -365,10 +365,10 @@ async fn the_active_controller_is_found_from_any_other() {
 #[tokio::test(start_paused = true)]
 async fn nobody_to_ask_is_an_error_that_says_so() {
     let cli = Cli::try_parse_from(["kedge", "status", "--bootstrap-controller", "127.0.0.1:1"]).expect("words");
-    let error = run(&cli.command, &mut Vec::new()).await.expect_err("nobody listens");
+    let error = run(&cli.command, |_| (), &mut Vec::new()).await.expect_err("nobody listens");
     assert!(error.to_string().starts_with("no active controller answers: 127.0.0.1:1: "), "{error}");
     let cli = Cli::try_parse_from(["kedge", "status"]).expect("words");
-    let error = run(&cli.command, &mut Vec::new()).await.expect_err("where?");
+    let error = run(&cli.command, |_| (), &mut Vec::new()).await.expect_err("where?");
     assert!(error.to_string().contains("--bootstrap-controller"), "{error}");
 }
 
@@ -402,7 +402,7 @@ async fn verify_shows_the_proof_and_ends_with_its_verdict() {
     let words = format!("verify --json {}", file.display());
     let cli = format!("kedge {words} --bootstrap-controller {}", node.address);
     let cli = Cli::try_parse_from(cli.split(' ')).expect("words");
-    assert_eq!(run(&cli.command, &mut Vec::new()).await.expect("asked"), 0);
+    assert_eq!(run(&cli.command, |_| (), &mut Vec::new()).await.expect("asked"), 0);
     assert!(std::fs::read_to_string(file).expect("written").contains("\"verdict\": \"equal\""));
 
     let reply = NodeReply::Refused { problems: vec![problem(codes::NOT_COMPARABLE, "ZooKeeper does not answer")] };

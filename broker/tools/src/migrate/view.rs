@@ -85,6 +85,12 @@ pub fn problem(problem: &ProblemView) -> String {
     problem_of(command, problem)
 }
 
+/// Such as `12 topics · 1,200 partitions`.
+pub fn counts(counts: &[(usize, &str)]) -> String {
+    let counts: Vec<String> = counts.iter().map(|(count, what)| format!("{} {what}", thousands(*count))).collect();
+    counts.join(" · ")
+}
+
 /// `command` lists all places of the problem.
 fn problem_of(command: &str, problem: &ProblemView) -> String {
     let count = if problem.count > 1 { format!(" ({})", thousands(problem.count)) } else { String::new() };

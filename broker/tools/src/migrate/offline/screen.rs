@@ -52,7 +52,7 @@ fn program(target: Target) -> &'static str {
 }
 
 fn metadata(counts: &Counts) -> String {
-    let counts = [
+    view::counts(&[
         (counts.topics, "topics"),
         (counts.partitions, "partitions"),
         (counts.configs, "configs"),
@@ -60,8 +60,7 @@ fn metadata(counts: &Counts) -> String {
         (counts.quotas, "quotas"),
         (counts.scram_credentials, "SCRAM users"),
         (counts.delegation_tokens, "tokens"),
-    ];
-    counts.map(|(count, what)| format!("{} {what}", thousands(count))).join(" · ")
+    ])
 }
 
 fn verified(client: ZooKeeperClient) -> &'static str {

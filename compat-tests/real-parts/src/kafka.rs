@@ -273,7 +273,8 @@ impl KafkaConfig {
     pub fn format_storage(self, cluster_id: &str) -> Result<KafkaConfig, PartsError> {
         let file = self.write()?.display().to_string();
         let tool = JavaTool::storage(&self.site).of_version(self.version);
-        tool.args(["format", "-t", cluster_id, "-c", &file]).run()?.success()?;
+        // In one word, because an ID from ZooKeeper may begin with a hyphen.
+        tool.args(["format", &format!("--cluster-id={cluster_id}"), "-c", &file]).run()?.success()?;
         Ok(self)
     }
 

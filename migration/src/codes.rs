@@ -295,7 +295,7 @@ codes! {
          dual-write mode. The two copies are kept equal only in that mode.",
         "Check the reason shown, then run the command again.";
     pub(crate) ZOOKEEPER_SILENT 611 Block, "ZooKeeper does not answer",
-        "Both rollback and finalize must compare the quorum's metadata with ZooKeeper first.",
+        "A rollback, a finalization and an undo must all read ZooKeeper first.",
         "Start ZooKeeper, or find out why the active controller cannot reach it. Then run the command again.";
     pub(crate) CONTROLLER_EPOCH_TOO_LOW 612 Block, "the ZooKeeper controller has an outdated controller epoch",
         "ZooKeeper lost data or was restored during the rollback, and a broker was elected controller there. \
@@ -307,6 +307,40 @@ codes! {
          acting on outdated partition leadership.",
         "Restart these brokers one at a time with the properties file that they had before KRaft mode, on Kedge or \
          on Apache Kafka 3.7 to 3.9. Alternatively, stop them and pass --without-broker ID.";
+    pub(crate) UNDO_ZOOKEEPER_OCCUPIED 614 Block, "ZooKeeper holds metadata that an undo must not overwrite",
+        "An undo writes only to a ZooKeeper that is empty, or that this quorum has kept locked since it finalized the \
+         migration.",
+        "Check the address and its chroot, or name an unused chroot. If the undo has begun, run kedge migrate undo \
+         --cancel first.";
+    pub(crate) UNDO_FEATURES_ENABLED 615 Block, "features that ZooKeeper mode does not support",
+        "These features were enabled after the finalization. Consumers that use the consumer group protocol would \
+         stop after a rollback.",
+        "Move such consumers to group.protocol=classic, then run kafka-features.sh disable --feature NAME. If the \
+         undo has begun, run kedge migrate undo --cancel first.";
+    pub(crate) UNDO_NODES_UNFIT 616 Block, "nodes that cannot take part in an undo",
+        "Every controller, and every running broker without process.roles, must connect to ZooKeeper again. The \
+         ACLs must be stored in that same ZooKeeper.",
+        "Start or upgrade these nodes, or remove the setting shown and restart them. For a broker that has just \
+         stopped, wait until it is fenced.";
+    pub(crate) UNDO_METADATA_REJECTED 617 Block, "metadata that cannot be written to ZooKeeper",
+        "After the finalization, the quorum accepted names, sizes or passwords that ZooKeeper cannot store.",
+        "Delete or shrink this metadata. For a password, set password.encoder.secret on every node and restart it.";
+    pub(crate) UNDO_RESTART_NEEDED 618 Warn, "brokers that need a restart before a rollback",
+        "These brokers run in KRaft mode. They keep working after the undo, but cannot follow a ZooKeeper controller.",
+        "After the undo, restart them one at a time with the properties file that they had before KRaft mode and \
+         the new zookeeper.connect, on Kedge or on Apache Kafka 3.7 to 3.9.";
+    pub(crate) UNDO_ZOOKEEPER_EMPTY 619 Warn, "znodes that an undo does not restore in an empty ZooKeeper",
+        "The metadata log has neither the offsets of ZooKeeper-based consumers nor the counter for generated broker \
+         IDs, nor the znodes of other applications.",
+        "Set broker.id on every broker that you add later. If the former ZooKeeper still exists, check that the \
+         address has its chroot.";
+    pub(crate) UNDO_OLD_VERSIONS_GONE 620 Warn, "Apache Kafka versions that cannot run on these brokers again",
+        "Since the finalization, the brokers may have written data that Apache Kafka before 3.7 cannot read. The undo \
+         deletes their kedge.apache.release config.",
+        "If you return to Apache Kafka after the rollback, use version 3.7 to 3.9.";
+    pub(crate) UNDO_ROLLBACK_LOSES 621 Warn, "metadata that a rollback after the undo would lose",
+        "ZooKeeper has no place for this metadata. The quorum keeps it until the rollback.",
+        "Remove the metadata, or pass --accept-loss to kedge migrate rollback.";
     pub ARM_REFUSED 701 Block, "a broker rejected the migration settings",
         "The broker belongs to another cluster, is configured for another quorum, received an invalid list of \
          voters, or could not save the settings.",
@@ -531,7 +565,7 @@ const SECTIONS: [&str; 9] = [
     "The KRaft quorum",
     "Pending operations, security and settings",
     "During the migration",
-    "Rollback and finalization",
+    "Rollback, finalization and undo",
     "Rejected requests",
     "Handover to Apache Kafka 4",
     "Offline conversion",

@@ -12,6 +12,7 @@ use kedge_metadata_state::{
     apache_4::{self, READ_ONLY_RETENTION, SEGMENT_SIZE_KEYS},
     image::{BrokerRegistration, CORDONED_LOG_DIRS, ConfigResource, ConfigResourceType, Endpoint, ZkMigrationState},
     metadata_version::GROUP_VERSION_FEATURE,
+    undo,
 };
 use serde::{Deserialize, Serialize};
 
@@ -131,7 +132,7 @@ pub fn blocking_problems(image: &Image) -> Vec<ProblemView> {
 pub fn metadata_problems(image: &Image) -> Vec<Problem> {
     let is_finished =
         image.features.zk_migration_state == ZkMigrationState::PostMigration || is_created_in_kraft(image);
-    let unfinished = (!is_finished).then(|| "the cluster".to_owned());
+    let unfinished = (!is_finished || undo::is_in_progress(image)).then(|| "the cluster".to_owned());
     let mut configs: BTreeMap<Code, Vec<String>> = BTreeMap::new();
     for (resource, values) in &image.configs.by_resource {
         let Some(owner) = name_of(resource) else { continue };

@@ -12,6 +12,7 @@
 //! - [`reconcile`]: computes the records for the initial copy, for dual-write and for repairs.
 //! - [`verify`]: compares the metadata in ZooKeeper with the quorum's.
 //! - [`rollback`]: what a rollback requires, and what it would lose.
+//! - [`undo`]: the same for the undo of a finalized migration.
 //! - [`switch`]: which metadata source a broker starts with, and whether it can safely switch to the other.
 //! - [`handover`]: the checks of `kedge handover check`, before Apache Kafka 4 replaces Kedge.
 //! - [`node_api`]: the requests that Kedge's nodes and tools send each other.
@@ -29,4 +30,5 @@ pub mod rollback;
 pub mod runtime;
 pub mod state;
 pub mod switch;
+pub mod undo;
 pub mod verify;

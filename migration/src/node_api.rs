@@ -315,6 +315,12 @@ pub struct NodeDescription {
     /// It is a broker with `process.roles` set.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_kraft_only: bool,
+    /// It can connect to ZooKeeper again after `kedge migrate undo`. Older versions omit it.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub supports_undo: bool,
+    /// `zookeeper.connect` in a controller's properties file.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub zookeeper_connect: Option<String>,
     /// Changes of the metadata source since the process started.
     pub source_switches: u64,
     /// Offset of the last record of the quorum's log that it has read, −1 before the first. Under ZooKeeper none is applied.
@@ -376,6 +382,9 @@ pub struct MigrationStatus {
     /// Why ZooKeeper does not answer the active controller; none if it does, or is not asked any more.
     #[serde(default)]
     pub zookeeper_silence: Option<String>,
+    /// The ZooKeeper that the last `kedge migrate undo` named; none if there was no undo since the last finalization.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub undo_zookeeper: Option<String>,
     /// The ZooKeeper controller epoch of the claim.
     pub zk_controller_epoch: Option<i32>,
     /// Leader epoch of the quorum.
@@ -496,6 +505,7 @@ mod tests {
             foreign_writes: ForeignWrites::default(),
             mirror_lag: Some(0),
             zookeeper_silence: None,
+            undo_zookeeper: None,
             zk_controller_epoch: Some(7),
             kraft_epoch: 2,
             log_end_offset: 9,

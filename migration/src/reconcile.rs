@@ -16,6 +16,7 @@ use kedge_metadata_state::{
         ZkMigrationStateRecord,
     },
     sidecar::{MigrationFacts, SidecarImage},
+    undo,
 };
 use kedge_metadata_store::{MirrorPlan, PartitionPad};
 
@@ -108,6 +109,8 @@ pub fn copy(raft: &Image, tree: &Image, facts_after: MigrationFacts) -> Result<C
     let begin = BeginTransactionRecord { name: Some(TRANSACTION_NAME.to_owned()) };
     let mut records = vec![MetadataRecord::BeginTransaction(begin).into()];
     records.extend(content);
+    // The brokers are on the ZooKeeper that is being copied, which may have moved since the undo.
+    records.extend(undo::zookeeper_connect_deletion(raft));
     let end: [Record; 3] = [
         zk_migration_state(ZkMigrationState::Migration),
         SidecarRecord::Migration(facts_after).into(),
@@ -422,6 +425,7 @@ pub(crate) mod tests {
             foreign_writes: Default::default(),
             has_copied: false,
             highest_zk_controller_epoch: None,
+            undo: None,
         }
     }
 

@@ -20,11 +20,16 @@
 //!  any commit ──> Settling ──> resume     │ too long, or different: Abandoning ──> Dual              v            │
 //!                                         └──────────────^        ClosingAhead ─> ClosingDrain <─> ClosingProof ───┘
 //!                                                                     Final <── Finalizing <───────┘ equal
+//!
+//!         undo                             ZooKeeper is up to date
+//! Final ────────> OrderingUndo ──> Undoing ───────────────────────> Reopening ──> Dual
+//!   ^                                 │ undo --cancel
+//!   └───────────── CancelingUndo <────┘
 //! ```
 
 use std::{fmt, str::FromStr};
 
-use kedge_metadata_state::{Image, image::ZkMigrationState, sidecar::MigrationPhase};
+use kedge_metadata_state::{Image, image::ZkMigrationState, sidecar::MigrationPhase, undo};
 use serde::{Deserialize, Deserializer, Serialize, Serializer, de::Error as _};
 
 /// What the driver of this process is doing.
@@ -80,6 +85,14 @@ pub enum DriverState {
     Finalizing,
     /// The mirror is closed.
     Final,
+    /// Commits the start of an undo.
+    OrderingUndo,
+    /// Claims the ZooKeeper that the undo names, and writes the metadata to it. The log still says POST_MIGRATION.
+    Undoing,
+    /// Commits MIGRATION.
+    Reopening,
+    /// Commits the end of an undo that the operator has canceled.
+    CancelingUndo,
 }
 
 use DriverState::*;
@@ -109,9 +122,13 @@ pub const MOVES: &[(DriverState, &[DriverState])] = &[
     (ClosingDrain, &[ClosingProof, Dual]),
     (ClosingProof, &[Finalizing, ClosingDrain, Dual]),
     (Finalizing, &[Final, Settling]),
-    (Final, &[]),
-    (Standby, &[Prepared, Joining, Seizing, Dual, ReadingAhead, HandingOver, Final]),
-    (Settling, &[Prepared, Joining, Seizing, Dual, ReadingAhead, HandingOver, Final]),
+    (Final, &[OrderingUndo]),
+    (OrderingUndo, &[Undoing, Settling]),
+    (Undoing, &[Reopening, CancelingUndo]),
+    (Reopening, &[Dual, Settling]),
+    (CancelingUndo, &[Final, Settling]),
+    (Standby, &[Prepared, Joining, Seizing, Dual, ReadingAhead, HandingOver, Final, Undoing]),
+    (Settling, &[Prepared, Joining, Seizing, Dual, ReadingAhead, HandingOver, Final, Undoing]),
 ];
 
 impl DriverState {
@@ -176,6 +193,10 @@ impl DriverState {
             ClosingProof => "comparing ZooKeeper with the quorum before finalizing",
             Finalizing => "finalizing the migration",
             Final => "the migration is finalized",
+            OrderingUndo => "recording the start of the undo in the metadata log",
+            Undoing => "writing the metadata to ZooKeeper for the undo",
+            Reopening => "returning to dual-write",
+            CancelingUndo => "canceling the undo",
         }
     }
 
@@ -190,13 +211,20 @@ impl DriverState {
             GoingBack | ReadingAhead | Draining | Evening | Padding | Proving | Returning | HandingOver | Ending => {
                 Word::RollingBack
             }
-            Final => Word::Final,
+            Final | OrderingUndo => Word::Final,
+            Undoing | Reopening | CancelingUndo => Word::Undoing,
         }
     }
 }
 
 /// Where a new leader goes on, by what the quorum agreed on. None if the two contradict each other.
-pub fn resumed(phase: Option<MigrationPhase>, zk_migration_state: ZkMigrationState) -> Option<DriverState> {
+pub fn resumed(image: &Image) -> Option<DriverState> {
+    let phase = image.sidecar.migration.as_ref().map(|facts| facts.phase);
+    let state = resumed_in(phase, image.features.zk_migration_state)?;
+    Some(if state == Final && undo::is_in_progress(image) { Undoing } else { state })
+}
+
+fn resumed_in(phase: Option<MigrationPhase>, zk_migration_state: ZkMigrationState) -> Option<DriverState> {
     use MigrationPhase as P;
     use ZkMigrationState as Z;
     match (phase, zk_migration_state) {
@@ -244,6 +272,8 @@ pub enum Word {
     Blocked(String),
     /// On the way back to `prepared`.
     RollingBack,
+    /// On the way from `final` to `dual`.
+    Undoing,
 }
 
 impl fmt::Display for Word {
@@ -261,7 +291,16 @@ impl FromStr for Word {
     type Err = String;
 
     fn from_str(text: &str) -> Result<Word, String> {
-        let bare = [Word::Zk, Word::Prepared, Word::Joining, Word::Copying, Word::Dual, Word::Final, Word::RollingBack];
+        let bare = [
+            Word::Zk,
+            Word::Prepared,
+            Word::Joining,
+            Word::Copying,
+            Word::Dual,
+            Word::Final,
+            Word::RollingBack,
+            Word::Undoing,
+        ];
         let why = |name: &str| Some(text.strip_prefix(name)?.strip_prefix('(')?.strip_suffix(')')?.to_owned());
         bare.into_iter()
             .find(|word| word.name() == text)
@@ -296,15 +335,17 @@ impl Word {
             Word::Holding(_) => "holding",
             Word::Blocked(_) => "blocked",
             Word::RollingBack => "rolling-back",
+            Word::Undoing => "undoing",
         }
     }
 
-    /// Exit code of `kedge migrate status --exit-code`: 0 moving, 10 holding, 11 blocked, 12 rolling back, 20 done.
+    /// Exit code of `kedge migrate status --exit-code`: 0 moving, 10 holding, 11 blocked, 12 rolling back, 13 undoing, 20 done.
     pub fn exit_code(&self) -> i32 {
         match self {
             Word::Holding(_) => 10,
             Word::Blocked(_) => 11,
             Word::RollingBack => 12,
+            Word::Undoing => 13,
             Word::Final => 20,
             Word::Zk | Word::Prepared | Word::Joining | Word::Copying | Word::Dual => 0,
         }
@@ -333,7 +374,7 @@ mod tests {
         let mut shown = String::new();
         for zk_state in states {
             for phase in &phases {
-                if let Some(state) = resumed(*phase, zk_state) {
+                if let Some(state) = resumed_in(*phase, zk_state) {
                     assert_eq!(Standby.move_to(state), state);
                     shown.push_str(&format!("{zk_state:?} {phase:?} -> {state:?}\n"));
                 }
@@ -361,7 +402,9 @@ mod tests {
 
     #[test]
     fn a_word_is_read_as_it_is_written() {
-        for text in ["zk", "prepared", "joining", "copying", "dual", "final", "rolling-back", "blocked(KM205)"] {
+        for text in
+            ["zk", "prepared", "joining", "copying", "dual", "final", "rolling-back", "undoing", "blocked(KM205)"]
+        {
             assert_eq!(text.parse::<Word>().map(|word| word.to_string()), Ok(text.to_owned()));
         }
         assert_eq!("holding(until (at least) 9)".parse(), Ok(Word::Holding("until (at least) 9".to_owned())));

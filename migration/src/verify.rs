@@ -120,6 +120,7 @@ pub fn summarize(image: &Image) -> TreeSummary {
     for (resource, config) in &image.configs.by_resource {
         let side = match resource.resource_type {
             ConfigResourceType::Topic => &mut summary.topic_configs,
+            ConfigResourceType::Broker if kedge_metadata_state::undo::is_internal(resource) => continue,
             ConfigResourceType::Broker => &mut summary.broker_configs,
             // ZooKeeper has no place for these; `rollback::losses` lists them.
             ConfigResourceType::ClientMetrics | ConfigResourceType::Group => continue,

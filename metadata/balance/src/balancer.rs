@@ -5,7 +5,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use kedge_metadata_state::{
     BrokerId, Image, TimestampMs, TopicIdPartition,
-    image::{PartitionImage, ZkMigrationState, topics::Placed},
+    image::{PartitionImage, topics::Placed},
+    undo,
 };
 
 use crate::{
@@ -243,7 +244,7 @@ impl Balancer {
 
     /// Why nothing may begin now.
     fn wait(&self, image: &Image, is_gone: impl Fn(&BrokerId) -> bool) -> Option<Wait> {
-        if matches!(image.features.zk_migration_state, ZkMigrationState::Migration | ZkMigrationState::PreMigration) {
+        if undo::is_migration_open(image) {
             return Some(Wait::Migration);
         }
         let named = |(at, topic, _): Placed<'_>| Named::new(topic, at);

@@ -171,9 +171,9 @@ pub fn delete_acls(
     }
 }
 
-type Pattern<'a> = (i8, i8, &'a str);
+pub(crate) type Pattern<'a> = (i8, i8, &'a str);
 
-fn pattern(acl: &AccessControlEntryRecord) -> Pattern<'_> {
+pub(crate) fn pattern(acl: &AccessControlEntryRecord) -> Pattern<'_> {
     (acl.resource_type, acl.pattern_type, &acl.resource_name)
 }
 

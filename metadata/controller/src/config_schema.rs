@@ -270,7 +270,8 @@ pub fn is_of_store(name: &str) -> bool {
     of_listener(name).is_some_and(|key| STORE_CONFIGS.contains(&key))
 }
 
-pub(crate) fn is_password(name: &str) -> bool {
+/// Whether the value of this broker config is a password.
+pub fn is_password(name: &str) -> bool {
     PASSWORDS.iter().any(|password| name.ends_with(password))
 }
 

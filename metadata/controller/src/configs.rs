@@ -4,8 +4,9 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use kedge_metadata_state::{
     Authority, BrokerId, ErrorCode, Image, apache_4,
-    image::{ConfigMap, ConfigResource, ConfigResourceType, ZkMigrationState},
+    image::{ConfigMap, ConfigResource, ConfigResourceType},
     records::ConfigRecord,
+    undo,
 };
 
 use crate::{
@@ -211,8 +212,7 @@ fn alter_resource(
 
 /// The quorum's log takes them as they are, as Kafka's does. The tree does not, whether it rules or is mirrored.
 fn can_keep_passwords(Context { image, settings, .. }: &Context<'_>) -> bool {
-    let is_mirrored = image.features.zk_migration_state == ZkMigrationState::Migration;
-    settings.has_password_encoder_secret || (image.dialect.authority == Authority::KRaft && !is_mirrored)
+    settings.has_password_encoder_secret || (image.dialect.authority == Authority::KRaft && !undo::is_mirrored(image))
 }
 
 /// Checks that a thread count is at most halved or doubled; other configs pass. `file` has the broker's static configs if they are known.

@@ -7,6 +7,7 @@ use kedge_metadata_state::{
     records::{
         BeginTransactionRecord, EndTransactionRecord, FeatureLevelRecord, MetadataRecord, ZkMigrationStateRecord,
     },
+    undo,
 };
 
 use crate::{ApiError, ApiResult, Context, Decision, DecisionUnit, Subject, group_configs};
@@ -117,7 +118,7 @@ fn check_update(context: &Context<'_>, voters: &[BrokerId], update: &FeatureUpda
     if new_level > present && upgrade_type != UpgradeType::Upgrade {
         return Err(format!("the current level is {present}, so this is not a downgrade"));
     }
-    if matches!(image.features.zk_migration_state, ZkMigrationState::PreMigration | ZkMigrationState::Migration) {
+    if undo::is_migration_open(image) {
         return Err("a migration from ZooKeeper is in progress".to_owned());
     }
     // Level 0 admits Apache Kafka 3.9, which does not know group configs.

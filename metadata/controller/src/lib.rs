@@ -49,12 +49,12 @@ pub mod rebalance;
 pub mod scram_users;
 pub mod settings;
 pub mod topics;
+pub mod zookeeper_limits;
 
 mod assignment;
 mod cluster_view;
 mod partition_change;
 mod topic_name;
-mod zookeeper_limits;
 
 use kedge_metadata_state::{Image, TimestampMs};
 

@@ -3,7 +3,7 @@
 //! Soft state: never in the log, rebuilt at activation, when every broker gets a fresh session. Whether a broker is
 //! fenced is not kept here; that is in the image.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use kedge_metadata_state::{BrokerId, Image, TimestampMs};
 
@@ -14,6 +14,7 @@ use crate::Settings;
 pub struct Liveness {
     session_timeout_ms: TimestampMs,
     brokers: BTreeMap<BrokerId, Contact>,
+    in_zookeeper: BTreeSet<BrokerId>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq)]
@@ -41,7 +42,7 @@ impl Liveness {
             has_stopped_cleanly: false,
         };
         let brokers = image.cluster.brokers.keys().map(|broker_id| (*broker_id, fresh)).collect();
-        Liveness { session_timeout_ms, brokers }
+        Liveness { session_timeout_ms, brokers, in_zookeeper: BTreeSet::new() }
     }
 
     /// The same where the controller's own node has a broker too. Both are one process: if it registered as another incarnation, that
@@ -54,6 +55,15 @@ impl Liveness {
             contact.last_contact_ms = TimestampMs::MIN;
         }
         self
+    }
+
+    /// These brokers have a znode in the ZooKeeper that the quorum writes to. It matters only after an undo.
+    pub fn set_in_zookeeper(&mut self, broker_ids: BTreeSet<BrokerId>) {
+        self.in_zookeeper = broker_ids;
+    }
+
+    pub(crate) fn is_in_zookeeper(&self, broker_id: BrokerId) -> bool {
+        self.in_zookeeper.contains(&broker_id)
     }
 
     /// A broker registered, its record being at this offset. A new incarnation starts from nothing; an amendment keeps

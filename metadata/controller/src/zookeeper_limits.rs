@@ -10,15 +10,16 @@ use std::collections::BTreeMap;
 use kedge_metadata_state::{
     Authority, BrokerId, ErrorCode, Image, PartitionId, TopicId,
     acl::{Operation, Permission},
-    image::{PartitionImage, TopicImage, ZkMigrationState},
+    image::{PartitionImage, TopicImage},
     records::{
         AccessControlEntryRecord, DelegationTokenRecord, PartitionChangeRecord, PartitionRecord,
         UserScramCredentialRecord,
     },
+    undo,
 };
 
 use crate::{
-    ApiError, ApiResult, config_schema,
+    ApiError, ApiResult, acls, config_schema,
     limits::{ZNODE_CONTENT_BYTES_MAX, ZNODE_NAME_BYTES_MAX},
 };
 
@@ -27,8 +28,42 @@ const PASSWORD_OVERHEAD_BYTES: usize = 1024;
 
 /// Whether ZooKeeper holds or mirrors the metadata.
 pub(crate) fn apply_to(image: &Image) -> bool {
-    image.dialect.authority == Authority::ZooKeeper
-        || matches!(image.features.zk_migration_state, ZkMigrationState::PreMigration | ZkMigrationState::Migration)
+    image.dialect.authority == Authority::ZooKeeper || undo::is_migration_open(image)
+}
+
+/// The existing metadata that exceeds these limits, one line each. A finalized cluster has accepted it without a check.
+pub fn violations(image: &Image) -> Vec<String> {
+    let mut found = Vec::new();
+    let mut check = |kind: &str, name: &str, result: ApiResult<()>| {
+        found.extend(result.err().map(|error| format!("{kind} {name:.255}: {}", error.message.unwrap_or_default())));
+    };
+    for topic in image.topics.by_id.values() {
+        check("topic", &topic.name, check_size("The replica assignment of this topic", 0, topic_bytes(topic)));
+    }
+    for (resource, configs) in &image.configs.by_resource {
+        let entries = configs.iter().map(|(name, value)| (name.as_str(), value.as_str()));
+        check("configs of", &resource.resource_name, check_configs([], entries));
+    }
+    let mut acls: BTreeMap<_, Vec<_>> = BTreeMap::new();
+    for acl in image.security.acls.values() {
+        acls.entry(acls::pattern(acl)).or_default().push(acl);
+    }
+    for ((_, _, name), acls) in acls {
+        check("ACLs of", name, check_name(name).and_then(|()| check_acls(&acls)));
+    }
+    for ((user, _), credential) in &image.security.scram {
+        check("user", user, check_entity_name(user).and_then(|()| check_credentials([credential].into_iter())));
+    }
+    for (entity, _) in image.security.client_quotas.keys() {
+        for name in entity.iter().filter_map(|(_, name)| name.as_deref()) {
+            check("quota of", name, check_entity_name(name));
+        }
+    }
+    for token in image.security.delegation_tokens.values() {
+        check("delegation token of", &token.owner, check_token(token));
+    }
+    found.dedup();
+    found
 }
 
 /// Checks a name that is used in a path as it is (ZooKeeper's `PathUtils.validatePath`).

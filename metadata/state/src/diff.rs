@@ -29,6 +29,7 @@ use crate::{
             write_topic, zk_migration_state_record,
         },
     },
+    undo,
 };
 
 /// Which classes of facts two images are compared by.
@@ -37,8 +38,8 @@ pub enum DiffScope {
     /// Everything.
     All,
     /// What both authorities hold: everything but the *local class* (registrations, fences, feature levels,
-    /// ZkMigrationState and migration facts, directories, ELR, partition epochs), which is never copied, mirrored or
-    /// compared. A partition that differs otherwise takes over the target's partition epoch, and keeps its own
+    /// ZkMigrationState, migration facts, an undo's address, directories, ELR, partition epochs), which is never copied,
+    /// mirrored or compared. A partition that differs otherwise takes over the target's partition epoch, and keeps its own
     /// directories and ELR. An ACL is what it says, whatever its id.
     Shared,
 }
@@ -224,6 +225,10 @@ impl Plan<'_> {
         }
         for item in before.diff(&to.configs.by_resource) {
             match item {
+                DiffItem::Add(resource, _)
+                | DiffItem::Update { new: (resource, _), .. }
+                | DiffItem::Remove(resource, _)
+                    if self.scope == DiffScope::Shared && undo::is_internal(resource) => {}
                 DiffItem::Add(resource, config) => {
                     let mut records = Vec::new();
                     write_config(resource, config, &mut records);

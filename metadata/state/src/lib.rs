@@ -9,6 +9,7 @@
 //! - [`diff`]: computes the records that turn one image into another. The migration uses it to copy, repair and verify.
 //! - [`acl`]: the types that describe an ACL.
 //! - [`oldest_peer_version`]: the oldest Apache Kafka version that may read the data.
+//! - [`undo`]: what the metadata says about the undo of a finalized migration.
 //! - [`loader`]: turns committed batches into complete metadata transactions.
 //!
 //! This crate does not depend on ZooKeeper or Raft. Where the two modes behave differently, [`dialect::Dialect`] holds the difference
@@ -25,6 +26,7 @@ pub mod metadata_version;
 pub mod oldest_peer_version;
 pub mod record;
 pub mod sidecar;
+pub mod undo;
 
 pub use delta::{Delta, ReplayError, Touched};
 pub use dialect::{Authority, BrokerEpoch, Dialect};

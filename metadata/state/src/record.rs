@@ -198,6 +198,7 @@ fn display_sidecar(record: &SidecarRecord, f: &mut fmt::Formatter<'_>) -> fmt::R
         }
         SidecarRecord::Migration(facts) => {
             write!(f, "Migration(generation {}, {:?})", facts.generation, facts.phase)?;
+            facts.undo.iter().filter(|undo| undo.is_in_progress).try_for_each(|_| f.write_str(" undoing"))?;
             facts.blocked.iter().try_for_each(|code| write!(f, " blocked({code})"))
         }
     }

@@ -3,7 +3,7 @@
 //! They travel beside the Kafka records of a Raft entry and of a snapshot, are applied and snapshotted like records, and
 //! produce no byte of `__cluster_metadata`: an unknown record type would stop an Apache observer.
 
-use std::{fmt, sync::Arc};
+use std::{collections::BTreeSet, fmt, sync::Arc};
 
 use imbl::ordset::DiffItem;
 use serde::{Deserialize, Serialize};
@@ -92,6 +92,28 @@ pub struct MigrationFacts {
     /// higher one, even if ZooKeeper was restored from an older backup. None before the first copy, and if an older version wrote this.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub highest_zk_controller_epoch: Option<i32>,
+    /// The last undo since the last finalization. While it is in progress, the phase is still [`MigrationPhase::Final`].
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub undo: Option<Box<UndoFacts>>,
+}
+
+/// The last undo. It is kept until the next finalization, because the properties files may still name another ZooKeeper.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct UndoFacts {
+    /// The ZooKeeper that the operator named.
+    pub zookeeper_connect: String,
+    /// The values of `zookeeper.connect` that the controllers had then.
+    pub replaced: BTreeSet<String>,
+    /// ZooKeeper is being brought up to date, and the migration is still finalized.
+    pub is_in_progress: bool,
+}
+
+impl UndoFacts {
+    /// The ZooKeeper of a controller with this `zookeeper.connect`. A value that the operator has set since the undo has precedence.
+    pub fn connect_for<'a>(&'a self, configured: Option<&'a str>) -> &'a str {
+        let changed = configured.filter(|configured| !self.is_in_progress && !self.replaced.contains(*configured));
+        changed.unwrap_or(&self.zookeeper_connect)
+    }
 }
 
 /// What somebody else did to a znode.

@@ -223,6 +223,17 @@ pub struct Claim {
     pub controller_id: BrokerId,
 }
 
+/// Who claims an empty ZooKeeper.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Claimant {
+    /// The active controller.
+    pub controller_id: BrokerId,
+    /// Its leader epoch.
+    pub kraft_epoch: KRaftEpoch,
+    /// The first value of `/controller_epoch`.
+    pub zk_controller_epoch: i32,
+}
+
 /// Content of `/migration` (Kafka's ZkMigrationLeadershipState).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Progress {
@@ -265,6 +276,8 @@ pub struct UncarriedCounts {
 /// A quick look at who rules the tree.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct TreeControl {
+    /// The ID in `/cluster/id`, or why it cannot be decoded; none if the znode does not exist.
+    pub cluster_id: Option<String>,
     /// `/controller`.
     pub controller: ControllerZnode,
     /// `/controller_epoch`; none if there is none.
@@ -336,8 +349,15 @@ pub struct PartitionPad {
 /// The ZooKeeper side of a move, in a session of its own that the first call opens.
 #[async_trait]
 pub trait Mirror: Send + Sync {
-    /// Reads `/controller`, `/controller_epoch`, `/migration` and the brokers' IDs.
+    /// Reads `/cluster/id`, `/controller`, `/controller_epoch`, `/migration` and the brokers' IDs.
     async fn inspect(&self) -> Result<TreeControl, LoadError>;
+
+    /// The path of a znode that holds Kafka metadata; none if there is no such znode.
+    async fn find_metadata(&self) -> Result<Option<String>, LoadError>;
+
+    /// Creates `/cluster/id`, `/controller_epoch` and the quorum's `/controller` in one multi, so that no broker can see the cluster's
+    /// ID without the claim. [`ClaimError::Refused`] if [`Self::find_metadata`] finds anything, or if the servers run ZooKeeper 3.4.
+    async fn initialize(&self, cluster_id: &str, claimant: Claimant) -> Result<(), ClaimError>;
 
     /// Reads the tree while the old controller still rules.
     async fn stage(&self) -> Result<TreeListing, LoadError>;

@@ -164,6 +164,11 @@ impl Membership {
         self.is_in_zookeeper = true;
     }
 
+    /// The process has ended its session: the migration is finalized, or an undo has named another ZooKeeper.
+    pub fn on_left_zookeeper(&mut self) {
+        self.is_in_zookeeper = false;
+    }
+
     /// What to tell the quorum next.
     pub fn quorum_step(&self) -> QuorumStep {
         if self.first_registration.is_some() {

@@ -23,6 +23,7 @@ mod executor;
 pub mod follow;
 mod followed;
 mod foreign;
+mod initialize;
 pub mod member;
 pub mod mirror;
 pub mod model_client;

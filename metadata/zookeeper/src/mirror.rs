@@ -1,6 +1,10 @@
 //! [`ZooKeeperMirror`]: the tree under a quorum, from the staging read to the last pad (`docs/decisions/0004-the-switch.md`).
 
-use std::{collections::BTreeMap, sync::Arc, time::Duration};
+use std::{
+    collections::{BTreeMap, VecDeque},
+    sync::Arc,
+    time::Duration,
+};
 
 use async_trait::async_trait;
 use kedge_metadata_state::{
@@ -9,8 +13,8 @@ use kedge_metadata_state::{
     image::{Endpoint, TopicImage},
 };
 use kedge_metadata_store::{
-    BadContent, Claim, ClaimError, CommitError, Held, KRaftEpoch, LoadError, MigrationZnode, Mirror, MirrorPlan,
-    Outcome, PartitionPad, Position, Progress, TreeControl, TreeListing,
+    BadContent, Claim, ClaimError, Claimant, CommitError, Held, KRaftEpoch, LoadError, MigrationZnode, Mirror,
+    MirrorPlan, Outcome, PartitionPad, Position, Progress, TreeControl, TreeListing,
 };
 use tokio::sync::Mutex;
 
@@ -19,6 +23,7 @@ use crate::{
     follow::FollowedConnector,
     followed::Followed,
     foreign::{ForeignWatch, FormerMark},
+    initialize,
     member::create_top_level,
     plan::{PlanError, PlanInput, PlanMode, plan, schedule},
     reader::Reader,
@@ -33,6 +38,9 @@ use crate::{
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(20);
 /// How often a write is planned again on a tree that somebody else changed, and a claim run again.
 const ATTEMPTS_MAX: usize = 5;
+
+/// Most writes of padding that are planned at once. After an undo into an empty ZooKeeper, millions may be needed.
+const PAD_WRITES_MAX: usize = 50_000;
 
 /// What the quorum's log holds from an offset on; none if it does not reach back to there, or that is too much to look at.
 pub type LogSince = Arc<dyn Fn(i64) -> Option<Vec<Record>> + Send + Sync>;
@@ -151,6 +159,23 @@ fn first_oversized<'a>(before: &Image, records: &'a [Record], shadow: &Tree, cla
     records.get(counts.partition_point(fits))
 }
 
+/// Takes partitions from `pending` until their padding needs [`PAD_WRITES_MAX`] writes, and returns the writes by `state` znode.
+fn next_pads(shadow: &Tree, pending: &mut VecDeque<(&String, &PartitionPad)>) -> BTreeMap<String, Vec<Op>> {
+    let mut lanes = BTreeMap::new();
+    let mut writes = 0;
+    while writes < PAD_WRITES_MAX
+        && let Some((path, partition)) = pending.pop_front()
+    {
+        let Some(node) = shadow.get(path) else { continue };
+        let sets: Vec<Op> = (node.stat.zk_version..partition.partition_epoch)
+            .map(|zk_version| Op::set(path.clone(), node.data.clone(), Some(zk_version)))
+            .collect();
+        writes += sets.len();
+        lanes.insert(path.clone(), sets);
+    }
+    lanes
+}
+
 fn decode(state: &mut State) -> Result<TreeListing, LoadError> {
     let mut read = state.tree.decode();
     add_topics_without_id(&mut read);
@@ -216,6 +241,20 @@ impl Mirror for ZooKeeperMirror {
         let mut state = self.state.lock().await;
         let zk = self.session(&mut state).await?;
         inspect(&zk).await
+    }
+
+    async fn find_metadata(&self) -> Result<Option<String>, LoadError> {
+        let mut state = self.state.lock().await;
+        let zk = self.session(&mut state).await?;
+        Ok(initialize::find_metadata(&zk).await?)
+    }
+
+    async fn initialize(&self, cluster_id: &str, claimant: Claimant) -> Result<(), ClaimError> {
+        let mut state = self.state.lock().await;
+        let zk = self.session(&mut state).await.map_err(claim_error)?;
+        // A claim here may get the same dataVersion as one in the ZooKeeper that was read before.
+        state.foreign.forget();
+        initialize::initialize(&zk, cluster_id, claimant).await
     }
 
     async fn stage(&self) -> Result<TreeListing, LoadError> {
@@ -430,22 +469,19 @@ impl Mirror for ZooKeeperMirror {
         let mut reader = Reader { zk: &zk, armed: None };
         let read = reader.read_paths(&mut state.tree.shadow, &paths).await;
         read.map_err(|error| CommitError::Unavailable(error.to_string()))?;
-        let mut lanes = BTreeMap::new();
-        for (partition, (path, _)) in partitions.iter().zip(&paths) {
-            let Some(node) = state.tree.shadow.get(path) else { continue };
-            let sets = (node.stat.zk_version..partition.partition_epoch)
-                .map(|zk_version| Op::set(path.clone(), node.data.clone(), Some(zk_version)));
-            lanes.insert(path.clone(), sets.collect());
+        let mut pending: VecDeque<_> = paths.iter().map(|(path, _)| path).zip(&partitions).collect();
+        while !pending.is_empty() {
+            let lanes = next_pads(&state.tree.shadow, &mut pending);
+            let planned = schedule(lanes).expect("what a znode holds can be written to it again");
+            self.run(&mut state, claim, planned).await.map_err(|failure| match failure {
+                (ExecuteError::Fenced, _) => CommitError::Fenced,
+                (ExecuteError::Unavailable(cause), false) => CommitError::Unavailable(cause),
+                (ExecuteError::Unavailable(cause) | ExecuteError::Unknown(cause) | ExecuteError::Stale(cause), _) => {
+                    CommitError::Unknown { from_unit: 0, cause }
+                }
+            })?;
         }
-        let planned = schedule(lanes).expect("what a znode holds can be written to it again");
-        match self.run(&mut state, claim, planned).await {
-            Ok(()) => Ok(()),
-            Err((ExecuteError::Fenced, _)) => Err(CommitError::Fenced),
-            Err((ExecuteError::Unavailable(cause), false)) => Err(CommitError::Unavailable(cause)),
-            Err((ExecuteError::Unavailable(cause) | ExecuteError::Unknown(cause) | ExecuteError::Stale(cause), _)) => {
-                Err(CommitError::Unknown { from_unit: 0, cause })
-            }
-        }
+        Ok(())
     }
 
     async fn release(&self, highest_stamp: Option<i32>, controller_epoch_zk_version: i32) -> Result<(), ClaimError> {
@@ -476,7 +512,7 @@ fn is_fenced(error: &MultiError) -> bool {
     error.failed_op == Some(0) && matches!(error.error, ZkError::BadVersion | ZkError::NoNode)
 }
 
-fn claim_error(error: ZkError) -> ClaimError {
+pub(crate) fn claim_error(error: ZkError) -> ClaimError {
     match error {
         ZkError::Refused(_) => ClaimError::Refused(error.to_string()),
         _ => ClaimError::Unavailable(error.to_string()),
@@ -504,14 +540,17 @@ async fn inspect(zk: &Arc<dyn Zk>) -> Result<TreeControl, LoadError> {
     let mut tree = read_control(zk).await?;
     let mut reader = Reader { zk, armed: None };
     let names = reader.list(znodes::BROKER_IDS).await?;
-    let paths: Vec<_> = names.iter().map(|name| (format!("{}/{name}", znodes::BROKER_IDS), false)).collect();
+    let brokers = names.iter().map(|name| format!("{}/{name}", znodes::BROKER_IDS));
+    let paths: Vec<_> = brokers.chain([znodes::CLUSTER_ID.to_owned()]).map(|path| (path, false)).collect();
     reader.read_paths(&mut tree, &paths).await?;
     let at = |path: &'static str| move |problem| LoadError::Bad(vec![BadContent { place: path.to_owned(), problem }]);
     let controller_epoch = tree.get(znodes::CONTROLLER_EPOCH).map(|node| znodes::decode_controller_epoch(&node.data));
     let broker = |name: &String| name.parse().map(|broker_id| (broker_id, listeners(&tree, broker_id)));
     let brokers: Result<BTreeMap<BrokerId, Vec<Endpoint>>, std::num::ParseIntError> =
         names.iter().map(broker).collect();
+    let cluster_id = tree.get(znodes::CLUSTER_ID).map(|node| znodes::decode_cluster_id(&node.data));
     Ok(TreeControl {
+        cluster_id: cluster_id.map(|decoded| decoded.unwrap_or_else(|problem| format!("({problem})"))),
         controller: tree::read_controller(&tree).map_err(at(znodes::CONTROLLER))?,
         controller_epoch: controller_epoch.transpose().map_err(at(znodes::CONTROLLER_EPOCH))?,
         controller_epoch_zk_version: tree.zk_version(znodes::CONTROLLER_EPOCH),

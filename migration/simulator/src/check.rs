@@ -1,6 +1,10 @@
 //! What may never be.
 
-use kedge_metadata_state::{BrokerId, Image, TopicIdPartition, image::PartitionImage};
+use kedge_metadata_state::{
+    BrokerId, Delta, Image, TopicIdPartition,
+    image::{ConfigsImage, PartitionImage},
+    undo,
+};
 use kedge_migration::reconcile::repair;
 
 /// In each of these one process writes, and no other.
@@ -46,11 +50,18 @@ pub fn lost(before: &Image, now: &Image) -> Option<String> {
     if now.topics.by_id.len() != before.topics.by_id.len() {
         return Some("a topic came back".to_owned());
     }
-    if now.configs != before.configs {
+    if now.configs != before.configs && client_configs(now) != client_configs(before) {
         return Some(format!("configs changed from {:?} to {:?}", before.configs, now.configs));
     }
     (now.next_producer_id < before.next_producer_id)
         .then(|| format!("the next producer id fell from {} to {}", before.next_producer_id, now.next_producer_id))
+}
+
+/// The configs without the one that an undo sets by itself.
+fn client_configs(image: &Image) -> ConfigsImage {
+    let mut delta = Delta::new(image);
+    delta.replay(&undo::zookeeper_connect_record(None)).expect("a config can always be deleted");
+    delta.apply().0.configs
 }
 
 /// With lag 0 both stores say the same.

@@ -1,9 +1,13 @@
-//! What the readiness check finds of the brokers, in the random simulation and in the model check.
+//! What the checks before a migration and before an undo find, in the random simulation and in the model check.
 
 use std::collections::BTreeMap;
 
 use kedge_metadata_state::BrokerId;
-use kedge_migration::{decide::Fleet, readiness::BrokerFindings};
+use kedge_migration::{
+    decide::Fleet,
+    readiness::BrokerFindings,
+    undo::{Destination, UndoFindings},
+};
 
 /// Every broker that answers is a Kedge of this version.
 pub(crate) fn broker_findings(fleet: &Fleet) -> BTreeMap<BrokerId, BrokerFindings> {
@@ -17,4 +21,10 @@ pub(crate) fn broker_findings(fleet: &Fleet) -> BTreeMap<BrokerId, BrokerFinding
         (*broker_id, findings)
     });
     brokers.collect()
+}
+
+/// No node and no metadata is in the way.
+pub(crate) fn undo_findings(destination: Destination) -> Box<UndoFindings> {
+    let nodes = BTreeMap::new;
+    Box::new(UndoFindings { destination, brokers: nodes(), controllers: nodes(), rejected_metadata: Vec::new() })
 }

@@ -1,5 +1,5 @@
 //! A deterministic simulation of the migration. A cluster migrates from ZooKeeper to KRaft, rolls back, migrates again and is
-//! finalized, while faults are injected. A run uses one thread, one random seed and a simulated clock.
+//! finalized, while faults are injected. Other runs undo the finalization. A run uses one thread, one random seed and a simulated clock.
 //!
 //! Start with [`world`], which runs the simulation, and [`check`], which lists the invariants.
 //!
@@ -28,4 +28,4 @@ pub mod random;
 pub mod world;
 
 pub use kedge_metadata_store::planted::PlantedBug;
-pub use world::{Failure, run, run_with_apache_brokers, run_with_partitions, run_with_restart};
+pub use world::{Failure, run, run_with_apache_brokers, run_with_partitions, run_with_restart, run_with_undo};

@@ -21,7 +21,7 @@ pub struct Quorum {
     pub image_at_copy_end: Image,
     /// Leader epochs and where each starts.
     pub epochs: Vec<(i32, i64)>,
-    /// The image when the move was closed: what the tree was left with.
+    /// The image when the move was last closed: what the tree was left with.
     pub image_at_close: Option<Image>,
     /// The leader.
     pub leader: BrokerId,
@@ -144,7 +144,7 @@ impl Quorum {
         if !self.rules() && after.rules() {
             after.image_at_copy_end = after.image.clone();
         }
-        if after.state() == ZkMigrationState::PostMigration && after.image_at_close.is_none() {
+        if after.state() == ZkMigrationState::PostMigration && self.state() != after.state() {
             after.image_at_close = Some(after.image.clone());
         }
         // Shared by every copy of this value: only what is committed goes there.

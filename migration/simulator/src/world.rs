@@ -53,6 +53,7 @@ mod change;
 mod controllers;
 mod network;
 mod pushes;
+mod undo;
 mod work;
 
 use apache::ApacheBroker;
@@ -60,6 +61,7 @@ use brokers::Broker;
 use controllers::Controller;
 use network::Network;
 use pushes::{LateRequest, Pushes};
+pub use undo::run_with_undo;
 
 const CONTROLLERS: [BrokerId; 3] = [100, 101, 102];
 const BROKERS: [BrokerId; 3] = [1, 2, 3];
@@ -130,6 +132,8 @@ struct World {
     /// First producer id that nobody was given.
     producer_ids_given: i64,
     highest_controller_epoch: i32,
+    /// The highest controller epoch that a broker has had, in any ZooKeeper.
+    highest_broker_controller_epoch: i32,
     topics_made: usize,
     works_done: usize,
     zombie_blocks: usize,
@@ -206,6 +210,7 @@ impl World {
             let _ = zookeeper.outside_write(&[Op::create(path, "")]);
         }
         let claim = [
+            Op::create(znodes::CLUSTER_ID, znodes::encode_cluster_id(CLUSTER_ID)),
             Op::create(znodes::CONTROLLER_EPOCH, znodes::encode_controller_epoch(1)),
             Op::create_ephemeral(znodes::CONTROLLER, znodes::encode_controller(BROKERS[0], 0, -1)),
         ];
@@ -242,6 +247,7 @@ impl World {
             writers: BTreeMap::new(),
             producer_ids_given: 0,
             highest_controller_epoch: 0,
+            highest_broker_controller_epoch: 0,
             topics_made: 0,
             works_done: 0,
             zombie_blocks: 0,
@@ -363,8 +369,8 @@ impl World {
 
     fn controller_epoch(&self) -> i32 {
         let tree = self.raw_tree();
-        let node = tree.get(znodes::CONTROLLER_EPOCH).expect("never deleted");
-        znodes::decode_controller_epoch(&node.data).expect("a number")
+        let node = tree.get(znodes::CONTROLLER_EPOCH);
+        node.map_or(0, |node| znodes::decode_controller_epoch(&node.data).expect("a number"))
     }
 
     /// A broker rules by the tree.
@@ -394,6 +400,8 @@ impl World {
         };
         if is_reached {
             self.goals.pop_front();
+        } else if let Some(order @ Order::Undo { .. }) = self.goals.front().cloned() {
+            self.operate_undo(order);
         } else if let Some(order) = self.goals.front().cloned() {
             if order == Order::Finalize && state == DriverState::Dual {
                 self.restart_one_in_kraft_mode();
@@ -498,6 +506,12 @@ impl World {
             return Err(format!("/controller_epoch fell to {controller_epoch}"));
         }
         self.highest_controller_epoch = controller_epoch;
+        if self.zookeeper_rules() {
+            if controller_epoch < self.highest_broker_controller_epoch {
+                return Err(format!("a broker is the controller in the outdated epoch {controller_epoch}"));
+            }
+            self.highest_broker_controller_epoch = controller_epoch;
+        }
         self.check_foreign_writes()?;
         let active_controller = self.active_image();
         if let Some(problem) = check::lost(&self.agreed, &active_controller) {

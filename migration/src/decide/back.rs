@@ -87,6 +87,7 @@ impl Driver {
                 self.begin_rollback(&order);
                 self.state_order = Some((order_number, "rolling back"));
             }
+            Final => self.refuse(order_number, vec![wrong_state("the state is final; run kedge migrate undo first")]),
             _ => self.refuse(order_number, vec![wrong_state(&format!("the state is {}", self.status().word))]),
         }
     }

@@ -83,7 +83,10 @@ impl Driver {
                 self.commit_and_go(DriverState::Finalizing, Some(state), |facts| {
                     facts.phase = MigrationPhase::Final;
                     facts.blocked = None;
+                    facts.undo = None;
                 });
+                let deletion = kedge_metadata_state::undo::zookeeper_connect_deletion(self.latest());
+                self.to_commit[0].extend(deletion);
             }
             // A change that was in flight when the freeze began has been committed since the drain.
             _ if !self.mirror.is_drained() && self.finalize.proofs_failed + 1 < PROOFS_FAILED_MAX => {

@@ -4,7 +4,7 @@ use std::{collections::BTreeSet, fmt, sync::Arc};
 
 use kedge_metadata_state::{BrokerId, Image, Record, sidecar::ForeignWrite};
 use kedge_metadata_store::{
-    Claim, ClaimError, CommitError, CommitReply, ControllerZnode, KRaftEpoch, LoadError, MirrorPlan, Outcome,
+    Claim, ClaimError, Claimant, CommitError, CommitReply, ControllerZnode, KRaftEpoch, LoadError, MirrorPlan, Outcome,
     PartitionPad, Progress, TreeListing,
 };
 use serde::{Deserialize, Serialize};
@@ -14,6 +14,7 @@ use crate::{
     readiness::{Findings, MigrationZnode, Problem, UncarriedCounts},
     reconcile::{CanHold, LogPosition},
     rollback::RollbackOrder,
+    undo::{ClusterIdZnode, UndoFindings},
     verify::Verdict,
 };
 
@@ -63,6 +64,13 @@ pub enum Order {
     Rollback(RollbackOrder),
     /// `kedge migrate finalize`.
     Finalize,
+    /// `kedge migrate undo`.
+    Undo {
+        /// The ZooKeeper to write to.
+        zookeeper_connect: String,
+    },
+    /// `kedge migrate undo --cancel`.
+    CancelUndo,
     /// Do not pass the next gate.
     Hold {
         /// Why.
@@ -94,6 +102,8 @@ impl fmt::Display for Order {
                 successor.map_or(Ok(()), |successor| write!(f, ", with broker {successor} as the successor"))
             }
             Order::Finalize => f.write_str("finalize"),
+            Order::Undo { zookeeper_connect } => write!(f, "undo, with ZooKeeper at {zookeeper_connect}"),
+            Order::CancelUndo => f.write_str("cancel the undo"),
             Order::Hold { reason } => write!(f, "hold: {reason}"),
             Order::Resume => f.write_str("resume"),
             Order::Acknowledge => f.write_str("acknowledge"),
@@ -114,6 +124,8 @@ pub struct Loaded {
 /// A quick look at who rules the tree.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Inspection {
+    /// `/cluster/id`.
+    pub cluster_id: ClusterIdZnode,
     /// `/controller`.
     pub controller: ControllerZnode,
     /// The value of `/controller_epoch`; none if there is none.
@@ -197,6 +209,10 @@ pub enum Reply {
     HandedOver(Result<(), ClaimError>),
     /// To [`Work::Release`].
     Released(Result<(), ClaimError>),
+    /// To [`Work::CheckUndo`].
+    UndoChecked(Box<UndoFindings>),
+    /// To [`Work::Initialize`].
+    Initialized(Result<(), ClaimError>),
 }
 
 /// Names one work, so that a late reply is not taken for that of another.
@@ -247,7 +263,7 @@ pub enum Event {
 pub enum Work {
     /// Reads the whole tree while its controller still rules.
     Stage,
-    /// Reads `/controller`, `/controller_epoch` and `/migration`.
+    /// Reads `/cluster/id`, `/controller`, `/controller_epoch` and `/migration`.
     Inspect,
     /// Asks a majority whether this node still leads. The question is put after the work is given.
     Confirm,
@@ -323,6 +339,13 @@ pub enum Work {
     },
     /// Waits briefly for the pushes that are under way, and asks which brokers have accepted all of them.
     ListPushes,
+    /// Asks every node, and reads this ZooKeeper, before an undo. Changes nothing.
+    CheckUndo {
+        /// The ZooKeeper that the operator named.
+        zookeeper_connect: String,
+    },
+    /// Creates the cluster and the quorum's claim in an empty ZooKeeper.
+    Initialize(Claimant),
 }
 
 impl Reply {
@@ -336,12 +359,12 @@ impl Reply {
             Reply::Applied(reply) => reply.is_err(),
             Reply::Marked(reply) => reply.is_err(),
             Reply::Padded(reply) => reply.is_err(),
-            Reply::HandedOver(reply) | Reply::Released(reply) => reply.is_err(),
+            Reply::HandedOver(reply) | Reply::Released(reply) | Reply::Initialized(reply) => reply.is_err(),
             Reply::Verified(verdict, _) => *verdict == Verdict::NotComparable,
             Reply::ReadAhead(read) => read.is_err(),
             Reply::Commit(reply) => *reply != CommitReply::Committed,
             Reply::Loaded(loaded) => loaded.is_none(),
-            Reply::Confirmed(_) | Reply::PushesListed(_) => false,
+            Reply::Confirmed(_) | Reply::PushesListed(_) | Reply::UndoChecked(_) => false,
         }
     }
 }

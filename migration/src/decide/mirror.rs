@@ -21,6 +21,8 @@ const RECORD_CHARS_MAX: usize = 300;
 pub(super) enum ClaimStep {
     #[default]
     Inspect,
+    /// In an undo: ZooKeeper has no cluster yet.
+    Initialize,
     Confirm {
         controller_epoch_zk_version: i32,
     },
@@ -54,6 +56,7 @@ impl Driver {
         self.claiming.may_have_sent |= matches!(self.claiming.step, ClaimStep::Seize { .. });
         self.send_zk(match self.claiming.step {
             ClaimStep::Inspect => Work::Inspect,
+            ClaimStep::Initialize => self.initialization(),
             ClaimStep::Confirm { .. } => Work::Confirm,
             ClaimStep::Seize { controller_epoch_zk_version } => {
                 Work::Seize { kraft_epoch, controller_epoch_zk_version }
@@ -68,6 +71,9 @@ impl Driver {
         };
         if self.state == DriverState::HandingOver {
             return self.hand_over_inspected(&inspection);
+        }
+        if self.state == DriverState::Undoing && !self.is_destination_own(&inspection) {
+            return;
         }
         let stale = match &inspection.migration {
             MigrationZnode::Absent | MigrationZnode::Empty => None,

@@ -5,7 +5,7 @@
 //! but [`Event::Elected`].
 //!
 //! - [`mod@messages`]: events and actions. [`mod@forward`]: Fwd0 to Fwd3. [`mod@mirror`]: claim, Fwd4 and the mirror. [`mod@back`]: Back1 to Back7.
-//!   [`mod@ahead`]: what of the way back is done before the freeze. [`mod@finalize`]: the end.
+//!   [`mod@ahead`]: what of the way back is done before the freeze. [`mod@finalize`]: the end. [`mod@undo`]: from there back to `dual`.
 //!   [`mod@pushes`]: metadata for Apache Kafka brokers in migration mode. [`mod@status`]: what an operator sees.
 //!
 //! **What the shell owes.** It runs the [`Work`] of each kind in the order it was given, one at a time, also when the
@@ -28,6 +28,7 @@ mod pushes;
 mod status;
 #[cfg(test)]
 mod tests;
+mod undo;
 
 use std::{collections::VecDeque, sync::Arc};
 
@@ -44,6 +45,7 @@ pub use status::Status;
 
 use self::{
     ahead::Ahead, back::RollbackState, finalize::FinalizeState, forward::HandBack, mirror::ClaimState, pushes::Pushes,
+    undo::UndoCommand,
 };
 use crate::{
     codes,
@@ -109,6 +111,7 @@ pub struct Driver {
     wake_at: Option<TimestampMs>,
     rollback: RollbackState,
     finalize: FinalizeState,
+    undo_command: Option<UndoCommand>,
     pushes: Pushes,
     actions: Vec<Action>,
     now: TimestampMs,
@@ -148,6 +151,7 @@ impl Driver {
             wake_at: None,
             rollback: RollbackState::default(),
             finalize: FinalizeState::default(),
+            undo_command: None,
             pushes: Pushes::default(),
             actions: Vec::new(),
             now: 0,
@@ -215,7 +219,8 @@ impl Driver {
         let sent = self.log_work.map(|(_, log_work)| self.orders_of(log_work)).unwrap_or_default();
         let of_state = self.state_order.take().map(|(order_number, _)| order_number);
         let queued = std::mem::take(&mut self.orders).into_iter().map(|(order_number, _)| order_number);
-        let kept = of_state.into_iter().chain(self.finalize.order.take()).chain(queued);
+        let of_undo = self.undo_command.take().map(|command| command.order_number);
+        let kept = of_state.into_iter().chain(self.finalize.order.take()).chain(of_undo).chain(queued);
         let unknown = sent.into_iter().map(|order_number| (order_number, Answer::Unknown));
         for (order_number, answer) in
             unknown.chain(kept.map(|order_number| (order_number, Answer::NotActive))).collect::<Vec<_>>()
@@ -228,7 +233,7 @@ impl Driver {
     fn resume(&mut self, loaded: Loaded) {
         self.mirror.offer(loaded.image, loaded.at);
         let phase = self.latest().sidecar.migration.as_ref().map(|facts| facts.phase);
-        match resumed(phase, self.latest().features.zk_migration_state) {
+        match resumed(self.latest()) {
             Some(DriverState::Standby) => {
                 self.state = DriverState::Standby;
                 self.waiting = Some(CREATED_IN_KRAFT.to_owned());
@@ -316,8 +321,10 @@ impl Driver {
                     self.send_log(LogWork::Reload, Work::Reload);
                 }
             }
+            Final => self.pump_undo_checks(),
+            Undoing => self.pump_undoing(),
             Standby | Prepared | Ordering | Committing | GoingBack | Returning | Ending | Abandoning | Finalizing
-            | Final => {}
+            | OrderingUndo | Reopening | CancelingUndo => {}
         }
     }
 
@@ -349,6 +356,8 @@ impl Driver {
             Reply::PushesListed(up_to_date) => self.rollback.up_to_date_brokers = Some(up_to_date),
             Reply::HandedOver(result) => self.handed_over(result),
             Reply::Released(result) => self.released(result),
+            Reply::UndoChecked(findings) => self.undo_checked(&findings),
+            Reply::Initialized(result) => self.initialized(result),
             Reply::Commit(_) | Reply::Loaded(_) => panic!("a reply of the log came for a work of ZooKeeper"),
         }
     }
@@ -407,8 +416,9 @@ impl Driver {
             GoingBack | Returning => HandingOver,
             Evening => Draining,
             Ending => Prepared,
-            Abandoning => Dual,
-            Finalizing => Final,
+            Abandoning | Reopening => Dual,
+            Finalizing | CancelingUndo => Final,
+            OrderingUndo => Undoing,
             state => panic!("{state:?} commits nothing"),
         };
         self.go(next);
@@ -448,6 +458,7 @@ impl Driver {
             foreign_writes: ForeignWrites::default(),
             has_copied: false,
             highest_zk_controller_epoch: None,
+            undo: None,
         })
     }
 
@@ -568,6 +579,8 @@ impl Driver {
                 Order::Start { without_brokers } => self.order_start(order_number, &without_brokers),
                 Order::Rollback(order) => self.order_rollback(order_number, order),
                 Order::Finalize => self.order_finalize(order_number),
+                Order::Undo { zookeeper_connect } => self.order_undo(order_number, zookeeper_connect),
+                Order::CancelUndo => self.order_cancel_undo(order_number),
                 Order::Hold { reason } => self.commit_facts(Some(order_number), |facts| facts.holding = Some(reason)),
                 Order::Acknowledge if self.facts().foreign_writes.unacknowledged == 0 => {
                     self.accept(order_number, "there are no external writes to acknowledge");

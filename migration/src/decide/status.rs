@@ -31,6 +31,8 @@ pub struct Status {
     pub mirror_lag: Option<i64>,
     /// Offset of the log that the tree is known to have reached.
     pub mirrored_offset: Option<i64>,
+    /// The ZooKeeper that the last undo named.
+    pub undo_zookeeper: Option<String>,
     /// The ZooKeeper controller epoch of the claim.
     pub zk_controller_epoch: Option<i32>,
     /// Dead brokers that the operator accepted: nobody waits for them.
@@ -71,6 +73,7 @@ impl Driver {
             rollback_pending: self.rollback_pending(),
             mirror_lag: self.mirror.lag(),
             mirrored_offset: self.mirror.mirrored_offset(),
+            undo_zookeeper: facts.undo.map(|undo| undo.zookeeper_connect),
             zk_controller_epoch: self.claim.as_ref().map(|claim| claim.zk_controller_epoch),
             brokers_switched: (switched, self.fleet.brokers.len() - left_behind.len()),
             left_behind,
@@ -108,7 +111,10 @@ impl Driver {
     /// While nobody may decide, and before that, whoever waits is told for what.
     fn work_awaited(&self) -> Option<String> {
         let is_long = self.state.is_frozen()
-            || matches!(self.state, DriverState::ReadingAhead | DriverState::ClosingAhead | DriverState::Ordering);
+            || matches!(
+                self.state,
+                DriverState::ReadingAhead | DriverState::ClosingAhead | DriverState::Ordering | DriverState::Undoing
+            );
         is_long.then(|| self.state.doing().to_owned())
     }
 

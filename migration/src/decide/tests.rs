@@ -5,6 +5,7 @@ mod foreign;
 mod late_requests;
 mod orders;
 mod restored;
+mod undo;
 mod world;
 
 use std::collections::BTreeSet;

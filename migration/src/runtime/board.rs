@@ -175,6 +175,7 @@ impl Board {
             foreign_writes: self.status.foreign_writes.clone(),
             mirror_lag: self.status.mirror_lag,
             zookeeper_silence: self.fleet.zookeeper_silence.clone().filter(|_| self.is_active),
+            undo_zookeeper: self.status.undo_zookeeper.clone(),
             zk_controller_epoch: self.status.zk_controller_epoch,
             kraft_epoch: node.kraft_epoch,
             log_end_offset: node.log_end_offset,
@@ -214,7 +215,7 @@ pub(super) struct NodeFacts {
 /// nothing is driven here.
 pub fn idle_status(image: &Image, node: IdleNode) -> MigrationStatus {
     let facts = image.sidecar.migration.clone();
-    let state = resumed(facts.as_ref().map(|facts| facts.phase), image.features.zk_migration_state);
+    let state = resumed(image);
     let word = state.map_or(Word::Zk, DriverState::word);
     let waiting = match word {
         Word::Zk if is_created_in_kraft(image) => CREATED_IN_KRAFT,
@@ -244,6 +245,7 @@ pub fn idle_status(image: &Image, node: IdleNode) -> MigrationStatus {
         foreign_writes: facts.map_or_else(ForeignWrites::default, |facts| facts.foreign_writes),
         mirror_lag: None,
         zookeeper_silence: None,
+        undo_zookeeper: None,
         zk_controller_epoch: None,
         kraft_epoch: node.kraft_epoch,
         log_end_offset: node.log_end_offset,

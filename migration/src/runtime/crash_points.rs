@@ -47,6 +47,13 @@ pub const NAMES: &[&str] = &[
     "back7-ended",
     "end-before-final",
     "end-final",
+    "undo-before-order",
+    "undo-ordered",
+    "undo-initialized",
+    "undo-claimed",
+    "undo-written",
+    "undo-before-dual",
+    "undo-dual",
 ];
 
 /// Before or after a work.
@@ -93,6 +100,13 @@ pub fn at_work(state: DriverState, work: &Work, side: Side) -> Option<&'static s
         (Ending, Work::Commit { .. }, After) => "back7-ended",
         (Finalizing, Work::Commit { .. }, Before) => "end-before-final",
         (Finalizing, Work::Commit { .. }, After) => "end-final",
+        (OrderingUndo, Work::Commit { .. }, Before) => "undo-before-order",
+        (OrderingUndo, Work::Commit { .. }, After) => "undo-ordered",
+        (Undoing, Work::Initialize(_), After) => "undo-initialized",
+        (Undoing, Work::Seize { .. }, After) => "undo-claimed",
+        (Undoing, Work::Apply { .. }, After) => "undo-written",
+        (Reopening, Work::Commit { .. }, Before) => "undo-before-dual",
+        (Reopening, Work::Commit { .. }, After) => "undo-dual",
         _ => return None,
     })
 }

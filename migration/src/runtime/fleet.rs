@@ -4,7 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use kedge_metadata_state::{
     BrokerId, ErrorCode, Image, apache_4,
-    image::{BrokerRegistration, Endpoint},
+    image::{BrokerRegistration, Endpoint, ZkMigrationState},
+    undo,
 };
 use kedge_metadata_store::{PushProgress, RefusedRegistration, membership::is_log_authoritative};
 
@@ -42,7 +43,12 @@ pub(super) fn addresses(
 
 /// Every voter, and whether it registered as ready (KIP-919).
 pub(super) fn controllers(ports: &Ports, image: &Image) -> BTreeMap<BrokerId, bool> {
-    let is_ready = |id: &BrokerId| image.cluster.controllers.get(id).is_some_and(|known| known.zk_migration_ready);
+    // After a finalization, the controllers no longer need the migration settings: an undo gives them the address of ZooKeeper.
+    let needs_no_settings =
+        undo::facts(image).is_some() || image.features.zk_migration_state == ZkMigrationState::PostMigration;
+    let is_ready = |id: &BrokerId| {
+        image.cluster.controllers.get(id).is_some_and(|known| known.zk_migration_ready || needs_no_settings)
+    };
     voter_ids(&*ports.quorum).into_iter().map(|id| (id, is_ready(&id))).collect()
 }
 

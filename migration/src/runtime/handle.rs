@@ -31,6 +31,8 @@ pub(super) enum Command {
     Preview { order: Order, answer: oneshot::Sender<Option<Vec<Problem>>> },
     /// What is found before a start.
     Findings { answer: oneshot::Sender<Result<Box<Findings>, String>> },
+    /// The steps and the problems of an undo to this ZooKeeper; none while this controller is not active.
+    PreviewUndo { zookeeper_connect: String, answer: oneshot::Sender<Option<(Vec<String>, Vec<Problem>)>> },
     /// Compare.
     Verify { answer: oneshot::Sender<Result<Proof, String>> },
 }
@@ -142,8 +144,11 @@ impl MigrationHandle {
                 Err(reason) => problems.push(Problem::new(codes::NOT_COMPARABLE, [reason])),
             }
         }
-        let problems = problems.iter().map(ProblemView::from).collect();
-        Some(NodeReply::Preview { steps: orders::steps(&order), problems })
+        let mut steps = orders::steps(&order);
+        if let (Order::Undo { zookeeper_connect }, true) = (order, problems.is_empty()) {
+            (steps, problems) = self.ask(|answer| Command::PreviewUndo { zookeeper_connect, answer }).await??;
+        }
+        Some(NodeReply::Preview { steps, problems: problems.iter().map(ProblemView::from).collect() })
     }
 }
 

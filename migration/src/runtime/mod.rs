@@ -2,7 +2,7 @@
 //!
 //! - [`ports`]: what it needs of the process. [`handle`]: how it is asked. [`crash_points`]: where a test lets it die.
 //! - `works`: one work carried out. `fleet`: who takes part. `board`: the status and its timeline, with `progress`. `orders`:
-//!   previews.
+//!   previews. `undo`: the checks before an undo.
 //!
 //! What the driver is owed ([`crate::decide`]): works of each kind run one at a time in the order they were given, each in
 //! a task of its own, so that a slow ZooKeeper never keeps the runtime from hearing of a deposition. What the quorum
@@ -15,6 +15,7 @@ pub mod handle;
 mod orders;
 pub mod ports;
 mod progress;
+mod undo;
 mod works;
 
 use std::{
@@ -23,7 +24,7 @@ use std::{
     time::Duration,
 };
 
-use kedge_metadata_state::{BrokerId, TimestampMs, image::Endpoint};
+use kedge_metadata_state::{BrokerId, Image, TimestampMs, image::Endpoint, undo::UndoFacts};
 use kedge_metadata_store::{KRaftEpoch, LoadError, TreeControl};
 use tokio::{
     sync::{mpsc, oneshot, watch},
@@ -43,7 +44,8 @@ use self::{
 };
 use crate::{
     decide::{Action, Answer, Driver, Event, Fleet, Loaded, Reply, Settings, Ticket, Work},
-    state::DriverState,
+    reconcile::CanHold,
+    state::{DriverState, Word},
 };
 
 /// Requests that may wait.
@@ -58,6 +60,7 @@ const TICK_MIN: Duration = Duration::from_millis(20);
 const TICK_MAX: Duration = Duration::from_secs(3600);
 
 /// What a runtime is made of.
+#[derive(Clone)]
 pub struct MigrationConfig {
     /// The cluster; orders for another one are refused.
     pub cluster_id: String,
@@ -96,6 +99,8 @@ pub fn start(config: MigrationConfig) -> (MigrationHandle, JoinHandle<()>) {
         driver,
         worker,
         feed: config.feed,
+        can_hold: config.settings.can_hold,
+        undo: None,
         terms: 0,
         heard: None,
         commands,
@@ -141,6 +146,9 @@ struct MigrationRuntime {
     driver: Driver,
     worker: Worker,
     feed: watch::Receiver<Feed>,
+    can_hold: CanHold,
+    /// The undo for whose ZooKeeper the worker's ports were opened.
+    undo: Option<UndoFacts>,
     /// The term that the driver knows of.
     terms: u64,
     /// How many changes of the term the driver has heard of; none while it does not lead.
@@ -206,6 +214,9 @@ impl MigrationRuntime {
                             let broker_id = holder.controller_id.filter(|_| holder.kraft_controller_epoch < 0);
                             self.zookeeper_controller = broker_id.zip(control.controller_epoch);
                             self.ephemerals = control.brokers;
+                            if self.undo.is_some() {
+                                self.worker.ports.quorum.set_in_zookeeper(self.ephemerals.keys().copied().collect());
+                            }
                             self.zookeeper_silence = None;
                         }
                         Ok(Err(why)) => self.zookeeper_silence = Some(why),
@@ -240,6 +251,7 @@ impl MigrationRuntime {
         }
         self.terms = feed.terms;
         let Some(term) = feed.term else { return };
+        self.follow_undo(&term.image);
         let loaded = Loaded { image: term.image.clone(), at: term.at };
         let before = self.heard.replace(term.changes);
         match before {
@@ -258,6 +270,28 @@ impl MigrationRuntime {
             }
             Some(_) => {}
         }
+    }
+
+    /// Changes to the ZooKeeper of a new undo before the driver hears of it. A work keeps the mirror that it began with, so that no
+    /// claim is ever used in another ZooKeeper than its own.
+    fn follow_undo(&mut self, image: &Image) {
+        let latest = kedge_metadata_state::undo::facts(image);
+        let addresses = |undo: &UndoFacts| (undo.zookeeper_connect.clone(), undo.replaced.clone());
+        if latest.map(addresses) == self.undo.as_ref().map(addresses) {
+            return;
+        }
+        self.undo = latest.cloned();
+        let Some(undo) = latest else { return };
+        let ports = &mut self.worker.ports;
+        let former = ports.mirror.clone();
+        (ports.mirror, ports.second_reader) = ports.undo.open(undo);
+        tokio::spawn(async move { former.close().await });
+        self.zookeeper.waiting.clear();
+        self.inspecting = JoinSet::new();
+        self.gathering = JoinSet::new();
+        self.ephemerals.clear();
+        self.zookeeper_silence = None;
+        self.zookeeper_controller = None;
     }
 
     /// What was not begun yet will not be; what was begun elsewhere may still be answered, to nobody.
@@ -402,7 +436,7 @@ impl MigrationRuntime {
         if self.driver.state() == DriverState::Standby {
             return;
         }
-        if self.inspecting.is_empty() && self.driver.state() != DriverState::Final {
+        if self.inspecting.is_empty() && self.driver.state().word() != Word::Final {
             let mirror = self.worker.ports.mirror.clone();
             self.inspecting.spawn(async move { mirror.inspect().await.map_err(LoadError::into_cause) });
         }
@@ -423,7 +457,7 @@ impl MigrationRuntime {
 
     async fn gathered(&mut self, mut fleet: Fleet) {
         // Once the mirror is closed nobody looks any more.
-        fleet.zookeeper_silence = self.zookeeper_silence.clone().filter(|_| self.driver.state() != DriverState::Final);
+        fleet.zookeeper_silence = self.zookeeper_silence.clone().filter(|_| self.driver.state().word() != Word::Final);
         fleet.zookeeper_controller = self.zookeeper_controller;
         let followers = fleet.brokers.values().filter(|broker| broker.follows_log).count();
         self.board().fleet(&fleet);
@@ -462,6 +496,15 @@ impl MigrationRuntime {
                 tokio::spawn(async move {
                     let found = worker.findings().await;
                     let _ = answer.send(found.map(Box::new).map_err(|error| error.to_string()));
+                });
+            }
+            Command::PreviewUndo { zookeeper_connect, answer } => {
+                let worker = self.worker.clone();
+                let can_hold = self.can_hold;
+                tokio::spawn(async move {
+                    let Some(term) = worker.term() else { return drop(answer.send(None)) };
+                    let findings = worker.undo_findings(&term.image, &zookeeper_connect).await;
+                    let _ = answer.send(Some((findings.steps(&term.image), findings.problems(&term.image, can_hold))));
                 });
             }
             Command::Verify { answer } => {

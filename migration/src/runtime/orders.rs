@@ -28,8 +28,11 @@ pub(super) fn steps(order: &Order) -> Vec<String> {
         Order::Finalize => &[
             "pause metadata changes for a last comparison; partition leaders keep serving clients",
             "write all committed changes to ZooKeeper and verify that both copies are equal",
-            "stop writing to ZooKeeper. This is irreversible: a rollback is impossible afterwards",
+            "stop writing to ZooKeeper. Afterwards, a rollback is possible only after kedge migrate undo",
         ],
+        // They depend on what is found in ZooKeeper: see `crate::undo::UndoFindings::steps`.
+        Order::Undo { .. } => &[],
+        Order::CancelUndo => &["stop writing to ZooKeeper, and return to the state final"],
         Order::Hold { .. } => &["stop the migration before its next step"],
         Order::Resume => &["let the migration continue"],
         Order::Acknowledge => &["clear the warning about the external writes to ZooKeeper found so far"],

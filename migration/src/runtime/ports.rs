@@ -7,8 +7,8 @@ use std::{
 };
 
 use async_trait::async_trait;
-use kedge_metadata_state::{BrokerId, Image, Record, image::ZkMigrationState};
-use kedge_metadata_store::{ClaimError, CommitReply, KRaftEpoch, Position, PushProgress, RefusedRegistration};
+use kedge_metadata_state::{BrokerId, Image, Record, image::ZkMigrationState, undo::UndoFacts};
+use kedge_metadata_store::{ClaimError, CommitReply, KRaftEpoch, Mirror, Position, PushProgress, RefusedRegistration};
 use tokio::sync::watch;
 
 use crate::{
@@ -116,6 +116,8 @@ pub trait QuorumPort: Send + Sync {
     fn leader(&self) -> (Option<BrokerId>, i32);
     /// Why this controller refuses the registrations that brokers keep sending.
     fn refused_registrations(&self) -> BTreeMap<BrokerId, RefusedRegistration>;
+    /// Tells the controller which brokers have a znode. After an undo, it unfences no other Apache Kafka broker in migration mode.
+    fn set_in_zookeeper(&self, broker_ids: BTreeSet<BrokerId>);
 }
 
 /// The active controller's requests to Apache Kafka brokers in migration mode.
@@ -200,19 +202,37 @@ pub trait SecondReader: Send + Sync {
     fn forget(&self) {}
 }
 
+/// What an undo needs: a ZooKeeper other than that of the properties file, and the other controllers.
+#[async_trait]
+pub trait UndoPort: Send + Sync {
+    /// What replaces [`Ports::mirror`] and [`Ports::second_reader`] after this undo. Neither connects before its first call.
+    fn open(&self, undo: &UndoFacts) -> (Arc<dyn Mirror>, Arc<dyn SecondReader>);
+
+    /// A mirror that is only read from. It does not create a missing chroot.
+    fn open_for_reading(&self, zookeeper_connect: &str) -> Arc<dyn Mirror>;
+
+    /// [`FleetPort::describe`] for controllers.
+    async fn describe_controllers(&self, addresses: BTreeMap<BrokerId, String>) -> BTreeMap<BrokerId, Described>;
+
+    /// See [`crate::undo::UndoFindings::rejected_metadata`].
+    fn rejected_metadata(&self, image: &Image) -> Vec<String>;
+}
+
 /// Everything outside the runtime.
 #[derive(Clone)]
 pub struct Ports {
     /// The quorum.
     pub quorum: Arc<dyn QuorumPort>,
     /// The tree.
-    pub mirror: Arc<dyn kedge_metadata_store::Mirror>,
+    pub mirror: Arc<dyn Mirror>,
     /// The brokers.
     pub fleet: Arc<dyn FleetPort>,
     /// The requests to those brokers that do not read the metadata log.
     pub pushes: Arc<dyn PushPort>,
     /// The tree, by other code.
     pub second_reader: Arc<dyn SecondReader>,
+    /// Other ensembles.
+    pub undo: Arc<dyn UndoPort>,
     /// Wall-clock time.
     pub clock: Arc<dyn Fn() -> kedge_metadata_state::TimestampMs + Send + Sync>,
     /// Told the name of every crash point as it is passed ([`super::crash_points`]).

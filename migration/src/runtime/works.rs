@@ -6,7 +6,7 @@ use std::{
     time::Duration,
 };
 
-use kedge_metadata_state::{BrokerId, image::ZkMigrationState};
+use kedge_metadata_state::{BrokerId, Dialect, Image, image::ZkMigrationState};
 use kedge_metadata_store::{ClaimError, KRaftEpoch, LoadError, TreeControl, TreeListing, UncarriedCounts};
 use tokio::{
     sync::watch,
@@ -21,6 +21,7 @@ use super::{
 use crate::{
     decide::{Inspection, Listing, Loaded, Reply, Staged, Work},
     readiness::Findings,
+    undo::ClusterIdZnode,
     verify::{self, Proof, Verdict},
 };
 
@@ -46,7 +47,7 @@ pub(super) struct Worker {
 }
 
 impl Worker {
-    fn term(&self) -> Option<TermProgress> {
+    pub(super) fn term(&self) -> Option<TermProgress> {
         self.feed.borrow().term.clone()
     }
 
@@ -85,6 +86,13 @@ impl Worker {
                 Reply::Released(mirror.release(highest_stamp, controller_epoch_zk_version).await)
             }
             Work::ListPushes => Reply::PushesListed(self.up_to_date_brokers().await),
+            Work::CheckUndo { zookeeper_connect } => {
+                // Without a term, the driver has stopped waiting for this reply.
+                let empty = || Arc::new(Image::empty(Dialect::ZOOKEEPER));
+                let image = self.term().map_or_else(empty, |term| term.image);
+                Reply::UndoChecked(Box::new(self.undo_findings(&image, &zookeeper_connect).await))
+            }
+            Work::Initialize(claimant) => Reply::Initialized(mirror.initialize(&self.cluster_id, claimant).await),
         }
     }
 
@@ -100,8 +108,13 @@ impl Worker {
         }
     }
 
-    fn inspection(&self, control: TreeControl) -> Inspection {
+    pub(super) fn inspection(&self, control: TreeControl) -> Inspection {
         Inspection {
+            cluster_id: match control.cluster_id {
+                None => ClusterIdZnode::Absent,
+                Some(cluster_id) if cluster_id == self.cluster_id => ClusterIdZnode::Own,
+                Some(cluster_id) => ClusterIdZnode::Other(cluster_id),
+            },
             controller: control.controller,
             controller_epoch: control.controller_epoch,
             controller_epoch_zk_version: control.controller_epoch_zk_version,

@@ -473,6 +473,7 @@ fn copy() -> Vec<Vec<Record>> {
         foreign_writes: Default::default(),
         has_copied: true,
         highest_zk_controller_epoch: None,
+        undo: None,
     };
     let mut last = batch([ZkMigrationStateRecord { zk_migration_state: ZkMigrationState::Migration as i8 }.into()]);
     last.push(SidecarRecord::Migration(facts).into());

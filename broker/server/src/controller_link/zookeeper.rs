@@ -228,6 +228,12 @@ impl ZooKeeperLink {
         }
     }
 
+    /// The session was closed on purpose. Nothing that it said holds for the next one, which may be with another ensemble.
+    pub fn forget_session(&self) {
+        self.broker_epoch.store(BrokerEpoch::UNKNOWN_VALUE, Ordering::Release);
+        self.tree.send_modify(|tree| tree.is_current = false);
+    }
+
     fn lock_registration(&self) -> std::sync::MutexGuard<'_, Option<Registration>> {
         self.registration.lock().unwrap_or_else(PoisonError::into_inner)
     }

@@ -20,7 +20,7 @@ use std::{
 
 use async_trait::async_trait;
 use kedge_controller_shell::crash_points;
-use kedge_metadata_state::{Authority, BrokerEpoch, Delta, Image, image::ZkMigrationState};
+use kedge_metadata_state::{Authority, BrokerEpoch, Delta, Image, image::ZkMigrationState, undo};
 use kedge_metadata_store::ControllerZnode;
 use kedge_net::blocking::may_block;
 use kedge_replica::{ImageCell, LinkCell, Linked, SourceStamp, link::ControllerLink};
@@ -69,8 +69,12 @@ pub trait TreeSide: Send + Sync {
     fn link(&self) -> (Arc<dyn ControllerLink>, i64);
     /// Everything the tree says from now on, from its present content on: configs may have changed while nobody listened.
     async fn follow_again(&self);
-    /// The mirror is closed for good: the session ends.
+    /// The migration is finalized: the session ends.
     async fn close(&self);
+
+    /// The log is in this state, which is not POST_MIGRATION, and its last undo named this ZooKeeper. Connects again if the session was
+    /// closed, or is with another ZooKeeper.
+    async fn stay_connected(&self, state: ZkMigrationState, undo_zookeeper: Option<&str>);
 }
 
 /// The quorum's side of a broker that may change: there once the broker is armed.
@@ -192,15 +196,31 @@ impl SwitchProgress {
 struct FollowedLog {
     reading: u64,
     zk_migration_state: ZkMigrationState,
+    /// The ZooKeeper that the last undo named.
+    undo_zookeeper: Option<String>,
     metadata_offset: i64,
     /// Its present end was reached once: what it says of the move is not history.
     is_caught_up: bool,
 }
 
 impl FollowedLog {
+    /// A log that has been read to its end.
+    fn new(reading: u64, image: &Image, stamp: SourceStamp) -> FollowedLog {
+        FollowedLog {
+            reading,
+            zk_migration_state: image.features.zk_migration_state,
+            undo_zookeeper: undo::zookeeper_connect(image).map(str::to_owned),
+            metadata_offset: stamp.metadata_offset,
+            is_caught_up: true,
+        }
+    }
+
     fn see(&mut self, event: &SourceEvent) {
         if let Some(state) = state_in(event) {
             self.zk_migration_state = state;
+        }
+        if let Some(connect) = undo_zookeeper_in(event) {
+            self.undo_zookeeper = connect.map(str::to_owned);
         }
         self.is_caught_up |= matches!(event, SourceEvent::CaughtUp { .. });
         self.metadata_offset = match event {
@@ -232,7 +252,8 @@ pub struct SwitchingSource {
     tree: watch::Receiver<TreeView>,
     readings: watch::Receiver<Reading>,
     queued: VecDeque<SourceEvent>,
-    is_tree_closed: bool,
+    /// The log's state and undo address, as [`SwitchParts::tree`] was last told of them.
+    told_to_tree: Option<(ZkMigrationState, Option<String>)>,
 }
 
 impl std::fmt::Debug for SwitchingSource {
@@ -253,9 +274,7 @@ impl SwitchingSource {
         let Observed { source, image, stamp, .. } = *log.observed;
         let reading = parts.progress.begin_reading();
         parts.progress.saw(reading, stamp.metadata_offset);
-        let zk_migration_state = image.features.zk_migration_state;
-        let metadata_offset = stamp.metadata_offset;
-        let log = FollowedLog { reading, zk_migration_state, metadata_offset, is_caught_up: true };
+        let log = FollowedLog::new(reading, &image, stamp);
         let mut source = SwitchingSource::new(parts, Following::Log { source, log });
         source.queue_whole(image, stamp);
         source
@@ -263,7 +282,7 @@ impl SwitchingSource {
 
     fn new(parts: SwitchParts, following: Following) -> SwitchingSource {
         let (tree, readings) = (parts.tree.tree(), parts.progress.reading.subscribe());
-        SwitchingSource { parts, following, tree, readings, queued: VecDeque::new(), is_tree_closed: false }
+        SwitchingSource { parts, following, tree, readings, queued: VecDeque::new(), told_to_tree: None }
     }
 
     /// Waits for whatever comes next; an event to hand on, if it is one.
@@ -363,24 +382,19 @@ impl SwitchingSource {
         let _ = Box::new(pushes).stop().await;
         let Observed { source, reading, image, stamp, .. } = *observed;
         info!(metadata_offset = stamp.metadata_offset, "[MetadataSource] following the metadata log of the quorum");
+        let log = FollowedLog::new(reading, &image, stamp);
         self.queue_whole(image, stamp);
         self.parts.link.store(Linked { link: quorum.link, broker_epoch });
-        let metadata_offset = stamp.metadata_offset;
-        let log = FollowedLog { reading, zk_migration_state: state, metadata_offset, is_caught_up: true };
         self.following = Following::Log { source, log };
         self.switched(Authority::KRaft);
         crash_points::hit(crash_points::BROKER_ON_LOG);
-        if state == ZkMigrationState::PostMigration {
-            self.close_tree().await;
-        }
+        self.update_connection().await;
     }
 
     /// Back6, and the end of the mirror.
     async fn follow_tree_if_due(&mut self) {
+        self.update_connection().await;
         let Following::Log { log, .. } = &self.following else { return };
-        if log.zk_migration_state == ZkMigrationState::PostMigration {
-            return self.close_tree().await;
-        }
         if !log.is_caught_up || !self.is_switch_due(log.zk_migration_state) {
             return;
         }
@@ -432,11 +446,26 @@ impl SwitchingSource {
         self.parts.progress.switches.fetch_add(1, Ordering::AcqRel);
     }
 
-    async fn close_tree(&mut self) {
-        if !std::mem::replace(&mut self.is_tree_closed, true) {
-            info!("[MetadataSource] the migration is finalized; disconnecting from ZooKeeper");
-            self.parts.tree.close().await;
+    /// Goes by the log's present state and not by its changes, because a snapshot can skip a finalization and its undo.
+    async fn update_connection(&mut self) {
+        let Following::Log { log, .. } = &self.following else { return };
+        let state = log.zk_migration_state;
+        let is_finalized = state == ZkMigrationState::PostMigration;
+        let present = (state, log.undo_zookeeper.clone().filter(|_| !is_finalized));
+        if self.told_to_tree.as_ref() == Some(&present) {
+            return;
         }
+        match state {
+            ZkMigrationState::PostMigration => {
+                info!("[MetadataSource] the migration is finalized; disconnecting from ZooKeeper");
+                self.parts.tree.close().await;
+            }
+            ZkMigrationState::Migration | ZkMigrationState::PreMigration => {
+                self.parts.tree.stay_connected(state, present.1.as_deref()).await;
+            }
+            ZkMigrationState::None | ZkMigrationState::Zk => {}
+        }
+        self.told_to_tree = Some(present);
     }
 }
 
@@ -460,6 +489,15 @@ fn state_in(event: &SourceEvent) -> Option<ZkMigrationState> {
     match event {
         SourceEvent::Records { records, .. } => records.iter().rev().find_map(observed::state_set_by),
         SourceEvent::Image { image, .. } => Some(image.features.zk_migration_state),
+        SourceEvent::CaughtUp { .. } | SourceEvent::OtherLog { .. } | SourceEvent::Unreadable { .. } => None,
+    }
+}
+
+/// The address of an undo's ZooKeeper, or its absence, if the event says either.
+fn undo_zookeeper_in(event: &SourceEvent) -> Option<Option<&str>> {
+    match event {
+        SourceEvent::Records { records, .. } => records.iter().rev().find_map(undo::zookeeper_connect_set_by),
+        SourceEvent::Image { image, .. } => Some(undo::zookeeper_connect(image)),
         SourceEvent::CaughtUp { .. } | SourceEvent::OtherLog { .. } | SourceEvent::Unreadable { .. } => None,
     }
 }

@@ -25,11 +25,14 @@ use tracing::{info, warn};
 use super::{
     Common, StartupError,
     authorizer::{ControllerSecurity, serve_node_api},
-    balance, bind, crash_detectors, directory_id, migration,
+    balance, bind, crash_detectors,
+    current_ensemble::{CurrentEnsemble, MissingChroot},
+    directory_id, migration,
     migration_commits::MigrationCommits,
     node_keys::files,
     raft_connections::{RaftConnections, handle_raft_rpc},
     registration, serve,
+    undo::ControllerZooKeeper,
 };
 use crate::{
     api::{describe_configs, features},
@@ -66,7 +69,9 @@ pub(super) async fn start(
     let raft_config =
         RaftNodeConfig { write_thread: common.environment.raft_write_thread, ..raft_config(config, cluster_id) };
     let raft = RaftNode::start(raft_config, transport, Arc::new(move || raft_clock.now_ms())).await?;
-    let mut tasks = follow_security(config, common, &raft);
+    let log = raft.metadata_log().clone();
+    let zookeeper = ControllerZooKeeper::new(config.clone(), common.zookeeper.clone(), move || log.image());
+    let mut tasks = follow_security(common, &raft, &zookeeper);
     let commits = Arc::new(MigrationCommits::new(config, common));
     let bootstrap = Bootstrap::read(&config.metadata_log_dir)?;
     let handle = controller_runtime::start(ControllerConfig {
@@ -84,12 +89,10 @@ pub(super) async fn start(
         seed: common.environment.seed,
         listener: commits.clone(),
     });
-    let nodes = Arc::new(migration::Nodes::new(config, common));
-    let migration = async {
-        migration::is_enabled(config)
-            .then(|| migration::start(config, cluster_id, common, &nodes, &raft, &handle, &commits))
-    };
+    let nodes = Arc::new(migration::Nodes::new(config, common, zookeeper));
+    let migration = async { migration::start(config, cluster_id, common, &nodes, &raft, &handle, &commits) };
     let migration = common.controller_threads.adopt(migration).await;
+    tasks.push(tokio::spawn(migration.clone().start_on_undo()));
     let quorum: Arc<dyn Quorum> = Arc::new(RaftQuorum {
         raft: raft.clone(),
         log: raft.metadata_log().clone(),
@@ -144,17 +147,18 @@ pub(super) async fn start(
 }
 
 /// Keeps the users and ACLs of the controller listener up to date.
-fn follow_security(config: &KafkaConfig, common: &Common, raft: &RaftNode) -> Vec<JoinHandle<()>> {
-    let may_migrate = migration::is_enabled(config);
-    let security = ControllerSecurity::new(raft.metadata_log().clone(), may_migrate);
+fn follow_security(common: &Common, raft: &RaftNode, zookeeper: &Arc<ControllerZooKeeper>) -> Vec<JoinHandle<()>> {
+    let security = ControllerSecurity::new(raft.metadata_log().clone());
     let for_users = security.clone();
     common.security.controller_users.follow(move || for_users.image());
+    let may_migrate = migration::is_enabled(&zookeeper.config);
     let mut tasks = Vec::from_iter(common.controller_authorizer.follow(security.clone(), may_migrate));
-    if may_migrate {
-        let sessions =
-            common.zookeeper.place.sessions(common.environment.zookeeper_or(common.zookeeper.existing_tree()));
-        tasks.push(tokio::spawn(security.follow_zookeeper(SecurityReader::new(Arc::new(sessions)))));
-    }
+    let for_sessions = zookeeper.clone();
+    let ensemble = CurrentEnsemble::new(MissingChroot::Leave, Arc::new(move || for_sessions.keys()));
+    let reader =
+        SecurityReader::new(Arc::new(common.zookeeper.place.sessions(common.environment.zookeeper_or(ensemble))));
+    let zookeeper = zookeeper.clone();
+    tasks.push(tokio::spawn(security.follow_zookeeper(reader, move || zookeeper.address())));
     tasks
 }
 

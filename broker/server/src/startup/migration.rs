@@ -20,7 +20,7 @@ use kedge_metadata_store::{ClaimError, CommitReply, Held, KRaftEpoch, RefusedReg
 use kedge_migration::{
     apache_brokers::{ApacheBroker, ApacheFindings},
     codes,
-    decide::Settings,
+    decide::{Order, Settings},
     files::{ClosedWay, FileSecurity, Files, acl_places},
     node_api::{MigrationStatus, NodeDescription, NodeReply, NodeRequest, Ways},
     readiness::{Findings, Problem, QuorumFindings},
@@ -34,8 +34,9 @@ use kedge_net::{blocking::may_block, connector::SharedConnector, node_api};
 use kedge_protocol::batch::BatchIter;
 use kedge_raft::RaftNode;
 use kedge_security::password_encoder::{PasswordEncoder, is_encoded};
-use kedge_zookeeper::{ExistingTree, ZooKeeperMirror, mirror::LogSince, read_as_it_is, store::can_hold, znodes};
+use kedge_zookeeper::{ExistingTree, mirror::LogSince, read_as_it_is, store::can_hold, znodes};
 use tokio::{
+    runtime::Handle,
     sync::{Mutex, watch},
     task::JoinSet,
     time::timeout,
@@ -45,8 +46,11 @@ use tracing::{error, warn};
 use super::{
     Common,
     announcements::{self, Announcements},
+    current_ensemble::KeySource,
     description, handover,
     migration_commits::MigrationCommits,
+    node_keys::ZooKeeperKeys,
+    undo::{ControllerZooKeeper, Ensembles, LazyMigration},
 };
 use crate::{metadata_source::observer::records_in, metrics::MigrationView};
 
@@ -68,7 +72,7 @@ pub(super) fn is_enabled(config: &KafkaConfig) -> bool {
     config.zookeeper_metadata_migration_enable && config.zookeeper_connect.is_some()
 }
 
-/// Starts the runtime; it drives whenever this node's controller rules.
+/// The runtime, which drives whenever this node's controller rules. It runs on the threads of the caller.
 pub(super) fn start(
     config: &Arc<KafkaConfig>,
     cluster_id: &str,
@@ -77,31 +81,41 @@ pub(super) fn start(
     raft: &RaftNode,
     handle: &ControllerHandle,
     commits: &Arc<MigrationCommits>,
-) -> MigrationHandle {
+) -> Arc<LazyMigration> {
     commits.attach(handle.clone());
-    let tree = nodes.place.sessions(common.environment.followed_zookeeper_or(common.zookeeper.tree()));
     let clock = common.clock.clone();
-    let tree_reader =
-        TreeReader { nodes: nodes.clone(), encoder: common.zookeeper.encoder.clone(), followed: Mutex::default() };
+    let ensembles =
+        Ensembles { nodes: nodes.clone(), environment: common.environment.clone(), log_since: log_since(raft) };
+    let (mirror, second_reader) = ensembles.configured();
     let ports = Ports {
         quorum: Arc::new(RaftQuorumPort {
             handle: handle.clone(),
             raft: raft.clone(),
             voters: config.controller_quorum_voters.clone(),
         }),
-        mirror: Arc::new(ZooKeeperMirror::knowing(Arc::new(tree), log_since(raft))),
+        mirror,
         fleet: nodes.clone(),
         pushes: commits.clone(),
-        second_reader: common.environment.second_reader.clone().unwrap_or_else(|| Arc::new(tree_reader)),
+        second_reader,
+        undo: Arc::new(ensembles),
         clock: Arc::new(move || clock.now_ms()),
         crash: Arc::new(crash_points::hit),
     };
-    let (handle, task) = runtime::start(MigrationConfig {
+    let migration = MigrationConfig {
         cluster_id: cluster_id.to_owned(),
         settings: Settings::new(config.node_id, |record| can_hold(record) != Held::No),
         ports,
         feed: commits.feed.clone(),
-    });
+    };
+    let threads = Handle::current();
+    Arc::new(LazyMigration::new(is_enabled(config), raft.metadata_log().clone(), move || {
+        let _entered = threads.enter();
+        run(migration.clone())
+    }))
+}
+
+fn run(config: MigrationConfig) -> MigrationHandle {
+    let (handle, task) = runtime::start(config);
     tokio::spawn(async move {
         if task.await.is_err_and(|error| error.is_panic()) {
             // The driver met what must not be lived with: frozen for ever, or two controllers. Another voter takes over.
@@ -157,6 +171,19 @@ impl QuorumPort for RaftQuorumPort {
         self.raft.confirm_leadership(kraft_epoch.0).await
     }
 
+    fn set_in_zookeeper(&self, broker_ids: BTreeSet<BrokerId>) {
+        let handle = self.handle.clone();
+        // If this fails, the term is over, and the next one asks ZooKeeper itself.
+        tokio::spawn(async move {
+            handle
+                .decide_heartbeat(move |_, soft| {
+                    soft.liveness.set_in_zookeeper(broker_ids.clone());
+                    kedge_controller::Decision::unchanged(())
+                })
+                .await
+        });
+    }
+
     fn log_epochs(&self) -> Vec<(i32, i64)> {
         self.raft.metadata_log().leader_epochs()
     }
@@ -195,19 +222,19 @@ pub(super) struct Nodes {
     listener_name: String,
     to_brokers: SharedConnector,
     to_controllers: SharedConnector,
-    place: Place,
+    pub(super) zookeeper: Arc<ControllerZooKeeper>,
     /// Where the brokers that answered last look for ACLs.
     acl_places: watch::Sender<BTreeMap<BrokerId, Option<String>>>,
     announcements: Announcements,
 }
 
 impl Nodes {
-    pub(super) fn new(config: &KafkaConfig, common: &Common) -> Nodes {
+    pub(super) fn new(config: &KafkaConfig, common: &Common, zookeeper: Arc<ControllerZooKeeper>) -> Nodes {
         Nodes {
             listener_name: config.inter_broker_listener_name.clone(),
             to_brokers: common.security.to_brokers.clone(),
             to_controllers: common.security.to_controllers.clone(),
-            place: common.zookeeper.place.clone(),
+            zookeeper,
             acl_places: watch::Sender::default(),
             announcements: Announcements::default(),
         }
@@ -215,10 +242,17 @@ impl Nodes {
 
     /// What is compared with the quorum. A node's file may have changed since the start: to prove other ACLs equal than those that
     /// brokers would go back to is no proof.
-    fn agreed_place(&self) -> Result<&Place, String> {
+    fn agreed_place(&self, place: Place) -> Result<Place, String> {
         let brokers = self.acl_places.borrow().clone().into_iter().map(|(id, place)| (format!("broker {id}"), place));
-        let problem = acl_places(brokers.chain([("the active controller".to_owned(), self.place.acl_place())]));
-        if problem.count == 0 { Ok(&self.place) } else { Err(problem.to_string()) }
+        let problem = acl_places(brokers.chain([("the active controller".to_owned(), place.acl_place())]));
+        if problem.count == 0 { Ok(place) } else { Err(problem.to_string()) }
+    }
+
+    pub(super) async fn describe_controllers(
+        &self,
+        voters: BTreeMap<BrokerId, String>,
+    ) -> BTreeMap<BrokerId, Described> {
+        describe_all(&self.to_controllers, voters).await
     }
 
     async fn try_ways(&self, asked: &Ways, voters: &BTreeMap<BrokerId, String>) -> Vec<ClosedWay> {
@@ -234,10 +268,13 @@ impl Nodes {
     /// Users are read by the tree's owner alone.
     async fn try_zookeeper(&self) -> Option<ClosedWay> {
         // One that knows no ZooKeeper is not ready, which is said as that.
-        if self.place.tree.connect.is_empty() {
-            return None;
-        }
-        let sessions = self.place.sessions(Arc::new(ExistingTree(self.place.tree.clone())));
+        self.zookeeper.address()?;
+        let closed = |why| ClosedWay { to: "ZooKeeper".to_owned(), why, is_denied: false };
+        let place = match self.zookeeper.keys() {
+            Ok(keys) => keys.place,
+            Err(why) => return Some(closed(why)),
+        };
+        let sessions = place.sessions(Arc::new(ExistingTree(place.tree.clone())));
         let paths = [znodes::USER_CONFIGS, znodes::ACLS[0]].map(str::to_owned);
         let why = match timeout(SESSION_TIMEOUT, read_as_it_is(&sessions, &paths, false)).await {
             Ok(read) => read.err()?.to_string(),
@@ -245,7 +282,7 @@ impl Nodes {
                 "no ZooKeeper session within {SESSION_TIMEOUT:?}: ZooKeeper is down, or a certificate is not trusted"
             ),
         };
-        Some(ClosedWay { to: "ZooKeeper".to_owned(), why, is_denied: false })
+        Some(closed(why))
     }
 }
 
@@ -281,9 +318,10 @@ impl FleetPort for Nodes {
         mut voters: BTreeMap<BrokerId, String>,
         files: &mut Files,
     ) {
-        let described = describe_all(&self.to_controllers, voters.clone()).await;
+        let described = self.describe_controllers(voters.clone()).await;
         files.controllers = described.into_iter().filter_map(|(id, answer)| Some((id, answer.ok()?.files))).collect();
-        let zookeeper = self.place.tree.access.is_secured() || self.place.acls.is_some();
+        let is_secured = |keys: ZooKeeperKeys| keys.place.tree.access.is_secured() || keys.place.acls.is_some();
+        let zookeeper = self.zookeeper.keys().is_ok_and(is_secured);
         let of_brokers = Ways { controllers: voters.clone(), ..Ways::default() };
         let of_controllers = Ways { controllers: voters.clone(), brokers: brokers.clone(), zookeeper };
         // Who has not answered just now is tried, and not waited for.
@@ -361,14 +399,28 @@ impl FleetPort for Nodes {
 }
 
 /// The second reader on the same ensemble, with a client and code of its own.
-struct TreeReader {
+pub(super) struct TreeReader {
     nodes: Arc<Nodes>,
+    keys: KeySource,
     /// The second reader finds passwords as they stand in the tree.
     encoder: Arc<PasswordEncoder>,
     followed: Mutex<FollowedTree>,
 }
 
 impl TreeReader {
+    pub(super) fn new(nodes: Arc<Nodes>, keys: KeySource) -> TreeReader {
+        let encoder = nodes.zookeeper.configured.encoder.clone();
+        TreeReader { nodes, keys, encoder, followed: Mutex::default() }
+    }
+
+    fn place(&self) -> Result<Place, String> {
+        Ok((self.keys)()?.place)
+    }
+
+    fn agreed_place(&self) -> Result<Place, String> {
+        self.nodes.agreed_place(self.place()?)
+    }
+
     fn decoded(&self, mut summary: TreeSummary) -> TreeSummary {
         let values = summary.broker_configs.values_mut().flat_map(BTreeMap::values_mut);
         for value in values.filter(|value| is_encoded(value)) {
@@ -388,7 +440,7 @@ impl SecondReader for TreeReader {
         brokers: BTreeMap<BrokerId, Option<NodeDescription>>,
         quorum: QuorumFindings,
     ) -> Result<Findings, String> {
-        let summary = self.followed.lock().await.inspect(&self.nodes.place, TREE_TIMEOUT).await;
+        let summary = self.followed.lock().await.inspect(&self.place()?, TREE_TIMEOUT).await;
         let summary = summary.map_err(|error| error.to_string())?;
         let mut findings = tree::findings(&summary, &brokers, Some(quorum));
         let of_brokers = summary.configs.iter().filter(|(entity, _)| entity.starts_with("brokers/"));
@@ -398,18 +450,18 @@ impl SecondReader for TreeReader {
     }
 
     async fn tree_summary(&self) -> Result<TreeSummary, String> {
-        let summary = tree::read_tree(self.nodes.agreed_place()?, TREE_TIMEOUT).await;
+        let summary = tree::read_tree(&self.agreed_place()?, TREE_TIMEOUT).await;
         Ok(self.decoded(tree::tree_summary(&summary.map_err(|error| error.to_string())?)))
     }
 
     async fn followed_summary(&self) -> Result<TreeSummary, String> {
-        let summary = self.followed.lock().await.for_proof(self.nodes.agreed_place()?, TREE_TIMEOUT).await;
+        let summary = self.followed.lock().await.for_proof(&self.agreed_place()?, TREE_TIMEOUT).await;
         Ok(self.decoded(summary.map_err(|error| error.to_string())?))
     }
 
     fn client(&self) -> Option<ZooKeeperClient> {
         // `kedge_inspect::tree` reads a secured ensemble with the store's library.
-        let Place { tree, acls } = &self.nodes.place;
+        let Place { tree, acls } = &self.place().ok()?;
         let is_secured = acls.iter().chain([tree]).any(|ensemble| ensemble.access.is_secured());
         Some(if is_secured { ZooKeeperClient::Shared } else { ZooKeeperClient::Independent })
     }
@@ -434,13 +486,17 @@ pub(super) struct ControllerNodeApi {
     pub(super) listener_name: String,
     pub(super) voters: BTreeMap<BrokerId, String>,
     pub(super) raft: RaftNode,
-    pub(super) migration: Option<MigrationHandle>,
+    pub(super) migration: Arc<LazyMigration>,
     pub(super) balance: BalanceHandle,
 }
 
 impl ControllerNodeApi {
     pub(super) async fn answer(&self, request: NodeRequest) -> NodeReply {
-        match (&self.migration, request) {
+        let migration = match &request {
+            NodeRequest::Order { order: Order::Undo { .. }, .. } => self.migration.get_for_undo(),
+            _ => self.migration.get(),
+        };
+        match (migration, request) {
             (_, NodeRequest::Describe) => NodeReply::Described(Box::new(self.describe())),
             (_, NodeRequest::Try(asked)) => {
                 NodeReply::Tried { closed: self.nodes.try_ways(&asked, &self.voters).await }
@@ -467,6 +523,11 @@ impl ControllerNodeApi {
                 None => self.wrong_role(),
             },
             (None, NodeRequest::Status) => NodeReply::Status(Box::new(self.status())),
+            (None, NodeRequest::Order { order: Order::Undo { .. } | Order::CancelUndo, .. }) => {
+                let reason =
+                    "only a migration that kedge migrate finalize has ended can be undone, and no undo is running";
+                NodeReply::refused(&Problem::new(codes::WRONG_STATE, [reason.to_owned()]))
+            }
             (None, NodeRequest::Order { .. } | NodeRequest::Verify) => {
                 let place = format!("controller {}", self.node_id);
                 NodeReply::refused(&Problem::new(codes::NO_MOVE_HERE, [place]))
@@ -489,7 +550,7 @@ impl ControllerNodeApi {
 
     /// The state of the move, as this node sees it.
     pub(super) fn status(&self) -> MigrationStatus {
-        if let Some(migration) = &self.migration {
+        if let Some(migration) = self.migration.get() {
             return migration.status();
         }
         let log = self.raft.metadata_log();
@@ -507,7 +568,7 @@ impl ControllerNodeApi {
 
     /// In Apache Kafka, removing the migration flag finalizes a migration. Here it only stops the mirror.
     pub(super) async fn warn_if_flag_is_missing(self: Arc<Self>) {
-        if self.migration.is_some() {
+        if self.migration.get().is_some() {
             return;
         }
         let log = self.raft.metadata_log();
@@ -549,7 +610,8 @@ impl ControllerNodeApi {
             is_broker: self.is_broker,
             is_controller: true,
             files: self.files.clone(),
-            is_armed: self.migration.is_some(),
+            is_armed: self.migration.get().is_some(),
+            zookeeper_connect: self.nodes.zookeeper.config.zookeeper_connect.clone(),
             metadata_offset: self.raft.metadata_log().high_watermark() - 1,
             ..description(self.node_id, &self.cluster_id, self.started_ms)
         }
@@ -569,11 +631,13 @@ mod tests {
     use super::*;
 
     fn nodes() -> Nodes {
+        let config = Arc::new(KafkaConfig::for_test());
+        let keys = ZooKeeperKeys::read(&config).expect("no keys are needed");
         Nodes {
             listener_name: String::new(),
             to_brokers: connector::plain(),
             to_controllers: connector::plain(),
-            place: tree::ensemble("zk", &Default::default(), "").expect("no keys are needed").into(),
+            zookeeper: ControllerZooKeeper::new(config, keys, || unreachable!("these tests use no ZooKeeper")),
             acl_places: watch::Sender::default(),
             announcements: Announcements::default(),
         }

@@ -8,6 +8,7 @@ mod balance;
 mod broker;
 mod controller;
 mod crash_detectors;
+mod current_ensemble;
 mod environment;
 mod handover;
 mod migration;
@@ -19,6 +20,7 @@ mod registration;
 mod renewal;
 mod security;
 mod threads;
+mod undo;
 mod zookeeper;
 
 use std::{
@@ -518,6 +520,7 @@ fn description(node_id: BrokerId, cluster_id: &str, started_ms: TimestampMs) -> 
         pid: std::process::id(),
         started_ms,
         metadata_versions: MetadataVersion::supported_levels(),
+        supports_undo: true,
         ..Default::default()
     }
 }

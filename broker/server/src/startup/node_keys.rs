@@ -6,7 +6,7 @@ use std::{
     sync::Arc,
 };
 
-use kedge_config::KafkaConfig;
+use kedge_config::{KafkaConfig, zookeeper_connect};
 use kedge_inspect::tree::Place;
 use kedge_migration::files::{FileSecurity, SHARED_SECRETS};
 use kedge_security::{
@@ -22,6 +22,9 @@ use kedge_zookeeper::{Access, Ensemble, ExistingTree, sealed::Sealed};
 use super::StartupError;
 use crate::settings;
 
+/// The longest address of ZooKeeper that an undo accepts. It has to fit into a config record.
+const CONNECT_BYTES_MAX: usize = 4096;
+
 /// The options that a JVM would have been started with.
 fn jvm_options() -> String {
     std::env::var("KAFKA_OPTS").unwrap_or_default()
@@ -30,6 +33,11 @@ fn jvm_options() -> String {
 /// The keys that are no listener's.
 fn node_keys(config: &KafkaConfig) -> ListenerKeys {
     config.listener_keys("")
+}
+
+/// The TLS and SASL settings for ZooKeeper. With Kerberos, this authenticates with the KDC.
+pub(super) fn zookeeper_access(config: &KafkaConfig) -> Result<Access, String> {
+    Access::read(&node_keys(config), &jvm_options()).map_err(|error| error.to_string())
 }
 
 /// This node before ZooKeeper.
@@ -62,6 +70,16 @@ impl ZooKeeperKeys {
         Ok(ZooKeeperKeys { place, encoder: Arc::new(PasswordEncoder::new(encoder)) })
     }
 
+    /// The same keys for the ZooKeeper that an undo names.
+    pub(super) fn at(&self, connect: &str, access: Access) -> Result<ZooKeeperKeys, String> {
+        if connect.len() > CONNECT_BYTES_MAX {
+            return Err(format!("the address has {} bytes, and the limit is {CONNECT_BYTES_MAX}", connect.len()));
+        }
+        let connect = zookeeper_connect(connect).map_err(|error| error.problem)?;
+        let tree = Ensemble { connect, access, session_timeout: self.place.tree.session_timeout };
+        Ok(ZooKeeperKeys { place: Place { tree, acls: self.place.acls.clone() }, encoder: self.encoder.clone() })
+    }
+
     /// Its tree, passwords decoded.
     pub(super) fn tree(&self) -> Sealed<Ensemble> {
         Sealed { connector: self.place.tree.clone(), encoder: self.encoder.clone() }
@@ -89,7 +107,9 @@ pub(super) fn files(config: &KafkaConfig, zookeeper: &ZooKeeperKeys) -> FileSecu
             .is_some_and(|value| value.eq_ignore_ascii_case("true")),
         super_users: super_users.filter(|user| !user.is_empty()).map(str::to_owned).collect::<BTreeSet<_>>(),
         acl_place: zookeeper.place.acl_place(),
-        owns_znodes: zookeeper.place.tree.access.owns_znodes,
+        // A node without `zookeeper.connect` has not read this key yet, but would after an undo.
+        owns_znodes: zookeeper.place.tree.access.owns_znodes
+            || keys.get("zookeeper.set.acl").is_some_and(|value| value.eq_ignore_ascii_case("true")),
         secrets: SHARED_SECRETS.into_iter().filter_map(secret).collect(),
         users: plain_users(config, &sections),
         controller_settings: controller_settings(config),

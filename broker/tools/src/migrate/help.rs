@@ -41,6 +41,13 @@ pub(super) const FINALIZE: &str = r"Examples:
 
 Exit codes: 0 success, 3 refused or not completed, 4 no answer or unknown outcome (safe to repeat).";
 
+pub(super) const UNDO: &str = r"Examples:
+  kedge migrate undo --bootstrap-controller ctl1:9093 --zookeeper zk1:2181/kafka
+  kedge migrate undo --bootstrap-controller ctl1:9093 --zookeeper zk1:2181/kafka \
+      --execute --cluster MkU3OEVBNTcwNTJENDM2Qg --wait
+
+Exit codes: 0 success, 3 refused or not completed, 4 no answer or unknown outcome (safe to repeat).";
+
 pub(super) const HOLD: &str = r#"Example:
   kedge migrate hold "testing until Friday" --bootstrap-controller ctl1:9093"#;
 

@@ -1,7 +1,7 @@
 //! `kedge migrate …`: the commands that run and monitor a migration from ZooKeeper to KRaft.
 //!
 //! - [`preflight`] checks whether a cluster can be migrated. [`census`] lists old clients.
-//! - [`order`] has start, rollback, finalize, hold, resume and acknowledge. [`wait`] implements their `--wait`.
+//! - [`order`] has start, rollback, finalize, undo, hold, resume and acknowledge. [`wait`] implements their `--wait`.
 //! - [`status`] shows the state. [`verify`] compares ZooKeeper with the quorum.
 //! - [`offline`] converts a stopped cluster instead.
 //! - [`controllers`] finds the active controller. [`view`] formats the output.
@@ -62,10 +62,14 @@ pub enum MigrateCommand {
     /// Rolls the cluster back to ZooKeeper. Without --execute, only shows the steps.
     #[command(after_help = help::ROLLBACK)]
     Rollback(order::RollbackArgs),
-    /// Ends the migration and stops writing to ZooKeeper. This is irreversible: a rollback is impossible afterwards.
+    /// Ends the migration and stops writing to ZooKeeper. Afterwards, a rollback needs an undo first.
     /// Without --execute, only shows the steps.
     #[command(after_help = help::FINALIZE)]
     Finalize(order::FinalizeArgs),
+    /// Returns a finalized cluster to dual-write, from where it can be rolled back. Without --execute, only shows the
+    /// steps.
+    #[command(after_help = help::UNDO)]
+    Undo(order::UndoArgs),
     /// Puts the migration on hold: the copy does not begin, and finalize is refused. A rollback remains possible.
     #[command(after_help = help::HOLD)]
     Hold(order::HoldArgs),
@@ -233,6 +237,7 @@ async fn run(command: &MigrateCommand, crash_point: fn(&str), out: &mut impl Wri
         MigrateCommand::Verify(args) => verify::run(args, out).await,
         MigrateCommand::Rollback(args) => order::rollback(args, out).await,
         MigrateCommand::Finalize(args) => order::finalize(args, out).await,
+        MigrateCommand::Undo(args) => order::undo(args, out).await,
         MigrateCommand::Hold(args) => order::hold(args, out).await,
         MigrateCommand::Resume(args) => order::resume(args, out).await,
         MigrateCommand::Acknowledge(args) => order::acknowledge(args, out).await,

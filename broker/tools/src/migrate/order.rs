@@ -1,8 +1,9 @@
-//! `kedge migrate start | rollback | finalize | hold | resume | acknowledge`: what an order would do, and the order itself.
+//! `kedge migrate start | rollback | finalize | undo | hold | resume | acknowledge`: what an order would do, and the order itself.
 
 use std::{collections::BTreeMap, io::Write, time::Duration};
 
 use clap::Args;
+use kedge_config::zookeeper_connect;
 use kedge_inspect::{
     brokers::{self, AskedBroker},
     tree,
@@ -83,6 +84,19 @@ pub struct RollbackArgs {
 pub struct FinalizeArgs {
     #[command(flatten)]
     act: ActArgs,
+}
+
+/// Arguments of `kedge migrate undo`.
+#[derive(Clone, Debug, Args)]
+pub struct UndoArgs {
+    #[command(flatten)]
+    act: ActArgs,
+    /// The ZooKeeper to write to, including the chroot: the cluster's former one, or an empty one.
+    #[arg(long, value_name = "CONNECT", required_unless_present = "cancel", value_parser = zookeeper_connect)]
+    zookeeper: Option<String>,
+    /// Cancels an undo that is in progress. The migration stays finalized.
+    #[arg(long, conflicts_with = "zookeeper")]
+    cancel: bool,
 }
 
 /// Arguments of `kedge migrate hold`.
@@ -180,6 +194,14 @@ pub(super) async fn finalize(args: &FinalizeArgs, out: &mut impl Write) -> Resul
     show_or_act(&args.act, Order::Finalize, Target::FINALIZE, out).await
 }
 
+/// From `final` back to `dual`.
+pub(super) async fn undo(args: &UndoArgs, out: &mut impl Write) -> Result<u8, ToolError> {
+    match args.zookeeper.clone().filter(|_| !args.cancel) {
+        Some(zookeeper_connect) => show_or_act(&args.act, Order::Undo { zookeeper_connect }, Target::UNDO, out).await,
+        None => show_or_act(&args.act, Order::CancelUndo, Target::FINALIZE, out).await,
+    }
+}
+
 /// A hold acts at once: it changes nothing but what may come next.
 pub(super) async fn hold(args: &HoldArgs, out: &mut impl Write) -> Result<u8, ToolError> {
     act_at_once(&args.places, Order::Hold { reason: args.reason.clone() }, out).await
@@ -275,6 +297,8 @@ async fn preview(
 ) -> Result<u8, ToolError> {
     let cluster_id = active.status.cluster_id.clone();
     let name = order_name(&order);
+    // What an undo cannot bring back matters more than its steps.
+    let lists_problems_first = matches!(order, Order::Undo { .. });
     let (steps, problems) = ask_preview(controllers, active, order, will_arm).await?;
     writeln!(
         out,
@@ -282,11 +306,16 @@ async fn preview(
         view::printable(&active.status.state),
         active.address
     )?;
+    if lists_problems_first {
+        write!(out, "{}", view::problems(&problems))?;
+    }
     writeln!(out, "{name} would")?;
     for (index, step) in first_steps.iter().chain(&steps).enumerate() {
         write!(out, "{}", view::wrapped(&format!("  {:>2}  ", index + 1), step))?;
     }
-    write!(out, "{}", view::problems(&problems))?;
+    if !lists_problems_first {
+        write!(out, "{}", view::problems(&problems))?;
+    }
     let is_blocked = problems.iter().any(|problem| problem.is_blocking);
     if is_blocked {
         writeln!(out, "{name} is blocked by the problems above. Nothing was done.")?;
@@ -301,6 +330,8 @@ fn order_name(order: &Order) -> &'static str {
         Order::Start { .. } => "start",
         Order::Rollback(_) => "rollback",
         Order::Finalize => "finalize",
+        Order::Undo { .. } => "undo",
+        Order::CancelUndo => "cancel",
         Order::Hold { .. } => "hold",
         Order::Resume => "resume",
         Order::Acknowledge => "acknowledge",

@@ -216,7 +216,7 @@ fn quorum_findings(status: &MigrationStatus, metadata_version: Option<i16>) -> Q
             // An active controller that was started for a move is past this word from its first entry on.
             Word::Zk => ZkMigrationState::None,
             Word::Dual | Word::RollingBack => ZkMigrationState::Migration,
-            Word::Final => ZkMigrationState::PostMigration,
+            Word::Final | Word::Undoing => ZkMigrationState::PostMigration,
             _ => ZkMigrationState::PreMigration,
         },
         cluster_id: status.cluster_id.clone(),

@@ -30,7 +30,18 @@ fn every_promise_is_kept() {
 }
 
 fn exit_codes(found: &mut BTreeSet<String>) {
-    let words = ["zk", "prepared", "joining", "copying", "dual", "final", "holding(x)", "blocked(x)", "rolling-back"];
+    let words = [
+        "zk",
+        "prepared",
+        "joining",
+        "copying",
+        "dual",
+        "final",
+        "holding(x)",
+        "blocked(x)",
+        "rolling-back",
+        "undoing",
+    ];
     for word in words.map(|word| word.parse::<Word>().expect("a state")) {
         found.insert(format!("exit migrate status --exit-code {} {}", word.name(), word.exit_code()));
     }
@@ -53,6 +64,7 @@ fn documents() -> Vec<(&'static str, Value)> {
     let mut status = tests::status("dual");
     status.blocked = problems.clone();
     status.foreign_writes.add(&[ForeignWrite { path: String::new(), change: TreeChange::Created, mzxid: None, at: 0 }]);
+    status.undo_zookeeper = Some(String::new());
     status.copy = Some(CopyView::default());
     status.progress = Some(ProgressView { what: String::new(), done: 0, total: 0, per_second: None, eta_ms: None });
     let class =
@@ -83,6 +95,8 @@ fn documents() -> Vec<(&'static str, Value)> {
         order(Order::Start { without_brokers: BTreeSet::new() }),
         order(Order::Rollback(RollbackOrder::default())),
         order(Order::Finalize),
+        order(Order::Undo { zookeeper_connect: String::new() }),
+        order(Order::CancelUndo),
         order(Order::Hold { reason: String::new() }),
         order(Order::Resume),
         order(Order::Acknowledge),

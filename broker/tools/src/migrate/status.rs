@@ -32,8 +32,8 @@ pub struct StatusArgs {
     /// Prints the status as JSON. With --watch, prints one document per line.
     #[arg(long)]
     json: bool,
-    /// Reports the state in the exit code: 10 holding, 11 blocked, 12 rolling back, 20 final, 0 any other state.
-    /// The exit code is 4 if no controller answers, with or without this option.
+    /// Reports the state in the exit code: 10 holding, 11 blocked, 12 rolling back, 13 undoing, 20 final, 0 any
+    /// other state. The exit code is 4 if no controller answers, with or without this option.
     #[arg(long)]
     exit_code: bool,
 }
@@ -95,6 +95,9 @@ fn screen(status: &MigrationStatus, now_ms: i64) -> String {
         text.push_str(&view::wrapped("progress ", &view::progress(progress)));
     }
     text.push_str(&quorum(status));
+    if let Some(connect) = &status.undo_zookeeper {
+        text.push_str(&view::wrapped("undo     ", &format!("named ZooKeeper at {connect}")));
+    }
     text.push_str(&mirror(status));
     if let Some(copy) = &status.copy {
         text.push_str(&view::wrapped("copy     ", &copy_line(copy)));

@@ -57,6 +57,7 @@ pub(crate) fn status(state: &str) -> MigrationStatus {
         foreign_writes: Default::default(),
         mirror_lag: None,
         zookeeper_silence: None,
+        undo_zookeeper: None,
         zk_controller_epoch: None,
         kraft_epoch: 12,
         log_end_offset: 88_412,
@@ -191,7 +192,7 @@ fn every_help_has_a_valid_example_and_finalize_warns() {
         }
     }
     let finalize = Cli::command().find_subcommand_mut("finalize").expect("a command").render_help().to_string();
-    assert!(finalize.contains("irreversible"), "{finalize}");
+    assert!(finalize.contains("a rollback needs an undo first"), "{finalize}");
 }
 
 #[tokio::test]

@@ -27,6 +27,8 @@ pub struct Target {
     pub gone_back: Option<Word>,
     /// A new ZooKeeper controller must be known to work.
     pub awaits_controller: bool,
+    /// The brokers must have registered in ZooKeeper again.
+    pub awaits_znodes: bool,
 }
 
 impl Target {
@@ -36,6 +38,7 @@ impl Target {
         follows_quorum: Some(true),
         gone_back: Some(Word::Prepared),
         awaits_controller: false,
+        awaits_znodes: false,
     };
     /// Rollback: a broker rules again, and every live broker hears it.
     pub const ROLLBACK: Target = Target {
@@ -43,16 +46,45 @@ impl Target {
         follows_quorum: Some(false),
         gone_back: Some(Word::Dual),
         awaits_controller: true,
+        awaits_znodes: false,
     };
     /// Finalize: the mirror is closed.
-    pub const FINALIZE: Target =
-        Target { arrived: Word::Final, follows_quorum: None, gone_back: None, awaits_controller: false };
+    pub const FINALIZE: Target = Target {
+        arrived: Word::Final,
+        follows_quorum: None,
+        gone_back: None,
+        awaits_controller: false,
+        awaits_znodes: false,
+    };
+    /// Undo: the quorum writes to ZooKeeper, and the brokers are ready for a rollback.
+    pub const UNDO: Target = Target {
+        arrived: Word::Dual,
+        follows_quorum: None,
+        gone_back: Some(Word::Final),
+        awaits_controller: false,
+        awaits_znodes: true,
+    };
 
     fn is_reached(&self, status: &MigrationStatus) -> bool {
         let mut live = status.brokers.values().filter(|broker| broker.is_alive);
         status.state == self.arrived
             && (!self.awaits_controller || status.rollback_pending.is_empty())
             && self.follows_quorum.is_none_or(|follows| live.all(|broker| broker.follows_quorum() == follows))
+            && self.missing_znodes(status).is_none()
+    }
+
+    fn missing_znodes(&self, status: &MigrationStatus) -> Option<String> {
+        if !self.awaits_znodes || status.state != self.arrived {
+            return None;
+        }
+        if status.brokers.is_empty() {
+            return Some("the brokers are not known yet".to_owned());
+        }
+        let missing = status.brokers.iter().filter(|(_, broker)| {
+            broker.is_alive && !broker.is_kraft_only && (!broker.has_ephemeral || broker.lacks_zookeeper_registration)
+        });
+        let ids: Vec<String> = missing.map(|(broker_id, _)| format!("broker {broker_id}")).collect();
+        (!ids.is_empty()).then(|| format!("not yet registered in ZooKeeper: {}", ids.join(", ")))
     }
 }
 
@@ -71,7 +103,8 @@ pub async fn follow(
     let (mut has_left, mut looks_at_home, mut looks_at_blocked) = (false, 0, 0);
     loop {
         let status = controllers.find_active().await?.status;
-        let line = progress_line(&status);
+        let mut line = progress_line(&status);
+        line.extend(target.missing_znodes(&status).map(|missing| format!(" · waiting: {missing}")));
         if line != last_line {
             write!(out, "{}", view::wrapped(&format!("{}  ", view::time_of_day(SystemClock.now_ms())), &line))?;
             out.flush()?;

@@ -139,6 +139,7 @@ fn next_state(
     match present {
         BrokerState::Fenced if request.want_shut_down => BrokerState::ShutdownNow,
         BrokerState::Fenced if needs_pushes_after_finalize(image, request.broker_id) => BrokerState::Fenced,
+        BrokerState::Fenced if reads_former_zookeeper(image, liveness, request.broker_id) => BrokerState::Fenced,
         BrokerState::Fenced if !request.want_fence && is_caught_up => BrokerState::Unfenced,
         BrokerState::Unfenced if request.want_fence && request.want_shut_down => BrokerState::ShutdownNow,
         BrokerState::Unfenced if request.want_fence => BrokerState::Fenced,
@@ -167,6 +168,15 @@ fn next_state(
 fn needs_pushes_after_finalize(image: &Image, broker_id: BrokerId) -> bool {
     image.features.zk_migration_state == ZkMigrationState::PostMigration
         && image.cluster.brokers.get(&broker_id).is_some_and(|broker| broker.is_apache_in_migration_mode())
+}
+
+/// An Apache Kafka broker in migration mode reads configs and ACLs from its own `zookeeper.connect`. After an undo, that may be a
+/// ZooKeeper which has this cluster's ID but is no longer updated.
+fn reads_former_zookeeper(image: &Image, liveness: &Liveness, broker_id: BrokerId) -> bool {
+    kedge_metadata_state::undo::zookeeper_connect(image).is_some()
+        && image.features.zk_migration_state == ZkMigrationState::Migration
+        && image.cluster.brokers.get(&broker_id).is_some_and(|broker| broker.is_apache_in_migration_mode())
+        && !liveness.is_in_zookeeper(broker_id)
 }
 
 fn transition(

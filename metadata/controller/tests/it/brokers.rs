@@ -151,15 +151,33 @@ fn an_apache_broker_in_migration_mode_may_have_an_older_protocol_version() {
     }
 }
 
+fn with_apache_broker_in_migration_mode() -> Cluster {
+    let mut cluster = Cluster::kraft();
+    cluster.image.features.zk_migration_state = ZkMigrationState::Migration;
+    let mut request = cluster.register_request(1, 1);
+    request.is_migrating_zk_broker = true;
+    request.features = [("metadata.version".to_owned(), (21, 21)), ("kraft.version".to_owned(), (0, 1))].into();
+    cluster.quietly(|context, liveness| register_broker(context, liveness, &request)).response.unwrap();
+    cluster
+}
+
+#[test]
+fn after_an_undo_an_apache_broker_stays_fenced_until_it_is_in_the_right_zookeeper() {
+    let mut cluster = with_apache_broker_in_migration_mode();
+    let mut delta = kedge_metadata_state::Delta::new(&cluster.image);
+    delta.replay(&kedge_metadata_state::undo::zookeeper_connect_record(Some("new:2181".to_owned()))).unwrap();
+    cluster.image = delta.apply().0;
+    for (in_zookeeper, is_fenced) in [(2, true), (1, false)] {
+        cluster.liveness.set_in_zookeeper([in_zookeeper].into());
+        let ready = cluster.heartbeat_request(1);
+        assert_eq!(beat(&mut cluster, "heartbeat", &ready).is_fenced, is_fenced);
+    }
+}
+
 #[test]
 fn an_apache_broker_in_migration_mode_stays_fenced_after_finalize() {
     for (state, is_fenced) in [(ZkMigrationState::Migration, false), (ZkMigrationState::PostMigration, true)] {
-        let mut cluster = Cluster::kraft();
-        cluster.image.features.zk_migration_state = ZkMigrationState::Migration;
-        let mut request = cluster.register_request(1, 1);
-        request.is_migrating_zk_broker = true;
-        request.features = [("metadata.version".to_owned(), (21, 21)), ("kraft.version".to_owned(), (0, 1))].into();
-        cluster.quietly(|context, liveness| register_broker(context, liveness, &request)).response.unwrap();
+        let mut cluster = with_apache_broker_in_migration_mode();
         cluster.image.features.zk_migration_state = state;
         let ready = cluster.heartbeat_request(1);
         assert_eq!(beat(&mut cluster, "heartbeat", &ready).is_fenced, is_fenced, "{state:?}");

@@ -126,6 +126,7 @@ fn only_a_finalized_migration_gets_its_state_back_from_the_sidecar() {
             foreign_writes: Default::default(),
             has_copied: true,
             highest_zk_controller_epoch: None,
+            undo: None,
         });
         cluster.quietly(|context, _| activate(context, LogState::default()));
         assert_eq!(cluster.image.features.zk_migration_state, expected);

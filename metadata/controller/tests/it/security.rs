@@ -159,6 +159,16 @@ fn a_name_with_a_slash_waits_for_the_end_of_zookeeper() {
     assert!(Cluster::zookeeper().quietly(|context, _| create_acls(context, &slash)).response[0].is_err());
 }
 
+#[test]
+fn what_was_accepted_after_the_finalization_is_found_before_an_undo() {
+    let mut cluster = Cluster::kraft();
+    cluster.image.features.zk_migration_state = ZkMigrationState::PostMigration;
+    let acls = ["a/b", "fits"].map(|name| acl(ResourceType::Group, PatternType::Literal, name, Operation::Read));
+    assert!(cluster.quietly(|context, _| create_acls(context, &acls)).response.iter().all(Result::is_ok));
+    let violations = kedge_controller::zookeeper_limits::violations(&cluster.image);
+    assert!(matches!(&violations[..], [only] if only.starts_with("ACLs of a/b: ")), "{violations:?}");
+}
+
 fn credential(name: &str, mechanism: i8, iterations: i32) -> ScramChange {
     ScramChange::Upsert(UserScramCredentialRecord {
         name: name.to_owned(),

@@ -22,6 +22,7 @@ fn facts(generation: u32, phase: MigrationPhase) -> Record {
         foreign_writes: Default::default(),
         has_copied: false,
         highest_zk_controller_epoch: None,
+        undo: None,
     })
     .into()
 }

@@ -217,6 +217,9 @@ impl Findings {
                 DiffItem::Remove(resource, config) => (resource, &**config, &nothing),
                 DiffItem::Update { old: (resource, before), new: (_, after) } => (resource, &**before, &**after),
             };
+            if self.scope == DiffScope::Shared && crate::undo::is_internal(resource) {
+                continue;
+            }
             let text =
                 |key: &str, config: &ConfigMap| config.get(key).map(|value| shown_config_value(key, value).to_owned());
             let keys: BTreeSet<&String> = left.keys().chain(right.keys()).collect();

@@ -24,6 +24,7 @@ fn with_foreign_writes() -> MigrationFacts {
         foreign_writes,
         has_copied: false,
         highest_zk_controller_epoch: None,
+        undo: None,
     }
 }
 
@@ -52,6 +53,7 @@ fn sidecar_records_keep_their_shape() {
         foreign_writes: ForeignWrites::default(),
         has_copied: true,
         highest_zk_controller_epoch: None,
+        undo: None,
     }));
     records.push(SidecarRecord::Migration(with_foreign_writes()));
     let mut text = String::new();

@@ -14,6 +14,9 @@ pub struct Bounds {
     pub migrations: u8,
     /// Whether `finalize` can be given too, in the same way.
     pub has_finalize: bool,
+    /// `undo` commands. If there are any, the search begins with a finalized cluster, whose ZooKeeper may be replaced by an empty one.
+    /// `undo --cancel` can follow each at any time.
+    pub undos: u8,
     /// `hold` commands. `resume` can follow each at any time.
     pub holds: u8,
     /// Acknowledged changes of a topic config.
@@ -39,6 +42,7 @@ impl Bounds {
         brokers: 2,
         migrations: 1,
         has_finalize: true,
+        undos: 0,
         holds: 0,
         changes: 0,
         failovers: 0,
@@ -57,6 +61,9 @@ impl Bounds {
     /// One broker, which loses power once.
     pub const POWER_LOSS: Bounds = Bounds { power_losses: 1, ..Bounds::ONE_FAULT };
 
+    /// One broker of a finalized cluster, an undo, and one fault of a kind that the caller chooses.
+    const UNDO: Bounds = Bounds { undos: 1, has_finalize: false, ..Bounds::ONE_FAULT };
+
     /// The searches of an ordinary test run.
     pub const DEFAULT: &[Bounds] = &[
         Bounds::NO_FAULTS,
@@ -67,6 +74,9 @@ impl Bounds {
         Bounds { brokers: 1, holds: 1, ..Bounds::NO_FAULTS },
         Bounds { brokers: 1, migrations: 2, has_finalize: false, ..Bounds::NO_FAULTS },
         Bounds { brokers: 2, lost_replies: 1, has_finalize: false, ..Bounds::ONE_FAULT },
+        Bounds { failovers: 1, ..Bounds::UNDO },
+        Bounds { lost_replies: 1, ..Bounds::UNDO },
+        Bounds { power_losses: 1, ..Bounds::UNDO },
     ];
 
     /// The searches that `KEDGE_LONG=1` adds.
@@ -74,5 +84,7 @@ impl Bounds {
         Bounds { brokers: 2, failovers: 1, has_finalize: false, ..Bounds::ONE_FAULT },
         Bounds { brokers: 2, has_finalize: false, ..Bounds::POWER_LOSS },
         Bounds { holds: 1, changes: 1, zookeeper_stalls: 1, ..Bounds::ONE_FAULT },
+        Bounds { changes: 1, lost_replies: 1, ..Bounds::UNDO },
+        Bounds { undos: 2, has_finalize: true, ..Bounds::UNDO },
     ];
 }

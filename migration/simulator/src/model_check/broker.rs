@@ -1,6 +1,6 @@
 //! A broker: its disk, its znode, and a process that carries out the steps of the real state machine.
 
-use kedge_metadata_state::{Authority, BrokerId, Image, TimestampMs, Uuid};
+use kedge_metadata_state::{Authority, BrokerId, Image, TimestampMs, Uuid, image::ZkMigrationState};
 use kedge_metadata_store::{
     IsrMemberships, LeaderAndIsr,
     membership::{self, Membership, QuorumStep, Step},
@@ -42,6 +42,10 @@ pub(super) struct Process {
 }
 
 impl Process {
+    fn is_finalized(&self) -> bool {
+        self.image.features.zk_migration_state == ZkMigrationState::PostMigration
+    }
+
     fn receive(&mut self, image: Interned<Image>) {
         self.has_roles = self.membership.on_image(&image);
         self.image = image;
@@ -72,7 +76,21 @@ impl Broker {
     }
 
     pub(super) fn receive(&mut self, image: Interned<Image>) {
-        self.process.as_mut().expect("only a running broker has a source").receive(image);
+        let process = self.process.as_mut().expect("only a running broker has a source");
+        process.receive(image);
+        if process.is_finalized() {
+            process.membership.on_left_zookeeper();
+            self.has_own_znode = false;
+        }
+    }
+
+    /// Its sessions are gone, with their znodes.
+    pub(super) fn lose_zookeeper(&mut self) {
+        self.has_own_znode = false;
+        self.has_old_znode = false;
+        if let Some(process) = &mut self.process {
+            process.membership.on_left_zookeeper();
+        }
     }
 
     pub(super) fn incarnation_id(&self) -> Uuid {
@@ -111,7 +129,9 @@ impl Broker {
 
     /// The next step towards its own znode.
     fn register_in_zookeeper(&mut self, state: &State) {
-        let Some(Process { membership, .. }) = self.process.as_mut().filter(|_| !self.has_old_znode) else { return };
+        let can_register = |process: &&mut Process| !process.is_finalized() && state.zookeeper.has_cluster;
+        let process = self.process.as_mut().filter(can_register).filter(|_| !self.has_old_znode);
+        let Some(Process { membership, .. }) = process else { return };
         membership.on_session_expired();
         match membership.step() {
             Step::AwaitIsrRemoval => {
@@ -130,7 +150,8 @@ impl Broker {
     fn campaign(&self, state: &mut State) {
         let may_campaign =
             |process: &Process| process.membership.may_campaign(process.image.features.zk_migration_state);
-        if state.zookeeper.holder == Holder::Nobody && self.process.as_ref().is_some_and(may_campaign) {
+        let is_vacant = state.zookeeper.has_cluster && state.zookeeper.holder == Holder::Nobody;
+        if is_vacant && self.process.as_ref().is_some_and(may_campaign) {
             state.zookeeper.holder = Holder::Broker(self.id);
             state.zookeeper.controller_epoch += 1;
         }
@@ -227,7 +248,7 @@ impl Model {
         let evidence = BootEvidence {
             is_armed: true,
             followed_log: broker.followed_log,
-            tree: reads_zookeeper.then_some(tree),
+            tree: (reads_zookeeper && state.zookeeper.has_cluster).then_some(tree),
             log: reads_log.then(|| state.log.state()),
         };
         let (source, image) = match switch::boot(evidence) {

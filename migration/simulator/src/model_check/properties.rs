@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-use kedge_metadata_state::{Authority, BrokerId, Image, image::ZkMigrationState};
+use kedge_metadata_state::{Authority, BrokerId, Image, image::ZkMigrationState, undo};
 use kedge_metadata_store::membership;
 use kedge_migration::state::DriverState;
 
@@ -68,7 +68,7 @@ impl fmt::Display for Violation {
     }
 }
 
-/// Where the operator must always be able to take the cluster, until `finalize`.
+/// Where the operator must always be able to take the cluster, until `finalize` and from an `undo` on.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Goal {
     /// The mirror has no lag, and every broker is unfenced and serves from the log. It must be reachable without a `rollback`.
@@ -103,7 +103,7 @@ impl Goal {
         match step {
             Step::Command(Command::Start) => self == Goal::Dual,
             Step::Command(Command::Rollback) => self == Goal::ZooKeeper,
-            Step::Command(Command::Finalize) => false,
+            Step::Command(Command::Finalize | Command::CancelUndo) | Step::ReplaceZooKeeper => false,
             step => !step.is_bounded(),
         }
     }
@@ -140,15 +140,18 @@ fn check_roles(broker: &Broker) -> Result<(), Violation> {
 impl Model {
     /// Whether the goal must be reachable from this state.
     pub(super) fn requires(&self, goal: Goal, state: &State) -> bool {
-        let is_finalized = state.log.state() == ZkMigrationState::PostMigration;
-        let is_finalizing = state.active.unanswered.contains(&Command::Finalize);
+        let is_finalized =
+            state.log.state() == ZkMigrationState::PostMigration && !undo::is_in_progress(&state.log.image);
+        let is_finalizing =
+            [Command::Finalize, Command::CancelUndo].iter().any(|it| state.active.unanswered.contains(it));
         // The bounds allow no rollback of the extra migration.
         let is_outside_bounds = goal == Goal::ZooKeeper && self.is_in_extra_migration(state);
         !(is_finalized || is_finalizing || is_outside_bounds)
     }
 
     pub(super) fn check_step(&self, before: &State, step: Step, after: &State) -> Result<(), Violation> {
-        if after.log.is_authoritative() && !matches!(after.zookeeper.holder, Holder::Quorum { .. }) {
+        let is_unused = !after.zookeeper.has_cluster && after.log.state() == ZkMigrationState::PostMigration;
+        if after.log.is_authoritative() && !is_unused && !matches!(after.zookeeper.holder, Holder::Quorum { .. }) {
             return Err(Violation::TwoAuthorities);
         }
         // Every acknowledged change is in the authoritative image at first, so it is enough that no other step changes that.

@@ -3,12 +3,12 @@
 use std::rc::Rc;
 
 use kedge_metadata_state::{Authority, BrokerId, Image};
-use kedge_migration::decide::Work;
+use kedge_migration::{decide::Work, state::DriverState};
 
 use super::{
     Model,
     broker::Broker,
-    controller::Controller,
+    controller::{Controller, Input},
     intern::Interned,
     metadata::{initial_log, initial_tree},
     quorum::Log,
@@ -32,6 +32,7 @@ pub(super) struct State {
 /// How much of the [`super::Bounds`] the run has used.
 #[derive(Clone, Copy, Default, PartialEq, Eq, Hash)]
 pub(super) struct Used {
+    pub(super) undos: u8,
     pub(super) holds: u8,
     pub(super) changes: u8,
     pub(super) failovers: u8,
@@ -65,7 +66,27 @@ impl State {
                     .expect("the quorum accepts the broker");
             }
         }
-        state
+        match model.bounds.undos {
+            0 => state,
+            _ => state.finalized(model),
+        }
+    }
+
+    /// The state after a migration and its finalization, in which nothing goes wrong.
+    fn finalized(mut self, model: &Model) -> State {
+        let steps = Step::all(&model.bounds).into_iter();
+        let steps: Vec<Step> = steps
+            .filter(|step| !step.is_bounded() && !matches!(step, Step::Command(_) | Step::Timer(_)))
+            .filter(|step| *step != Step::ReplaceZooKeeper)
+            .collect();
+        for command in [Command::Start, Command::Finalize] {
+            self.active = model.tell(&self.active, Input::Command(command));
+            while let Some(next) = steps.iter().find_map(|step| model.next(&self, *step).expect("nothing goes wrong")) {
+                self = next;
+            }
+        }
+        assert_eq!(self.active.driver.state(), DriverState::Final);
+        self
     }
 
     /// The store whose metadata counts.

@@ -2,7 +2,10 @@
 
 use std::rc::Rc;
 
-use kedge_migration::{decide::Work, state::DriverState};
+use kedge_migration::{
+    decide::Work,
+    state::{DriverState, Word},
+};
 
 use super::{
     Bounds, Model,
@@ -12,7 +15,7 @@ use super::{
     metadata::{PARTITION, Request},
     properties::{Goal, Violation},
     state::{State, Used},
-    zookeeper::{Call, Holder},
+    zookeeper::{Call, Holder, ZooKeeper},
 };
 use crate::check::is_in_sync_with_others;
 
@@ -22,6 +25,8 @@ pub(super) enum Command {
     Start,
     Rollback,
     Finalize,
+    Undo,
+    CancelUndo,
     Hold,
     Resume,
 }
@@ -80,6 +85,8 @@ pub(super) enum Step {
     LogWork(Delivery),
     Timer(Role),
     ZooKeeperStall,
+    /// The ZooKeeper of a finalized cluster gives way to an empty one.
+    ReplaceZooKeeper,
     Failover,
     /// The former controller crashes, or learns of the failover.
     StopFormer,
@@ -114,7 +121,8 @@ impl Step {
         }
         steps.extend([Step::UpdateIsr, Step::ChangeConfig, Step::ZooKeeperStall, Step::Failover]);
         steps.extend([Step::StopFormer, Step::LateRequest]);
-        steps.extend([Start, Rollback, Finalize, Hold, Resume].map(Step::Command));
+        steps.push(Step::ReplaceZooKeeper);
+        steps.extend([Start, Rollback, Finalize, Undo, CancelUndo, Hold, Resume].map(Step::Command));
         steps.extend([Complete, RequestLost, ReplyLost].map(Step::LogWork));
         for role in [Role::Active, Role::Former] {
             let deliveries = [Complete, Refused, RequestLost, Partial, ReplyLost, Late];
@@ -136,6 +144,7 @@ impl Step {
     fn count(self, used: &mut Used) {
         match self {
             Step::Command(Command::Hold) => used.holds += 1,
+            Step::Command(Command::Undo) => used.undos += 1,
             Step::ChangeConfig => used.changes += 1,
             Step::Failover => used.failovers += 1,
             Step::Broker(_, BrokerStep::LosePower) => used.power_losses += 1,
@@ -148,7 +157,7 @@ impl Step {
         }
     }
 
-    /// A fault, a change or a hold.
+    /// A fault, a change, an undo or a hold.
     pub(super) fn is_bounded(self) -> bool {
         let mut used = Used::default();
         self.count(&mut used);
@@ -177,6 +186,7 @@ impl Model {
         let bounds = &self.bounds;
         let is_counted = used != state.used || matches!(step, Step::Command(Command::Rollback | Command::Finalize));
         used.holds <= bounds.holds
+            && used.undos <= bounds.undos
             && used.changes <= bounds.changes
             && used.failovers <= bounds.failovers
             && used.power_losses <= bounds.power_losses
@@ -227,6 +237,13 @@ impl Model {
                 // A stall that the driver sits out is only a delay, which the search covers anyway.
                 if after.driver.state() != state.active.driver.state() {
                     state.active = after;
+                }
+            }
+            Step::ReplaceZooKeeper => {
+                let is_unused = state.active.driver.state() == DriverState::Final && state.active.unanswered.is_empty();
+                if is_unused && state.used.undos < self.bounds.undos {
+                    state.zookeeper = ZooKeeper::empty(self.empty_image.clone());
+                    state.brokers.iter_mut().for_each(|broker| Rc::make_mut(broker).lose_zookeeper());
                 }
             }
             Step::Failover => {
@@ -280,6 +297,8 @@ impl Model {
             }
             Command::Start => Goal::ZooKeeper.is_reached(state),
             Command::Finalize => self.bounds.has_finalize,
+            Command::Undo => state.active.driver.state() == DriverState::Final,
+            Command::CancelUndo => state.active.driver.state().word() == Word::Undoing,
             Command::Resume => is_held,
             Command::Rollback | Command::Hold => true,
         };

@@ -2,13 +2,14 @@
 
 use kedge_metadata_state::{BrokerId, Image, diff::is_same_but_local, image::PartitionImage};
 use kedge_metadata_store::{
-    Claim, ClaimError, CommitError, ControllerZnode, KRaftEpoch, LoadError, MigrationZnode, Outcome, PartitionPad,
-    Position, Progress,
+    Claim, ClaimError, Claimant, CommitError, ControllerZnode, KRaftEpoch, LoadError, MigrationZnode, Outcome,
+    PartitionPad, Position, Progress,
 };
 use kedge_migration::{
     decide::{Fleet, Inspection, Listing, Reply, Staged, Work},
     readiness::Findings,
     reconcile::repair,
+    undo::{ClusterIdZnode, Destination},
     verify::{self, Verdict},
 };
 use kedge_zookeeper::znodes::NO_PROGRESS;
@@ -21,7 +22,7 @@ use super::{
     quorum::Log,
     step::Delivery,
 };
-use crate::findings::broker_findings;
+use crate::findings::{broker_findings, undo_findings};
 
 /// The dataVersion of `/migration` rises by this with a claim, and follows the offset in between. If it counted writes, two runs
 /// that differ only in how often the mirror wrote its progress would never meet.
@@ -69,6 +70,8 @@ impl Migration {
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(super) struct ZooKeeper {
     pub(super) image: Interned<Image>,
+    /// `/cluster/id` exists.
+    pub(super) has_cluster: bool,
     pub(super) holder: Holder,
     /// The value of `/controller_epoch`, and its dataVersion too.
     pub(super) controller_epoch: i32,
@@ -94,7 +97,20 @@ pub(super) struct Cache {
 
 impl ZooKeeper {
     pub(super) fn new(image: Interned<Image>, controller: BrokerId) -> ZooKeeper {
-        ZooKeeper { image, holder: Holder::Broker(controller), controller_epoch: 1, migration: None }
+        ZooKeeper { image, has_cluster: true, holder: Holder::Broker(controller), controller_epoch: 1, migration: None }
+    }
+
+    pub(super) fn empty(image: Interned<Image>) -> ZooKeeper {
+        ZooKeeper { image, has_cluster: false, holder: Holder::Nobody, controller_epoch: 0, migration: None }
+    }
+
+    fn initialize(&mut self, claimant: Claimant) -> Result<(), ClaimError> {
+        if std::mem::replace(&mut self.has_cluster, true) {
+            return Err(ClaimError::Refused("it is not empty".to_owned()));
+        }
+        self.holder = Holder::Quorum { kraft_epoch: claimant.kraft_epoch.0 };
+        self.controller_epoch = claimant.zk_controller_epoch;
+        Ok(())
     }
 
     fn migration_znode(&self) -> MigrationZnode {
@@ -116,6 +132,7 @@ impl ZooKeeper {
             Holder::Quorum { kraft_epoch } => (Some(controller_id(kraft_epoch)), kraft_epoch),
         };
         Inspection {
+            cluster_id: if self.has_cluster { ClusterIdZnode::Own } else { ClusterIdZnode::Absent },
             controller: ControllerZnode { controller_id, kraft_controller_epoch },
             controller_epoch: Some(self.controller_epoch),
             controller_epoch_zk_version: Some(self.controller_epoch),
@@ -140,6 +157,7 @@ impl ZooKeeper {
     /// The first write of a claim.
     fn seize(&mut self, kraft_epoch: i32, zk_version: i32) -> Result<(), ClaimError> {
         match self.holder {
+            _ if !self.has_cluster => Err(ClaimError::Refused("/controller_epoch does not exist".to_owned())),
             Holder::Quorum { kraft_epoch: held } if held == kraft_epoch => Ok(()),
             Holder::Quorum { kraft_epoch: held } if held > kraft_epoch => {
                 Err(ClaimError::Superseded { kraft_controller_epoch: held })
@@ -232,9 +250,11 @@ fn mirror(tree: &Image, wanted: &Image, is_partial: bool) -> Image {
     }
     let mut after = replay(tree, &records);
     // In ZooKeeper the partition epoch is the dataVersion, which counts writes.
-    if let Some((old, new)) = partition(tree).zip(partition(&after)) {
-        let partition_epoch = old.partition_epoch + i32::from(!is_same_but_local(old, new));
-        let written = PartitionImage { partition_epoch, directories: old.directories.clone(), ..new.clone() };
+    if let Some(new) = partition(&after) {
+        let old = partition(tree);
+        let partition_epoch = old.map_or(0, |old| old.partition_epoch + i32::from(!is_same_but_local(old, new)));
+        let directories = old.unwrap_or(new).directories.clone();
+        let written = PartitionImage { partition_epoch, directories, ..new.clone() };
         after.topics.put_partition(PARTITION, written);
     }
     after
@@ -259,7 +279,10 @@ fn failure(work: &Work, delivery: Delivery) -> Option<Reply> {
     Some(match (work, delivery) {
         (Work::Seize { .. }, Delivery::Late) => Reply::Claimed(Err(claim_error())),
         (Work::HandOver { .. }, Delivery::Late) => Reply::HandedOver(Err(claim_error())),
-        (_, Delivery::Late) => return None,
+        (Work::Initialize(_), Delivery::Late | Delivery::Refused | Delivery::ReplyLost) => {
+            Reply::Initialized(Err(claim_error()))
+        }
+        (Work::Initialize(_), _) | (_, Delivery::Late) => return None,
         (Work::Apply { .. }, _) => Reply::Applied(Err(write_error())),
         (Work::Seize { .. }, Delivery::Partial) => Reply::Claimed(Err(claim_error())),
         (_, Delivery::Partial) => return None,
@@ -271,6 +294,7 @@ fn failure(work: &Work, delivery: Delivery) -> Option<Reply> {
         (_, Delivery::ReplyLost) => return None,
         (Work::Stage, _) => Reply::Staged(Err(LoadError::Unavailable(cause()))),
         (Work::Inspect, _) => Reply::Inspected(Err(cause())),
+        (Work::CheckUndo { .. }, _) => Reply::UndoChecked(undo_findings(Destination::Unreachable(cause()))),
         (Work::Confirm, _) => Reply::Confirmed(false),
         (Work::Relist { .. }, _) => Reply::Listed(Err(LoadError::Unavailable(cause()))),
         (Work::ReadAhead { .. }, _) => Reply::ReadAhead(Err(cause())),
@@ -303,6 +327,8 @@ impl Model {
         match &*call.work {
             Work::Stage => Reply::Staged(Ok(Box::new(zookeeper.stage(&call.fleet)))),
             Work::Inspect => Reply::Inspected(Ok(zookeeper.inspect(&call.log))),
+            Work::CheckUndo { .. } => Reply::UndoChecked(undo_findings(Destination::of(&zookeeper.inspect(&call.log)))),
+            Work::Initialize(claimant) => Reply::Initialized(zookeeper.initialize(*claimant)),
             Work::Confirm => Reply::Confirmed(call.is_from_active),
             Work::Seize { kraft_epoch, controller_epoch_zk_version } => {
                 Reply::Claimed(match zookeeper.seize(kraft_epoch.0, *controller_epoch_zk_version) {

@@ -55,6 +55,14 @@ impl Broker {
         matches!(self.step(), Some(Step::AwaitRoles | Step::Serve))
     }
 
+    /// Its sessions are gone, with their znodes.
+    pub(super) fn lose_zookeeper(&mut self) {
+        self.has_old_znode = false;
+        if let Some(process) = &mut self.process {
+            process.membership.on_left_zookeeper();
+        }
+    }
+
     fn is_running(&self) -> bool {
         self.process.is_some() || self.apache.as_ref().is_some_and(|apache| apache.process.is_some())
     }
@@ -199,7 +207,7 @@ impl World {
         let evidence = BootEvidence {
             is_armed: true,
             followed_log: self.brokers[&broker_id].followed_log,
-            tree: self.reaches_zookeeper(broker_id).then_some(tree),
+            tree: (self.reaches_zookeeper(broker_id) && self.has_cluster_id()).then_some(tree),
             log: is_log_known.then(|| log.state()),
         };
         let boot = switch::boot(evidence);
@@ -289,8 +297,11 @@ impl World {
 
     /// Waits for its removal from the ISRs, creates its znode, or becomes the controller.
     fn talk_to_zookeeper(&mut self, broker_id: BrokerId) {
-        if !self.reaches_zookeeper(broker_id) || self.log().state() == ZkMigrationState::PostMigration {
+        if !self.reaches_zookeeper(broker_id) || !self.has_cluster_id() {
             return;
+        }
+        if self.process(broker_id).image.features.zk_migration_state == ZkMigrationState::PostMigration {
+            return self.leave_zookeeper(broker_id);
         }
         let controller = self.controller_znode();
         let is_id_free = !self.brokers[&broker_id].has_old_znode;
@@ -312,6 +323,15 @@ impl World {
         if may_campaign && controller.controller_id.is_none() {
             self.write_controller(broker_id, None);
         }
+    }
+
+    /// The broker has seen the migration finalized, and closes its session.
+    fn leave_zookeeper(&mut self, broker_id: BrokerId) {
+        let path = znodes::broker_path(broker_id);
+        if !self.brokers[&broker_id].has_old_znode && self.raw_tree().contains(&path) {
+            self.zookeeper.outside_write(&[Op::delete(path, None)]).expect("it is there");
+        }
+        self.process(broker_id).membership.on_left_zookeeper();
     }
 
     fn isr_memberships(&self, broker_id: BrokerId) -> IsrMemberships {

@@ -6,6 +6,8 @@ use super::*;
 pub(super) struct Controller {
     pub(super) driver: Driver,
     pub(super) mirror: ZooKeeperMirror,
+    /// The mirror was opened for an undo.
+    pub(super) has_undo: bool,
     pub(super) store: QuorumStore,
     pub(super) works: VecDeque<(Ticket, Work)>,
     pub(super) is_frozen: bool,
@@ -31,7 +33,8 @@ impl World {
     pub(super) fn boot_controller(&mut self, controller_id: BrokerId) {
         let controller = Controller {
             driver: Driver::new(Settings::new(controller_id, |_| true)),
-            mirror: ZooKeeperMirror::knowing(Arc::new(self.zookeeper.connector(controller_id)), self.log().log_since()),
+            mirror: self.new_mirror(controller_id),
+            has_undo: false,
             store: self.quorum.open(controller_id),
             works: VecDeque::new(),
             is_frozen: false,
@@ -42,6 +45,10 @@ impl World {
         if let Some(mut dead) = self.controllers.insert(controller_id, controller) {
             self.late_requests.extend(dead.pushes.stop());
         }
+    }
+
+    pub(super) fn new_mirror(&self, controller_id: BrokerId) -> ZooKeeperMirror {
+        ZooKeeperMirror::knowing(Arc::new(self.zookeeper.connector(controller_id)), self.log().log_since())
     }
 
     /// What a controller that begins now knows of the brokers' heartbeats.
@@ -108,6 +115,7 @@ impl World {
     }
 
     pub(super) fn tell(&mut self, controller_id: BrokerId, event: Event) {
+        self.follow_undo(controller_id, &event);
         let (now, fresh) = (self.now, self.no_contacts());
         let controller = self.controllers.get_mut(&controller_id).expect("there are three");
         self.late_requests.extend(controller.pushes.hear(&event));

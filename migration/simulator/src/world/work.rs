@@ -1,7 +1,9 @@
 //! What a controller's work does to the quorum and to the tree.
 
+use kedge_migration::undo::{ClusterIdZnode, Destination};
+
 use super::*;
-use crate::findings::broker_findings;
+use crate::findings::{broker_findings, undo_findings};
 
 impl World {
     pub(super) fn perform(&mut self, controller_id: BrokerId, work: Work) -> Result<Reply, String> {
@@ -60,6 +62,14 @@ impl World {
             }
             Work::Release { highest_stamp, controller_epoch_zk_version } => {
                 Reply::Released(self.runtime.block_on(mirror.release(highest_stamp, controller_epoch_zk_version)))
+            }
+            Work::CheckUndo { .. } => {
+                let inspected = self.inspect(controller_id);
+                let destination = inspected.map_or_else(Destination::Unreachable, |it| Destination::of(&it));
+                Reply::UndoChecked(undo_findings(destination))
+            }
+            Work::Initialize(claimant) => {
+                Reply::Initialized(self.runtime.block_on(mirror.initialize(CLUSTER_ID, claimant)))
             }
             Work::ListPushes => Reply::PushesListed(self.controllers[&controller_id].pushes.up_to_date()),
         })
@@ -137,6 +147,7 @@ impl World {
         let control = self.runtime.block_on(mirror.inspect()).map_err(LoadError::into_cause)?;
         let log = self.log();
         Ok(Inspection {
+            cluster_id: control.cluster_id.map_or(ClusterIdZnode::Absent, |_| ClusterIdZnode::Own),
             controller: control.controller,
             controller_epoch: control.controller_epoch,
             controller_epoch_zk_version: control.controller_epoch_zk_version,

@@ -19,7 +19,7 @@ use kedge_zookeeper::{zk::Op, znodes};
 use self::world::{CLUSTER, CONTROLLERS, World};
 
 #[tokio::test(start_paused = true)]
-async fn forward_back_forward_and_to_the_end() {
+async fn forward_back_forward_to_the_end_and_undone() {
     let world = World::dual().await;
     assert!(world.shared.controller().kraft_controller_epoch >= 0);
     world.make_topic(1);
@@ -48,10 +48,73 @@ async fn forward_back_forward_and_to_the_end() {
     assert_eq!((copy.topics, copy.partitions), (1, 2));
     assert!(copy.frozen_ms.is_some() && copy.total_ms >= copy.frozen_ms, "{copy:?}");
     assert!(status.timeline.iter().any(|line| line.text.contains("joining -> copying")), "{:#?}", status.timeline);
+    world.make_topic(3);
+    world.empty_zookeeper();
+    let reply = world.order(undo()).await;
+    assert!(matches!(reply, NodeReply::Done { .. }), "{reply:?}");
+    world.until("dual").await;
+    world.check_equal();
+
     // Every place of the move was passed, but those inside the controller runtime.
     let hits = world.shared.hits.lock().unwrap();
     let missed: Vec<_> = runtime::crash_points::NAMES.iter().filter(|name| !hits.contains(name)).collect();
     assert_eq!(missed, [&"fwd3-after-begin", &"fwd3-mid-copy", &"fwd5-first-broker-follows"]);
+}
+
+fn undo() -> Order {
+    Order::Undo { zookeeper_connect: "zk:2181".to_owned() }
+}
+
+async fn finalized() -> World {
+    let world = World::dual().await;
+    world.make_topic(1);
+    tokio::time::sleep(Duration::from_secs(3)).await;
+    assert!(matches!(world.order(Order::Finalize).await, NodeReply::Done { .. }));
+    world
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_undo_reports_only_those_differences_as_external_that_the_log_does_not_explain() {
+    let world = finalized().await;
+    world.make_topic(2);
+    world.write_like_an_old_tool(&[Op::set(
+        "/config/topics/topic-1",
+        r#"{"version":1,"config":{"retention.ms":"1"}}"#,
+        None,
+    )]);
+    world.elect(CONTROLLERS[1]);
+    world.until("final").await;
+    assert!(matches!(world.order(undo()).await, NodeReply::Done { .. }));
+    world.until("dual").await;
+    world.check_equal();
+    let found: Vec<String> = world.unacknowledged().iter().map(|line| without_zxid(line)).collect();
+    assert_eq!(found, ["/config/topics/topic-1 changed"]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_undo_leaves_the_metadata_of_others_untouched() {
+    let other_cluster =
+        [Op::create("/cluster", ""), Op::create(znodes::CLUSTER_ID, znodes::encode_cluster_id("other"))];
+    let users = ["/config", "/config/users", "/config/users/alice"].map(|path| Op::create(path, ""));
+    for (content, reason) in [(&other_cluster[..], "belongs to cluster other"), (&users, "/config/users/alice exists")]
+    {
+        let world = finalized().await;
+        world.empty_zookeeper();
+        world.write_like_an_old_tool(content);
+        let znodes = || -> Vec<_> {
+            world.shared.zookeeper.tree().nodes().map(|(path, node)| (path.clone(), node.clone())).collect()
+        };
+        let before = znodes();
+        for execute in [false, true] {
+            let request = NodeRequest::Order { cluster_id: CLUSTER.to_owned(), execute, order: undo() };
+            let reply = world.leader().answer(request).await.unwrap();
+            let (NodeReply::Preview { problems, .. } | NodeReply::Refused { problems }) = reply else {
+                panic!("{reply:?}")
+            };
+            assert!(problems[0].code == "KM614" && problems[0].places[0].contains(reason), "{problems:?}");
+        }
+        assert_eq!((znodes(), world.leader().status().state), (before, Word::Final));
+    }
 }
 
 #[tokio::test(start_paused = true)]

@@ -1,6 +1,8 @@
 //! Two hundred seeds, and bugs that are there on purpose.
 
-use kedge_simulator::{Failure, PlantedBug, run, run_with_apache_brokers, run_with_partitions, run_with_restart};
+use kedge_simulator::{
+    Failure, PlantedBug, run, run_with_apache_brokers, run_with_partitions, run_with_restart, run_with_undo,
+};
 
 const SEEDS: u64 = 200;
 
@@ -60,6 +62,20 @@ fn apache_brokers_keep_their_logs_and_get_every_epoch() {
 }
 
 #[test]
+fn a_finalized_migration_is_undone_and_rolled_back_under_faults() {
+    let waypoints = [
+        "is replaced by an empty one",
+        "does Initialize",
+        "Standby -> Undoing",
+        "-> CancelingUndo",
+        "Reopening -> Dual",
+        "does Pad",
+        "starts: Log",
+    ];
+    all_end_well(run_with_undo, SEEDS / 4, &waypoints);
+}
+
+#[test]
 fn a_bug_in_the_pushes_is_found() {
     is_found(run_with_apache_brokers, PlantedBug::PushEpochIsNotRaised, "twice in epoch");
     is_found(run_with_apache_brokers, PlantedBug::UnansweredPushIsIgnored, "with outdated epochs");
@@ -87,8 +103,11 @@ fn all_end_well(run: Run, seeds: u64, waypoints: &[&str]) {
 #[test]
 fn one_seed() {
     let seed = std::env::var("KEDGE_SIMULATOR_SEED").ok().and_then(|seed| seed.parse().ok()).unwrap_or(0);
-    let kinds: [(&str, Run); 2] =
-        [("KEDGE_SIMULATOR_PARTITIONS", run_with_partitions), ("KEDGE_SIMULATOR_APACHE", run_with_apache_brokers)];
+    let kinds: [(&str, Run); 3] = [
+        ("KEDGE_SIMULATOR_PARTITIONS", run_with_partitions),
+        ("KEDGE_SIMULATOR_APACHE", run_with_apache_brokers),
+        ("KEDGE_SIMULATOR_UNDO", run_with_undo),
+    ];
     let run = kinds.into_iter().find(|(name, _)| std::env::var_os(name).is_some()).map_or(run as Run, |(_, run)| run);
     match run(seed, None) {
         Ok(trace) => println!("{}", trace.join("\n")),

@@ -14,6 +14,7 @@ use crate::{
     readiness::{BrokerFindings, Findings, MigrationZnode, QuorumFindings},
     reconcile::tests::{config, image, partition, topic},
     rollback::RollbackOrder,
+    undo::{ClusterIdZnode, Destination, UndoFindings},
     verify::Verdict,
 };
 
@@ -28,6 +29,7 @@ pub(super) struct World {
     pub(super) transaction: TransactionBuffer,
     pub(super) epochs: Vec<(i32, i64)>,
     pub(super) tree: Image,
+    pub(super) cluster_id: ClusterIdZnode,
     pub(super) controller: ControllerZnode,
     pub(super) zk_controller_epoch: i32,
     pub(super) migration: MigrationZnode,
@@ -86,6 +88,7 @@ impl World {
             transaction: TransactionBuffer::new(0),
             epochs: Vec::new(),
             tree: image(Dialect::ZOOKEEPER, &tree),
+            cluster_id: ClusterIdZnode::Own,
             controller: ControllerZnode { controller_id: Some(1), kraft_controller_epoch: -1 },
             zk_controller_epoch: 7,
             migration: MigrationZnode::Absent,
@@ -267,14 +270,21 @@ impl World {
                 Reply::Staged(Ok(Box::new(Staged { findings: self.findings.clone(), tree })))
             }
             Work::Inspect if self.zookeeper_is_down => Reply::Inspected(Err(down())),
-            Work::Inspect => Reply::Inspected(Ok(Inspection {
-                controller: self.controller.clone(),
-                controller_epoch: Some(self.zk_controller_epoch),
-                controller_epoch_zk_version: Some(self.zk_controller_epoch),
-                migration: self.migration.clone(),
-                log_epochs: self.epochs.clone(),
-                log_end_offset: self.log_end,
+            Work::Inspect => Reply::Inspected(Ok(self.inspection())),
+            Work::CheckUndo { .. } => Reply::UndoChecked(Box::new(UndoFindings {
+                destination: Destination::of(&self.inspection()),
+                brokers: BTreeMap::new(),
+                controllers: BTreeMap::new(),
+                rejected_metadata: Vec::new(),
             })),
+            Work::Initialize(claimant) => {
+                assert_eq!(self.cluster_id, ClusterIdZnode::Absent);
+                self.cluster_id = ClusterIdZnode::Own;
+                self.zk_controller_epoch = claimant.zk_controller_epoch;
+                self.controller =
+                    ControllerZnode { controller_id: Some(100), kraft_controller_epoch: claimant.kraft_epoch.0 };
+                Reply::Initialized(Ok(()))
+            }
             Work::Confirm => Reply::Confirmed(true),
             Work::Seize { kraft_epoch, controller_epoch_zk_version } => {
                 let facts = self.raft.sidecar.migration.clone().expect("a claim follows an order");
@@ -359,6 +369,18 @@ impl World {
         }
     }
 
+    fn inspection(&self) -> Inspection {
+        Inspection {
+            cluster_id: self.cluster_id.clone(),
+            controller: self.controller.clone(),
+            controller_epoch: Some(self.zk_controller_epoch),
+            controller_epoch_zk_version: Some(self.zk_controller_epoch),
+            migration: self.migration.clone(),
+            log_epochs: self.epochs.clone(),
+            log_end_offset: self.log_end,
+        }
+    }
+
     pub(super) fn claim(&mut self, kraft_epoch: KRaftEpoch) -> Claim {
         let (progress, zk_version) = match &self.migration {
             MigrationZnode::Content { progress, zk_version } => (*progress, zk_version + 1),
@@ -417,6 +439,8 @@ fn show(work: &Work) -> String {
         Work::HandOver { successor, .. } => format!("hand over to {successor}"),
         Work::Release { .. } => "release the claim".to_owned(),
         Work::ListPushes => "list the pushes".to_owned(),
+        Work::CheckUndo { zookeeper_connect } => format!("check the nodes and {zookeeper_connect}"),
+        Work::Initialize(claimant) => format!("initialize with epoch {}", claimant.zk_controller_epoch),
         Work::Relist { .. } => "relist".to_owned(),
         Work::Adopt { .. } => "adopt the claim".to_owned(),
         Work::ReadAhead { successor: None } => "read ahead".to_owned(),

@@ -45,6 +45,7 @@ impl MetadataSource for ScriptedLog {
 struct FakeTree {
     view: watch::Sender<TreeView>,
     calls: Mutex<Vec<&'static str>>,
+    undo_addresses: Mutex<Vec<String>>,
     /// How often the link is asked for before this broker is registered in the tree.
     asked_before_registered: AtomicU64,
 }
@@ -67,6 +68,10 @@ impl TreeSide for FakeTree {
 
     async fn close(&self) {
         self.calls.lock().unwrap().push("close");
+    }
+
+    async fn stay_connected(&self, _: ZkMigrationState, undo_zookeeper: Option<&str>) {
+        self.undo_addresses.lock().unwrap().extend(undo_zookeeper.map(str::to_owned));
     }
 }
 
@@ -161,6 +166,7 @@ impl Bench {
         let tree = Arc::new(FakeTree {
             view: watch::Sender::new(broker_rules(Some(2), -1)),
             calls: Mutex::default(),
+            undo_addresses: Mutex::default(),
             asked_before_registered: AtomicU64::new(0),
         });
         let (pushes, inlet) = RpcSource::start(OWN_ID, &base, link.clone(), None);
@@ -421,6 +427,28 @@ async fn the_end_of_the_mirror_closes_the_session_once() {
     bench.write(41, vec![state(ZkMigrationState::PostMigration)]).await;
     bench.run().await;
     assert_eq!(*bench.tree.calls.lock().unwrap(), ["close"]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_undo_is_followed_when_it_is_complete_and_also_if_a_snapshot_skips_it() {
+    let mut bench = Bench::new();
+    bench.move_forward().await;
+    let address = |connect: &str| undo::zookeeper_connect_record(Some(connect.to_owned()));
+    bench.write(40, vec![state(ZkMigrationState::PostMigration)]).await;
+    bench.write(41, vec![address("second")]).await;
+    bench.run().await;
+    assert_eq!(*bench.tree.undo_addresses.lock().unwrap(), [""; 0], "ZooKeeper is still being written");
+    bench.write(42, vec![state(ZkMigrationState::Migration)]).await;
+    bench.run().await;
+    assert_eq!(*bench.tree.undo_addresses.lock().unwrap(), ["second"]);
+
+    let mut delta = Delta::new(&bench.image.load().image);
+    delta.replay(&address("third")).unwrap();
+    bench.log.send(SourceEvent::Image { stamp: stamp(90), image: Arc::new(delta.apply().0) }).await.unwrap();
+    bench.log.send(SourceEvent::CaughtUp { stamp: stamp(90) }).await.unwrap();
+    bench.run().await;
+    assert_eq!(*bench.tree.undo_addresses.lock().unwrap(), ["second", "third"]);
+    assert_eq!((bench.authority(), &*bench.tree.calls.lock().unwrap()), (Authority::KRaft, &vec!["close"]));
 }
 
 #[tokio::test(start_paused = true)]

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use kedge_metadata_state::image::ZkMigrationState;
+use kedge_metadata_state::{Image, image::ZkMigrationState};
 use tokio::time::timeout;
 
 use super::{Observed, QuorumSide, SourceEvent};
@@ -38,6 +38,11 @@ impl LogWitness {
         };
         let is_caught_up = timeout(time_limit, caught_up).await.unwrap_or(false);
         is_caught_up.then_some(self.observed.image.features.zk_migration_state)
+    }
+
+    /// The metadata as far as it has been read.
+    pub fn image(&self) -> &Image {
+        &self.observed.image
     }
 
     /// False if the log ended there, or is another one: it is read anew.

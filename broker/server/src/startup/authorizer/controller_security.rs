@@ -47,10 +47,8 @@ fn in_force(image: Arc<Image>, in_zookeeper: Option<&SecurityImage>) -> Option<A
 }
 
 impl ControllerSecurity {
-    /// Without access to ZooKeeper, no ACL or user is in force after a rollback.
-    pub(in crate::startup) fn new(log: MetadataLog, reads_zookeeper: bool) -> Arc<ControllerSecurity> {
-        let in_zookeeper = watch::Sender::new((!reads_zookeeper).then(SecurityImage::default));
-        Arc::new(ControllerSecurity { log, committed: Mutex::default(), in_zookeeper })
+    pub(in crate::startup) fn new(log: MetadataLog) -> Arc<ControllerSecurity> {
+        Arc::new(ControllerSecurity { log, committed: Mutex::default(), in_zookeeper: watch::Sender::new(None) })
     }
 
     fn committed_image(&self) -> Option<Arc<Image>> {
@@ -65,8 +63,15 @@ impl ControllerSecurity {
     }
 
     /// Polls ZooKeeper whenever the cluster is rolled back. Runs for the life of the node.
-    pub(in crate::startup) async fn follow_zookeeper(self: Arc<Self>, mut reader: SecurityReader) {
+    ///
+    /// `address` says where `reader` would connect now. Without an address, no ACL or user is in force after a rollback.
+    pub(in crate::startup) async fn follow_zookeeper(
+        self: Arc<Self>,
+        mut reader: SecurityReader,
+        address: impl Fn() -> Option<String>,
+    ) {
         let mut is_failing = false;
+        let mut read_from = None;
         loop {
             let seen = self.log.high_watermark();
             let image = self.committed_image();
@@ -76,6 +81,14 @@ impl ControllerSecurity {
                 reader.close().await;
                 self.log.wait_for_growth(seen, POLL_INTERVAL).await;
                 continue;
+            }
+            let Some(current) = address() else {
+                self.in_zookeeper.send_replace(Some(SecurityImage::default()));
+                tokio::time::sleep(POLL_INTERVAL).await;
+                continue;
+            };
+            if read_from.replace(current.clone()) != Some(current) {
+                reader.close().await;
             }
             let before = self.in_zookeeper.borrow().clone();
             let mut known = before.clone().unwrap_or_default();

@@ -106,7 +106,7 @@ impl Admission<'_> {
     }
 }
 
-/// Creates the znode of a process that registered with the quorum first.
+/// Creates the znode of a process that registered with the quorum first, or that has returned to ZooKeeper after an undo.
 pub(super) async fn create_znode_when_needed(
     membership: SharedMembership,
     zookeeper: Arc<ZooKeeperLink>,

@@ -3,7 +3,7 @@
 use std::{collections::BTreeMap, pin::pin, time::Duration};
 
 use kedge_config::{ConfigError, KafkaConfig};
-use kedge_metadata_state::{Authority, BrokerId, image::ZkMigrationState};
+use kedge_metadata_state::{Authority, BrokerId, Image, image::ZkMigrationState, undo};
 use kedge_metadata_store::{ControllerZnode, Member, MemberError};
 use kedge_migration::switch::{self, Boot, BootEvidence, TreeRule};
 use kedge_zookeeper::{
@@ -17,7 +17,9 @@ use tokio::{
 use tracing::{info, warn};
 
 use super::{
+    address::ZooKeeperAddress,
     cluster::{OnDisk, hosts_of},
+    session::Sessions,
     source_file::SourceFiles,
 };
 use crate::{
@@ -149,25 +151,74 @@ pub(super) async fn is_final(log: &mut LogWitness, followed_log: bool) -> bool {
     log.present_state(time_limit).await == Some(ZkMigrationState::PostMigration)
 }
 
-/// Decides, waiting as long as nothing is certain. `log` is there if the node knows the voters.
+/// Refuses to start in ZooKeeper mode after a finalization that no undo has reversed.
+pub(super) fn check_not_finalized(authority: Authority, files: &SourceFiles) -> Result<(), ConfigError> {
+    if authority == Authority::ZooKeeper && files.is_final() {
+        let problem = "must be set: this broker's migration was finalized, so ZooKeeper is out of date, but the \
+            quorum's metadata log does not confirm it. If the migration was undone, start the controllers. \
+            Otherwise check controller.quorum.voters, and set the broker up as a KRaft broker";
+        return Err(ConfigError::new("process.roles", problem));
+    }
+    Ok(())
+}
+
+/// The ZooKeeper that a starting broker asks.
+pub(super) struct ZooKeeperWitness<'a> {
+    pub(super) member: &'a dyn Member,
+    pub(super) sessions: &'a Sessions,
+    pub(super) address: &'a ZooKeeperAddress,
+}
+
+impl ZooKeeperWitness<'_> {
+    /// Learns of an undo that happened while this broker was down. Returns whether that has changed the ZooKeeper to ask.
+    async fn follow_undo(&self, cluster_id: &str, log: &Image, followed_log: bool, tree: Option<TreeRule>) -> bool {
+        let state = log.features.zk_migration_state;
+        // The log of a cluster that was rolled back is outdated, except for a broker that has missed the rollback.
+        let is_rolled_back = state == ZkMigrationState::PreMigration;
+        if !(state == ZkMigrationState::Migration || (is_rolled_back && followed_log)) {
+            return false;
+        }
+        // If the cluster runs at the broker's present address, it has moved there since the undo.
+        let present = self.address.get();
+        let named = undo::zookeeper_connect(log)
+            .map(|named| if is_rolled_back && tree == Some(TreeRule::Broker) { &present } else { named });
+        let has_moved = self.address.follow_log(cluster_id, state, named);
+        if has_moved {
+            self.sessions.close().await;
+            self.sessions.reopen();
+        }
+        has_moved
+    }
+}
+
+/// Decides, waiting as long as nothing is certain. `witness` is there if the node knows the voters.
 pub(super) async fn decide(
     config: &KafkaConfig,
-    member: &dyn Member,
+    cluster_id: &str,
+    zookeeper: &ZooKeeperWitness<'_>,
     disk: &OnDisk,
     followed_log: bool,
-    mut log: Option<&mut LogWitness>,
+    mut witness: Option<&mut LogWitness>,
 ) -> Result<Authority, StartupError> {
     let deadline = Instant::now() + connection_timeout(config);
     let mut last_reason = "";
     let mut told_of_loss = false;
     loop {
-        let is_armed = log.is_some();
-        let (tree, log) = tokio::join!(tree(config, member, disk, &mut told_of_loss), async {
-            match &mut log {
+        let is_armed = witness.is_some();
+        let connect = zookeeper.address.get();
+        let (tree, log) = tokio::join!(tree(zookeeper.member, &connect, disk, &mut told_of_loss), async {
+            match &mut witness {
                 Some(log) => log.present_state(WITNESS_TIMEOUT).await,
                 None => None,
             }
         });
+        if let Some(witness) = witness.as_ref().filter(|_| log.is_some())
+            && zookeeper
+                .follow_undo(cluster_id, witness.image(), followed_log, tree.as_ref().ok().copied().flatten())
+                .await
+        {
+            continue;
+        }
         let tree = tree?;
         let evidence = BootEvidence { is_armed, followed_log, tree, log };
         match switch::boot(evidence) {
@@ -204,12 +255,12 @@ pub(super) async fn decide(
 /// Who rules the tree; none while ZooKeeper does not answer, or has lost the cluster. That of another cluster is no evidence, and nothing
 /// may be written there.
 async fn tree(
-    config: &KafkaConfig,
     member: &dyn Member,
+    connect: &str,
     disk: &OnDisk,
     told_of_loss: &mut bool,
 ) -> Result<Option<TreeRule>, ConfigError> {
-    let refusal = |in_tree| disk.refusal(config.zookeeper_connect.as_deref().unwrap_or_default(), in_tree, None);
+    let refusal = |in_tree| disk.refusal(connect, in_tree, None);
     let asked = async { Some((member.cluster_id(None).await.ok()?, member.controller().await.ok()?)) };
     let Some((in_tree, controller)) = timeout(WITNESS_TIMEOUT, asked).await.ok().flatten() else { return Ok(None) };
     let Some(in_tree) = in_tree else {
@@ -269,7 +320,7 @@ mod tests {
                 member.cluster_id(cluster_id).await.unwrap();
             }
             for _ in 0..2 {
-                assert_eq!(tree(&config, &member, &disk, &mut told).await.ok(), expected, "{cluster_id:?}");
+                assert_eq!(tree(&member, "zk", &disk, &mut told).await.ok(), expected, "{cluster_id:?}");
             }
         }
         assert_eq!(lines.text().matches("contains no cluster").count(), 1, "{}", lines.text());

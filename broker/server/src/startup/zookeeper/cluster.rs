@@ -119,11 +119,11 @@ pub(super) fn hosts_of(connect: &str) -> &str {
 /// ensemble without a path.
 pub(super) async fn cluster_id(
     config: &KafkaConfig,
+    connect: &str,
     member: &dyn Member,
     disk: &OnDisk,
     root: &dyn ZkConnector,
 ) -> Result<String, ConfigError> {
-    let connect = config.zookeeper_connect.as_deref().unwrap_or_default();
     let proposed = disk.may_begin_a_cluster().then(|| random_uuid().to_string());
     let ask = || member.cluster_id(proposed.as_deref());
     let in_tree = wait_for_zookeeper(connect, connection_timeout(config), ask).await.map_err(|problem| {
@@ -199,7 +199,9 @@ mod tests {
     async fn joins(config: &KafkaConfig, tree: &ModelCluster) -> Result<String, String> {
         let member = ZooKeeperMember::open(Arc::new(tree.connector(1)));
         let disk = OnDisk::read(config).map_err(|problem| problem.to_string())?;
-        cluster_id(config, &member, &disk, &tree.connector(9)).await.map_err(|refused| refused.to_string())
+        cluster_id(config, config.zookeeper_connect.as_deref().unwrap(), &member, &disk, &tree.connector(9))
+            .await
+            .map_err(|refused| refused.to_string())
     }
 
     #[test]

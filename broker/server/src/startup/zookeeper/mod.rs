@@ -1,5 +1,6 @@
 //! A node without `process.roles`: a broker on ZooKeeper, which may be armed to follow a quorum, or has moved to one already.
 
+mod address;
 mod admission;
 mod arming;
 mod boot;
@@ -9,15 +10,16 @@ mod former;
 mod node;
 mod session;
 mod source_file;
+mod tree;
 
 use std::{
     collections::BTreeMap,
-    sync::{Arc, Mutex, PoisonError},
+    sync::{Arc, Mutex},
     time::Duration,
 };
 
 use async_trait::async_trait;
-use kedge_config::{ConfigError, KafkaConfig};
+use kedge_config::KafkaConfig;
 use kedge_controller_shell::{
     api as controller_api,
     push::{BrokerPush, DeletionFeedback},
@@ -34,7 +36,6 @@ use kedge_metadata_store::{
     planted::{PlantedBug, has_bug},
 };
 use kedge_migration::switch;
-use kedge_net::blocking::may_block;
 use kedge_protocol::Uuid;
 use kedge_replica::{
     ImageCell, LinkCell, Linked, Published, SourceStamp,
@@ -45,20 +46,25 @@ use tokio::{sync::watch, task::JoinHandle, time::timeout};
 use tracing::warn;
 
 use self::{
+    address::ZooKeeperAddress,
     admission::{Admission, create_znode_when_needed},
     arming::Arming,
+    boot::ZooKeeperWitness,
     cluster::OnDisk,
     former::NotedSessions,
     node::NodeServices,
     session::{CandidateStore, Sessions},
     source_file::SourceFiles,
+    tree::Tree,
 };
 use super::{
     Common, StartupError,
     announcements::Announcer,
     balance, bind,
     broker::{RunningBroker, follow, lifecycle, open_logs, registration, services, stay_alive},
-    crash_detectors, node_keys, serve,
+    crash_detectors,
+    current_ensemble::{CurrentEnsemble, MissingChroot},
+    node_keys, serve,
 };
 use crate::{
     api::{
@@ -71,9 +77,7 @@ use crate::{
         MetadataSource,
         join::Joiner,
         rpc::{HostedReplicas, RpcInlet, RpcSource, TopicsInTree},
-        switch::{
-            LogWitness, QuorumSide, SwitchParts, SwitchProgress, SwitchRules, SwitchingSource, TreeSide, TreeView,
-        },
+        switch::{LogWitness, QuorumSide, SwitchParts, SwitchProgress, SwitchRules, SwitchingSource, TreeSide as _},
     },
     peers::{Peers, Predecessor},
     services::Broker,
@@ -114,57 +118,6 @@ impl SwitchRules for Rules {
     }
 }
 
-/// The tree, as the switching source drives it.
-struct Tree {
-    link: Arc<ZooKeeperLink>,
-    member: Arc<dyn Member>,
-    cell: Arc<LinkCell>,
-    inlet: RpcInlet,
-    sessions: Arc<Sessions>,
-    following: Mutex<Option<JoinHandle<()>>>,
-    files: Arc<SourceFiles>,
-    cluster_id: String,
-}
-
-#[async_trait]
-impl TreeSide for Tree {
-    fn tree(&self) -> watch::Receiver<TreeView> {
-        self.link.tree()
-    }
-
-    fn link(&self) -> (Arc<dyn ControllerLink>, i64) {
-        (self.link.clone(), self.link.broker_epoch())
-    }
-
-    async fn follow_again(&self) {
-        let (link, member) = (self.link.clone(), self.member.clone());
-        let (cell, inlet) = (self.cell.clone(), self.inlet.clone());
-        let following = async move {
-            loop {
-                match member.notices().await {
-                    Ok(notices) => return link.follow(notices, cell, inlet).await,
-                    Err(error) => warn!(%error, "cannot watch ZooKeeper for changes yet, trying again"),
-                }
-                tokio::time::sleep(TREE_BACKOFF).await;
-            }
-        };
-        let task = tokio::spawn(self.sessions.clone().until_closed(following));
-        let before = self.following.lock().unwrap_or_else(PoisonError::into_inner).replace(task);
-        if let Some(before) = before {
-            before.abort();
-        }
-    }
-
-    async fn close(&self) {
-        may_block(|| self.files.remember_final(&self.cluster_id));
-        let following = self.following.lock().unwrap_or_else(PoisonError::into_inner).take();
-        if let Some(following) = following {
-            following.abort();
-        }
-        self.sessions.close().await;
-    }
-}
-
 /// What only this kind of node has.
 pub(super) struct ZooKeeperParts {
     /// This broker as the tree's controller, ruling or not.
@@ -184,6 +137,7 @@ impl ZooKeeperParts {
 /// What a start found, and the cells that everything else hangs on.
 struct Found {
     sessions: Arc<Sessions>,
+    address: Arc<ZooKeeperAddress>,
     member: Arc<ZooKeeperMember>,
     files: Arc<SourceFiles>,
     cluster_id: String,
@@ -222,6 +176,7 @@ impl Found {
         let connect = config.zookeeper_connect.clone().expect("checked when the configuration was read");
         let disk = OnDisk::read(config)?;
         let files = Arc::new(SourceFiles::read(&config.log_dirs, disk.cluster_id()));
+        let address = Arc::new(ZooKeeperAddress::new(connect, files.clone()));
         let voters = boot::voters(config, &files);
         let followed_log = files.present().is_some_and(|remembered| remembered.follows_log);
         let arm = |cluster_id: &str, directory_id| {
@@ -246,7 +201,8 @@ impl Found {
         let keys = &common.zookeeper;
         let founding = || common.environment.zookeeper_or(keys.tree());
         let founding = disk.may_begin_a_cluster().then(founding);
-        let sessions = Arc::new(Sessions::new(common.environment.zookeeper_or(keys.existing_tree()), founding));
+        let ensemble = common.environment.zookeeper_or(current_ensemble(common, &address));
+        let sessions = Arc::new(Sessions::new(ensemble, founding));
         if is_final {
             sessions.close().await;
         }
@@ -257,8 +213,9 @@ impl Found {
         let cluster_id = match disk.cluster_id() {
             Some(stored) if is_final || followed_log => stored.to_owned(),
             _ => {
+                let connect = address.get();
                 let root = Ensemble { connect: cluster::hosts_of(&connect).to_owned(), ..keys.place.tree.clone() };
-                cluster::cluster_id(config, &*member, &disk, &root).await?
+                cluster::cluster_id(config, &connect, &*member, &disk, &root).await?
             }
         };
         let logs = Arc::new(open_logs(config, common).await?);
@@ -270,16 +227,12 @@ impl Found {
         if log.is_none() {
             log = quorum.clone().map(LogWitness::new);
         }
+        let zookeeper = ZooKeeperWitness { member: &*member, sessions: &sessions, address: &address };
         let authority = match is_final {
             true => Authority::KRaft,
-            false => boot::decide(config, &*member, &disk, followed_log, log.as_mut()).await?,
+            false => boot::decide(config, &cluster_id, &zookeeper, &disk, followed_log, log.as_mut()).await?,
         };
-        if authority == Authority::ZooKeeper && files.is_final() {
-            let problem = "must be set: this broker's migration was finalized, so ZooKeeper is out of date, but the \
-                quorum's metadata log does not confirm it. Check controller.quorum.voters, and set the broker up as \
-                a KRaft broker";
-            return Err(ConfigError::new("process.roles", problem).into());
-        }
+        boot::check_not_finalized(authority, &files)?;
         if followed_log != (authority == Authority::KRaft) {
             // The source changed while this broker was down. The next start may have only one of the two stores to ask.
             files.remember_authority(&cluster_id, authority);
@@ -312,6 +265,7 @@ impl Found {
         };
         Ok(Found {
             sessions,
+            address,
             member,
             files,
             cluster_id,
@@ -385,6 +339,8 @@ impl Found {
             cell: self.link.clone(),
             inlet: inlet.clone(),
             sessions: self.sessions.clone(),
+            address: self.address.clone(),
+            membership: self.membership.clone(),
             following: Mutex::default(),
             files: self.files.clone(),
             cluster_id: self.cluster_id.clone(),
@@ -436,12 +392,13 @@ impl Found {
         progress: Arc<SwitchProgress>,
         heartbeat_interval: Duration,
     ) -> Vec<JoinHandle<()>> {
-        let znode = create_znode_when_needed(
-            self.membership.clone(),
-            embedded.link.clone(),
-            self.link.clone(),
-            registration.clone(),
-        );
+        let znode = {
+            let membership = self.membership.clone();
+            let zookeeper = embedded.link.clone();
+            let link = self.link.clone();
+            let registration = registration.clone();
+            move || create_znode_when_needed(membership.clone(), zookeeper.clone(), link.clone(), registration.clone())
+        };
         let joiner = Joiner {
             membership: self.membership.clone(),
             link: self.link.clone(),
@@ -457,11 +414,21 @@ impl Found {
             voters: boot::voters(&self.arming.config, &self.files),
         };
         vec![
-            tokio::spawn(self.sessions.clone().until_closed(znode)),
+            tokio::spawn(self.sessions.clone().whenever_open(znode)),
             tokio::spawn(joiner.run()),
             tokio::spawn(announcer.run(self.membership.clone())),
         ]
     }
+}
+
+/// Connects to whichever ZooKeeper `address` names at that moment.
+fn current_ensemble(common: &Common, address: &Arc<ZooKeeperAddress>) -> CurrentEnsemble {
+    let keys = common.zookeeper.clone();
+    let address = address.clone();
+    CurrentEnsemble::new(
+        MissingChroot::Leave,
+        Arc::new(move || keys.at(&address.get(), keys.place.tree.access.clone())),
+    )
 }
 
 /// Who may do what, before anybody asks: the controller's first push is judged by it. A broker that cannot read it does not go on.
@@ -516,7 +483,7 @@ pub(super) async fn start(config: &Arc<KafkaConfig>, common: &Common) -> Result<
         arming: found.arming.clone(),
         quorum: found.quorum.clone(),
         store: embedded.store.clone(),
-        ensemble: common.environment.followed_zookeeper_or(common.zookeeper.tree()),
+        ensemble: common.environment.followed_zookeeper_or(current_ensemble(common, &found.address)),
         tree: embedded.link.tree(),
         image: found.image.clone(),
         balance: balance::start(config, &embedded.controller, common),

@@ -30,7 +30,8 @@ use crate::{membership::SharedMembership, metadata_source::switch::TreeView};
 /// Pause before a tree that is not this node's is looked at again.
 const FOREIGN_TREE_PAUSE: Duration = Duration::from_secs(1);
 
-/// Sessions of one ensemble that can all be ended at once: when the node stops, and when the move is final. Once the node's cluster is
+/// Sessions of one ensemble that can all be ended at once: when the node stops, when the move is final, and when an undo
+/// names another ZooKeeper. Once the node's cluster is
 /// known, none is handed out on a tree that has lost it or holds another: whoever registers there would begin a second cluster.
 pub(super) struct Sessions {
     ensemble: Arc<dyn ZkConnector>,
@@ -73,7 +74,33 @@ impl Sessions {
         }
     }
 
-    /// Ends every session and opens none any more.
+    /// Does the work once each time that sessions become possible, and abandons it when they are closed.
+    pub(super) async fn whenever_open<F: Future<Output = ()>>(self: Arc<Self>, work: impl Fn() -> F) {
+        let mut is_closed = self.is_closed.subscribe();
+        loop {
+            let _ = is_closed.wait_for(|is_closed| !is_closed).await;
+            let once = async {
+                work().await;
+                std::future::pending::<()>().await;
+            };
+            tokio::select! {
+                biased;
+                _ = is_closed.changed() => {}
+                () = once => {}
+            }
+        }
+    }
+
+    pub(super) fn is_closed(&self) -> bool {
+        *self.is_closed.borrow()
+    }
+
+    /// Allows sessions again, after an undo. They go to the address that the connector has by then.
+    pub(super) fn reopen(&self) {
+        self.is_closed.send_replace(false);
+    }
+
+    /// Ends every session, and opens none until [`Self::reopen`].
     pub(super) async fn close(&self) {
         self.is_closed.send_replace(true);
         self.end_all().await;
@@ -83,6 +110,18 @@ impl Sessions {
         let open = std::mem::take(&mut *self.open.lock().unwrap_or_else(PoisonError::into_inner));
         for session in open.iter().filter_map(Weak::upgrade) {
             session.close().await;
+        }
+    }
+
+    async fn open_in_own_tree(&self) -> Result<(Arc<dyn Zk>, ZkEvents), ZkError> {
+        loop {
+            let founding = self.founding.as_ref().filter(|_| self.cluster_id.get().is_none());
+            let (session, events) = founding.unwrap_or(&self.ensemble).connect().await?;
+            if self.is_own_tree(&*session).await? {
+                return Ok((session, events));
+            }
+            session.close().await;
+            sleep(FOREIGN_TREE_PAUSE).await;
         }
     }
 
@@ -115,21 +154,25 @@ impl Sessions {
 #[async_trait]
 impl ZkConnector for Sessions {
     async fn connect(&self) -> Result<(Arc<dyn Zk>, ZkEvents), ZkError> {
+        let mut is_closed = self.is_closed.subscribe();
         loop {
-            if *self.is_closed.borrow() {
-                std::future::pending::<()>().await;
+            let _ = is_closed.wait_for(|is_closed| !is_closed).await;
+            let (session, events) = tokio::select! {
+                biased;
+                // The attempt may be for an ensemble that no longer exists.
+                _ = is_closed.changed() => continue,
+                opened = self.open_in_own_tree() => opened?,
+            };
+            {
+                let mut open = self.open.lock().unwrap_or_else(PoisonError::into_inner);
+                // Checked under the lock, so that either `close` finds this session or it is not handed out.
+                if !is_closed.has_changed().unwrap_or(true) {
+                    open.retain(|session| session.strong_count() > 0);
+                    open.push(Arc::downgrade(&session));
+                    return Ok((session, events));
+                }
             }
-            let founding = self.founding.as_ref().filter(|_| self.cluster_id.get().is_none());
-            let (session, events) = founding.unwrap_or(&self.ensemble).connect().await?;
-            if !self.is_own_tree(&*session).await? {
-                session.close().await;
-                sleep(FOREIGN_TREE_PAUSE).await;
-                continue;
-            }
-            let mut open = self.open.lock().unwrap_or_else(PoisonError::into_inner);
-            open.retain(|session| session.strong_count() > 0);
-            open.push(Arc::downgrade(&session));
-            return Ok((session, events));
+            session.close().await;
         }
     }
 }

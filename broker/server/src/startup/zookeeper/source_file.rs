@@ -27,6 +27,18 @@ pub(super) struct Remembered {
     /// Voters given by an order to arm; empty if the properties name them.
     #[serde(default)]
     pub(super) voters: BTreeMap<BrokerId, String>,
+    /// The ZooKeeper of the last undo, until the next finalization.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) undo_zookeeper: Option<UndoZooKeeper>,
+}
+
+/// The ZooKeeper that `kedge migrate undo` has named.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct UndoZooKeeper {
+    /// Its address.
+    pub(super) connect: String,
+    /// The broker's `zookeeper.connect` when it learned of the undo.
+    pub(super) replaces: String,
 }
 
 /// The files of a node.
@@ -93,7 +105,10 @@ impl SourceFiles {
     /// Records that the migration is finalized, unless the files say so already.
     pub(super) fn remember_final(&self, cluster_id: &str) {
         if !self.is_final() {
-            self.remember(cluster_id, |remembered| remembered.is_final = true);
+            self.remember(cluster_id, |remembered| {
+                remembered.is_final = true;
+                remembered.undo_zookeeper = None;
+            });
         }
     }
 

@@ -219,6 +219,7 @@ pub(crate) fn random_facts(rng: &mut Rng) -> MigrationFacts {
         foreign_writes: Default::default(),
         has_copied: rng.chance(2),
         highest_zk_controller_epoch: None,
+        undo: None,
     }
 }
 

@@ -15,8 +15,9 @@ use kedge_metadata_state::{
     diff::{DiffScope, describe_differences},
     image::{BrokerRegistration, ControllerRegistration, Endpoint},
     records::{FeatureLevelRecord, MetadataRecord, PartitionRecord, TopicRecord},
+    undo::UndoFacts,
 };
-use kedge_metadata_store::{ClaimError, CommitReply, KRaftEpoch, Position, PushProgress, RefusedRegistration};
+use kedge_metadata_store::{ClaimError, CommitReply, KRaftEpoch, Mirror, Position, PushProgress, RefusedRegistration};
 use kedge_migration::{
     apache_brokers::{ApacheBroker, ApacheFindings},
     decide::{Order, Settings},
@@ -26,7 +27,7 @@ use kedge_migration::{
     rollback::RollbackOrder,
     runtime::{
         self, MigrationConfig, MigrationHandle,
-        ports::{Described, FeedSender, FleetPort, Ports, PushPort, QuorumPort, SecondReader, Silence, feed},
+        ports::{Described, FeedSender, FleetPort, Ports, PushPort, QuorumPort, SecondReader, Silence, UndoPort, feed},
     },
     verify::{self, TreeSummary},
 };
@@ -110,6 +111,7 @@ impl QuorumPort for Controller {
         let quorum = self.shared.quorum();
         quorum.leader == self.id && quorum.leader_epoch() == kraft_epoch.0
     }
+    fn set_in_zookeeper(&self, _: BTreeSet<BrokerId>) {}
     fn log_epochs(&self) -> Vec<(i32, i64)> {
         self.shared.quorum().epochs.clone()
     }
@@ -186,6 +188,8 @@ impl FleetPort for Brokers {
             lacks_zookeeper_registration: false,
             is_kraft_only: false,
             zk_controller_epoch: None,
+            supports_undo: true,
+            zookeeper_connect: None,
             source_switches: 0,
             metadata_offset: i64::MAX,
             blocked: Vec::new(),
@@ -243,6 +247,28 @@ impl FleetPort for Brokers {
         }
         ops.push(Op::create_ephemeral(znodes::CONTROLLER, znodes::encode_controller(broker_id, 0, -1)));
         self.0.zookeeper.outside_write(&ops).map(drop).map_err(|_| ClaimError::Raced("test".to_owned()))
+    }
+}
+
+/// Every address leads to the one ZooKeeper of the test.
+struct Ensembles(Arc<Shared>, BrokerId);
+
+#[async_trait]
+impl UndoPort for Ensembles {
+    fn open(&self, _: &UndoFacts) -> (Arc<dyn Mirror>, Arc<dyn SecondReader>) {
+        (self.open_for_reading(""), Arc::new(Reader(self.0.clone())))
+    }
+
+    fn open_for_reading(&self, _: &str) -> Arc<dyn Mirror> {
+        Arc::new(ZooKeeperMirror::knowing(Arc::new(self.0.zookeeper.connector(self.1)), self.0.quorum().log_since()))
+    }
+
+    async fn describe_controllers(&self, addresses: BTreeMap<BrokerId, String>) -> BTreeMap<BrokerId, Described> {
+        Brokers(self.0.clone()).describe(addresses).await
+    }
+
+    fn rejected_metadata(&self, _: &Image) -> Vec<String> {
+        Vec::new()
     }
 }
 
@@ -328,6 +354,7 @@ impl World {
             let _ = zookeeper.outside_write(&[Op::create(path, "")]);
         }
         let mut ops = vec![
+            Op::create(znodes::CLUSTER_ID, znodes::encode_cluster_id(CLUSTER)),
             Op::create(znodes::CONTROLLER_EPOCH, znodes::encode_controller_epoch(1)),
             Op::create_ephemeral(znodes::CONTROLLER, znodes::encode_controller(1, 0, -1)),
         ];
@@ -370,6 +397,7 @@ impl World {
             fleet: Arc::new(Brokers(self.shared.clone())),
             pushes: Arc::new(Brokers(self.shared.clone())),
             second_reader: Arc::new(Reader(self.shared.clone())),
+            undo: Arc::new(Ensembles(self.shared.clone(), id)),
             clock: Arc::new(move || started.elapsed().as_millis() as i64),
             crash: Arc::new(move |name| shared.hits.lock().unwrap().push(name)),
         };
@@ -444,6 +472,14 @@ impl World {
     /// As an old tool with `--zookeeper` does it: no fence, no topic id, no dataVersion.
     pub(super) fn write_like_an_old_tool(&self, ops: &[Op]) {
         self.shared.zookeeper.outside_write(ops).unwrap();
+    }
+
+    /// Deletes every znode.
+    pub(super) fn empty_zookeeper(&self) {
+        let mut deletions: Vec<Op> =
+            self.shared.zookeeper.tree().nodes().map(|(path, _)| Op::delete(path, None)).collect();
+        deletions.reverse();
+        self.shared.zookeeper.outside_write(&deletions).unwrap();
     }
 
     pub(super) fn unacknowledged(&self) -> Vec<String> {

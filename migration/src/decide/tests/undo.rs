@@ -1,0 +1,198 @@
+//! The undo of a finalized migration.
+
+use kedge_metadata_state::{
+    Dialect,
+    oldest_peer_version::{self, APACHE_RELEASE},
+    records::{ConfigRecord, FeatureLevelRecord, MetadataRecord},
+    undo::{self as undo_facts},
+};
+use kedge_metadata_store::ControllerZnode;
+
+use super::*;
+use crate::{
+    reconcile::tests::{config, partition, topic},
+    undo::ClusterIdZnode,
+};
+
+/// The controller epoch before the migration.
+const SEEN_BY_BROKERS: i32 = 7;
+
+/// A finalized cluster whose metadata has changed since.
+fn finalized() -> World {
+    let mut world = World::new();
+    world.elect();
+    world.start();
+    world.order(Order::Finalize);
+    world.run();
+    commit(&mut world, vec![topic("b", 2), partition(2, 0, 1, 1), config("a", "20")]);
+    world.transcript.clear();
+    world.works_done = 0;
+    world
+}
+
+fn commit(world: &mut World, records: Vec<Record>) {
+    world.append(records);
+    world.tell(Event::Committed { image: Arc::new(world.raft.clone()), at: world.at() });
+}
+
+fn replace_zookeeper(world: &mut World) {
+    world.tree = Image::empty(Dialect::ZOOKEEPER);
+    world.cluster_id = ClusterIdZnode::Absent;
+    world.controller = ControllerZnode { controller_id: None, kraft_controller_epoch: -1 };
+    world.zk_controller_epoch = 0;
+    world.findings.highest_stamp = -1;
+    world.migration = MigrationZnode::Absent;
+}
+
+fn order_undo(world: &mut World) {
+    world.order(Order::Undo { zookeeper_connect: "zk:2181".to_owned() });
+}
+
+fn undo_until(world: &mut World, state: DriverState) {
+    order_undo(world);
+    while world.driver.state() != state {
+        world.work();
+    }
+}
+
+#[test]
+fn an_undo_into_an_empty_zookeeper_never_pauses_the_controller() {
+    let mut world = finalized();
+    replace_zookeeper(&mut world);
+    order_undo(&mut world);
+    world.run();
+    assert_eq!(world.driver.state(), DriverState::Dual);
+    assert!(!world.transcript.contains("freeze"));
+    insta::assert_snapshot!("undo_into_an_empty_zookeeper", world.transcript);
+}
+
+#[test]
+fn the_address_stays_out_of_zookeeper_and_ends_with_the_next_copy_or_finalization() {
+    for rolls_back in [false, true] {
+        let mut world = finalized();
+        order_undo(&mut world);
+        world.run();
+        let addresses =
+            |world: &World| [&world.raft, &world.tree].map(|it| undo_facts::zookeeper_connect(it).is_some());
+        assert_eq!(addresses(&world), [true, false]);
+        if rolls_back {
+            world.rollback();
+            assert_eq!((world.driver.state(), addresses(&world)), (DriverState::Prepared, [true, false]));
+            world.start();
+        } else {
+            world.order(Order::Finalize);
+            world.run();
+        }
+        assert_eq!(addresses(&world), [false, false]);
+    }
+}
+
+#[test]
+fn a_crash_at_any_work_of_an_undo_leaves_a_cluster_that_can_roll_back() {
+    for is_empty in [false, true] {
+        for crash_at in (1..=12).flat_map(|work| [(work, false), (work, true)]) {
+            let mut world = finalized();
+            if is_empty {
+                replace_zookeeper(&mut world);
+            }
+            world.crash_at = Some(crash_at);
+            order_undo(&mut world);
+            world.run();
+            if world.driver.state() == DriverState::Final {
+                assert!(crash_at < (2, false) || crash_at == (2, true), "a committed undo is lost at {crash_at:?}");
+                order_undo(&mut world);
+                world.run();
+            }
+            assert_eq!(world.driver.state(), DriverState::Dual, "{crash_at:?}\n{}", world.transcript);
+            world.crash_at = None;
+            world.rollback();
+            assert_eq!(world.driver.state(), DriverState::Prepared, "{crash_at:?}\n{}", world.transcript);
+            world.assert_agreed();
+            assert!(world.tree.topics.get("b").is_some() && world.zk_controller_epoch > SEEN_BY_BROKERS);
+        }
+    }
+}
+
+#[test]
+fn a_zookeeper_that_is_not_locked_by_this_quorum_is_never_claimed() {
+    let foreign_progress = Progress {
+        kraft_controller_id: 1,
+        kraft_controller_epoch: 1,
+        kraft_metadata_offset: 999,
+        kraft_metadata_epoch: 1,
+    };
+    let changes: [(&dyn Fn(&mut World), &str); 4] = [
+        (&|world| world.cluster_id = ClusterIdZnode::Other("x".to_owned()), "belongs to cluster x"),
+        (&|world| world.controller.controller_id = None, "/controller was deleted"),
+        (&|world| world.controller.kraft_controller_epoch = -1, "is the controller there"),
+        (
+            &|world| world.migration = MigrationZnode::Content { progress: foreign_progress, zk_version: 9 },
+            "another quorum",
+        ),
+    ];
+    for (change, reason) in changes {
+        let mut before_the_command = finalized();
+        change(&mut before_the_command);
+        order_undo(&mut before_the_command);
+        before_the_command.run();
+        let answer = before_the_command.answers.last().unwrap();
+        assert!(answer.starts_with("KM614") && answer.contains(reason), "{answer}");
+        assert!(!before_the_command.transcript.contains("commit"));
+
+        let mut after_it = finalized();
+        undo_until(&mut after_it, DriverState::Undoing);
+        change(&mut after_it);
+        after_it.run();
+        assert_eq!(after_it.driver.status().word.to_string(), "blocked(KM614)");
+        assert!(!after_it.transcript.contains("seize"));
+    }
+}
+
+#[test]
+fn a_canceled_undo_leaves_the_migration_finalized_and_can_be_repeated() {
+    let mut world = finalized();
+    undo_until(&mut world, DriverState::Undoing);
+    world.order(Order::Undo { zookeeper_connect: "other:2181".to_owned() });
+    assert!(world.answers.last().unwrap().contains("cancel it first"));
+    world.order(Order::CancelUndo);
+    world.run();
+    assert_eq!(world.driver.status().word, Word::Final);
+    assert_eq!((undo_facts::facts(&world.raft), undo_facts::zookeeper_connect(&world.raft)), (None, None));
+    order_undo(&mut world);
+    world.run();
+    assert_eq!(world.driver.state(), DriverState::Dual);
+    world.order(Order::CancelUndo);
+    assert!(world.answers.last().unwrap().starts_with("KM608"));
+}
+
+#[test]
+fn the_consumer_group_protocol_blocks_an_undo_even_if_it_is_enabled_after_the_checks() {
+    let enable = || {
+        let level = FeatureLevelRecord { name: "group.version".to_owned(), feature_level: 1 };
+        vec![MetadataRecord::FeatureLevel(level).into()]
+    };
+    let mut world = finalized();
+    commit(&mut world, enable());
+    order_undo(&mut world);
+    world.run();
+    assert!(world.answers.last().unwrap().starts_with("KM615"), "{:?}", world.answers);
+
+    let mut world = finalized();
+    undo_until(&mut world, DriverState::OrderingUndo);
+    commit(&mut world, enable());
+    world.run();
+    assert_eq!(world.driver.status().word.to_string(), "blocked(KM615)");
+    assert_eq!(world.raft.features.zk_migration_state, ZkMigrationState::PostMigration);
+}
+
+#[test]
+fn an_old_apache_kafka_version_does_not_come_into_force_again() {
+    let mut world = finalized();
+    let name = APACHE_RELEASE.to_owned();
+    let noted = ConfigRecord { resource_type: 4, resource_name: "1".to_owned(), name, value: Some("2.0".to_owned()) };
+    commit(&mut world, vec![MetadataRecord::Config(noted).into()]);
+    order_undo(&mut world);
+    world.run();
+    assert_eq!(world.driver.state(), DriverState::Dual);
+    assert_eq!(oldest_peer_version::noted(&world.tree).count(), 0);
+}

@@ -1,0 +1,164 @@
+//! The undo of a finalized migration: the checks, the first write of all metadata, and the return to `dual`. Pure.
+//!
+//! The controller is never frozen, because the quorum stays authoritative throughout. A later rollback compares both stores.
+
+use kedge_metadata_state::{
+    image::ZkMigrationState,
+    sidecar::MigrationPhase,
+    undo::{self, UndoFacts},
+};
+use kedge_metadata_store::{ClaimError, Claimant, MigrationZnode};
+
+use super::{
+    Driver, Inspection, Work,
+    mirror::{ClaimState, ClaimStep},
+    wrong_state,
+};
+use crate::{
+    codes,
+    readiness::{Problem, is_our_progress},
+    state::DriverState,
+    undo::{ClusterIdZnode, Destination, UndoFindings, enabled_features, first_records},
+};
+
+/// An undo that waits for the result of its checks.
+#[derive(Clone, Debug)]
+pub(super) struct UndoCommand {
+    pub(super) order_number: u64,
+    zookeeper_connect: String,
+}
+
+impl Destination {
+    /// Judges by the znodes that say who is in control. The caller still has to check that [`Destination::Empty`] has no other znode.
+    pub fn of(inspection: &Inspection) -> Destination {
+        let holder = &inspection.controller;
+        let is_own_progress = match &inspection.migration {
+            MigrationZnode::Absent | MigrationZnode::Empty => true,
+            MigrationZnode::Content { progress, zk_version } => {
+                is_our_progress(progress, *zk_version, None, &inspection.log_epochs, inspection.log_end_offset)
+            }
+        };
+        // Without the lock, brokers may have run a cluster there since the finalization.
+        Destination::Occupied(match (&inspection.cluster_id, holder.controller_id) {
+            (ClusterIdZnode::Absent, _) => return Destination::Empty,
+            (ClusterIdZnode::Other(cluster_id), _) => format!("it belongs to cluster {cluster_id}"),
+            (ClusterIdZnode::Own, None) => "it has this cluster's ID, but /controller was deleted".to_owned(),
+            (ClusterIdZnode::Own, Some(broker_id)) if holder.kraft_controller_epoch < 0 => {
+                format!("it has this cluster's ID, but broker {broker_id} is the controller there")
+            }
+            (ClusterIdZnode::Own, Some(_)) if is_own_progress => return Destination::Own,
+            (ClusterIdZnode::Own, Some(_)) => {
+                "it has this cluster's ID, but another quorum wrote /migration".to_owned()
+            }
+        })
+    }
+}
+
+impl Driver {
+    pub(super) fn order_undo(&mut self, order_number: u64, zookeeper_connect: String) {
+        let running = undo::facts(self.latest()).filter(|undo| undo.is_in_progress);
+        let reason = match running {
+            Some(undo) if undo.zookeeper_connect == zookeeper_connect => {
+                return self.accept(order_number, "the undo is already in progress");
+            }
+            Some(undo) => format!("an undo to {} is in progress; cancel it first", undo.zookeeper_connect),
+            None if self.state != DriverState::Final => format!("the state is {}, not final", self.status().word),
+            None if self.undo_command.is_some() => "another undo is being checked".to_owned(),
+            None => {
+                self.undo_command = Some(UndoCommand { order_number, zookeeper_connect });
+                return;
+            }
+        };
+        self.refuse(order_number, vec![wrong_state(&reason)]);
+    }
+
+    pub(super) fn pump_undo_checks(&mut self) {
+        if let Some(command) = &self.undo_command {
+            self.send_zk(Work::CheckUndo { zookeeper_connect: command.zookeeper_connect.clone() });
+        }
+    }
+
+    pub(super) fn undo_checked(&mut self, findings: &UndoFindings) {
+        let Some(UndoCommand { order_number, zookeeper_connect }) = self.undo_command.take() else { return };
+        let problems = findings.problems(self.latest(), self.settings.can_hold);
+        if problems.iter().any(Problem::is_blocking) {
+            return self.refuse(order_number, problems);
+        }
+        let configs = first_records(self.latest(), &zookeeper_connect);
+        let undo = UndoFacts { zookeeper_connect, replaced: findings.replaced_addresses(), is_in_progress: true };
+        self.claiming = ClaimState::default();
+        self.given_up = None;
+        self.commit_and_go(DriverState::OrderingUndo, None, |facts| {
+            facts.undo = Some(Box::new(undo));
+            // That dataVersion may belong to another ZooKeeper.
+            facts.migration_zk_version = None;
+            facts.without_brokers.clear();
+            facts.highest_zk_controller_epoch =
+                facts.highest_zk_controller_epoch.max(findings.highest_zk_controller_epoch());
+        });
+        self.to_commit[0].extend(configs);
+        self.state_order = Some((order_number, "writing the metadata to ZooKeeper"));
+    }
+
+    /// Whether the claim may go on. This is checked before every claim, because ZooKeeper may have changed since the command.
+    pub(super) fn is_destination_own(&mut self, inspection: &Inspection) -> bool {
+        match Destination::of(inspection) {
+            Destination::Own => return true,
+            Destination::Empty => self.claiming.step = ClaimStep::Initialize,
+            Destination::Occupied(why) | Destination::Unreachable(why) => {
+                self.block(codes::UNDO_ZOOKEEPER_OCCUPIED, why);
+            }
+        }
+        false
+    }
+
+    pub(super) fn initialization(&self) -> Work {
+        Work::Initialize(Claimant {
+            controller_id: self.settings.controller_id,
+            kraft_epoch: self.kraft_epoch.expect("only a leader claims"),
+            zk_controller_epoch: self.facts().highest_zk_controller_epoch.unwrap_or(0) + 1,
+        })
+    }
+
+    pub(super) fn initialized(&mut self, result: Result<(), ClaimError>) {
+        self.claiming.step = ClaimStep::Inspect;
+        match result {
+            Ok(()) => self.report("created the cluster in the empty ZooKeeper".to_owned()),
+            Err(ClaimError::Refused(why)) => self.block(codes::UNDO_ZOOKEEPER_OCCUPIED, why),
+            Err(error) => self.retry_later(error.to_string()),
+        }
+    }
+
+    /// Returns to `dual` once ZooKeeper has been written in full. From there on, dual-write catches up as usual.
+    pub(super) fn pump_undoing(&mut self) {
+        let is_written = self.mirror.lag().is_some() && self.zk_work.is_none() && !self.has_untold_foreign_writes();
+        let Some(claim) = self.claim.as_ref().filter(|_| is_written) else { return self.pump_mirror() };
+        // A feature may have been enabled between the checks and the commit that forbids it.
+        if let Some(feature) = enabled_features(self.latest()).places.pop() {
+            return self.block(codes::UNDO_FEATURES_ENABLED, feature);
+        }
+        let migration_zk_version = claim.migration_zk_version;
+        let epoch = self.highest_zk_controller_epoch();
+        self.commit_and_go(DriverState::Reopening, Some(ZkMigrationState::Migration), |facts| {
+            facts.phase = MigrationPhase::Dual;
+            facts.has_copied = true;
+            facts.migration_zk_version = Some(migration_zk_version);
+            facts.highest_zk_controller_epoch = epoch;
+            facts.undo.iter_mut().for_each(|undo| undo.is_in_progress = false);
+        });
+        self.pump();
+    }
+
+    /// What was written to ZooKeeper stays there, under the quorum's claim.
+    pub(super) fn order_cancel_undo(&mut self, order_number: u64) {
+        if self.state != DriverState::Undoing {
+            let reason = format!("no undo is in progress; the state is {}", self.status().word);
+            return self.refuse(order_number, vec![wrong_state(&reason)]);
+        }
+        self.zk_work = None;
+        self.blocked.clear();
+        self.commit_and_go(DriverState::CancelingUndo, None, |facts| facts.undo = None);
+        self.to_commit[0].push(undo::zookeeper_connect_record(None));
+        self.state_order = Some((order_number, "the undo was canceled, and the migration stays finalized"));
+    }
+}

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Sets up and runs the demo: a live cluster under load migrates from ZooKeeper to KRaft, rolls back, migrates again and is finalized.
-# Then ZooKeeper is stopped.
+# Then ZooKeeper is stopped, the finalization is undone into a new, empty ZooKeeper, and the cluster rolls back to that one.
 #
 #   scripts/demo.sh                  runs the migration
 #   scripts/demo.sh --partitions N   migrates N partitions with three replicas each, using the release build (or KEDGE_BIN)

@@ -1,5 +1,6 @@
 //! The main job, to be watched: three Kedge brokers on a real ZooKeeper ensemble serve real clients, move to a quorum without a
-//! restart, roll back, move again, finalize, and lose ZooKeeper, all under load. Then a report; exit code 0 only if it is good.
+//! restart, roll back, move again, finalize, lose ZooKeeper, and return to a new one, all under load. Then a report; exit code 0
+//! only if it is good.
 //!
 //! `scripts/demo.sh` runs it.
 
@@ -33,7 +34,7 @@ const PARTITIONS_PER_TOPIC: usize = 5;
 /// Of each further topic.
 const PARTITIONS_PER_EXTRA_TOPIC: usize = 100;
 
-/// Migrates a live cluster from ZooKeeper to KRaft, rolls back, migrates again and finalizes
+/// Migrates a live cluster from ZooKeeper to KRaft, rolls back, migrates again, finalizes and undoes that
 #[derive(Parser)]
 struct Arguments {
     /// Total number of partitions. At most 1,000 of them are under load

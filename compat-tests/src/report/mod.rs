@@ -223,6 +223,7 @@ pub fn figure_label(key: &str) -> String {
         "forward" => "migration",
         "forward again" => "second migration",
         "back" => "rollback",
+        "back again" => "second rollback",
         "4 and 5 join" => "add brokers 4 and 5",
         "4 and 5 are drained" => "drain brokers 4 and 5",
         "3 dies, 6 takes its place" => "replace broker 3 with 6",

@@ -45,6 +45,8 @@ mod long_old_java_clients;
 #[cfg(feature = "long")]
 mod long_streams;
 #[cfg(feature = "long")]
+mod long_undo;
+#[cfg(feature = "long")]
 mod long_zookeeper_versions;
 mod matrix;
 mod migration;

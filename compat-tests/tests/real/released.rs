@@ -239,9 +239,15 @@ fn a_cluster_in_dual_goes_back() {
 }
 
 #[test]
-fn a_cluster_that_has_moved_needs_no_zookeeper() {
+fn a_cluster_that_has_moved_needs_no_zookeeper_and_can_return_to_an_empty_one() {
     let cluster = Moved::open("final", None);
     cluster.wait_for(&["final"], 3);
+    cluster.is_whole();
+    let zookeeper = ZooKeeperEnsemble::start(&cluster.0.site, 1, ZooKeeperVersion::V3_9_5).unwrap();
+    cluster.order(&format!("undo --zookeeper {}", zookeeper.connect_string("/kafka")));
+    cluster.wait_for(&["dual"], 3);
+    cluster.order("rollback");
+    cluster.wait_for(&["prepared"], 0);
     cluster.is_whole();
 }
 

@@ -252,7 +252,8 @@ fn every_right_holds_while_a_secured_cluster_moves() {
     // Carol's right changes in each phase, and must be the same behind the next step.
     let mut may_carol = false;
     let mut answers = 0;
-    for (number, step) in ["start", "rollback", "start", "finalize"].into_iter().enumerate() {
+    let steps = ["start", "rollback", "start", "finalize", "undo", "rollback", "start", "finalize"];
+    for (number, step) in steps.into_iter().take(if cfg!(feature = "long") { 8 } else { 4 }).enumerate() {
         may_carol = !may_carol;
         rule_for_carol(if may_carol { "--add" } else { "--remove" });
         let took = wait_for_right(&brokers, CAROL, TOPIC, may_carol);
@@ -261,6 +262,7 @@ fn every_right_holds_while_a_secured_cluster_moves() {
         match step {
             "start" => subject.forward(),
             "rollback" => subject.back(),
+            "undo" => subject.undo(&format!("{}-undone", operator.connect)),
             _ => subject.finalize(),
         }
         if number == 0 {

@@ -1,4 +1,4 @@
-//! `docs/runbook.md`, run as it is written: its files, its commands, its expected output, forward and back, under load.
+//! `docs/runbook.md`, run as it is written: its files, its commands, its expected output, forward, back and undone, under load.
 //! `start=broker`, `start=controller` and `stop=zookeeper` are this test's own marks.
 
 use kedge_compat_tests::page::{Block, NODES};
@@ -6,6 +6,7 @@ use kedge_real_parts::{KedgeProcess, ManagedProcess, TestSite, ZooKeeperEnsemble
 
 use crate::common::{SOON, load::Load, page::Page, topics::create_topic_with};
 
+const SHOWN_ZOOKEEPER: &str = "zk1:2181,zk2:2181,zk3:2181";
 /// The cluster id that the runbook shows.
 const SHOWN_CLUSTER_ID: &str = "MkU3OEVBNTcwNTJENDM2Qg";
 
@@ -24,7 +25,7 @@ impl Stage {
         let directory = |name: &str| site.unique_directory(name).unwrap().display().to_string();
         let mut page = Page::read(site, "runbook.md");
         page.names = vec![
-            ("zk1:2181,zk2:2181,zk3:2181".to_owned(), zookeeper.connect_string("")),
+            (SHOWN_ZOOKEEPER.to_owned(), zookeeper.connect_string("")),
             ("/etc/kedge".to_owned(), directory("etc")),
             ("/var/lib/kedge".to_owned(), directory("var")),
         ];
@@ -102,6 +103,12 @@ fn the_runbook_does_what_it_says() {
     after.iter().for_each(|block| stage.page.run(block));
 
     load.wait_for_more(100, SOON);
+    let empty = ZooKeeperEnsemble::start(&site, 1, ZooKeeperVersion::V3_9_5).unwrap();
+    stage.page.names.insert(0, (SHOWN_ZOOKEEPER.to_owned(), empty.connect_string("")));
+    for phase in ["undo", "back"] {
+        stage.page.phase(phase).iter().for_each(|block| stage.page.run(block));
+        load.wait_for_more(100, SOON);
+    }
     assert_eq!(load.stop_and_judge(SOON).faults, []);
     assert_eq!(identity(&stage), identities, "no broker was restarted");
 }

@@ -347,6 +347,20 @@ impl Move {
         self.wait_for_state(&["final"], SOON, |_| ());
     }
 
+    /// From `final` to `dual`, in the ZooKeeper at `connect`. Every running broker has registered there afterwards.
+    pub fn undo(&mut self, connect: &str) {
+        let args = ["--zookeeper", connect, "--execute", "--cluster", &self.cluster_id, "--wait"];
+        self.command("undo", &args).success().unwrap();
+        self.connect = connect.to_owned();
+    }
+
+    /// Starts a new, empty ensemble in place of the cluster's, which is stopped. Returns its address with the usual chroot.
+    pub fn replace_zookeeper(&mut self) -> String {
+        let n_servers = self.cluster.zookeeper.take().expect("this cluster has a ZooKeeper").n_servers();
+        let zookeeper = ZooKeeperEnsemble::start(&self.cluster.site, n_servers, ZooKeeperVersion::V3_9_5).unwrap();
+        self.cluster.zookeeper.insert(zookeeper).connect_string(CHROOT)
+    }
+
     /// Stops every ZooKeeper server.
     pub fn stop_zookeeper(&mut self) {
         self.cluster.zookeeper.as_mut().expect("this cluster has a ZooKeeper").stop_all().unwrap();

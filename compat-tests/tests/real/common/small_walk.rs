@@ -1,4 +1,4 @@
-//! The demo's scenario, smaller: forward, back, forward, finalize, ZooKeeper gone, under load of both libraries.
+//! The demo's scenario, smaller: forward, back, forward, finalize, ZooKeeper gone, undo and back, under load of both libraries.
 
 use kedge_compat_tests::report::Scenario;
 use kedge_real_parts::TestSite;

@@ -6,7 +6,7 @@ use std::{
 };
 
 use kedge_compat_tests::report::figure_label;
-use serde_json::json;
+use serde_json::{Value, json};
 
 use super::{
     SOON,
@@ -17,7 +17,8 @@ use super::{
 /// An order may take that long to be carried out.
 const ORDER_DEADLINE: Duration = Duration::from_secs(90);
 
-/// Forward, back, forward, finalize, ZooKeeper gone. In each quiet phase every producer gets that many records acknowledged.
+/// Forward, back, forward, finalize, ZooKeeper gone, undo into a new ZooKeeper, and back. In each quiet phase every producer gets
+/// that many records acknowledged.
 pub fn walk(recorder: &mut Recorder, subject: &mut Move, records_per_phase: usize) {
     recorder.phase("ZooKeeper mode");
     recorder.steady(records_per_phase, SOON, "ZooKeeper mode");
@@ -38,6 +39,22 @@ pub fn walk(recorder: &mut Recorder, subject: &mut Move, records_per_phase: usiz
     recorder.phase("ZooKeeper stopped");
     subject.stop_zookeeper();
     recorder.steady(records_per_phase, SOON, "state final, ZooKeeper stopped");
+
+    let connect = subject.replace_zookeeper();
+    recorder.phase("undo into an empty ZooKeeper");
+    let began = Instant::now();
+    subject.undo(&connect);
+    recorder.state("dual");
+    recorder.figure("undo: seconds", seconds_since(began));
+    recorder.steady(records_per_phase, SOON, "state dual");
+    compare(recorder, subject);
+    go(recorder, subject, "back again", "rollback", &["zk", "prepared"]);
+    recorder.phase("ZooKeeper mode on the new ZooKeeper");
+    recorder.steady(records_per_phase, SOON, "ZooKeeper mode");
+}
+
+fn seconds_since(began: Instant) -> Value {
+    json!((began.elapsed().as_secs_f64() * 10.0).round() / 10.0)
 }
 
 /// One order, followed until it is carried out.
@@ -57,7 +74,7 @@ fn go(recorder: &mut Recorder, subject: &Move, phase: &str, verb: &str, words: &
         "finalize" => status,
         _ => subject.wait_until_brokers_are(verb == "start", ORDER_DEADLINE),
     };
-    recorder.figure(&format!("{phase}: seconds"), json!((began.elapsed().as_secs_f64() * 10.0).round() / 10.0));
+    recorder.figure(&format!("{phase}: seconds"), seconds_since(began));
     if !status.document()["copy"].is_null() && verb == "start" {
         recorder.figure(&format!("{phase}: copy"), status.document()["copy"].clone());
     }

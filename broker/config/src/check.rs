@@ -51,23 +51,36 @@ fn check_authorizer(config: &KafkaConfig) -> Checked {
 }
 
 fn check_quorum(config: &KafkaConfig) -> Checked {
-    refuse_unless(!config.controller_quorum_voters.is_empty(), "controller.quorum.voters", || {
-        "it must not be empty when process.roles is set".to_owned()
+    let has_voters = !config.controller_quorum_voters.is_empty();
+    refuse_unless(
+        has_voters || !config.controller_quorum_bootstrap_servers.is_empty(),
+        "controller.quorum.voters",
+        || "either it or controller.quorum.bootstrap.servers must be set when process.roles is set".to_owned(),
+    )?;
+    let migrates = config.process_roles.controller && config.zookeeper_metadata_migration_enable;
+    refuse_unless(has_voters || !migrates, "controller.quorum.voters", || {
+        "it must be set when zookeeper.metadata.migration.enable is true, because a migration needs a static quorum"
+            .to_owned()
     })?;
+    if let Some(listener) = config.advertised_controller_listener.as_ref().filter(|_| !has_voters) {
+        refuse_unless(
+            !["0.0.0.0", "::"].contains(&listener.host.as_str()) && listener.port != 0,
+            "advertised.listeners",
+            || format!("other nodes cannot reach {listener}; list {} here with a routable address", listener.name),
+        )?;
+    }
     refuse_unless(!config.controller_listener_names.is_empty(), "controller.listener.names", || {
         "it must not be empty when process.roles is set".to_owned()
     })?;
     let (id, is_voter) = (config.node_id, config.controller_quorum_voters.contains_key(&config.node_id));
-    refuse_unless(is_voter || !config.process_roles.controller, "controller.quorum.voters", || {
+    refuse_unless(is_voter || !has_voters || !config.process_roles.controller, "controller.quorum.voters", || {
         format!("process.roles contains controller, so node.id {id} must be one of the voters")
     })?;
     refuse_unless(!is_voter || config.process_roles.controller, "controller.quorum.voters", || {
         format!("process.roles does not contain controller, so node.id {id} must not be one of the voters")
     })?;
     // Kafka asks the same of its controllers; a KRaft broker has no use for the flag and is left alone.
-    let lacks_zookeeper = config.process_roles.controller
-        && config.zookeeper_metadata_migration_enable
-        && config.zookeeper_connect.is_none();
+    let lacks_zookeeper = migrates && config.zookeeper_connect.is_none();
     refuse_unless(!lacks_zookeeper, "zookeeper.connect", || {
         "it must be set when zookeeper.metadata.migration.enable is true".to_owned()
     })

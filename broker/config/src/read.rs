@@ -132,9 +132,16 @@ impl KafkaConfig {
         self.process_roles.broker || self.process_roles.controller
     }
 
+    /// The addresses at which this node asks for the leader of the quorum, except its own entry in `controller.quorum.voters`.
+    pub fn other_controller_addresses(&self) -> impl Iterator<Item = &String> {
+        let voters = self.controller_quorum_voters.iter().filter(|(id, _)| **id != self.node_id);
+        voters.map(|(_, address)| address).chain(&self.controller_quorum_bootstrap_servers)
+    }
+
     /// Gives advertised listeners without a host this machine's name, as Kafka does. Nobody looks for it if none is needed.
     pub fn advertise_host(&mut self, host_name: impl FnOnce() -> String) {
-        let mut nameless = self.advertised_listeners.iter_mut().filter(|listener| listener.host.is_empty()).peekable();
+        let advertised = self.advertised_listeners.iter_mut().chain(&mut self.advertised_controller_listener);
+        let mut nameless = advertised.filter(|listener| listener.host.is_empty()).peekable();
         if nameless.peek().is_some() {
             let host_name = host_name();
             nameless.for_each(|listener| listener.host.clone_from(&host_name));
@@ -185,13 +192,24 @@ pub(super) fn derive(values: &Values) -> Result<Derived, ConfigError> {
         Some(text) => listeners::parse("advertised.listeners", text, &protocols)?,
         None => listeners.clone(),
     };
+    let node_id = node_id(values, is_kraft)?;
+    let controller_quorum_voters = quorum_voters(values.get("controller.quorum.voters").unwrap_or_default())?;
+    let advertised_controller_listener = advertised_listeners
+        .iter()
+        .chain(&listeners)
+        .find(|listener| Some(&listener.name) == controller_listener_names.first())
+        .filter(|_| process_roles.controller)
+        .map(|listener| match controller_quorum_voters.get(&node_id).and_then(|address| host_and_port(address)) {
+            Some((host, port)) => ListenerConfig { host, port, ..listener.clone() },
+            None => listener.clone(),
+        });
     let advertised_listeners: Vec<ListenerConfig> = advertised_listeners
         .into_iter()
         .filter(|listener| !controller_listener_names.contains(&listener.name))
         .collect();
     let is_broker = process_roles.broker || !is_kraft;
     Ok(Derived {
-        node_id: node_id(values, is_kraft)?,
+        node_id,
         process_roles,
         metadata_log_dir: values.non_empty("metadata.log.dir").map_or_else(|| log_dirs[0].clone(), PathBuf::from),
         log_dirs,
@@ -204,7 +222,9 @@ pub(super) fn derive(values: &Values) -> Result<Derived, ConfigError> {
         listeners,
         listener_security_protocol_map: protocols,
         controller_listener_names,
-        controller_quorum_voters: quorum_voters(values.get("controller.quorum.voters").unwrap_or_default())?,
+        controller_quorum_voters,
+        controller_quorum_bootstrap_servers: bootstrap_servers(values)?,
+        advertised_controller_listener,
         zookeeper_connect: zookeeper(values, is_kraft)?,
         max_connections_per_ip_overrides: per_ip_overrides(values)?,
         log: log_config(values)?,
@@ -340,6 +360,15 @@ pub fn quorum_voters(text: &str) -> Result<BTreeMap<i32, String>, ConfigError> {
         }
     }
     Ok(voters)
+}
+
+fn bootstrap_servers(values: &Values) -> Result<Vec<String>, ConfigError> {
+    const KEY: &str = "controller.quorum.bootstrap.servers";
+    let read = |entry: String| match host_and_port(&entry) {
+        Some((host, port)) if !host.is_empty() && port != 0 => Ok(addresses::address(&host, port)),
+        _ => Err(ConfigError::new(KEY, format!("{entry:?} is not of the form host:port{}", hint(&entry)))),
+    };
+    list(values.get(KEY).unwrap_or_default()).into_iter().map(read).collect()
 }
 
 /// A quorum that is not armed for the move has no use for `zookeeper.connect`: what cannot be read is none there.

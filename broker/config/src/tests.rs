@@ -123,7 +123,7 @@ fn contradictions_name_the_key() {
         (BROKER, "controller.quorum.voters=5@c:9093"),
         (BROKER, "controller.quorum.voters=1@c"),
         (BROKER, "controller.quorum.voters=1@c:9093,1@d:9093"),
-        (BROKER, "controller.quorum.bootstrap.servers=c:9093"),
+        (BROKER, "controller.quorum.bootstrap.servers=c"),
         (BROKER, "controller.listener.names="),
         (BROKER, "controller.listener.names=PLAINTEXT"),
         (BROKER, "node.id=-1"),

@@ -30,6 +30,8 @@ pub const BROKER_TOOK_OVER: &str = "back5-broker-took-over";
 pub const BROKER_BEFORE_TREE: &str = "back6-broker-before-tree";
 /// It takes pushes again.
 pub const BROKER_ON_TREE: &str = "back6-broker-on-tree";
+/// A change of the voters is committed in the Raft log, and its VotersRecord is not.
+pub const BEFORE_VOTERS_RECORD: &str = "voters-before-record";
 
 /// Called at each place.
 #[cfg(feature = "crash-points")]

@@ -125,7 +125,7 @@ fn services(config: &Arc<KafkaConfig>, site: &Arc<Site>, agreed: &Agreed) -> Res
         link: Arc::new(KRaftLink::start(
             broker_id,
             CLUSTER_ID.to_owned(),
-            config.controller_quorum_voters.clone(),
+            config.controller_quorum_voters.clone().into(),
             agreed.leader.subscribe(),
             connector.clone(),
             settings::millis(config.broker_session_timeout_ms),

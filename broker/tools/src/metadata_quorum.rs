@@ -1,4 +1,6 @@
-//! `kedge metadata-quorum … describe`: the output of Kafka 3.9's `kafka-metadata-quorum.sh`.
+//! `kedge metadata-quorum`: the commands and the output of Kafka 3.9's `kafka-metadata-quorum.sh`.
+
+mod voters;
 
 use std::{io::Write, path::PathBuf};
 
@@ -13,6 +15,7 @@ use kedge_protocol::{
 };
 use serde_json::Value;
 
+use self::voters::{AddArgs, RemoveArgs};
 use super::{ToolError, servers};
 use crate::{ANY_VERSION, Peer, REQUEST_DEADLINE, connector_by, refusal};
 
@@ -43,19 +46,11 @@ pub struct MetadataQuorumArgs {
 enum QuorumCommand {
     /// Shows the leader, voters and observers of the quorum.
     Describe(DescribeArgs),
-    /// Not supported.
-    #[command(hide = true)]
-    AddController(UnservedArgs),
-    /// Not supported.
-    #[command(hide = true)]
-    RemoveController(UnservedArgs),
-}
-
-/// Flags of a command that is refused whatever they are.
-#[derive(Debug, Args)]
-struct UnservedArgs {
-    #[arg(trailing_var_arg = true, allow_hyphen_values = true)]
-    _flags: Vec<String>,
+    /// Adds a running controller to the voters of a dynamic quorum. --command-config must be that controller's
+    /// properties file.
+    AddController(AddArgs),
+    /// Removes a controller from the voters of a dynamic quorum.
+    RemoveController(RemoveArgs),
 }
 
 #[derive(Debug, Args)]
@@ -72,14 +67,8 @@ struct DescribeArgs {
     human_readable: bool,
 }
 
-/// Prints the quorum's status, or a line for each of its replicas.
+/// Describes the quorum, or changes its voters.
 pub fn run(args: &MetadataQuorumArgs, out: &mut impl Write) -> Result<(), ToolError> {
-    let QuorumCommand::Describe(describe) = &args.command else {
-        return Err(ToolError::new(
-            "add-controller and remove-controller require a dynamic quorum, which Kedge does not support. \
-             The voters are set in controller.quorum.voters.",
-        ));
-    };
     let (addresses, endpoint_type) = match args.bootstrap_controller.is_empty() {
         true => (&args.bootstrap_server, BROKERS),
         false => (&args.bootstrap_controller, CONTROLLERS),
@@ -87,6 +76,14 @@ pub fn run(args: &MetadataQuorumArgs, out: &mut impl Write) -> Result<(), ToolEr
     let connector = connector_by(args.command_config.as_deref())?;
     let addresses = servers::resolve(&addresses.join(","))?;
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
+    let cluster = voters::Cluster { connector: &connector, addresses: &addresses, endpoint_type };
+    let describe = match &args.command {
+        QuorumCommand::Describe(describe) => describe,
+        QuorumCommand::AddController(add) => {
+            return runtime.block_on(voters::add(&cluster, add, args.command_config.as_deref(), out));
+        }
+        QuorumCommand::RemoveController(remove) => return runtime.block_on(voters::remove(&cluster, remove, out)),
+    };
     let (cluster_id, described) = runtime.block_on(ask(&connector, &addresses, endpoint_type))?;
     let quorum = Quorum::read(cluster_id, described)?;
     let text = if describe.status {

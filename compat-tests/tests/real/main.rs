@@ -5,6 +5,7 @@ mod apache_brokers;
 mod applications;
 mod authorizer;
 mod balance;
+mod changing_voters;
 mod chaos;
 mod clients;
 mod common;
@@ -26,6 +27,8 @@ mod legacy_tools;
 mod link_failures;
 #[cfg(feature = "long")]
 mod long_apache_in_dual;
+#[cfg(feature = "long")]
+mod long_changing_voters;
 #[cfg(feature = "long")]
 mod long_chaos;
 #[cfg(feature = "long")]

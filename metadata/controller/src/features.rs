@@ -1,9 +1,11 @@
 //! Finalized features: what a new quorum's log begins with, UpdateFeatures, and the migration state.
 
+use std::collections::BTreeMap;
+
 use kedge_metadata_state::{
-    BrokerId, ErrorCode,
+    BrokerId, ErrorCode, MetadataVersion,
     image::ZkMigrationState,
-    metadata_version::{GROUP_VERSION_FEATURE, METADATA_VERSION_FEATURE, supported_features},
+    metadata_version::{GROUP_VERSION_FEATURE, KRAFT_VERSION_FEATURE, METADATA_VERSION_FEATURE, supported_features},
     records::{
         BeginTransactionRecord, EndTransactionRecord, FeatureLevelRecord, MetadataRecord, ZkMigrationStateRecord,
     },
@@ -41,25 +43,37 @@ pub struct FeatureUpdate {
     pub upgrade_type: Option<UpgradeType>,
 }
 
+/// What feature updates need to know of the quorum, which the image does not have.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct QuorumFeatures {
+    /// The voters. All of them must have said what they support.
+    pub voter_ids: Vec<BrokerId>,
+    /// The finalized `kraft.version`.
+    pub kraft_version: i16,
+}
+
 /// UpdateFeatures (key 57, versions 0–1): raises `metadata.version` or `group.version`, or lowers it. Between the levels that
-/// Kedge loads nothing is lost on the way down. `voters` are the quorum's; all of them must have said what they support. One result per
-/// update, in order.
+/// Kedge loads nothing is lost on the way down. One result per update, in order.
+///
+/// An upgrade of `kraft.version` is only checked here. It has no metadata record, and the quorum carries it out.
 pub fn update_features(
     context: &mut Context<'_>,
-    voters: &[BrokerId],
+    quorum: &QuorumFeatures,
     updates: &[FeatureUpdate],
     validate_only: bool,
 ) -> Decision<Vec<ApiResult<()>>> {
     let results: Vec<ApiResult<()>> = updates
         .iter()
         .map(|update| {
-            check_update(context, voters, update).map_err(|why| {
+            check_update(context, quorum, update, updates.len()).map_err(|why| {
                 let why = format!("{} cannot be set to {}: {why}", update.feature, update.feature_level);
                 ApiError::new(ErrorCode::INVALID_UPDATE_VERSION, why)
             })
         })
         .collect();
     let allowed = updates.iter().zip(&results).filter(|(_, result)| result.is_ok() && !validate_only);
+    // Level 0 is still written, to clear the record that Apache Kafka 3.9 stores for this feature.
+    let allowed = allowed.filter(|(update, _)| update.feature != KRAFT_VERSION_FEATURE || update.feature_level == 0);
     let records = allowed.filter(|(update, _)| present(context, update) != update.feature_level).map(|(update, _)| {
         let FeatureUpdate { feature, feature_level, .. } = update.clone();
         FeatureLevelRecord { name: feature, feature_level }
@@ -78,16 +92,26 @@ fn present(context: &Context<'_>, update: &FeatureUpdate) -> i16 {
 }
 
 /// As Kafka's `FeatureControlManager`. The error says what is in the way.
-fn check_update(context: &Context<'_>, voters: &[BrokerId], update: &FeatureUpdate) -> Result<(), String> {
+fn check_update(
+    context: &Context<'_>,
+    quorum: &QuorumFeatures,
+    update: &FeatureUpdate,
+    updates_count: usize,
+) -> Result<(), String> {
     let (image, new_level) = (context.image, update.feature_level);
-    // Kafka 4's tool includes this feature in `upgrade --release-version 3.9`. Apache Kafka 3.9 reports success and stores level 1 while
-    // its quorum stays static. Here that record would keep out every broker that does not list the feature.
-    if update.feature == "kraft.version" {
-        let advice = "For release 3.9-IV0, run: kafka-features.sh --bootstrap-server HOST:PORT upgrade --feature metadata.version=21";
-        return match new_level {
-            0 => Ok(()),
-            _ => Err(format!("Kedge supports only a static quorum, which is level 0. {advice}")),
-        };
+    let is_kraft_version = update.feature == KRAFT_VERSION_FEATURE;
+    if is_kraft_version {
+        if new_level == quorum.kraft_version {
+            return Ok(());
+        }
+        check_kraft_version(image.features.metadata_version_or_latest(), quorum, new_level, updates_count)?;
+    }
+    let lacks_dynamic_quorum = |version: MetadataVersion| !version.is_dynamic_quorum_supported();
+    if update.feature == METADATA_VERSION_FEATURE
+        && quorum.kraft_version > 0
+        && MetadataVersion::from_level(new_level).is_some_and(lacks_dynamic_quorum)
+    {
+        return Err(format!("kraft.version {} requires metadata.version 21", quorum.kraft_version));
     }
     let own_levels =
         supported_features().remove(&update.feature).ok_or("the controller does not support this feature")?;
@@ -104,13 +128,13 @@ fn check_update(context: &Context<'_>, voters: &[BrokerId], update: &FeatureUpda
     for broker in image.cluster.brokers.values() {
         supports(format!("broker {}", broker.broker_id), broker.features.get(&update.feature))?;
     }
-    for voter in voters.iter().filter(|voter| **voter != own_id) {
+    for voter in quorum.voter_ids.iter().filter(|voter| **voter != own_id) {
         let registration = image.cluster.controllers.get(voter);
         let registration =
             registration.ok_or(format!("controller {voter} has not reported its supported features yet"))?;
         supports(format!("controller {voter}"), registration.features.get(&update.feature))?;
     }
-    let present = present(context, update);
+    let present = if is_kraft_version { quorum.kraft_version } else { present(context, update) };
     if new_level < present && upgrade_type == UpgradeType::Upgrade {
         return Err(format!("the current level is {present}, and the request does not allow a downgrade"));
     }
@@ -128,6 +152,37 @@ fn check_update(context: &Context<'_>, voters: &[BrokerId], update: &FeatureUpda
         }
     }
     Ok(())
+}
+
+fn check_kraft_version(
+    metadata_version: MetadataVersion,
+    quorum: &QuorumFeatures,
+    new_level: i16,
+    updates_count: usize,
+) -> Result<(), String> {
+    if new_level < quorum.kraft_version {
+        return Err("a dynamic quorum cannot become static again".to_owned());
+    }
+    // Kafka 4's tool includes this feature in `upgrade --release-version 3.9`, where an operator does not expect it.
+    if updates_count > 1 {
+        return Err("this upgrade cannot be undone and rules out kedge handover, so it must be the only one in its request. \
+                    For release 3.9-IV0, run: kafka-features.sh --bootstrap-server HOST:PORT upgrade --feature metadata.version=21"
+            .to_owned());
+    }
+    if !metadata_version.is_dynamic_quorum_supported() {
+        return Err(format!("it requires metadata.version 21 (3.9-IV0), but the cluster is at {metadata_version}"));
+    }
+    Ok(())
+}
+
+/// Checks that a broker with these supported features can follow the voters of a quorum at this `kraft.version`.
+pub fn check_broker_kraft_version(features: &BTreeMap<String, (i16, i16)>, kraft_version: i16) -> ApiResult<()> {
+    let (lowest, highest) = features.get(KRAFT_VERSION_FEATURE).copied().unwrap_or((0, 0));
+    if kraft_version <= highest {
+        return Ok(());
+    }
+    let why = format!("kraft.version is finalized at {kraft_version}, but the broker supports {lowest} to {highest}");
+    Err(ApiError::new(ErrorCode::UNSUPPORTED_VERSION, why))
 }
 
 /// The first records of an empty log, as one metadata transaction: the metadata version, then `more` (other features by

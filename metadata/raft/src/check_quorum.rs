@@ -8,7 +8,10 @@
 //! openraft cannot step down by itself. A resigned leader therefore keeps its term, but does not act as the leader until a majority
 //! is in contact again. It learns of a successor in the usual way.
 
-use std::{collections::BTreeMap, time::Duration};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    time::Duration,
+};
 
 use kedge_metadata_store::planted::{PlantedBug, has_bug};
 use tokio::time::Instant;
@@ -45,15 +48,15 @@ struct TermCheck {
 /// One voter's record of its contact with the others.
 #[derive(Debug)]
 pub(crate) struct CheckQuorum {
-    voters_count: usize,
+    node_id: i32,
     timeouts: Timeouts,
     contacts: BTreeMap<i32, Contact>,
     led: Option<TermCheck>,
 }
 
 impl CheckQuorum {
-    pub(crate) fn new(voters_count: usize, timeouts: Timeouts) -> CheckQuorum {
-        CheckQuorum { voters_count, timeouts, contacts: BTreeMap::new(), led: None }
+    pub(crate) fn new(node_id: i32, timeouts: Timeouts) -> CheckQuorum {
+        CheckQuorum { node_id, timeouts, contacts: BTreeMap::new(), led: None }
     }
 
     /// 1.5 times `controller.quorum.fetch.timeout.ms`, as in Kafka.
@@ -88,15 +91,17 @@ impl CheckQuorum {
         self.led.is_some_and(|led| led.term == term && now < led.muted_until)
     }
 
-    /// The latest time at which a majority, this node included, was in contact.
-    fn majority_confirmed_at(&self, now: Instant) -> Option<Instant> {
-        let mut times: Vec<Instant> = self.contacts.values().filter_map(Contact::confirmed_at).chain([now]).collect();
+    /// The latest time at which a majority of these voters was in contact. This node always is.
+    fn majority_confirmed_at(&self, voter_ids: &BTreeSet<i32>, now: Instant) -> Option<Instant> {
+        let confirmed_at =
+            |id: &i32| if *id == self.node_id { Some(now) } else { self.contacts.get(id)?.confirmed_at() };
+        let mut times: Vec<Instant> = voter_ids.iter().filter_map(confirmed_at).collect();
         times.sort_unstable();
-        times.into_iter().nth_back(self.voters_count / 2)
+        times.into_iter().nth_back(voter_ids.len() / 2)
     }
 
-    /// Decides whether the leader of `term` may go on. Returns when to call again.
-    pub(crate) fn check(&mut self, term: u64, now: Instant) -> Instant {
+    /// Decides whether the leader of `term` may go on. It needs a majority of each set of voters. Returns when to call again.
+    pub(crate) fn check(&mut self, term: u64, voter_sets: &[BTreeSet<i32>], now: Instant) -> Instant {
         let Timeouts { heartbeat, election, silence, .. } = self.timeouts;
         if has_bug(PlantedBug::LeaderNeverResigns) {
             return now + heartbeat;
@@ -109,7 +114,8 @@ impl CheckQuorum {
             has_resigned: false,
             muted_until: now,
         });
-        let valid_until = self.majority_confirmed_at(now).map(|at| at + self.timeout());
+        let confirmed_at = voter_sets.iter().map(|voter_ids| self.majority_confirmed_at(voter_ids, now)).min();
+        let valid_until = confirmed_at.flatten().map(|at| at + self.timeout());
         if let Some(valid_until) = valid_until
             && valid_until > now
             && (led.has_resigned || valid_until > led.deadline)
@@ -147,14 +153,21 @@ mod tests {
     }
 
     /// Runs a leader for a minute. Returns how long it took to resign, and whether it muted itself.
-    fn resignation(voters_count: usize, traffic: fn(&mut CheckQuorum, Instant)) -> Option<(Duration, bool)> {
-        let mut check = CheckQuorum::new(voters_count, Timeouts::default());
+    fn resignation(voters_count: i32, traffic: fn(&mut CheckQuorum, Instant)) -> Option<(Duration, bool)> {
+        resignation_among(&[(1..=voters_count).collect()], traffic)
+    }
+
+    fn resignation_among(
+        voter_sets: &[BTreeSet<i32>],
+        traffic: fn(&mut CheckQuorum, Instant),
+    ) -> Option<(Duration, bool)> {
+        let mut check = CheckQuorum::new(1, Timeouts::default());
         let start = Instant::now();
         both_ways(&mut check, start);
         let mut now = start;
         while now < start + SECOND * 60 {
             traffic(&mut check, now);
-            let next = check.check(TERM, now);
+            let next = check.check(TERM, voter_sets, now);
             if check.has_resigned(TERM) {
                 return Some((now - start, check.is_muted(TERM, now)));
             }
@@ -179,16 +192,24 @@ mod tests {
     }
 
     #[test]
+    fn an_observer_does_not_count_and_a_joint_membership_needs_both_majorities() {
+        assert!(resignation_among(&[[1, 3, 4].into()], both_ways).is_some());
+        assert!(resignation_among(&[[1, 2, 3].into(), [1, 3].into()], both_ways).is_some());
+        assert_eq!(resignation_among(&[[1, 2, 3].into(), [1, 2].into()], both_ways), None);
+    }
+
+    #[test]
     fn a_paused_leader_gets_one_extension_and_returns_with_its_majority() {
-        let mut check = CheckQuorum::new(3, Timeouts::default());
+        let mut check = CheckQuorum::new(1, Timeouts::default());
+        let voters = [BTreeSet::from([1, 2, 3])];
         let start = Instant::now();
-        check.check(TERM, start);
-        check.check(TERM, start + SECOND * 10);
+        check.check(TERM, &voters, start);
+        check.check(TERM, &voters, start + SECOND * 10);
         assert!(!check.has_resigned(TERM));
-        check.check(TERM, start + SECOND * 20);
+        check.check(TERM, &voters, start + SECOND * 20);
         assert!(check.has_resigned(TERM) && !check.has_resigned(TERM + 1));
         both_ways(&mut check, start + SECOND * 21);
-        check.check(TERM, start + SECOND * 21);
+        check.check(TERM, &voters, start + SECOND * 21);
         assert!(!check.has_resigned(TERM));
     }
 }

@@ -8,6 +8,8 @@ use std::{
     time::Duration,
 };
 
+use kedge_metadata_state::{Uuid, voters::VoterEndpoint};
+
 use crate::{
     Clock,
     core::Retention,
@@ -80,8 +82,14 @@ impl Default for Timeouts {
 pub struct RaftNodeConfig {
     /// `node.id`.
     pub node_id: i32,
-    /// Node ids of `controller.quorum.voters`. Static: the same on every voter, for the life of the quorum.
+    /// Node ids of `controller.quorum.voters`. In a static quorum, they are the same on every voter. A dynamic quorum ignores them.
     pub voter_ids: BTreeSet<i32>,
+    /// `controller.quorum.bootstrap.servers`: where a controller of a dynamic quorum asks for the leader.
+    pub bootstrap_servers: Vec<String>,
+    /// `directory.id` of the meta.properties in `metadata.log.dir`. Zero if there is none.
+    pub directory_id: Uuid,
+    /// Where the other controllers of a dynamic quorum reach this one.
+    pub endpoint: Option<VoterEndpoint>,
     /// `metadata.log.dir`.
     pub metadata_log_dir: PathBuf,
     /// `cluster.id` of meta.properties.
@@ -111,6 +119,9 @@ impl RaftNodeConfig {
         RaftNodeConfig {
             node_id,
             voter_ids: voter_ids.into_iter().collect(),
+            bootstrap_servers: Vec::new(),
+            directory_id: Uuid::ZERO,
+            endpoint: None,
             metadata_log_dir: metadata_log_dir.to_owned(),
             cluster_id: cluster_id.to_owned(),
             timeouts: Timeouts::default(),
@@ -142,7 +153,8 @@ impl RaftNodeConfig {
     }
 
     pub(crate) fn check(&self) -> Result<(), StartError> {
-        if !self.voter_ids.contains(&self.node_id) {
+        let finds_voters_elsewhere = self.voter_ids.is_empty() && !self.bootstrap_servers.is_empty();
+        if !self.voter_ids.contains(&self.node_id) && !finds_voters_elsewhere {
             let problem = format!("node {} is not among the voters {:?}", self.node_id, self.voter_ids);
             return Err(StartError::Config(problem));
         }

@@ -1,13 +1,22 @@
-//! Control records of the metadata log: LeaderChange, snapshot header and footer (KIP-595, KIP-630). Bodies are version 0.
+//! Control records of the metadata log: LeaderChange, snapshot header and footer, KRaftVersion and Voters (KIP-595, KIP-630,
+//! KIP-853). Bodies are version 0.
 
 use bytes::Bytes;
+use kedge_metadata_state::{metadata_version::DYNAMIC_KRAFT_VERSION, voters::VoterSet};
 use kedge_protocol::{
-    batch::{ControlKey, ControlType},
-    control_records::{LeaderChangeMessage, SnapshotFooterRecord, SnapshotHeaderRecord, leader_change_message::Voter},
+    batch::{BatchBuilder, ControlKey, ControlType},
+    control_records::{
+        KRaftVersionRecord, LeaderChangeMessage, SnapshotFooterRecord, SnapshotHeaderRecord, VotersRecord,
+        leader_change_message::Voter,
+    },
     wire::{Decoder, Encoder, Message},
 };
 
 use crate::{codec::CodecError, entry::BatchContent};
+
+/// Why Kedge neither follows nor continues such a log.
+pub(crate) const APACHE_DYNAMIC_QUORUM: &str =
+    "Apache Kafka runs a dynamic quorum (kraft.version 1) on this log, and Kedge can take over only a static quorum";
 
 fn encode<M: Message>(message: &M) -> Bytes {
     let mut out = Encoder::new();
@@ -32,6 +41,22 @@ pub(crate) fn snapshot_footer() -> Bytes {
     encode(&SnapshotFooterRecord { version: 0 })
 }
 
+/// Appends the KRaftVersionRecord that precedes the first VotersRecord of a log or a snapshot.
+pub(crate) fn append_kraft_version(batch: &mut BatchBuilder, timestamp_ms: i64) {
+    let record = KRaftVersionRecord { version: 0, kraft_version: DYNAMIC_KRAFT_VERSION };
+    batch.append_control(timestamp_ms, ControlType::KRaftVersion, &encode(&record));
+}
+
+/// Appends a VotersRecord.
+pub(crate) fn append_voters(batch: &mut BatchBuilder, timestamp_ms: i64, voters: &VoterSet) {
+    batch.append_control(timestamp_ms, ControlType::KRaftVoters, &encode(&voters.to_record()));
+}
+
+/// Fails for the voters that were found in a log or a snapshot of Apache Kafka.
+pub(crate) fn require_static(voters: Option<VoterSet>) -> Result<(), CodecError> {
+    voters.map_or(Ok(()), |_| Err(CodecError::new("VotersRecord", APACHE_DYNAMIC_QUORUM)))
+}
+
 /// Understands a control record. An unknown kind is an error: whoever wrote it expects it to be obeyed.
 pub(crate) fn read(key: &[u8], value: Bytes) -> Result<BatchContent, CodecError> {
     let key = ControlKey::parse(key).ok_or_else(|| CodecError::new("control record", "its key is too short"))?;
@@ -42,10 +67,12 @@ pub(crate) fn read(key: &[u8], value: Bytes) -> Result<BatchContent, CodecError>
         ControlType::SnapshotHeader | ControlType::SnapshotFooter | ControlType::KRaftVersion => {
             Ok(BatchContent::OtherControl)
         }
-        ControlType::KRaftVoters => Err(CodecError::new(
-            "control record",
-            "the metadata log uses a dynamic quorum (kraft.version 1), which is not supported",
-        )),
+        ControlType::KRaftVoters => {
+            let record = VotersRecord::decode(0, &mut Decoder::new(value));
+            let record = record.map_err(|error| CodecError::new("VotersRecord", error))?;
+            let voters = VoterSet::from_record(&record, None);
+            voters.map(BatchContent::Voters).ok_or_else(|| CodecError::new("VotersRecord", "a voter has no endpoint"))
+        }
         other => Err(CodecError::new("control record", format!("unknown type {}", other.code()))),
     }
 }

@@ -13,6 +13,7 @@ use bytes::Bytes;
 use kedge_metadata_state::{
     Delta, Dialect, Image, MetadataVersion, Record, SidecarRecord,
     loader::{CommittedBatch, CompleteRecords, TransactionBuffer},
+    voters::VoterSet,
 };
 use kedge_metadata_store::{Observed, OffsetAndEpoch, Position};
 use kedge_protocol::batch::BatchHeader;
@@ -24,11 +25,12 @@ use crate::{
     codec::CodecError,
     crash_points::CrashPoints,
     derived::DerivedLog,
-    entry::{Applied, BatchContent, Effect, MetadataEntry, merge, read_batch},
+    entry::{Applied, BatchContent, Effect, MetadataEntry, UnrecordedVoters, merge, read_batch},
     files,
     limits::{APPLIED_INTERVAL_BYTES, APPLIED_INTERVAL_ENTRIES, INDEX_OFFSETS_MAX},
+    members::Members,
     sealed,
-    snapshot::{self, Loaded, Point, Received, StoredSnapshot},
+    snapshot::{self, Loaded, POINT_FORMATS, Point, Received, StoredSnapshot},
     types::{Entry, LogId, StoredMembership},
 };
 
@@ -54,8 +56,6 @@ pub(crate) struct AppliedFile {
     pub(crate) point: Point,
     pub(crate) sidecar: Vec<SidecarRecord>,
 }
-
-const APPLIED_FORMAT: u32 = 1;
 
 /// See the module.
 pub(crate) struct Core {
@@ -156,7 +156,10 @@ impl Core {
 
     /// Replays the derived log from the snapshot's end on.
     fn replay_log(&mut self, applied_file: Option<AppliedFile>) -> io::Result<()> {
-        let since_snapshot = |header: &BatchHeader| self.bytes_since_snapshot += header.size_bytes() as u64;
+        let since_snapshot = |header: &BatchHeader, _| {
+            self.bytes_since_snapshot += header.size_bytes() as u64;
+            Ok(())
+        };
         let mut image = replay_from(&self.log, &mut self.transaction, (*self.image).clone(), since_snapshot)?;
         if let Some(file) = applied_file {
             image = with_sidecar(image, file.sidecar)?;
@@ -168,6 +171,19 @@ impl Core {
     /// A metadata transaction has begun and not ended.
     pub(crate) fn is_in_transaction(&self) -> bool {
         self.transaction.is_in_transaction()
+    }
+
+    /// The committed membership.
+    pub(crate) fn members(&self) -> Members {
+        Members::new(Arc::new(self.applied.membership.clone()))
+    }
+
+    /// The committed voters, if they differ from the last VotersRecord. A joint membership has no record.
+    pub(crate) fn unrecorded_voters(&self) -> Option<UnrecordedVoters> {
+        let members = self.members();
+        let recorded = self.applied.voters.as_ref();
+        let voters = members.voters().filter(|voters| !members.is_joint() && Some(voters) != recorded)?;
+        Some(UnrecordedVoters { voters, is_first: recorded.is_none() })
     }
 
     /// Fails after [`Core::close`]. openraft does not join its state machine tasks, so they can still call in after a shutdown.
@@ -194,7 +210,10 @@ impl Core {
         }
         self.note_index();
         self.entries_since_written += 1;
-        if self.entries_since_written >= APPLIED_INTERVAL_ENTRIES || self.log.unsynced_bytes() >= APPLIED_INTERVAL_BYTES
+        // New voters are written down at once, so that a restart begins with them, and an older version refuses the directory.
+        if self.entries_since_written >= APPLIED_INTERVAL_ENTRIES
+            || self.log.unsynced_bytes() >= APPLIED_INTERVAL_BYTES
+            || self.stable.voters != self.written.voters
         {
             self.write_applied()?;
         }
@@ -221,6 +240,10 @@ impl Core {
         self.bytes_since_snapshot += entry.batch.len() as u64;
         let records = match content {
             BatchContent::Data(records) => merge(records, &entry.sidecar),
+            BatchContent::Voters(voters) => {
+                self.applied.voters = Some(voters);
+                Vec::new()
+            }
             _ => Vec::new(),
         };
         let batch = CommittedBatch {
@@ -318,7 +341,7 @@ impl Core {
             return Ok(());
         }
         let file = AppliedFile {
-            format: APPLIED_FORMAT,
+            format: self.stable.format(),
             point: self.stable.clone(),
             sidecar: snapshot::sidecar_records(&self.image),
         };
@@ -423,16 +446,17 @@ fn read_entry_batch(entry: &MetadataEntry) -> io::Result<(BatchHeader, BatchCont
     Ok((header, content))
 }
 
-/// Replays one batch of a log on an image.
+/// Replays one batch of a log on an image. Returns its header, and the voters if it lists them.
 pub(crate) fn replay_batch(
     batch: &Bytes,
     transaction: &mut TransactionBuffer,
     image: &mut Image,
-) -> io::Result<BatchHeader> {
+) -> io::Result<(BatchHeader, Option<VoterSet>)> {
     let (header, content) = read_batch(batch).map_err(invalid)?;
-    let records = match content {
-        BatchContent::Data(records) => records.into_iter().map(Record::Metadata).collect(),
-        _ => Vec::new(),
+    let (records, voters) = match content {
+        BatchContent::Data(records) => (records.into_iter().map(Record::Metadata).collect(), None),
+        BatchContent::Voters(voters) => (Vec::new(), Some(voters)),
+        _ => (Vec::new(), None),
     };
     let batch = CommittedBatch {
         base_offset: header.base_offset,
@@ -443,7 +467,7 @@ pub(crate) fn replay_batch(
     for complete in transaction.feed(batch).map_err(invalid)? {
         *image = replay(image, &complete.records)?;
     }
-    Ok(header)
+    Ok((header, voters))
 }
 
 /// Replays a log on an image from where the buffer stands; `each` sees the batches.
@@ -451,11 +475,11 @@ pub(crate) fn replay_from(
     log: &DerivedLog,
     transaction: &mut TransactionBuffer,
     mut image: Image,
-    mut each: impl FnMut(&BatchHeader),
+    mut each: impl FnMut(&BatchHeader, Option<VoterSet>) -> io::Result<()>,
 ) -> io::Result<Image> {
     log.for_each_batch(transaction.next_offset()..log.end_offset(), |_, batch| {
-        each(&replay_batch(&batch, transaction, &mut image)?);
-        Ok(())
+        let (header, voters) = replay_batch(&batch, transaction, &mut image)?;
+        each(&header, voters)
     })?;
     Ok(image)
 }
@@ -469,7 +493,7 @@ pub(crate) fn with_sidecar(mut image: Image, sidecar: Vec<SidecarRecord>) -> io:
 pub(crate) fn read_applied(dir: &Path) -> io::Result<Option<AppliedFile>> {
     let Some(bytes) = files::read_optional(&applied_path(dir))? else { return Ok(None) };
     match sealed::open::<AppliedFile>("kedge-applied", &bytes) {
-        Ok(file) if file.format == APPLIED_FORMAT => Ok(Some(file)),
+        Ok(file) if POINT_FORMATS.contains(&file.format) => Ok(Some(file)),
         Ok(file) => Err(invalid(CodecError::new("kedge-applied", format!("unknown format {}", file.format)))),
         Err(error) => {
             // It only saves work: the latest snapshot and the Raft log hold everything.

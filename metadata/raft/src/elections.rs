@@ -37,13 +37,26 @@ pub(crate) struct ElectionClock {
     heard_at: Instant,
     /// It has been late for an election and has listened once more.
     has_listened: bool,
+    /// `heard_at` is no longer the start of the process.
+    has_heard: bool,
+    /// It does not stand before this time, unless it hears a leader first.
+    paused_until: Instant,
 }
 
 impl ElectionClock {
     /// A voter that starts now. A leader that lives has time to find it; one that is alone has nobody to wait for.
     pub(crate) fn new(node_id: i32, voter_ids: Vec<i32>, timeouts: Timeouts, now: Instant) -> ElectionClock {
         let timeout = if voter_ids.len() > 1 { timeouts.election + timeouts.heartbeat } else { Duration::ZERO };
-        ElectionClock { node_id, voter_ids, timeouts, from: now + timeout, heard_at: now, has_listened: false }
+        ElectionClock {
+            node_id,
+            voter_ids,
+            timeouts,
+            from: now + timeout,
+            heard_at: now,
+            has_listened: false,
+            has_heard: false,
+            paused_until: now,
+        }
     }
 
     /// When it stands for the term after this one.
@@ -61,6 +74,19 @@ impl ElectionClock {
     /// A leader was heard.
     pub(crate) fn heard_leader(&mut self, now: Instant) {
         (self.from, self.heard_at, self.has_listened) = (now + self.timeouts.silence, now, false);
+        self.has_heard = true;
+        self.paused_until = now;
+    }
+
+    /// A voter with a longer log says that this one has been removed. A leader can tell it so only from a higher term, so its term must
+    /// stand still for the time of several elections. The pause ends, because the removal may not be committed.
+    fn was_removed(&mut self, now: Instant) {
+        self.paused_until = now + (self.timeouts.silence + self.timeouts.election) * 4;
+    }
+
+    /// Whether a leader was heard within the fetch timeout.
+    fn hears_leader(&self, now: Instant) -> bool {
+        self.has_heard && now < self.heard_at + self.timeouts.silence
     }
 
     /// The leader's process has ended. Only the lease is waited for: within it the others would refuse.
@@ -106,7 +132,7 @@ impl ElectionClock {
         let listens = is_late && !self.has_listened;
         let timeout = if listens { self.timeouts.heartbeat } else { self.timeouts.election };
         (self.from, self.has_listened) = (now + timeout, listens);
-        !listens
+        !listens && now >= self.paused_until
     }
 }
 
@@ -132,12 +158,22 @@ impl Elections {
         }
     }
 
-    /// The process of a voter has ended.
+    /// Whether this node leads, or has heard a leader within the fetch timeout.
+    pub(crate) fn hears_leader(&self) -> bool {
+        self.clock().hears_leader(Instant::now())
+    }
+
+    /// The process of a voter has ended, or it has resigned.
     pub(crate) fn ended(&self, raft: &Raft, voter_id: u64) {
         if raft.server_metrics().borrow().current_leader == Some(voter_id) {
             self.clock().leader_ended(Instant::now());
             self.is_sooner.notify_one();
         }
+    }
+
+    /// See [`ElectionClock::was_removed`].
+    pub(crate) fn was_removed(&self) {
+        self.clock().was_removed(Instant::now());
     }
 
     /// A quorum that is new begins with an election.
@@ -185,6 +221,8 @@ impl Elections {
                 let metrics = metrics.borrow_and_update();
                 (metrics.state == ServerState::Leader, metrics.vote.leader_id().term)
             };
+            let members = leadership.members();
+            self.clock().voter_ids = members.voter_ids(&leadership.config);
             let stands_back = leadership.stands_back();
             let now = Instant::now();
             if std::mem::replace(&mut seen_term, term) != term {
@@ -195,10 +233,12 @@ impl Elections {
                 if !stands_back && raft.trigger().heartbeat().await.is_err() {
                     return;
                 }
-                (leadership.voter_ids.len() > 1).then(|| leadership.check_majority(term, now))
+                let can_have_followers = members.is_dynamic() || leadership.config.voter_ids.len() > 1;
+                can_have_followers.then(|| leadership.check_majority(term, now))
             } else {
                 let stands = self.clock().stands(now, term);
-                if stands && !stands_back && !newcomer.is_restrained() && raft.trigger().elect().await.is_err() {
+                let may_stand = members.is_voter(&leadership.config) && !stands_back && !newcomer.is_restrained();
+                if stands && may_stand && raft.trigger().elect().await.is_err() {
                     return;
                 }
                 Some(self.clock().due(term))

@@ -6,7 +6,7 @@
 //! i64 base offset    offset of the first record of the batch
 //! i64 timestamp      milliseconds, the batch's own
 //! u32 + JSON         sidecar records: [{"after": n, "record": {...}}], n = Kafka records before it in the entry
-//! u32 + bytes        one record batch of message format v2: metadata record frames, or one LeaderChange control record
+//! u32 + bytes        one record batch of message format v2: metadata record frames, or control records
 //! ```
 //!
 //! The proposer is the sole allocator of offsets: one entry is in flight, nothing else makes bytes, so it knows the base
@@ -18,7 +18,7 @@
 //! later entry is refused. A *barrier* has the base offset −1 and does nothing: its commit shows that the leader has a majority.
 
 use bytes::{BufMut, Bytes};
-use kedge_metadata_state::{MetadataVersion, Record, SidecarRecord};
+use kedge_metadata_state::{MetadataVersion, Record, SidecarRecord, voters::VoterSet};
 use kedge_protocol::{
     batch::{BatchBuilder, BatchHeader, BatchIter, ControlType, HEADER_SIZE_BYTES},
     control_records::LeaderChangeMessage,
@@ -67,6 +67,14 @@ pub struct MetadataEntry {
     pub sidecar: Vec<SidecarAt>,
     /// One v2 record batch with at least one record. Empty in a seal and a barrier.
     pub batch: Bytes,
+}
+
+/// Committed voters that the metadata log does not list yet.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct UnrecordedVoters {
+    pub(crate) voters: VoterSet,
+    /// The log has no VotersRecord at all, so it also needs the KRaftVersionRecord.
+    pub(crate) is_first: bool,
 }
 
 /// What the state machine did with an entry.
@@ -203,9 +211,28 @@ impl MetadataEntry {
         leader_id: i32,
         voter_ids: &[i32],
     ) -> MetadataEntry {
+        MetadataEntry::control(leader_epoch, base_offset, timestamp_ms, Some((leader_id, voter_ids)), None)
+    }
+
+    /// A control batch: a LeaderChange with its leader and voters, a change of the voters, or both.
+    pub(crate) fn control(
+        leader_epoch: i32,
+        base_offset: i64,
+        timestamp_ms: i64,
+        leader_change: Option<(i32, &[i32])>,
+        voters: Option<UnrecordedVoters>,
+    ) -> MetadataEntry {
         let mut builder = BatchBuilder::new(base_offset).partition_leader_epoch(leader_epoch).control();
-        let value = control::leader_change(leader_id, voter_ids);
-        builder.append_control(timestamp_ms, ControlType::LeaderChange, &value);
+        if let Some((leader_id, voter_ids)) = leader_change {
+            let value = control::leader_change(leader_id, voter_ids);
+            builder.append_control(timestamp_ms, ControlType::LeaderChange, &value);
+        }
+        if let Some(UnrecordedVoters { voters, is_first }) = voters {
+            if is_first {
+                control::append_kraft_version(&mut builder, timestamp_ms);
+            }
+            control::append_voters(&mut builder, timestamp_ms, &voters);
+        }
         MetadataEntry { leader_epoch, base_offset, timestamp_ms, sidecar: Vec::new(), batch: builder.build() }
     }
 
@@ -279,6 +306,8 @@ pub enum BatchContent {
     Data(Vec<MetadataRecord>),
     /// The first batch of a leader.
     LeaderChange(LeaderChangeMessage),
+    /// A control batch that contains a VotersRecord.
+    Voters(VoterSet),
     /// Another control batch (snapshot header or footer, kraft.version): no metadata.
     OtherControl,
 }
@@ -294,17 +323,22 @@ pub fn read_batch(bytes: &Bytes) -> Result<(BatchHeader, BatchContent), CodecErr
     batch.validate_crc().map_err(bad)?;
     let header = batch.header;
     let mut records = Vec::new();
+    let mut control = None;
     for record in batch.records().map_err(bad)? {
         let record = record.map_err(bad)?;
         let value = record.value.ok_or_else(|| CodecError::new("metadata record", "has no value"))?;
         if header.is_control() {
-            return Ok((header, control::read(record.key.unwrap_or_default(), bytes.slice_ref(value))?));
+            let content = control::read(record.key.unwrap_or_default(), bytes.slice_ref(value))?;
+            if control.is_none() || matches!(content, BatchContent::Voters(_)) {
+                control = Some(content);
+            }
+            continue;
         }
         let (metadata, _) = MetadataRecord::decode_frame(bytes.slice_ref(value))
             .map_err(|error| CodecError::new("metadata record", format!("offset {}: {error}", record.record_offset)))?;
         records.push(metadata);
     }
-    Ok((header, BatchContent::Data(records)))
+    Ok((header, control.unwrap_or(BatchContent::Data(records))))
 }
 
 /// Kafka records and sidecar records of an entry in their common order. The NoOpRecord that only lends an offset is left out.

@@ -31,16 +31,17 @@ use kedge_metadata_state::{
 };
 use kedge_metadata_store::OffsetAndEpoch;
 use kedge_protocol::batch::{BatchHeader, BatchIter};
-use openraft::{EmptyNode, EntryPayload, Membership};
+use openraft::{EntryPayload, Membership};
 
 use crate::{
     config::{RaftNodeConfig, StartError},
+    control::{APACHE_DYNAMIC_QUORUM, require_static},
     core::{AppliedFile, invalid, read_applied, replay_from, with_sidecar},
     derived::DerivedLog,
     entry::{EncodedUnit, EntryBuilder},
     quorum_state::QuorumState,
     snapshot::{self, Listed, Point, sidecar_records},
-    types::{StoredMembership, log_id, raft_node_id},
+    types::{Member, StoredMembership, log_id, raft_node_id},
     wal::{
         WalStore,
         recover::{Recovered, recover},
@@ -145,6 +146,9 @@ impl ForeignLog {
     /// Makes the log Kedge's own from its end on, or says why not and changes nothing.
     pub(crate) async fn take_over(mut self, raft_log_dir: &Path, config: &RaftNodeConfig) -> Result<(), StartError> {
         let quorum_state = QuorumState::read(&self.dir).map_err(|error| self.refusal(error))?;
+        if quorum_state.voter_ids.is_empty() {
+            return Err(self.refusal(APACHE_DYNAMIC_QUORUM));
+        }
         let alone = BTreeSet::from([config.node_id]);
         for (voter_ids, source) in
             [(&config.voter_ids, "controller.quorum.voters"), (&quorum_state.voter_ids, "its quorum-state file")]
@@ -172,7 +176,7 @@ impl ForeignLog {
         let written = [self.raft.state.purged, self.written().and_then(|point| point.log_id)];
         let last_index = written.into_iter().flatten().map(|log_id| log_id.index).chain(last_index).max().unwrap_or(0);
         let id = log_id(term, last_index + 1);
-        let voter = BTreeMap::from([(raft_node_id(config.node_id), EmptyNode {})]);
+        let voter = BTreeMap::from([(raft_node_id(config.node_id), Member::default())]);
         let membership = Membership::new(vec![voter.keys().copied().collect()], voter);
         (point.log_id, point.membership) = (Some(id), StoredMembership::new(Some(id), membership));
         snapshot::write(&dir, &image, &point, &config.crash_points).map_err(in_dir)?;
@@ -218,10 +222,11 @@ impl ForeignLog {
         }
         let mut transaction = TransactionBuffer::new(base.end_offset);
         let mut point = Point { end_offset: base.end_offset, leader_epoch: base.leader_epoch, ..Point::default() };
-        let image = replay_from(&self.log, &mut transaction, image, |header| {
+        let image = replay_from(&self.log, &mut transaction, image, |header, voters| {
             point.end_offset = header.next_offset();
             point.leader_epoch = header.partition_leader_epoch;
             point.timestamp_ms = header.max_timestamp;
+            require_static(voters).map_err(invalid)
         })?;
         Ok((with_sidecar(image, self.known_sidecar()?)?, point, transaction.is_in_transaction()))
     }

@@ -7,7 +7,7 @@ use tokio::task::JoinSet;
 use crate::{
     config::Environment,
     rpc::{self, Address, HandoverRpc},
-    transport::RaftRpc,
+    transport::{Peer, RaftRpc},
 };
 
 pub(crate) async fn call_voter(
@@ -18,9 +18,10 @@ pub(crate) async fn call_voter(
     timeout: Duration,
 ) -> Result<(), String> {
     let config = &environment.config;
-    let address = Address { cluster_id: config.cluster_id.clone(), from: config.node_id, to, generation };
-    let answer =
-        environment.transport.call(to, RaftRpc::Handover, rpc::handover_request(&address, request), timeout).await;
+    let address =
+        Address { cluster_id: config.cluster_id.clone(), from: config.node_id, to, generation, directories: None };
+    let request = rpc::json_request(&address, &request);
+    let answer = environment.transport.call(&Peer::static_voter(to), RaftRpc::Handover, request, timeout).await;
     let answer = rpc::read_answer::<()>(answer.map_err(|error| error.to_string())?);
     answer.map(drop).map_err(|error| error.problem)
 }

@@ -16,7 +16,7 @@ use kedge_metadata_store::{
 
 use crate::{
     node::RaftNode,
-    transport::{KafkaBody, KafkaRequest, KafkaResponse, RaftRpc, RaftTransport, TransportError},
+    transport::{KafkaBody, KafkaRequest, KafkaResponse, Peer, RaftRpc, RaftTransport, TransportError},
 };
 
 /// A voter that speaks Kafka's Raft protocol: a Kedge voter, or a test's model of Apache Kafka.
@@ -124,7 +124,12 @@ impl InProcessNetwork {
 
     /// Makes a node reachable, in place of an earlier one of the same id.
     pub fn plug(&self, node: &RaftNode) {
-        self.state().nodes.insert(node.node_id(), Plugged::Kedge(node.clone()));
+        self.plug_at(node.node_id(), node);
+    }
+
+    /// Makes a node reachable at a port that differs from its node ID. Faults then refer to it by that port.
+    pub fn plug_at(&self, port: i32, node: &RaftNode) {
+        self.state().nodes.insert(port, Plugged::Kedge(node.clone()));
     }
 
     /// The same for a model of Apache Kafka.
@@ -237,11 +242,14 @@ struct InProcessTransport {
 impl RaftTransport for InProcessTransport {
     async fn call(
         &self,
-        target: i32,
+        peer: &Peer,
         rpc: RaftRpc,
         request: Bytes,
         timeout: Duration,
     ) -> Result<Bytes, TransportError> {
+        // The port of an address is the ID under which the node there is plugged in.
+        let port = peer.address.as_ref().and_then(|address| address.rsplit_once(':')?.1.parse().ok());
+        let target = port.unwrap_or(peer.node_id);
         let size_bytes = request.len();
         let answer = async move |node: Plugged| match node {
             Plugged::Kedge(node) => Ok(node.handle_rpc(rpc, request).await),

@@ -22,7 +22,7 @@ use std::{
 };
 
 use kedge_metadata_store::{Observed, handover::Election};
-use openraft::{RaftMetrics, ServerState};
+use openraft::{ChangeMembers, RaftMetrics, ServerState};
 use tokio::{sync::watch, time::Instant};
 
 use crate::{
@@ -30,18 +30,19 @@ use crate::{
     check_quorum::CheckQuorum,
     config::RaftNodeConfig,
     entry::{Applied, MetadataEntry},
+    members::Members,
     newcomer::Newcomer,
     quorum_state::{Access, QuorumState},
     state_machine::Shared,
-    types::{Raft, epoch_of, kafka_node_id, leader_epoch_of},
+    types::{Member, Raft, epoch_of, kafka_node_id, leader_epoch_of, raft_node_id},
 };
 
-type Metrics = watch::Receiver<RaftMetrics<u64, openraft::EmptyNode>>;
+type Metrics = watch::Receiver<RaftMetrics<u64, Member>>;
 
 /// Who leads, who is the active controller, and who was heard from.
 pub(crate) struct Leadership {
     pub(crate) node_id: i32,
-    pub(crate) voter_ids: Vec<i32>,
+    pub(crate) config: RaftNodeConfig,
     pub(crate) metrics: Metrics,
     pub(crate) clock: Clock,
     /// The epoch whose LeaderChange by this process has been applied.
@@ -50,6 +51,10 @@ pub(crate) struct Leadership {
     pub(crate) controller_term: Mutex<Option<i32>>,
     /// Held by a proposal until its outcome is known; never released while an entry of ours may still apply unnoticed.
     pub(crate) proposing: Arc<tokio::sync::Mutex<()>>,
+    /// Held during a change of the membership, until its outcome is known or the Raft term has ended. Taken before `proposing`.
+    pub(crate) reconfiguring: Arc<tokio::sync::Mutex<()>>,
+    /// Held while `quorum-state` is written, so that an older content never replaces a newer one.
+    pub(crate) quorum_state: Mutex<()>,
     pub(crate) shutting_down: AtomicBool,
     /// When each voter last answered us, in milliseconds.
     pub(crate) contacts: Arc<Mutex<BTreeMap<i32, i64>>>,
@@ -67,10 +72,40 @@ impl Leadership {
         self.check_quorum.lock().expect("no panic while locked")
     }
 
+    /// The last membership in the Raft log. Raft uses it at once, whether it is committed or not.
+    pub(crate) fn members(&self) -> Members {
+        Members::new(self.metrics.borrow().membership_config.clone())
+    }
+
+    /// The node IDs of the voters, ascending.
+    pub(crate) fn voter_ids(&self) -> Vec<i32> {
+        self.members().voter_ids(&self.config)
+    }
+
+    /// Stops the heartbeats of this epoch for the time of two elections, so that another voter can win.
+    pub(crate) fn stand_back(&self, leader_epoch: i32) {
+        let timeouts = self.config.timeouts;
+        let until = Instant::now() + (timeouts.silence + timeouts.election) * 2;
+        *self.standing_back.lock().expect("no panic while locked") = Some((leader_epoch, until));
+    }
+
+    /// Brings `quorum-state` up to date.
+    pub(crate) fn write_quorum_state(&self) -> io::Result<()> {
+        let _writing = self.quorum_state.lock().expect("no panic while locked");
+        let metrics = self.metrics.borrow().clone();
+        write_quorum_state(
+            &self.config,
+            &Members::new(metrics.membership_config),
+            metrics.current_term,
+            metrics.current_leader,
+        )
+    }
+
     /// Resigns without a majority, and leads again when it is back. Returns when to call again.
     pub(crate) fn check_majority(&self, term: u64, now: Instant) -> Instant {
         let had_resigned = self.check_quorum().has_resigned(term);
-        let next_check = self.check_quorum().check(term, now);
+        let voter_sets = self.members().voter_sets(&self.config);
+        let next_check = self.check_quorum().check(term, &voter_sets, now);
         let has_resigned = self.check_quorum().has_resigned(term);
         if has_resigned != had_resigned {
             match has_resigned {
@@ -159,15 +194,19 @@ async fn establish_term(leadership: &Leadership, raft: &Raft, shared: &Shared, t
     if *leadership.established.borrow() == Some(leader_epoch) {
         return true;
     }
+    let _reconfiguring = leadership.reconfiguring.lock().await;
     let _proposing = leadership.proposing.lock().await;
-    if !leadership.raft_leads(leader_epoch) {
+    if !leadership.raft_leads(leader_epoch) || !end_joint_membership(leadership, raft, shared).await {
         return false;
     }
     let entry = {
         let mut core = shared.core();
         core.own_terms.insert(leader_epoch);
         let (base_offset, now_ms) = (core.log.end_offset(), (leadership.clock)());
-        MetadataEntry::leader_change(leader_epoch, base_offset, now_ms, leadership.node_id, &leadership.voter_ids)
+        let voter_ids = core.members().voter_ids(&leadership.config);
+        let leader_change = Some((leadership.node_id, voter_ids.as_slice()));
+        // Brokers look the leader up in the last VotersRecord, which the previous leader may have failed to write.
+        MetadataEntry::control(leader_epoch, base_offset, now_ms, leader_change, core.unrecorded_voters())
     };
     match raft.client_write(entry).await {
         Ok(written) if matches!(written.data, Applied::Accepted { .. }) => {
@@ -190,11 +229,36 @@ async fn establish_term(leadership: &Leadership, raft: &Raft, shared: &Shared, t
     }
 }
 
+/// Completes a change of the voters that the previous leader left half done. If that change would remove this node, it is taken back
+/// instead, because a leader is always a voter. False if the caller must try again.
+async fn end_joint_membership(leadership: &Leadership, raft: &Raft, shared: &Shared) -> bool {
+    let members = shared.core().members();
+    // A leader that restarts keeps its term, and may have a membership of that term that is not applied yet.
+    let latest = leadership.members();
+    if latest.is_dynamic() && latest != members {
+        return false;
+    }
+    if !members.is_joint() {
+        return true;
+    }
+    let voter_sets = members.voter_sets(&leadership.config);
+    let Some(voter_ids) = voter_sets.iter().rfind(|set| set.contains(&leadership.node_id)) else { return false };
+    tracing::info!(?voter_ids, "ending a change of the voters that the previous leader began");
+    let change = ChangeMembers::ReplaceAllVoters(voter_ids.iter().copied().map(raft_node_id).collect());
+    raft.change_membership(change, true).await.is_ok()
+}
+
 /// Notes the term, from which a single Apache Kafka voter would count on. A voter of a larger quorum writes the form that Apache Kafka
 /// refuses, because its metadata log can lack changes that it has acknowledged.
-pub(crate) fn write_quorum_state(config: &RaftNodeConfig, term: u64, current_leader: Option<u64>) -> io::Result<()> {
+pub(crate) fn write_quorum_state(
+    config: &RaftNodeConfig,
+    members: &Members,
+    term: u64,
+    current_leader: Option<u64>,
+) -> io::Result<()> {
     let election = Election { epoch: epoch_of(term), leader_id: current_leader.map(kafka_node_id), voted_id: None };
-    QuorumState::write(config, election, if config.voter_ids.len() > 1 { Access::KedgeOnly } else { Access::Any })
+    let access = if members.is_alone(config) { Access::Any } else { Access::KedgeOnly };
+    QuorumState::write_with_voters(config, &members.voter_ids(config).into_iter().collect(), election, access)
 }
 
 /// What is done on the side: depositions are told, `quorum-state` is kept, snapshots are cut, a resigned leader comes back.
@@ -228,12 +292,13 @@ impl Housekeeping {
             seen_term = seen_term.max(term);
             self.depose(term);
             let standing_back = self.return_from_standing_back(term);
-            if written != Some((term, current_leader)) {
+            let membership_id = *metrics.borrow().membership_config.log_id();
+            if written != Some((term, current_leader, membership_id)) {
                 // Only a hint for tools and for Apache's own start; losing it costs nothing.
-                if let Err(error) = write_quorum_state(&self.config, term, current_leader) {
+                if let Err(error) = self.leadership.write_quorum_state() {
                     tracing::warn!(%error, "cannot write the quorum-state file");
                 }
-                written = Some((term, current_leader));
+                written = Some((term, current_leader, membership_id));
             }
             self.maybe_snapshot(&mut last_snapshot_ms).await;
             if stopped {

@@ -15,12 +15,15 @@
 //! - [`entry`]: the format of a Raft entry: batch bytes, offsets and Kedge's own sidecar records.
 //! - [`transport`]: the trait through which the server carries RPCs. This crate opens no sockets.
 //! - [`initial_log`]: the metadata log with which the voters of an offline conversion start.
+//! - [`initial_voters`]: the voters with which a dynamic quorum is formatted.
 //! - [`crash_points`]: the places where tests stop a node.
 //!
 //! The main private modules are `core` (the result of applying entries), `derived` (the files of the metadata log), `snapshot` (the two
 //! files of a snapshot), `foreign` (a metadata log written by Apache Kafka), `leadership` (from winning a Raft term to starting a
 //! controller term), `newcomer` (a voter with an empty directory) and `check_quorum` (when a leader resigns). `state_machine`, `network`
 //! and `rpc` connect these to openraft.
+//!
+//! `members` says who the voters are, and `reconfiguration` changes them if the quorum is dynamic.
 //!
 //! While Apache Kafka has the quorum, the voter is `passive` instead, and openraft is stopped. `handover` changes between the two modes.
 //!
@@ -46,8 +49,10 @@ mod handover_calls;
 #[cfg(feature = "test-util")]
 pub mod in_process;
 pub mod initial_log;
+pub mod initial_voters;
 mod leadership;
 pub mod limits;
+mod members;
 pub mod metadata_log;
 mod mode;
 mod mode_files;
@@ -60,6 +65,7 @@ mod openraft_store;
 mod openraft_voter;
 mod passive;
 mod quorum_state;
+mod reconfiguration;
 mod rpc;
 mod sealed;
 mod snapshot;
@@ -79,7 +85,7 @@ pub use metadata_log::{AppliedImage, MetadataLog, SnapshotChunk};
 pub use node::RaftNode;
 pub use state_machine::{Progress, StateMachine};
 pub use store::RaftStore;
-pub use transport::{KafkaBody, KafkaRequest, KafkaResponse, RaftRpc, RaftTransport, TransportError};
+pub use transport::{KafkaBody, KafkaRequest, KafkaResponse, Peer, RaftRpc, RaftTransport, TransportError};
 pub use wal::WriteThread;
 
 #[cfg(test)]

@@ -5,7 +5,7 @@
 use std::{io, sync::Arc, time::Duration};
 
 use bytes::Bytes;
-use kedge_metadata_state::Image;
+use kedge_metadata_state::{Image, voters::VoterSet};
 use kedge_metadata_store::{FetchAsk, FetchState, FetchVerdict, LeaderAndEpoch, OffsetAndEpoch, QuorumDescription};
 use kedge_protocol::ErrorCode;
 use tokio::sync::watch;
@@ -85,6 +85,11 @@ impl MetadataLog {
         let mode = self.mode();
         let has_leader = mode.leader_and_epoch().leader_id.is_some();
         AppliedImage { has_leader, end_offset: mode.high_watermark(), image: mode.image() }
+    }
+
+    /// The last VotersRecord. None at `kraft.version` 0.
+    pub fn recorded_voters(&self) -> Option<VoterSet> {
+        self.openraft()?.shared.core().applied.voters.clone()
     }
 
     /// The newest snapshot observers may be sent to.

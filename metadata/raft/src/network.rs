@@ -7,6 +7,7 @@ use std::{
 };
 
 use bytes::Bytes;
+use kedge_metadata_state::{Uuid, voters::Voter};
 use openraft::{
     RaftNetwork, RaftNetworkFactory,
     error::{InstallSnapshotError, NetworkError, PayloadTooLarge, RPCError, RaftError, RemoteError, Unreachable},
@@ -25,9 +26,10 @@ use crate::{
     config::Timeouts,
     elections::Elections,
     limits::{APPEND_BYTES_PER_SECOND_MIN, RPC_SIZE_BYTES_MAX},
-    rpc::{self, Address, Answer},
-    transport::{KafkaRequest, RaftRpc, RaftTransport, TransportError},
-    types::{Raft, TypeConfig, Vote, epoch_of, kafka_node_id, leader_epoch_of, raft_node_id, term_of},
+    members::Members,
+    rpc::{self, Address, Answer, Directories, ReconfigurationRpc},
+    transport::{KafkaRequest, Peer, RaftRpc, RaftTransport, TransportError},
+    types::{Member, Raft, TypeConfig, Vote, epoch_of, kafka_node_id, leader_epoch_of, raft_node_id, term_of},
 };
 
 /// Pause before a voter that could not be reached is tried again.
@@ -38,11 +40,39 @@ pub(crate) fn time_limit(timeouts: &Timeouts, size_bytes: usize) -> Duration {
     timeouts.silence + Duration::from_secs(1) * size_bytes as u32 / APPEND_BYTES_PER_SECOND_MIN
 }
 
+/// The controller that a request is for.
+#[derive(Clone, Debug)]
+pub(crate) struct Target {
+    pub(crate) peer: Peer,
+    /// None in a static quorum, and zero if it is not known.
+    pub(crate) directory_id: Option<Uuid>,
+}
+
+impl Target {
+    /// A member of a static or a dynamic quorum.
+    fn member(node_id: i32, identity: Option<&Voter>) -> Target {
+        identity.map_or(Target { peer: Peer::static_voter(node_id), directory_id: None }, Target::from)
+    }
+
+    /// Whichever directory that controller has.
+    pub(crate) fn any_directory(peer: Peer) -> Target {
+        Target { peer, directory_id: Some(Uuid::ZERO) }
+    }
+}
+
+impl From<&Voter> for Target {
+    fn from(voter: &Voter) -> Target {
+        let peer = Peer { node_id: voter.id, address: Some(voter.endpoint.address()) };
+        Target { peer, directory_id: Some(voter.directory_id) }
+    }
+}
+
 /// Connections to the other voters.
 #[derive(Clone)]
 pub(crate) struct Network {
     pub(crate) cluster_id: String,
     pub(crate) node_id: i32,
+    pub(crate) directory_id: Uuid,
     pub(crate) generation: i32,
     pub(crate) transport: Arc<dyn RaftTransport>,
     pub(crate) clock: Clock,
@@ -62,8 +92,27 @@ impl Network {
         self.check_quorum.lock().expect("no panic while locked")
     }
 
-    fn address(&self, to: i32) -> Address {
-        Address { cluster_id: self.cluster_id.clone(), from: self.node_id, to, generation: self.generation }
+    fn address(&self, target: &Target) -> Address {
+        Address {
+            cluster_id: self.cluster_id.clone(),
+            from: self.node_id,
+            to: target.peer.node_id,
+            generation: self.generation,
+            directories: target.directory_id.map(|to| Directories { from: self.directory_id, to }),
+        }
+    }
+
+    /// Sends a step of a change of the voters. An error says why there is no answer.
+    pub(crate) async fn ask<T: serde::de::DeserializeOwned>(
+        &self,
+        target: &Target,
+        request: &ReconfigurationRpc,
+        timeout: Duration,
+    ) -> Result<T, String> {
+        let request = rpc::json_request(&self.address(target), request);
+        let answer = self.transport.call(&target.peer, RaftRpc::Reconfiguration, request, timeout).await;
+        let answer = answer.map_err(|error| error.to_string())?;
+        rpc::read_answer(answer).map(|answer| answer.body).map_err(|error| error.problem)
     }
 
     /// Notes how a call ended, and logs what is new about it.
@@ -102,11 +151,11 @@ impl Network {
     }
 
     /// During a long transfer, these answers are the leader's only contact with the voter, so each gets a whole fetch timeout.
-    async fn send_pulse(self, voter_id: i32, request: Bytes) {
+    async fn send_pulse(self, peer: Peer, request: Bytes) {
         // A failure is reported by the request that it accompanies.
-        let answer = self.transport.call(voter_id, RaftRpc::Pulse, request, self.timeouts.silence).await;
+        let answer = self.transport.call(&peer, RaftRpc::Pulse, request, self.timeouts.silence).await;
         if let Ok(Ok(answer)) = answer.map(rpc::read_answer) {
-            self.note_append_answer(voter_id, &answer);
+            self.note_append_answer(peer.node_id, &answer);
         }
     }
 
@@ -115,12 +164,14 @@ impl Network {
         let mut metrics = raft.server_metrics();
         loop {
             let leader_id = metrics.borrow_and_update().current_leader.map(kafka_node_id);
+            let members = Members::new(metrics.borrow().membership_config.clone());
             let probe = async {
                 let Some(to) = leader_id.filter(|id| *id != self.node_id) else { return std::future::pending().await };
-                let request = rpc::probe_request(&self.address(to));
+                let target = Target::member(to, members.get(to));
+                let request = rpc::probe_request(&self.address(&target));
                 // Only its arrival matters, and the leader judges that.
                 let _ = tokio::join!(
-                    self.transport.call(to, RaftRpc::Pulse, request, self.timeouts.silence),
+                    self.transport.call(&target.peer, RaftRpc::Pulse, request, self.timeouts.silence),
                     tokio::time::sleep(self.timeouts.heartbeat),
                 );
             };
@@ -141,24 +192,27 @@ impl Network {
 impl RaftNetworkFactory<TypeConfig> for Network {
     type Network = Connection;
 
-    async fn new_client(&mut self, target: u64, _node: &openraft::EmptyNode) -> Connection {
-        Connection { network: self.clone(), target: kafka_node_id(target), pulses: Mutex::default() }
+    async fn new_client(&mut self, target: u64, member: &Member) -> Connection {
+        let node_id = kafka_node_id(target);
+        let target = Target::member(node_id, member.identity.as_ref());
+        Connection { network: self.clone(), node_id, target, pulses: Mutex::default() }
     }
 }
 
 /// The way to one voter.
 pub(crate) struct Connection {
     network: Network,
-    target: i32,
+    node_id: i32,
+    target: Target,
     /// Pulses that wait for their answer.
     pulses: Mutex<JoinSet<()>>,
 }
 
-type Failure<E> = RPCError<u64, openraft::EmptyNode, RaftError<u64, E>>;
+type Failure<E> = RPCError<u64, Member, RaftError<u64, E>>;
 
 impl Connection {
     fn address(&self) -> Address {
-        self.network.address(self.target)
+        self.network.address(&self.target)
     }
 
     async fn call<T, E>(&self, rpc: RaftRpc, request: Bytes, timeout: Duration) -> Result<Answer<T>, Failure<E>>
@@ -166,18 +220,21 @@ impl Connection {
         T: serde::de::DeserializeOwned,
         E: std::error::Error,
     {
-        let answer = self.network.transport.call(self.target, rpc, request, timeout).await;
-        self.network.note_outcome(self.target, answer.as_ref().err());
+        let answer = self.network.transport.call(&self.target.peer, rpc, request, timeout).await;
+        self.network.note_outcome(self.node_id, answer.as_ref().err());
         let answer = answer.map_err(|error| match &error {
             TransportError::Unreachable { .. } | TransportError::ApacheKafka { .. } => {
                 RPCError::Unreachable(Unreachable::new(&error))
             }
             TransportError::TimedOut { .. } => RPCError::Network(NetworkError::new(&error)),
         })?;
+        if rpc == RaftRpc::Vote && answer == rpc::not_a_voter() {
+            self.network.elections.was_removed();
+        }
         let answer =
             rpc::read_answer(answer).map_err(|error: CodecError| RPCError::Unreachable(Unreachable::new(&error)))?;
         let now_ms = (self.network.clock)();
-        self.network.contacts.lock().expect("no panic while locked").insert(self.target, now_ms);
+        self.network.contacts.lock().expect("no panic while locked").insert(self.node_id, now_ms);
         Ok(answer)
     }
 
@@ -203,7 +260,7 @@ impl Connection {
             // cancelled call closes its connection, and opening another one takes several round trips.
             let mut pulses = self.pulses.lock().expect("no panic while locked");
             while pulses.try_join_next().is_some() {}
-            pulses.spawn(self.network.clone().send_pulse(self.target, beat));
+            pulses.spawn(self.network.clone().send_pulse(self.target.peer.clone(), beat));
         }
     }
 }
@@ -213,7 +270,7 @@ impl RaftNetwork<TypeConfig> for Connection {
         &mut self,
         request: AppendEntriesRequest<TypeConfig>,
         _option: RPCOption,
-    ) -> Result<AppendEntriesResponse<u64>, RPCError<u64, openraft::EmptyNode, RaftError<u64>>> {
+    ) -> Result<AppendEntriesResponse<u64>, RPCError<u64, Member, RaftError<u64>>> {
         self.check_not_muted(request.vote)?;
         let bytes = rpc::append_request(&self.address(), &request);
         if bytes.len() > RPC_SIZE_BYTES_MAX && request.entries.len() > 1 {
@@ -225,11 +282,11 @@ impl RaftNetwork<TypeConfig> for Connection {
             answer = self.call(RaftRpc::Append, bytes, time_limit) => answer,
             never = self.pulse(request.vote) => never,
         };
-        if let Some(vote) = self.network.begin_epoch_on_apache(self.target, request.vote).await {
+        if let Some(vote) = self.network.begin_epoch_on_apache(self.node_id, request.vote).await {
             return Ok(AppendEntriesResponse::HigherVote(vote));
         }
         let answer = answer?;
-        self.network.note_append_answer(self.target, &answer);
+        self.network.note_append_answer(self.node_id, &answer);
         Ok(answer.body)
     }
 
@@ -244,23 +301,23 @@ impl RaftNetwork<TypeConfig> for Connection {
             answer = self.call(RaftRpc::Snapshot, bytes, option.hard_ttl()) => answer,
             never = self.pulse(request.vote) => never,
         };
-        if let Some(vote) = self.network.begin_epoch_on_apache(self.target, request.vote).await {
+        if let Some(vote) = self.network.begin_epoch_on_apache(self.node_id, request.vote).await {
             return Ok(InstallSnapshotResponse { vote });
         }
         let answer: Answer<Result<InstallSnapshotResponse<u64>, InstallSnapshotError>> = answer?;
         if answer.body.as_ref().is_ok_and(|response| response.vote == request.vote) {
-            self.network.check_quorum().answered(self.target, answer.sends_probes, Instant::now());
+            self.network.check_quorum().answered(self.node_id, answer.sends_probes, Instant::now());
         }
         answer
             .body
-            .map_err(|error| RPCError::RemoteError(RemoteError::new(self.target as u64, RaftError::APIError(error))))
+            .map_err(|error| RPCError::RemoteError(RemoteError::new(self.node_id as u64, RaftError::APIError(error))))
     }
 
     async fn vote(
         &mut self,
         request: VoteRequest<u64>,
         _option: RPCOption,
-    ) -> Result<VoteResponse<u64>, RPCError<u64, openraft::EmptyNode, RaftError<u64>>> {
+    ) -> Result<VoteResponse<u64>, RPCError<u64, Member, RaftError<u64>>> {
         let term = request.vote.leader_id().term;
         if leader_epoch_of(term).is_none() {
             let error =
@@ -291,13 +348,14 @@ mod tests {
         Network {
             cluster_id: "cluster".to_owned(),
             node_id: 1,
+            directory_id: Uuid::ZERO,
             generation: 0,
             apache_voters: Arc::default(),
             transport: crate::in_process::InProcessNetwork::new(1).transport(1),
             clock: Arc::new(|| 0),
             contacts: Arc::default(),
             lost: Arc::default(),
-            check_quorum: Arc::new(Mutex::new(CheckQuorum::new(2, Timeouts::default()))),
+            check_quorum: Arc::new(Mutex::new(CheckQuorum::new(1, Timeouts::default()))),
             timeouts: Timeouts::default(),
             elections: Elections::new(ElectionClock::new(
                 1,
@@ -329,7 +387,7 @@ mod tests {
 
     #[async_trait::async_trait]
     impl RaftTransport for SlowLink {
-        async fn call(&self, target: i32, rpc: RaftRpc, _: Bytes, timeout: Duration) -> Result<Bytes, TransportError> {
+        async fn call(&self, peer: &Peer, rpc: RaftRpc, _: Bytes, timeout: Duration) -> Result<Bytes, TransportError> {
             let mut round_trip = Duration::MAX;
             if rpc == RaftRpc::Pulse && self.has_lost_a_pulse.swap(true, Ordering::Relaxed) {
                 round_trip = HEARTBEAT * 3;
@@ -337,7 +395,7 @@ mod tests {
             }
             tokio::time::sleep(round_trip.min(timeout)).await;
             if round_trip > timeout {
-                return Err(TransportError::TimedOut { target, timeout });
+                return Err(TransportError::TimedOut { target: peer.node_id, timeout });
             }
             Ok(rpc::answered(&AppendEntriesResponse::<u64>::Success))
         }
@@ -352,7 +410,7 @@ mod tests {
         let link = Arc::new(SlowLink::default());
         let timeouts = Timeouts { heartbeat: HEARTBEAT, silence: DEADLINE * 2, ..Timeouts::default() };
         let mut network = Network { transport: link.clone(), timeouts, ..network() };
-        let mut connection = network.new_client(2, &openraft::EmptyNode {}).await;
+        let mut connection = network.new_client(2, &Member::default()).await;
         let vote = Vote::new_committed(1, 1);
         let request = AppendEntriesRequest { vote, prev_log_id: None, entries: Vec::new(), leader_commit: None };
         let start = Instant::now();

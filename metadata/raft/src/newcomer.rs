@@ -1,7 +1,7 @@
 //! A voter that starts with an empty directory. Either the quorum is new, or this voter has lost its disk, and with it
 //! entries that it once helped to commit and votes that it gave: a vote from it could then make a leader that never had those
-//! entries. Kafka tells the two apart by directory ids, but in dynamic quorums only (KIP-853); voters are static here, so a
-//! newcomer holds back instead, whatever it is:
+//! entries. Kafka tells the two apart by directory ids, but in dynamic quorums only (KIP-853). Static voters have none, and a
+//! directory can be formatted again with its old ID, so a newcomer holds back in either kind of quorum:
 //!
 //! ```text
 //! empty directory ──▶ newcomer ──has what a leader has committed──▶ voter like any other
@@ -56,9 +56,9 @@ pub(crate) fn mark(dir: &Path) -> io::Result<()> {
 
 impl Newcomer {
     /// Looks at the directory before the Raft log is made in it. Errors: the file cannot be written.
-    pub(crate) fn open(dir: &Path, raft_log_dir: &Path, voters_count: usize) -> io::Result<Newcomer> {
+    pub(crate) fn open(dir: &Path, raft_log_dir: &Path, is_only_voter: bool) -> io::Result<Newcomer> {
         let path = path(dir);
-        let is_new = !raft_log_dir.exists() && voters_count > 1;
+        let is_new = !raft_log_dir.exists() && !is_only_voter;
         if is_new {
             files::create_dir(dir)?;
             mark(dir)?;

@@ -1,19 +1,22 @@
 //! One voter for the life of its process. It runs openraft, except that it is passive while Apache Kafka has the quorum.
 
 use std::{
-    collections::BTreeSet,
+    collections::{BTreeMap, BTreeSet},
     sync::{
         Arc,
         atomic::{AtomicBool, Ordering},
     },
+    time::Duration,
 };
 
 use bytes::Bytes;
+use kedge_metadata_state::voters::{VoterEndpoint, VoterSet};
 use kedge_metadata_store::{
     LeaderAndEpoch,
     handover::{Reaction, VoterMode, VoterRequest, VoterResponse, VoterStatus},
+    voter_change::{VoterChange, VoterChangeError},
 };
-use kedge_protocol::ErrorCode;
+use kedge_protocol::{ErrorCode, Uuid};
 use tokio::sync::{mpsc, oneshot, watch};
 
 use crate::{
@@ -31,7 +34,7 @@ use crate::{
     openraft_voter::OpenraftVoter,
     rpc::{self, Address, HandoverRpc},
     store::RaftStore,
-    transport::{KafkaRequest, RaftRpc, RaftTransport},
+    transport::{KafkaRequest, Peer, RaftRpc, RaftTransport},
     types::{Vote, leader_epoch_of, raft_node_id, term_of},
 };
 
@@ -52,11 +55,13 @@ struct Inner {
     commands: mpsc::Sender<Command>,
     log: MetadataLog,
     is_shutting_down: AtomicBool,
+    /// It has been logged that the quorum expects another directory under this node ID.
+    has_reported_directory: AtomicBool,
 }
 
 impl RaftNode {
-    /// Opens the directory, recovers it, and joins the quorum. A first start of any voter forms the quorum of the configured
-    /// voters: all of them write the same first entry.
+    /// Opens the directory, recovers it, and joins the quorum. A first start of any voter forms the quorum of the initial or the
+    /// configured voters: all of them write the same first entry. A node that has neither asks a dynamic quorum to let it observe.
     ///
     /// `clock` gives milliseconds since the Unix epoch.
     pub async fn start(
@@ -71,7 +76,15 @@ impl RaftNode {
         let (commands, received) = mpsc::channel(COMMANDS_MAX);
         tokio::spawn(Supervisor { environment: environment.clone(), mode, failure: failure_sender }.run(received));
         let log = MetadataLog::new(modes.clone());
-        let inner = Inner { environment, modes, failure, commands, log, is_shutting_down: AtomicBool::new(false) };
+        let inner = Inner {
+            environment,
+            modes,
+            failure,
+            commands,
+            log,
+            is_shutting_down: AtomicBool::new(false),
+            has_reported_directory: AtomicBool::new(false),
+        };
         Ok(RaftNode { inner: Arc::new(inner) })
     }
 
@@ -191,6 +204,51 @@ impl RaftNode {
         self.openraft()?.shared.core().applied.log_id.map(|log_id| log_id.index)
     }
 
+    /// Whether this node belongs to a dynamic quorum, or waits to join one.
+    pub fn is_dynamic(&self) -> bool {
+        self.openraft().is_some_and(|voter| voter.is_dynamic())
+    }
+
+    /// The voters of a dynamic quorum according to the Raft log, which is ahead of the last VotersRecord during a change.
+    pub fn dynamic_voters(&self) -> Option<VoterSet> {
+        self.openraft()?.leadership.members().voters()
+    }
+
+    /// Whether this node is a voter, and not an observer of a dynamic quorum.
+    pub fn is_voter(&self) -> bool {
+        self.openraft().is_none_or(|voter| voter.leadership.members().is_voter(&voter.config))
+    }
+
+    /// On the leader: adds or removes a voter. Returns when the VotersRecord is committed, which the active controller must do
+    /// whenever [`RaftNode::wait_for_unrecorded_voters`] says so.
+    pub async fn change_voters(&self, change: VoterChange, timeout: Duration) -> Result<(), VoterChangeError> {
+        let voter = self.openraft().ok_or(VoterChangeError::NotLeader)?;
+        voter.reconfiguration.change_voters(change, timeout).await
+    }
+
+    /// On the leader: makes a static quorum dynamic. `endpoints` are those of `controller.quorum.voters`. Returns as
+    /// [`RaftNode::change_voters`] does.
+    pub async fn upgrade_kraft_version(
+        &self,
+        endpoints: BTreeMap<i32, VoterEndpoint>,
+        validate_only: bool,
+        timeout: Duration,
+    ) -> Result<(), VoterChangeError> {
+        let voter = self.openraft().ok_or(VoterChangeError::NotLeader)?;
+        voter.reconfiguration.upgrade(endpoints, validate_only, timeout).await
+    }
+
+    /// Waits until this node leads and has committed voters that the metadata log does not list yet. False after `timeout`.
+    pub async fn wait_for_unrecorded_voters(&self, timeout: Duration) -> bool {
+        let unrecorded = async {
+            match self.openraft() {
+                Some(voter) => voter.reconfiguration.unrecorded_voters().await,
+                None => std::future::pending().await,
+            }
+        };
+        tokio::time::timeout(timeout, unrecorded).await.is_ok()
+    }
+
     /// Its mode and position, for a handover.
     pub fn status(&self) -> VoterStatus {
         self.mode().status()
@@ -284,22 +342,51 @@ impl RaftNode {
         if address.cluster_id != config.cluster_id {
             return Err(format!("expected cluster ID {}, but received {}", config.cluster_id, address.cluster_id));
         }
-        if address.to != config.node_id || !config.voter_ids.contains(&address.from) {
+        // In a dynamic quorum, the sender may have been added in entries that this node lacks.
+        let is_dynamic = address.directories.is_some() || self.is_dynamic();
+        let is_for_any_node = is_dynamic && address.to == Peer::ANY_NODE;
+        let is_sender_known = (is_dynamic && address.from >= 0) || config.voter_ids.contains(&address.from);
+        if !(address.to == config.node_id || is_for_any_node) || !is_sender_known {
+            let advice = if is_dynamic { "the voter's endpoint" } else { "controller.quorum.voters" };
             return Err(format!(
-                "voter {} received a request for voter {} from node {}; check controller.quorum.voters",
+                "voter {} received a request for voter {} from node {}; check {advice}",
                 config.node_id, address.to, address.from
             ));
         }
         Ok((address, body))
     }
 
+    /// Refuses a request for an earlier directory of this node, whose votes and acknowledgements this one does not remember.
+    fn refuse_other_directory(&self, rpc: RaftRpc, address: &Address) -> Option<Bytes> {
+        let own = self.inner.environment.config.directory_id;
+        let expected = address.directories.map(|ids| ids.to).filter(|to| *to != own && *to != Uuid::ZERO)?;
+        let problem = format!("node {} has the directory ID {own}, not {expected}", self.node_id());
+        // The operator's request to add a controller may simply name the wrong directory.
+        if rpc != RaftRpc::Reconfiguration {
+            self.openraft().inspect(|voter| voter.newcomer.restrain());
+            if !self.inner.has_reported_directory.swap(true, Ordering::Relaxed) {
+                tracing::warn!(
+                    "{problem}, so it is not the voter that controller {} expects. If its disk was replaced, run \
+                     remove-controller for the old directory ID, and then add-controller",
+                    address.from
+                );
+            }
+        }
+        Some(rpc::refused(&problem))
+    }
+
     async fn answer(&self, rpc: RaftRpc, request: Bytes) -> Result<Bytes, String> {
         let text = |error: CodecError| error.to_string();
         let (address, body) = self.read_address(request)?;
+        if let Some(refusal) = self.refuse_other_directory(rpc, &address) {
+            return Ok(refusal);
+        }
         let generation = address.generation;
-        let peer = self.openraft().filter(|voter| voter.generation == generation);
+        // A quorum becomes dynamic only if all voters are of one generation, and later members copy their log.
+        let is_dynamic = address.directories.is_some() || self.is_dynamic();
+        let peer = self.openraft().filter(|voter| voter.generation == generation || is_dynamic);
         match (rpc, peer) {
-            (RaftRpc::Handover, peer) => match (rpc::read_handover(body).map_err(text)?, peer) {
+            (RaftRpc::Handover, peer) => match (rpc::read_json(body).map_err(text)?, peer) {
                 (HandoverRpc::Sealed, _) => self.change_if_due(Change::Sealed { generation }).await,
                 (HandoverRpc::CommitBarrier, Some(voter)) => voter.commit_barrier().await?,
                 (HandoverRpc::CommitBarrier, None) => return Err(HandoverError::NotLeader.to_string()),

@@ -17,6 +17,7 @@ use crate::{
     SnapshotChunk,
     leadership::Leadership,
     limits::FETCH_SIZE_BYTES_MAX,
+    members::Members,
     observers::Observers,
     state_machine::Shared,
     types::kafka_node_id,
@@ -183,7 +184,8 @@ impl OpenraftLog {
         let leader = self.leader_of(core.applied.leader_epoch);
         let is_leader = self.leads(leader.leader_epoch);
         let contacts = self.leadership.contacts.lock().expect("no panic while locked").clone();
-        let voter = |voter_id: i32| {
+        let members = Members::new(metrics.membership_config.clone());
+        let member = |voter_id: i32| {
             if let Some(progress) = apache_voters.iter().find(|replica| replica.replica_id == voter_id) {
                 return *progress;
             }
@@ -198,17 +200,19 @@ impl OpenraftLog {
             let caught_up = own || log_end_offset >= core.log.end_offset();
             ReplicaProgress {
                 replica_id: voter_id,
-                directory_id: Uuid::ZERO,
+                directory_id: members.get(voter_id).map_or(Uuid::ZERO, |member| member.directory_id),
                 log_end_offset,
                 last_fetch_timestamp_ms: contact_ms,
                 last_caught_up_timestamp_ms: if caught_up { contact_ms } else { -1 },
             }
         };
+        let mut observers = self.observers.lock().expect("no panic while locked").list(now_ms);
+        observers.extend(members.observers().map(|observer| member(observer.id)));
         QuorumDescription {
             leader,
             high_watermark: if is_leader { core.log.end_offset() } else { -1 },
-            voters: self.leadership.voter_ids.iter().map(|voter_id| voter(*voter_id)).collect(),
-            observers: self.observers.lock().expect("no panic while locked").list(now_ms),
+            voters: members.voter_ids(&self.leadership.config).into_iter().map(member).collect(),
+            observers,
         }
     }
 }

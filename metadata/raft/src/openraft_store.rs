@@ -101,6 +101,24 @@ impl OpenraftStore {
             .map_err(|_| "the outcome of an earlier commit is not known yet".to_owned())
     }
 
+    /// Waits for its turn, and checks the fence. Returns the leader epoch, and the right to propose.
+    async fn begin_commit(&self, fence: Fence<'_>) -> Result<(i32, OwnedMutexGuard<()>), CommitError> {
+        let Fence::ControllerTerm(ControllerTerm { fence: StoreFence::Raft { leader_epoch }, .. }) = fence else {
+            return Err(CommitError::Unavailable(
+                "the quorum accepts writes only from its active controller".to_owned(),
+            ));
+        };
+        let leader_epoch = *leader_epoch;
+        if self.leadership.controller_term() != Some(leader_epoch) {
+            return Err(CommitError::Fenced);
+        }
+        let proposing = self.settled().await.map_err(CommitError::Unavailable)?;
+        if self.leadership.controller_term() != Some(leader_epoch) || !self.leadership.raft_leads(leader_epoch) {
+            return Err(CommitError::Fenced);
+        }
+        Ok((leader_epoch, proposing))
+    }
+
     /// Encodes units into entries; units that cannot go get their outcome at once.
     fn plan(&self, leader_epoch: i32, units: &[Unit], outcomes: &mut [Option<Outcome>]) -> Vec<Proposal> {
         let mut scratch = self.shared.core().scratch();
@@ -332,19 +350,7 @@ impl MetadataStore for OpenraftStore {
     }
 
     async fn commit(&self, fence: Fence<'_>, units: Vec<Unit>) -> Result<Vec<Outcome>, CommitError> {
-        let Fence::ControllerTerm(ControllerTerm { fence: StoreFence::Raft { leader_epoch }, .. }) = fence else {
-            return Err(CommitError::Unavailable(
-                "the quorum accepts writes only from its active controller".to_owned(),
-            ));
-        };
-        let leader_epoch = *leader_epoch;
-        if self.leadership.controller_term() != Some(leader_epoch) {
-            return Err(CommitError::Fenced);
-        }
-        let proposing = self.settled().await.map_err(CommitError::Unavailable)?;
-        if self.leadership.controller_term() != Some(leader_epoch) || !self.leadership.raft_leads(leader_epoch) {
-            return Err(CommitError::Fenced);
-        }
+        let (leader_epoch, proposing) = self.begin_commit(fence).await?;
         #[cfg(feature = "test-util")]
         if self.faults.lose_commit_request.swap(false, Ordering::SeqCst) {
             return Err(CommitError::Unknown { from_unit: 0, cause: "the request was lost (test)".to_owned() });
@@ -382,6 +388,24 @@ impl MetadataStore for OpenraftStore {
         Ok(outcomes.into_iter().map(|outcome| outcome.expect("every unit was planned or refused")).collect())
     }
 
+    async fn commit_voters_record(&self, term: &ControllerTerm) -> Result<Option<Position>, CommitError> {
+        let (leader_epoch, proposing) = self.begin_commit(Fence::ControllerTerm(term)).await?;
+        let entry = {
+            let core = self.shared.core();
+            let Some(voters) = core.unrecorded_voters() else { return Ok(None) };
+            MetadataEntry::control(leader_epoch, core.log.end_offset(), (self.leadership.clock)(), None, Some(voters))
+        };
+        let position = Position(entry.end_offset() - 1);
+        match self.propose(vec![entry], proposing, leader_epoch as u64).await {
+            Proposed::All => Ok(Some(position)),
+            Proposed::RefusedAt(_) => {
+                self.leadership.end_term(leader_epoch);
+                Err(CommitError::Fenced)
+            }
+            Proposed::UnknownAt(_, cause) => Err(CommitError::Unknown { from_unit: 0, cause }),
+        }
+    }
+
     /// Waits for commits in flight, so that nothing of the controller term applies afterwards. The other voters then get the time of
     /// two elections to win. Only if none does may this node become the active controller again. Without a majority the call does not
     /// wait: the next leader decides an open commit.
@@ -396,9 +420,8 @@ impl MetadataStore for OpenraftStore {
         if let Err(problem) = settled {
             tracing::warn!(leader_epoch, problem, "resigned as the active controller with a commit still pending");
         }
-        if self.leadership.voter_ids.len() > 1 && self.leadership.raft_leads(leader_epoch) {
-            let until = tokio::time::Instant::now() + (self.timeouts.silence + self.timeouts.election) * 2;
-            *self.leadership.standing_back.lock().expect("no panic while locked") = Some((leader_epoch, until));
+        if self.leadership.voter_ids().len() > 1 && self.leadership.raft_leads(leader_epoch) {
+            self.leadership.stand_back(leader_epoch);
         }
     }
 }

@@ -10,14 +10,15 @@ use std::{
 };
 
 use bytes::Bytes;
+use kedge_metadata_state::voters::VoterSet;
 use kedge_metadata_store::{
     Observed,
     handover::{VoterMode, VoterStatus},
 };
 use openraft::{
-    Config, EmptyNode, ServerState, SnapshotPolicy,
+    Config, ServerState, SnapshotPolicy,
     error::{InitializeError, InstallSnapshotError, RaftError},
-    raft::{AppendEntriesResponse, VoteResponse},
+    raft::{AppendEntriesResponse, VoteRequest, VoteResponse},
 };
 use tokio::{sync::watch, time::Instant};
 
@@ -27,18 +28,21 @@ use crate::{
     config::{Environment, RaftNodeConfig, StartError},
     core::Core,
     elections::{ElectionClock, Elections},
+    initial_voters,
     leadership::{Housekeeping, Leadership, establish, write_quorum_state},
     limits::{LOG_ENTRIES_KEPT, RPC_SIZE_BYTES_MAX, SNAPSHOT_CHUNK_SIZE_BYTES, SNAPSHOT_SIZE_BYTES_MAX},
+    members::Members,
     mode_files::read_generation,
     network::{self, Network},
     newcomer::{self, Newcomer},
     openraft_log::OpenraftLog,
     quorum_state::QuorumState,
+    reconfiguration::Reconfiguration,
     rpc::{self, Address},
     state_machine::{Shared, StateMachine},
     tasks::Tasks,
     transport::RaftRpc,
-    types::{Raft, epoch_of, kafka_node_id, leader_epoch_of, raft_node_id, term_of},
+    types::{Member, Raft, epoch_of, kafka_node_id, leader_epoch_of, raft_node_id, term_of},
     wal::{WalReader, WalStore},
 };
 
@@ -53,7 +57,8 @@ pub(crate) struct OpenraftVoter {
     pub(crate) leadership: Arc<Leadership>,
     pub(crate) log: OpenraftLog,
     pub(crate) elections: Arc<Elections>,
-    newcomer: Arc<Newcomer>,
+    pub(crate) reconfiguration: Reconfiguration,
+    pub(crate) newcomer: Arc<Newcomer>,
     tasks: Tasks,
 }
 
@@ -68,9 +73,10 @@ async fn open_wal(config: &RaftNodeConfig, shared: &Shared) -> Result<WalStore, 
             .await
             .map_err(|error| StartError::Raft(error.to_string()))?;
     }
-    if config.voter_ids.len() > 1 {
+    let members = shared.core().members();
+    if !members.is_alone(config) {
         let term = wal.reader().vote().leader_id().term;
-        write_quorum_state(config, term, None).map_err(StartError::io(&config.dir()))?;
+        write_quorum_state(config, &members, term, None).map_err(StartError::io(&config.dir()))?;
     }
     Ok(wal.purge_behind(shared.durable()))
 }
@@ -81,15 +87,20 @@ impl OpenraftVoter {
         let Environment { config, transport, clock } = environment.clone();
         let dir = config.dir();
         let in_dir = StartError::io(&dir);
-        let newcomer = Newcomer::open(&dir, &config.raft_log_dir(), config.voter_ids.len()).map_err(&in_dir)?;
+        let initial_voters = initial_voters::read(&config.metadata_log_dir).map_err(&in_dir)?;
+        let first_members = first_members(&config, initial_voters);
+        let newcomer = Newcomer::open(&dir, &config.raft_log_dir(), first_members.len() == 1).map_err(&in_dir)?;
         let newcomer = Arc::new(newcomer);
         let generation = read_generation(&dir).map_err(&in_dir)?;
         let core = Core::open(&dir, config.retention, config.crash_points.clone()).map_err(&in_dir)?;
         let shared = Shared::new(core, &dir, config.crash_points.clone());
         let wal = open_wal(&config, &shared).await?;
         let wal_reader = wal.reader();
-        let voter_ids: Vec<i32> = config.voter_ids.iter().copied().collect();
-        let mut election_clock = ElectionClock::new(config.node_id, voter_ids.clone(), config.timeouts, Instant::now());
+        let voter_ids = match shared.core().members() {
+            members if members.is_dynamic() => members.voter_ids(&config),
+            _ => first_members.keys().copied().map(kafka_node_id).collect(),
+        };
+        let mut election_clock = ElectionClock::new(config.node_id, voter_ids, config.timeouts, Instant::now());
         if is_after_take {
             election_clock.has_no_leader(Instant::now());
         }
@@ -97,6 +108,7 @@ impl OpenraftVoter {
         let network = Network {
             cluster_id: config.cluster_id.clone(),
             node_id: config.node_id,
+            directory_id: config.directory_id,
             generation,
             transport,
             clock: clock.clone(),
@@ -105,7 +117,7 @@ impl OpenraftVoter {
             apache_voters: Arc::default(),
             timeouts: config.timeouts,
             elections: elections.clone(),
-            check_quorum: Arc::new(Mutex::new(CheckQuorum::new(voter_ids.len(), config.timeouts))),
+            check_quorum: Arc::new(Mutex::new(CheckQuorum::new(config.node_id, config.timeouts))),
         };
         let state_machine = StateMachine { shared: shared.clone() };
         let raft_config = Arc::new(openraft_config(&config));
@@ -113,19 +125,21 @@ impl OpenraftVoter {
             .await
             .map_err(|error| StartError::Raft(error.to_string()))?;
         newcomer.restrain_at_start(&raft);
-        if let Err(error) = join_quorum(&config, &raft, &elections).await {
+        if let Err(error) = join_quorum(&config, first_members, &raft, &elections, &newcomer).await {
             stop_consensus(&raft).await;
             shared.close();
             return Err(error);
         }
         let leadership = Arc::new(Leadership {
             node_id: config.node_id,
-            voter_ids,
+            config: config.clone(),
             metrics: raft.metrics(),
             clock,
             established: watch::Sender::new(None),
             controller_term: Mutex::new(None),
             proposing: Arc::default(),
+            reconfiguring: Arc::default(),
+            quorum_state: Mutex::default(),
             shutting_down: AtomicBool::new(false),
             contacts: network.contacts.clone(),
             apache_voters: network.apache_voters.clone(),
@@ -140,7 +154,15 @@ impl OpenraftVoter {
             shared: shared.clone(),
             newcomer: newcomer.clone(),
         };
+        let reconfiguration = Reconfiguration {
+            raft: raft.clone(),
+            shared: shared.clone(),
+            leadership: leadership.clone(),
+            network: network.clone(),
+            newcomer: newcomer.clone(),
+        };
         let tasks = Tasks::default();
+        tasks.spawn(reconfiguration.clone().keep_observers());
         tasks.spawn(establish(leadership.clone(), raft.clone(), shared.clone()));
         tasks.spawn(elections.clone().run(raft.clone(), leadership.clone(), newcomer.clone()));
         tasks.spawn(housekeeping.run());
@@ -155,6 +177,7 @@ impl OpenraftVoter {
             leadership,
             log,
             elections,
+            reconfiguration,
             newcomer,
             tasks,
         })
@@ -172,6 +195,11 @@ impl OpenraftVoter {
             log_end_offset: self.log.high_watermark(),
             is_newcomer: self.newcomer.holds_back(),
         }
+    }
+
+    /// Whether this node belongs to a dynamic quorum, or waits to join one.
+    pub(crate) fn is_dynamic(&self) -> bool {
+        self.config.voter_ids.is_empty() || self.leadership.members().is_dynamic()
     }
 
     /// The epoch this process leads, once its LeaderChange has been applied.
@@ -237,6 +265,9 @@ impl OpenraftVoter {
                 if let Some(reason) = newcomer.refuses(&request) {
                     return Err(reason);
                 }
+                if self.is_former_voter(address, &request) {
+                    return Ok(rpc::not_a_voter());
+                }
                 if self.leads_without(address.from) {
                     let vote = leadership.metrics.borrow().vote;
                     return Ok(rpc::answered(&VoteResponse { vote, vote_granted: false, last_log_id: None }));
@@ -259,8 +290,19 @@ impl OpenraftVoter {
                 };
                 Ok(rpc::answered(&answer))
             }
+            RaftRpc::Reconfiguration => {
+                Ok(self.reconfiguration.answer(address, rpc::read_json(body).map_err(text)?).await)
+            }
             RaftRpc::Handover => Err("a handover request is not for openraft".to_owned()),
         }
+    }
+
+    /// A voter that was removed while it was down starts one election after another, and must not raise anybody's term. A candidate whose
+    /// log is not behind is different: it may have been added in entries that this node lacks, and may need this node's vote.
+    fn is_former_voter(&self, address: &Address, request: &VoteRequest<u64>) -> bool {
+        let members = self.leadership.members();
+        let is_voter = address.directories.is_some_and(|ids| members.has_voter(address.from, ids.from));
+        members.is_dynamic() && !is_voter && request.last_log_id < self.wal.last_log_id()
     }
 
     /// Whether this node leads a majority and cannot reach that voter. A voter that can send but not receive hears no leader and
@@ -343,28 +385,48 @@ fn openraft_config(config: &RaftNodeConfig) -> Config {
     }
 }
 
-/// Forms the quorum if this directory knows none, else checks that it is the configured one.
-async fn join_quorum(config: &RaftNodeConfig, raft: &Raft, elections: &Elections) -> Result<(), StartError> {
+/// The membership with which this node forms a new quorum. Empty if it can only join an existing one.
+fn first_members(config: &RaftNodeConfig, initial_voters: Option<VoterSet>) -> BTreeMap<u64, Member> {
+    match initial_voters {
+        Some(voters) if voters.contains(config.node_id, config.directory_id) => {
+            voters.iter().map(|voter| (raft_node_id(voter.id), voter.clone().into())).collect()
+        }
+        Some(_) => BTreeMap::new(),
+        None => config.voter_ids.iter().map(|voter_id| (raft_node_id(*voter_id), Member::default())).collect(),
+    }
+}
+
+/// Forms the quorum if this directory knows none, else checks that a static one is the configured one.
+async fn join_quorum(
+    config: &RaftNodeConfig,
+    first_members: BTreeMap<u64, Member>,
+    raft: &Raft,
+    elections: &Elections,
+    newcomer: &Newcomer,
+) -> Result<(), StartError> {
     let fatal = |error: &dyn std::fmt::Display| StartError::Raft(error.to_string());
     if !raft.is_initialized().await.map_err(|error| fatal(&error))? {
-        let voters: BTreeMap<u64, EmptyNode> =
-            config.voter_ids.iter().map(|voter_id| (raft_node_id(*voter_id), EmptyNode {})).collect();
+        if first_members.is_empty() {
+            return Ok(());
+        }
         // That is an election too.
         elections.begins();
-        return match raft.initialize(voters).await {
+        return match raft.initialize(first_members).await {
             // Another voter was faster and has already written to us.
             Ok(()) | Err(RaftError::APIError(InitializeError::NotAllowed(_))) => Ok(()),
             Err(error) => Err(fatal(&error)),
         };
     }
-    let stored: BTreeSet<i32> =
-        raft.metrics().borrow().membership_config.membership().voter_ids().map(kafka_node_id).collect();
-    if stored.is_empty() || stored == config.voter_ids {
+    let membership = raft.metrics().borrow().membership_config.clone();
+    let stored: BTreeSet<i32> = membership.voter_ids().map(kafka_node_id).collect();
+    // A controller that joins a dynamic quorum first copies the entries from before the upgrade.
+    let is_joining = config.voter_ids.is_empty() && newcomer.holds_back();
+    if stored.is_empty() || stored == config.voter_ids || Members::new(membership).is_dynamic() || is_joining {
         return Ok(());
     }
     Err(StartError::Config(format!(
         "controller.quorum.voters lists {:?}, but this directory belongs to a quorum with the voters {stored:?}; \
-             the set of voters cannot be changed",
+             the set of voters cannot be changed while kraft.version is 0",
         config.voter_ids
     )))
 }

@@ -26,7 +26,7 @@ pub(crate) enum Access {
 pub(crate) struct QuorumState {
     /// The epoch may lie beyond the log's.
     pub(crate) election: Election,
-    /// Empty for a dynamic quorum.
+    /// Empty if Apache Kafka wrote the file in a dynamic quorum.
     pub(crate) voter_ids: BTreeSet<i32>,
     pub(crate) access: Access,
 }
@@ -56,13 +56,23 @@ impl QuorumState {
 
     /// Replaces the file, durably.
     pub(crate) fn write(config: &RaftNodeConfig, election: Election, access: Access) -> io::Result<()> {
+        QuorumState::write_with_voters(config, &config.voter_ids, election, access)
+    }
+
+    /// The same for a quorum that may be dynamic. Apache Kafka 3.9 and later read this form at either `kraft.version`.
+    pub(crate) fn write_with_voters(
+        config: &RaftNodeConfig,
+        voter_ids: &BTreeSet<i32>,
+        election: Election,
+        access: Access,
+    ) -> io::Result<()> {
         let mut state = json!({
             "clusterId": "",
             "leaderId": election.leader_id.unwrap_or(-1),
             "leaderEpoch": election.epoch,
             "votedId": election.voted_id.unwrap_or(-1),
             "appliedOffset": 0,
-            "currentVoters": config.voter_ids.iter().map(|id| json!({"voterId": id})).collect::<Vec<_>>(),
+            "currentVoters": voter_ids.iter().map(|id| json!({"voterId": id})).collect::<Vec<_>>(),
         });
         match access {
             Access::Any => state["data_version"] = json!(0),

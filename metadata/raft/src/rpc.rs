@@ -1,19 +1,22 @@
 //! The bytes of RPCs between voters.
 //!
 //! ```text
-//! request:  u8 format, cluster id, i32 from, i32 to, in format 2 the i32 generation, then
+//! request:  u8 format, cluster id, i32 from, i32 to, from format 2 on the i32 generation,
+//!           in format 3 the directory IDs of both ends, then
 //!   append:   JSON {vote, prev_log_id, leader_commit}, u32 count, entries as in the write-ahead log
 //!   vote:     JSON VoteRequest
 //!   snapshot: JSON {vote, meta, offset, done}, chunk
 //!   handover: JSON HandoverRpc
+//!   reconfiguration: JSON ReconfigurationRpc
 //! answer:   u8 status (0 answered, 1 refused), then JSON of openraft's answer, or the reason as text
 //!           after the JSON, u8 1 if the voter probes its leader; older versions neither write nor read it
 //! ```
 //!
 //! A request names its cluster and both ends, so that a stale address or another cluster's controller is refused. Generation 0 uses
-//! format 1, which older versions read.
+//! format 1, which older versions read. Only a dynamic quorum, or the upgrade to one, uses format 3.
 
 use bytes::{BufMut, Bytes};
+use kedge_metadata_state::{Uuid, voters::Voter};
 use openraft::{
     error::InstallSnapshotError,
     raft::{AppendEntriesRequest, AppendEntriesResponse, InstallSnapshotRequest, InstallSnapshotResponse, VoteRequest},
@@ -29,6 +32,7 @@ use crate::{
 
 const FORMAT: u8 = 1;
 const FORMAT_WITH_GENERATION: u8 = 2;
+const FORMAT_WITH_DIRECTORIES: u8 = 3;
 const ANSWERED: u8 = 0;
 const REFUSED: u8 = 1;
 const SENDS_PROBES: u8 = 1;
@@ -41,6 +45,51 @@ pub(crate) struct Address {
     pub(crate) to: i32,
     /// The sender's generation: see [`kedge_metadata_store::handover`].
     pub(crate) generation: i32,
+    /// None if the sender's quorum is static, as far as it knows.
+    pub(crate) directories: Option<Directories>,
+}
+
+/// The directory IDs of both ends of a request.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct Directories {
+    pub(crate) from: Uuid,
+    /// Zero if the sender does not know it.
+    pub(crate) to: Uuid,
+}
+
+/// What controllers tell each other to change the voters.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub(crate) enum ReconfigurationRpc {
+    /// From the leader, before it makes the receiver a member. The answer is an [`Identity`].
+    Identify,
+    /// To any controller: the sender hears no leader, and wants to be a member at this endpoint. The answer is a [`JoinAnswer`].
+    Join(Voter),
+    /// From the leader: it has resigned, so the election need not wait for a timeout.
+    Resigned,
+    /// To the new leader: the sender has resigned in order to be removed. The answer is the result of the removal.
+    RemoveSender,
+}
+
+/// The answer to [`ReconfigurationRpc::Identify`].
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Identity {
+    pub(crate) directory_id: [u8; 16],
+    pub(crate) generation: i32,
+    /// It does not vote yet: see [`crate::newcomer`].
+    pub(crate) is_newcomer: bool,
+    /// The leader that it has recently heard, which may be itself.
+    pub(crate) leader_id: Option<i32>,
+}
+
+/// The answer to [`ReconfigurationRpc::Join`].
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub(crate) enum JoinAnswer {
+    Joined,
+    AskLeader(Voter),
+    NoLeader,
+    Refused(String),
 }
 
 /// What Kedge's voters tell each other in a handover.
@@ -69,12 +118,21 @@ struct SnapshotHead {
 }
 
 fn put_address(address: &Address) -> Vec<u8> {
-    let mut out = vec![if address.generation == 0 { FORMAT } else { FORMAT_WITH_GENERATION }];
+    let format = match (address.directories, address.generation) {
+        (Some(_), _) => FORMAT_WITH_DIRECTORIES,
+        (None, 0) => FORMAT,
+        (None, _) => FORMAT_WITH_GENERATION,
+    };
+    let mut out = vec![format];
     put_bytes(&mut out, address.cluster_id.as_bytes());
     out.put_i32(address.from);
     out.put_i32(address.to);
-    if address.generation != 0 {
+    if format != FORMAT {
         out.put_i32(address.generation);
+    }
+    if let Some(Directories { from, to }) = address.directories {
+        out.put_slice(from.as_bytes());
+        out.put_slice(to.as_bytes());
     }
     out
 }
@@ -83,7 +141,7 @@ fn put_address(address: &Address) -> Vec<u8> {
 pub(crate) fn read_address(request: Bytes) -> Result<(Address, Bytes), CodecError> {
     let mut reader = Reader(request);
     let format = reader.u8("RPC format")?;
-    if format != FORMAT && format != FORMAT_WITH_GENERATION {
+    if !(FORMAT..=FORMAT_WITH_DIRECTORIES).contains(&format) {
         return Err(CodecError::new("RPC format", format!("unknown format {format}")));
     }
     let cluster_id = reader.bytes("RPC cluster ID")?;
@@ -93,6 +151,13 @@ pub(crate) fn read_address(request: Bytes) -> Result<(Address, Bytes), CodecErro
         from: reader.i32("RPC sender")?,
         to: reader.i32("RPC target")?,
         generation: if format == FORMAT { 0 } else { reader.i32("RPC generation")? },
+        directories: match format {
+            FORMAT_WITH_DIRECTORIES => Some(Directories {
+                from: reader.uuid("RPC sender's directory")?,
+                to: reader.uuid("RPC target's directory")?,
+            }),
+            _ => None,
+        },
     };
     Ok((address, reader.0))
 }
@@ -161,16 +226,17 @@ pub(crate) fn read_snapshot(body: Bytes) -> Result<InstallSnapshotRequest<TypeCo
     Ok(InstallSnapshotRequest { vote, meta, offset, data, done })
 }
 
-pub(crate) fn handover_request(address: &Address, request: HandoverRpc) -> Bytes {
+/// A [`HandoverRpc`] or a [`ReconfigurationRpc`].
+pub(crate) fn json_request(address: &Address, request: &impl Serialize) -> Bytes {
     let mut out = put_address(address);
-    put_json(&mut out, &request);
+    put_json(&mut out, request);
     Bytes::from(out)
 }
 
-pub(crate) fn read_handover(body: Bytes) -> Result<HandoverRpc, CodecError> {
+pub(crate) fn read_json<T: DeserializeOwned>(body: Bytes) -> Result<T, CodecError> {
     let mut reader = Reader(body);
-    let request = reader.json("handover request")?;
-    reader.end("handover request")?;
+    let request = reader.json("request")?;
+    reader.end("request")?;
     Ok(request)
 }
 
@@ -183,7 +249,7 @@ pub(crate) fn committed_term(rpc: RaftRpc, body: Bytes) -> Result<Option<u64>, C
         }
         // Such a voter is sent a snapshot only when the leader has purged its own first entry.
         RaftRpc::Snapshot => Some(Reader(body).json::<SnapshotHead>("snapshot request")?.vote.leader_id().term),
-        RaftRpc::Vote | RaftRpc::Handover => None,
+        RaftRpc::Vote | RaftRpc::Handover | RaftRpc::Reconfiguration => None,
     })
 }
 
@@ -208,6 +274,11 @@ pub(crate) fn refused(problem: &str) -> Bytes {
     let mut out = vec![REFUSED];
     put_bytes(&mut out, problem.as_bytes());
     Bytes::from(out)
+}
+
+/// The refusal of a vote to a candidate that has been removed, and whose log ends before its removal.
+pub(crate) fn not_a_voter() -> Bytes {
+    refused("the candidate is not a voter")
 }
 
 /// A decoded answer.

@@ -11,7 +11,7 @@ use std::{
 };
 
 use bytes::{BufMut, Bytes};
-use kedge_metadata_state::{Dialect, Image, MetadataVersion, Record, SidecarRecord};
+use kedge_metadata_state::{Dialect, Image, MetadataVersion, Record, SidecarRecord, voters::VoterSet};
 use kedge_metadata_store::OffsetAndEpoch;
 use kedge_protocol::batch::{BatchBuilder, ControlType};
 use serde::{Deserialize, Serialize};
@@ -40,9 +40,20 @@ pub(crate) struct Point {
     pub(crate) leader_epoch: i32,
     /// Timestamp of the last batch, in milliseconds.
     pub(crate) timestamp_ms: i64,
+    /// The last VotersRecord. None in a static quorum.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) voters: Option<VoterSet>,
 }
 
+/// The formats of the files that contain a [`Point`]. Versions without dynamic quorums refuse the second.
+pub(crate) const POINT_FORMATS: [u32; 2] = [1, 2];
+
 impl Point {
+    /// The format of a file that contains it.
+    pub(crate) fn format(&self) -> u32 {
+        POINT_FORMATS[usize::from(self.voters.is_some())]
+    }
+
     /// The id of a snapshot cut here.
     pub(crate) fn snapshot_id(&self) -> OffsetAndEpoch {
         OffsetAndEpoch { end_offset: self.end_offset, leader_epoch: self.leader_epoch }
@@ -58,8 +69,6 @@ struct Companion {
     checkpoint_size_bytes: u64,
     checkpoint_crc32c: u32,
 }
-
-const COMPANION_FORMAT: u32 = 1;
 
 /// A snapshot on disk.
 #[derive(Clone, Debug, PartialEq)]
@@ -106,18 +115,34 @@ pub(crate) fn id_of(path: &Path) -> Option<OffsetAndEpoch> {
     Some(OffsetAndEpoch { end_offset: end_offset.parse().ok()?, leader_epoch: leader_epoch.parse().ok()? })
 }
 
+/// The first batch of a `.checkpoint`, and the offset after it.
+pub(crate) fn header_batch(point: &Point) -> (Bytes, i64) {
+    let mut batch = BatchBuilder::new(0).partition_leader_epoch(point.leader_epoch).control();
+    batch.append_control(
+        point.timestamp_ms,
+        ControlType::SnapshotHeader,
+        &control::snapshot_header(point.timestamp_ms),
+    );
+    if let Some(voters) = &point.voters {
+        control::append_kraft_version(&mut batch, point.timestamp_ms);
+        control::append_voters(&mut batch, point.timestamp_ms, voters);
+    }
+    let next_offset = batch.records_count().into();
+    (batch.build(), next_offset)
+}
+
+/// The last batch of a `.checkpoint`.
+pub(crate) fn footer_batch(point: &Point, offset: i64) -> Bytes {
+    let mut batch = BatchBuilder::new(offset).partition_leader_epoch(point.leader_epoch).control();
+    batch.append_control(point.timestamp_ms, ControlType::SnapshotFooter, &control::snapshot_footer());
+    batch.build()
+}
+
 /// The bytes of a `.checkpoint`: a pure function of the image and the point.
 pub(crate) fn checkpoint_bytes(image: &Image, point: &Point) -> Result<Vec<u8>, CodecError> {
     let metadata_version = image.features.metadata_version_or_latest();
-    let mut bytes = Vec::new();
-    let mut offset = 0;
-    let control_batch = |offset: i64, control_type: ControlType, value: &[u8]| {
-        let mut builder = BatchBuilder::new(offset).partition_leader_epoch(point.leader_epoch).control();
-        builder.append_control(point.timestamp_ms, control_type, value);
-        builder.build()
-    };
-    bytes.put(control_batch(offset, ControlType::SnapshotHeader, &control::snapshot_header(point.timestamp_ms)));
-    offset += 1;
+    let (header, mut offset) = header_batch(point);
+    let mut bytes = header.to_vec();
     let mut batch = BatchBuilder::new(offset).partition_leader_epoch(point.leader_epoch);
     let mut frame = Vec::new();
     for record in image.records() {
@@ -137,13 +162,21 @@ pub(crate) fn checkpoint_bytes(image: &Image, point: &Point) -> Result<Vec<u8>, 
     if batch.records_count() > 0 {
         bytes.put(batch.build());
     }
-    bytes.put(control_batch(offset, ControlType::SnapshotFooter, &control::snapshot_footer()));
+    bytes.put(footer_batch(point, offset));
     Ok(bytes)
 }
 
-/// Reads a `.checkpoint`, whoever wrote it.
+/// Reads a `.checkpoint` that has no companion, whoever wrote it. Its quorum must be static.
 pub(crate) fn read_checkpoint(bytes: &Bytes, sidecar: &[SidecarRecord]) -> Result<Image, CodecError> {
+    let (records, voters) = read_records(bytes)?;
+    control::require_static(voters)?;
+    image_of(records, sidecar)
+}
+
+/// The metadata records and the voters in a `.checkpoint`.
+pub(crate) fn read_records(bytes: &Bytes) -> Result<(Vec<Record>, Option<VoterSet>), CodecError> {
     let mut records = Vec::new();
+    let mut voters = None;
     let mut rest = bytes.clone();
     let mut last_was_control = true;
     while !rest.is_empty() {
@@ -155,13 +188,19 @@ pub(crate) fn read_checkpoint(bytes: &Bytes, sidecar: &[SidecarRecord]) -> Resul
         }
         let (_, content) = read_batch(&rest.split_to(size_bytes))?;
         last_was_control = !matches!(content, BatchContent::Data(_));
-        if let BatchContent::Data(batch) = content {
-            records.extend(batch.into_iter().map(Record::Metadata));
+        match content {
+            BatchContent::Data(batch) => records.extend(batch.into_iter().map(Record::Metadata)),
+            BatchContent::Voters(listed) => voters = Some(listed),
+            BatchContent::LeaderChange(_) | BatchContent::OtherControl => {}
         }
     }
     if bytes.is_empty() || !last_was_control {
         return Err(CodecError::new("snapshot", "has no footer"));
     }
+    Ok((records, voters))
+}
+
+fn image_of(mut records: Vec<Record>, sidecar: &[SidecarRecord]) -> Result<Image, CodecError> {
     records.extend(sidecar.iter().cloned().map(Record::Sidecar));
     Image::from_records(Dialect::kraft(MetadataVersion::LATEST), records)
         .map_err(|error| CodecError::new("snapshot", error))
@@ -197,7 +236,7 @@ fn write_files(
 ) -> io::Result<StoredSnapshot> {
     let stem = stem(point.snapshot_id());
     let companion = Companion {
-        format: COMPANION_FORMAT,
+        format: point.format(),
         point: point.clone(),
         sidecar: sidecar.to_vec(),
         checkpoint_size_bytes: checkpoint.len() as u64,
@@ -221,13 +260,23 @@ pub(crate) struct Listed {
     rubbish: Vec<PathBuf>,
 }
 
+/// The voters that the directory was formatted with: see [`crate::initial_voters`].
+pub(crate) fn read_initial_voters(dir: &Path) -> io::Result<Option<VoterSet>> {
+    let Some(bytes) = files::read_optional(&checkpoint_path(dir, OffsetAndEpoch::default()))? else { return Ok(None) };
+    let (records, voters) = read_records(&bytes.into()).map_err(io_error)?;
+    Ok(voters.filter(|_| records.is_empty()))
+}
+
 /// Looks at a directory and changes nothing.
 pub(crate) fn list(dir: &Path) -> io::Result<Listed> {
     let mut listed = Listed::default();
+    // It is no snapshot of the log, and must survive until the quorum has been formed.
+    let initial = read_initial_voters(dir)?.map(|_| checkpoint_path(dir, OffsetAndEpoch::default()));
     for file in fs::read_dir(dir)? {
         let path = file?.path();
         let (companion, checkpoint) = (path.with_extension("kedge"), path.with_extension("checkpoint"));
         match path.extension().and_then(|extension| extension.to_str()) {
+            Some("checkpoint") if initial.as_ref() == Some(&path) => {}
             Some("checkpoint") if !companion.exists() => listed.lone_checkpoints.push(path),
             Some("kedge") if checkpoint.exists() => {
                 let Companion { point, checkpoint_size_bytes, .. } = read_companion(&path)?;
@@ -252,7 +301,7 @@ impl Listed {
 fn read_companion(path: &Path) -> io::Result<Companion> {
     let companion: Companion = sealed::open("snapshot companion", &fs::read(path)?)
         .map_err(|error| io_error(CodecError::new("snapshot companion", format!("{}: {error}", path.display()))))?;
-    if companion.format != COMPANION_FORMAT {
+    if !POINT_FORMATS.contains(&companion.format) {
         let problem = format!("{}: unknown format {}", path.display(), companion.format);
         return Err(io_error(CodecError::new("snapshot companion", problem)));
     }
@@ -278,7 +327,8 @@ fn verify(companion: &Companion, checkpoint: &Bytes) -> Result<(), CodecError> {
 /// Loads a snapshot.
 pub(crate) fn load(snapshot: &StoredSnapshot) -> io::Result<Loaded> {
     let (companion, checkpoint) = read_verified(snapshot)?;
-    let image = read_checkpoint(&checkpoint, &companion.sidecar).map_err(io_error)?;
+    let (records, _) = read_records(&checkpoint).map_err(io_error)?;
+    let image = image_of(records, &companion.sidecar).map_err(io_error)?;
     Ok(Loaded { point: companion.point, image })
 }
 
@@ -311,7 +361,8 @@ pub(crate) fn unpack(packed: Bytes) -> Result<Received, CodecError> {
     let checkpoint = reader.bytes("snapshot checkpoint")?;
     reader.end("snapshot")?;
     verify(&companion, &checkpoint)?;
-    let image = read_checkpoint(&checkpoint, &companion.sidecar)?;
+    let (records, _) = read_records(&checkpoint)?;
+    let image = image_of(records, &companion.sidecar)?;
     Ok(Received { loaded: Loaded { point: companion.point, image }, sidecar: companion.sidecar, checkpoint })
 }
 

@@ -78,6 +78,10 @@ impl MetadataStore for RaftStore {
         self.openraft().ok_or(CommitError::Fenced)?.commit(fence, units).await
     }
 
+    async fn commit_voters_record(&self, term: &ControllerTerm) -> Result<Option<Position>, CommitError> {
+        self.openraft().ok_or(CommitError::Fenced)?.commit_voters_record(term).await
+    }
+
     async fn resign(&self, controller_term: ControllerTerm) {
         if let Some(store) = self.openraft() {
             store.resign(controller_term).await;

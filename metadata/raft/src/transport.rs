@@ -23,6 +23,27 @@ pub enum RaftRpc {
     Snapshot,
     /// A step of a handover.
     Handover,
+    /// A step of a change of the voters.
+    Reconfiguration,
+}
+
+/// The controller that an RPC goes to.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Peer {
+    /// Its node ID, or [`Peer::ANY_NODE`].
+    pub node_id: i32,
+    /// `host:port`. None for a static voter, whose address is in `controller.quorum.voters`.
+    pub address: Option<String>,
+}
+
+impl Peer {
+    /// The node ID of a bootstrap server.
+    pub const ANY_NODE: i32 = -1;
+
+    /// A voter of a static quorum.
+    pub fn static_voter(node_id: i32) -> Peer {
+        Peer { node_id, address: None }
+    }
 }
 
 /// What a Kedge voter sends in Kafka's Raft protocol.
@@ -113,8 +134,13 @@ pub enum TransportError {
 #[async_trait]
 pub trait RaftTransport: Send + Sync + 'static {
     /// Calls [`crate::RaftNode::handle_rpc`] on the node `target`. Dropped by the caller after `timeout`.
-    async fn call(&self, target: i32, rpc: RaftRpc, request: Bytes, timeout: Duration)
-    -> Result<Bytes, TransportError>;
+    async fn call(
+        &self,
+        target: &Peer,
+        rpc: RaftRpc,
+        request: Bytes,
+        timeout: Duration,
+    ) -> Result<Bytes, TransportError>;
 
     /// Sends a request of Kafka's protocol to a voter of either kind. An error for the response as a whole is
     /// [`TransportError::Unreachable`].

@@ -2,17 +2,33 @@
 
 use std::io::Cursor;
 
-use openraft::{CommittedLeaderId, EmptyNode};
+use kedge_metadata_state::voters::Voter;
+use openraft::CommittedLeaderId;
+use serde::{Deserialize, Serialize};
 
 use crate::entry::{Applied, MetadataEntry};
 
+/// What openraft's membership says about a node.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Member {
+    /// None in a static quorum, whose addresses are in `controller.quorum.voters`. Such a member is stored as `{}`, as in all versions.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub identity: Option<Voter>,
+}
+
+impl From<Voter> for Member {
+    fn from(voter: Voter) -> Member {
+        Member { identity: Some(voter) }
+    }
+}
+
 openraft::declare_raft_types!(
-    /// Our choice of openraft's types. Node ids are Kafka's `node.id`; addresses live in `controller.quorum.voters` alone.
+    /// Our choice of openraft's types. Node ids are Kafka's `node.id`.
     pub TypeConfig:
         D = MetadataEntry,
         R = Applied,
         NodeId = u64,
-        Node = EmptyNode,
+        Node = Member,
         Entry = openraft::Entry<TypeConfig>,
         SnapshotData = Cursor<Vec<u8>>,
         AsyncRuntime = openraft::TokioRuntime,
@@ -27,9 +43,9 @@ pub type Vote = openraft::Vote<u64>;
 /// A Raft log entry.
 pub type Entry = openraft::Entry<TypeConfig>;
 /// A membership and the log id that set it.
-pub type StoredMembership = openraft::StoredMembership<u64, EmptyNode>;
+pub type StoredMembership = openraft::StoredMembership<u64, Member>;
 /// What identifies a snapshot to openraft.
-pub type SnapshotMeta = openraft::SnapshotMeta<u64, EmptyNode>;
+pub type SnapshotMeta = openraft::SnapshotMeta<u64, Member>;
 /// A failure of the log store or the state machine. It stops the node.
 pub type StorageError = openraft::StorageError<u64>;
 /// The same, before it is wrapped.

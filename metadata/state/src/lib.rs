@@ -10,6 +10,7 @@
 //! - [`acl`]: the types that describe an ACL.
 //! - [`oldest_peer_version`]: the oldest Apache Kafka version that may read the data.
 //! - [`loader`]: turns committed batches into complete metadata transactions.
+//! - [`voters`]: the voters of a dynamic quorum. They are in control records, and not in the image.
 //!
 //! This crate does not depend on ZooKeeper or Raft. Where the two modes behave differently, [`dialect::Dialect`] holds the difference
 //! as data.
@@ -25,6 +26,7 @@ pub mod metadata_version;
 pub mod oldest_peer_version;
 pub mod record;
 pub mod sidecar;
+pub mod voters;
 
 pub use delta::{Delta, ReplayError, Touched};
 pub use dialect::{Authority, BrokerEpoch, Dialect};

@@ -8,9 +8,19 @@ pub const METADATA_VERSION_FEATURE: &str = "metadata.version";
 /// At level 1 brokers serve the consumer protocol (KIP-848).
 pub const GROUP_VERSION_FEATURE: &str = "group.version";
 
+/// At level 1 the voters can change (KIP-853). The level is in a control record, and never in a FeatureLevelRecord.
+pub const KRAFT_VERSION_FEATURE: &str = "kraft.version";
+
+/// The `kraft.version` of a dynamic quorum.
+pub const DYNAMIC_KRAFT_VERSION: i16 = 1;
+
 /// The lowest and the highest level of each feature, as nodes tell each other what they support.
 pub fn supported_features() -> BTreeMap<String, (i16, i16)> {
-    let features = [(METADATA_VERSION_FEATURE, MetadataVersion::supported_levels()), (GROUP_VERSION_FEATURE, (0, 1))];
+    let features = [
+        (METADATA_VERSION_FEATURE, MetadataVersion::supported_levels()),
+        (GROUP_VERSION_FEATURE, (0, 1)),
+        (KRAFT_VERSION_FEATURE, (0, DYNAMIC_KRAFT_VERSION)),
+    ];
     features.into_iter().map(|(name, levels)| (name.to_owned(), levels)).collect()
 }
 
@@ -68,6 +78,11 @@ impl MetadataVersion {
     /// Replicas carry directory ids (level 17, KIP-858).
     pub fn is_directory_assignment_supported(self) -> bool {
         self.0 >= 17
+    }
+
+    /// The quorum can be dynamic (level 21, KIP-853).
+    pub fn is_dynamic_quorum_supported(self) -> bool {
+        self.0 >= 21
     }
 
     /// Version of RegisterBrokerRecord to write.

@@ -196,17 +196,17 @@ impl SidecarImage {
     }
 }
 
-mod uuid_text {
+pub(crate) mod uuid_text {
     //! Topic ids as Kafka prints them.
     use serde::{Deserialize, Deserializer, Serializer, de::Error};
 
     use crate::TopicId;
 
-    pub(super) fn serialize<S: Serializer>(topic_id: &TopicId, out: S) -> Result<S::Ok, S::Error> {
+    pub(crate) fn serialize<S: Serializer>(topic_id: &TopicId, out: S) -> Result<S::Ok, S::Error> {
         out.collect_str(topic_id)
     }
 
-    pub(super) fn deserialize<'de, D: Deserializer<'de>>(input: D) -> Result<TopicId, D::Error> {
+    pub(crate) fn deserialize<'de, D: Deserializer<'de>>(input: D) -> Result<TopicId, D::Error> {
         String::deserialize(input)?.parse().map_err(|_| D::Error::custom("not a Kafka uuid"))
     }
 }

@@ -297,6 +297,12 @@ pub trait MetadataStore: Send + Sync {
     /// Commits units in order, returning when they are durable: one outcome per unit. One call in flight per term.
     async fn commit(&self, fence: Fence<'_>, units: Vec<Unit>) -> Result<Vec<Outcome>, CommitError>;
 
+    /// Commits a VotersRecord if the quorum's voters differ from the last one, and returns its position. It goes through the
+    /// controller because it takes offsets. Only a quorum has voters.
+    async fn commit_voters_record(&self, _term: &ControllerTerm) -> Result<Option<Position>, CommitError> {
+        Ok(None)
+    }
+
     /// How many units a commit should hold at most, so that the first are announced before the last are written. All, where a
     /// commit takes no longer for many.
     fn units_at_once(&self) -> usize {

@@ -18,6 +18,7 @@ const COMBINED_READERS: &[(&str, &str)] = &[
     ("config.providers", "PROVIDERS"),
     ("connections.max.reauth.ms", "\"connections.max.reauth.ms\""),
     ("controller.listener.names", ".controller_listener_names"),
+    ("controller.quorum.bootstrap.servers", ".controller_quorum_bootstrap_servers"),
     ("controller.quorum.voters", ".controller_quorum_voters"),
     ("delegation.token.master.key", "\"delegation.token.master.key\""),
     ("delegation.token.secret.key", "\"delegation.token.secret.key\""),

@@ -1,6 +1,8 @@
 //! BrokerRegistration (62), BrokerHeartbeat (63), UnregisterBroker (64) and ControllerRegistration (70).
 
-use kedge_controller::{ApiError, ApiResult, Context, Decision, brokers, controllers};
+use std::sync::Arc;
+
+use kedge_controller::{ApiError, ApiResult, Context, Decision, brokers, controllers, features};
 use kedge_metadata_state::image::{ControllerRegistration, Endpoint};
 use kedge_net::{
     blocking::may_take_long_over,
@@ -16,11 +18,12 @@ use kedge_protocol::{
     },
 };
 
-use super::flatten;
+use super::{flatten, quorum::Quorum};
 use crate::runtime::{ControllerHandle, SoftState};
 
 pub(crate) async fn broker_registration(
     controller: ControllerHandle,
+    quorum: Arc<dyn Quorum>,
     context: RequestContext,
     request: BrokerRegistrationRequest,
 ) -> Answer<BrokerRegistrationResponse> {
@@ -56,7 +59,12 @@ pub(crate) async fn broker_registration(
         directories: request.log_dirs,
     };
     let decided = controller
-        .decide_membership(move |context, soft| brokers::register_broker(context, &mut soft.liveness, &asked))
+        .decide_membership(move |context, soft| {
+            match features::check_broker_kraft_version(&asked.features, quorum.kraft_version()) {
+                Ok(()) => brokers::register_broker(context, &mut soft.liveness, &asked),
+                Err(error) => Decision::unchanged(Err(error)),
+            }
+        })
         .await;
     if let Ok(result) = &decided {
         controller.refused_registrations().record(broker_id, result.as_ref().err());

@@ -2,7 +2,12 @@
 
 use std::sync::Arc;
 
-use kedge_controller::features::{FeatureUpdate, UpgradeType, update_features as decide};
+use kedge_controller::{
+    ApiError,
+    features::{FeatureUpdate, QuorumFeatures, UpgradeType, update_features as decide},
+};
+use kedge_metadata_state::metadata_version::KRAFT_VERSION_FEATURE;
+use kedge_metadata_store::voter_change::VoterChangeError;
 use kedge_net::{
     context::{Operation, RequestContext, Resource},
     dispatch::Answer,
@@ -12,7 +17,7 @@ use kedge_protocol::{
     messages::{UpdateFeaturesRequest, UpdateFeaturesResponse, update_features_response::UpdatableFeatureResult},
 };
 
-use super::{outcome, quorum::Quorum};
+use super::{outcome, quorum::Quorum, voter_changes::CHANGE_TIMEOUT_MAX};
 use crate::{api::admin::Refusable, runtime::ControllerHandle};
 
 pub(crate) async fn update_features(
@@ -35,15 +40,27 @@ pub(crate) async fn update_features(
         },
     };
     let updates: Vec<FeatureUpdate> = request.feature_updates.iter().map(update).collect();
-    let (voters, validate_only) = (quorum.voters(), request.validate_only);
+    let features = QuorumFeatures { voter_ids: quorum.voters(), kraft_version: quorum.kraft_version() };
+    let raises_kraft_version = matches!(&updates[..], [only] if only.feature == KRAFT_VERSION_FEATURE && only.feature_level > features.kraft_version);
+    let validate_only = request.validate_only;
     let decided = controller
         // Also in PRE_MIGRATION, for the answer that says why not.
-        .decide_membership(move |context, _| decide(context, &voters, &updates, validate_only))
+        .decide_membership(move |context, _| decide(context, &features, &updates, validate_only))
         .await;
-    let results = match decided {
+    let mut results = match decided {
         Ok(results) => results,
         Err(error) => return request.refused(error.error_code(), &error.to_string()).into(),
     };
+    if raises_kraft_version && results[0].is_ok() {
+        results[0] = match quorum.upgrade_kraft_version(validate_only, CHANGE_TIMEOUT_MAX).await {
+            Ok(()) => Ok(()),
+            Err(error @ VoterChangeError::NotLeader) => {
+                return request.refused(ErrorCode::NOT_CONTROLLER, &error.to_string()).into();
+            }
+            Err(error @ VoterChangeError::Unknown) => Err(ApiError::new(error.error_code(), error.to_string())),
+            Err(error) => Err(ApiError::new(ErrorCode::INVALID_UPDATE_VERSION, error.to_string())),
+        };
+    }
     let results = request.feature_updates.iter().zip(results).map(|(asked, result)| {
         let (error_code, error_message) = outcome(&result);
         UpdatableFeatureResult { feature: asked.feature.clone(), error_code, error_message }

@@ -18,6 +18,7 @@ pub mod quorum;
 mod reassignments;
 pub mod scram_users;
 pub mod topics;
+mod voter_changes;
 mod voters;
 
 use std::{future::Future, ops::RangeInclusive, sync::Arc};
@@ -29,7 +30,7 @@ use kedge_net::{
 };
 use kedge_protocol::{
     ErrorCode, Request,
-    messages::{EnvelopeRequest, UpdateFeaturesRequest},
+    messages::{BrokerRegistrationRequest, EnvelopeRequest, UpdateFeaturesRequest},
 };
 
 use crate::runtime::{ControllerError, ControllerHandle};
@@ -110,6 +111,8 @@ fn serve_forwardable_on_quorum(table: &mut ApiTable, controller: &ControllerHand
         features::update_features(node.clone(), log.clone(), context, request)
     });
     serve_quorum(table, quorum, 0..=2, quorum::describe_quorum);
+    serve_quorum(table, quorum, 0..=0, voter_changes::add_raft_voter);
+    serve_quorum(table, quorum, 0..=0, voter_changes::remove_raft_voter);
 }
 
 /// What the ruling broker of a ZooKeeper cluster decides for clients.
@@ -155,7 +158,10 @@ fn serve_quorum<R, Fut>(
 pub fn controller_apis(controller: &ControllerHandle, quorum: &Arc<dyn Quorum>) -> ApiTable {
     let mut table = ApiTable::new();
     serve_forwardable_on_quorum(&mut table, controller, quorum);
-    serve(&mut table, controller, 0..=4, brokers::broker_registration);
+    let (node, log) = (controller.clone(), quorum.clone());
+    table.serve(0..=4, move |context, request: BrokerRegistrationRequest| {
+        brokers::broker_registration(node.clone(), log.clone(), context, request)
+    });
     serve(&mut table, controller, 0..=1, brokers::broker_heartbeat);
     serve(&mut table, controller, 0..=0, brokers::controller_registration);
     serve(&mut table, controller, 2..=3, partitions::alter_partition);

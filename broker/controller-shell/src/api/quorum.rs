@@ -10,6 +10,7 @@ use kedge_metadata_state::BrokerId;
 use kedge_metadata_store::{
     FetchAsk, FetchState, FetchVerdict, OffsetAndEpoch, QuorumDescription, ReplicaProgress,
     handover::{VoterRequest, VoterResponse},
+    voter_change::{VoterChange, VoterChangeError},
 };
 use kedge_net::{
     context::{Operation, RequestContext, Resource},
@@ -61,6 +62,18 @@ pub trait Quorum: Send + Sync + Debug {
     fn voters(&self) -> Vec<BrokerId>;
     /// The cluster this quorum belongs to.
     fn cluster_id(&self) -> &str;
+    /// The finalized `kraft.version`. This method and the next two default to a quorum that is always static.
+    fn kraft_version(&self) -> i16 {
+        0
+    }
+    /// Makes a static quorum dynamic, or only checks that its voters are ready.
+    async fn upgrade_kraft_version(&self, _validate_only: bool, _timeout: Duration) -> Result<(), VoterChangeError> {
+        Err(VoterChangeError::StaticQuorum)
+    }
+    /// Adds or removes a voter, and waits until that is committed.
+    async fn change_voters(&self, _change: VoterChange, _timeout: Duration) -> Result<(), VoterChangeError> {
+        Err(VoterChangeError::StaticQuorum)
+    }
 }
 
 pub(crate) async fn fetch(

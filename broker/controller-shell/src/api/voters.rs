@@ -139,7 +139,8 @@ pub(crate) async fn end_quorum_epoch(
     EndQuorumEpochResponse { topics: vec![topic], ..Default::default() }.into()
 }
 
-/// Static voters cannot be updated. An Apache Kafka 4 follower asks anyway, and logs an error until it gets this response.
+/// An Apache Kafka voter exists only in a static quorum, whose voters cannot be updated. A follower of version 4 asks anyway,
+/// and logs an error until it gets this response.
 pub(crate) async fn update_raft_voter(
     quorum: Arc<dyn Quorum>,
     context: RequestContext,

@@ -1,4 +1,4 @@
-//! What the move's driver asks of a term: freeze, thaw, and commits of its own.
+//! What the move's driver asks of a term: freeze, thaw, and commits of its own. The quorum asks for its VotersRecord in the same way.
 
 use kedge_controller::liveness::Liveness;
 use kedge_metadata_state::{Delta, Record};
@@ -33,6 +33,15 @@ impl Runtime {
             Control::Freeze { is_frozen, done, .. } => {
                 self.set_frozen(active_term, is_frozen);
                 let _ = done.send(true);
+                Ok(())
+            }
+            Control::RecordVoters { done, .. } => {
+                crash_points::hit(crash_points::BEFORE_VOTERS_RECORD);
+                let committed = self.config.store.commit_voters_record(&active_term.term).await;
+                let _ = done.send(committed.is_ok());
+                let position = committed.map_err(|error| format!("the VotersRecord was not committed: {error}"))?;
+                // The next decision derives broker epochs from the position.
+                active_term.position = position.unwrap_or(active_term.position);
                 Ok(())
             }
             Control::Commit { batches, done, .. } => match self.commit_batches(active_term, batches).await {

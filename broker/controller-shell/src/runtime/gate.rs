@@ -59,20 +59,24 @@ pub(super) enum Control {
     Freeze { controller_epoch: i32, is_frozen: bool, done: oneshot::Sender<bool> },
     /// Commit, frozen or not.
     Commit { controller_epoch: i32, batches: Vec<Vec<Record>>, done: oneshot::Sender<CommitReply> },
+    /// Commit a VotersRecord, if the voters have changed.
+    RecordVoters { controller_epoch: i32, done: oneshot::Sender<bool> },
 }
 
 impl Control {
     /// The term it is for.
     pub(super) fn controller_epoch(&self) -> i32 {
         match self {
-            Control::Freeze { controller_epoch, .. } | Control::Commit { controller_epoch, .. } => *controller_epoch,
+            Control::Freeze { controller_epoch, .. }
+            | Control::Commit { controller_epoch, .. }
+            | Control::RecordVoters { controller_epoch, .. } => *controller_epoch,
         }
     }
 
     /// That term is over. Whoever asked may have given up.
     pub(super) fn refuse(self) {
         match self {
-            Control::Freeze { done, .. } => drop(done.send(false)),
+            Control::Freeze { done, .. } | Control::RecordVoters { done, .. } => drop(done.send(false)),
             Control::Commit { done, .. } => drop(done.send(CommitReply::Refused)),
         }
     }

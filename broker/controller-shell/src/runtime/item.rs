@@ -283,6 +283,14 @@ impl ControllerHandle {
         self.control.send(control).await.is_ok() && answered.await.unwrap_or(false)
     }
 
+    /// Commits a VotersRecord between two decisions, if the quorum's voters have changed. False if this node is not active, or no longer.
+    pub async fn record_voters(&self) -> bool {
+        let Some(controller_epoch) = self.active_epoch() else { return false };
+        let (done, answered) = oneshot::channel();
+        let control = Control::RecordVoters { controller_epoch, done };
+        self.control.send(control).await.is_ok() && answered.await.unwrap_or(false)
+    }
+
     /// Commits what the move's driver decided, one entry per batch, frozen or not. A metadata transaction may span several
     /// of them; listeners see it as a whole. If anything fails the term is over when this returns.
     pub async fn commit_batches(&self, controller_epoch: i32, batches: Vec<Vec<Record>>) -> CommitReply {

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use kedge_metadata_state::{
     Authority, Image,
-    metadata_version::{METADATA_VERSION_FEATURE, supported_features},
+    metadata_version::{KRAFT_VERSION_FEATURE, METADATA_VERSION_FEATURE, supported_features},
 };
 use kedge_net::dispatch::FeatureReport;
 use kedge_protocol::messages::{
@@ -37,6 +37,19 @@ pub(crate) fn fill(response: &mut ApiVersionsResponse, image: &Image, metadata_o
     response.finalized_features_epoch = metadata_offset;
 }
 
+/// Adds the `kraft.version` of a dynamic quorum, which a controller's image does not have.
+pub(crate) fn add_kraft_version(response: &mut ApiVersionsResponse, level: i16) {
+    if level > 0 {
+        let name = KRAFT_VERSION_FEATURE.to_owned();
+        response.finalized_features.retain(|feature| feature.name != name);
+        response.finalized_features.push(FinalizedFeatureKey {
+            name,
+            max_version_level: level,
+            min_version_level: level,
+        });
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use kedge_metadata_state::{Dialect, MetadataVersion};
@@ -51,7 +64,7 @@ mod tests {
         assert!(response.finalized_features.is_empty());
         image.features.metadata_version = Some(MetadataVersion::LATEST);
         fill(&mut response, &image, 5);
-        let (finalized, supported) = (&response.finalized_features[0], &response.supported_features[1]);
+        let (finalized, supported) = (&response.finalized_features[0], &response.supported_features[2]);
         let level = MetadataVersion::LATEST.feature_level();
         assert_eq!((finalized.name.as_str(), finalized.max_version_level), ("metadata.version", level));
         assert_eq!((supported.max_version, response.finalized_features_epoch), (level, 5));

@@ -52,19 +52,20 @@ use kedge_metadata_state::{Authority, metadata_version::GROUP_VERSION_FEATURE};
 use kedge_protocol::{
     ApiKey,
     messages::{
-        AddOffsetsToTxnRequest, AddPartitionsToTxnRequest, AlterClientQuotasRequest, AlterConfigsRequest,
-        AlterPartitionReassignmentsRequest, AlterReplicaLogDirsRequest, AlterUserScramCredentialsRequest,
-        ConsumerGroupDescribeRequest, ConsumerGroupHeartbeatRequest, CreateAclsRequest, CreateDelegationTokenRequest,
-        CreatePartitionsRequest, CreateTopicsRequest, DeleteAclsRequest, DeleteGroupsRequest, DeleteRecordsRequest,
-        DeleteTopicsRequest, DescribeAclsRequest, DescribeClientQuotasRequest, DescribeClusterRequest,
-        DescribeConfigsRequest, DescribeDelegationTokenRequest, DescribeGroupsRequest, DescribeLogDirsRequest,
-        DescribeProducersRequest, DescribeQuorumRequest, DescribeTopicPartitionsRequest, DescribeTransactionsRequest,
-        DescribeUserScramCredentialsRequest, ElectLeadersRequest, EndTxnRequest, ExpireDelegationTokenRequest,
-        FetchRequest, FindCoordinatorRequest, HeartbeatRequest, IncrementalAlterConfigsRequest, InitProducerIdRequest,
-        JoinGroupRequest, LeaveGroupRequest, ListGroupsRequest, ListOffsetsRequest, ListPartitionReassignmentsRequest,
-        ListTransactionsRequest, MetadataRequest, OffsetCommitRequest, OffsetDeleteRequest, OffsetFetchRequest,
-        OffsetForLeaderEpochRequest, ProduceRequest, RenewDelegationTokenRequest, SyncGroupRequest,
-        TxnOffsetCommitRequest, UnregisterBrokerRequest, UpdateFeaturesRequest, WriteTxnMarkersRequest,
+        AddOffsetsToTxnRequest, AddPartitionsToTxnRequest, AddRaftVoterRequest, AlterClientQuotasRequest,
+        AlterConfigsRequest, AlterPartitionReassignmentsRequest, AlterReplicaLogDirsRequest,
+        AlterUserScramCredentialsRequest, ConsumerGroupDescribeRequest, ConsumerGroupHeartbeatRequest,
+        CreateAclsRequest, CreateDelegationTokenRequest, CreatePartitionsRequest, CreateTopicsRequest,
+        DeleteAclsRequest, DeleteGroupsRequest, DeleteRecordsRequest, DeleteTopicsRequest, DescribeAclsRequest,
+        DescribeClientQuotasRequest, DescribeClusterRequest, DescribeConfigsRequest, DescribeDelegationTokenRequest,
+        DescribeGroupsRequest, DescribeLogDirsRequest, DescribeProducersRequest, DescribeQuorumRequest,
+        DescribeTopicPartitionsRequest, DescribeTransactionsRequest, DescribeUserScramCredentialsRequest,
+        ElectLeadersRequest, EndTxnRequest, ExpireDelegationTokenRequest, FetchRequest, FindCoordinatorRequest,
+        HeartbeatRequest, IncrementalAlterConfigsRequest, InitProducerIdRequest, JoinGroupRequest, LeaveGroupRequest,
+        ListGroupsRequest, ListOffsetsRequest, ListPartitionReassignmentsRequest, ListTransactionsRequest,
+        MetadataRequest, OffsetCommitRequest, OffsetDeleteRequest, OffsetFetchRequest, OffsetForLeaderEpochRequest,
+        ProduceRequest, RemoveRaftVoterRequest, RenewDelegationTokenRequest, SyncGroupRequest, TxnOffsetCommitRequest,
+        UnregisterBrokerRequest, UpdateFeaturesRequest, WriteTxnMarkersRequest,
     },
 };
 
@@ -125,6 +126,8 @@ pub fn broker_apis(broker: &Arc<Broker>) -> ApiTable {
     serve!(ListPartitionReassignmentsRequest, 0..=0, forward::handle);
     serve!(UnregisterBrokerRequest, 0..=0, forward::handle);
     serve!(DescribeQuorumRequest, 0..=2, forward::handle);
+    serve!(AddRaftVoterRequest, 0..=0, forward::handle);
+    serve!(RemoveRaftVoterRequest, 0..=0, forward::handle);
     serve!(UpdateFeaturesRequest, 0..=1, forward::handle);
     serve!(DescribeAclsRequest, 0..=3, security::describe_acls);
     serve!(CreateAclsRequest, 0..=3, forward::handle);
@@ -138,13 +141,15 @@ pub fn broker_apis(broker: &Arc<Broker>) -> ApiTable {
     serve!(ExpireDelegationTokenRequest, 0..=2, forward::handle);
     serve!(DescribeDelegationTokenRequest, 0..=3, security::describe_tokens);
     table.report_features(features::of_broker(broker.image.clone()));
-    // Kafka's ZooKeeper-mode brokers do not have the first three. There, the ephemeral is the registration: to take it away from a
+    // Kafka's ZooKeeper-mode brokers do not have the first five. There, the ephemeral is the registration: to take it away from a
     // live broker would leave it leading in an old epoch. The last: nothing may ever be finalized in `/feature`.
     let image = broker.image.clone();
     let is_kraft = move || image.load().image.dialect.authority == Authority::KRaft;
     let on_quorum = [
         ApiKey::UNREGISTER_BROKER,
         ApiKey::DESCRIBE_QUORUM,
+        ApiKey::ADD_RAFT_VOTER,
+        ApiKey::REMOVE_RAFT_VOTER,
         ApiKey::DESCRIBE_TOPIC_PARTITIONS,
         ApiKey::UPDATE_FEATURES,
     ];

@@ -1,5 +1,6 @@
 //! `kedge storage`: the texts and exit codes of Kafka 3.9's `kafka-storage.sh`.
 
+mod quorum;
 mod scram;
 
 use std::{
@@ -10,14 +11,15 @@ use std::{
 use clap::{Args, Subcommand};
 use kedge_config::KafkaConfig;
 use kedge_log::{META_PROPERTIES, MetaProperties, OsFileSystem, write_atomically};
-use kedge_metadata_state::MetadataVersion;
+use kedge_metadata_state::{MetadataVersion, voters::VoterSet};
 use kedge_net::{
     clock::{Clock as _, SystemClock},
     random::random_uuid,
 };
 use kedge_tools::ToolError;
 
-use super::load_config;
+use self::quorum::QuorumArgs;
+use super::{host_name::canonical_host_name, load_config};
 use crate::{
     bootstrap::{BOOTSTRAP_CHECKPOINT, Bootstrap},
     settings,
@@ -56,49 +58,34 @@ pub struct FormatArgs {
     /// SCRAM-SHA-256=[name=admin,password=PASSWORD]. Can be repeated.
     #[arg(short = 'S', long, value_name = "CREDENTIAL")]
     add_scram: Vec<String>,
-    #[command(flatten)]
-    unserved: UnservedArgs,
-}
-
-/// Apache's flags for what this version does not have: they are refused with the reason, unless they ask for nothing.
-#[derive(Debug, Default, Args)]
-struct UnservedArgs {
-    /// Only level 0 is accepted. Use --release-version to set metadata.version.
+    /// Sets a feature level. Only kraft.version can be above 0. Use --release-version to set metadata.version.
     #[arg(short, long, value_name = "FEATURE=LEVEL", hide = true)]
     feature: Vec<String>,
-    /// Rejected: dynamic quorums are not supported.
-    #[arg(short, long, hide = true)]
-    standalone: bool,
-    /// Rejected: dynamic quorums are not supported.
-    #[arg(short = 'I', long, value_name = "CONTROLLERS", hide = true)]
-    initial_controllers: Option<String>,
-    /// Accepted and ignored: the quorum is always static.
-    #[arg(short = 'N', long, hide = true)]
-    no_initial_controllers: bool,
+    #[command(flatten)]
+    quorum: QuorumArgs,
 }
 
-impl UnservedArgs {
-    fn refuse(&self) -> Result<(), ToolError> {
-        for feature in &self.feature {
-            let reason = match feature.split_once('=').map(|(name, level)| (name.trim(), level.trim().parse::<i16>())) {
-                Some(("metadata.version", _)) => {
-                    "Use --release-version instead of --feature metadata.version=X to avoid ambiguity."
-                }
-                Some((_, Ok(0))) => continue,
-                Some(("group.version", Ok(1))) => "set it with `kedge features upgrade` after the cluster has started",
-                Some((_, Ok(_))) => "Kedge supports only level 0 of this feature",
-                _ => "expected NAME=LEVEL",
-            };
-            return Err(ToolError(format!("--feature {feature}: {reason}")));
-        }
-        if self.standalone || self.initial_controllers.is_some() {
-            return Err(ToolError::new(
-                "--standalone and --initial-controllers require a dynamic quorum, which Kedge does not support. \
-                 List the voters in controller.quorum.voters, and format without these flags.",
-            ));
-        }
-        Ok(())
+/// Checks Apache Kafka's `--feature` flags, and returns the `kraft.version` among them.
+fn kraft_version(features: &[String]) -> Result<Option<i16>, ToolError> {
+    let mut kraft_version = None;
+    for feature in features {
+        let reason = match feature.split_once('=').map(|(name, level)| (name.trim(), level.trim().parse::<i16>())) {
+            Some(("metadata.version", _)) => {
+                "Use --release-version instead of --feature metadata.version=X to avoid ambiguity."
+            }
+            Some(("kraft.version", Ok(level @ (0 | 1)))) => {
+                kraft_version = Some(level);
+                continue;
+            }
+            Some(("kraft.version", Ok(_))) => "Kedge supports levels 0 and 1 of this feature",
+            Some((_, Ok(0))) => continue,
+            Some(("group.version", Ok(1))) => "set it with `kedge features upgrade` after the cluster has started",
+            Some((_, Ok(_))) => "Kedge supports only level 0 of this feature",
+            _ => "expected NAME=LEVEL",
+        };
+        return Err(ToolError(format!("--feature {feature}: {reason}")));
     }
+    Ok(kraft_version)
 }
 
 /// Arguments of `kedge storage info`.
@@ -113,15 +100,20 @@ pub(super) fn run(command: &StorageCommand, out: &mut impl Write) -> Result<(), 
     match command {
         StorageCommand::RandomUuid => Ok(writeln!(out, "{}", random_uuid())?),
         StorageCommand::Format(args) => {
-            args.unserved.refuse()?;
-            let (config, _) = load_config(Some(&args.config), &[])?;
+            let kraft_version = kraft_version(&args.feature)?;
+            let (mut config, _) = load_config(Some(&args.config), &[])?;
+            if args.quorum.standalone {
+                config.advertise_host(canonical_host_name);
+            }
+            let metadata_version = metadata_version(args.release_version.as_deref(), &config)?;
             let order = FormatOrder {
                 cluster_id: &args.cluster_id,
                 ignore_formatted: args.ignore_formatted,
                 bootstrap: Bootstrap {
-                    metadata_version: metadata_version(args.release_version.as_deref(), &config)?,
+                    metadata_version,
                     scram_users: args.add_scram.iter().map(|user| scram::user(user)).collect::<Result<_, _>>()?,
                 },
+                initial_voters: args.quorum.initial_voters(&config, metadata_version, kraft_version, random_uuid())?,
             };
             format(&config, &order, SystemClock.now_ms(), out)
         }
@@ -137,6 +129,8 @@ pub(crate) struct FormatOrder<'a> {
     cluster_id: &'a str,
     ignore_formatted: bool,
     bootstrap: Bootstrap,
+    /// The voters of a new dynamic quorum, this node among them.
+    initial_voters: Option<VoterSet>,
 }
 
 /// The level of a release named on the command line, else of `inter.broker.protocol.version` as in Kafka, else the newest.
@@ -160,7 +154,7 @@ pub(crate) fn format(
     now_ms: i64,
     out: &mut impl Write,
 ) -> Result<(), ToolError> {
-    let FormatOrder { cluster_id, ignore_formatted, ref bootstrap } = *order;
+    let FormatOrder { cluster_id, ignore_formatted, ref bootstrap, ref initial_voters } = *order;
     let metadata_version = bootstrap.metadata_version;
     if !config.is_kraft() {
         return Err(ToolError::new(
@@ -197,14 +191,16 @@ pub(crate) fn format(
         return Ok(writeln!(out, "All of the log directories are already formatted.")?);
     }
     for dir in unformatted {
+        let initial_voters = initial_voters.as_ref().filter(|_| *dir == config.metadata_log_dir);
         // The words of the release that is formatted for: 3.9 says which directory is which.
         let kind = match *dir == config.metadata_log_dir {
             _ if metadata_version < MetadataVersion::LATEST => "",
+            true if initial_voters.is_some() => "dynamic metadata voter directory ",
             true => "metadata directory ",
             false => "data directory ",
         };
         writeln!(out, "Formatting {kind}{} with metadata.version {metadata_version}.", dir.display())?;
-        format_dir(dir, cluster_id, config.node_id, bootstrap, now_ms)
+        format_dir(dir, cluster_id, config.node_id, bootstrap, initial_voters, now_ms)
             .map_err(|error| ToolError(format!("Error while formatting {}: {error}", dir.display())))?;
     }
     Ok(())
@@ -229,8 +225,19 @@ fn verify(dir: &Path, properties: &MetaProperties, cluster_id: &str, node_id: i3
     }
 }
 
-fn format_dir(dir: &Path, cluster_id: &str, node_id: i32, bootstrap: &Bootstrap, now_ms: i64) -> Result<(), ToolError> {
+fn format_dir(
+    dir: &Path,
+    cluster_id: &str,
+    node_id: i32,
+    bootstrap: &Bootstrap,
+    initial_voters: Option<&VoterSet>,
+    now_ms: i64,
+) -> Result<(), ToolError> {
     std::fs::create_dir_all(dir)?;
+    if let Some(voters) = initial_voters {
+        kedge_raft::initial_voters::write(dir, voters, now_ms)?;
+    }
+    let listed_id = initial_voters.and_then(|voters| voters.get(node_id)).map(|own| own.directory_id);
     let checkpoint = bootstrap.encode(now_ms);
     write_atomically(&OsFileSystem, &dir.join(BOOTSTRAP_CHECKPOINT), &checkpoint).map_err(ToolError::new)?;
     // Last, since it is what makes the directory count as formatted.
@@ -238,7 +245,7 @@ fn format_dir(dir: &Path, cluster_id: &str, node_id: i32, bootstrap: &Bootstrap,
         format_version: 1,
         cluster_id: Some(cluster_id.to_owned()),
         node_id: Some(node_id),
-        directory_id: Some(random_uuid()),
+        directory_id: Some(listed_id.unwrap_or_else(random_uuid)),
     };
     properties.write(&OsFileSystem, dir).map_err(ToolError::new)
 }
@@ -337,7 +344,8 @@ mod tests {
         let root = tempfile::tempdir().unwrap();
         let (root, config) = (root.path(), node(root.path(), 1));
         let format_as = |cluster_id: &str, config: &KafkaConfig, ignore_formatted| {
-            let order = FormatOrder { cluster_id, ignore_formatted, bootstrap: Bootstrap::default() };
+            let order =
+                FormatOrder { cluster_id, ignore_formatted, bootstrap: Bootstrap::default(), initial_voters: None };
             outcome(root, |out| format(config, &order, 7, out))
         };
         assert_eq!(
@@ -368,25 +376,11 @@ mod tests {
 
     #[test]
     fn what_this_version_does_not_have_is_refused_by_name() {
-        #[derive(clap::Parser)]
-        struct Line {
-            #[command(flatten)]
-            unserved: UnservedArgs,
-        }
-        let refused = |line: &str| {
-            let line = std::iter::once("format").chain(line.split(' '));
-            <Line as clap::Parser>::parse_from(line).unserved.refuse().err().map(|error| error.to_string())
-        };
-        assert_eq!(refused("--feature kraft.version=0 -f group.version=0 --no-initial-controllers"), None);
-        for line in [
-            "--feature kraft.version=1",
-            "--feature metadata.version=21",
-            "--feature nonsense",
-            "--standalone",
-            "-I 0@h:1:JEXY6aqzQY-32P5TStzaFg",
-        ] {
-            let text = refused(line).unwrap_or_else(|| panic!("{line} was taken"));
-            assert!(text.contains("--"), "{line}: {text}");
+        let level = |features: &[&str]| kraft_version(&features.iter().map(ToString::to_string).collect::<Vec<_>>());
+        assert_eq!(level(&["kraft.version=0", "group.version=0"]).unwrap(), Some(0));
+        for feature in ["kraft.version=2", "group.version=1", "metadata.version=21", "nonsense"] {
+            let text = level(&[feature]).expect_err(feature).to_string();
+            assert!(text.starts_with(&format!("--feature {feature}: ")), "{text}");
         }
     }
 
@@ -399,7 +393,7 @@ mod tests {
         assert_eq!(version(None).unwrap().name(), "3.8-IV0", "as Kafka takes it from the file");
         let metadata_version = version(Some("3.7-IV4")).unwrap();
         let bootstrap = Bootstrap { metadata_version, ..Default::default() };
-        let order = FormatOrder { cluster_id: CLUSTER_ID, ignore_formatted: false, bootstrap };
+        let order = FormatOrder { cluster_id: CLUSTER_ID, ignore_formatted: false, bootstrap, initial_voters: None };
         let formatting =
             "Formatting ROOT/d1 with metadata.version 3.7-IV4.\nFormatting ROOT/d2 with metadata.version 3.7-IV4.\n";
         assert_eq!(outcome(root, |out| format(&config, &order, 7, out)), (formatting.to_owned(), Ok(())));

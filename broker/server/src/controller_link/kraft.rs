@@ -37,7 +37,7 @@ use kedge_replica::{
 use tokio::sync::watch;
 
 use super::{create_topics, way::ControllerWay};
-use crate::metadata_source::QuorumLeader;
+use crate::metadata_source::{QuorumLeader, controllers::Controllers};
 
 /// Versions spoken to the controller: those that say what a broker has to say.
 mod versions {
@@ -78,7 +78,7 @@ impl KRaftLink {
     pub fn start(
         broker_id: BrokerId,
         cluster_id: String,
-        voters: BTreeMap<BrokerId, String>,
+        voters: Controllers,
         leader: watch::Receiver<QuorumLeader>,
         connector: SharedConnector,
         session_timeout: Duration,
@@ -88,11 +88,11 @@ impl KRaftLink {
             let (voters, leader) = (voters.clone(), leader.clone());
             ControllerWay::new(connector.clone(), broker_id, move || {
                 let leader_id = leader.borrow().leader_id.ok_or("the leader of the metadata quorum is not known")?;
-                let address = voters.get(&leader_id);
+                let address = voters.address_of_leader(leader_id);
                 let address = address.ok_or_else(|| {
                     format!("the quorum leader, node {leader_id}, is not in controller.quorum.voters")
                 })?;
-                Ok((leader_id, address.clone()))
+                Ok((leader_id, address))
             })
         };
         KRaftLink {

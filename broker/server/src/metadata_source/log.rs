@@ -2,17 +2,12 @@
 //!
 //! Combined nodes observe the same way: one path, and the same one that Apache's quorum is followed on.
 
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    ops::RangeInclusive,
-    sync::Arc,
-    time::Duration,
-};
+use std::{collections::BTreeSet, ops::RangeInclusive, sync::Arc, time::Duration};
 
 use async_trait::async_trait;
 use bytes::{Bytes, BytesMut};
 use kedge_controller_shell::api::quorum::METADATA_TOPIC;
-use kedge_metadata_state::BrokerId;
+use kedge_metadata_state::{BrokerId, voters::VoterEndpoint};
 use kedge_net::{
     client::{ClientError, NodeConnection},
     connector::SharedConnector,
@@ -35,6 +30,7 @@ use tracing::{debug, error, info, warn};
 
 use super::{
     MetadataSource, QuorumLeader, SnapshotId, SourceEvent,
+    controllers::Controllers,
     observer::{Observer, ObserverFault, Step},
 };
 
@@ -69,8 +65,8 @@ pub struct ObserverConfig {
     pub cluster_id: String,
     /// Directory id of the metadata log directory.
     pub directory_id: Uuid,
-    /// Voters: node id to `host:port`.
-    pub voters: BTreeMap<BrokerId, String>,
+    /// Where the voters are. The observer keeps this up to date.
+    pub voters: Controllers,
     /// The way to them.
     pub connector: SharedConnector,
 }
@@ -81,7 +77,7 @@ impl ObserverConfig {
     /// An Apache Kafka leader takes a fetch with a voter's ID as proof that the voter has stored the log up to that offset. The broker of a
     /// combined node has the ID of a voter but stores nothing, so it must fetch without an ID.
     fn replica_id(&self) -> BrokerId {
-        if self.voters.contains_key(&self.node_id) { NO_REPLICA_ID } else { self.node_id }
+        if self.voters.may_be_voter(self.node_id) { NO_REPLICA_ID } else { self.node_id }
     }
 }
 
@@ -103,7 +99,12 @@ impl LogSource {
     /// The same, telling who leads through a cell that outlives the source.
     pub fn start_telling(config: ObserverConfig, leader: Arc<watch::Sender<QuorumLeader>>) -> LogSource {
         let (sender, events) = mpsc::channel(EVENTS_MAX);
-        let observer = Observer::new(config.replica_id(), config.cluster_id.clone(), config.directory_id);
+        let observer = Observer::new(
+            config.replica_id(),
+            config.cluster_id.clone(),
+            config.directory_id,
+            config.voters.listener_name(),
+        );
         let last = observer.delivered();
         let leader_seen = leader.subscribe();
         let task = tokio::spawn(async move {
@@ -199,13 +200,13 @@ impl VotersBehind {
     }
 }
 
-async fn connect(config: &ObserverConfig, voter_id: BrokerId) -> Option<NodeConnection> {
+async fn connect(config: &ObserverConfig, voter_id: BrokerId, address: &str) -> Option<NodeConnection> {
     let client_id = format!("raft-client-{}", config.node_id);
-    NodeConnection::connect(&config.connector, config.voters.get(&voter_id)?, &client_id, REQUEST_TIMEOUT)
+    NodeConnection::connect(&config.connector, address, &client_id, REQUEST_TIMEOUT)
         .await
         .inspect_err(|error| debug!(%error, voter_id, "cannot connect to a voter"))
         .ok()
-        .map(|connection| connection.meant_for(voter_id))
+        .map(|connection| if voter_id >= 0 { connection.meant_for(voter_id) } else { connection })
 }
 
 async fn fetch(connection: &mut NodeConnection, voter_id: BrokerId, request: &FetchRequest) -> Option<FetchResponse> {
@@ -217,11 +218,12 @@ impl Follower {
     async fn follow(&mut self) -> Result<(), ObserverFault> {
         let mut connected: Option<(BrokerId, NodeConnection)> = None;
         loop {
-            let leader_id = self.observer.leader().leader_id.filter(|id| self.config.voters.contains_key(id));
-            let answer = match leader_id {
-                Some(leader_id) => {
+            let leader_id = self.observer.leader().leader_id;
+            let answer = match leader_id.and_then(|id| Some((id, self.config.voters.address_of_leader(id)?))) {
+                Some((leader_id, address)) => {
                     if connected.as_ref().is_none_or(|(node_id, _)| *node_id != leader_id) {
-                        connected = connect(&self.config, leader_id).await.map(|connection| (leader_id, connection));
+                        connected =
+                            connect(&self.config, leader_id, &address).await.map(|connection| (leader_id, connection));
                     }
                     match connected.as_mut() {
                         Some((_, connection)) => fetch(connection, leader_id, &self.observer.request()).await,
@@ -241,14 +243,9 @@ impl Follower {
                 continue;
             };
             let target = *target;
-            if answer.error_code == ErrorCode::INCONSISTENT_CLUSTER_ID.0 && self.strangers.insert(target) {
-                warn!(
-                    "controller {target} at {} does not belong to this node's cluster, {}. Check \
-                     controller.quorum.voters, and that the controller was formatted with this cluster ID",
-                    self.config.voters[&target], self.config.cluster_id
-                );
-            }
+            self.note_answer(target, &answer);
             let step = self.observer.on_fetch(answer)?;
+            self.learn_voters();
             match step {
                 Step::Deliver(events) => {
                     self.behind = VotersBehind::default();
@@ -274,6 +271,7 @@ impl Follower {
                 Step::FetchSnapshot(snapshot_id) => match self.fetch_snapshot(connection, snapshot_id).await {
                     Ok(Some(file)) => {
                         let event = self.observer.on_snapshot(snapshot_id, &file)?;
+                        self.learn_voters();
                         if self.events.send(event).await.is_err() {
                             return Ok(());
                         }
@@ -292,7 +290,9 @@ impl Follower {
                 Step::Behind(reason) => {
                     debug!(reason, target, "backing off before the next metadata fetch");
                     self.lost_leader();
-                    let is_other_log = self.behind.are_most_with(target, self.config.voters.len());
+                    // A controller that was removed may stay behind for good.
+                    let voters = self.config.voters.voters();
+                    let is_other_log = voters.contains_key(&target) && self.behind.are_most_with(target, voters.len());
                     if is_other_log && self.events.send(SourceEvent::OtherLog { reason }).await.is_err() {
                         return Ok(());
                     }
@@ -302,19 +302,48 @@ impl Follower {
         }
     }
 
+    /// Takes the leader's endpoint from a response, and warns once about a controller of another cluster.
+    fn note_answer(&mut self, target: BrokerId, answer: &FetchResponse) {
+        let controllers = &self.config.voters;
+        for leader in &answer.node_endpoints {
+            let Ok(port) = u16::try_from(leader.port) else { continue };
+            let endpoint = VoterEndpoint { listener_name: String::new(), host: leader.host.clone(), port };
+            controllers.learn_leader(leader.node_id, endpoint.address());
+        }
+        if answer.error_code == ErrorCode::INCONSISTENT_CLUSTER_ID.0 && self.strangers.insert(target) {
+            let address = controllers.candidates().into_iter().find(|(id, _)| *id == target).unwrap_or_default().1;
+            let (who, key) = match target {
+                0.. => (format!("controller {target}"), "controller.quorum.voters"),
+                _ => ("the controller".to_owned(), "controller.quorum.bootstrap.servers"),
+            };
+            warn!(
+                "{who} at {address} does not belong to this node's cluster, {}. Check {key}, and that the controller was \
+                 formatted with this cluster ID",
+                self.config.cluster_id
+            );
+        }
+    }
+
+    fn learn_voters(&mut self) {
+        if let Some(voters) = self.observer.take_new_voters().map(|voters| voters.addresses()) {
+            info!(?voters, "read the voters of the metadata quorum from its log");
+            self.config.voters.learn_voters(voters);
+        }
+    }
+
     /// Asks the voters who leads, in turn and soon all at once: one that is frozen holds nobody up. The first answer counts.
     async fn ask_voters(&mut self) -> Option<(FetchResponse, (BrokerId, NodeConnection))> {
-        let voters: Vec<BrokerId> = self.config.voters.keys().copied().collect();
+        let voters = self.config.voters.candidates();
         let (before, from) = voters.split_at(self.next_voter % voters.len().max(1));
         self.next_voter += 1;
         let mut to_ask = from.iter().chain(before);
         let mut asked = JoinSet::new();
         loop {
             let next = to_ask.next();
-            if let Some(&voter_id) = next {
+            if let Some((voter_id, address)) = next.cloned() {
                 let (config, request) = (self.config.clone(), self.observer.request());
                 asked.spawn(async move {
-                    let mut connection = connect(&config, voter_id).await?;
+                    let mut connection = connect(&config, voter_id, &address).await?;
                     Some((fetch(&mut connection, voter_id, &request).await?, (voter_id, connection)))
                 });
             }
@@ -385,7 +414,7 @@ impl Follower {
 
 #[cfg(test)]
 mod tests {
-    use std::{net::SocketAddr, sync::Mutex};
+    use std::{collections::BTreeMap, net::SocketAddr, sync::Mutex};
 
     use kedge_metadata_state::records::{MetadataRecord, NoOpRecord};
     use kedge_net::{
@@ -426,7 +455,7 @@ mod tests {
             cluster_id: "c".to_owned(),
             directory_id: Uuid::ZERO,
             connector: connector::plain(),
-            voters: voters.map(|(node_id, address)| (node_id, address.to_string())).into(),
+            voters: BTreeMap::from(voters.map(|(node_id, address)| (node_id, address.to_string()))).into(),
         })
     }
 

@@ -2,6 +2,7 @@
 //! ZooKeeper mode) is fed by LeaderAndIsr, UpdateMetadata and StopReplica. `switch` is the one source of a broker that may change
 //! between the two while it serves, `join` its standing with the quorum.
 
+pub mod controllers;
 pub mod event;
 pub mod join;
 pub mod log;

@@ -9,18 +9,21 @@ use bytes::Bytes;
 use kedge_metadata_state::{
     Authority, BrokerId, Delta, Dialect, Image, MetadataVersion,
     loader::{CommittedBatch, TransactionBuffer, TransactionError},
+    metadata_version::{DYNAMIC_KRAFT_VERSION, KRAFT_VERSION_FEATURE},
     record::Record,
+    voters::VoterSet,
 };
 use kedge_protocol::{
     ErrorCode, Uuid,
-    batch::{BatchError, BatchIter, BatchView},
+    batch::{BatchError, BatchIter, BatchView, ControlKey, ControlType},
+    control_records::VotersRecord,
     messages::{
         FetchRequest, FetchResponse,
         fetch_request::{FetchPartition, FetchTopic, ReplicaState},
         fetch_response::PartitionData,
     },
-    metadata_records::MetadataRecord,
-    wire::{DecodeError, Records},
+    metadata_records::{FeatureLevelRecord, MetadataRecord},
+    wire::{DecodeError, Decoder, Message, Records},
 };
 use kedge_replica::SourceStamp;
 
@@ -74,6 +77,9 @@ pub enum ObserverFault {
         /// What is wrong.
         error: DecodeError,
     },
+    /// A VotersRecord lists a voter that cannot be reached.
+    #[error("a voter in the VotersRecord at offset {0} of the metadata log has no endpoint")]
+    Voters(i64),
     /// Transactions are not nested as they must be.
     #[error("invalid transaction in the metadata log: {0}")]
     Transaction(#[from] TransactionError),
@@ -121,11 +127,22 @@ pub struct Observer {
     transactions: TransactionBuffer,
     /// The last record handed on; what a snapshot or an empty start stand for before.
     delivered: SourceStamp,
+    /// The listener whose endpoints it takes from a VotersRecord.
+    listener_name: Option<String>,
+    /// The last committed VotersRecord, until it is taken.
+    new_voters: Option<VoterSet>,
+    /// A VotersRecord has been read, and the `kraft.version` that it implies has not been handed on yet.
+    owes_kraft_version: bool,
 }
 
 impl Observer {
     /// An observer with an empty log.
-    pub fn new(replica_id: BrokerId, cluster_id: String, directory_id: Uuid) -> Observer {
+    pub fn new(
+        replica_id: BrokerId,
+        cluster_id: String,
+        directory_id: Uuid,
+        listener_name: Option<String>,
+    ) -> Observer {
         Observer {
             replica_id,
             cluster_id,
@@ -137,7 +154,41 @@ impl Observer {
             uncommitted: VecDeque::new(),
             transactions: TransactionBuffer::new(0),
             delivered: SourceStamp { authority: Authority::KRaft, controller_epoch: 0, metadata_offset: -1 },
+            listener_name,
+            new_voters: None,
+            owes_kraft_version: false,
         }
+    }
+
+    /// The voters, if a VotersRecord was read since the last call.
+    pub fn take_new_voters(&mut self) -> Option<VoterSet> {
+        self.new_voters.take()
+    }
+
+    /// Notes the VotersRecord of a committed control batch, if it has one.
+    fn read_voters(&mut self, batch: &BatchView<'_>) -> Result<(), ObserverFault> {
+        let unreadable = |error| ObserverFault::Batch { base_offset: batch.header.base_offset, error };
+        for record in batch.records().map_err(unreadable)? {
+            let record = record.map_err(unreadable)?;
+            if record.key.and_then(ControlKey::parse).is_none_or(|key| key.control_type != ControlType::KRaftVoters) {
+                continue;
+            }
+            let record_offset = record.record_offset;
+            let mut value = Decoder::new(Bytes::copy_from_slice(record.value.unwrap_or_default()));
+            let voters =
+                VotersRecord::decode(0, &mut value).map_err(|error| ObserverFault::Record { record_offset, error })?;
+            let voters = VoterSet::from_record(&voters, self.listener_name.as_deref());
+            self.new_voters = Some(voters.ok_or(ObserverFault::Voters(record_offset))?);
+            self.owes_kraft_version = true;
+        }
+        Ok(())
+    }
+
+    /// A record that exists only in this broker's image, so that ApiVersions reports the level as Kafka's brokers do.
+    fn take_kraft_version(&mut self) -> Option<Record> {
+        let record =
+            || FeatureLevelRecord { name: KRAFT_VERSION_FEATURE.to_owned(), feature_level: DYNAMIC_KRAFT_VERSION };
+        std::mem::take(&mut self.owes_kraft_version).then(|| MetadataRecord::from(record()).into())
     }
 
     /// The leader and epoch it follows.
@@ -282,7 +333,7 @@ impl Observer {
         while self.uncommitted.front().is_some_and(|batch| batch.last_offset < self.high_watermark) {
             let Uncommitted { base_offset, leader_epoch, bytes, .. } =
                 self.uncommitted.pop_front().expect("a front was just seen");
-            let committed = committed_batch(&bytes).map_err(|fault| match fault {
+            let committed = self.committed_batch(&bytes).map_err(|fault| match fault {
                 ObserverFault::Batch { error, .. } => ObserverFault::Batch { base_offset, error },
                 other => other,
             })?;
@@ -297,11 +348,33 @@ impl Observer {
                 events.push(SourceEvent::Records { stamp, records: complete.records });
             }
         }
+        if !self.transactions.is_in_transaction()
+            && let Some(record) = self.take_kraft_version()
+        {
+            events.push(SourceEvent::Records { stamp: self.delivered, records: vec![record] });
+        }
         let is_caught_up = self.high_watermark >= 0 && self.delivered.metadata_offset + 1 >= self.high_watermark;
         if is_caught_up && !self.transactions.is_in_transaction() {
             events.push(SourceEvent::CaughtUp { stamp: self.delivered });
         }
         Ok(events)
+    }
+
+    /// One batch of the metadata log as the transaction buffer takes it; control batches have no records.
+    fn committed_batch(&mut self, bytes: &Bytes) -> Result<CommittedBatch, ObserverFault> {
+        let batch = BatchIter::new(bytes).next().expect("a batch was cut out of the answer whole");
+        let batch = batch.map_err(|error| ObserverFault::Batch { base_offset: -1, error })?;
+        let mut records = Vec::new();
+        match batch.header.is_control() {
+            true => self.read_voters(&batch)?,
+            false => records = batch_records(bytes, &batch)?,
+        }
+        Ok(CommittedBatch {
+            base_offset: batch.header.base_offset,
+            last_offset: batch.header.last_offset(),
+            leader_epoch: batch.header.partition_leader_epoch,
+            records,
+        })
     }
 
     /// Takes a whole snapshot in and continues behind it.
@@ -312,10 +385,12 @@ impl Observer {
         for batch in BatchIter::new(file) {
             let batch = batch.map_err(damaged)?;
             batch.validate_crc().map_err(damaged)?;
-            if !batch.header.is_control() {
-                records.extend(batch_records(file, &batch)?);
+            match batch.header.is_control() {
+                true => self.read_voters(&batch)?,
+                false => records.extend(batch_records(file, &batch)?),
             }
         }
+        records.extend(self.take_kraft_version());
         self.uncommitted.clear();
         self.transactions = TransactionBuffer::new(end_offset);
         self.fetch_offset = end_offset;
@@ -347,19 +422,6 @@ pub fn records_in(bytes: &Bytes) -> Result<Vec<Record>, ObserverFault> {
     Ok(records)
 }
 
-/// One batch of the metadata log as the transaction buffer takes it; control batches have no records.
-fn committed_batch(bytes: &Bytes) -> Result<CommittedBatch, ObserverFault> {
-    let batch = BatchIter::new(bytes).next().expect("a batch was cut out of the answer whole");
-    let batch = batch.map_err(|error| ObserverFault::Batch { base_offset: -1, error })?;
-    let records = if batch.header.is_control() { Vec::new() } else { batch_records(bytes, &batch)? };
-    Ok(CommittedBatch {
-        base_offset: batch.header.base_offset,
-        last_offset: batch.header.last_offset(),
-        leader_epoch: batch.header.partition_leader_epoch,
-        records,
-    })
-}
-
 fn batch_records(bytes: &Bytes, batch: &BatchView<'_>) -> Result<Vec<Record>, ObserverFault> {
     let base_offset = batch.header.base_offset;
     let mut records = Vec::with_capacity(batch.header.records_count.clamp(0, 10_000) as usize);
@@ -388,7 +450,7 @@ mod tests {
             let topic = FetchableTopicResponse { partitions: vec![partition], ..Default::default() };
             FetchResponse { responses: vec![topic].into(), ..Default::default() }
         };
-        let mut observer = Observer::new(1, "c".to_owned(), Uuid::ZERO);
+        let mut observer = Observer::new(1, "c".to_owned(), Uuid::ZERO, None);
         let mut step = |response| observer.on_fetch(response).unwrap();
         assert!(matches!(step(answer(3000, 12, ErrorCode::NONE)), Step::FollowLeader));
         let other = step(answer(3000, 2, ErrorCode::UNKNOWN_LEADER_EPOCH));

@@ -40,6 +40,7 @@ use crate::{
     metadata_publisher::Publisher,
     metadata_source::{
         MetadataSource,
+        controllers::Controllers,
         log::{LogSource, ObserverConfig},
     },
     services::Broker,
@@ -83,18 +84,19 @@ pub(super) async fn start(
     common: &Common,
 ) -> Result<RunningBroker, StartupError> {
     let logs = open_logs(config, common).await?;
+    let controllers = Controllers::of(config);
     let source = LogSource::start(ObserverConfig {
         node_id: config.node_id,
         cluster_id: cluster_id.to_owned(),
         directory_id: directory_id(config)?,
-        voters: config.controller_quorum_voters.clone(),
+        voters: controllers.clone(),
         connector: common.security.to_controllers.clone(),
     });
     let link = Arc::new(LinkCell::new(Linked {
         link: Arc::new(KRaftLink::start(
             config.node_id,
             cluster_id.to_owned(),
-            config.controller_quorum_voters.clone(),
+            controllers,
             source.leader(),
             common.security.to_controllers.clone(),
             settings::millis(config.broker_session_timeout_ms),

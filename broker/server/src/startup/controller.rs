@@ -1,26 +1,18 @@
 //! The controller role: the Raft node, the controller runtime on it, and the controller listener.
 
-use std::{collections::BTreeMap, sync::Arc, time::Duration};
+use std::{sync::Arc, time::Duration};
 
-use async_trait::async_trait;
-use bytes::Bytes;
 use kedge_config::{ConfigError, KafkaConfig};
 use kedge_controller::Settings;
 use kedge_controller_shell::{
     api::{self as controller_api, quorum::Quorum},
     runtime::{self as controller_runtime, ControllerConfig, ControllerHandle},
 };
-use kedge_metadata_state::BrokerId;
-use kedge_metadata_store::{
-    FetchAsk, FetchState, FetchVerdict, OffsetAndEpoch, QuorumDescription,
-    handover::{VoterRequest, VoterResponse},
-};
 use kedge_net::{context::Operation, listener::RunningListener, rights::RAFT_RPC_API};
-use kedge_protocol::{ErrorCode, Uuid};
-use kedge_raft::{MetadataLog, RaftNode, RaftNodeConfig, Retention, Timeouts};
+use kedge_raft::{RaftNode, RaftNodeConfig, Retention, Timeouts};
 use kedge_zookeeper::security_reader::SecurityReader;
 use tokio::task::JoinHandle;
-use tracing::{info, warn};
+use tracing::info;
 
 use super::{
     Common, StartupError,
@@ -29,7 +21,9 @@ use super::{
     migration_commits::MigrationCommits,
     node_keys::files,
     raft_connections::{RaftConnections, handle_raft_rpc},
+    raft_quorum::RaftQuorum,
     registration, serve,
+    voters::{self, Voters},
 };
 use crate::{
     api::{describe_configs, features},
@@ -55,6 +49,8 @@ pub(super) async fn start(
     let listener = settings::controller_listener(config).ok_or_else(|| {
         ConfigError::new("controller.listener.names", "the first name in this list is not defined in listeners")
     })?;
+    voters::check_format(config)?;
+    let directory_id = directory_id(config)?;
     let socket = bind(listener, config, common).await?;
     let transport = Arc::new(RaftConnections::new(
         common.security.to_controllers.clone(),
@@ -63,9 +59,13 @@ pub(super) async fn start(
         &config.controller_quorum_voters,
     ));
     let raft_clock = common.clock.clone();
-    let raft_config =
-        RaftNodeConfig { write_thread: common.environment.raft_write_thread, ..raft_config(config, cluster_id) };
+    let raft_config = RaftNodeConfig {
+        write_thread: common.environment.raft_write_thread,
+        directory_id,
+        ..raft_config(config, cluster_id)
+    };
     let raft = RaftNode::start(raft_config, transport, Arc::new(move || raft_clock.now_ms())).await?;
+    let voters = Voters::new(config, raft.clone());
     let mut tasks = follow_security(config, common, &raft);
     let commits = Arc::new(MigrationCommits::new(config, common));
     let bootstrap = Bootstrap::read(&config.metadata_log_dir)?;
@@ -94,10 +94,10 @@ pub(super) async fn start(
         raft: raft.clone(),
         log: raft.metadata_log().clone(),
         cluster_id: cluster_id.to_owned(),
-        listener_name: listener.name.clone(),
-        voters: config.controller_quorum_voters.clone(),
-        own: (config.node_id, directory_id(config)?),
+        voters: voters.clone(),
+        own: (config.node_id, directory_id),
     });
+    tasks.push(tokio::spawn(voters.clone().keep_recorded(handle.clone())));
     let mut apis = controller_api::controller_apis(&handle, &quorum);
     let log = raft.metadata_log().clone();
     describe_configs::serve_on_controller(&mut apis, config.clone(), cluster_id, move || log.image());
@@ -113,7 +113,7 @@ pub(super) async fn start(
         files: files(config, &common.zookeeper),
         nodes,
         started_ms: common.clock.now_ms(),
-        voters: config.controller_quorum_voters.clone(),
+        voters: voters.clone(),
         listener_name: listener.name.clone(),
         raft: raft.clone(),
         migration,
@@ -128,15 +128,17 @@ pub(super) async fn start(
     let (log, is_migration_ready) = (raft.metadata_log().clone(), migration::is_enabled(config));
     apis.report_features(Box::new(move |response| {
         features::fill(response, &log.image(), log.high_watermark() - 1);
+        features::add_kraft_version(response, quorum.kraft_version());
         response.zk_migration_ready = is_migration_ready;
     }));
     let own = registration::own(config, listener, (common.environment.new_id)());
-    tasks.extend(crash_detectors::of_voter(config, common, &raft, &handle));
+    tasks.extend(crash_detectors::of_voter(config, common, &raft, &voters, &handle));
     let listener = serve(socket, listener, apis, config, common)?;
     tokio::spawn(registration::keep_registered(
         config.clone(),
         common.security.to_controllers.clone(),
         raft.clone(),
+        voters,
         own,
     ));
     info!(node_id = config.node_id, address = %listener.local_address, "[ControllerServer id={}] started", config.node_id);
@@ -165,6 +167,8 @@ fn raft_config(config: &KafkaConfig, cluster_id: &str) -> RaftNodeConfig {
         &config.metadata_log_dir,
         cluster_id,
     );
+    raft_config.bootstrap_servers.clone_from(&config.controller_quorum_bootstrap_servers);
+    raft_config.endpoint = voters::own_endpoint(config);
     raft_config.snapshot_interval_bytes = config.metadata_log_max_record_bytes_between_snapshots.unsigned_abs();
     raft_config.snapshot_interval_ms = config.metadata_log_max_snapshot_interval_ms;
     raft_config.retention = Retention {
@@ -177,85 +181,4 @@ fn raft_config(config: &KafkaConfig, cluster_id: &str) -> RaftNodeConfig {
         settings::millis(config.controller_quorum_fetch_timeout_ms),
     );
     raft_config
-}
-
-/// The Raft node behind the handlers' view of it.
-struct RaftQuorum {
-    raft: RaftNode,
-    log: MetadataLog,
-    cluster_id: String,
-    listener_name: String,
-    voters: BTreeMap<BrokerId, String>,
-    own: (BrokerId, Uuid),
-}
-
-impl std::fmt::Debug for RaftQuorum {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.debug_struct("RaftQuorum").field("voters", &self.voters).finish_non_exhaustive()
-    }
-}
-
-#[async_trait]
-impl Quorum for RaftQuorum {
-    fn fetch(&self, replica_id: BrokerId, ask: FetchAsk, max_bytes: usize) -> (FetchVerdict, Bytes, FetchState) {
-        let (verdict, state) = self.log.fetch_verdict(ask);
-        if verdict != FetchVerdict::Records {
-            return (verdict, Bytes::new(), state);
-        }
-        if replica_id >= 0 {
-            self.log.on_observer_fetch(replica_id, ask.fetch_offset);
-        }
-        match self.log.read(ask.fetch_offset, max_bytes) {
-            Ok(records) => (verdict, records, state),
-            Err(error) => {
-                warn!(%error, ask.fetch_offset, "the metadata log cannot be read");
-                (FetchVerdict::Error(ErrorCode::UNKNOWN_SERVER_ERROR), Bytes::new(), state)
-            }
-        }
-    }
-
-    async fn wait_beyond(&self, offset: i64, time_limit: Duration) {
-        self.log.wait_for_growth(offset, time_limit).await;
-    }
-
-    fn read_snapshot(
-        &self,
-        current_leader_epoch: i32,
-        snapshot_id: OffsetAndEpoch,
-        position: i64,
-        max_bytes: usize,
-    ) -> (Result<(u64, Bytes), ErrorCode>, FetchState) {
-        match self.log.read_snapshot(current_leader_epoch, snapshot_id, position, max_bytes) {
-            Ok((piece, state)) => (piece.map(|chunk| (chunk.size_bytes, chunk.bytes)), state),
-            Err(error) => {
-                warn!(%error, ?snapshot_id, "a metadata snapshot cannot be read");
-                (Err(ErrorCode::SNAPSHOT_NOT_FOUND), self.log.fetch_state())
-            }
-        }
-    }
-
-    async fn answer_voter(&self, request: VoterRequest) -> VoterResponse {
-        self.raft.answer_voter(request).await
-    }
-
-    fn describe(&self) -> QuorumDescription {
-        let mut described = self.log.describe_quorum();
-        let (own_id, own_directory) = self.own;
-        let own = described.voters.iter_mut().chain(&mut described.observers).filter(|it| it.replica_id == own_id);
-        own.for_each(|replica| replica.directory_id = own_directory);
-        described
-    }
-
-    fn endpoint(&self, node_id: BrokerId) -> Option<(String, String, u16)> {
-        let (host, port) = self.voters.get(&node_id)?.rsplit_once(':')?;
-        Some((self.listener_name.clone(), host.to_owned(), port.parse().ok()?))
-    }
-
-    fn voters(&self) -> Vec<BrokerId> {
-        self.voters.keys().copied().collect()
-    }
-
-    fn cluster_id(&self) -> &str {
-        &self.cluster_id
-    }
 }

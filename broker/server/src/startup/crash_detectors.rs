@@ -18,7 +18,7 @@ use tokio::{
 };
 use tracing::debug;
 
-use super::Common;
+use super::{Common, voters::Voters};
 use crate::settings;
 
 /// A voter watches the other voters and the brokers, whether it leads or not: it may be next.
@@ -26,22 +26,22 @@ pub(super) fn of_voter(
     config: &Arc<KafkaConfig>,
     common: &Common,
     raft: &RaftNode,
+    quorum: &Voters,
     controller: &ControllerHandle,
 ) -> Vec<JoinHandle<()>> {
     if !config.kedge_fast_failover_enable {
         return Vec::new();
     }
     let timeout = settings::millis(config.broker_session_timeout_ms);
-    let mut voters = config.controller_quorum_voters.clone();
-    voters.remove(&config.node_id);
+    let quorum = quorum.clone();
     let (config, log, stopping) = (config.clone(), raft.metadata_log().clone(), raft.clone());
     let (raft, controller) = (raft.clone(), controller.clone());
-    let (voters, brokers) = (Sender::new(voters), Sender::default());
+    let (voters, brokers) = (Sender::default(), Sender::default());
     let (watched_voters, watched_brokers) = (voters.subscribe(), brokers.subscribe());
     let follow = async move {
-        let _voters = voters;
         loop {
             let seen = log.high_watermark();
+            tell(&voters, quorum.addresses().into_iter().filter(|(id, _)| *id != config.node_id).collect());
             tell(&brokers, other_brokers(&log.image(), config.node_id, &config.inter_broker_listener_name));
             log.wait_for_growth(seen, timeout).await;
             if stopping.stopped().is_some() {

@@ -48,8 +48,11 @@ pub(super) fn cluster_facts(node: &ControllerNodeApi) -> NodeReply {
         return NodeReply::NotActive { leader: status.leader };
     }
     let image = node.raft.metadata_log().image();
-    let facts = || ClusterFacts::of(&image, node.cluster_id.clone(), node.listener_name.clone(), node.voters.clone());
-    NodeReply::HandoverCluster(may_block(facts))
+    let facts =
+        || ClusterFacts::of(&image, node.cluster_id.clone(), node.listener_name.clone(), node.voters.addresses());
+    let mut facts = may_block(facts);
+    facts.problems.extend(node.voters.dynamic_quorum_problem().as_ref().map(Into::into));
+    NodeReply::HandoverCluster(facts)
 }
 
 /// A controller registers when it has started and loaded the metadata, so each of these can become active at once.
@@ -60,13 +63,15 @@ fn apache_4_controllers(image: &Image) -> BTreeSet<BrokerId> {
 
 pub(super) fn voter_facts(node: &ControllerNodeApi) -> NodeReply {
     let image = node.raft.metadata_log().image();
+    let mut blocking_problems = may_block(|| blocking_problems(&image));
+    blocking_problems.extend(node.voters.dynamic_quorum_problem().as_ref().map(Into::into));
     NodeReply::HandoverVoter(VoterFacts {
         node_id: node.node_id,
         cluster_id: node.cluster_id.clone(),
-        voters: node.voters.clone(),
+        voters: node.voters.addresses(),
         status: node.raft.status(),
         apache_4_controllers: apache_4_controllers(&image),
-        blocking_problems: may_block(|| blocking_problems(&image)),
+        blocking_problems,
     })
 }
 

@@ -47,6 +47,7 @@ use super::{
     announcements::{self, Announcements},
     description, handover,
     migration_commits::MigrationCommits,
+    voters::Voters,
 };
 use crate::{metadata_source::observer::records_in, metrics::MigrationView};
 
@@ -87,7 +88,7 @@ pub(super) fn start(
         quorum: Arc::new(RaftQuorumPort {
             handle: handle.clone(),
             raft: raft.clone(),
-            voters: config.controller_quorum_voters.clone(),
+            voters: Voters::new(config, raft.clone()),
         }),
         mirror: Arc::new(ZooKeeperMirror::knowing(Arc::new(tree), log_since(raft))),
         fleet: nodes.clone(),
@@ -136,7 +137,7 @@ fn log_since(raft: &RaftNode) -> LogSince {
 struct RaftQuorumPort {
     handle: ControllerHandle,
     raft: RaftNode,
-    voters: BTreeMap<BrokerId, String>,
+    voters: Voters,
 }
 
 #[async_trait]
@@ -166,7 +167,7 @@ impl QuorumPort for RaftQuorumPort {
     }
 
     fn voters(&self) -> BTreeMap<BrokerId, String> {
-        self.voters.clone()
+        self.voters.addresses()
     }
 
     fn silent_voters(&self) -> BTreeSet<BrokerId> {
@@ -432,7 +433,7 @@ pub(super) struct ControllerNodeApi {
     pub(super) started_ms: TimestampMs,
     /// The name of the controller listener.
     pub(super) listener_name: String,
-    pub(super) voters: BTreeMap<BrokerId, String>,
+    pub(super) voters: Voters,
     pub(super) raft: RaftNode,
     pub(super) migration: Option<MigrationHandle>,
     pub(super) balance: BalanceHandle,
@@ -440,10 +441,15 @@ pub(super) struct ControllerNodeApi {
 
 impl ControllerNodeApi {
     pub(super) async fn answer(&self, request: NodeRequest) -> NodeReply {
+        if let NodeRequest::Order { .. } | NodeRequest::HandoverOrder { .. } = request
+            && let Some(problem) = self.voters.dynamic_quorum_problem()
+        {
+            return NodeReply::refused(&problem);
+        }
         match (&self.migration, request) {
             (_, NodeRequest::Describe) => NodeReply::Described(Box::new(self.describe())),
             (_, NodeRequest::Try(asked)) => {
-                NodeReply::Tried { closed: self.nodes.try_ways(&asked, &self.voters).await }
+                NodeReply::Tried { closed: self.nodes.try_ways(&asked, &self.voters.addresses()).await }
             }
             (_, NodeRequest::Announce { cluster_id, broker_id, addresses }) => {
                 let image = self.raft.metadata_log().image();
@@ -497,7 +503,7 @@ impl ControllerNodeApi {
         let node = IdleNode {
             cluster_id: self.cluster_id.clone(),
             node_id: self.node_id,
-            leader: leader.leader_id.and_then(|id| Some((id, self.voters.get(&id)?.clone()))),
+            leader: leader.leader_id.and_then(|id| Some((id, self.voters.addresses().remove(&id)?))),
             kraft_epoch: leader.leader_epoch,
             log_end_offset: log.high_watermark(),
             started_ms: self.started_ms,

@@ -15,10 +15,12 @@ mod migration_commits;
 mod new_metadata_log;
 mod node_keys;
 mod raft_connections;
+mod raft_quorum;
 mod registration;
 mod renewal;
 mod security;
 mod threads;
+mod voters;
 mod zookeeper;
 
 use std::{
@@ -51,6 +53,7 @@ use tracing::{error, info, warn};
 pub use self::environment::Environment;
 pub(crate) use self::renewal::certificate_problems;
 pub use self::threads::{ControllerThreads, Threads};
+pub(crate) use self::voters::own_endpoint;
 use self::{
     authorizer::RoleAuthorizer, broker::RunningBroker, controller::RunningController, node_keys::ZooKeeperKeys,
     renewal::Certificates, security::Security,

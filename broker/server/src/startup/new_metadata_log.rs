@@ -22,7 +22,7 @@ use kedge_replica::link::LinkError;
 use tokio::time::{sleep, timeout};
 use tracing::{debug, warn};
 
-use super::{StartupError, meta_properties};
+use super::{StartupError, meta_properties, voters};
 use crate::{lifecycle::Lifecycle, settings};
 
 const METADATA_LOG: &str = "__cluster_metadata-0";
@@ -53,7 +53,8 @@ pub(super) async fn check(config: &KafkaConfig, to_controllers: &SharedConnector
         // Apache Kafka wrote it, and it is taken over.
         return Ok(());
     }
-    if config.controller_quorum_voters.len() > 1 {
+    let is_standalone = voters::initial(config)?.is_some_and(|voters| voters.iter().len() == 1);
+    if config.other_controller_addresses().next().is_some() && !is_standalone {
         warn!("[Storage] {partition} exists but the metadata log does not: waiting for a voter that has the log");
         let limit = settings::millis(config.initial_broker_registration_timeout_ms);
         if timeout(limit, wait_for_voter_with_metadata(config, to_controllers)).await.is_ok() {
@@ -135,11 +136,11 @@ fn has_records(metadata_log: &Path) -> Result<bool, LogError> {
 
 async fn wait_for_voter_with_metadata(config: &KafkaConfig, connector: &SharedConnector) {
     loop {
-        for (voter_id, address) in config.controller_quorum_voters.iter().filter(|(id, _)| **id != config.node_id) {
+        for address in config.other_controller_addresses() {
             match has_metadata(connector, address).await {
                 Ok(true) => return,
-                Ok(false) => debug!(voter_id, "the voter has no metadata"),
-                Err(error) => debug!(voter_id, %error, "the voter does not answer"),
+                Ok(false) => debug!(address, "the voter has no metadata"),
+                Err(error) => debug!(address, %error, "the voter does not answer"),
             }
         }
         sleep(RETRY_INTERVAL).await;

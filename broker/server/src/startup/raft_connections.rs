@@ -12,7 +12,7 @@ use kedge_net::{
     connector::SharedConnector,
     rights::RAFT_RPC_API,
 };
-use kedge_raft::{KafkaRequest, KafkaResponse, RaftNode, RaftRpc, RaftTransport, TransportError};
+use kedge_raft::{KafkaRequest, KafkaResponse, Peer, RaftNode, RaftRpc, RaftTransport, TransportError};
 
 use self::kafka_requests::Sender;
 
@@ -23,6 +23,7 @@ pub(super) async fn handle_raft_rpc(node: RaftNode, body: Bytes) -> Result<Bytes
         Some(1) => RaftRpc::Vote,
         Some(2) => RaftRpc::Snapshot,
         Some(3) => RaftRpc::Handover,
+        Some(4) => RaftRpc::Reconfiguration,
         kind => return Err(format!("Raft RPC of unknown kind {kind:?}")),
     };
     Ok(node.handle_rpc(rpc, body.slice(1..)).await)
@@ -42,7 +43,7 @@ pub(super) struct RaftConnections {
     voters: BTreeMap<BrokerId, String>,
     /// A call takes its connection out. One that is dropped half-way then leaves no connection whose next response is another call's,
     /// and no call waits for one that hangs.
-    idle: Mutex<BTreeMap<(BrokerId, Purpose), NodeConnection>>,
+    idle: Mutex<BTreeMap<(Peer, Purpose), NodeConnection>>,
 }
 
 fn failed(target: BrokerId, timeout: Duration) -> impl Fn(ClientError) -> TransportError {
@@ -63,27 +64,22 @@ impl RaftConnections {
         RaftConnections { connector, sender, voters: voters.clone(), idle: Mutex::default() }
     }
 
-    async fn take(
-        &self,
-        target: BrokerId,
-        purpose: Purpose,
-        timeout: Duration,
-    ) -> Result<NodeConnection, TransportError> {
-        let kept = self.idle.lock().expect("no panic while locked").remove(&(target, purpose));
+    async fn take(&self, peer: &Peer, purpose: Purpose, timeout: Duration) -> Result<NodeConnection, TransportError> {
+        let kept = self.idle.lock().expect("no panic while locked").remove(&(peer.clone(), purpose));
         if let Some(connection) = kept {
             return Ok(connection);
         }
-        let unreachable = |problem: String| TransportError::Unreachable { target, problem };
-        let address =
-            self.voters.get(&target).ok_or_else(|| unreachable("not in controller.quorum.voters".to_owned()))?;
+        let unreachable = |problem: String| TransportError::Unreachable { target: peer.node_id, problem };
+        let address = peer.address.as_ref().or_else(|| self.voters.get(&peer.node_id));
+        let address = address.ok_or_else(|| unreachable("not in controller.quorum.voters".to_owned()))?;
         let client_id = format!("raft-{}", self.sender.node_id);
         NodeConnection::connect(&self.connector, address, &client_id, timeout)
             .await
             .map_err(|error| unreachable(error.to_string()))
     }
 
-    fn keep(&self, target: BrokerId, purpose: Purpose, connection: NodeConnection) {
-        self.idle.lock().expect("no panic while locked").insert((target, purpose), connection);
+    fn keep(&self, peer: &Peer, purpose: Purpose, connection: NodeConnection) {
+        self.idle.lock().expect("no panic while locked").insert((peer.clone(), purpose), connection);
     }
 }
 
@@ -91,15 +87,16 @@ impl RaftConnections {
 impl RaftTransport for RaftConnections {
     async fn call(
         &self,
-        target: i32,
+        peer: &Peer,
         rpc: RaftRpc,
         request: Bytes,
         timeout: Duration,
     ) -> Result<Bytes, TransportError> {
+        let target = peer.node_id;
         let purpose = Purpose::Kedge(rpc);
-        let mut connection = self.take(target, purpose, timeout).await?;
+        let mut connection = self.take(peer, purpose, timeout).await?;
         if connection.is_apache_voter(timeout).await.map_err(failed(target, timeout))? {
-            self.keep(target, purpose, connection);
+            self.keep(peer, purpose, connection);
             return Err(TransportError::ApacheKafka { target });
         }
         let mut body = BytesMut::with_capacity(1 + request.len());
@@ -108,11 +105,12 @@ impl RaftTransport for RaftConnections {
             RaftRpc::Vote => 1,
             RaftRpc::Snapshot => 2,
             RaftRpc::Handover => 3,
+            RaftRpc::Reconfiguration => 4,
         });
         body.extend_from_slice(&request);
         let mut answer =
             connection.exchange(RAFT_RPC_API, 0, body.freeze(), timeout).await.map_err(failed(target, timeout))?;
-        self.keep(target, purpose, connection);
+        self.keep(peer, purpose, connection);
         Ok(answer.take_rest())
     }
 
@@ -122,9 +120,10 @@ impl RaftTransport for RaftConnections {
         request: KafkaRequest,
         timeout: Duration,
     ) -> Result<KafkaResponse, TransportError> {
-        let mut connection = self.take(target, Purpose::Kafka, timeout).await?;
+        let peer = Peer::static_voter(target);
+        let mut connection = self.take(&peer, Purpose::Kafka, timeout).await?;
         let response = self.sender.send(&mut connection, request, timeout).await.map_err(failed(target, timeout))?;
-        self.keep(target, Purpose::Kafka, connection);
+        self.keep(&peer, Purpose::Kafka, connection);
         Ok(response)
     }
 }
@@ -163,7 +162,8 @@ mod tests {
         let transport = RaftConnections::new(network.connector([10, 0, 0, 1].into()), 1, "cluster", &voters);
         for (lists_vote, is_kedge) in [(false, true), (true, true), (true, true), (true, false), (true, true)] {
             let voter = start_voter(&network, lists_vote, is_kedge);
-            let answer = transport.call(2, RaftRpc::Vote, Bytes::from_static(b"ask"), TIMEOUT).await;
+            let answer =
+                transport.call(&Peer::static_voter(2), RaftRpc::Vote, Bytes::from_static(b"ask"), TIMEOUT).await;
             let expected =
                 if is_kedge { Ok(Bytes::from_static(b"yes")) } else { Err(TransportError::ApacheKafka { target: 2 }) };
             assert_eq!(answer, expected);

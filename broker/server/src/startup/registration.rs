@@ -18,6 +18,7 @@ use kedge_protocol::{
 use kedge_raft::RaftNode;
 use tracing::{debug, info};
 
+use super::voters::{Voters, own_endpoint};
 use crate::settings;
 
 /// Pause between two looks at the metadata.
@@ -27,9 +28,8 @@ const KNOWN_INTERVAL: Duration = Duration::from_secs(10);
 
 /// This process as a controller. The address is the one the other voters know it by.
 pub(super) fn own(config: &KafkaConfig, listener: &ListenerConfig, incarnation_id: Uuid) -> ControllerRegistration {
-    let address = config.controller_quorum_voters.get(&config.node_id).and_then(|address| address.rsplit_once(':'));
-    let (host, port) = match address {
-        Some((host, port)) => (host.to_owned(), port.parse().unwrap_or(listener.port)),
+    let (host, port) = match own_endpoint(config) {
+        Some(endpoint) => (endpoint.host, endpoint.port),
         None => (listener.host.clone(), listener.port),
     };
     ControllerRegistration {
@@ -51,6 +51,7 @@ pub(super) async fn keep_registered(
     config: Arc<KafkaConfig>,
     connector: SharedConnector,
     raft: RaftNode,
+    voters: Voters,
     own: ControllerRegistration,
 ) {
     let log = raft.metadata_log().clone();
@@ -61,6 +62,10 @@ pub(super) async fn keep_registered(
         if raft.stopped().is_some() {
             return;
         }
+        // The registration of a removed voter is the active controller's to keep.
+        if !raft.is_voter() {
+            continue;
+        }
         let image = log.image();
         let is_known = image.cluster.controllers.get(&own.controller_id).is_some_and(|known| **known == own);
         if is_known {
@@ -70,9 +75,9 @@ pub(super) async fn keep_registered(
             continue;
         }
         let leader = log.leader_and_epoch().leader_id;
-        let Some(address) = leader.and_then(|id| config.controller_quorum_voters.get(&id)) else { continue };
+        let Some(address) = leader.and_then(|id| voters.addresses().remove(&id)) else { continue };
         let timeout = settings::millis(config.controller_quorum_request_timeout_ms);
-        match register(&connector, address, &own, timeout).await {
+        match register(&connector, &address, &own, timeout).await {
             Ok(ErrorCode::NONE) => info!(controller_id = own.controller_id, "registered with the active controller"),
             Ok(error_code) => {
                 debug!(

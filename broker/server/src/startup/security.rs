@@ -178,10 +178,11 @@ impl Reader<'_> {
         }
         let is_own = mechanism_key == BETWEEN_BROKERS && self.config.listeners.iter().any(|own| own.name == *listener);
         let mechanism = keys::login_mechanism(&keys, mechanism_key, is_own).map_err(|error| refused(error.into()))?;
-        let voters = self.config.controller_quorum_voters.len();
+        // Without static voters, the quorum may have any size.
+        let is_only_voter = self.config.controller_quorum_voters.len() == 1;
         if mechanism_key == TO_CONTROLLERS
             && self.config.process_roles.controller
-            && voters > 1
+            && !is_only_voter
             && matches!(mechanism, Mechanism::Scram(_))
         {
             return Err(refused(format!(

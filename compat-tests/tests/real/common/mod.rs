@@ -6,6 +6,7 @@ pub mod cluster;
 pub mod conductor;
 pub mod controller_watch;
 pub mod disk;
+pub mod dynamic_quorum;
 pub mod guard;
 pub mod handover;
 pub mod large_walk;

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use kedge_metadata_state::{
     BrokerId, ErrorCode, Image, Uuid,
     image::{BrokerRegistration, Endpoint, ZkMigrationState},
-    metadata_version::METADATA_VERSION_FEATURE,
+    metadata_version::{KRAFT_VERSION_FEATURE, METADATA_VERSION_FEATURE},
 };
 
 use super::{registration_unit, unregister};
@@ -20,8 +20,6 @@ const OLDEST_METADATA_VERSION_RANGE: (i16, i16) = (1, 1);
 const FIRST_MIGRATING_LEVEL: i16 = 8;
 /// 3.9-IV0. Followers in KRaft mode then send Fetch version 17, which Apache Kafka 3.7 and 3.8 do not serve.
 const FIRST_LEVEL_OF_KAFKA_3_9: i16 = 21;
-/// The feature that Apache Kafka lists from 3.9 on.
-const KRAFT_VERSION_FEATURE: &str = "kraft.version";
 
 /// BrokerRegistration (key 62, versions 0–4).
 #[derive(Clone, Debug, PartialEq)]
@@ -196,6 +194,7 @@ fn validate_migrating_apache_broker(settings: &Settings, broker: &BrokerRegistra
         let why = "its inter.broker.protocol.version is below 3.4";
         return Err(ApiError::new(ErrorCode::UNSUPPORTED_VERSION, why));
     }
+    // Apache Kafka lists this feature from 3.9 on.
     if level >= FIRST_LEVEL_OF_KAFKA_3_9 && !broker.features.contains_key(KRAFT_VERSION_FEATURE) {
         let why = "the quorum's metadata.version is 3.9-IV0, which requires Apache Kafka 3.9";
         return Err(ApiError::new(ErrorCode::UNSUPPORTED_VERSION, why));

@@ -12,6 +12,7 @@ use kedge_metadata_state::{
 };
 
 use crate::cluster::Cluster;
+use crate::voters::static_quorum;
 
 fn resource(resource_type: ConfigResourceType, name: &str) -> ConfigResource {
     ConfigResource { resource_type, resource_name: name.to_owned() }
@@ -260,7 +261,7 @@ fn alter_group(cluster: &mut Cluster, group_id: &str, change: ConfigChange) -> R
 fn set_group_version(cluster: &mut Cluster, feature_level: i16) -> Result<(), String> {
     let upgrade_type = Some(if feature_level == 0 { UpgradeType::SafeDowngrade } else { UpgradeType::Upgrade });
     let updates = [FeatureUpdate { feature: "group.version".to_owned(), feature_level, upgrade_type }];
-    let mut decision = cluster.quietly(|context, _| update_features(context, &[0], &updates, false));
+    let mut decision = cluster.quietly(|context, _| update_features(context, &static_quorum(&[0]), &updates, false));
     decision.response.remove(0).map_err(|error| error.to_string())
 }
 

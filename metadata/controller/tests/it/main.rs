@@ -12,4 +12,5 @@ mod properties;
 mod reassignment;
 mod security;
 mod topics;
+mod voters;
 mod zookeeper;

@@ -15,6 +15,7 @@ use kedge_metadata_state::{
 };
 
 use crate::cluster::{Cluster, endpoint, uuid};
+use crate::voters::static_quorum;
 
 #[test]
 fn producer_id_blocks_never_overlap() {
@@ -150,7 +151,7 @@ fn metadata_version_moves_when_every_node_supports_it() {
     let update = |cluster: &mut Cluster, feature_level, upgrade_type| {
         let asked =
             [FeatureUpdate { feature: "metadata.version".to_owned(), feature_level, upgrade_type: Some(upgrade_type) }];
-        let decision = cluster.quietly(|context, _| update_features(context, &voters, &asked, false));
+        let decision = cluster.quietly(|context, _| update_features(context, &static_quorum(&voters), &asked, false));
         assert!(decision.response[0].is_ok() || decision.is_empty());
         let level = cluster.image.features.metadata_version.unwrap().feature_level();
         (decision.response[0].clone().map_err(|error| error.message.unwrap()), level)
@@ -188,7 +189,7 @@ fn metadata_version_moves_when_every_node_supports_it() {
         update("kraft.version", Some(Upgrade)),
         update("metadata.version", None),
     ];
-    let decision = cluster.quietly(|context, _| update_features(context, &voters, &asked, true));
+    let decision = cluster.quietly(|context, _| update_features(context, &static_quorum(&voters), &asked, true));
     assert!(decision.is_empty());
     assert_eq!(decision.response.iter().map(Result::is_ok).collect::<Vec<_>>(), [true, false, false]);
     assert_eq!(decision.response[1].as_ref().unwrap_err().error_code, ErrorCode::INVALID_UPDATE_VERSION);
@@ -208,7 +209,7 @@ fn group_version_waits_for_the_last_broker_that_lacks_it() {
     let update = |cluster: &mut Cluster, feature_level, upgrade_type| {
         let asked =
             [FeatureUpdate { feature: "group.version".to_owned(), feature_level, upgrade_type: Some(upgrade_type) }];
-        let decision = cluster.quietly(|context, _| update_features(context, &[0], &asked, false));
+        let decision = cluster.quietly(|context, _| update_features(context, &static_quorum(&[0]), &asked, false));
         decision.response[0].clone().map(|()| cluster.image.features.finalized_levels.get("group.version").copied())
     };
     let refusal = update(&mut cluster, 1, UpgradeType::Upgrade).unwrap_err().message.unwrap();

@@ -7,7 +7,7 @@ use std::{collections::BTreeMap, fs, io};
 
 use kedge_metadata_state::{Image, SidecarRecord, sidecar::MigrationPhase};
 use kedge_metadata_store::handover::Election;
-use openraft::{EmptyNode, EntryPayload, Membership};
+use openraft::{EntryPayload, Membership};
 
 use crate::{
     config::RaftNodeConfig,
@@ -20,7 +20,7 @@ use crate::{
     passive::log::{Committed, PassiveLog},
     quorum_state::{Access, QuorumState},
     snapshot::{self, Point},
-    types::{Entry, LogId, StoredMembership, Vote, epoch_of, kafka_node_id, log_id, raft_node_id, term_of},
+    types::{Entry, LogId, Member, StoredMembership, Vote, epoch_of, kafka_node_id, log_id, raft_node_id, term_of},
     wal,
 };
 
@@ -95,8 +95,8 @@ pub(crate) fn take(config: &RaftNodeConfig, known: Option<Committed>, generation
     log.repair()?;
 
     let Committed { image, point } = log.committed();
-    let voters: BTreeMap<u64, EmptyNode> =
-        config.voter_ids.iter().map(|id| (raft_node_id(*id), EmptyNode {})).collect();
+    let voters: BTreeMap<u64, Member> =
+        config.voter_ids.iter().map(|id| (raft_node_id(*id), Member::default())).collect();
     let membership = Membership::new(vec![voters.keys().copied().collect()], voters);
     let first_id = converted_id(0, 0);
     let snapshot_id = (point.end_offset > 0).then(|| converted_id(point.leader_epoch, point.end_offset));

@@ -21,6 +21,9 @@ pub enum HandoverError {
     /// The step does not apply to the voter's current mode or log.
     #[error("the voter's mode or log has changed")]
     WrongState,
+    /// Only a static quorum can be handed over.
+    #[error("the quorum is dynamic (kraft.version 1)")]
+    DynamicQuorum,
     /// Only a follower can be released.
     #[error("the voter is the leader, or follows none")]
     NotFollower,
@@ -55,6 +58,9 @@ impl OpenraftVoter {
     /// Holds metadata changes back until one of the `candidates` has fetched the whole log, and then commits the seal. Returns this
     /// leader's epoch and that successor.
     pub(crate) async fn seal(&self, candidates: &BTreeSet<i32>) -> Result<(i32, i32), HandoverError> {
+        if self.is_dynamic() {
+            return Err(HandoverError::DynamicQuorum);
+        }
         let timeouts = self.config.timeouts;
         let proposing = tokio::time::timeout(timeouts.commit, self.leadership.proposing.lock()).await;
         let _proposing = proposing.map_err(|_| HandoverError::NotLeader)?;

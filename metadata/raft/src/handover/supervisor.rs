@@ -192,6 +192,9 @@ impl Supervisor {
             return Err(HandoverError::Stopped(problem));
         }
         let mode = self.mode();
+        if mode.openraft().is_some_and(|voter| voter.is_dynamic()) {
+            return Err(HandoverError::DynamicQuorum);
+        }
         let status = mode.status();
         if !change.applies_to(&status) {
             return Err(HandoverError::WrongState);

@@ -5,13 +5,16 @@ use std::{collections::BTreeMap, fs, io, path::PathBuf, sync::Arc};
 
 use bytes::Bytes;
 use kedge_metadata_state::{
-    Dialect, Image, MetadataVersion, SidecarRecord, loader::TransactionBuffer, metadata_version::supported_features,
+    Dialect, Image, MetadataVersion, SidecarRecord,
+    loader::TransactionBuffer,
+    metadata_version::{KRAFT_VERSION_FEATURE, supported_features},
 };
 use kedge_metadata_store::OffsetAndEpoch;
 use kedge_protocol::batch::{BatchError, BatchHeader, BatchIter};
 
 use crate::{
     config::RaftNodeConfig,
+    control::require_static,
     core::{Retention, invalid, replay_batch, with_sidecar},
     crash_points::{CrashPoints, PASSIVE_APPENDED},
     derived::DerivedLog,
@@ -59,7 +62,8 @@ impl Replay {
 
     fn advance(&mut self, log: &DerivedLog, end_offset: i64) -> io::Result<()> {
         log.for_each_batch(self.transaction.next_offset()..end_offset, |_, batch| {
-            let header = replay_batch(&batch, &mut self.transaction, &mut self.image)?;
+            let (header, voters) = replay_batch(&batch, &mut self.transaction, &mut self.image)?;
+            require_static(voters).map_err(invalid)?;
             self.size_bytes += batch.len() as u64;
             if !self.transaction.is_in_transaction() {
                 let point = Point {
@@ -78,7 +82,9 @@ impl Replay {
 
 /// A level of metadata.version that is not supported already fails in the replay.
 fn check_features(image: &Image) -> io::Result<()> {
-    let supported = supported_features();
+    let mut supported = supported_features();
+    // Apache Kafka 3.9 can store this feature in a FeatureLevelRecord, and a passive voter works only in a static quorum.
+    supported.remove(KRAFT_VERSION_FEATURE);
     let is_supported = |name: &str, level: i16| supported.get(name).is_some_and(|(_, highest)| level <= *highest);
     match image.features.finalized_levels.iter().find(|(name, level)| !is_supported(name, **level)) {
         Some((name, level)) => Err(io::Error::other(format!("feature {name} at level {level} is not supported"))),

@@ -459,6 +459,6 @@ async fn voters_are_static_and_strangers_are_refused() {
     assert_eq!(
         refused.to_string(),
         "controller.quorum.voters lists {1, 2}, but this directory belongs to a quorum with the voters {1}; \
-         the set of voters cannot be changed"
+         the set of voters cannot be changed while kraft.version is 0"
     );
 }

@@ -11,3 +11,4 @@ mod lost_disk;
 mod shutdown;
 mod sidecar_and_copies;
 mod support;
+mod voters;

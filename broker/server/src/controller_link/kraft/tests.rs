@@ -76,8 +76,15 @@ async fn catching_up_ends_when_the_image_has_what_was_committed() {
     let voters = BTreeMap::from([(3000, controller.local_address.to_string())]);
     let leader = watch::Sender::new(QuorumLeader { leader_id: Some(3000), leader_epoch: 1 });
     let second = Duration::from_secs(1);
-    let link =
-        KRaftLink::start(1, "c".to_owned(), voters, leader.subscribe(), connector::plain(), 18 * second, 30 * second);
+    let link = KRaftLink::start(
+        1,
+        "c".to_owned(),
+        voters.into(),
+        leader.subscribe(),
+        connector::plain(),
+        18 * second,
+        30 * second,
+    );
     let at = |metadata_offset| Published {
         image: Arc::new(Image::empty(Dialect::kraft(MetadataVersion::LATEST))),
         stamp: SourceStamp { authority: Authority::KRaft, controller_epoch: 1, metadata_offset },

@@ -13,6 +13,7 @@ use crate::{
     controller_link::kraft::KRaftLink,
     metadata_source::{
         MetadataSource,
+        controllers::Controllers,
         log::{LogSource, NO_LEADER, ObserverConfig},
         switch::QuorumSide,
     },
@@ -30,6 +31,7 @@ pub(super) struct Arming {
 impl Arming {
     pub(super) fn quorum_side(&self, voters: BTreeMap<BrokerId, String>) -> QuorumSide {
         let leader = Arc::new(watch::Sender::new(NO_LEADER));
+        let voters = Controllers::from(voters);
         let link = KRaftLink::start(
             self.config.node_id,
             self.cluster_id.clone(),

@@ -3,13 +3,14 @@
 //!
 //! `KEDGE_HANDOVER_SEEDS=100..200` runs other seeds.
 
-use std::{collections::BTreeMap, ops::Range, time::Duration};
+use std::{collections::BTreeMap, time::Duration};
 
 use kedge_metadata_state::split_mix;
 use kedge_raft::crash_points::HANDOVER_NAMES;
 use tokio::time::{sleep, timeout};
 
 use super::mixed::{Mixed, is_passive};
+use crate::support::seeds;
 
 const STEPS: usize = 120;
 
@@ -106,18 +107,10 @@ async fn run(seed: u64) -> BTreeMap<&'static str, usize> {
     run.counts
 }
 
-fn seeds() -> Range<u64> {
-    let Ok(seeds) = std::env::var("KEDGE_HANDOVER_SEEDS") else {
-        return if std::env::var_os("KEDGE_LONG").is_some() { 0..200 } else { 0..8 };
-    };
-    let (first, end) = seeds.split_once("..").expect("a range such as 100..200");
-    first.parse().unwrap()..end.parse().unwrap()
-}
-
 #[test]
 fn no_order_of_commands_and_faults_loses_an_acknowledged_change() {
     let mut totals: BTreeMap<&str, usize> = BTreeMap::new();
-    for seed in seeds() {
+    for seed in seeds("KEDGE_HANDOVER_SEEDS") {
         eprintln!("seed {seed}");
         let runtime = tokio::runtime::Builder::new_current_thread().enable_time().start_paused(true).build().unwrap();
         for (what, count) in runtime.block_on(run(seed)) {

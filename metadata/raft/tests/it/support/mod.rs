@@ -3,6 +3,7 @@
 
 use std::{
     collections::BTreeMap,
+    ops::Range,
     path::PathBuf,
     sync::{Arc, Mutex},
     time::Duration,
@@ -203,6 +204,15 @@ pub async fn until<T>(what: &str, mut condition: impl FnMut() -> Option<T> + Sen
         assert!(tokio::time::Instant::now() < deadline, "waited in vain for {what}");
         tokio::time::sleep(Duration::from_millis(10)).await;
     }
+}
+
+/// The seeds of a simulation: those in this environment variable, or a few.
+pub fn seeds(variable: &str) -> Range<u64> {
+    let Ok(seeds) = std::env::var(variable) else {
+        return if std::env::var_os("KEDGE_LONG").is_some() { 0..200 } else { 0..8 };
+    };
+    let (first, end) = seeds.split_once("..").expect("a range such as 100..200");
+    first.parse().unwrap()..end.parse().unwrap()
 }
 
 pub fn topic_id(number: u64) -> Uuid {

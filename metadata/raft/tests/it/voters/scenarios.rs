@@ -1,0 +1,247 @@
+//! One change at a time, with one fault. The clock is simulated.
+
+use std::{sync::atomic::Ordering, time::Duration};
+
+use kedge_metadata_state::{ErrorCode, Uuid, voters::Voter};
+use kedge_metadata_store::voter_change::{VoterChange, VoterChangeError};
+use kedge_raft::HandoverError;
+use tokio::time::sleep;
+
+use super::quorum::{CHANGE_TIMEOUT, Quorum};
+use crate::support::until;
+
+const SECOND: Duration = Duration::from_secs(1);
+
+async fn follower(quorum: &Quorum) -> i32 {
+    let leader_id = quorum.leader().await.node_id();
+    quorum.voter_ids().await.into_iter().find(|id| *id != leader_id).unwrap()
+}
+
+async fn observer_ids(quorum: &Quorum) -> Vec<i32> {
+    quorum.leader().await.metadata_log().describe_quorum().observers.iter().map(|it| it.replica_id).collect()
+}
+
+fn lets_apache_kafka_start(quorum: &Quorum, id: i32) -> bool {
+    let file = quorum.node_dir(id).join("__cluster_metadata-0/quorum-state");
+    std::fs::read_to_string(file).unwrap().contains("data_version")
+}
+
+#[tokio::test(start_paused = true)]
+async fn one_voter_grows_to_five_and_shrinks_to_one_by_removing_each_leader() {
+    let mut quorum = Quorum::formatted(&[1]).await;
+    assert!(lets_apache_kafka_start(&quorum, 1));
+    for id in 2..=5 {
+        quorum.start(id).await;
+        quorum.add(id).await.unwrap();
+        assert_eq!(quorum.voter_ids().await, Vec::from_iter(1..=id));
+        assert!(!lets_apache_kafka_start(&quorum, 1) && !lets_apache_kafka_start(&quorum, id));
+        quorum.write().await;
+        // The later voters start from a snapshot.
+        quorum.compact(1).await;
+    }
+    for count in (1..5).rev() {
+        let leader_id = quorum.leader().await.node_id();
+        quorum.remove(leader_id).await.unwrap();
+        quorum.kill(leader_id).await;
+        let voter_ids = quorum.voter_ids().await;
+        assert!(voter_ids.len() == count && !voter_ids.contains(&leader_id), "{voter_ids:?}");
+        quorum.check().await;
+    }
+    let last_id = quorum.leader().await.node_id();
+    assert_eq!(quorum.remove(last_id).await.unwrap_err().error_code(), ErrorCode::VOTER_NOT_FOUND);
+    until("the stopped observers are forgotten", || lets_apache_kafka_start(&quorum, last_id).then_some(())).await;
+    quorum.kill(last_id).await;
+    quorum.start(last_id).await;
+    quorum.check().await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_static_quorum_is_upgraded_only_while_all_voters_answer() {
+    let mut quorum = Quorum::of_static_voters(&[1, 2, 3]).await;
+    quorum.start(4).await;
+    assert_eq!(quorum.add(4).await, Err(VoterChangeError::StaticQuorum));
+    let down = quorum.leader().await.node_id() % 3 + 1;
+    quorum.kill(down).await;
+    assert!(matches!(quorum.upgrade().await, Err(VoterChangeError::NotReady(_))));
+    assert_eq!(quorum.leader().await.metadata_log().recorded_voters(), None);
+
+    let static_ids = std::mem::take(&mut quorum.static_ids);
+    let refusal = quorum.try_start(down).await.unwrap_err().to_string();
+    assert!(refusal.contains("while kraft.version is 0"), "{refusal}");
+    quorum.static_ids = static_ids;
+    quorum.start(down).await;
+    quorum.upgrade().await.unwrap();
+    quorum.add(4).await.unwrap();
+    quorum.check().await;
+    assert_eq!(quorum.node(down).unwrap().release().await, Err(HandoverError::DynamicQuorum));
+    assert_eq!(quorum.leader().await.hand_over(&[down].into()).await, Err(HandoverError::DynamicQuorum));
+
+    // The old list in controller.quorum.voters no longer matters.
+    for id in 1..=4 {
+        quorum.kill(id).await;
+    }
+    for id in 2..=4 {
+        quorum.start(id).await;
+    }
+    quorum.check().await;
+    assert_eq!(quorum.voter_ids().await, [1, 2, 3, 4]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_next_leader_writes_the_record_of_a_leader_that_was_killed_before_it() {
+    for is_addition in [true, false] {
+        let mut quorum = Quorum::formatted(if is_addition { &[1, 2, 3] } else { &[1, 2, 3, 4] }).await;
+        let change = match is_addition {
+            true => VoterChange::Add(quorum.identities[&4].clone()),
+            false => quorum.removal(follower(&quorum).await).await,
+        };
+        if is_addition {
+            quorum.start(4).await;
+        }
+        let before = quorum.voters().await;
+        quorum.holds_records.store(true, Ordering::SeqCst);
+        let leader = quorum.leader().await;
+        assert_eq!(leader.change_voters(change.clone(), SECOND).await, Err(VoterChangeError::Unknown));
+        let after = leader.dynamic_voters().unwrap();
+        assert_ne!(after, before);
+        assert_eq!(quorum.voters().await, before);
+        let second = leader.change_voters(change, SECOND).await;
+        assert!(matches!(second, Err(VoterChangeError::NotReady(_))), "{second:?}");
+
+        quorum.kill(leader.node_id()).await;
+        assert_eq!(quorum.voters().await, after, "it is in the batch of the LeaderChange");
+        quorum.check().await;
+    }
+}
+
+/// Every request takes up to 8 ms, so the kills fall before, between and after the entries of the change.
+#[tokio::test(start_paused = true)]
+async fn a_leader_may_be_killed_at_any_time_during_a_removal() {
+    let mut outcomes = std::collections::BTreeSet::new();
+    // After a short time down, the leader goes on in the same term.
+    let cases = [(2, Duration::ZERO), (2, SECOND * 3), (3, Duration::ZERO), (3, SECOND * 3)];
+    for ((count, time_down), delay_ms) in
+        cases.into_iter().flat_map(|case| (0..24).step_by(3).map(move |ms| (case, ms)))
+    {
+        let mut quorum = Quorum::formatted(&[1, 2, 3][..count]).await;
+        quorum.network.disturb(8, 0);
+        let leader = quorum.leader().await;
+        let removal = leader.change_voters(quorum.removal(follower(&quorum).await).await, CHANGE_TIMEOUT);
+        let _ = tokio::time::timeout(Duration::from_millis(delay_ms), removal).await;
+        quorum.kill(leader.node_id()).await;
+        sleep(time_down).await;
+        quorum.start(leader.node_id()).await;
+        quorum.check().await;
+        outcomes.insert(count - quorum.voter_ids().await.len());
+    }
+    assert_eq!(outcomes, [0, 1].into(), "some removals were completed, and some were not");
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_voter_with_a_new_disk_counts_only_after_it_was_removed_and_added() {
+    for is_upgraded in [false, true] {
+        let mut quorum = match is_upgraded {
+            true => Quorum::of_static_voters(&[1, 2, 3]).await,
+            false => Quorum::formatted(&[1, 2, 3]).await,
+        };
+        sleep(SECOND).await;
+        quorum.upgrade().await.unwrap();
+        let lost = follower(&quorum).await;
+        let old = quorum.identities[&lost].clone();
+        quorum.kill(lost).await;
+        quorum.replace_disk(lost);
+        quorum.start(lost).await;
+        sleep(SECOND * 5).await;
+        quorum.write().await;
+        assert_eq!(quorum.node(lost).unwrap().metadata_log().high_watermark(), 0);
+        assert_eq!(quorum.add(lost).await.unwrap_err().error_code(), ErrorCode::DUPLICATE_VOTER);
+        let other = 6 - lost - quorum.leader().await.node_id();
+        assert!(matches!(quorum.remove(other).await, Err(VoterChangeError::NotReady(_))), "no majority would remain");
+
+        quorum.remove(lost).await.unwrap();
+        quorum.add(lost).await.unwrap();
+        assert_ne!(quorum.voters().await.get(lost), Some(&old));
+        let leader_id = quorum.leader().await.node_id();
+        quorum.kill(leader_id).await;
+        quorum.check().await;
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_voter_that_was_removed_while_cut_off_becomes_an_observer_despite_its_term() {
+    for wait in [Duration::ZERO, SECOND * 10] {
+        let mut quorum = Quorum::formatted(&[1, 2, 3]).await;
+        let removed = follower(&quorum).await;
+        quorum.network.isolate(removed);
+        sleep(SECOND * 10).await;
+        quorum.remove(removed).await.unwrap();
+        sleep(wait).await;
+        quorum.network.heal();
+        until("it learns of its removal", || (!quorum.node(removed).unwrap().is_voter()).then_some(())).await;
+        quorum.check().await;
+        let epoch = quorum.leader().await.established_epoch();
+        sleep(SECOND * 30).await;
+        assert_eq!(quorum.leader().await.established_epoch(), epoch);
+        assert_eq!(observer_ids(&quorum).await, [removed]);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_old_disk_of_a_replaced_voter_does_not_disturb_the_quorum() {
+    let mut quorum = Quorum::formatted(&[1, 2, 3]).await;
+    let id = follower(&quorum).await;
+    let mut old = quorum.identities[&id].clone();
+    quorum.kill(id).await;
+    quorum.remove(id).await.unwrap();
+    quorum.replace_disk(id);
+    quorum.start(id).await;
+    quorum.add(id).await.unwrap();
+    let voters = quorum.voters().await;
+    let epoch = quorum.leader().await.established_epoch();
+
+    old.endpoint.port = 9;
+    quorum.kill(id).await;
+    quorum.identities.insert(id, old);
+    quorum.start(id).await;
+    sleep(SECOND * 30).await;
+    assert_eq!(quorum.leader().await.established_epoch(), epoch);
+    assert_eq!(quorum.voters().await, voters);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_new_controller_observes_until_it_stops_and_a_moved_voter_reports_its_address() {
+    let mut quorum = Quorum::formatted(&[1, 2, 3]).await;
+    quorum.start(4).await;
+    until("it has the log", || quorum.node(4).unwrap().metadata_log().recorded_voters()).await;
+    assert_eq!(observer_ids(&quorum).await, [4]);
+    quorum.kill(4).await;
+    sleep(SECOND * 5).await;
+    assert!(observer_ids(&quorum).await.is_empty());
+
+    let moved = follower(&quorum).await;
+    quorum.kill(moved).await;
+    quorum.identities.get_mut(&moved).unwrap().endpoint.port = 9;
+    quorum.start(moved).await;
+    sleep(SECOND * 15).await;
+    assert_eq!(quorum.voters().await.get(moved), Some(&quorum.identities[&moved]));
+    quorum.check().await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_controller_is_not_added_if_it_is_down_or_another_one_or_has_its_own_quorum() {
+    let mut quorum = Quorum::formatted(&[1]).await;
+    assert!(matches!(quorum.add(2).await, Err(VoterChangeError::NotReady(_))));
+    quorum.start(2).await;
+    let leader = quorum.leader().await;
+    let real = quorum.identities[&2].clone();
+    for wrong in [Voter { directory_id: Uuid::from_u128(500), ..real.clone() }, Voter { id: 7, ..real }] {
+        let refused = leader.change_voters(VoterChange::Add(wrong), CHANGE_TIMEOUT).await;
+        assert!(matches!(refused, Err(VoterChangeError::NotReady(_))), "{refused:?}");
+    }
+    quorum.format(3, &[3]);
+    quorum.start(3).await;
+    sleep(SECOND).await;
+    let refused = leader.change_voters(VoterChange::Add(quorum.identities[&3].clone()), CHANGE_TIMEOUT).await;
+    assert!(refused.unwrap_err().to_string().contains("belongs to another quorum"));
+    assert_eq!(leader.dynamic_voters().unwrap().iter().len(), 1);
+}

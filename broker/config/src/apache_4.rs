@@ -156,7 +156,7 @@ impl Converted {
         self.set("process.roles", "broker");
         self.set("node.id", node.node_id);
         self.remove("broker.id");
-        if self.get("controller.quorum.voters").is_none() {
+        if self.get("controller.quorum.voters").or(self.get("controller.quorum.bootstrap.servers")).is_none() {
             self.set_voters(node.voters);
         }
         if self.get("controller.listener.names").is_some() {

@@ -1,4 +1,4 @@
-//! Who belongs to the quorum, according to one membership entry of the Raft log. Pure.
+//! Who belongs to the quorum, according to one membership entry of the Raft log.
 //!
 //! In a dynamic quorum, the entry has the directory ID and the endpoint of every member. A node can therefore reach a new voter as soon
 //! as it has the entry, even if the leader fails before the VotersRecord is written. A member that is not a voter is an *observer*

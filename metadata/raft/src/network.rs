@@ -111,7 +111,11 @@ impl Network {
     ) -> Result<T, String> {
         let request = rpc::json_request(&self.address(target), request);
         let answer = self.transport.call(&target.peer, RaftRpc::Reconfiguration, request, timeout).await;
-        let answer = answer.map_err(|error| error.to_string())?;
+        let answer = answer.map_err(|error| match error {
+            TransportError::Unreachable { problem, .. } => problem,
+            TransportError::TimedOut { timeout, .. } => format!("no response within {timeout:?}"),
+            TransportError::ApacheKafka { .. } => "it runs Apache Kafka".to_owned(),
+        })?;
         rpc::read_answer(answer).map(|answer| answer.body).map_err(|error| error.problem)
     }
 

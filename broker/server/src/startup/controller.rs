@@ -8,7 +8,7 @@ use kedge_controller_shell::{
     api::{self as controller_api, quorum::Quorum},
     runtime::{self as controller_runtime, ControllerConfig, ControllerHandle},
 };
-use kedge_net::{context::Operation, listener::RunningListener, rights::RAFT_RPC_API};
+use kedge_net::{context::Operation, dispatch::FeatureReport, listener::RunningListener, rights::RAFT_RPC_API};
 use kedge_raft::{RaftNode, RaftNodeConfig, Retention, Timeouts};
 use kedge_zookeeper::security_reader::SecurityReader;
 use tokio::task::JoinHandle;
@@ -125,12 +125,7 @@ pub(super) async fn start(
         let answering = asked.clone();
         async move { answering.answer(request).await }
     });
-    let (log, is_migration_ready) = (raft.metadata_log().clone(), migration::is_enabled(config));
-    apis.report_features(Box::new(move |response| {
-        features::fill(response, &log.image(), log.high_watermark() - 1);
-        features::add_kraft_version(response, quorum.kraft_version());
-        response.zk_migration_ready = is_migration_ready;
-    }));
+    apis.report_features(feature_report(config, &raft, quorum));
     let own = registration::own(config, listener, (common.environment.new_id)());
     tasks.extend(crash_detectors::of_voter(config, common, &raft, &voters, &handle));
     let listener = serve(socket, listener, apis, config, common)?;
@@ -143,6 +138,17 @@ pub(super) async fn start(
     ));
     info!(node_id = config.node_id, address = %listener.local_address, "[ControllerServer id={}] started", config.node_id);
     Ok(RunningController { raft, handle, listener, answering, tasks })
+}
+
+/// What ApiVersions says about features on the controller listener.
+fn feature_report(config: &KafkaConfig, raft: &RaftNode, quorum: Arc<dyn Quorum>) -> FeatureReport {
+    let log = raft.metadata_log().clone();
+    let is_migration_ready = migration::is_enabled(config);
+    Box::new(move |response| {
+        features::fill(response, &log.image(), log.high_watermark() - 1);
+        features::add_kraft_version(response, quorum.kraft_version());
+        response.zk_migration_ready = is_migration_ready;
+    })
 }
 
 /// Keeps the users and ACLs of the controller listener up to date.

@@ -103,7 +103,8 @@ pub(super) async fn add(
 
 pub(super) async fn remove(cluster: &Cluster<'_>, args: &RemoveArgs, out: &mut impl Write) -> Result<(), ToolError> {
     let RemoveArgs { controller_id, controller_directory_id, dry_run } = *args;
-    let removed = format!("KRaft controller {controller_id} with directory id {controller_directory_id}");
+    // Kafka's tool prints two spaces before this.
+    let removed = format!(" KRaft controller {controller_id} with directory id {controller_directory_id}");
     if dry_run {
         return Ok(writeln!(out, "DRY RUN of removing {removed}")?);
     }

@@ -125,7 +125,7 @@ impl DynamicQuorum {
         let printed = self.run(tool, target, &args).success().unwrap();
         assert_eq!(
             printed.trim(),
-            format!("Removed KRaft controller {id} with directory id {directory_id}"),
+            format!("Removed  KRaft controller {id} with directory id {directory_id}"),
             "{tool:?}"
         );
         assert!(!self.describe().voters.contains_key(&id));

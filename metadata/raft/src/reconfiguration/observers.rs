@@ -31,6 +31,8 @@ impl Reconfiguration {
         let mut unreachable_since = BTreeMap::new();
         let mut last_refusal = None;
         loop {
+            // The pause comes first, so that a member that has just started can hear its leader.
+            sleep(self.config().timeouts.heartbeat).await;
             if self.leader_epoch().is_none() {
                 unreachable_since.clear();
             } else if let Err(error) = self.forget_unreachable(&mut unreachable_since).await {
@@ -47,7 +49,6 @@ impl Reconfiguration {
                 }
                 last_refusal = refusal;
             }
-            sleep(self.config().timeouts.heartbeat).await;
         }
     }
 

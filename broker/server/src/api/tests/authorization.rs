@@ -325,6 +325,8 @@ fn administration() -> Vec<(ApiKey, Sample)> {
         one(UnregisterBrokerRequest { broker_id: 2 }),
         one(DescribeQuorumRequest::default()),
         one(UpdateFeaturesRequest::default()),
+        one(AddRaftVoterRequest::default()),
+        one(RemoveRaftVoterRequest::default()),
         one(DescribeAclsRequest::default()),
         one(CreateAclsRequest { creations: vec![Default::default()] }),
         one(DeleteAclsRequest { filters: vec![Default::default()] }),

@@ -24,7 +24,9 @@ use kedge_protocol::{
     control_records::{LeaderChangeMessage, VotersRecord},
     wire::Decoder,
 };
-use kedge_raft::{Clock, RaftNode, RaftNodeConfig, StartError, in_process::InProcessNetwork, initial_voters};
+use kedge_raft::{
+    Clock, RaftNode, RaftNodeConfig, StartError, WriteThread, in_process::InProcessNetwork, initial_voters,
+};
 use tempfile::TempDir;
 use tokio::{
     task::JoinHandle,
@@ -40,6 +42,8 @@ struct Running {
     node: RaftNode,
     term: Arc<Mutex<Option<Arc<ControllerTerm>>>>,
     runtime: JoinHandle<()>,
+    /// How much of its log is in the history.
+    noted_offset: i64,
 }
 
 pub(super) struct Quorum {
@@ -62,7 +66,7 @@ pub(super) struct Quorum {
 
 async fn run_controller(node: RaftNode, slot: Arc<Mutex<Option<Arc<ControllerTerm>>>>, holds_records: Arc<AtomicBool>) {
     let store = node.store();
-    let pause = Duration::from_millis(20);
+    let pause = Duration::from_millis(100);
     loop {
         if let Ok(term) = store.campaign(Candidate { node_id: node.node_id(), at: 1 }).await {
             // The test writes under a copy of the term.
@@ -160,12 +164,18 @@ impl Quorum {
             true => config.voter_ids.clone_from(&self.static_ids),
             false => config.bootstrap_servers = NODE_IDS.map(|port| format!("host:{port}")).into(),
         }
-        let config = RaftNodeConfig { timeouts: timeouts(), directory_id, endpoint: Some(endpoint), ..config };
+        let config = RaftNodeConfig {
+            timeouts: timeouts(),
+            write_thread: WriteThread::Caller,
+            directory_id,
+            endpoint: Some(endpoint),
+            ..config
+        };
         let node = RaftNode::start(config, self.network.transport(port), self.clock.clone()).await?;
         self.network.plug_at(port, &node);
         let term = Arc::<Mutex<_>>::default();
         let runtime = tokio::spawn(run_controller(node.clone(), term.clone(), self.holds_records.clone()));
-        self.running.insert(id, Running { node, term, runtime });
+        self.running.insert(id, Running { node, term, runtime, noted_offset: 0 });
         Ok(())
     }
 
@@ -179,6 +189,13 @@ impl Quorum {
         self.network.unplug(self.identities[&id].endpoint.port.into());
         runtime.abort();
         node.kill().await;
+    }
+
+    /// Ends the nodes, which would otherwise run on beside the next quorum of a test.
+    pub(super) async fn stop(mut self) {
+        for id in NODE_IDS {
+            self.kill(id).await;
+        }
     }
 
     pub(super) fn node(&self, id: i32) -> Option<RaftNode> {
@@ -252,8 +269,10 @@ impl Quorum {
 
     /// Checks that no two nodes have applied different batches at one offset.
     fn note_history(&mut self) {
-        for Running { node, .. } in self.running.values() {
-            for batch in BatchIter::new(&read_all(node, node.metadata_log().log_start_offset())).map(Result::unwrap) {
+        for Running { node, noted_offset, .. } in self.running.values_mut() {
+            let unread = read_all(node, node.metadata_log().log_start_offset().max(*noted_offset));
+            for batch in BatchIter::new(&unread).map(Result::unwrap) {
+                *noted_offset = batch.header.next_offset();
                 let known = self.history.entry(batch.header.base_offset).or_insert_with(|| batch.bytes.to_vec());
                 assert!(known == batch.bytes, "node {} differs at offset {}", node.node_id(), batch.header.base_offset);
             }

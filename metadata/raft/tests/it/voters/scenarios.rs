@@ -111,6 +111,7 @@ async fn the_next_leader_writes_the_record_of_a_leader_that_was_killed_before_it
         quorum.kill(leader.node_id()).await;
         assert_eq!(quorum.voters().await, after, "it is in the batch of the LeaderChange");
         quorum.check().await;
+        quorum.stop().await;
     }
 }
 
@@ -133,6 +134,7 @@ async fn a_leader_may_be_killed_at_any_time_during_a_removal() {
         quorum.start(leader.node_id()).await;
         quorum.check().await;
         outcomes.insert(count - quorum.voter_ids().await.len());
+        quorum.stop().await;
     }
     assert_eq!(outcomes, [0, 1].into(), "some removals were completed, and some were not");
 }
@@ -164,6 +166,7 @@ async fn a_voter_with_a_new_disk_counts_only_after_it_was_removed_and_added() {
         let leader_id = quorum.leader().await.node_id();
         quorum.kill(leader_id).await;
         quorum.check().await;
+        quorum.stop().await;
     }
 }
 
@@ -183,6 +186,7 @@ async fn a_voter_that_was_removed_while_cut_off_becomes_an_observer_despite_its_
         sleep(SECOND * 30).await;
         assert_eq!(quorum.leader().await.established_epoch(), epoch);
         assert_eq!(observer_ids(&quorum).await, [removed]);
+        quorum.stop().await;
     }
 }
 

@@ -11,6 +11,7 @@
 //! - [`oldest_peer_version`]: the oldest Apache Kafka version that may read the data.
 //! - [`undo`]: what the metadata says about the undo of a finalized migration.
 //! - [`loader`]: turns committed batches into complete metadata transactions.
+//! - [`voters`]: the voters of a dynamic quorum. They are in control records, and not in the image.
 //!
 //! This crate does not depend on ZooKeeper or Raft. Where the two modes behave differently, [`dialect::Dialect`] holds the difference
 //! as data.
@@ -27,6 +28,7 @@ pub mod oldest_peer_version;
 pub mod record;
 pub mod sidecar;
 pub mod undo;
+pub mod voters;
 
 pub use delta::{Delta, ReplayError, Touched};
 pub use dialect::{Authority, BrokerEpoch, Dialect};

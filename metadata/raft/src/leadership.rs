@@ -245,7 +245,7 @@ async fn end_joint_membership(leadership: &Leadership, raft: &Raft, shared: &Sha
     let Some(voter_ids) = voter_sets.iter().rfind(|set| set.contains(&leadership.node_id)) else { return false };
     tracing::info!(?voter_ids, "ending a change of the voters that the previous leader began");
     let change = ChangeMembers::ReplaceAllVoters(voter_ids.iter().copied().map(raft_node_id).collect());
-    raft.change_membership(change, true).await.is_ok()
+    raft.change_membership(change, false).await.is_ok()
 }
 
 /// Notes the term, from which a single Apache Kafka voter would count on. A voter of a larger quorum writes the form that Apache Kafka

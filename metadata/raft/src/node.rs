@@ -342,6 +342,10 @@ impl RaftNode {
         if address.cluster_id != config.cluster_id {
             return Err(format!("expected cluster ID {}, but received {}", config.cluster_id, address.cluster_id));
         }
+        // It would count towards commits, but would never be a candidate.
+        if address.directories.is_none() && config.voter_ids.is_empty() && self.dynamic_voters().is_none() {
+            return Err(format!("the quorum is static, but node {} has no controller.quorum.voters", config.node_id));
+        }
         // In a dynamic quorum, the sender may have been added in entries that this node lacks.
         let is_dynamic = address.directories.is_some() || self.is_dynamic();
         let is_for_any_node = is_dynamic && address.to == Peer::ANY_NODE;

@@ -80,6 +80,8 @@ pub(crate) struct Identity {
     pub(crate) is_newcomer: bool,
     /// The leader that it has recently heard, which may be itself.
     pub(crate) leader_id: Option<i32>,
+    /// The voters in its log. Empty if it has no log of a dynamic quorum.
+    pub(crate) voters: Vec<Voter>,
 }
 
 /// The answer to [`ReconfigurationRpc::Join`].

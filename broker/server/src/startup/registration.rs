@@ -5,8 +5,9 @@ use std::{sync::Arc, time::Duration};
 use kedge_config::{KafkaConfig, ListenerConfig};
 use kedge_metadata_state::{
     image::{ControllerRegistration, Endpoint},
-    metadata_version::supported_features,
+    metadata_version::{KRAFT_VERSION_FEATURE, supported_features},
 };
+use kedge_metadata_store::handover::VoterMode;
 use kedge_net::{
     client::{ClientError, NodeConnection},
     connector::SharedConnector,
@@ -65,6 +66,11 @@ pub(super) async fn keep_registered(
         // The registration of a removed voter is the active controller's to keep.
         if !raft.is_voter() {
             continue;
+        }
+        let mut own = own.clone();
+        // Apache Kafka 3.9 would otherwise finalize kraft.version 1 in a static quorum, and a passive voter cannot follow that.
+        if matches!(raft.status().mode, VoterMode::Passive { .. }) {
+            own.features.remove(KRAFT_VERSION_FEATURE);
         }
         let image = log.image();
         let is_known = image.cluster.controllers.get(&own.controller_id).is_some_and(|known| **known == own);

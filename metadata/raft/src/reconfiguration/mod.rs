@@ -133,7 +133,8 @@ impl Reconfiguration {
         Ok(Permit { leader_epoch, deadline, lock })
     }
 
-    /// Commits a change of the membership. A removed voter stays an observer, so that it learns of its removal.
+    /// Commits a change of the membership. A removed voter is no member afterwards, and does not get the entry that removes it. If only
+    /// it had that entry when the leader failed, it would refuse its vote to the others, and could not be a candidate itself.
     async fn commit(&self, permit: &Permit, change: ChangeMembers<u64, Member>) -> Outcome {
         if self.leader_epoch() != Some(permit.leader_epoch) {
             return Err(VoterChangeError::NotLeader);
@@ -147,7 +148,7 @@ impl Reconfiguration {
             tokio::select! {
                 biased;
                 () = this.until(|| this.leadership.metrics.borrow().current_term != term) => false,
-                changed = this.raft.change_membership(change, true) => changed.is_ok(),
+                changed = this.raft.change_membership(change, false) => changed.is_ok(),
             }
         });
         match timeout_at(permit.deadline, task).await {
@@ -177,6 +178,7 @@ impl Reconfiguration {
                 generation: self.network.generation,
                 is_newcomer: self.newcomer.holds_back(),
                 leader_id: self.heard_leader_id(),
+                voters: self.leadership.members().voters().iter().flat_map(VoterSet::iter).cloned().collect(),
             }),
             ReconfigurationRpc::Join(voter) => rpc::answered(&self.answer_join(&voter).await),
             ReconfigurationRpc::Resigned => {

@@ -14,7 +14,7 @@ use tokio::time::{Instant, sleep};
 use super::{Outcome, Permit, Reconfiguration};
 use crate::{
     network::Target,
-    rpc::{JoinAnswer, ReconfigurationRpc},
+    rpc::{Identity, JoinAnswer, ReconfigurationRpc},
     transport::Peer,
     types::raft_node_id,
 };
@@ -30,6 +30,7 @@ impl Reconfiguration {
         }
         let mut unreachable_since = BTreeMap::new();
         let mut last_refusal = None;
+        let mut endpoint_checked_in = None;
         loop {
             // The pause comes first, so that a member that has just started can hear its leader.
             sleep(self.config().timeouts.heartbeat).await;
@@ -37,6 +38,12 @@ impl Reconfiguration {
                 unreachable_since.clear();
             } else if let Err(error) = self.forget_unreachable(&mut unreachable_since).await {
                 tracing::debug!(%error, "cannot remove an unreachable observer yet");
+            }
+            if let Some(epoch) = self.leader_epoch().filter(|epoch| Some(*epoch) != endpoint_checked_in) {
+                match self.record_own_endpoint().await {
+                    Ok(()) => endpoint_checked_in = Some(epoch),
+                    Err(error) => tracing::debug!(%error, "cannot record this controller's new endpoint yet"),
+                }
             }
             if self.heard_leader_id().is_none() {
                 let refusal = self.join().await.err();
@@ -129,6 +136,27 @@ impl Reconfiguration {
         }
     }
 
+    /// Whether a controller follows another leader, or has a log with voters of which this quorum knows none. The second case includes
+    /// the real quorum's voters during an election, if this node was formatted with `--standalone` by mistake.
+    fn belongs_elsewhere(&self, identity: &Identity) -> bool {
+        let members = self.committed_members();
+        let is_shared = |voter: &Voter| members.has_voter(voter.id, voter.directory_id);
+        identity.leader_id.is_some_and(|leader_id| leader_id != self.config().node_id)
+            || !(identity.voters.is_empty() || identity.voters.iter().any(is_shared))
+    }
+
+    /// A leader does not ask to join, so it has to notice by itself that it has moved. A recorded endpoint that works stays.
+    async fn record_own_endpoint(&self) -> Outcome {
+        let config = self.config();
+        let recorded = self.committed_members().get(config.node_id).cloned();
+        let (Some(recorded), Some(endpoint)) = (recorded, config.endpoint.clone()) else { return Ok(()) };
+        if recorded.endpoint == endpoint || self.identify(&(&recorded).into()).await.is_ok() {
+            return Ok(());
+        }
+        let permit = self.begin(Instant::now() + config.timeouts.election).await?;
+        self.set_member(&permit, &Voter { endpoint, ..recorded }).await
+    }
+
     /// Makes a controller an observer, or changes the endpoint of a member. No voter with another directory may have its node ID.
     pub(super) async fn set_member(&self, permit: &Permit, member: &Voter) -> Outcome {
         let id = member.id;
@@ -140,7 +168,7 @@ impl Reconfiguration {
         }
         let is_member = known.as_ref().is_some_and(|known| known.directory_id == member.directory_id);
         // Its log could have the same terms and indexes as this one, and other contents.
-        if !is_member && identity.leader_id.is_some_and(|leader_id| leader_id != self.config().node_id) {
+        if !is_member && self.belongs_elsewhere(&identity) {
             return Err(VoterChangeError::Invalid(format!(
                 "controller {id} belongs to another quorum; a new controller must be formatted with \
                  --no-initial-controllers, and must not have controller.quorum.voters"

@@ -75,7 +75,15 @@ impl Reconfiguration {
             return Err(VoterChangeError::Invalid(format!("another controller has the leader's node ID, {id}")));
         }
         let permit = self.begin_removal(id, directory_id, deadline).await?;
-        self.commit_and_record(&permit, ChangeMembers::RemoveVoters([raft_node_id(id)].into())).await?;
+        let running = self.committed_members().get(id).filter(|_| self.reaches(id)).cloned();
+        self.commit(&permit, ChangeMembers::RemoveVoters([raft_node_id(id)].into())).await?;
+        if let Some(member) = running {
+            // As an observer, it learns of its removal before it starts an election.
+            self.commit(&permit, ChangeMembers::SetNodes([(raft_node_id(id), member.into())].into())).await?;
+        }
+        if !self.is_recorded_by(deadline).await {
+            return Err(VoterChangeError::Unknown);
+        }
         tracing::info!(id, %directory_id, "removed a voter from the quorum");
         Ok(())
     }

@@ -116,6 +116,13 @@ impl Quorum {
         quorum
     }
 
+    /// No node yet, on the network of another quorum. Its directories have other IDs.
+    pub(super) fn beside(other: &Quorum) -> Quorum {
+        let mut quorum = Quorum { network: other.network.clone(), disks_count: 500, ..Quorum::new() };
+        NODE_IDS.into_iter().for_each(|id| quorum.replace_disk(id));
+        quorum
+    }
+
     /// Formats these nodes as the initial voters, and starts them.
     pub(super) async fn formatted(ids: &[i32]) -> Quorum {
         let mut quorum = Quorum::new();

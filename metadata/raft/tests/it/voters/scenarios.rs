@@ -139,6 +139,77 @@ async fn a_leader_may_be_killed_at_any_time_during_a_removal() {
     assert_eq!(outcomes, [0, 1].into(), "some removals were completed, and some were not");
 }
 
+/// The removed voter must not be the only one with the last entry: it could neither become the leader nor grant its vote.
+#[tokio::test(start_paused = true)]
+async fn three_of_four_voters_elect_a_leader_if_the_fourth_is_lost_during_a_removal() {
+    for delay_ms in (0..150).step_by(3) {
+        let mut quorum = Quorum::formatted(&[1, 2, 3, 4]).await;
+        sleep(SECOND).await;
+        quorum.network.disturb(40, 0);
+        let leader = quorum.leader().await;
+        let removed = follower(&quorum).await;
+        let removal = leader.change_voters(quorum.removal(removed).await, CHANGE_TIMEOUT);
+        let _ = tokio::time::timeout(Duration::from_millis(delay_ms), removal).await;
+        for id in (1..=4).filter(|id| ![removed, leader.node_id()].contains(id)) {
+            quorum.network.block_listener(id);
+        }
+        sleep(Duration::from_millis(200)).await;
+        quorum.kill(leader.node_id()).await;
+        quorum.network.heal();
+        quorum.check().await;
+        quorum.stop().await;
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_controller_that_was_formatted_as_standalone_by_mistake_admits_no_voter_of_the_real_quorum() {
+    let mut quorum = Quorum::formatted(&[2, 3, 4]).await;
+    let mut stranger = Quorum::beside(&quorum);
+    stranger.format(1, &[1]);
+    stranger.start(1).await;
+    let leader = stranger.leader().await;
+    // The voters hear no leader, and ask their bootstrap servers, of which the stranger is the first.
+    let follower_id = follower(&quorum).await;
+    for id in (2..=4).filter(|id| *id != follower_id) {
+        quorum.kill(id).await;
+    }
+    sleep(SECOND * 20).await;
+    assert_eq!(leader.metadata_log().describe_quorum().observers.len(), 0);
+    for id in (2..=4).filter(|id| *id != follower_id) {
+        quorum.start(id).await;
+    }
+    quorum.check().await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_leader_records_its_own_new_address() {
+    for ids in [&[1][..], &[1, 2]] {
+        let mut quorum = Quorum::formatted(ids).await;
+        sleep(SECOND).await;
+        quorum.kill(1).await;
+        quorum.identities.get_mut(&1).unwrap().endpoint.port = 9;
+        quorum.start(1).await;
+        sleep(SECOND * 30).await;
+        assert_eq!(quorum.voters().await.get(1), Some(&quorum.identities[&1]));
+        quorum.check().await;
+        quorum.stop().await;
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_static_voter_without_the_list_of_voters_takes_no_part() {
+    let mut quorum = Quorum::of_static_voters(&[1, 2, 3]).await;
+    let lost = quorum.leader().await.node_id() % 3 + 1;
+    sleep(SECOND).await;
+    quorum.kill(lost).await;
+    quorum.replace_disk(lost);
+    quorum.static_ids.clear();
+    quorum.start(lost).await;
+    sleep(SECOND * 5).await;
+    quorum.write().await;
+    assert_eq!(quorum.node(lost).unwrap().metadata_log().high_watermark(), 0);
+}
+
 #[tokio::test(start_paused = true)]
 async fn a_voter_with_a_new_disk_counts_only_after_it_was_removed_and_added() {
     for is_upgraded in [false, true] {

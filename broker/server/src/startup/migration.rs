@@ -493,7 +493,10 @@ pub(super) struct ControllerNodeApi {
 
 impl ControllerNodeApi {
     pub(super) async fn answer(&self, request: NodeRequest) -> NodeReply {
+        // The quorum may have become dynamic while an undo was being checked. The way back to `final` must stay open.
+        let returns_to_final = matches!(request, NodeRequest::Order { order: Order::Finalize | Order::CancelUndo, .. });
         if let NodeRequest::Order { .. } | NodeRequest::HandoverOrder { .. } = request
+            && !returns_to_final
             && let Some(problem) = self.voters.dynamic_quorum_problem()
         {
             return NodeReply::refused(&problem);

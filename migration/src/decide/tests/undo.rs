@@ -17,6 +17,8 @@ use crate::{
 /// The controller epoch before the migration.
 const SEEN_BY_BROKERS: i32 = 7;
 
+type Change<'a> = &'a dyn Fn(&mut World);
+
 /// A finalized cluster whose metadata has changed since.
 fn finalized() -> World {
     let mut world = World::new();
@@ -121,7 +123,7 @@ fn a_zookeeper_that_is_not_locked_by_this_quorum_is_never_claimed() {
         kraft_metadata_offset: 999,
         kraft_metadata_epoch: 1,
     };
-    let changes: [(&dyn Fn(&mut World), &str); 4] = [
+    let changes: [(Change<'_>, &str); 4] = [
         (&|world| world.cluster_id = ClusterIdZnode::Other("x".to_owned()), "belongs to cluster x"),
         (&|world| world.controller.controller_id = None, "/controller was deleted"),
         (&|world| world.controller.kraft_controller_epoch = -1, "is the controller there"),

@@ -116,7 +116,9 @@ fn a_dead_voter_is_replaced_and_the_leader_dies_before_the_voters_record() {
     let watched = watch.stop();
 
     // New brokers read the voters from a snapshot. Apache Kafka finds the active controller only there.
-    let mut apache = config(2).format_storage(TEST_CLUSTER_ID).unwrap().start().unwrap();
+    let apache = config(2).with_logger("org.apache.kafka.raft", "INFO");
+    let mut apache = apache.format_storage(TEST_CLUSTER_ID).unwrap().start().unwrap();
+    assert!(!apache.process().log_lines(&["Loading snapshot"]).unwrap().is_empty());
     let logged = apache.process().log_lines(&["Latest set of voters", &voters[&lost_id]]).unwrap();
     assert!(!logged.is_empty(), "Apache Kafka has not read the new voter's directory ID");
     let second = Kedge::start(&site, config(3));

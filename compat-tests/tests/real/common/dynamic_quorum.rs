@@ -123,9 +123,11 @@ impl DynamicQuorum {
         let directory_id = &self.describe().voters[&id];
         let args = ["remove-controller", "--controller-id", &id.to_string(), "--controller-directory-id", directory_id];
         let printed = self.run(tool, target, &args).success().unwrap();
+        // Kedge prints what Apache Kafka 3.9 does.
+        let gap = if matches!(tool, Tool::Apache(ClassPath::Kafka4_4_0)) { " " } else { "  " };
         assert_eq!(
             printed.trim(),
-            format!("Removed  KRaft controller {id} with directory id {directory_id}"),
+            format!("Removed{gap}KRaft controller {id} with directory id {directory_id}"),
             "{tool:?}"
         );
         assert!(!self.describe().voters.contains_key(&id));

@@ -52,8 +52,10 @@ pub(super) struct Quorum {
     clock: Clock,
     /// The current disk and address of each node.
     pub(super) identities: BTreeMap<i32, Voter>,
-    /// The nodes that have `controller.quorum.voters`, which lists just them.
-    pub(super) static_ids: BTreeSet<i32>,
+    /// The voters in `controller.quorum.voters`.
+    static_ids: BTreeSet<i32>,
+    /// The nodes that have that key. The others have `controller.quorum.bootstrap.servers`.
+    pub(super) statically_configured: BTreeSet<i32>,
     running: BTreeMap<i32, Running>,
     /// While it is set, no active controller writes a VotersRecord.
     pub(super) holds_records: Arc<AtomicBool>,
@@ -105,6 +107,7 @@ impl Quorum {
             clock: Arc::new(move || began.elapsed().as_millis() as i64),
             identities: BTreeMap::new(),
             static_ids: BTreeSet::new(),
+            statically_configured: BTreeSet::new(),
             running: BTreeMap::new(),
             holds_records: Arc::default(),
             disks_count: 0,
@@ -131,6 +134,7 @@ impl Quorum {
     pub(super) async fn of_static_voters(ids: &[i32]) -> Quorum {
         let mut quorum = Quorum::new();
         quorum.static_ids.extend(ids);
+        quorum.statically_configured.extend(ids);
         for id in ids {
             quorum.start(*id).await;
         }
@@ -160,7 +164,7 @@ impl Quorum {
         let Voter { directory_id, endpoint, .. } = self.identities[&id].clone();
         let port = i32::from(endpoint.port);
         let mut config = RaftNodeConfig::new(id, [], &self.node_dir(id), "kedge-test-cluster");
-        match self.static_ids.contains(&id) {
+        match self.statically_configured.contains(&id) {
             true => config.voter_ids.clone_from(&self.static_ids),
             false => config.bootstrap_servers = NODE_IDS.map(|port| format!("host:{port}")).into(),
         }

@@ -65,10 +65,10 @@ async fn a_static_quorum_is_upgraded_only_while_all_voters_answer() {
     assert!(matches!(quorum.upgrade().await, Err(VoterChangeError::NotReady(_))));
     assert_eq!(quorum.leader().await.metadata_log().recorded_voters(), None);
 
-    let static_ids = std::mem::take(&mut quorum.static_ids);
+    quorum.statically_configured.remove(&down);
     let refusal = quorum.try_start(down).await.unwrap_err().to_string();
     assert!(refusal.contains("while kraft.version is 0"), "{refusal}");
-    quorum.static_ids = static_ids;
+    quorum.statically_configured.insert(down);
     quorum.start(down).await;
     quorum.upgrade().await.unwrap();
     quorum.add(4).await.unwrap();

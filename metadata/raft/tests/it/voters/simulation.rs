@@ -87,6 +87,8 @@ impl Run {
         let Voter { directory_id, .. } = self.quorum.identities[&id];
         self.quorum.kill(id).await;
         self.quorum.replace_disk(id);
+        // With an old list of one voter, an empty directory would begin a new static quorum, as docs/controllers.md warns.
+        self.quorum.statically_configured.remove(&id);
         self.quorum.start(id).await;
         eventually("the old directory is no voter", async || {
             let _ = self

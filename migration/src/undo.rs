@@ -15,8 +15,7 @@ use kedge_metadata_state::{
 
 use crate::{
     codes,
-    files::{self, Files},
-    node_api::NodeDescription,
+    files::{self, FileSecurity, Files},
     readiness::Problem,
     reconcile::CanHold,
     rollback,
@@ -59,11 +58,26 @@ pub(crate) fn other_broker(image: &Image, znodes: &BTreeMap<BrokerId, Vec<Endpoi
     })
 }
 
+/// What a Kedge node says of itself, as far as it matters to an undo.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct KedgeNode {
+    /// It can connect to ZooKeeper again.
+    pub supports_undo: bool,
+    /// It is a broker with `process.roles`.
+    pub is_kraft_only: bool,
+    /// `zookeeper.connect` in a controller's properties file.
+    pub zookeeper_connect: Option<String>,
+    /// The last ZooKeeper controller epoch that a broker has seen.
+    pub zk_controller_epoch: Option<i32>,
+    /// Its security settings.
+    pub files: FileSecurity,
+}
+
 /// What answers at a node's address.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum NodeAnswer {
     /// Kedge.
-    Kedge(Box<NodeDescription>),
+    Kedge(Box<KedgeNode>),
     /// Apache Kafka.
     ApacheKafka,
     /// Nothing, for this reason.
@@ -83,7 +97,7 @@ pub struct UndoFindings {
     pub rejected_metadata: Vec<String>,
 }
 
-fn descriptions(nodes: &BTreeMap<BrokerId, NodeAnswer>) -> impl Iterator<Item = (BrokerId, &NodeDescription)> {
+fn descriptions(nodes: &BTreeMap<BrokerId, NodeAnswer>) -> impl Iterator<Item = (BrokerId, &KedgeNode)> {
     nodes.iter().filter_map(|(node_id, answer)| match answer {
         NodeAnswer::Kedge(description) => Some((*node_id, &**description)),
         NodeAnswer::ApacheKafka | NodeAnswer::Silent(_) => None,
@@ -226,8 +240,8 @@ mod tests {
     use super::*;
     use crate::reconcile::tests::image;
 
-    fn kedge(change: impl FnOnce(&mut NodeDescription)) -> NodeAnswer {
-        let mut node = NodeDescription { supports_undo: true, ..NodeDescription::default() };
+    fn kedge(change: impl FnOnce(&mut KedgeNode)) -> NodeAnswer {
+        let mut node = KedgeNode { supports_undo: true, ..KedgeNode::default() };
         change(&mut node);
         NodeAnswer::Kedge(Box::new(node))
     }

@@ -6,7 +6,7 @@ use kedge_metadata_state::{BrokerId, Image};
 use kedge_metadata_store::{LoadError, Mirror};
 
 use super::{fleet, ports::Described, works::Worker};
-use crate::undo::{Destination, NodeAnswer, UndoFindings, other_broker};
+use crate::undo::{Destination, KedgeNode, NodeAnswer, UndoFindings, other_broker};
 
 impl Worker {
     pub(super) async fn undo_findings(&self, image: &Image, zookeeper_connect: &str) -> UndoFindings {
@@ -46,7 +46,13 @@ impl Worker {
 
 fn answers(described: BTreeMap<BrokerId, Described>) -> BTreeMap<BrokerId, NodeAnswer> {
     let answer = |described: Described| match described {
-        Ok(description) => NodeAnswer::Kedge(Box::new(description)),
+        Ok(node) => NodeAnswer::Kedge(Box::new(KedgeNode {
+            supports_undo: node.supports_undo,
+            is_kraft_only: node.is_kraft_only,
+            zookeeper_connect: node.zookeeper_connect,
+            zk_controller_epoch: node.zk_controller_epoch,
+            files: node.files,
+        })),
         Err(silence) if silence.apache.is_some() => NodeAnswer::ApacheKafka,
         Err(silence) => NodeAnswer::Silent(silence.why),
     };

@@ -10,11 +10,7 @@ use std::{
 use async_trait::async_trait;
 use kedge_config::KafkaConfig;
 use kedge_controller_shell::{balance::BalanceHandle, crash_points, runtime::ControllerHandle};
-use kedge_inspect::{
-    apache, brokers,
-    tree::{self, FollowedTree, Place},
-    ways,
-};
+use kedge_inspect::{apache, brokers, tree::Place, ways};
 use kedge_metadata_state::{BrokerId, Record, TimestampMs};
 use kedge_metadata_store::{ClaimError, CommitReply, Held, KRaftEpoch, RefusedRegistration, ReplicaProgress};
 use kedge_migration::{
@@ -23,30 +19,22 @@ use kedge_migration::{
     decide::{Order, Settings},
     files::{ClosedWay, FileSecurity, Files, acl_places},
     node_api::{MigrationStatus, NodeDescription, NodeReply, NodeRequest, Ways},
-    readiness::{Findings, Problem, QuorumFindings},
+    readiness::Problem,
     runtime::{
         self, IdleNode, MigrationConfig, MigrationHandle,
-        ports::{Described, FleetPort, Ports, QuorumPort, SecondReader},
+        ports::{Described, FleetPort, Ports, QuorumPort},
     },
-    verify::{TreeSummary, ZooKeeperClient},
 };
 use kedge_net::{blocking::may_block, connector::SharedConnector, node_api};
 use kedge_protocol::batch::BatchIter;
 use kedge_raft::RaftNode;
-use kedge_security::password_encoder::{PasswordEncoder, is_encoded};
 use kedge_zookeeper::{ExistingTree, mirror::LogSince, read_as_it_is, store::can_hold, znodes};
-use tokio::{
-    runtime::Handle,
-    sync::{Mutex, watch},
-    task::JoinSet,
-    time::timeout,
-};
+use tokio::{runtime::Handle, sync::watch, task::JoinSet, time::timeout};
 use tracing::{error, warn};
 
 use super::{
     Common,
     announcements::{self, Announcements},
-    current_ensemble::KeySource,
     description, handover,
     migration_commits::MigrationCommits,
     node_keys::ZooKeeperKeys,
@@ -65,8 +53,6 @@ const TAKE_OVER_TIMEOUT: Duration = Duration::from_secs(10);
 const LOG_SINCE_MAX_BYTES: usize = 4 * 1024 * 1024;
 /// A voter that has not answered for so long is shown as silent: several heartbeats.
 const VOTER_SILENCE_MS: i64 = 5_000;
-/// How long the second reader begins anew after a pass that failed.
-const TREE_TIMEOUT: Duration = Duration::from_secs(20);
 
 /// Whether this controller drives a move: `zookeeper.metadata.migration.enable` with `zookeeper.connect`.
 pub(super) fn is_enabled(config: &KafkaConfig) -> bool {
@@ -243,7 +229,7 @@ impl Nodes {
 
     /// What is compared with the quorum. A node's file may have changed since the start: to prove other ACLs equal than those that
     /// brokers would go back to is no proof.
-    fn agreed_place(&self, place: Place) -> Result<Place, String> {
+    pub(super) fn agreed_place(&self, place: Place) -> Result<Place, String> {
         let brokers = self.acl_places.borrow().clone().into_iter().map(|(id, place)| (format!("broker {id}"), place));
         let problem = acl_places(brokers.chain([("the active controller".to_owned(), place.acl_place())]));
         if problem.count == 0 { Ok(place) } else { Err(problem.to_string()) }
@@ -395,82 +381,6 @@ impl FleetPort for Nodes {
             }
             Ok(other) => Err(ClaimError::Refused(format!("unexpected response from {address}: {other:?}"))),
             Err(error) => Err(ClaimError::Unavailable(error.to_string())),
-        }
-    }
-}
-
-/// The second reader on the same ensemble, with a client and code of its own.
-pub(super) struct TreeReader {
-    nodes: Arc<Nodes>,
-    keys: KeySource,
-    /// The second reader finds passwords as they stand in the tree.
-    encoder: Arc<PasswordEncoder>,
-    followed: Mutex<FollowedTree>,
-}
-
-impl TreeReader {
-    pub(super) fn new(nodes: Arc<Nodes>, keys: KeySource) -> TreeReader {
-        let encoder = nodes.zookeeper.configured.encoder.clone();
-        TreeReader { nodes, keys, encoder, followed: Mutex::default() }
-    }
-
-    fn place(&self) -> Result<Place, String> {
-        Ok((self.keys)()?.place)
-    }
-
-    fn agreed_place(&self) -> Result<Place, String> {
-        self.nodes.agreed_place(self.place()?)
-    }
-
-    fn decoded(&self, mut summary: TreeSummary) -> TreeSummary {
-        let values = summary.broker_configs.values_mut().flat_map(BTreeMap::values_mut);
-        for value in values.filter(|value| is_encoded(value)) {
-            // One that cannot be decoded is a difference, and is shown as that.
-            if let Ok(password) = self.encoder.decode(value) {
-                *value = password.reveal().to_owned();
-            }
-        }
-        summary
-    }
-}
-
-#[async_trait]
-impl SecondReader for TreeReader {
-    async fn findings(
-        &self,
-        brokers: BTreeMap<BrokerId, Option<NodeDescription>>,
-        quorum: QuorumFindings,
-    ) -> Result<Findings, String> {
-        let summary = self.followed.lock().await.inspect(&self.place()?, TREE_TIMEOUT).await;
-        let summary = summary.map_err(|error| error.to_string())?;
-        let mut findings = tree::findings(&summary, &brokers, Some(quorum));
-        let of_brokers = summary.configs.iter().filter(|(entity, _)| entity.starts_with("brokers/"));
-        let encoded = of_brokers.flat_map(|(_, config)| config.values()).filter(|value| is_encoded(value));
-        findings.uncarried.encoded_configs = encoded.filter(|value| self.encoder.decode(value).is_err()).count();
-        Ok(findings)
-    }
-
-    async fn tree_summary(&self) -> Result<TreeSummary, String> {
-        let summary = tree::read_tree(&self.agreed_place()?, TREE_TIMEOUT).await;
-        Ok(self.decoded(tree::tree_summary(&summary.map_err(|error| error.to_string())?)))
-    }
-
-    async fn followed_summary(&self) -> Result<TreeSummary, String> {
-        let summary = self.followed.lock().await.for_proof(&self.agreed_place()?, TREE_TIMEOUT).await;
-        Ok(self.decoded(summary.map_err(|error| error.to_string())?))
-    }
-
-    fn client(&self) -> Option<ZooKeeperClient> {
-        // `kedge_inspect::tree` reads a secured ensemble with the store's library.
-        let Place { tree, acls } = &self.place().ok()?;
-        let is_secured = acls.iter().chain([tree]).any(|ensemble| ensemble.access.is_secured());
-        Some(if is_secured { ZooKeeperClient::Shared } else { ZooKeeperClient::Independent })
-    }
-
-    fn forget(&self) {
-        // One that is being read is forgotten after the next attempt.
-        if let Ok(mut followed) = self.followed.try_lock() {
-            *followed = FollowedTree::default();
         }
     }
 }

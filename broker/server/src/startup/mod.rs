@@ -21,6 +21,7 @@ mod registration;
 mod renewal;
 mod security;
 mod threads;
+mod tree_reader;
 mod undo;
 mod voters;
 mod zookeeper;

@@ -27,8 +27,9 @@ use kedge_zookeeper::{Access, ZooKeeperMirror, mirror::LogSince};
 use super::{
     Environment,
     current_ensemble::{CurrentEnsemble, KeySource, MissingChroot},
-    migration::{self, Nodes, TreeReader},
+    migration::{self, Nodes},
     node_keys::{ZooKeeperKeys, zookeeper_access},
+    tree_reader::TreeReader,
 };
 
 /// The longest time between two looks at the metadata log, should it not grow.

@@ -203,7 +203,7 @@ async fn a_static_voter_without_the_list_of_voters_takes_no_part() {
     sleep(SECOND).await;
     quorum.kill(lost).await;
     quorum.replace_disk(lost);
-    quorum.static_ids.clear();
+    quorum.statically_configured.remove(&lost);
     quorum.start(lost).await;
     sleep(SECOND * 5).await;
     quorum.write().await;

@@ -2,14 +2,17 @@
 
 use std::fs;
 
-use kedge_real_parts::{ClassPath, JavaTool, KafkaConfig, KedgeProcess, TEST_CLUSTER_ID, TestSite, eventually};
+use kedge_real_parts::{
+    ClassPath, JavaTool, KafkaConfig, KedgeProcess, Properties, TEST_CLUSTER_ID, TestSite, eventually,
+};
 
 use crate::common::{
     Kedge, SOON,
-    cluster::started,
+    cluster::{FIRST_CONTROLLER_ID, Shape, started},
     dynamic_quorum::{DynamicQuorum, Tool, address, kraft_version, through, with_bootstrap_servers},
     load::Load,
     metadata_watch::MetadataWatch,
+    migration::Move,
     topics::{create_on_brokers, wait_for_full_isr},
 };
 
@@ -191,4 +194,33 @@ fn combined_nodes_form_a_dynamic_quorum_and_restart() {
         2,
         "{status}"
     );
+}
+
+/// The broker keeps running on its ZooKeeper-mode properties, which list only the first controller.
+#[test]
+fn a_migrated_cluster_changes_its_voters_only_after_finalize() {
+    let site = TestSite::new("voters_migrated").unwrap();
+    let shape = Shape { n_zookeeper_servers: 1, n_controllers: 1, n_brokers: 1 };
+    let mut subject = Move::prepare(&site, shape, &Properties::new());
+    subject.forward();
+    let broker = subject.cluster.bootstrap();
+    let upgrade = ["features", "--bootstrap-server", &broker, "upgrade", "--feature", "kraft.version=1"];
+    let early = KedgeProcess::run(&site, upgrade, SOON).unwrap();
+    assert!(early.stdout.contains("a migration from ZooKeeper is in progress"), "{early:?}");
+    subject.finalize();
+    KedgeProcess::run(&site, upgrade, SOON).unwrap().success().unwrap();
+    let refusal = subject.command("finalize", &["--execute", "--cluster", &subject.cluster_id]);
+    assert!(!refusal.status.success() && refusal.stdout.contains("KM825"), "{refusal:?}");
+
+    let mut quorum = DynamicQuorum::new(&site, &[3001]);
+    quorum.running.insert(FIRST_CONTROLLER_ID, subject.cluster.controllers.remove(0));
+    let config = with_bootstrap_servers(quorum.configs[&3001].clone(), &subject.controllers);
+    Kedge::format(&site, &config, &subject.cluster_id, &["--no-initial-controllers"]);
+    quorum.configs.insert(3001, config);
+    quorum.start_formatted(3001);
+    quorum.add(3001, Tool::Kedge, &through(&broker));
+    quorum.remove(FIRST_CONTROLLER_ID, Tool::Kedge, &through(&broker));
+    quorum.stop(FIRST_CONTROLLER_ID);
+    create_on_brokers(&broker, "after", &[1], &[]);
+    wait_for_full_isr(&broker, "after", SOON);
 }

@@ -126,6 +126,14 @@ impl Leadership {
         }
     }
 
+    /// Completes when another Raft term has begun. Never completes once openraft has stopped.
+    pub(crate) async fn term_ended(&self, term: u64) {
+        let has_ended = self.metrics.clone().wait_for(|metrics| metrics.current_term != term).await.is_ok();
+        if !has_ended {
+            std::future::pending::<()>().await;
+        }
+    }
+
     /// openraft holds this node for the leader of that epoch, and it has not lost its majority.
     pub(crate) fn raft_leads(&self, leader_epoch: i32) -> bool {
         let metrics = self.metrics.borrow();
@@ -172,9 +180,16 @@ pub(crate) async fn establish(leadership: Arc<Leadership>, raft: Raft, shared: A
             let won = metrics.state == ServerState::Leader && applied_term == Some(metrics.current_term);
             won.then_some(metrics.current_term)
         };
-        if let Some(term) = won
-            && !establish_term(&leadership, &raft, &shared, term).await
-        {
+        let is_done = match won {
+            None => true,
+            // openraft never answers a write whose entry a received snapshot covers.
+            Some(term) => tokio::select! {
+                biased;
+                is_done = establish_term(&leadership, &raft, &shared, term) => is_done,
+                () = leadership.term_ended(term) => false,
+            },
+        };
+        if !is_done {
             // Not leading any more, or refused behind an entry that was under way: look again soon.
             tokio::time::sleep(Duration::from_millis(20)).await;
             continue;

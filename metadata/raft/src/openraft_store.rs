@@ -156,15 +156,21 @@ impl OpenraftStore {
             let _proposing = proposing;
             for (index, entry) in proposals.into_iter().enumerate() {
                 let end_offset = entry.end_offset();
-                match raft.client_write(entry).await.map(|written| written.data) {
+                let installs = shared.core().installs;
+                // openraft never answers a write whose entry a received snapshot covers.
+                let written = tokio::select! {
+                    biased;
+                    written = raft.client_write(entry) => written.map_err(|error| error.to_string()),
+                    true = wait_for_later_term(&shared, &leadership, term) => Err("another leader was elected".to_owned()),
+                };
+                match written.map(|written| written.data) {
                     Ok(Applied::Accepted { .. }) => progress.store(index + 1, Ordering::SeqCst),
                     Ok(_) => return Proposed::RefusedAt(index),
                     Err(error) => {
-                        let installs = shared.core().installs;
                         let settled = wait_for_later_term(&shared, &leadership, term).await;
                         let core = shared.core();
                         if !settled || core.installs != installs {
-                            return Proposed::UnknownAt(index, error.to_string());
+                            return Proposed::UnknownAt(index, error);
                         }
                         // A later leader has carried the entry on, or has dropped it for good.
                         let applied = core.own_end_offset(term).is_some_and(|own| own >= end_offset);

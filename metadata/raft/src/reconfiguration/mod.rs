@@ -146,7 +146,7 @@ impl Reconfiguration {
             let _lock = lock;
             tokio::select! {
                 biased;
-                () = this.until(|| this.leadership.metrics.borrow().current_term != term) => false,
+                () = this.leadership.term_ended(term) => false,
                 changed = this.raft.change_membership(change, true) => changed.is_ok(),
             }
         });

@@ -3,7 +3,10 @@
 use std::{sync::atomic::Ordering, time::Duration};
 
 use kedge_metadata_state::{ErrorCode, Uuid, voters::Voter};
-use kedge_metadata_store::voter_change::{VoterChange, VoterChangeError};
+use kedge_metadata_store::{
+    MetadataStore,
+    voter_change::{VoterChange, VoterChangeError},
+};
 use kedge_raft::HandoverError;
 use tokio::time::sleep;
 
@@ -248,4 +251,21 @@ async fn a_controller_is_not_added_if_it_is_down_or_another_one_or_has_its_own_q
     let refused = leader.change_voters(VoterChange::Add(quorum.identities[&3].clone()), CHANGE_TIMEOUT).await;
     assert!(refused.unwrap_err().to_string().contains("belongs to another quorum"));
     assert_eq!(leader.dynamic_voters().unwrap().iter().len(), 1);
+}
+
+/// Its write was never answered, so it could never propose again, and the quorum stood still when it won a later election.
+#[tokio::test(start_paused = true)]
+async fn a_deposed_leader_with_an_open_write_recovers_through_a_snapshot() {
+    let mut quorum = Quorum::of_static_voters(&[1, 2, 3]).await;
+    let deposed = quorum.leader().await;
+    quorum.network.isolate(deposed.node_id());
+    assert!(!quorum.try_write().await);
+    for _ in 0..5 {
+        quorum.write().await;
+    }
+    quorum.compact(quorum.leader().await.node_id()).await;
+    quorum.network.heal();
+    until("it has the snapshot", || deposed.metadata_log().latest_snapshot_id()).await;
+    let (image, _, _) = deposed.store().load().await.expect("its write is settled");
+    assert_eq!(image.topics.by_id.len(), 6);
 }

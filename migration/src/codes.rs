@@ -315,7 +315,7 @@ codes! {
     pub(crate) UNDO_FEATURES_ENABLED 615 Block, "features that ZooKeeper mode does not support",
         "These features were enabled after the finalization. Consumers that use the consumer group protocol would \
          stop after a rollback.",
-        "Move such consumers to group.protocol=classic, then run kafka-features.sh disable --feature NAME. If the \
+        "Move such consumers to group.protocol=classic, then run kedge features downgrade --feature NAME=0. If the \
          undo has begun, run kedge migrate undo --cancel first.";
     pub(crate) UNDO_NODES_UNFIT 616 Block, "nodes that cannot take part in an undo",
         "Every controller, and every running broker without process.roles, must connect to ZooKeeper again. The \

@@ -209,7 +209,8 @@ fn a_migrated_cluster_changes_its_voters_only_after_finalize() {
     assert!(early.stdout.contains("a migration from ZooKeeper is in progress"), "{early:?}");
     subject.finalize();
     KedgeProcess::run(&site, upgrade, SOON).unwrap().success().unwrap();
-    let refusal = subject.command("finalize", &["--execute", "--cluster", &subject.cluster_id]);
+    let connect = subject.cluster.zookeeper.as_ref().unwrap().connect_string("/unused");
+    let refusal = subject.command("undo", &["--zookeeper", &connect, "--execute", "--cluster", &subject.cluster_id]);
     assert!(!refusal.status.success() && refusal.stdout.contains("KM825"), "{refusal:?}");
 
     let mut quorum = DynamicQuorum::new(&site, &[3001]);

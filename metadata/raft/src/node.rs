@@ -347,7 +347,7 @@ impl RaftNode {
             return Err(format!("the quorum is static, but node {} has no controller.quorum.voters", config.node_id));
         }
         // In a dynamic quorum, the sender may have been added in entries that this node lacks.
-        let is_dynamic = address.directories.is_some() || self.is_dynamic();
+        let is_dynamic = self.is_of_dynamic_quorum(&address);
         let is_for_any_node = is_dynamic && address.to == Peer::ANY_NODE;
         let is_sender_known = (is_dynamic && address.from >= 0) || config.voter_ids.contains(&address.from);
         if !(address.to == config.node_id || is_for_any_node) || !is_sender_known {
@@ -358,6 +358,11 @@ impl RaftNode {
             ));
         }
         Ok((address, body))
+    }
+
+    /// Whether the sender of a request or this node knows the quorum to be dynamic.
+    fn is_of_dynamic_quorum(&self, address: &Address) -> bool {
+        address.directories.is_some() || self.is_dynamic()
     }
 
     /// Refuses a request for an earlier directory of this node, whose votes and acknowledgements this one does not remember.
@@ -387,7 +392,7 @@ impl RaftNode {
         }
         let generation = address.generation;
         // A quorum becomes dynamic only if all voters are of one generation, and later members copy their log.
-        let is_dynamic = address.directories.is_some() || self.is_dynamic();
+        let is_dynamic = self.is_of_dynamic_quorum(&address);
         let peer = self.openraft().filter(|voter| voter.generation == generation || is_dynamic);
         match (rpc, peer) {
             (RaftRpc::Handover, peer) => match (rpc::read_json(body).map_err(text)?, peer) {

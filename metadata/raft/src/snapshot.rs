@@ -70,6 +70,14 @@ struct Companion {
     checkpoint_crc32c: u32,
 }
 
+impl Companion {
+    /// The image in its `.checkpoint`. The voters there are those of its point.
+    fn image(&self, checkpoint: &Bytes) -> Result<Image, CodecError> {
+        let (records, _) = read_records(checkpoint)?;
+        image_of(records, &self.sidecar)
+    }
+}
+
 /// A snapshot on disk.
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) struct StoredSnapshot {
@@ -327,8 +335,7 @@ fn verify(companion: &Companion, checkpoint: &Bytes) -> Result<(), CodecError> {
 /// Loads a snapshot.
 pub(crate) fn load(snapshot: &StoredSnapshot) -> io::Result<Loaded> {
     let (companion, checkpoint) = read_verified(snapshot)?;
-    let (records, _) = read_records(&checkpoint).map_err(io_error)?;
-    let image = image_of(records, &companion.sidecar).map_err(io_error)?;
+    let image = companion.image(&checkpoint).map_err(io_error)?;
     Ok(Loaded { point: companion.point, image })
 }
 
@@ -361,8 +368,7 @@ pub(crate) fn unpack(packed: Bytes) -> Result<Received, CodecError> {
     let checkpoint = reader.bytes("snapshot checkpoint")?;
     reader.end("snapshot")?;
     verify(&companion, &checkpoint)?;
-    let (records, _) = read_records(&checkpoint)?;
-    let image = image_of(records, &companion.sidecar)?;
+    let image = companion.image(&checkpoint)?;
     Ok(Received { loaded: Loaded { point: companion.point, image }, sidecar: companion.sidecar, checkpoint })
 }
 

@@ -161,10 +161,7 @@ impl LazyMigration {
 
     /// None on a controller that has neither the migration settings nor an undo in its log.
     pub(super) fn get(&self) -> Option<&MigrationHandle> {
-        match undo::facts(&self.log.image()) {
-            Some(_) => Some(self.handle.get_or_init(&self.start)),
-            None => self.handle.get(),
-        }
+        self.handle.get().or_else(|| undo::facts(&self.log.image()).map(|_| self.handle.get_or_init(&self.start)))
     }
 
     /// For an undo command. None unless the log has a migration that was started with `kedge migrate start`.

@@ -157,9 +157,8 @@ impl Reconfiguration {
         }
     }
 
-    /// The same for a change of the voters, which is complete only with its VotersRecord.
-    async fn commit_and_record(&self, permit: &Permit, change: ChangeMembers<u64, Member>) -> Outcome {
-        self.commit(permit, change).await?;
+    /// A committed change of the voters is complete only with its VotersRecord.
+    async fn wait_for_record(&self, permit: &Permit) -> Outcome {
         if self.is_recorded_by(permit.deadline).await { Ok(()) } else { Err(VoterChangeError::Unknown) }
     }
 

@@ -40,7 +40,8 @@ impl Reconfiguration {
         // With a second voter, this node's metadata log can lack committed changes, so Apache Kafka must no longer start on it.
         let guarded = self.leadership.write_quorum_state();
         guarded.map_err(|error| VoterChangeError::NotReady(format!("cannot write the quorum-state file: {error}")))?;
-        self.commit_and_record(&permit, ChangeMembers::AddVoterIds([raft_node_id(voter.id)].into())).await?;
+        self.commit(&permit, ChangeMembers::AddVoterIds([raft_node_id(voter.id)].into())).await?;
+        self.wait_for_record(&permit).await?;
         tracing::info!(voter.id, %voter.directory_id, address = voter.endpoint.address(), "added a voter to the quorum");
         Ok(())
     }
@@ -81,9 +82,7 @@ impl Reconfiguration {
             // As an observer, it learns of its removal before it starts an election.
             self.commit(&permit, ChangeMembers::SetNodes([(raft_node_id(id), member.into())].into())).await?;
         }
-        if !self.is_recorded_by(deadline).await {
-            return Err(VoterChangeError::Unknown);
-        }
+        self.wait_for_record(&permit).await?;
         tracing::info!(id, %directory_id, "removed a voter from the quorum");
         Ok(())
     }
@@ -167,7 +166,8 @@ impl Reconfiguration {
             members.insert(raft_node_id(id), voter.into());
         }
         if !validate_only {
-            self.commit_and_record(&permit, ChangeMembers::SetNodes(members)).await?;
+            self.commit(&permit, ChangeMembers::SetNodes(members)).await?;
+            self.wait_for_record(&permit).await?;
             tracing::info!("upgraded kraft.version to 1: the voters can now be changed");
         }
         Ok(())

@@ -4,6 +4,7 @@
 #
 #   scripts/demo.sh                  runs the migration
 #   scripts/demo.sh --partitions N   migrates N partitions with three replicas each, using the release build (or KEDGE_BIN)
+#   scripts/demo.sh --combined       runs the migration with three Kedge processes: the running brokers become the voters
 #   scripts/demo.sh --spread         shows rebalancing instead: three brokers become five, two are drained, and one is replaced
 #   scripts/demo.sh --to-apache      goes from Apache Kafka 2.0 on ZooKeeper to Apache Kafka 4.4, and leaves no Kedge process
 #   scripts/demo.sh --apache-brokers migrates Apache Kafka 3.9 brokers under Kedge controllers, and ends on Apache Kafka 4.4 too
@@ -13,11 +14,13 @@
 # lost, duplicated, reordered or read at another offset, the metadata is unchanged, no broker restarted unexpectedly, and no client lost a
 # connection unexpectedly.
 set -euo pipefail
-usage() { echo "usage: scripts/demo.sh [--spread | --to-apache | --apache-brokers | --offline | --partitions N]${1:+: $1}" >&2; exit 64; }
+usage() { echo "usage: scripts/demo.sh [--combined | --spread | --to-apache | --apache-brokers | --offline | --partitions N]${1:+: $1}" >&2; exit 64; }
 example=demo
 partitions=
+combined=
 case "$#:${1-}" in
     0:) ;;
+    1:--combined) combined=yes ;;
     1:--spread) example=spread ;;
     1:--to-apache) example=to_apache ;;
     1:--apache-brokers) example=apache_brokers ;;
@@ -50,4 +53,4 @@ if [ -z "${KEDGE_BIN-}" ]; then build+=(--package kedge-server --bin kedge); fi
 cargo build "${build[@]}"
 
 echo "==> Step 3 of 3: running the demo"
-"${CARGO_TARGET_DIR:-target}/debug/examples/$example" ${partitions:+--partitions "$partitions"}
+"${CARGO_TARGET_DIR:-target}/debug/examples/$example" ${partitions:+--partitions "$partitions"} ${combined:+--combined}

@@ -40,19 +40,29 @@ struct Arguments {
     /// Total number of partitions. At most 1,000 of them are under load
     #[arg(long, value_name = "N", default_value_t = (TOPICS * PARTITIONS_PER_TOPIC) as u32, value_parser = clap::value_parser!(u32).range(PARTITIONS_PER_TOPIC as i64..))]
     partitions: u32,
+    /// Runs the controllers in the brokers' processes
+    #[arg(long)]
+    combined: bool,
 }
 
 fn main() -> ExitCode {
-    let n_partitions = Arguments::parse().partitions as usize;
+    let arguments = Arguments::parse();
+    let n_partitions = arguments.partitions as usize;
     let began = Instant::now();
     let say = move |what: &str| println!("{:>6.1} s  {what}", began.elapsed().as_secs_f32());
     let site = TestSite::new("demo").unwrap();
-    let (mut subject, topics) = prepare(&site, TOPICS.min(n_partitions / PARTITIONS_PER_TOPIC), &say);
+    let (mut subject, topics) =
+        prepare(&site, TOPICS.min(n_partitions / PARTITIONS_PER_TOPIC), arguments.combined, &say);
     let n_extra_topics = add_partitions(&subject, n_partitions - topics.len() * PARTITIONS_PER_TOPIC, &say);
     let bootstrap = subject.cluster.bootstrap();
     let load = shown::load(&site, &bootstrap, &topics, &say);
 
     let mut recorder = Recorder::begin(&site, load, &bootstrap, &subject.cluster.brokers, Box::new(say));
+    if arguments.combined {
+        recorder.phase("the brokers become the voters");
+        subject.add_voters().success().unwrap();
+        recorder.steady(RECORDS_PER_PHASE, SOON, "state prepared");
+    }
     walk(&mut recorder, &mut subject, RECORDS_PER_PHASE);
     say("Stopping the clients, and checking that every acknowledged record can be read");
     let scenario = Scenario {
@@ -70,9 +80,16 @@ fn main() -> ExitCode {
 }
 
 /// ZooKeeper, brokers, controllers and topics.
-fn prepare(site: &TestSite, n_topics: usize, say: &impl Fn(&str)) -> (Move, Vec<String>) {
-    let subject = Move::prepare_unarmed(site, SHAPE, &Properties::new().with("min.insync.replicas", 2));
-    say("Started 3 ZooKeeper servers, 3 Kedge brokers in ZooKeeper mode and 3 Kedge controllers");
+fn prepare(site: &TestSite, n_topics: usize, is_combined: bool, say: &impl Fn(&str)) -> (Move, Vec<String>) {
+    let extra = Properties::new().with("min.insync.replicas", 2);
+    let subject = match is_combined {
+        true => Move::without_voters(site, SHAPE, &extra.with("zookeeper.session.timeout.ms", 18_000), |it| it),
+        false => Move::prepare_unarmed(site, SHAPE, &extra),
+    };
+    say(match is_combined {
+        true => "Started 3 ZooKeeper servers and 3 Kedge brokers in ZooKeeper mode",
+        false => "Started 3 ZooKeeper servers, 3 Kedge brokers in ZooKeeper mode and 3 Kedge controllers",
+    });
     let bootstrap = subject.cluster.bootstrap();
     let began = Instant::now();
     let topics = create_topics(site, &bootstrap, "orders", n_topics, PARTITIONS_PER_TOPIC, SHAPE.n_brokers);

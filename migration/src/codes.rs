@@ -115,7 +115,8 @@ codes! {
     pub CONTROLLER_ID_CLASH 206 Block, "a controller has the same node ID as a broker",
         "Brokers and controllers share one range of IDs. A broker with a controller's ID would mistake itself for \
          the active controller.",
-        "Give the controller another node.id and format it again.";
+        "Give the controller another node.id and format it again. To run the controllers in the brokers' processes, \
+         use kedge migrate prepare instead.";
     pub(crate) UNDER_REPLICATED 207 Block, "under-replicated or leaderless partitions",
         "Another failure during the migration could take under-replicated partitions offline.",
         "Wait until all replicas are in sync. If a broker is permanently down, exclude it with --without-broker ID.";
@@ -146,7 +147,7 @@ codes! {
     pub(crate) CLUSTER_ID 304 Block, "the quorum has a different cluster ID",
         "The controllers were formatted with a cluster ID other than the one in the /cluster/id znode.",
         "Format the controllers again with the cluster ID from /cluster/id.";
-    pub(crate) NO_QUORUM_LEADER 305 Block, "the quorum has no leader",
+    pub NO_QUORUM_LEADER 305 Block, "the quorum has no leader",
         "No controller answers as the active controller. An election requires a majority of the voters to be \
          running and able to reach each other.",
         "Start the controllers. Check controller.quorum.voters and the controller listener.";
@@ -363,6 +364,15 @@ codes! {
         "A node with an authorizer requires a permission on the cluster resource: Alter for migration commands, \
          Describe for queries, and ClusterAction for requests from other nodes.",
         "Grant the permission to the principal shown with kedge acls, or authenticate as one of super.users.";
+    pub ROLE_NOT_ADDED 706 Block, "brokers that cannot take the controller role",
+        "kedge migrate prepare needs running Kedge brokers in ZooKeeper mode, a free port on each, and settings from \
+         which a controller listener can be derived.",
+        "Correct what is shown for each broker, and run the command again.";
+    pub ROLE_NOT_REMOVED 707 Block, "brokers that cannot give up the controller role",
+        "kedge migrate dismiss deletes the quorum's metadata log, so the cluster must be running on ZooKeeper, with no \
+         migration in progress.",
+        "If a migration was started, run kedge migrate rollback first. Otherwise correct what is shown for each \
+         broker, and run the command again.";
     pub(crate) HANDOVER_NOT_FINALIZED 801 Block, "the migration is not finalized",
         "Apache Kafka 4 cannot use ZooKeeper, so it can neither take part in dual-write nor be rolled back.",
         "Complete the migration with kedge migrate finalize.";

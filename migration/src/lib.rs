@@ -8,6 +8,7 @@
 //! - [`runtime`]: runs the driver on the active controller and performs its actions.
 //! - [`readiness`] and [`files`]: the checks of `kedge migrate preflight`, which also run before the copy.
 //! - [`apache_brokers`]: the same checks for Apache Kafka brokers, from what DescribeConfigs shows of them.
+//! - [`controller_role`]: the requests and checks with which running brokers become the voters.
 //! - [`codes`]: the `KM` codes, each with its cause and fix.
 //! - [`reconcile`]: computes the records for the initial copy, for dual-write and for repairs.
 //! - [`verify`]: compares the metadata in ZooKeeper with the quorum's.
@@ -19,6 +20,7 @@
 
 pub mod apache_brokers;
 pub mod codes;
+pub mod controller_role;
 pub mod decide;
 pub mod files;
 mod fleet;

@@ -11,6 +11,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::{
     codes,
+    controller_role::{RoleFacts, RoleOrder},
     decide::{BrokerStatus, Order},
     files::{ClosedWay, FileSecurity},
     handover::{
@@ -34,6 +35,8 @@ pub enum NodeRequest {
     Try(Ways),
     /// A ZooKeeper-mode broker: learn the voters, register with the quorum, follow a move.
     Arm(ArmOrder),
+    /// A ZooKeeper-mode broker: take the controller role in its own process, or give it up.
+    ControllerRole(RoleOrder),
     /// An armed broker (Back1): read the tree, since a take-over is to come.
     ReadAhead,
     /// An armed broker (Back5): take the tree's `/controller` over in its own session.
@@ -107,6 +110,7 @@ impl NodeRequest {
             | NodeRequest::Balance(Ask::Status | Ask::Plan { .. }) => &[Operation::Describe],
             // What an order would do is as much as its problems say of every node.
             NodeRequest::Arm(_)
+            | NodeRequest::ControllerRole(_)
             | NodeRequest::Order { .. }
             | NodeRequest::HandoverOrder { .. }
             | NodeRequest::Balance(Ask::Start { .. } | Ask::Stop { .. }) => &[Operation::Alter],
@@ -139,6 +143,9 @@ pub struct ArmOrder {
     pub cluster_id: String,
     /// `controller.quorum.voters`.
     pub voters: BTreeMap<BrokerId, String>,
+    /// See [`MigrationStatus::is_on_brokers`].
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_on_brokers: bool,
 }
 
 /// Whom a node is to try.
@@ -178,6 +185,8 @@ pub enum NodeReply {
         /// Those who do not let it in.
         closed: Vec<ClosedWay>,
     },
+    /// To [`NodeRequest::ControllerRole`].
+    ControllerRole(RoleFacts),
     /// To [`NodeRequest::Status`].
     Status(Box<MigrationStatus>),
     /// Done, or begun.
@@ -321,6 +330,12 @@ pub struct NodeDescription {
     /// `zookeeper.connect` in a controller's properties file.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub zookeeper_connect: Option<String>,
+    /// The advertised host of its inter-broker listener. Only a broker that can take the controller role reports it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub inter_broker_host: Option<String>,
+    /// The voters that this broker knows, if `kedge migrate prepare` has set them up.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub voters_on_brokers: BTreeMap<BrokerId, String>,
     /// Changes of the metadata source since the process started.
     pub source_switches: u64,
     /// Offset of the last record of the quorum's log that it has read, −1 before the first. Under ZooKeeper none is applied.
@@ -398,6 +413,9 @@ pub struct MigrationStatus {
     pub left_behind: BTreeSet<BrokerId>,
     /// Voters, and whether each is ready for a move.
     pub controllers: BTreeMap<BrokerId, bool>,
+    /// The voters run in the processes of ZooKeeper-mode brokers, as `kedge migrate prepare` sets them up.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_on_brokers: bool,
     /// Voters that have not answered the active controller for some seconds. They may be ready: that is what they registered.
     #[serde(default)]
     pub silent_controllers: BTreeSet<BrokerId>,
@@ -482,6 +500,7 @@ mod tests {
         let arm = NodeRequest::Arm(ArmOrder {
             cluster_id: "c".to_owned(),
             voters: BTreeMap::from([(3000, "a:1".to_owned())]),
+            is_on_brokers: true,
         });
         let start = Order::Start { without_brokers: BTreeSet::from([4]) };
         let order = NodeRequest::Order { cluster_id: "c".to_owned(), execute: true, order: start };
@@ -512,6 +531,7 @@ mod tests {
             brokers: BTreeMap::from([(1, BrokerStatus::default())]),
             left_behind: BTreeSet::from([1]),
             controllers: BTreeMap::from([(3000, true)]),
+            is_on_brokers: false,
             silent_controllers: BTreeSet::new(),
             unregistered_controllers: BTreeSet::new(),
             given_up: None,

@@ -55,6 +55,8 @@ pub struct QuorumFindings {
     pub controllers: BTreeMap<BrokerId, bool>,
     /// Those of them that have not registered yet.
     pub unregistered_controllers: BTreeSet<BrokerId>,
+    /// Each voter runs in the process of the broker with its ID.
+    pub is_on_brokers: bool,
 }
 
 /// Everything that was found, without a judgement.
@@ -219,7 +221,8 @@ fn brokers(findings: &Findings, problems: &mut Vec<Problem>) {
 fn quorum(findings: &Findings, problems: &mut Vec<Problem>) {
     let Some(quorum) = &findings.quorum else { return };
     let clashing = quorum.controllers.keys().filter(|controller_id| {
-        findings.brokers.contains_key(controller_id) || findings.replicas.contains_key(controller_id)
+        !quorum.is_on_brokers
+            && (findings.brokers.contains_key(controller_id) || findings.replicas.contains_key(controller_id))
     });
     let named = |controller_id: &BrokerId| format!("controller {controller_id}");
     problems.push(Problem::new(codes::CONTROLLER_ID_CLASH, clashing.map(named)));
@@ -322,6 +325,7 @@ pub(crate) mod tests {
                 metadata_version: Some(21),
                 controllers: (100..103).map(|controller_id| (controller_id, true)).collect(),
                 unregistered_controllers: BTreeSet::new(),
+                is_on_brokers: false,
             }),
             ..Default::default()
         }

@@ -69,7 +69,8 @@ pub fn boot(evidence: BootEvidence) -> Boot {
         ),
         (Some(TreeRule::Nobody), _) => Boot::ZooKeeper,
         (Some(TreeRule::Quorum), _) if !evidence.is_armed => Boot::Wait(
-            "a KRaft quorum controls this cluster, but this broker does not know its voters. Set \
+            "a KRaft quorum controls this cluster, but this broker does not know its voters. If the controllers run \
+             on the brokers, start those. Otherwise set \
              controller.quorum.voters, \
              controller.listener.names=CONTROLLER, \
              listener.security.protocol.map=PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT \

@@ -9,7 +9,7 @@ use std::collections::BTreeMap;
 pub use self::new_quorum::{ControllerLogin, Role, ZooKeeperBroker};
 use super::{
     ConfigError, ListenerConfig, Properties, SecurityProtocol, Warning, check::AUTHORIZERS, directories::escaped,
-    key_spec, key_spec::list, old_spellings, properties::trim,
+    is_sensitive, key_spec, key_spec::list, old_spellings, properties::trim,
 };
 
 /// Keys that Apache Kafka 4 has removed and that nothing replaces.
@@ -133,6 +133,13 @@ impl Converted {
             text.push_str(&format!("{}={}\n", escape(key, "=: #!"), escape(value, "")));
         }
         text
+    }
+
+    /// The keys whose values are secrets, other than references to a config provider.
+    pub fn secret_keys(&self) -> impl Iterator<Item = &str> {
+        let is_reference = |value: &str| value.starts_with("${") && value.find('}') == Some(value.len() - 1);
+        let secrets = self.values.iter().filter(move |(key, value)| is_sensitive(key) && !is_reference(value));
+        secrets.map(|(key, _)| key.as_str())
     }
 
     fn get(&self, key: &str) -> Option<&str> {

@@ -131,6 +131,8 @@ kafka_config! {
         admin_listen: Option<AdminListen>,
         /// No key: how the node was started says it.
         first_start: FirstStart,
+        /// No key: this is the configuration of a controller that `kedge migrate prepare` has added to a ZooKeeper-mode broker.
+        is_added_controller: bool,
         /// Keys as given, old spellings translated, values trimmed, passwords left out.
         static_configs: BTreeMap<String, String>,
         /// The same, passwords included.

@@ -8,10 +8,11 @@
 //!    finds security keys that are set but not in force. `likely_mistakes` adds warnings. `--check-config` prints these verdicts.
 //! 4. `kafka_config` holds the typed result, and `check` rejects keys that contradict each other.
 //!
-//! [`apache_4`] converts a file for Apache Kafka 4.
+//! [`apache_4`] converts a file for Apache Kafka 4. `added_controller` derives a controller's configuration from a ZooKeeper-mode broker's.
 //!
 //! A new key goes into `kafka_config` or `keys`, and into `descriptions.txt`, from which `docs/configuration.md` is generated.
 
+mod added_controller;
 mod addresses;
 pub mod apache_4;
 mod check;
@@ -35,7 +36,7 @@ mod warning;
 #[cfg(test)]
 mod tests;
 
-pub use addresses::{host_and_port, zookeeper_connect};
+pub use addresses::{address, host_and_port, zookeeper_connect};
 pub use directories::Found;
 pub use effective::EffectiveConfig;
 pub use kafka_config::{AdminListen, FirstStart, KafkaConfig, Roles};

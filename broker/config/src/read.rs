@@ -232,6 +232,7 @@ pub(super) fn derive(values: &Values) -> Result<Derived, ConfigError> {
         old_listener_lines: Vec::new(),
         overridden_keys: Vec::new(),
         first_start: FirstStart::default(),
+        is_added_controller: false,
         static_configs: values
             .values
             .iter()

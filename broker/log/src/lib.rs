@@ -65,7 +65,7 @@ pub use leader_epochs::{EpochEndOffset, LeaderEpochCache};
 pub use lock::{is_log_dir_locked, lock_log_dir};
 pub use manager::{CleanerGauges, LogDirInfo, LogManager, LogManagerConfig, OpenReport, WantedLog};
 pub use meta_properties::{META_PROPERTIES, MetaProperties, parse_properties, verify_meta_properties};
-pub use names::{DirectoryKind, TopicPartition, directory_kind};
+pub use names::{DirectoryKind, TopicPartition, VOTER_DIR, directory_kind};
 pub use partition_log::{
     AppendOptions, CheckedBatch, FetchSlice, LoadReport, LogAppendInfo, OpenLog, PartitionLog, RecoveryPointLowered,
     TimestampedOffset,

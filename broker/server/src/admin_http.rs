@@ -73,8 +73,8 @@ pub struct Admin {
     pub health: Box<dyn Fn() -> Health + Send + Sync>,
     /// `/readyz`: stricter, for whoever stops nodes one after the other.
     pub serving: Box<dyn Fn() -> Health + Send + Sync>,
-    /// `/v1/migration`: the state of the move as JSON; only on a controller.
-    pub migration: Option<Box<dyn Fn() -> String + Send + Sync>>,
+    /// `/v1/migration`: the state of the move as JSON; none unless the node is a controller now.
+    pub migration: Box<dyn Fn() -> Option<String> + Send + Sync>,
 }
 
 impl fmt::Debug for Admin {
@@ -157,24 +157,27 @@ fn answer(admin: &Admin, method: &Method, path: &str) -> Response<Full<Bytes>> {
         return text(StatusCode::METHOD_NOT_ALLOWED, "only GET\n".to_owned());
     }
     let status = |health: &Health, ready| if health.is_ready { ready } else { StatusCode::SERVICE_UNAVAILABLE };
+    let not_found = || text(StatusCode::NOT_FOUND, "not found\n".to_owned());
     let path = path.trim_end_matches('/');
     let page = ROUTES.iter().find(|(route, _)| *route == path).map(|(_, page)| *page);
-    match (page, &admin.migration) {
-        (Some(Page::Metrics), _) => {
+    match page {
+        Some(Page::Metrics) => {
             typed(StatusCode::OK, "text/plain; version=0.0.4; charset=utf-8", may_block(|| admin.registry.page()))
         }
-        (Some(page @ (Page::Health | Page::Serving)), _) => {
+        Some(page @ (Page::Health | Page::Serving)) => {
             let health = if matches!(page, Page::Health) { (admin.health)() } else { may_block(|| (admin.serving)()) };
             text(status(&health, StatusCode::OK), format!("{}\n", health.reason))
         }
         // As Strimzi's agent.
-        (Some(Page::Ready), _) => text(status(&(admin.health)(), StatusCode::NO_CONTENT), String::new()),
-        (Some(Page::BrokerState), _) => {
+        Some(Page::Ready) => text(status(&(admin.health)(), StatusCode::NO_CONTENT), String::new()),
+        Some(Page::BrokerState) => {
             let body = format!("{{\"brokerState\":{}}}", (admin.health)().broker_state);
             typed(StatusCode::OK, "application/json", body)
         }
-        (Some(Page::Migration), Some(migration)) => typed(StatusCode::OK, "application/json", migration()),
-        (Some(Page::Migration), None) | (None, _) => text(StatusCode::NOT_FOUND, "not found\n".to_owned()),
+        Some(Page::Migration) => {
+            (admin.migration)().map_or_else(not_found, |status| typed(StatusCode::OK, "application/json", status))
+        }
+        None => not_found(),
     }
 }
 
@@ -200,12 +203,11 @@ mod tests {
         let is_ready = broker_state == 3;
         let health = move || Health { broker_state, is_ready, reason: format!("state {broker_state}") };
         let serving = move || Health { is_ready: false, ..health() };
-        let migration: Box<dyn Fn() -> String + Send + Sync> = Box::new(|| "{}".to_owned());
         Arc::new(Admin {
             registry,
             health: Box::new(health),
             serving: Box::new(serving),
-            migration: is_ready.then_some(migration),
+            migration: Box::new(move || is_ready.then(|| "{}".to_owned())),
         })
     }
 

@@ -3,7 +3,7 @@
 //! equal; a place that was not passed fails the run.
 //!
 //! Needs `kedge` with the feature `crash-points`. CI walks a part, with a controller's and a broker's death at every step;
-//! the feature `long` walks all of it, and adds a Java producer to the load.
+//! the feature `long` walks all of it, and adds a Java producer to the load. It walks once more with the controllers on the brokers.
 
 use std::{
     collections::BTreeSet,
@@ -191,6 +191,20 @@ fn ci_has_a_controllers_and_a_brokers_death_at_every_step() {
 
 #[test]
 fn the_move_survives_every_death_on_the_way() {
+    let (site, extra) = site_and_properties();
+    let walk = Walk::begin(&site, Move::prepare_unarmed(&site, SHAPE, &extra));
+    walk.conductor.arm_brokers();
+    walk.through_all_places();
+}
+
+#[cfg(feature = "long")]
+#[test]
+fn the_move_survives_every_death_of_a_broker_that_is_a_voter() {
+    let (site, extra) = site_and_properties();
+    Walk::begin(&site, Move::prepare_on_brokers(&site, SHAPE, &extra)).through_all_places();
+}
+
+fn site_and_properties() -> (TestSite, Properties) {
     let site = TestSite::new("kill_matrix").unwrap();
     KedgeProcess::use_crash_points(&site).unwrap();
     let extra = Properties::new()
@@ -199,21 +213,7 @@ fn the_move_survives_every_death_on_the_way() {
         .with("broker.session.timeout.ms", 6_000)
         .with("leader.imbalance.check.interval.seconds", 2)
         .with("leader.imbalance.per.broker.percentage", 0);
-    let mut walk = Walk::begin(&site, Move::prepare_unarmed(&site, SHAPE, &extra));
-    let began = Instant::now();
-    let only = std::env::var("KEDGE_PLACES").ok();
-    let is_wanted = |case: &Case| match &only {
-        Some(places) => places.split(',').any(|place| place == case.place),
-        None => case.in_ci || cfg!(feature = "long"),
-    };
-    for case in CASES.iter().filter(|case| is_wanted(case)) {
-        walk.go_to_origin(case.way);
-        walk.die(case);
-    }
-    walk.go_to_origin(Finalize);
-    walk.die(&LAST_CASE);
-    println!("all places in {:.1} s", began.elapsed().as_secs_f32());
-    walk.end();
+    (site, extra)
 }
 
 struct Walk {
@@ -245,11 +245,9 @@ impl Walk {
             })
             .unwrap();
         }
-        let conductor = Conductor::new(site, subject);
-        conductor.arm_brokers();
         Walk {
             site: site.clone(),
-            conductor,
+            conductor: Conductor::new(site, subject),
             load,
             topics,
             bootstrap,
@@ -257,6 +255,26 @@ impl Walk {
             copies_aborted: 0,
             began: Instant::now(),
         }
+    }
+
+    fn through_all_places(mut self) {
+        let only = std::env::var("KEDGE_PLACES").ok();
+        let is_wanted = |case: &Case| match &only {
+            Some(places) => places.split(',').any(|place| place == case.place),
+            None => case.in_ci || cfg!(feature = "long"),
+        };
+        for case in CASES.iter().filter(|case| is_wanted(case)) {
+            self.go_to_origin(case.way);
+            self.die(case);
+        }
+        self.go_to_origin(Finalize);
+        self.die(&LAST_CASE);
+        println!("all places in {:.1} s", self.began.elapsed().as_secs_f32());
+        self.end();
+    }
+
+    fn has_separate_controllers(&self) -> bool {
+        !self.conductor.subject.cluster.controllers.is_empty()
     }
 
     /// To where a change of source that way begins, without a death.
@@ -267,7 +285,8 @@ impl Walk {
     fn die(&mut self, case: &Case) {
         let Case { way, place, deed, needs, .. } = *case;
         self.load.wait_for_more(RECORDS_BETWEEN, SOON);
-        let tree_before = (needs == EqualTree).then(|| self.tree());
+        // The comparison pauses all voters. If they are brokers, their znodes would expire meanwhile.
+        let tree_before = (needs == EqualTree && self.has_separate_controllers()).then(|| self.tree());
         if needs == Gap {
             self.make_gap();
         }
@@ -310,9 +329,9 @@ impl Walk {
     /// The active controller is killed: another one begins to rule.
     fn elect_another(&mut self, trap: &mut Option<Trap>) {
         let index = eventually(SOON, "an active controller", || self.conductor.active_index()).unwrap();
-        let controllers = &mut self.conductor.subject.cluster.controllers;
-        controllers[index].kill();
-        controllers[index].restart();
+        let voters = self.conductor.subject.voters_mut();
+        voters[index].kill();
+        voters[index].respawn();
         self.conductor.wait_for(trap);
     }
 
@@ -381,8 +400,9 @@ impl Walk {
     }
 
     /// The leaders after those that died in a copy have said so in the log, each time.
-    fn assert_aborted(&self) {
-        let log_dir = self.conductor.subject.cluster.controllers[0].config.log_dir();
+    fn assert_aborted(&mut self) {
+        let inner = if self.has_separate_controllers() { "" } else { "__kedge_voter-0" };
+        let log_dir = self.conductor.subject.voters_mut()[0].config.log_dir().join(inner);
         let file = log_dir.join("__cluster_metadata-0/00000000000000000000.log").display().to_string();
         let args = ["dump-log", "--cluster-metadata-decoder", "--files", &file];
         let dumped = KedgeProcess::run(&self.site, args, SOON).unwrap().success().unwrap();

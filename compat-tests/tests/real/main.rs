@@ -8,6 +8,7 @@ mod balance;
 mod changing_voters;
 mod chaos;
 mod clients;
+mod combined;
 mod common;
 mod consumer_groups;
 mod controller_failover;

@@ -92,6 +92,8 @@ pub struct RaftNodeConfig {
     pub endpoint: Option<VoterEndpoint>,
     /// `metadata.log.dir`.
     pub metadata_log_dir: PathBuf,
+    /// Whether an empty directory may form a new quorum. If not, the voter waits for the leader of an existing one.
+    pub may_form_quorum: bool,
     /// `cluster.id` of meta.properties.
     pub cluster_id: String,
     /// Timeouts of elections and commits.
@@ -123,6 +125,7 @@ impl RaftNodeConfig {
             directory_id: Uuid::ZERO,
             endpoint: None,
             metadata_log_dir: metadata_log_dir.to_owned(),
+            may_form_quorum: true,
             cluster_id: cluster_id.to_owned(),
             timeouts: Timeouts::default(),
             retention: Retention::default(),

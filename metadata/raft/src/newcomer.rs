@@ -9,6 +9,8 @@
 //!                       │ votes only for a log as empty as its own; does not stand for election once it has entries
 //! ```
 //!
+//! If the quorum is known to exist, a newcomer neither votes nor stands at all ([`RaftNodeConfig::may_form_quorum`]).
+//!
 //! A file remembers it across restarts. Not covered: a deposed leader that the newcomer hears and the present one does not.
 
 use std::{
@@ -23,6 +25,7 @@ use std::{
 use openraft::raft::{AppendEntriesRequest, VoteRequest};
 
 use crate::{
+    config::RaftNodeConfig,
     files,
     types::{LogId, Raft, TypeConfig},
 };
@@ -34,6 +37,8 @@ const FORMING_INDEX: u64 = 0;
 pub(crate) struct Newcomer {
     path: PathBuf,
     holds_back: AtomicBool,
+    /// The quorum is known to exist, so a candidate with an empty log has lost its disk too.
+    is_joining: bool,
     /// It does not stand for election either.
     is_restrained: AtomicBool,
     /// Set when the node stops. Locked while the file is deleted.
@@ -56,12 +61,13 @@ pub(crate) fn mark(dir: &Path) -> io::Result<()> {
 
 impl Newcomer {
     /// Looks at the directory before the Raft log is made in it. Errors: the file cannot be written.
-    pub(crate) fn open(dir: &Path, raft_log_dir: &Path, is_only_voter: bool) -> io::Result<Newcomer> {
-        let path = path(dir);
-        let is_new = !raft_log_dir.exists() && !is_only_voter;
+    pub(crate) fn open(config: &RaftNodeConfig, is_only_voter: bool) -> io::Result<Newcomer> {
+        let dir = config.dir();
+        let path = path(&dir);
+        let is_new = !config.raft_log_dir().exists() && !is_only_voter;
         if is_new {
-            files::create_dir(dir)?;
-            mark(dir)?;
+            files::create_dir(&dir)?;
+            mark(&dir)?;
         }
         let holds_back = is_new || path.exists();
         if holds_back {
@@ -75,7 +81,8 @@ impl Newcomer {
         Ok(Newcomer {
             path,
             holds_back: AtomicBool::new(holds_back),
-            is_restrained: AtomicBool::default(),
+            is_joining: !config.may_form_quorum,
+            is_restrained: AtomicBool::new(holds_back && !config.may_form_quorum),
             is_closed: Mutex::default(),
         })
     }
@@ -116,7 +123,7 @@ impl Newcomer {
 
     /// Why a candidate gets no vote; none if openraft shall decide.
     pub(crate) fn refuses(&self, request: &VoteRequest<u64>) -> Option<String> {
-        let refuses = self.holds_back() && says_something(request.last_log_id);
+        let refuses = self.holds_back() && (self.is_joining || says_something(request.last_log_id));
         refuses.then(|| {
             format!(
                 "this voter started with an empty directory and has not caught up with a leader yet; \
@@ -177,6 +184,18 @@ fn last_sent(request: &AppendEntriesRequest<TypeConfig>) -> Option<LogId> {
 mod tests {
     use super::*;
     use crate::types::{Vote, log_id};
+
+    #[test]
+    fn a_newcomer_of_an_existing_quorum_helps_no_empty_log_to_lead() {
+        for may_form_quorum in [true, false] {
+            let dir = tempfile::tempdir().unwrap();
+            let config = RaftNodeConfig { may_form_quorum, ..RaftNodeConfig::new(1, [1, 2, 3], dir.path(), "cluster") };
+            let newcomer = Newcomer::open(&config, false).unwrap();
+            let request = VoteRequest { vote: Vote::new(1, 2), last_log_id: None };
+            assert_eq!(newcomer.refuses(&request).is_none(), may_form_quorum);
+            assert_eq!(!newcomer.is_restrained(), may_form_quorum);
+        }
+    }
 
     /// The entries between that commit and the leader's term may have been committed with this voter's lost acknowledgement.
     #[test]

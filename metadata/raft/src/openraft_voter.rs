@@ -89,7 +89,7 @@ impl OpenraftVoter {
         let in_dir = StartError::io(&dir);
         let initial_voters = initial_voters::read(&config.metadata_log_dir).map_err(&in_dir)?;
         let first_members = first_members(&config, initial_voters);
-        let newcomer = Newcomer::open(&dir, &config.raft_log_dir(), first_members.len() == 1).map_err(&in_dir)?;
+        let newcomer = Newcomer::open(&config, first_members.len() == 1).map_err(&in_dir)?;
         let newcomer = Arc::new(newcomer);
         let generation = read_generation(&dir).map_err(&in_dir)?;
         let core = Core::open(&dir, config.retention, config.crash_points.clone()).map_err(&in_dir)?;
@@ -406,7 +406,7 @@ async fn join_quorum(
 ) -> Result<(), StartError> {
     let fatal = |error: &dyn std::fmt::Display| StartError::Raft(error.to_string());
     if !raft.is_initialized().await.map_err(|error| fatal(&error))? {
-        if first_members.is_empty() {
+        if first_members.is_empty() || !config.may_form_quorum {
             return Ok(());
         }
         // That is an election too.

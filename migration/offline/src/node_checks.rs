@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use kedge_log::{DirectoryKind, TopicPartition};
+use kedge_log::{DirectoryKind, TopicPartition, VOTER_DIR};
 use kedge_metadata_state::{BrokerId, Image, TopicId};
 use kedge_migration::{codes, readiness::Problem};
 use kedge_raft::config::METADATA_LOG_DIR;
@@ -112,6 +112,10 @@ pub(crate) fn replicas(dirs: &[LogDir], node_id: BrokerId, image: &Image) -> Rep
                 // In a directory with a journal, the metadata log is the one that the conversion has written.
                 Some(DirectoryKind::Foreign) if entry.name == METADATA_LOG_DIR && dir.identity.journal().is_none() => {
                     result.report(codes::OFFLINE_STARTED, path());
+                }
+                Some(DirectoryKind::Foreign) if entry.name == VOTER_DIR => {
+                    let place = format!("{} (a controller's data; run kedge migrate dismiss first)", path());
+                    result.report(codes::OFFLINE_UNKNOWN_REPLICAS, place);
                 }
                 None if dir.holds_replicas => result.report(codes::OFFLINE_UNKNOWN_REPLICAS, path()),
                 Some(DirectoryKind::Foreign | DirectoryKind::Delete | DirectoryKind::Stray) | None => {}

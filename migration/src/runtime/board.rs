@@ -182,6 +182,7 @@ impl Board {
             brokers: self.fleet.brokers.clone(),
             left_behind: self.status.left_behind.clone(),
             controllers: self.fleet.controllers.clone(),
+            is_on_brokers: node.is_on_brokers,
             silent_controllers: if self.is_active { node.silent_voters } else { BTreeSet::new() },
             unregistered_controllers: self.fleet.unregistered_controllers.clone(),
             copy: self.copy.clone(),
@@ -207,6 +208,7 @@ pub(super) struct NodeFacts {
     pub(super) leader: Option<(BrokerId, String)>,
     pub(super) kraft_epoch: i32,
     pub(super) log_end_offset: i64,
+    pub(super) is_on_brokers: bool,
     pub(super) silent_voters: BTreeSet<BrokerId>,
     pub(super) now_ms: TimestampMs,
 }
@@ -252,6 +254,7 @@ pub fn idle_status(image: &Image, node: IdleNode) -> MigrationStatus {
         brokers: BTreeMap::new(),
         left_behind: BTreeSet::new(),
         controllers: BTreeMap::new(),
+        is_on_brokers: false,
         silent_controllers: BTreeSet::new(),
         unregistered_controllers: BTreeSet::new(),
         copy: None,

@@ -66,6 +66,7 @@ pub(super) fn quorum_findings(ports: &Ports, image: &Image, cluster_id: &str) ->
         metadata_version: image.features.metadata_version.map(|level| level.feature_level()),
         controllers: controllers(ports, image),
         unregistered_controllers: unregistered(ports, image),
+        is_on_brokers: ports.quorum.is_on_brokers(),
     }
 }
 

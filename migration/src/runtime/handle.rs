@@ -64,6 +64,7 @@ impl MigrationHandle {
             leader: leader_id.and_then(|id| Some((id, address(id)?))),
             kraft_epoch,
             log_end_offset: self.ports.quorum.log_end_offset(),
+            is_on_brokers: self.ports.quorum.is_on_brokers(),
             silent_voters: self.ports.quorum.silent_voters(),
             now_ms: (self.ports.clock)(),
         };
@@ -93,6 +94,7 @@ impl MigrationHandle {
             | NodeRequest::Try(_)
             | NodeRequest::Arm(_)
             | NodeRequest::Announce { .. }
+            | NodeRequest::ControllerRole(_)
             | NodeRequest::ReadAhead
             | NodeRequest::TakeOver { .. }
             | NodeRequest::HandoverCluster

@@ -110,6 +110,8 @@ pub trait QuorumPort: Send + Sync {
     fn log_end_offset(&self) -> i64;
     /// `controller.quorum.voters`: ids and addresses.
     fn voters(&self) -> BTreeMap<BrokerId, String>;
+    /// See [`crate::node_api::MigrationStatus::is_on_brokers`].
+    fn is_on_brokers(&self) -> bool;
     /// Voters that have not answered this leader for some seconds.
     fn silent_voters(&self) -> BTreeSet<BrokerId>;
     /// The leader, as far as this node knows, and its epoch.

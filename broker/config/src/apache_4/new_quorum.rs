@@ -1,4 +1,5 @@
-//! Converts the file of a ZooKeeper-mode broker for a node of a quorum that does not exist yet, as an offline conversion needs it.
+//! Converts the file of a ZooKeeper-mode broker for a node of a quorum that no properties file describes yet: that of an offline
+//! conversion, or that of `kedge migrate prepare`.
 //!
 //! The broker may be Apache Kafka, so the file is not held to what Kedge can run. A dedicated controller's file is derived from a
 //! broker's too, so that it has the same authorizer, super users and topic defaults.
@@ -8,17 +9,17 @@ use std::{collections::BTreeMap, path::PathBuf};
 use super::{Converted, MECHANISMS, listener_prefix};
 use crate::{
     ConfigError, KafkaConfig, ListenerConfig, Properties, SecurityProtocol,
+    added_controller::{CONTROLLER_LISTENER, CONTROLLER_MECHANISM, INTER_BROKER_MECHANISM, bind_host},
+    address,
     directories::KEYS as DIRECTORY_KEYS,
+    host_and_port,
     key_spec::list,
     providers::{self, Sources},
     read::{Values, derive},
 };
 
-const CONTROLLER_LISTENER: &str = "CONTROLLER";
 const AUTHORIZER: &str = "authorizer.class.name";
 const LISTENER_NAMES: &str = "controller.listener.names";
-const CONTROLLER_MECHANISM: &str = "sasl.mechanism.controller.protocol";
-const INTER_BROKER_MECHANISM: &str = "sasl.mechanism.inter.broker.protocol";
 const DEFAULT_MECHANISM: &str = "GSSAPI";
 
 /// What the node is in KRaft mode.
@@ -118,6 +119,26 @@ impl ZooKeeperBroker {
     /// # Errors
     /// A broker listener has the name of the controller listener.
     pub fn convert(&self, node_id: i32, role: &Role, voters: &BTreeMap<i32, String>) -> Result<Converted, ConfigError> {
+        self.convert_listening_at(node_id, role, voters, voters.get(&node_id).cloned())
+    }
+
+    /// The file of a broker whose quorum `kedge migrate prepare` has set up. A voter keeps listening where it did.
+    ///
+    /// # Errors
+    /// As [`Self::convert`].
+    pub fn convert_prepared(&self, node_id: i32, voters: &BTreeMap<i32, String>) -> Result<Converted, ConfigError> {
+        let host = bind_host(&self.listeners, &self.inter_broker_listener);
+        let own = voters.get(&node_id).and_then(|own| host_and_port(own)).map(|(_, port)| address(host, port));
+        self.convert_listening_at(node_id, &Role::Broker, voters, own)
+    }
+
+    fn convert_listening_at(
+        &self,
+        node_id: i32,
+        role: &Role,
+        voters: &BTreeMap<i32, String>,
+        own_address: Option<String>,
+    ) -> Result<Converted, ConfigError> {
         let mut file = Converted::read(&self.properties)?;
         if let Some(class) = self.get(AUTHORIZER) {
             // A reference to a config provider would hide whether it is one of Kafka's own.
@@ -133,7 +154,7 @@ impl ZooKeeperBroker {
         file.set("node.id", node_id);
         file.remove("broker.id");
 
-        let own_listener = voters.get(&node_id).map(|address| format!("{name}://{address}"));
+        let own_listener = own_address.map(|address| format!("{name}://{address}"));
         match (role, own_listener) {
             (Role::Broker, None) => file.set("process.roles", "broker"),
             (Role::Broker, Some(own_listener)) => {
@@ -168,7 +189,14 @@ impl ZooKeeperBroker {
             self.get(&format!("{}oauthbearer.sasl.server.callback.handler.class", listener_prefix(&listener.name)))
                 .is_some()
         };
-        self.listeners.iter().filter(|listener| has_keys && !has_handler(listener)).cloned().collect()
+        // The file's own controller listener is not in `listeners` yet.
+        let controller = self.controller_listener.clone().map(|name| ListenerConfig {
+            name,
+            host: String::new(),
+            port: 0,
+            security_protocol: self.controller_login.protocol,
+        });
+        self.listeners.iter().cloned().chain(controller).filter(|listener| has_keys && !has_handler(listener)).collect()
     }
 
     fn copy_inter_broker_security(&self, file: &mut Converted) {
@@ -185,6 +213,10 @@ impl ZooKeeperBroker {
             file.set(CONTROLLER_MECHANISM, mechanism);
             // Only nodes connect to this listener.
             file.set(&format!("{to}{MECHANISMS}"), mechanism);
+            if file.get(&format!("{to}{}.sasl.jaas.config", mechanism.to_ascii_lowercase())).is_none() {
+                let section = format!("{}.KafkaServer", self.inter_broker_listener.to_ascii_lowercase());
+                file.changes.push(format!("to do: if the JAAS file has {section}, copy it to controller.KafkaServer"));
+            }
         }
     }
 }
@@ -223,7 +255,18 @@ mod tests {
     fn the_controller_listener_is_secured_like_the_inter_broker_listener() {
         let file = converted(SECURED, 1, &Role::Broker);
         insta::assert_snapshot!(file.text());
+        assert!(file.changes.concat().contains("if the JAAS file has nodes.KafkaServer"), "{:?}", file.changes);
         assert!(!file.changes.concat().contains("hunter2"), "{:?}", file.changes);
+    }
+
+    #[test]
+    fn a_prepared_voter_keeps_its_bind_address() {
+        let voters = [(1, "kafka1:9093".to_owned())].into();
+        let broker = ZooKeeperBroker::read(&Properties::parse(SECURED).unwrap()).unwrap();
+        let file = broker.convert_prepared(1, &voters).unwrap();
+        assert_eq!(file.get("listeners"), Some("CLIENTS://:9092,NODES://:9094,CONTROLLER://:9093"));
+        assert_eq!(file.secret_keys().count(), 2, "the password, and its copy for the controller listener");
+        assert_eq!(broker.convert_prepared(2, &voters).unwrap().get("process.roles"), Some("broker"));
     }
 
     #[test]
@@ -243,6 +286,16 @@ mod tests {
         );
         assert_eq!([file.get("process.roles"), file.get(LISTENER_NAMES)], [Some("broker"), Some("QUORUM")]);
         assert!(!file.text().contains("listener.name.controller."));
+    }
+
+    #[test]
+    fn a_named_controller_listener_keeps_verifying_tokens() {
+        let text = "zookeeper.connect=zk:2181\ncontroller.listener.names=QUORUM\n\
+                    listener.security.protocol.map=PLAINTEXT:PLAINTEXT,QUORUM:SASL_SSL\n\
+                    sasl.enabled.mechanisms=OAUTHBEARER\nsasl.oauthbearer.jwks.endpoint.url=https://idp/keys";
+        let file = converted(text, 1, &Role::Broker);
+        let handler = file.get("listener.name.quorum.oauthbearer.sasl.server.callback.handler.class");
+        assert!(handler.unwrap().ends_with(".OAuthBearerValidatorCallbackHandler"));
     }
 
     #[test]

@@ -6,11 +6,15 @@ use std::sync::{
 };
 
 use kedge_config::KafkaConfig;
+use kedge_controller_shell::runtime::ControllerHandle;
 use kedge_metadata_state::{BrokerId, Image};
 use kedge_raft::RaftNode;
 use tokio::runtime::Handle;
 
-use super::{Common, RunningBroker, RunningController, StartupError};
+use super::{
+    Common, RunningBroker, StartupError,
+    controller::{ControllerParts, CurrentController, current},
+};
 use crate::{
     admin_http::{self, Admin, Health, RunningAdmin},
     lifecycle::BrokerState,
@@ -26,7 +30,7 @@ pub(super) async fn start(
     cluster_id: &str,
     common: &Common,
     broker: Option<&RunningBroker>,
-    controller: Option<&RunningController>,
+    controller: &CurrentController,
 ) -> Result<Option<RunningAdmin>, StartupError> {
     let Some(listen) = config.admin_listen else { return Ok(None) };
     let registry = Registry::new();
@@ -39,14 +43,20 @@ pub(super) async fn start(
     registry.add(move |page| certificates.collect(clock.now_ms(), page));
     let requests = common.requests.clone();
     registry.add(move |page| metrics::collect_requests(&requests, page));
-    // Of a quorum, or of the tree: there a broker may be the controller.
-    let in_tree = broker.and_then(|broker| broker.zookeeper.as_ref()).map(|parts| &parts.controller);
-    let own_controller = controller.map(|controller| &controller.handle).or(in_tree).cloned();
-    if let Some(handle) = own_controller.clone() {
-        registry.add(move |page| page.count(&families::UNCLEAN_ELECTIONS, &[], handle.unclean_elections()));
-    }
-    let is_active = move || own_controller.as_ref().is_some_and(|handle| handle.active_epoch().is_some());
-    let health: Box<dyn Fn() -> Health + Send + Sync> = match (broker, controller) {
+    // A broker in ZooKeeper mode may be the controller there, and a voter of the quorum too.
+    let in_tree = broker.and_then(|broker| broker.zookeeper.as_ref()).map(|parts| parts.controller.clone());
+    let in_quorum = controller.clone();
+    let own_controllers = move || -> Vec<ControllerHandle> {
+        in_tree.iter().cloned().chain(current(&in_quorum).map(|controller| controller.handle)).collect()
+    };
+    let counted = own_controllers.clone();
+    registry.add(move |page| {
+        if let Some(count) = counted().iter().map(ControllerHandle::unclean_elections).reduce(u64::saturating_add) {
+            page.count(&families::UNCLEAN_ELECTIONS, &[], count);
+        }
+    });
+    let is_active = move || own_controllers().iter().any(|handle| handle.active_epoch().is_some());
+    let health: Box<dyn Fn() -> Health + Send + Sync> = match (broker, current(controller)) {
         (Some(broker), _) => {
             let (services, lifecycle) = (broker.services.clone(), broker.lifecycle.clone());
             registry.add(move |page| {
@@ -67,25 +77,24 @@ pub(super) async fn start(
                 }
             })
         }
-        (None, Some(controller)) => {
-            let log = controller.raft.metadata_log().clone();
+        (None, Some(ControllerParts { raft, .. })) => {
+            let log = raft.metadata_log().clone();
             registry.add(move |page| metrics::collect_cluster(&log.image(), is_active(), page));
-            let raft = controller.raft.clone();
             Box::new(move || controller_health(raft.stopped(), raft.metadata_log().leader_and_epoch().leader_id))
         }
         (None, None) => return Ok(None),
     };
-    let mut migration: Option<Box<dyn Fn() -> String + Send + Sync>> = None;
-    if let Some(controller) = controller {
-        let answering = controller.answering.clone();
-        registry.add(move |page| metrics::collect_migration(&answering.metrics(), page));
-        let raft = controller.raft.clone();
-        registry.add(move |page| metrics::collect_quorum(&voter(&raft), page));
-        let answering = controller.answering.clone();
-        migration = Some(Box::new(move || answering.status_json()));
-    }
-    let admin =
-        Arc::new(Admin { registry: Arc::new(registry), health, serving: serving(broker, controller), migration });
+    let measured = controller.clone();
+    registry.add(move |page| {
+        if let Some(controller) = current(&measured) {
+            metrics::collect_migration(&controller.answering.metrics(), page);
+            metrics::collect_quorum(&voter(&controller.raft), page);
+        }
+    });
+    let asked = controller.clone();
+    let migration = Box::new(move || current(&asked).map(|controller| controller.answering.status_json()));
+    let serving = serving(broker, controller.clone());
+    let admin = Arc::new(Admin { registry: Arc::new(registry), health, serving, migration });
     admin_http::start(listen, admin).await.map_err(|source| StartupError::Bind {
         listener: "kedge.admin.listen".to_owned(),
         address: listen.address.to_string(),
@@ -94,18 +103,14 @@ pub(super) async fn start(
 }
 
 /// Whether every role that the node has does its part, so that another node may be stopped.
-fn serving(
-    broker: Option<&RunningBroker>,
-    controller: Option<&RunningController>,
-) -> Box<dyn Fn() -> Health + Send + Sync> {
+fn serving(broker: Option<&RunningBroker>, controller: CurrentController) -> Box<dyn Fn() -> Health + Send + Sync> {
     let broker = broker.map(|broker| (broker.services.clone(), broker.lifecycle.clone(), AtomicBool::new(false)));
-    let raft = controller.map(|controller| controller.raft.clone());
     Box::new(move || {
         let of_broker = broker.as_ref().map(|(services, lifecycle, has_been_in_sync)| {
             let state = *lifecycle.state.borrow();
             broker_serves(state, &services.image.load().image, services.broker_id, has_been_in_sync)
         });
-        let of_controller = raft.as_ref().map(|raft| {
+        let of_controller = current(&controller).map(|ControllerParts { raft, .. }| {
             let leader_id = raft.metadata_log().leader_and_epoch().leader_id;
             let health = controller_health(raft.stopped(), leader_id);
             Health { is_ready: health.is_ready && leader_id.is_some(), ..health }

@@ -9,17 +9,18 @@ use kedge_controller_shell::{
     runtime::{self as controller_runtime, ControllerConfig, ControllerHandle},
 };
 use kedge_net::{context::Operation, dispatch::FeatureReport, listener::RunningListener, rights::RAFT_RPC_API};
+use kedge_protocol::Uuid;
 use kedge_raft::{RaftNode, RaftNodeConfig, Retention, Timeouts};
 use kedge_zookeeper::security_reader::SecurityReader;
-use tokio::task::JoinHandle;
+use tokio::{sync::watch, task::JoinHandle};
 use tracing::info;
 
 use super::{
-    Common, StartupError,
+    Common, LISTENER_GRACE, StartupError,
     authorizer::{ControllerSecurity, serve_node_api},
     balance, bind, crash_detectors,
     current_ensemble::{CurrentEnsemble, MissingChroot},
-    directory_id, migration,
+    migration,
     migration_commits::MigrationCommits,
     node_keys::files,
     raft_connections::{RaftConnections, handle_raft_rpc},
@@ -36,24 +37,66 @@ use crate::{
 
 /// A running controller.
 pub(super) struct RunningController {
+    pub(super) parts: ControllerParts,
+    listener: RunningListener,
+    /// They watch other nodes, and follow the ACLs if there is an authorizer.
+    tasks: Vec<JoinHandle<()>>,
+}
+
+/// What the rest of the node sees of its controller.
+#[derive(Clone)]
+pub(super) struct ControllerParts {
     pub(super) raft: RaftNode,
     pub(super) handle: ControllerHandle,
-    pub(super) listener: RunningListener,
     pub(super) answering: Arc<migration::ControllerNodeApi>,
-    /// They watch other nodes, and follow the ACLs if there is an authorizer.
-    pub(super) tasks: Vec<JoinHandle<()>>,
+}
+
+/// The node's controller, if it has one. On a ZooKeeper-mode broker, that can change while the node runs.
+pub(super) type CurrentController = watch::Receiver<Option<ControllerParts>>;
+
+pub(super) fn current(controller: &CurrentController) -> Option<ControllerParts> {
+    controller.borrow().clone()
+}
+
+/// Returns the reason when the metadata log of the node's controller has failed. Never returns on a node without one.
+pub(super) async fn metadata_log_failed(mut controller: CurrentController) -> String {
+    loop {
+        let parts = controller.borrow_and_update().clone();
+        tokio::select! {
+            Some(problem) = async { Some(parts?.raft.failed().await) } => return problem,
+            Ok(()) = controller.changed() => {}
+            else => std::future::pending().await,
+        }
+    }
+}
+
+impl RunningController {
+    /// Nothing writes to the metadata log after this returns.
+    pub(super) async fn stop(self) {
+        self.listener.stop(LISTENER_GRACE).await;
+        self.tasks.iter().for_each(JoinHandle::abort);
+        self.parts.raft.shutdown().await;
+    }
+}
+
+/// What a voter's directory says besides its log.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct VoterIdentity {
+    pub(super) directory_id: Uuid,
+    /// See [`RaftNodeConfig::may_form_quorum`].
+    pub(super) may_form_quorum: bool,
 }
 
 pub(super) async fn start(
     config: &Arc<KafkaConfig>,
     cluster_id: &str,
+    VoterIdentity { directory_id, may_form_quorum }: VoterIdentity,
     common: &Common,
 ) -> Result<RunningController, StartupError> {
     let listener = settings::controller_listener(config).ok_or_else(|| {
         ConfigError::new("controller.listener.names", "the first name in this list is not defined in listeners")
     })?;
     voters::check_format(config)?;
-    let directory_id = directory_id(config)?;
     let socket = bind(listener, config, common).await?;
     let transport = Arc::new(RaftConnections::new(
         common.security.to_controllers.clone(),
@@ -65,6 +108,7 @@ pub(super) async fn start(
     let raft_config = RaftNodeConfig {
         write_thread: common.environment.raft_write_thread,
         directory_id,
+        may_form_quorum,
         ..raft_config(config, cluster_id)
     };
     let raft = RaftNode::start(raft_config, transport, Arc::new(move || raft_clock.now_ms())).await?;
@@ -140,7 +184,7 @@ pub(super) async fn start(
         own,
     ));
     info!(node_id = config.node_id, address = %listener.local_address, "[ControllerServer id={}] started", config.node_id);
-    Ok(RunningController { raft, handle, listener, answering, tasks })
+    Ok(RunningController { parts: ControllerParts { raft, handle, answering }, listener, tasks })
 }
 
 /// What ApiVersions says about features on the controller listener.

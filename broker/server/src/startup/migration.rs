@@ -183,6 +183,10 @@ impl QuorumPort for RaftQuorumPort {
         self.voters.addresses()
     }
 
+    fn is_on_brokers(&self) -> bool {
+        self.voters.is_on_brokers
+    }
+
     fn silent_voters(&self) -> BTreeSet<BrokerId> {
         silent(&self.raft.metadata_log().describe_quorum().voters)
     }
@@ -456,6 +460,7 @@ impl ControllerNodeApi {
                 NodeRequest::Census
                 | NodeRequest::HandoverBroker
                 | NodeRequest::Arm(_)
+                | NodeRequest::ControllerRole(_)
                 | NodeRequest::ReadAhead
                 | NodeRequest::TakeOver { .. },
             ) => self.wrong_role(),

@@ -50,16 +50,22 @@ use kedge_net::{
     request_metrics::RequestMetrics,
 };
 use kedge_protocol::Uuid;
-use tokio::time::timeout;
+use tokio::{sync::watch, time::timeout};
 use tracing::{error, info, warn};
 
 pub use self::environment::Environment;
 pub(crate) use self::renewal::certificate_problems;
 pub use self::threads::{ControllerThreads, Threads};
 pub(crate) use self::voters::own_endpoint;
+pub use self::zookeeper::VoterDirectoryError;
 use self::{
-    authorizer::RoleAuthorizer, broker::RunningBroker, controller::RunningController, node_keys::ZooKeeperKeys,
-    renewal::Certificates, security::Security,
+    authorizer::RoleAuthorizer,
+    broker::RunningBroker,
+    controller::{CurrentController, RunningController, VoterIdentity},
+    new_metadata_log::Origin,
+    node_keys::ZooKeeperKeys,
+    renewal::Certificates,
+    security::Security,
 };
 use crate::{
     admin_http::RunningAdmin,
@@ -166,6 +172,9 @@ pub enum StartupError {
     /// The metadata quorum's storage.
     #[error(transparent)]
     Raft(#[from] kedge_raft::StartError),
+    /// The directory of a controller that was added to a ZooKeeper-mode broker.
+    #[error(transparent)]
+    VoterDirectory(#[from] VoterDirectoryError),
     /// Registration.
     #[error(transparent)]
     Lifecycle(#[from] LifecycleError),
@@ -178,6 +187,7 @@ pub enum StartupError {
 }
 
 /// What both roles of a node share.
+#[derive(Clone)]
 struct Common {
     environment: Environment,
     clock: SharedClock,
@@ -215,7 +225,10 @@ impl Common {
 pub struct Node {
     config: Arc<KafkaConfig>,
     broker: Option<RunningBroker>,
+    /// The controller of `process.roles`. One that was added to a ZooKeeper-mode broker belongs to that broker.
     controller: Option<RunningController>,
+    /// Either of the two.
+    current_controller: CurrentController,
     /// Kept while the node runs; the port closes with it.
     _admin: Option<RunningAdmin>,
 }
@@ -255,7 +268,7 @@ pub async fn serve_until(node: Node, stop: impl Future<Output = ()>) -> Ending {
             node.stop_roles(is_controlled).await;
             Ending::Stopped(node_id)
         }
-        problem = node.metadata_log_failed() => {
+        problem = controller::metadata_log_failed(node.current_controller.clone()) => {
             error!("[ControllerServer id={node_id}] Encountered fatal fault: the metadata log has failed: {problem}");
             Ending::Failed
         }
@@ -314,12 +327,12 @@ pub async fn start_in(
     };
     let roles = config.process_roles;
     if !config.is_kraft() {
-        let broker = zookeeper::start(&config, &common).await?;
+        let (broker, current_controller) = zookeeper::start(&config, &common).await?;
         tokio::spawn(common.certificates.clone().keep(Some(broker.services.image.clone())));
         let cluster_id = broker.services.cluster_id.clone();
-        let admin = admin::start(&config, &cluster_id, &common, Some(&broker), None).await?;
+        let admin = admin::start(&config, &cluster_id, &common, Some(&broker), &current_controller).await?;
         info!("[KafkaServer id={}] Kafka Server started", config.node_id);
-        return Ok(Node { config, broker: Some(broker), controller: None, _admin: admin });
+        return Ok(Node { config, broker: Some(broker), controller: None, current_controller, _admin: admin });
     }
     match &config.first_start {
         FirstStart::Formatted => {}
@@ -327,23 +340,36 @@ pub async fn start_in(
         FirstStart::Cluster(cluster_id) => format_if_new(&config, Some(cluster_id))?,
     }
     let cluster_id = cluster_id(&config)?;
-    if roles.controller {
-        new_metadata_log::check(&config, &common.security.to_controllers).await?;
-    }
     let controller = match roles.controller {
-        true if roles.broker => Some(threads.adopt(controller::start(&config, &cluster_id, &common)).await?),
-        true => Some(controller::start(&config, &cluster_id, &common).await?),
+        true => Some(start_controller(&config, &cluster_id, &common).await?),
         false => None,
     };
+    let (_, current_controller) = watch::channel(controller.as_ref().map(|controller| controller.parts.clone()));
     let broker = match roles.broker {
         true => Some(broker::start(&config, &cluster_id, &common).await?),
         false => None,
     };
     tokio::spawn(common.certificates.clone().keep(broker.as_ref().map(|broker| broker.services.image.clone())));
-    let admin = admin::start(&config, &cluster_id, &common, broker.as_ref(), controller.as_ref()).await?;
+    let admin = admin::start(&config, &cluster_id, &common, broker.as_ref(), &current_controller).await?;
     // Wrapper scripts and ducktape wait for `Kafka\s*Server.*started`.
     info!("[KafkaServer id={}] Kafka Server started", config.node_id);
-    Ok(Node { config, broker, controller, _admin: admin })
+    Ok(Node { config, broker, controller, current_controller, _admin: admin })
+}
+
+/// Starts the controller of `process.roles`.
+async fn start_controller(
+    config: &Arc<KafkaConfig>,
+    cluster_id: &str,
+    common: &Common,
+) -> Result<RunningController, StartupError> {
+    let origin = zookeeper::adopt_added_controller(config, cluster_id)?;
+    new_metadata_log::check(config, origin, &common.security.to_controllers).await?;
+    let identity = VoterIdentity { directory_id: directory_id(config)?, may_form_quorum: origin != Origin::Migrated };
+    let start = controller::start(config, cluster_id, identity, common);
+    match config.process_roles.broker {
+        true => common.controller_threads.adopt(start).await,
+        false => start.await,
+    }
 }
 
 impl Node {
@@ -354,15 +380,8 @@ impl Node {
 
     /// The quorum leader that the controller role names in its Fetch responses.
     pub fn quorum_leader(&self) -> Option<LeaderAndEpoch> {
-        self.controller.as_ref().map(|controller| controller.raft.metadata_log().leader_and_epoch())
-    }
-
-    /// Done with the reason when the controller role has lost its log; never on a node without it.
-    async fn metadata_log_failed(&self) -> String {
-        match &self.controller {
-            Some(controller) => controller.raft.failed().await,
-            None => std::future::pending().await,
-        }
+        let controller = controller::current(&self.current_controller)?;
+        Some(controller.raft.metadata_log().leader_and_epoch())
     }
 
     /// Done when the broker role's last log directory has failed.
@@ -412,9 +431,7 @@ impl Node {
             broker.lifecycle.state.send_replace(BrokerState::NotRunning);
         }
         if let Some(controller) = self.controller {
-            controller.listener.stop(LISTENER_GRACE).await;
-            controller.tasks.iter().for_each(|task| task.abort());
-            controller.raft.shutdown().await;
+            controller.stop().await;
         }
     }
 }

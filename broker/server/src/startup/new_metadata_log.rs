@@ -34,8 +34,21 @@ const FIRST_VERSION_WITH_FEATURES: i16 = 3;
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(5);
 const RETRY_INTERVAL: Duration = Duration::from_millis(500);
 
+/// What a node with the controller role was before.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Origin {
+    /// A ZooKeeper-mode broker and voter that has seen its migration finalized.
+    Migrated,
+    /// Anything else, or nothing.
+    Other,
+}
+
 /// Refuses to start a controller that would begin an empty cluster beside partitions. Writes nothing.
-pub(super) async fn check(config: &KafkaConfig, to_controllers: &SharedConnector) -> Result<(), StartupError> {
+pub(super) async fn check(
+    config: &KafkaConfig,
+    origin: Origin,
+    to_controllers: &SharedConnector,
+) -> Result<(), StartupError> {
     let metadata_log = config.metadata_log_dir.join(METADATA_LOG);
     if OsFileSystem.exists(&metadata_log.join(RAFT_LOG))?
         || OsFileSystem.exists(&metadata_log.join(PASSIVE_VOTER_FILE))?
@@ -46,7 +59,7 @@ pub(super) async fn check(config: &KafkaConfig, to_controllers: &SharedConnector
     let Some(partition) = first_partition(&dirs)? else { return Ok(()) };
     let partition = partition.display().to_string();
     let mut identities = meta_properties(&dirs).into_iter().filter_map(|(_, properties)| properties);
-    if identities.any(|properties| properties.format_version == 0) {
+    if origin != Origin::Migrated && identities.any(|properties| properties.format_version == 0) {
         return Err(StartupError::PartitionsOfZooKeeper { partition });
     }
     if has_records(&metadata_log)? {
@@ -192,11 +205,11 @@ mod tests {
     async fn the_partitions_of_a_zookeeper_broker_are_refused() {
         let dir = tempfile::tempdir().unwrap();
         let config = node(dir.path(), true);
-        let refusal = check(&config, &connector::plain()).await.unwrap_err();
+        let refusal = check(&config, Origin::Other, &connector::plain()).await.unwrap_err();
         assert!(matches!(refusal, StartupError::PartitionsOfZooKeeper { .. }), "{refusal}");
         assert!(refusal.to_string().contains("kedge migrate"));
         std::fs::remove_dir(dir.path().join("orders-0")).unwrap();
-        check(&config, &connector::plain()).await.unwrap();
+        check(&config, Origin::Other, &connector::plain()).await.unwrap();
     }
 
     #[tokio::test]
@@ -204,15 +217,18 @@ mod tests {
         let dir = tempfile::tempdir().unwrap();
         let config = node(dir.path(), false);
         let connector = connector::plain();
-        assert!(matches!(check(&config, &connector).await, Err(StartupError::PartitionsWithoutMetadata { .. })));
+        assert!(matches!(
+            check(&config, Origin::Other, &connector).await,
+            Err(StartupError::PartitionsWithoutMetadata { .. })
+        ));
         let log = dir.path().join(METADATA_LOG);
         std::fs::create_dir(&log).unwrap();
         for (content, may_start) in [("records", true), ("", false)] {
             std::fs::write(log.join("00000000000000000000.log"), content).unwrap();
-            assert_eq!(check(&config, &connector).await.is_ok(), may_start);
+            assert_eq!(check(&config, Origin::Other, &connector).await.is_ok(), may_start);
         }
         std::fs::create_dir(log.join(RAFT_LOG)).unwrap();
-        check(&config, &connector).await.unwrap();
+        check(&config, Origin::Other, &connector).await.unwrap();
     }
 
     #[tokio::test(start_paused = true)]
@@ -229,7 +245,10 @@ mod tests {
             let network = MemoryNetwork::new(|| Duration::ZERO);
             let socket = network.listen(other.parse().unwrap()).unwrap();
             let _voter = listener::start(socket, ListenerShared::for_test("CONTROLLER", apis)).unwrap();
-            assert_eq!(check(&config, &network.connector([127, 0, 0, 1].into())).await.is_ok(), is_formed);
+            assert_eq!(
+                check(&config, Origin::Other, &network.connector([127, 0, 0, 1].into())).await.is_ok(),
+                is_formed
+            );
         }
     }
 }

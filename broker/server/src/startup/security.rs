@@ -2,7 +2,7 @@
 
 use std::{collections::BTreeMap, sync::Arc};
 
-use kedge_config::{KafkaConfig, SecurityProtocol};
+use kedge_config::{KafkaConfig, ListenerConfig, SecurityProtocol};
 use kedge_net::{
     clock::SharedClock,
     connection::SaslListener,
@@ -37,6 +37,7 @@ pub(super) struct ListenerSecurity {
 }
 
 /// How a node is secured.
+#[derive(Clone)]
 pub(super) struct Security {
     /// By listener name.
     pub(super) listeners: BTreeMap<String, ListenerSecurity>,
@@ -55,12 +56,9 @@ fn is_encrypted(protocol: SecurityProtocol) -> bool {
 
 /// Reads everything that secures the node, before it does anything: what is missing must stop it.
 pub(super) async fn read(config: &KafkaConfig, clock: &SharedClock) -> Result<Security, StartupError> {
-    let jvm_options = std::env::var("KAFKA_OPTS").unwrap_or_default();
-    let reader = Reader { config, sections: keys::jaas_sections(&jvm_options).map_err(String::from), clock };
-    let all = config.listener_keys("");
-    let token_key = all.secret("delegation.token.secret.key").or_else(|| all.secret("delegation.token.master.key"));
-    let token_key = token_key.filter(|key| !key.reveal().is_empty()).map(TokenKey::new);
-    let [broker_users, controller_users] = [token_key.clone(), token_key].map(|key| Arc::new(ImageUsers::new(key)));
+    let reader = Reader::new(config, clock);
+    let broker_users = new_users(config);
+    let controller_users = new_users(config);
     let mut listeners = BTreeMap::new();
     for listener in &config.listeners {
         let is_controllers = config.controller_listener_names.contains(&listener.name);
@@ -83,6 +81,45 @@ pub(super) async fn read(config: &KafkaConfig, clock: &SharedClock) -> Result<Se
     })
 }
 
+fn new_users(config: &KafkaConfig) -> Arc<ImageUsers> {
+    let all = config.listener_keys("");
+    let token_key = all.secret("delegation.token.secret.key").or_else(|| all.secret("delegation.token.master.key"));
+    Arc::new(ImageUsers::new(token_key.filter(|key| !key.reveal().is_empty()).map(TokenKey::new)))
+}
+
+impl Security {
+    /// Connects to voters that run on ZooKeeper-mode brokers.
+    pub(super) fn to_voters_on_brokers(&self, config: &KafkaConfig) -> &SharedConnector {
+        if config.shares_inter_broker_security() { &self.to_brokers } else { &self.to_controllers }
+    }
+
+    /// For a controller that is added to the broker with this `config`, and has this listener.
+    pub(super) async fn of_added_controller(
+        &self,
+        config: &KafkaConfig,
+        listener: &ListenerConfig,
+        clock: &SharedClock,
+    ) -> Result<Security, StartupError> {
+        let controller_users = new_users(config);
+        let secured = match config.shares_inter_broker_security() {
+            // A renewed certificate then applies to both listeners.
+            true => self.listeners[&config.inter_broker_listener_name].clone(),
+            false => Reader::new(config, clock)
+                .listener(&listener.name, listener.security_protocol, controller_users.clone())
+                .await
+                .map_err(|problem| refused(&listener.name, &problem))?,
+        };
+        Ok(Security {
+            listeners: BTreeMap::from([(listener.name.clone(), secured)]),
+            to_brokers: self.to_brokers.clone(),
+            to_controllers: self.to_voters_on_brokers(config).clone(),
+            clients: Vec::new(),
+            broker_users: self.broker_users.clone(),
+            controller_users,
+        })
+    }
+}
+
 fn refused(listener: &str, problem: &str) -> StartupError {
     StartupError::Unsupported(format!("listener {listener}: {problem}"))
 }
@@ -94,7 +131,12 @@ struct Reader<'a> {
     clock: &'a SharedClock,
 }
 
-impl Reader<'_> {
+impl<'a> Reader<'a> {
+    fn new(config: &'a KafkaConfig, clock: &'a SharedClock) -> Reader<'a> {
+        let jvm_options = std::env::var("KAFKA_OPTS").unwrap_or_default();
+        Reader { config, sections: keys::jaas_sections(&jvm_options).map_err(String::from), clock }
+    }
+
     fn modules(&self, keys: &ListenerKeys, listener: &str, mechanism: Mechanism) -> Result<Vec<LoginModule>, String> {
         Ok(keys::server_modules(keys, listener, mechanism, self.sections.as_ref().map_err(Clone::clone)?)?)
     }

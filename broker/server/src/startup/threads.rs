@@ -27,10 +27,8 @@ pub struct Threads {
 impl Threads {
     /// Starts them.
     pub fn start() -> io::Result<Threads> {
-        let workers = std::thread::available_parallelism().map_or(1, NonZero::get).min(CONTROLLER_THREADS_MAX);
-        let mut controller = Builder::new_multi_thread();
-        controller.worker_threads(workers).thread_name("controller").enable_all();
-        Ok(Threads { serving: Builder::new_multi_thread().enable_all().build()?, controller: controller.build()? })
+        let serving = Builder::new_multi_thread().enable_all().build()?;
+        Ok(Threads { serving, controller: controller_runtime("controller")? })
     }
 
     /// A controller's own.
@@ -49,6 +47,34 @@ impl Threads {
             }
             // A thread that hangs on a failed disk must not keep the process.
             Ending::Failed | Ending::Abandoned => runtimes.for_each(Runtime::shutdown_background),
+        }
+    }
+}
+
+fn controller_runtime(thread_name: &str) -> io::Result<Runtime> {
+    let workers = std::thread::available_parallelism().map_or(1, NonZero::get).min(CONTROLLER_THREADS_MAX);
+    Builder::new_multi_thread().worker_threads(workers).thread_name(thread_name).enable_all().build()
+}
+
+/// Threads for a controller that may end before its process does. Dropping them ends all of their tasks.
+#[derive(Debug)]
+pub(super) struct OwnThreads(Option<Runtime>);
+
+impl OwnThreads {
+    pub(super) fn start(thread_name: &str) -> io::Result<OwnThreads> {
+        Ok(OwnThreads(Some(controller_runtime(thread_name)?)))
+    }
+
+    pub(super) fn handle(&self) -> ControllerThreads {
+        ControllerThreads(self.0.as_ref().expect("only drop takes it").handle().clone())
+    }
+}
+
+impl Drop for OwnThreads {
+    fn drop(&mut self) {
+        // Dropping a runtime waits for its threads, which a task must not do.
+        if let Some(runtime) = self.0.take() {
+            runtime.shutdown_background();
         }
     }
 }

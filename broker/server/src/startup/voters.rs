@@ -25,6 +25,8 @@ const RETRY_INTERVAL: Duration = Duration::from_millis(20);
 pub(super) struct Voters {
     raft: RaftNode,
     configured: Arc<BTreeMap<BrokerId, VoterEndpoint>>,
+    /// `kedge migrate prepare` has added them to ZooKeeper-mode brokers.
+    pub(super) is_on_brokers: bool,
 }
 
 fn configured_endpoints(config: &KafkaConfig) -> BTreeMap<BrokerId, VoterEndpoint> {
@@ -59,7 +61,7 @@ pub(super) fn check_format(config: &KafkaConfig) -> Result<(), StartupError> {
 
 impl Voters {
     pub(super) fn new(config: &KafkaConfig, raft: RaftNode) -> Voters {
-        Voters { raft, configured: Arc::new(configured_endpoints(config)) }
+        Voters { raft, configured: Arc::new(configured_endpoints(config)), is_on_brokers: config.is_added_controller }
     }
 
     pub(super) fn endpoints(&self) -> BTreeMap<BrokerId, VoterEndpoint> {

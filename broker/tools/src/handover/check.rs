@@ -13,13 +13,14 @@ use kedge_migration::{
 use kedge_net::{connector::SharedConnector, node_api};
 use serde::Serialize;
 
-use super::{
-    properties_file::{self, WrittenFile},
-    quorum,
-};
+use super::quorum;
 use crate::{
     ToolError,
-    migrate::{BLOCKED, PlaceArgs, controllers, view},
+    migrate::{
+        BLOCKED, PlaceArgs, controllers,
+        kraft_properties::{self, WrittenFile},
+        view,
+    },
 };
 
 /// How long a node may take to answer.
@@ -72,7 +73,7 @@ pub(super) async fn run(args: &CheckArgs, out: &mut impl Write) -> Result<u8, To
         false => WARNINGS_ONLY,
     };
     let written = match args.places.node_file().zip(args.write.as_deref()) {
-        Some((from, to)) if exit_code != BLOCKED => Some(properties_file::write(from, to, &cluster)?),
+        Some((from, to)) if exit_code != BLOCKED => Some(kraft_properties::write(from, to, &cluster)?),
         _ => None,
     };
     let report = Report {
@@ -143,10 +144,7 @@ fn screen(report: &Report, was_file_requested: bool) -> String {
     );
     text += &view::problems(&report.problems);
     match &report.written {
-        Some(file) => {
-            text += &format!("wrote    {}\n", view::printable(&file.path));
-            text.extend(file.changes.iter().map(|change| format!("         {}\n", view::printable(change))));
-        }
+        Some(file) => text += &file.screen(),
         None if was_file_requested => text += "No file was written.\n",
         None => {}
     }

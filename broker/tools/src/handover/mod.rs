@@ -1,7 +1,6 @@
 //! `kedge handover`: replacing Kedge with Apache Kafka 4.
 //!
-//! - `check` reports what would break.
-//! - `properties_file` writes a node's properties for Apache Kafka 4.
+//! - `check` reports what would break, and writes a node's properties for Apache Kafka 4.
 //! - `order` has `release`, `start` and `take`, which hand the quorum over and take it back. `status` shows the voters.
 //! - `quorum` asks the voters for those four commands.
 //!
@@ -9,7 +8,6 @@
 
 mod check;
 mod order;
-mod properties_file;
 mod quorum;
 mod status;
 

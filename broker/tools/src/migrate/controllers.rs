@@ -175,6 +175,7 @@ fn name_of(reply: &NodeReply) -> &'static str {
     match reply {
         NodeReply::Described(_) => "a node description",
         NodeReply::Tried { .. } => "connection test results",
+        NodeReply::ControllerRole(_) => "the state of a broker's controller role",
         NodeReply::Status(_) => "a migration status",
         NodeReply::Done { .. } => "a confirmation",
         NodeReply::Preview { .. } => "a preview",

@@ -11,6 +11,26 @@ pub(super) const CENSUS: &str = "Example:
 
 Exit codes: 0 none found, 2 old clients or ZooKeeper-based consumers found, 4 could not check.";
 
+pub(super) const PREPARE: &str = r"Examples:
+  kedge migrate prepare --zookeeper zk1:2181/kafka --on-brokers 1,2,3
+  kedge migrate prepare --zookeeper zk1:2181/kafka --on-brokers 1:9095,2:9095,3:9095 \
+      --execute --cluster MkU3OEVBNTcwNTJENDM2Qg
+
+Exit codes: 0 success, 3 refused or not completed, 4 no answer or unknown outcome (safe to repeat).";
+
+pub(super) const DISMISS: &str = "Example:
+  kedge migrate dismiss --zookeeper zk1:2181/kafka --execute --cluster MkU3OEVBNTcwNTJENDM2Qg
+
+Exit codes: 0 success, 3 refused or not completed, 4 no answer or unknown outcome (safe to repeat).";
+
+pub(super) const CONFIG: &str = "Examples:
+  kedge migrate config --bootstrap-controller kafka1:9093 --from server.properties
+  kedge migrate config --bootstrap-controller kafka1:9093 --from server.properties --write kraft.properties
+
+Run it on the node's own host. Settings from --override or from environment variables are not included.
+
+Exit codes: 0 success, 3 refused, 4 no answer or a file could not be read or written.";
+
 pub(super) const START: &str = r"Examples:
   kedge migrate start --bootstrap-controller ctl1:9093 --zookeeper zk1:2181/kafka
   kedge migrate start --bootstrap-controller ctl1:9093 --zookeeper zk1:2181/kafka \

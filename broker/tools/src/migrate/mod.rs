@@ -1,6 +1,7 @@
 //! `kedge migrate …`: the commands that run and monitor a migration from ZooKeeper to KRaft.
 //!
 //! - [`preflight`] checks whether a cluster can be migrated. [`census`] lists old clients.
+//! - [`prepare`] makes running brokers the voters, and undoes that. [`config`] converts a properties file after the migration.
 //! - [`order`] has start, rollback, finalize, undo, hold, resume and acknowledge. [`wait`] implements their `--wait`.
 //! - [`status`] shows the state. [`verify`] compares ZooKeeper with the quorum.
 //! - [`offline`] converts a stopped cluster instead.
@@ -9,11 +10,14 @@
 //! `help.rs` has the examples and exit codes of each command. An invalid command line exits with 64.
 
 pub mod census;
+pub mod config;
 pub mod controllers;
 mod help;
+pub(crate) mod kraft_properties;
 pub mod offline;
 pub mod order;
 pub mod preflight;
+pub mod prepare;
 pub mod status;
 pub mod verify;
 pub mod view;
@@ -50,6 +54,14 @@ pub enum MigrateCommand {
     /// Lists clients that use API versions removed in Apache Kafka 4, and clients of ZooKeeper. Changes nothing.
     #[command(after_help = help::CENSUS)]
     Census(census::CensusArgs),
+    /// Makes running Kedge brokers the voters of a new quorum, without a restart. Without --execute, only shows the
+    /// voters.
+    #[command(after_help = help::PREPARE)]
+    Prepare(prepare::PrepareArgs),
+    /// Takes the controller role away from the brokers, and deletes the quorum's metadata log. The cluster must be
+    /// running on ZooKeeper. Without --execute, only shows the steps.
+    #[command(after_help = help::DISMISS)]
+    Dismiss(prepare::RoleArgs),
     /// Starts the migration from ZooKeeper to the KRaft quorum. Without --execute, only shows the steps.
     #[command(after_help = help::START)]
     Start(order::StartArgs),
@@ -66,6 +78,9 @@ pub enum MigrateCommand {
     /// Without --execute, only shows the steps.
     #[command(after_help = help::FINALIZE)]
     Finalize(order::FinalizeArgs),
+    /// Prints a node's properties for KRaft mode, once the migration is finalized. Changes nothing in the cluster.
+    #[command(after_help = help::CONFIG)]
+    Config(config::ConfigArgs),
     /// Returns a finalized cluster to dual-write, from where it can be rolled back. Without --execute, only shows the
     /// steps.
     #[command(after_help = help::UNDO)]
@@ -232,6 +247,9 @@ async fn run(command: &MigrateCommand, crash_point: fn(&str), out: &mut impl Wri
     match command {
         MigrateCommand::Preflight(args) => preflight::run(args, out).await,
         MigrateCommand::Census(args) => census::run(args, out).await,
+        MigrateCommand::Prepare(args) => prepare::prepare(args, out).await,
+        MigrateCommand::Dismiss(args) => prepare::dismiss(args, out).await,
+        MigrateCommand::Config(args) => config::run(args, out).await,
         MigrateCommand::Start(args) => order::start(args, out).await,
         MigrateCommand::Status(args) => status::run(args, out).await,
         MigrateCommand::Verify(args) => verify::run(args, out).await,

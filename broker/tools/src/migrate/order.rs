@@ -163,7 +163,8 @@ pub(super) async fn start(args: &StartArgs, out: &mut impl Write) -> Result<u8, 
     }
     if brokers.values().any(AskedBroker::is_ours) {
         let voters = controllers::voters(&connector, &active.address).await?;
-        let arm_order = ArmOrder { cluster_id: active.status.cluster_id.clone(), voters };
+        let is_on_brokers = active.status.is_on_brokers;
+        let arm_order = ArmOrder { cluster_id: active.status.cluster_id.clone(), voters, is_on_brokers };
         match brokers::arm_brokers(&brokers, &arm_order).await {
             Ok(armed) if armed.is_empty() => {}
             Ok(armed) => write!(out, "{}", view::wrapped("settings  ", &format!("sent to {}", broker_list(&armed))))?,
@@ -392,7 +393,7 @@ fn arm_steps(brokers: &BTreeMap<BrokerId, AskedBroker>) -> Vec<String> {
     steps
 }
 
-fn broker_list(brokers: &[BrokerId]) -> String {
+pub(super) fn broker_list(brokers: &[BrokerId]) -> String {
     let ids: Vec<String> = brokers.iter().map(BrokerId::to_string).collect();
     match ids.as_slice() {
         [] => "no broker".to_owned(),

@@ -223,6 +223,7 @@ fn quorum_findings(status: &MigrationStatus, metadata_version: Option<i16>) -> Q
         metadata_version,
         controllers: status.controllers.clone(),
         unregistered_controllers: status.unregistered_controllers.clone(),
+        is_on_brokers: status.is_on_brokers,
     }
 }
 
@@ -235,6 +236,7 @@ fn silent_quorum(places: &Places) -> QuorumFindings {
         metadata_version: None,
         controllers: places.voters.keys().map(|node_id| (*node_id, false)).collect(),
         unregistered_controllers: BTreeSet::new(),
+        is_on_brokers: false,
     }
 }
 

@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use kedge_metadata_state::sidecar::{ForeignWrite, TreeChange};
 use kedge_migration::{
+    controller_role::{RoleChange, RoleOrder},
     decide::Order,
     node_api::{ArmOrder, CopyView, NodeDescription, NodeReply, NodeRequest, ProblemView, ProgressView},
     rollback::RollbackOrder,
@@ -65,6 +66,7 @@ fn documents() -> Vec<(&'static str, Value)> {
     status.blocked = problems.clone();
     status.foreign_writes.add(&[ForeignWrite { path: String::new(), change: TreeChange::Created, mzxid: None, at: 0 }]);
     status.undo_zookeeper = Some(String::new());
+    status.is_on_brokers = true;
     status.copy = Some(CopyView::default());
     status.progress = Some(ProgressView { what: String::new(), done: 0, total: 0, per_second: None, eta_ms: None });
     let class =
@@ -83,10 +85,14 @@ fn documents() -> Vec<(&'static str, Value)> {
     let description = NodeDescription { blocked: problems.clone(), ..Default::default() };
     let (cluster_id, text) = (String::new(), String::new());
     let order = |order| NodeRequest::Order { cluster_id: String::new(), execute: true, order };
+    let role_order =
+        |change| NodeRequest::ControllerRole(RoleOrder { cluster_id: String::new(), execute: true, change });
     let requests = [
         NodeRequest::Describe,
         NodeRequest::Try(Default::default()),
-        NodeRequest::Arm(ArmOrder { cluster_id: String::new(), voters: BTreeMap::new() }),
+        NodeRequest::Arm(ArmOrder { cluster_id: String::new(), voters: BTreeMap::new(), is_on_brokers: true }),
+        role_order(RoleChange::Add { voters: BTreeMap::new(), may_form_quorum: true }),
+        role_order(RoleChange::Remove { has_lost_majority: true }),
         NodeRequest::ReadAhead,
         NodeRequest::TakeOver { cluster_id, highest_stamp: Some(1), controller_epoch_zk_version: Some(1) },
         NodeRequest::Status,
@@ -103,6 +109,7 @@ fn documents() -> Vec<(&'static str, Value)> {
     ];
     let replies = [
         NodeReply::Described(Box::new(description)),
+        NodeReply::ControllerRole(Default::default()),
         NodeReply::Status(Box::new(status.clone())),
         NodeReply::Done { text: text.clone() },
         NodeReply::Preview { steps: Vec::new(), problems: problems.clone() },

@@ -151,11 +151,12 @@ fn quorum(status: &MigrationStatus) -> String {
         (!ids.is_empty()).then(|| format!("{what}: {}", ids.join(", ")))
     };
     let faults: Vec<String> = faults.into_iter().filter_map(fault).collect();
+    let voters = if status.is_on_brokers { "voters on the brokers" } else { "voters" };
     let ready = match status.controllers.len() {
         // A new leader looks at its quorum and brokers first.
         0 => "voters not known yet".to_owned(),
-        count if faults.is_empty() => format!("{count} voters, all ready"),
-        count => format!("{count} voters, {}", faults.join(", ")),
+        count if faults.is_empty() => format!("{count} {voters}, all ready"),
+        count => format!("{count} {voters}, {}", faults.join(", ")),
     };
     view::wrapped("quorum   ", &format!("{} · {ready}", leader(status)))
 }

@@ -63,6 +63,7 @@ pub(crate) fn status(state: &str) -> MigrationStatus {
         log_end_offset: 88_412,
         brokers: (1..=3).map(|broker_id| (broker_id, broker.clone())).collect(),
         controllers: (3000..3003).map(|node_id| (node_id, true)).collect(),
+        is_on_brokers: false,
         silent_controllers: Default::default(),
         unregistered_controllers: Default::default(),
         given_up: None,

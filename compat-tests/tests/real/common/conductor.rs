@@ -191,9 +191,7 @@ type Pending = JoinHandle<Result<String, Refusal>>;
 impl Conductor {
     /// Of a cluster that is prepared.
     pub fn new(site: &TestSite, subject: Move) -> Conductor {
-        let voters = subject.cluster.controllers[0].config.voters().to_owned();
-        let addresses = voters.split(',').filter_map(|voter| voter.split_once('@'));
-        let controllers = addresses.map(|(_, address)| address.to_owned()).collect();
+        let controllers = subject.controllers.split(',').map(str::to_owned).collect();
         crash_folder(site);
         Conductor { subject, site: site.clone(), controllers, dead: BTreeMap::new() }
     }

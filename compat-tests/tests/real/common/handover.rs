@@ -59,6 +59,8 @@ pub struct Handover {
     pub login: Option<String>,
     pub voter_ids: Vec<i32>,
     pub broker_ids: Vec<i32>,
+    /// `--bootstrap-controller` of every command.
+    controllers: String,
     nodes: Vec<Node>,
 }
 
@@ -75,6 +77,8 @@ impl Handover {
             nodes.iter().map(Node::config).filter(has_role).map(node_id).collect()
         };
         let (voter_ids, broker_ids) = (with_role("controller"), with_role("broker"));
+        let voters = nodes.iter().map(|node| node.config().voters()).find(|voters| !voters.is_empty());
+        let addresses = voters.unwrap_or_default().split(',').filter_map(|voter| Some(voter.split_once('@')?.1));
         Handover {
             site: site.clone(),
             cluster_id: cluster_id.to_owned(),
@@ -82,7 +86,18 @@ impl Handover {
             login: None,
             voter_ids,
             broker_ids,
+            controllers: addresses.collect::<Vec<_>>().join(","),
             nodes,
+        }
+    }
+
+    /// Brokers with ZooKeeper-mode files, of which the first ones are the voters at these addresses.
+    pub fn of_brokers(cluster: Cluster, controllers: &str, cluster_id: &str, version: ClassPath) -> Handover {
+        let voter_ids = (1..).take(controllers.split(',').count()).collect();
+        Handover {
+            voter_ids,
+            controllers: controllers.to_owned(),
+            ..Handover::of_cluster(cluster, cluster_id, version)
         }
     }
 
@@ -99,8 +114,7 @@ impl Handover {
     }
 
     pub fn controllers(&self) -> String {
-        let voters = self.config(self.voter_ids[0]).voters().split(',');
-        voters.map(|voter| voter.split_once('@').unwrap().1).collect::<Vec<_>>().join(",")
+        self.controllers.clone()
     }
 
     /// Runs `kedge handover VERB … ARGS` to its end.

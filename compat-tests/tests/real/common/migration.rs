@@ -90,7 +90,8 @@ pub struct Move {
     pub cluster_id: String,
     /// `--bootstrap-controller` of every command.
     pub controllers: String,
-    connect: String,
+    /// `--zookeeper` of the commands that need it.
+    pub connect: String,
     /// `--command-config` of every command, if they have to log in.
     login: Option<String>,
     /// Statuses that could not be had, for the messages of waits.
@@ -201,6 +202,61 @@ impl Move {
         let cluster =
             Cluster { site: site.clone(), mode: Mode::ZooKeeper, zookeeper: Some(zookeeper), controllers, brokers };
         Move { cluster, cluster_id, controllers: addresses, connect, login: None, refused: Cell::new(0) }
+    }
+
+    /// Starts ZooKeeper and brokers that know no quorum, and chooses ports for the first `shape.n_controllers` of them.
+    /// [`Self::add_voters`] makes those the voters.
+    pub fn without_voters(
+        site: &TestSite,
+        shape: Shape,
+        extra: &Properties,
+        change: impl Fn(KafkaConfig) -> KafkaConfig,
+    ) -> Move {
+        let zookeeper = ZooKeeperEnsemble::start(site, shape.n_zookeeper_servers, ZooKeeperVersion::V3_9_5).unwrap();
+        let connect = zookeeper.connect_string(CHROOT);
+        let cluster = Cluster::in_zookeeper(site, zookeeper, shape, extra, change);
+        let addresses: Vec<_> = (0..shape.n_controllers).map(|_| format!("127.0.0.1:{}", site.next_port())).collect();
+        let cluster_id = cluster.zookeeper_cluster_id();
+        Move { cluster, cluster_id, controllers: addresses.join(","), connect, login: None, refused: Cell::new(0) }
+    }
+
+    /// [`Self::without_voters`] and [`Self::add_voters`]. The state is then `prepared`.
+    pub fn prepare_on_brokers(site: &TestSite, shape: Shape, extra: &Properties) -> Move {
+        let subject = Move::without_voters(site, shape, extra, |config| config);
+        subject.add_voters().success().unwrap();
+        subject
+    }
+
+    /// The value of `--on-brokers`.
+    pub fn on_brokers(&self) -> String {
+        let ports = self.controllers.split(',').map(|address| address.rsplit_once(':').unwrap().1);
+        (1..).zip(ports).map(|(id, port)| format!("{id}:{port}")).collect::<Vec<_>>().join(",")
+    }
+
+    /// Runs `kedge migrate prepare`.
+    pub fn add_voters(&self) -> ToolOutput {
+        self.execute_on_brokers(&["prepare", "--on-brokers", &self.on_brokers()])
+    }
+
+    /// Runs `kedge migrate dismiss`.
+    pub fn dismiss_voters(&self) -> ToolOutput {
+        self.execute_on_brokers(&["dismiss"])
+    }
+
+    /// Runs a command that finds the brokers in ZooKeeper, with `--execute`.
+    pub fn execute_on_brokers(&self, args: &[&str]) -> ToolOutput {
+        let place = ["--zookeeper", &self.connect, "--execute", "--cluster", &self.cluster_id];
+        let login = self.login.iter().flat_map(|file| ["--command-config", file]);
+        let all = ["migrate"].into_iter().chain(args.iter().copied()).chain(place).chain(login);
+        KedgeProcess::run(&self.cluster.site, all, COMMAND_DEADLINE).unwrap()
+    }
+
+    /// The processes of the voters, in the order of [`Self::controllers`].
+    pub fn voters_mut(&mut self) -> &mut [Kedge] {
+        match self.cluster.controllers.is_empty() {
+            true => &mut self.cluster.brokers[..self.controllers.split(',').count()],
+            false => &mut self.cluster.controllers,
+        }
     }
 
     /// Every command logs in as that file of client properties says.

@@ -130,6 +130,7 @@ impl World {
             cluster_id: CLUSTER_ID.to_owned(),
             brokers: broker_findings(&self.fleet(controller_id)),
             quorum: Some(QuorumFindings {
+                is_on_brokers: false,
                 has_leader: true,
                 zk_migration_state: log.state(),
                 cluster_id: CLUSTER_ID.to_owned(),

@@ -70,6 +70,7 @@ impl World {
             cluster_id: "c".to_owned(),
             brokers: BROKERS.map(|broker_id| (broker_id, broker.clone())).collect(),
             quorum: Some(QuorumFindings {
+                is_on_brokers: false,
                 has_leader: true,
                 zk_migration_state: ZkMigrationState::PreMigration,
                 cluster_id: "c".to_owned(),

@@ -18,17 +18,26 @@ use crate::{
         switch::QuorumSide,
     },
     settings,
+    startup::security::Security,
 };
 
 pub(super) struct Arming {
     pub(super) config: Arc<KafkaConfig>,
-    pub(super) connector: SharedConnector,
+    pub(super) security: Security,
     pub(super) cluster_id: String,
     pub(super) directory_id: Uuid,
     pub(super) files: Arc<SourceFiles>,
 }
 
 impl Arming {
+    /// Connects to the voters that this broker knows.
+    pub(super) fn connector(&self) -> SharedConnector {
+        match self.files.voters_on_brokers().is_empty() {
+            true => self.security.to_controllers.clone(),
+            false => self.security.to_voters_on_brokers(&self.config).clone(),
+        }
+    }
+
     pub(super) fn quorum_side(&self, voters: BTreeMap<BrokerId, String>) -> QuorumSide {
         let leader = Arc::new(watch::Sender::new(NO_LEADER));
         let voters = Controllers::from(voters);
@@ -37,7 +46,7 @@ impl Arming {
             self.cluster_id.clone(),
             voters.clone(),
             leader.subscribe(),
-            self.connector.clone(),
+            self.connector(),
             settings::millis(self.config.broker_session_timeout_ms),
             settings::millis(self.config.request_timeout_ms),
         );
@@ -46,7 +55,7 @@ impl Arming {
             cluster_id: self.cluster_id.clone(),
             directory_id: self.directory_id,
             voters,
-            connector: self.connector.clone(),
+            connector: self.connector(),
         };
         let files = self.files.clone();
         let observe = move || -> Box<dyn MetadataSource> {

@@ -19,6 +19,7 @@ use tracing::{info, warn};
 use super::{
     address::ZooKeeperAddress,
     cluster::{OnDisk, hosts_of},
+    discovery::Discovery,
     session::Sessions,
     source_file::SourceFiles,
 };
@@ -191,14 +192,15 @@ impl ZooKeeperWitness<'_> {
     }
 }
 
-/// Decides, waiting as long as nothing is certain. `witness` is there if the node knows the voters.
+/// Decides, waiting as long as nothing is certain. `witness` is there if the node knows the voters, or once it has discovered them.
 pub(super) async fn decide(
     config: &KafkaConfig,
     cluster_id: &str,
     zookeeper: &ZooKeeperWitness<'_>,
     disk: &OnDisk,
     followed_log: bool,
-    mut witness: Option<&mut LogWitness>,
+    witness: &mut Option<LogWitness>,
+    discovery: &Discovery<'_>,
 ) -> Result<Authority, StartupError> {
     let deadline = Instant::now() + connection_timeout(config);
     let mut last_reason = "";
@@ -207,7 +209,7 @@ pub(super) async fn decide(
         let is_armed = witness.is_some();
         let connect = zookeeper.address.get();
         let (tree, log) = tokio::join!(tree(zookeeper.member, &connect, disk, &mut told_of_loss), async {
-            match &mut witness {
+            match &mut *witness {
                 Some(log) => log.present_state(WITNESS_TIMEOUT).await,
                 None => None,
             }
@@ -220,6 +222,12 @@ pub(super) async fn decide(
             continue;
         }
         let tree = tree?;
+        if !is_armed && tree == Some(TreeRule::Quorum) {
+            *witness = discovery.find_quorum().await?;
+            if witness.is_some() {
+                continue;
+            }
+        }
         let evidence = BootEvidence { is_armed, followed_log, tree, log };
         match switch::boot(evidence) {
             Boot::ZooKeeper => {

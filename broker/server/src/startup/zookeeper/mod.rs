@@ -1,16 +1,20 @@
 //! A node without `process.roles`: a broker on ZooKeeper, which may be armed to follow a quorum, or has moved to one already.
 
+mod added_controller;
 mod address;
 mod admission;
 mod arming;
 mod boot;
 mod cluster;
+mod discovery;
 mod finalized_log;
 mod former;
 mod node;
+mod role_orders;
 mod session;
 mod source_file;
 mod tree;
+mod voter_directory;
 
 use std::{
     collections::BTreeMap,
@@ -45,12 +49,16 @@ use kedge_zookeeper::{Ensemble, ZooKeeperMember, ZooKeeperStore};
 use tokio::{sync::watch, task::JoinHandle, time::timeout};
 use tracing::warn;
 
+pub(super) use self::added_controller::adopt_added_controller;
+pub use self::voter_directory::VoterDirectoryError;
 use self::{
+    added_controller::AddedController,
     address::ZooKeeperAddress,
     admission::{Admission, create_znode_when_needed},
     arming::Arming,
     boot::ZooKeeperWitness,
     cluster::OnDisk,
+    discovery::Discovery,
     former::NotedSessions,
     node::NodeServices,
     session::{CandidateStore, Sessions},
@@ -62,6 +70,7 @@ use super::{
     announcements::Announcer,
     balance, bind,
     broker::{RunningBroker, follow, lifecycle, open_logs, registration, services, stay_alive},
+    controller::CurrentController,
     crash_detectors,
     current_ensemble::{CurrentEnsemble, MissingChroot},
     node_keys, serve,
@@ -122,15 +131,17 @@ impl SwitchRules for Rules {
 pub(super) struct ZooKeeperParts {
     /// This broker as the tree's controller, ruling or not.
     pub(super) controller: ControllerHandle,
+    added_controller: Arc<AddedController>,
     sessions: Arc<Sessions>,
     tasks: Vec<JoinHandle<()>>,
 }
 
 impl ZooKeeperParts {
-    /// Ends the sessions: the ephemeral goes now and not a session timeout later.
+    /// Ends the sessions: the ephemeral goes now and not a session timeout later. The broker's voter stops last.
     pub(super) async fn stop(self) {
         self.tasks.iter().for_each(JoinHandle::abort);
         self.sessions.close().await;
+        self.added_controller.shut_down().await;
     }
 }
 
@@ -144,6 +155,7 @@ struct Found {
     logs: Arc<LogManager>,
     predecessor: Option<Predecessor>,
     arming: Arc<Arming>,
+    added_controller: Arc<AddedController>,
     quorum: watch::Sender<Option<QuorumSide>>,
     /// The metadata source at boot.
     authority: Authority,
@@ -177,12 +189,17 @@ impl Found {
         let disk = OnDisk::read(config)?;
         let files = Arc::new(SourceFiles::read(&config.log_dirs, disk.cluster_id()));
         let address = Arc::new(ZooKeeperAddress::new(connect, files.clone()));
+        let added_controller = Arc::new(AddedController::new(config.clone(), common.clone(), files.clone()));
+        if let Some(cluster_id) = disk.cluster_id() {
+            // Before the quorum is asked, or a cluster that was stopped as a whole would wait for itself.
+            added_controller.start_if_voter(cluster_id).await?;
+        }
         let voters = boot::voters(config, &files);
         let followed_log = files.present().is_some_and(|remembered| remembered.follows_log);
         let arm = |cluster_id: &str, directory_id| {
             let arming = Arc::new(Arming {
                 config: config.clone(),
-                connector: common.security.to_controllers.clone(),
+                security: common.security.clone(),
                 cluster_id: cluster_id.to_owned(),
                 directory_id,
                 files: files.clone(),
@@ -202,7 +219,7 @@ impl Found {
         let founding = || common.environment.zookeeper_or(keys.tree());
         let founding = disk.may_begin_a_cluster().then(founding);
         let ensemble = common.environment.zookeeper_or(current_ensemble(common, &address));
-        let sessions = Arc::new(Sessions::new(ensemble, founding));
+        let sessions = Arc::new(Sessions::new(ensemble.clone(), founding));
         if is_final {
             sessions.close().await;
         }
@@ -227,10 +244,19 @@ impl Found {
         if log.is_none() {
             log = quorum.clone().map(LogWitness::new);
         }
+        let quorum = watch::Sender::new(quorum);
+        let discovery = Discovery {
+            ensemble,
+            member: &*member,
+            logs: &logs,
+            arming: &arming,
+            controller: &added_controller,
+            quorum: &quorum,
+        };
         let zookeeper = ZooKeeperWitness { member: &*member, sessions: &sessions, address: &address };
         let authority = match is_final {
             true => Authority::KRaft,
-            false => boot::decide(config, &cluster_id, &zookeeper, &disk, followed_log, log.as_mut()).await?,
+            false => boot::decide(config, &cluster_id, &zookeeper, &disk, followed_log, &mut log, &discovery).await?,
         };
         boot::check_not_finalized(authority, &files)?;
         if followed_log != (authority == Authority::KRaft) {
@@ -238,25 +264,7 @@ impl Found {
             files.remember_authority(&cluster_id, authority);
         }
         sessions.belong_to(&cluster_id, !followed_log).await;
-        let (dialect, link): (Dialect, Arc<dyn ControllerLink>) = match (authority, &quorum) {
-            (Authority::KRaft, Some(quorum)) => {
-                warn!(
-                    node_id = config.node_id,
-                    "this broker has migrated to KRaft, but its properties still set zookeeper.connect, not process.roles"
-                );
-                (Dialect::kraft(MetadataVersion::LATEST), quorum.link.clone())
-            }
-            _ => (Dialect::ZOOKEEPER, Arc::new(NoLink)),
-        };
-        let broker_epoch = BrokerEpoch { authority, value: BrokerEpoch::UNKNOWN_VALUE };
-        let link = Arc::new(LinkCell::new(Linked { link, broker_epoch }));
-        let stamp = SourceStamp { authority, controller_epoch: -1, metadata_offset: -1 };
-        let mut first = Image::empty(dialect);
-        if authority == Authority::ZooKeeper {
-            first.security = (*security(&*member).await).clone();
-        }
-        let image = Arc::new(ImageCell::new(Published { image: Arc::new(first), stamp }));
-        let quorum = watch::Sender::new(quorum);
+        let (link, image) = first_link_and_image(config, authority, &quorum, &*member).await;
         let process = Process {
             broker_id: config.node_id,
             incarnation_id: common.incarnation_id,
@@ -272,6 +280,7 @@ impl Found {
             logs,
             predecessor,
             arming,
+            added_controller,
             quorum,
             authority,
             membership: SharedMembership::new(Membership::new(process, authority)),
@@ -410,7 +419,7 @@ impl Found {
         let announcer = Announcer {
             cluster_id: self.cluster_id.clone(),
             registration: registration.clone(),
-            connector: self.arming.connector.clone(),
+            connector: self.arming.connector(),
             voters: boot::voters(&self.arming.config, &self.files),
         };
         vec![
@@ -419,6 +428,33 @@ impl Found {
             tokio::spawn(announcer.run(self.membership.clone())),
         ]
     }
+}
+
+/// The broker's link and image until its metadata source provides the first ones.
+async fn first_link_and_image(
+    config: &KafkaConfig,
+    authority: Authority,
+    quorum: &watch::Sender<Option<QuorumSide>>,
+    member: &dyn Member,
+) -> (Arc<LinkCell>, Arc<ImageCell>) {
+    let (dialect, link): (Dialect, Arc<dyn ControllerLink>) = match (authority, quorum.borrow().as_ref()) {
+        (Authority::KRaft, Some(quorum)) => {
+            warn!(
+                node_id = config.node_id,
+                "this broker has migrated to KRaft, but its properties still set zookeeper.connect, not process.roles"
+            );
+            (Dialect::kraft(MetadataVersion::LATEST), quorum.link.clone())
+        }
+        _ => (Dialect::ZOOKEEPER, Arc::new(NoLink)),
+    };
+    let broker_epoch = BrokerEpoch { authority, value: BrokerEpoch::UNKNOWN_VALUE };
+    let stamp = SourceStamp { authority, controller_epoch: -1, metadata_offset: -1 };
+    let mut first = Image::empty(dialect);
+    if authority == Authority::ZooKeeper {
+        first.security = (*security(member).await).clone();
+    }
+    let image = ImageCell::new(Published { image: Arc::new(first), stamp });
+    (Arc::new(LinkCell::new(Linked { link, broker_epoch })), Arc::new(image))
 }
 
 /// Connects to whichever ZooKeeper `address` names at that moment.
@@ -453,7 +489,10 @@ pub(super) async fn broker_id(config: &KafkaConfig) -> Result<BrokerId, StartupE
 }
 
 /// Starts the node.
-pub(super) async fn start(config: &Arc<KafkaConfig>, common: &Common) -> Result<RunningBroker, StartupError> {
+pub(super) async fn start(
+    config: &Arc<KafkaConfig>,
+    common: &Common,
+) -> Result<(RunningBroker, CurrentController), StartupError> {
     let mut found = Found::gather(config, common).await?;
     let embedded = common.controller_threads.adopt(async { found.rule(config, common) }).await;
     let mut sockets = Vec::new();
@@ -481,6 +520,9 @@ pub(super) async fn start(config: &Arc<KafkaConfig>, common: &Common) -> Result<
         files: found.files.clone(),
         security: node_keys::files(config, &common.zookeeper),
         arming: found.arming.clone(),
+        controller: found.added_controller.clone(),
+        member: found.member.clone(),
+        address: found.address.clone(),
         quorum: found.quorum.clone(),
         store: embedded.store.clone(),
         ensemble: common.environment.followed_zookeeper_or(current_ensemble(common, &found.address)),
@@ -539,9 +581,12 @@ pub(super) async fn start(config: &Arc<KafkaConfig>, common: &Common) -> Result<
     tasks.extend(crash_detectors::of_member(config, common, found.image, found.member, embedded.controller.clone()));
     let (stop, heartbeats) = stay_alive(&lifecycle);
     let controller = embedded.controller.clone();
-    let zookeeper = Some(ZooKeeperParts { controller, sessions: found.sessions, tasks });
+    let added_controller = found.added_controller;
+    let current_controller = added_controller.subscribe();
+    let zookeeper = Some(ZooKeeperParts { controller, added_controller, sessions: found.sessions, tasks });
     let connector = common.security.to_brokers.clone();
-    Ok(RunningBroker { services, lifecycle, connector, listeners, stop, heartbeats, publisher, zookeeper })
+    let broker = RunningBroker { services, lifecycle, connector, listeners, stop, heartbeats, publisher, zookeeper };
+    Ok((broker, current_controller))
 }
 
 /// Says what it waits for as long as it does: a pod whose name leads nowhere would be silent for ever.

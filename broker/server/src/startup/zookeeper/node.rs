@@ -10,17 +10,23 @@ use kedge_log::{LogManager, MetaProperties, OsFileSystem};
 use kedge_metadata_state::{Authority, BrokerEpoch, BrokerId, TimestampMs, Uuid, image::Endpoint};
 use kedge_migration::{
     codes::{self, Code},
+    controller_role::{self, Addresses, OTHER_QUORUM},
     files::FileSecurity,
-    node_api::{ARMED_ALREADY, ArmOrder, MetadataAuthority, NodeDescription, NodeReply, NodeRequest, ProblemView},
+    node_api::{
+        ARMED_ALREADY, ArmOrder, MetadataAuthority, NodeDescription, NodeReply, NodeRequest, ProblemView, Ways,
+    },
     readiness::Problem,
 };
 use kedge_net::{dispatch::ApiTable, listener::Census};
 use kedge_replica::{ImageCell, LinkCell, ReplicaManager};
-use kedge_zookeeper::follow::Follow;
+use kedge_zookeeper::{ZooKeeperMember, follow::Follow};
 use tokio::sync::watch;
 use tracing::{info, warn};
 
-use super::{Arming, boot, session::CandidateStore, source_file::SourceFiles, write_meta_properties};
+use super::{
+    Arming, added_controller::AddedController, address::ZooKeeperAddress, boot, session::CandidateStore,
+    source_file::SourceFiles, write_meta_properties,
+};
 use crate::{
     controller_link::zookeeper::ZooKeeperLink,
     metadata_source::{
@@ -43,6 +49,9 @@ pub(super) struct NodeServices {
     pub(super) files: Arc<SourceFiles>,
     pub(super) security: FileSecurity,
     pub(super) arming: Arc<Arming>,
+    pub(super) controller: Arc<AddedController>,
+    pub(super) member: Arc<ZooKeeperMember>,
+    pub(super) address: Arc<ZooKeeperAddress>,
     pub(super) quorum: watch::Sender<Option<QuorumSide>>,
     pub(super) store: Arc<CandidateStore>,
     pub(super) ensemble: Arc<dyn Follow>,
@@ -68,18 +77,16 @@ impl NodeServices {
         });
     }
 
-    async fn answer(&self, request: NodeRequest, listener_name: &str) -> NodeReply {
+    async fn answer(self: Arc<Self>, request: NodeRequest, listener_name: &str) -> NodeReply {
         match request {
             NodeRequest::Describe => NodeReply::Described(Box::new(self.describe())),
             NodeRequest::Census => NodeReply::Census { clients: list_old_clients(&self.census) },
             NodeRequest::HandoverBroker => {
                 handover::broker_facts(&self.config, &self.image.load().image, &self.logs, &self.census)
             }
-            NodeRequest::Try(asked) => {
-                let voters = asked.controllers_among(&self.config.controller_quorum_voters);
-                NodeReply::Tried { closed: ways::closed(&self.arming.connector, "controller", &voters).await }
-            }
+            NodeRequest::Try(asked) => self.try_ways(&asked).await,
             NodeRequest::Arm(order) => self.arm(order),
+            NodeRequest::ControllerRole(order) => self.change_role(order).await,
             NodeRequest::ReadAhead => {
                 self.store.read_ahead(self.ensemble.clone()).await;
                 NodeReply::Done { text: "read".to_owned() }
@@ -99,6 +106,29 @@ impl NodeServices {
             | NodeRequest::HandoverVoter
             | NodeRequest::HandoverOrder { .. }
             | NodeRequest::HandoverCluster => NodeReply::NotActive { leader: None },
+        }
+    }
+
+    async fn try_ways(&self, asked: &Ways) -> NodeReply {
+        let voters = asked.controllers_among(&self.config.controller_quorum_voters);
+        let on_brokers = self.voters_on_brokers(&voters);
+        let security = &self.arming.security;
+        let closed = match on_brokers.is_empty() {
+            true => ways::closed(&security.to_controllers, "controller", &voters).await,
+            false => ways::closed(security.to_voters_on_brokers(&self.config), "controller", &on_brokers).await,
+        };
+        NodeReply::Tried { closed }
+    }
+
+    fn voters_on_brokers(&self, voters: &Addresses) -> Addresses {
+        controller_role::voters_on_brokers(&self.image.load().image, &self.config.inter_broker_listener_name, voters)
+    }
+
+    pub(super) fn check_voters_are_brokers(&self, voters: &Addresses) -> Result<(), String> {
+        let on_brokers = self.voters_on_brokers(voters);
+        match voters.iter().find(|(id, _)| !on_brokers.contains_key(id)) {
+            Some((id, address)) => Err(format!("it knows no running broker {id} on the host of {address}")),
+            None => Ok(()),
         }
     }
 
@@ -128,8 +158,13 @@ impl NodeServices {
                 places: Vec::new(),
             }
         });
+        let mut advertised = self.config.advertised_listeners.iter();
+        let inter_broker = advertised.find(|listener| listener.name == self.config.inter_broker_listener_name);
         NodeDescription {
             is_broker: true,
+            is_controller: self.controller.is_voter(),
+            inter_broker_host: inter_broker.map(|listener| listener.host.clone()),
+            voters_on_brokers: self.files.voters_on_brokers(),
             authority: Some(match authority {
                 Authority::ZooKeeper => MetadataAuthority::ZooKeeper,
                 Authority::KRaft => MetadataAuthority::KRaft,
@@ -156,12 +191,21 @@ impl NodeServices {
             let place = format!("this broker belongs to cluster {}, not {}", self.cluster_id, order.cluster_id);
             return refused(codes::ARM_REFUSED, place);
         }
-        if order.voters.is_empty() || order.voters.contains_key(&self.config.node_id) {
-            let place = "the list of voters must not be empty or contain this broker's ID";
-            return refused(codes::ARM_REFUSED, place.to_owned());
-        }
         let done = |text: &str| NodeReply::Done { text: text.to_owned() };
         let known = boot::voters(&self.config, &self.files);
+        if self.controller.is_voter() {
+            return match order.is_on_brokers && known.keys().eq(order.voters.keys()) {
+                true => done(ARMED_ALREADY),
+                false => refused(codes::ARM_REFUSED, OTHER_QUORUM.to_owned()),
+            };
+        }
+        if order.voters.is_empty() || order.voters.contains_key(&self.config.node_id) {
+            let place = match order.is_on_brokers {
+                true => "this broker is one of the voters, but has lost that role; run kedge migrate prepare again",
+                false => "the list of voters must not be empty or contain this broker's ID",
+            };
+            return refused(codes::ARM_REFUSED, place.to_owned());
+        }
         if self.config.zookeeper_metadata_migration_enable {
             // The file may name the same voters by other addresses.
             return match known.keys().eq(order.voters.keys()) {
@@ -185,11 +229,16 @@ impl NodeServices {
                 return refused(codes::ARM_REFUSED, place);
             }
         }
+        if order.is_on_brokers
+            && let Err(why) = self.check_voters_are_brokers(&order.voters)
+        {
+            return refused(codes::ARM_REFUSED, why);
+        }
         // Directory ids before anything is registered: they are what the quorum will know the disks by.
         if let Err(problem) = write_meta_properties(&self.logs, self.config.node_id, &self.cluster_id, true) {
             return refused(codes::ARM_REFUSED, format!("meta.properties cannot be written: {problem}"));
         }
-        self.files.remember(&self.cluster_id, |remembered| remembered.voters.clone_from(&order.voters));
+        self.files.remember_voters(&self.cluster_id, order.voters.clone(), order.is_on_brokers);
         self.quorum.send_replace(Some(self.arming.quorum_side(order.voters)));
         info!(
             "received the migration settings; this broker will register with the quorum and take part in the migration"

@@ -27,6 +27,9 @@ pub(super) struct Remembered {
     /// Voters given by an order to arm; empty if the properties name them.
     #[serde(default)]
     pub(super) voters: BTreeMap<BrokerId, String>,
+    /// Those voters run in the brokers' processes. If this broker is one of them, it has the controller role.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(super) is_on_brokers: bool,
     /// The ZooKeeper of the last undo, until the next finalization.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) undo_zookeeper: Option<UndoZooKeeper>,
@@ -96,6 +99,19 @@ impl SourceFiles {
             }
         }
         *present = Some(next);
+    }
+
+    /// The voters, if they run in the brokers' processes. Empty otherwise.
+    pub(super) fn voters_on_brokers(&self) -> BTreeMap<BrokerId, String> {
+        self.present().filter(|remembered| remembered.is_on_brokers).map(|it| it.voters).unwrap_or_default()
+    }
+
+    /// Records the voters, and whether they run in the brokers' processes.
+    pub(super) fn remember_voters(&self, cluster_id: &str, voters: BTreeMap<BrokerId, String>, is_on_brokers: bool) {
+        self.remember(cluster_id, |remembered| {
+            remembered.voters = voters;
+            remembered.is_on_brokers = is_on_brokers;
+        });
     }
 
     pub(super) fn is_final(&self) -> bool {

@@ -121,6 +121,10 @@ impl QuorumPort for Controller {
     fn voters(&self) -> BTreeMap<BrokerId, String> {
         CONTROLLERS.map(|id| (id, format!("c{id}:9093"))).into()
     }
+    fn is_on_brokers(&self) -> bool {
+        false
+    }
+
     fn silent_voters(&self) -> BTreeSet<BrokerId> {
         BTreeSet::new()
     }
@@ -177,6 +181,8 @@ impl FleetPort for Brokers {
             started_ms: 0,
             is_broker: true,
             is_controller: false,
+            inter_broker_host: None,
+            voters_on_brokers: BTreeMap::new(),
             authority: Some(if follows { MetadataAuthority::KRaft } else { MetadataAuthority::ZooKeeper }),
             is_armed: true,
             meta_properties_v1: 0,

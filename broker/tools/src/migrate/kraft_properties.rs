@@ -1,38 +1,59 @@
-//! Writes a node's properties file for Apache Kafka 4. `kedge_config::apache_4` decides what it contains.
+//! Converts a node's properties file for KRaft mode, under Kedge or Apache Kafka 4. `kedge_config::apache_4` decides what it contains.
 
 use std::{fs::OpenOptions, io::Write as _, os::unix::fs::OpenOptionsExt as _, path::Path};
 
 use kedge_config::{
     Found, KafkaConfig,
-    apache_4::{self, Node},
+    apache_4::{self, Converted, Node, ZooKeeperBroker},
 };
 use kedge_log::{MetaProperties, OsFileSystem};
 use kedge_migration::handover::ClusterFacts;
 use serde::Serialize;
 
+use super::view;
 use crate::{ToolError, in_file, read_properties};
 
 /// The file may contain passwords.
 const OWNER_ONLY: u32 = 0o600;
 
 #[derive(Debug, Serialize)]
-pub(super) struct WrittenFile {
-    pub(super) path: String,
-    pub(super) changes: Vec<String>,
+pub(crate) struct WrittenFile {
+    path: String,
+    changes: Vec<String>,
 }
 
-/// Converts the file `from`. An existing file is never replaced.
-pub(super) fn write(from: &Path, to: &Path, cluster: &ClusterFacts) -> Result<WrittenFile, ToolError> {
+impl WrittenFile {
+    /// The path, and one line for each change.
+    pub(crate) fn screen(&self) -> String {
+        let mut text = format!("wrote    {}\n", view::printable(&self.path));
+        text.extend(self.changes.iter().map(|change| format!("         {}\n", view::printable(change))));
+        text
+    }
+}
+
+/// Converts the file `from`.
+pub(crate) fn convert(from: &Path, cluster: &ClusterFacts) -> Result<Converted, ToolError> {
     let mut properties = read_properties(from)?;
     properties.settle_directories(Found::under).map_err(in_file(from))?;
     let (config, _) = KafkaConfig::from_properties(&properties, &[]).map_err(in_file(from))?;
+    let node_id = node_id(&config, &cluster.cluster_id).map_err(in_file(from))?;
+    // Only `kedge migrate prepare` gives a ZooKeeper-mode broker a quorum whose voters are brokers.
+    if !config.is_kraft() && cluster.voters.keys().any(|id| cluster.brokers.contains_key(id)) {
+        let broker = ZooKeeperBroker::read(&properties).map_err(in_file(from))?;
+        return broker.convert_prepared(node_id, &cluster.voters).map_err(in_file(from));
+    }
     let node = Node {
-        node_id: node_id(&config, &cluster.cluster_id).map_err(in_file(from))?,
+        node_id,
         listeners: &config.listeners,
         voters: &cluster.voters,
         controller_listener_name: &cluster.controller_listener_name,
     };
-    let converted = apache_4::convert(&properties, node).map_err(in_file(from))?;
+    apache_4::convert(&properties, node).map_err(in_file(from))
+}
+
+/// Converts the file `from`, and writes the result. An existing file is never replaced.
+pub(crate) fn write(from: &Path, to: &Path, cluster: &ClusterFacts) -> Result<WrittenFile, ToolError> {
+    let converted = convert(from, cluster)?;
     let mut file = OpenOptions::new().write(true).create_new(true).mode(OWNER_ONLY).open(to).map_err(in_file(to))?;
     file.write_all(converted.text().as_bytes()).and_then(|()| file.sync_all()).map_err(in_file(to))?;
     Ok(WrittenFile { path: to.display().to_string(), changes: converted.changes })

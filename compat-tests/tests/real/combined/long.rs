@@ -5,10 +5,10 @@ use std::time::{Duration, SystemTime, UNIX_EPOCH};
 use kedge_real_parts::{ClassPath, KafkaConfig, KedgeProcess, Properties, TestSite, eventually};
 use serde_json::json;
 
-use super::{METADATA_LOG, THREE, VOTER_DIR, assert_refused, restart_with_file, start_load};
+use super::{METADATA_LOG, ONE, THREE, VOTER_DIR, assert_refused, restart_with_file, start_load};
 use crate::common::{
     Kedge, SOON,
-    cluster::{Shape, broker_properties, with_all, with_two_log_dirs},
+    cluster::{CHROOT, Shape, broker_properties, with_all, with_two_log_dirs},
     conductor::{Conductor, Deed, Trap, Way},
     handover::Handover,
     load::{Library, Load},
@@ -16,7 +16,7 @@ use crate::common::{
     migration::Move,
     node_calls,
     secured::{Credentials, Login, PLAIN, SCRAM},
-    topics::{all_in_sync, create_on_the_wire},
+    topics::{all_in_sync, create_on_the_wire, wait_for_full_isr},
 };
 
 fn min_isr_2() -> Properties {
@@ -172,6 +172,36 @@ fn a_voter_that_loses_a_disk_copies_the_log_and_never_forms_a_quorum() {
 }
 
 #[test]
+fn the_only_voter_waits_without_its_log_until_the_operator_returns_it_to_zookeeper() {
+    let site = TestSite::new("combined").unwrap();
+    let mut subject = Move::prepare_on_brokers(&site, ONE, &Properties::new());
+    let mut load = start_load(&subject);
+    subject.forward();
+    subject.wait_until_equal();
+    let broker = &mut subject.cluster.brokers[0];
+    let dir = broker.config.log_dir().to_owned();
+    broker.stop();
+    std::fs::remove_dir_all(dir.join(VOTER_DIR)).unwrap();
+    broker.respawn();
+    broker.process.wait_for_log_line(&["none of its controllers answers"], SOON).unwrap();
+
+    broker.kill();
+    for znode in ["controller", "migration"] {
+        let zookeeper = subject.cluster.zookeeper.as_ref().unwrap();
+        zookeeper.shell(&["delete", &format!("{CHROOT}/{znode}")]).unwrap().success().unwrap();
+    }
+    std::fs::remove_dir_all(dir.join(VOTER_DIR)).unwrap();
+    for file in ["kedge-metadata-source.json", METADATA_LOG] {
+        std::fs::remove_file(dir.join(file)).unwrap();
+    }
+    broker.restart();
+    load.wait_for_more(100, SOON);
+    subject.add_voters().success().unwrap();
+    subject.forward();
+    assert_eq!(load.stop_and_judge(SOON).faults, []);
+}
+
+#[test]
 fn a_voter_that_misses_the_rollback_and_the_dismissal_cannot_harm_the_next_quorum() {
     let site = TestSite::new("combined").unwrap();
     let mut subject = Move::prepare_on_brokers(&site, THREE, &min_isr_2());
@@ -317,6 +347,11 @@ fn a_broker_that_is_added_in_dual_write_finds_the_voters() {
     let config = KafkaConfig::zookeeper_broker(&site, 3, &subject.connect).unwrap();
     subject.cluster.brokers.push(Kedge::start(&site, with_all(config, &broker_properties(2))));
     let mut load = start_load(&subject);
+    // The active controller polls ZooKeeper, and refuses a rollback until it has seen the znode.
+    eventually(SOON, "the new broker's znode in the status", || {
+        subject.status().is_ok_and(|status| status.document()["brokers"]["3"]["has_ephemeral"] == true)
+    })
+    .unwrap();
     subject.back();
     subject.dismiss_voters().success().unwrap();
     for broker in &subject.cluster.brokers {
@@ -406,5 +441,29 @@ fn the_handover_ends_on_combined_apache_kafka_4_nodes() {
     create_on_the_wire(&bootstrap, "afterwards", (3, 3), &[]).unwrap().unwrap();
     settle();
     println!("the slowest record took {} ms", load.slowest_ms_since(began_ms));
+    assert_eq!(load.stop_and_judge(SOON).faults, []);
+}
+
+#[test]
+fn one_broker_with_a_separate_metadata_log_directory_becomes_apache_kafka_4_and_returns() {
+    let site = TestSite::new("combined").unwrap();
+    let metadata_dir = site.unique_directory("metadata").unwrap();
+    let mut subject =
+        Move::prepare_on_brokers(&site, ONE, &Properties::new().with("metadata.log.dir", metadata_dir.display()));
+    let mut load = start_load(&subject);
+    subject.forward();
+    subject.finalize();
+    subject.stop_zookeeper();
+    assert!(metadata_dir.join(VOTER_DIR).is_dir());
+
+    let Move { cluster, controllers, cluster_id, .. } = subject;
+    let mut handover = Handover::of_brokers(cluster, &controllers, &cluster_id, ClassPath::Kafka4_4_0);
+    handover.write_files();
+    handover.replace_with_apache(1);
+    create_on_the_wire(&handover.bootstrap(), "under-apache-kafka", (1, 1), &[]).unwrap().unwrap();
+    load.wait_for_more(100, SOON);
+    handover.replace_with_kedge(1);
+    wait_for_full_isr(&handover.bootstrap(), "under-apache-kafka", SOON);
+    load.wait_for_more(100, SOON);
     assert_eq!(load.stop_and_judge(SOON).faults, []);
 }

@@ -23,7 +23,8 @@ const BROKERS: usize = 3;
 /// They have one replica each: three Java brokers on one machine need minutes to create more logs.
 const PARTITIONS: usize = 10_000;
 const RECORDS_PER_SECOND: u32 = 200;
-const WARM_UP: usize = 4_000;
+/// Creating the logs leaves the brokers' JIT compilers busy. After 4,000 records, they could still use most of a two-core machine.
+const WARM_UP: usize = 16_000;
 /// After the copy: long enough for the brokers to handle the controller's first requests.
 const STEADY_RECORDS: usize = 2_000;
 

@@ -1,7 +1,8 @@
 //! `kedge migrate …`: the commands that run and monitor a migration from ZooKeeper to KRaft.
 //!
 //! - [`preflight`] checks whether a cluster can be migrated. [`census`] lists old clients.
-//! - [`prepare`] makes running brokers the voters, and undoes that. [`config`] converts a properties file after the migration.
+//! - [`prepare`] makes running brokers the voters, and `dismiss` undoes that. Both use [`role_orders`].
+//! - [`config`] converts a properties file after the migration.
 //! - [`order`] has start, rollback, finalize, undo, hold, resume and acknowledge. [`wait`] implements their `--wait`.
 //! - [`status`] shows the state. [`verify`] compares ZooKeeper with the quorum.
 //! - [`offline`] converts a stopped cluster instead.
@@ -12,12 +13,14 @@
 pub mod census;
 pub mod config;
 pub mod controllers;
+mod dismiss;
 mod help;
 pub(crate) mod kraft_properties;
 pub mod offline;
 pub mod order;
 pub mod preflight;
 pub mod prepare;
+pub mod role_orders;
 pub mod status;
 pub mod verify;
 pub mod view;
@@ -61,7 +64,7 @@ pub enum MigrateCommand {
     /// Takes the controller role away from the brokers, and deletes the quorum's metadata log. The cluster must be
     /// running on ZooKeeper. Without --execute, only shows the steps.
     #[command(after_help = help::DISMISS)]
-    Dismiss(prepare::RoleArgs),
+    Dismiss(role_orders::RoleArgs),
     /// Starts the migration from ZooKeeper to the KRaft quorum. Without --execute, only shows the steps.
     #[command(after_help = help::START)]
     Start(order::StartArgs),
@@ -247,8 +250,8 @@ async fn run(command: &MigrateCommand, crash_point: fn(&str), out: &mut impl Wri
     match command {
         MigrateCommand::Preflight(args) => preflight::run(args, out).await,
         MigrateCommand::Census(args) => census::run(args, out).await,
-        MigrateCommand::Prepare(args) => prepare::prepare(args, out).await,
-        MigrateCommand::Dismiss(args) => prepare::dismiss(args, out).await,
+        MigrateCommand::Prepare(args) => prepare::run(args, out).await,
+        MigrateCommand::Dismiss(args) => dismiss::run(args, out).await,
         MigrateCommand::Config(args) => config::run(args, out).await,
         MigrateCommand::Start(args) => order::start(args, out).await,
         MigrateCommand::Status(args) => status::run(args, out).await,

@@ -339,6 +339,37 @@ fn a_controller_listener_with_its_own_settings_uses_client_certificates() {
 }
 
 #[test]
+fn prepare_says_why_voters_that_are_no_super_users_elect_nobody() {
+    let site = TestSite::new("combined").unwrap();
+    let credentials = Credentials::new(&site);
+    let subject = Move::without_voters(&site, THREE, &Properties::new(), |config| {
+        secured(&site, &credentials, config)
+            .with("super.users", "User:ANONYMOUS")
+            .with("allow.everyone.if.no.acl.found", true)
+    });
+    assert_refused(&subject.add_voters(), &["KM305", "must be in super.users"]);
+    assert_ne!(subject.cluster.brokers[0].process.log_lines(&["User:node is not a super user"]).unwrap(), [""; 0]);
+    subject.dismiss_voters().success().unwrap();
+}
+
+#[test]
+fn prepare_names_the_connections_between_voters_that_fail() {
+    let site = TestSite::new("combined").unwrap();
+    let credentials = Credentials::new(&site);
+    // The brokers use another password than the one that the controller listener expects.
+    let subject = Move::without_voters(&site, THREE, &Properties::new(), |config| {
+        let jaas = format!("{PLAIN} user_node=\"hare\" username=\"node\" password=\"fox\";");
+        secured(&site, &credentials, config)
+            .with("listener.security.protocol.map", "PLAINTEXT:PLAINTEXT,SECURE:SASL_SSL,QUORUM:SASL_SSL")
+            .with("controller.listener.names", "QUORUM")
+            .with("sasl.mechanism.controller.protocol", "PLAIN")
+            .with("listener.name.quorum.sasl.enabled.mechanisms", "PLAIN")
+            .with("listener.name.quorum.plain.sasl.jaas.config", jaas)
+    });
+    assert_refused(&subject.add_voters(), &["KM305", "KM416", "broker 1 at controller 2"]);
+}
+
+#[test]
 fn a_broker_that_is_added_in_dual_write_finds_the_voters() {
     let site = TestSite::new("combined").unwrap();
     let mut subject =

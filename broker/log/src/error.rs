@@ -174,7 +174,8 @@ impl LogError {
         matches!(self, LogError::Storage { source, .. } if is_out_of_descriptors(source))
     }
 
-    pub(crate) fn storage(operation: &'static str, path: &Path) -> impl FnOnce(io::Error) -> LogError {
+    /// Turns the failure of a file operation into [`LogError::Storage`], for `map_err`.
+    pub fn storage(operation: &'static str, path: &Path) -> impl FnOnce(io::Error) -> LogError {
         let path = path.to_path_buf();
         move |source| LogError::Storage { operation, path, source }
     }

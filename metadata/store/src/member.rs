@@ -52,6 +52,13 @@ pub struct ControllerZnode {
     pub kraft_controller_epoch: i32,
 }
 
+impl ControllerZnode {
+    /// The ZooKeeper-mode controller, if there is one. A KRaft controller is not, even if it has the ID of a broker.
+    pub fn broker_id(&self) -> Option<BrokerId> {
+        self.controller_id.filter(|_| self.kraft_controller_epoch < 0)
+    }
+}
+
 /// The receiving end of a member's notices.
 #[derive(Debug)]
 pub struct Notices {

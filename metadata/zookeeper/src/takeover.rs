@@ -41,7 +41,7 @@ pub(crate) async fn take_over(
             return Ok((controller_epoch, zk_version));
         }
         let controller = tree::read_controller(&tree).map_err(ClaimError::Refused)?;
-        if controller.controller_id.is_some() && controller.kraft_controller_epoch < 0 {
+        if controller.broker_id().is_some() {
             return Err(ClaimError::Raced(format!(
                 "broker {:?} is already the active controller",
                 controller.controller_id

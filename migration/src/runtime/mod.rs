@@ -211,7 +211,7 @@ impl MigrationRuntime {
                     match inspected {
                         Ok(Ok(control)) => {
                             let holder = control.controller;
-                            let broker_id = holder.controller_id.filter(|_| holder.kraft_controller_epoch < 0);
+                            let broker_id = holder.broker_id();
                             self.zookeeper_controller = broker_id.zip(control.controller_epoch);
                             self.ephemerals = control.brokers;
                             if self.undo.is_some() {

@@ -10,7 +10,7 @@ use super::{Converted, MECHANISMS, listener_prefix};
 use crate::{
     ConfigError, KafkaConfig, ListenerConfig, Properties, SecurityProtocol,
     added_controller::{CONTROLLER_LISTENER, CONTROLLER_MECHANISM, INTER_BROKER_MECHANISM, bind_host},
-    address,
+    addresses::address,
     directories::KEYS as DIRECTORY_KEYS,
     host_and_port,
     key_spec::list,

@@ -315,7 +315,7 @@ impl ZooKeeperLink {
             tokio::select! {
                 biased;
                 _ = timeout(ELECTED_TIMEOUT, controller.until_active()) => {}
-                _ = znode.wait_for(|znode| ruling_broker(znode) != Some(self.config.broker_id)) => {}
+                _ = znode.wait_for(|znode| znode.broker_id() != Some(self.config.broker_id)) => {}
             }
         }
         controller.active_epoch().is_some()
@@ -354,11 +354,6 @@ async fn serve(apis: &ApiTable, context: &RequestContext, body: Bytes) -> Result
         Handled::Nothing => Err(LinkError::Unknown(format!("{} produced no response", context.api_key))),
         Handled::Close(reason) => Err(LinkError::Unknown(reason)),
     }
-}
-
-/// The ZooKeeper-mode controller. A KRaft controller that `/controller` names may have the ID of a broker.
-fn ruling_broker(znode: &ControllerZnode) -> Option<BrokerId> {
-    znode.controller_id.filter(|_| znode.kraft_controller_epoch < 0)
 }
 
 /// The broker that `/controller` names, and where it listens.
@@ -424,7 +419,7 @@ fn offset_error(error: MemberError) -> LinkError {
 impl ControllerLink for ZooKeeperLink {
     fn controller_for_clients(&self) -> Option<BrokerId> {
         // A KRaft controller is no broker that clients could reach. They ask again until this broker has joined it.
-        ruling_broker(&self.znode.borrow())
+        self.znode.borrow().broker_id()
     }
 
     async fn register(&self, registration: Registration) -> Result<i64, LinkError> {

@@ -49,7 +49,7 @@ pub struct TreeView {
 impl TreeView {
     /// A broker rules the tree.
     pub fn is_ruled_by_broker(&self) -> bool {
-        self.is_current && self.controller.controller_id.is_some() && self.controller.kraft_controller_epoch < 0
+        self.is_current && self.controller.broker_id().is_some()
     }
 }
 

@@ -83,7 +83,7 @@ impl Actor {
             paths.extend(security::paths(&subjects).into_iter().map(|path| (path, false)));
             Reader { zk: &zk, armed: None }.read_paths(&mut present, &paths).await.map_err(unavailable)?;
             match tree::read_controller(&present) {
-                Ok(controller) if controller.controller_id.is_some() && controller.kraft_controller_epoch < 0 => {}
+                Ok(controller) if controller.broker_id().is_some() => {}
                 // A quorum rules, or nobody does: not ours to write now.
                 _ => return Err(CommitError::Fenced),
             }

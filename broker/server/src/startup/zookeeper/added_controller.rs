@@ -37,7 +37,7 @@ pub(in crate::startup) fn adopt_added_controller(
 ) -> Result<Origin, VoterDirectoryError> {
     let files = SourceFiles::read(&config.log_dirs, Some(cluster_id));
     let directory = VoterDirectory::of(config);
-    if !files.voters_on_brokers().contains_key(&config.node_id) && !directory.has_files()? {
+    if !files.is_voter(config.node_id) && !directory.has_files()? {
         return Ok(Origin::Other);
     }
     if !files.is_final() {
@@ -98,7 +98,7 @@ impl AddedController {
 
     /// Whether this broker has the role according to its files.
     pub(super) fn is_voter(&self) -> bool {
-        self.files.voters_on_brokers().contains_key(&self.config.node_id)
+        self.files.is_voter(self.config.node_id)
     }
 
     /// Waits until no other change of the role is running. None if the node is shutting down.

@@ -106,6 +106,11 @@ impl SourceFiles {
         self.present().filter(|remembered| remembered.is_on_brokers).map(|it| it.voters).unwrap_or_default()
     }
 
+    /// Whether the broker with this ID has the controller role.
+    pub(super) fn is_voter(&self, broker_id: BrokerId) -> bool {
+        self.voters_on_brokers().contains_key(&broker_id)
+    }
+
     /// Records the voters, and whether they run in the brokers' processes.
     pub(super) fn remember_voters(&self, cluster_id: &str, voters: BTreeMap<BrokerId, String>, is_on_brokers: bool) {
         self.remember(cluster_id, |remembered| {

@@ -54,27 +54,22 @@ pub enum VoterDirectoryError {
 
 type Result<T> = std::result::Result<T, VoterDirectoryError>;
 
-fn failed(operation: &'static str, path: &Path) -> impl FnOnce(io::Error) -> LogError {
-    let path = path.to_owned();
-    move |source| LogError::Storage { operation, path, source }
-}
-
 /// Whether the path is a directory or a file. None if it does not exist.
 fn is_directory(path: &Path) -> Result<Option<bool>> {
     match fs::metadata(path) {
         Ok(metadata) => Ok(Some(metadata.is_dir())),
         Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
-        Err(error) => Err(failed("stat", path)(error).into()),
+        Err(error) => Err(LogError::storage("stat", path)(error).into()),
     }
 }
 
 fn sync(dir: &Path) -> Result<()> {
-    Ok(OsFileSystem.sync_dir(dir).map_err(failed("sync", dir))?)
+    Ok(OsFileSystem.sync_dir(dir).map_err(LogError::storage("sync", dir))?)
 }
 
 fn remove_dir(dir: &Path) -> Result<()> {
     if is_directory(dir)? == Some(true) {
-        fs::remove_dir_all(dir).map_err(failed("delete", dir))?;
+        fs::remove_dir_all(dir).map_err(LogError::storage("delete", dir))?;
     }
     Ok(())
 }
@@ -135,7 +130,7 @@ impl VoterDirectory {
         if is_directory(&log)?.is_none() {
             return Ok(false);
         }
-        let names = OsFileSystem.list(&log).map_err(failed("list", &log))?;
+        let names = OsFileSystem.list(&log).map_err(LogError::storage("list", &log))?;
         Ok(names.iter().any(|(name, _)| !name.starts_with(FOUNDER_FILE)))
     }
 
@@ -159,7 +154,7 @@ impl VoterDirectory {
 
     fn create(&self) -> Result<()> {
         let log = self.own_log();
-        fs::create_dir_all(&log).map_err(failed("create", &log))?;
+        fs::create_dir_all(&log).map_err(LogError::storage("create", &log))?;
         sync(&self.own_dir())?;
         Ok(write_atomically(&OsFileSystem, &self.standard_log(), PLACEHOLDER_TEXT.as_bytes())?)
     }
@@ -204,11 +199,11 @@ impl VoterDirectory {
         let has_log = is_directory(&self.own_log())?.is_some();
         match is_directory(&target)? {
             Some(true) if has_log => return Err(VoterDirectoryError::OtherLog(target)),
-            Some(false) => fs::remove_file(&target).map_err(failed("delete", &target))?,
+            Some(false) => fs::remove_file(&target).map_err(LogError::storage("delete", &target))?,
             Some(true) | None => {}
         }
         if has_log {
-            fs::rename(self.own_log(), &target).map_err(failed("rename", &self.own_log()))?;
+            fs::rename(self.own_log(), &target).map_err(LogError::storage("rename", &self.own_log()))?;
             sync(&self.own_dir())?;
             sync(&self.root)?;
             info!("the migration is finalized, so the metadata log was moved to {}", target.display());
@@ -223,8 +218,8 @@ impl VoterDirectory {
             return Ok(());
         }
         let dir = self.own_dir();
-        fs::create_dir_all(&dir).map_err(failed("create", &dir))?;
-        fs::rename(self.standard_log(), self.own_log()).map_err(failed("rename", &self.standard_log()))?;
+        fs::create_dir_all(&dir).map_err(LogError::storage("create", &dir))?;
+        fs::rename(self.standard_log(), self.own_log()).map_err(LogError::storage("rename", &self.standard_log()))?;
         sync(&dir)?;
         self.create()
     }
@@ -237,7 +232,7 @@ impl VoterDirectory {
         remove_dir(&self.own_dir())?;
         let placeholder = self.standard_log();
         if is_directory(&placeholder)? == Some(false) {
-            fs::remove_file(&placeholder).map_err(failed("delete", &placeholder))?;
+            fs::remove_file(&placeholder).map_err(LogError::storage("delete", &placeholder))?;
         }
         sync(&self.root)
     }

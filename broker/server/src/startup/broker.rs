@@ -22,6 +22,7 @@ use kedge_net::{
     connector::SharedConnector,
     dispatch::ApiTable,
     listener::{Census, Incoming, RunningListener},
+    node_api::NODE_API,
 };
 use kedge_replica::{ImageCell, LinkCell, Linked, Published, ReplicaManager, SourceStamp};
 use tokio::{sync::watch, task::JoinHandle};
@@ -127,15 +128,32 @@ pub(super) async fn start(
     services.replicas.start_background();
     let mut listeners = Vec::new();
     let started_ms = common.clock.now_ms();
+    let is_listed = when_listed(&services, loaded);
     for (listener, socket) in sockets {
         let mut apis = api::broker_apis(&services);
         serve_description(&mut apis, &services, common.broker_census.clone(), started_ms);
+        apis.hold_until(is_listed.clone(), [NODE_API]);
         listeners.push(serve(socket, listener, apis, config, common)?);
     }
     lifecycle.unfence().await;
     let (stop, heartbeats) = stay_alive(&lifecycle);
     let connector = common.security.to_brokers.clone();
     Ok(RunningBroker { services, lifecycle, connector, listeners, stop, heartbeats, publisher, zookeeper: None })
+}
+
+/// Becomes true when the broker has its first roles and its own metadata lists it as alive. Clients must wait until then: librdkafka
+/// forgets a broker that a Metadata response omits, even the one that sent it.
+pub(super) fn when_listed(services: &Broker, mut loaded: watch::Receiver<bool>) -> watch::Receiver<bool> {
+    let (sender, receiver) = watch::channel(false);
+    let broker_id = services.broker_id;
+    let mut images = services.image.subscribe();
+    tokio::spawn(async move {
+        let is_listed = |it: &Published| it.image.cluster.brokers.get(&broker_id).is_some_and(|own| !own.fenced);
+        if loaded.wait_for(|loaded| *loaded).await.is_ok() && images.wait_for(is_listed).await.is_ok() {
+            sender.send_replace(true);
+        }
+    });
+    receiver
 }
 
 /// What handlers are given, whatever the broker follows.

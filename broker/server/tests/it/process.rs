@@ -12,7 +12,7 @@ use std::{
 
 use kedge_net::{client::NodeConnection, connector};
 use kedge_protocol::messages::{
-    OffsetCommitRequest,
+    MetadataRequest, OffsetCommitRequest,
     offset_commit_request::{OffsetCommitRequestPartition, OffsetCommitRequestTopic},
 };
 use rustix::process::{Pid, Resource, Rlimit, Signal, kill_process, prlimit};
@@ -466,5 +466,25 @@ async fn the_offsets_topic_stays_small_and_keeps_every_offset() {
         let table = text(&described.stdout);
         let row = table.lines().find(|line| line.starts_with(group)).unwrap_or_default();
         assert_eq!(row.split_whitespace().nth(3), Some(offset), "{table}{}", text(&described.stderr));
+    }
+}
+
+/// librdkafka forgets a broker that a Metadata response omits. If that was the only one, its consumers lose their coordinator.
+#[tokio::test]
+async fn the_first_metadata_response_of_a_starting_broker_lists_that_broker() {
+    let dir = tempfile::tempdir().unwrap();
+    let (mut command, address) = reachable_node(dir.path());
+    for _ in ["first start", "after a kill"] {
+        let _node = Running(command.spawn().unwrap());
+        let until = Instant::now() + TIMEOUT;
+        let mut connection = loop {
+            match NodeConnection::connect(&connector::plain(), &address, "test", TIMEOUT).await {
+                Ok(connection) => break connection,
+                Err(error) => assert!(Instant::now() < until, "{error}"),
+            }
+            tokio::time::sleep(Duration::from_millis(1)).await;
+        };
+        let response = connection.call(9, &MetadataRequest::default(), TIMEOUT).await.unwrap();
+        assert_eq!(response.brokers.iter().map(|broker| broker.node_id).collect::<Vec<_>>(), [1]);
     }
 }

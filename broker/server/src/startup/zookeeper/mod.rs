@@ -69,7 +69,7 @@ use super::{
     Common, StartupError,
     announcements::Announcer,
     balance, bind,
-    broker::{RunningBroker, follow, lifecycle, open_logs, registration, services, stay_alive},
+    broker::{RunningBroker, follow, lifecycle, open_logs, registration, services, stay_alive, when_listed},
     controller::CurrentController,
     crash_detectors,
     current_ensemble::{CurrentEnsemble, MissingChroot},
@@ -545,6 +545,7 @@ pub(super) async fn start(
     }
     // Before the registration: a controller's first requests follow it at once, and a rollback may need this broker to take over.
     let mut listeners = Vec::new();
+    let is_listed = when_listed(&services, loaded.clone());
     for (listener, socket) in sockets {
         let mut table = api::broker_apis(&services);
         let hosted: Arc<dyn HostedReplicas> = services.replicas.clone();
@@ -557,7 +558,7 @@ pub(super) async fn start(
             );
         }
         node.serve(&mut table, &listener.name);
-        table.hold_until(loaded.clone(), SERVED_FIRST);
+        table.hold_until(is_listed.clone(), SERVED_FIRST);
         listeners.push(serve(socket, listener, table, config, common)?);
     }
     let mut tasks = found.stay_registered(&embedded, &declared, progress, lifecycle.heartbeat_interval);

@@ -551,6 +551,22 @@ impl Partition {
         f(&self.log(), leader.leader_epoch(), leader.leader_epoch_start_offset())
     }
 
+    /// As [`Self::with_leader`], but a follower runs it too. Its epoch then counts as begun at offset 0.
+    pub(crate) fn with_any_replica<R>(
+        &self,
+        current_leader_epoch: i32,
+        f: impl FnOnce(&PartitionLog, i32, i64) -> Result<R, ErrorCode>,
+    ) -> Result<R, ErrorCode> {
+        let state = self.read_state();
+        match (Self::leader_in(&state.role, current_leader_epoch), &state.role) {
+            (Ok(leader), _) => f(&self.log(), leader.leader_epoch(), leader.leader_epoch_start_offset()),
+            (Err(ErrorCode::NOT_LEADER_OR_FOLLOWER), Role::Follower { leader_epoch, .. }) => {
+                f(&self.log(), *leader_epoch, 0)
+            }
+            (Err(code), _) => Err(code),
+        }
+    }
+
     /// The code for a log error, after saying what a client's answer cannot. A disk that fails is reported: its directory goes
     /// offline soon.
     pub(crate) fn failed(&self, error: &LogError) -> ErrorCode {

@@ -23,7 +23,7 @@ use kedge_protocol::{
     },
 };
 
-use crate::{ImageCell, ReplicaManager};
+use crate::{ImageCell, ReplicaManager, partition::Partition};
 
 /// Served versions.
 pub const VERSIONS: RangeInclusive<i16> = 0..=9;
@@ -48,6 +48,26 @@ enum View {
     Committed,
     HighWatermark,
     LogEnd,
+    /// The log end, also on a follower.
+    AnyLogEnd,
+}
+
+impl View {
+    fn reaches_log_end(self) -> bool {
+        matches!(self, View::LogEnd | View::AnyLogEnd)
+    }
+
+    fn look<R>(
+        self,
+        partition: &Partition,
+        current_leader_epoch: i32,
+        f: impl FnOnce(&PartitionLog, i32, i64) -> Result<R, ErrorCode>,
+    ) -> Result<R, ErrorCode> {
+        match self {
+            View::AnyLogEnd => partition.with_any_replica(current_leader_epoch, f),
+            _ => partition.with_leader(current_leader_epoch, f),
+        }
+    }
 }
 
 /// The handler.
@@ -58,7 +78,8 @@ pub fn list_offsets(
     request: ListOffsetsRequest,
 ) -> ListOffsetsResponse {
     let view = match (request.replica_id, request.isolation_level) {
-        (FIRST_REPLICA_ID.. | DEBUGGING_REPLICA_ID, _) => View::LogEnd,
+        (FIRST_REPLICA_ID.., _) => View::LogEnd,
+        (DEBUGGING_REPLICA_ID, _) => View::AnyLogEnd,
         (_, READ_COMMITTED) => View::Committed,
         _ => View::HighWatermark,
     };
@@ -133,7 +154,7 @@ fn segment_offsets(
         return Err(ErrorCode::UNSUPPORTED_VERSION);
     }
     let partition = replicas.find(id)?;
-    partition.with_leader(-1, |log, _, _| {
+    view.look(&partition, -1, |log, _, _| {
         let segments = may_block(|| log.segment_times()).map_err(|error| partition.failed(&error))?;
         let count = match asked.timestamp {
             LATEST => segments.len(),
@@ -142,7 +163,7 @@ fn segment_offsets(
                 segments.iter().rposition(|(_, written_ms)| *written_ms <= timestamp).map_or(0, |last| last + 1)
             }
         };
-        let bound_offset = if view == View::LogEnd { i64::MAX } else { log.high_watermark() };
+        let bound_offset = if view.reaches_log_end() { i64::MAX } else { log.high_watermark() };
         let newest = segments[..count].iter().rev().take(asked.max_num_offsets.max(0) as usize);
         let mut offsets: Vec<i64> = newest.map(|(offset, _)| bound_offset.min(*offset)).collect();
         offsets.dedup();
@@ -165,7 +186,7 @@ fn look_up(
     }
     let partition = replicas.find(id)?;
     let current_leader_epoch = if api_version >= FIRST_LEADER_EPOCH_VERSION { asked.current_leader_epoch } else { -1 };
-    partition.with_leader(current_leader_epoch, |log, leader_epoch, epoch_start_offset| {
+    view.look(&partition, current_leader_epoch, |log, leader_epoch, epoch_start_offset| {
         let found = by_timestamp(log, view, leader_epoch, epoch_start_offset, asked.timestamp);
         found.map_err(|problem| match problem {
             Problem::Lagging if api_version >= FIRST_OFFSET_NOT_AVAILABLE_VERSION => ErrorCode::OFFSET_NOT_AVAILABLE,
@@ -198,9 +219,9 @@ fn by_timestamp(
     let bound_offset = match view {
         View::Committed => log.last_stable_offset(),
         View::HighWatermark => log.high_watermark(),
-        View::LogEnd => log.log_end_offset(),
+        View::LogEnd | View::AnyLogEnd => log.log_end_offset(),
     };
-    let is_lagging = view != View::LogEnd && epoch_start_offset > log.high_watermark();
+    let is_lagging = !view.reaches_log_end() && epoch_start_offset > log.high_watermark();
     let without_timestamp =
         |record_offset, leader_epoch| Ok(Some(TimestampedOffset { timestamp_ms: -1, record_offset, leader_epoch }));
     let found = match timestamp {

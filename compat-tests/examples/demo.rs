@@ -20,7 +20,7 @@ use common::{
     migration::Move,
     recorder::Recorder,
     shown::{self, RECORDS_PER_PHASE, RECORDS_PER_SECOND, show},
-    topics::wait_for_full_isr,
+    topics::{create_on_the_wire, wait_for_full_isr},
     walk::walk,
 };
 use kedge_compat_tests::report::Scenario;
@@ -28,6 +28,7 @@ use kedge_real_parts::{Properties, TestSite};
 use partitions::{Producer, Topics, metadata, poll};
 
 const SHAPE: Shape = Shape { n_zookeeper_servers: 3, n_controllers: 3, n_brokers: 3 };
+const REPORT: &str = "demo-report";
 /// Those under load.
 const TOPICS: usize = 200;
 const PARTITIONS_PER_TOPIC: usize = 5;
@@ -55,6 +56,8 @@ fn main() -> ExitCode {
         prepare(&site, TOPICS.min(n_partitions / PARTITIONS_PER_TOPIC), arguments.combined, &say);
     let n_extra_topics = add_partitions(&subject, n_partitions - topics.len() * PARTITIONS_PER_TOPIC, &say);
     let bootstrap = subject.cluster.bootstrap();
+    // The canary would create it later, after the recorder has listed the topics.
+    create_on_the_wire(&bootstrap, "__kedge_canary", (SHAPE.n_brokers as i32, 3), &[]).unwrap().unwrap();
     let load = shown::load(&site, &bootstrap, &topics, &say);
 
     let mut recorder = Recorder::begin(&site, load, &bootstrap, &subject.cluster.brokers, Box::new(say));
@@ -63,7 +66,12 @@ fn main() -> ExitCode {
         subject.add_voters().success().unwrap();
         recorder.steady(RECORDS_PER_PHASE, SOON, "state prepared");
     }
+    subject.command("monitor", &["--canary", "on", "--guard-rails", "on"]).success().unwrap();
+    let node = subject.cluster.controllers.first().unwrap_or(&subject.cluster.brokers[0]);
+    say(&format!("Dashboard: http://{}/ui", node.admin_address()));
     walk(&mut recorder, &mut subject, RECORDS_PER_PHASE);
+    let name = format!("{}-migration", shown::report_name(REPORT).display());
+    subject.command("report", &["--out", &name]).success().unwrap();
     say("Stopping the clients, and checking that every acknowledged record can be read");
     let scenario = Scenario {
         n_zookeeper_servers: SHAPE.n_zookeeper_servers,
@@ -76,7 +84,9 @@ fn main() -> ExitCode {
         n_loaded_topics: topics.len(),
     };
     let recorded = recorder.end(scenario, &subject.cluster_id, &bootstrap, &subject.cluster.brokers);
-    show(&recorded, "demo-report", &site, &say)
+    let exit_code = show(&recorded, REPORT, &site, &say);
+    say(&format!("The report of kedge migrate report: {name}.html and {name}.json"));
+    exit_code
 }
 
 /// ZooKeeper, brokers, controllers and topics.

@@ -1,7 +1,7 @@
 //! Pages of documentation that the tests run: their marked blocks, and what a command is expected to print.
 //!
 //! Fenced blocks are marked in their info string: `properties … file=PATH`, `sh shell` (goes before every command),
-//! `sh run=PHASE [exit=CODE] [again] [silent]` (`again`: it only reads, and may be repeated until it is as expected; `silent`: it
+//! `sh run=PHASE [exit=CODE,…] [again] [silent]` (`again`: it only reads, and may be repeated until it is as expected; `silent`: it
 //! prints nothing), `sh start=…` and `sh stop=…` for what the test itself starts and stops; `each=…` stands for 1, 2, 3 in the
 //! place of `<N>`. An `expected` block belongs to the command above it.
 

@@ -27,6 +27,9 @@ const SUPER_USERS: &str = "super.users";
 const ACL_PLACE: &str = "authorizer.zookeeper.url";
 const PRINCIPAL_BUILDER: &str = "principal.builder.class";
 const ACL_AUTHORIZER: &str = "kafka.security.authorizer.AclAuthorizer";
+/// The ACL authorizer before Kafka 2.4, and the default principal builder before Kafka 1.0.
+const OLD_ACL_AUTHORIZER: &str = "kafka.security.auth.SimpleAclAuthorizer";
+const OLD_PRINCIPAL_BUILDER: &str = "org.apache.kafka.common.security.auth.DefaultPrincipalBuilder";
 const DEFAULT_PRINCIPAL_BUILDER: &str = "org.apache.kafka.common.security.authenticator.DefaultKafkaPrincipalBuilder";
 /// Stands for a value that is set on a broker, but on none of the nodes that show theirs.
 const HIDDEN: &str = "(not shown)";
@@ -67,14 +70,18 @@ pub struct ApacheSettings {
     pub hidden: BTreeSet<String>,
     /// The keys whose values come from a dynamic config, which the migration copies.
     pub dynamic: BTreeSet<String>,
+    /// The keys whose values come from its properties file.
+    pub in_file: BTreeSet<String>,
 }
 
 impl ApacheSettings {
-    fn get(&self, key: &str) -> Option<&str> {
+    /// The value of a key, unless it is hidden or empty.
+    pub fn get(&self, key: &str) -> Option<&str> {
         self.values.get(key).map(|value| value.trim()).filter(|value| !value.is_empty())
     }
 
-    fn is_true(&self, key: &str) -> bool {
+    /// Whether the value is `true`.
+    pub fn is_true(&self, key: &str) -> bool {
         self.get(key).is_some_and(|value| value.eq_ignore_ascii_case("true"))
     }
 
@@ -151,10 +158,10 @@ fn obstacles(findings: &ApacheFindings, voters: &BTreeSet<BrokerId>) -> Vec<Stri
 /// Settings that take effect in the controller, or that need its support.
 fn unsupported_settings(settings: &ApacheSettings) -> Vec<String> {
     let is_unsupported = |key: &str, value: &str| match key {
-        AUTHORIZER => value != ACL_AUTHORIZER,
+        AUTHORIZER => ![ACL_AUTHORIZER, OLD_ACL_AUTHORIZER].contains(&value),
         "create.topic.policy.class.name" | "alter.config.policy.class.name" | "control.plane.listener.name" => true,
         "remote.log.storage.system.enable" => settings.is_true(key),
-        _ => key.ends_with(PRINCIPAL_BUILDER) && value != DEFAULT_PRINCIPAL_BUILDER,
+        _ => key.ends_with(PRINCIPAL_BUILDER) && ![DEFAULT_PRINCIPAL_BUILDER, OLD_PRINCIPAL_BUILDER].contains(&value),
     };
     let set = settings.values.keys().filter_map(|key| Some((key, settings.get(key)?)));
     let shown = set.filter(|(key, value)| is_unsupported(key, value)).map(|(key, value)| format!("{key}={value}"));
@@ -217,7 +224,7 @@ pub(crate) mod tests {
         let settings = ApacheSettings {
             values: usual.iter().chain(values).map(|(key, value)| ((*key).to_owned(), (*value).to_owned())).collect(),
             hidden: hidden.iter().map(|key| (*key).to_owned()).collect(),
-            dynamic: BTreeSet::new(),
+            ..ApacheSettings::default()
         };
         let broker = ApacheBroker { kind: BrokerKind::ApacheMigration, release: Release(3, 9) };
         ApacheFindings { broker, settings: Some(Ok(settings)) }

@@ -89,7 +89,7 @@ codes! {
     pub(crate) META_PROPERTIES_V1 106 Block, "a log directory has a meta.properties file of version 1",
         "A broker in ZooKeeper mode requires version 0, so a rollback would be impossible.",
         "Rewrite the file with version=0, broker.id and cluster.id.";
-    pub(crate) TOPIC_WITHOUT_ID 108 Block, "topics without a topic ID",
+    pub TOPIC_WITHOUT_ID 108 Block, "topics without a topic ID",
         "KRaft identifies a topic by its ID. A ZooKeeper controller assigns topic IDs only with \
          inter.broker.protocol.version 2.8 or later.",
         "Let a Kedge broker, or an Apache Kafka broker with protocol version 2.8 or later, become the controller \
@@ -105,11 +105,11 @@ codes! {
         "Replace the listed brokers with Kedge, or restart Apache Kafka with \
          zookeeper.metadata.migration.enable=true, controller.quorum.voters and controller.listener.names. If that \
          is done already, check that they are reachable.";
-    pub(crate) BROKER_ID_INVALID 203 Block, "broker IDs that were generated or are out of range",
+    pub BROKER_ID_INVALID 203 Block, "broker IDs that were generated or are out of range",
         "A generated ID is above reserved.broker.max.id, and the broker would be rejected at its next start.",
         "To keep the ID, set broker.id=ID and broker.id.generation.enable=false in the broker's properties file and \
          restart the broker.";
-    pub(crate) DEAD_BROKER 205 Block, "replicas on brokers that are down",
+    pub DEAD_BROKER 205 Block, "replicas on brokers that are down",
         "The quorum would wait for such a broker indefinitely, or migrate without it unnoticed.",
         "Start the broker, or exclude it with --without-broker ID.";
     pub CONTROLLER_ID_CLASH 206 Block, "a controller has the same node ID as a broker",
@@ -117,7 +117,7 @@ codes! {
          the active controller.",
         "Give the controller another node.id and format it again. To run the controllers in the brokers' processes, \
          use kedge migrate prepare instead.";
-    pub(crate) UNDER_REPLICATED 207 Block, "under-replicated or leaderless partitions",
+    pub UNDER_REPLICATED 207 Block, "under-replicated or leaderless partitions",
         "Another failure during the migration could take under-replicated partitions offline.",
         "Wait until all replicas are in sync. If a broker is permanently down, exclude it with --without-broker ID.";
     pub(crate) OLD_LISTENER_KEYS 208 Warn, "listeners configured with port, host.name or similar old keys",
@@ -206,7 +206,7 @@ codes! {
          could later become active without an authorizer.",
         "Start these nodes or make them reachable from the active controller, then run kedge migrate preflight \
          again. To migrate without a node, compare its properties file with the others before it returns.";
-    pub(crate) UNSUPPORTED_SETTINGS 420 Block, "broker settings that a Kedge controller does not support",
+    pub UNSUPPORTED_SETTINGS 420 Block, "broker settings that a Kedge controller does not support",
         "A Kedge controller cannot load Java classes, so it would not apply a custom authorizer, policy or \
          principal builder to the requests that brokers forward. It does not support tiered storage or a control \
          plane listener either.",
@@ -267,7 +267,7 @@ codes! {
         "The active controller cannot write the latest changes to ZooKeeper, or has not claimed the controller role \
          there. A rollback would lose those changes. Both rollback and finalize require ZooKeeper to be up to date.",
         "Run kedge migrate status to see what dual-write is waiting for.";
-    pub(crate) NOT_EQUAL 603 Block, "the metadata in ZooKeeper and in the quorum differs",
+    pub NOT_EQUAL 603 Block, "the metadata in ZooKeeper and in the quorum differs",
         "Continuing would lose the metadata that differs, or bring back outdated metadata.",
         "Run kedge migrate verify to list the differences. Dual-write repairs ZooKeeper automatically, so try again \
          afterwards.";

@@ -14,17 +14,21 @@
 //! - [`verify`]: compares the metadata in ZooKeeper with the quorum's.
 //! - [`rollback`]: what a rollback requires, and what it would lose.
 //! - [`undo`]: the same for the undo of a finalized migration.
+//! - [`canary`] and [`guard_rails`]: the rules of `kedge migrate monitor`. `monitor` applies them, and keeps the history.
 //! - [`switch`]: which metadata source a broker starts with, and whether it can safely switch to the other.
 //! - [`handover`]: the checks of `kedge handover check`, before Apache Kafka 4 replaces Kedge.
 //! - [`node_api`]: the requests that Kedge's nodes and tools send each other.
 
 pub mod apache_brokers;
+pub mod canary;
 pub mod codes;
 pub mod controller_role;
 pub mod decide;
 pub mod files;
 mod fleet;
+pub mod guard_rails;
 pub mod handover;
+mod monitor;
 pub mod node_api;
 pub mod readiness;
 pub mod reconcile;

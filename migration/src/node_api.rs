@@ -6,14 +6,21 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use kedge_balance::report::{Ask, Told};
-use kedge_metadata_state::{BrokerId, acl::Operation, sidecar::ForeignWrites};
+use kedge_metadata_state::{
+    BrokerId,
+    acl::Operation,
+    history::{History, Monitoring},
+    sidecar::{ForeignWrites, MigrationPhase},
+};
 use serde::{Deserialize, Serialize};
 
 use crate::{
+    canary::CanaryView,
     codes,
     controller_role::{RoleFacts, RoleOrder},
     decide::{BrokerStatus, Order},
     files::{ClosedWay, FileSecurity},
+    guard_rails::PartitionHealth,
     handover::{
         BrokerFacts, ClusterFacts,
         voters::{VoterFacts, VoterOrder},
@@ -94,15 +101,15 @@ impl NodeRequest {
     /// The rights on the cluster of which whoever asks needs one.
     pub fn rights(&self) -> &'static [Operation] {
         match self {
-            NodeRequest::Describe | NodeRequest::Balance(Ask::Traffic) => {
+            // A node asks for the status to show it on its dashboard.
+            NodeRequest::Describe | NodeRequest::Status | NodeRequest::Balance(Ask::Traffic) => {
                 &[Operation::ClusterAction, Operation::Describe]
             }
             NodeRequest::ReadAhead
             | NodeRequest::TakeOver { .. }
             | NodeRequest::Announce { .. }
             | NodeRequest::Try(_) => &[Operation::ClusterAction],
-            NodeRequest::Status
-            | NodeRequest::Verify
+            NodeRequest::Verify
             | NodeRequest::Census
             | NodeRequest::HandoverCluster
             | NodeRequest::HandoverBroker
@@ -432,9 +439,40 @@ pub struct MigrationStatus {
     pub faults: FaultsView,
     /// What happened, oldest first, bounded.
     pub timeline: Vec<TimelineEntry>,
+    /// The commands, changes of state and comparisons, also under earlier active controllers.
+    #[serde(default)]
+    pub history: History,
+    /// The settings of `kedge migrate monitor`.
+    #[serde(default)]
+    pub monitoring: Monitoring,
+    /// None unless the canary is running.
+    #[serde(default)]
+    pub canary: Option<CanaryView>,
+    /// None unless the quorum is in control.
+    #[serde(default)]
+    pub partitions: Option<PartitionHealth>,
+    /// What a rollback would be refused with. None if there is nothing to roll back, or it is not known yet.
+    #[serde(default)]
+    pub rollback_problems: Option<Vec<ProblemView>>,
 }
 
 impl MigrationStatus {
+    /// Removes the principals from the history, for readers who have not authenticated.
+    pub fn hide_principals(&mut self) {
+        let issuers = self.history.entries.iter_mut().filter_map(|entry| entry.issuer.as_mut());
+        issuers.for_each(|issuer| issuer.principal = None);
+    }
+
+    /// The state, or during a hold the one that it has interrupted.
+    pub fn state_without_hold(&self) -> Word {
+        match (&self.state, self.history.entries.last().map(|entry| entry.state)) {
+            (Word::Holding(_), Some(MigrationPhase::Prepared)) => Word::Prepared,
+            (Word::Holding(_), Some(MigrationPhase::Joining)) => Word::Joining,
+            (Word::Holding(_), Some(MigrationPhase::Dual)) => Word::Dual,
+            (state, _) => state.clone(),
+        }
+    }
+
     /// Brokers that take their metadata from the log, of how many that are not left behind.
     pub fn brokers_on_the_log(&self) -> (usize, usize) {
         let on_the_log = self.brokers.values().filter(|broker| broker.follows_log).count();
@@ -540,6 +578,11 @@ mod tests {
             progress: None,
             faults: FaultsView::default(),
             timeline: Vec::new(),
+            history: History { canary: [(MigrationPhase::Dual, Default::default())].into(), ..History::default() },
+            monitoring: Monitoring::default(),
+            canary: Some(CanaryView::default()),
+            partitions: None,
+            rollback_problems: None,
         };
         for reply in [NodeReply::Status(Box::new(status)), NodeReply::NotActive { leader: None }] {
             let text = serde_json::to_string(&reply).expect("string keys only");

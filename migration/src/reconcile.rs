@@ -426,6 +426,8 @@ pub(crate) mod tests {
             has_copied: false,
             highest_zk_controller_epoch: None,
             undo: None,
+            monitoring: Default::default(),
+            history: None,
         }
     }
 

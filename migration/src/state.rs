@@ -121,7 +121,7 @@ pub const MOVES: &[(DriverState, &[DriverState])] = &[
     (ClosingAhead, &[ClosingDrain, Dual]),
     (ClosingDrain, &[ClosingProof, Dual]),
     (ClosingProof, &[Finalizing, ClosingDrain, Dual]),
-    (Finalizing, &[Final, Settling]),
+    (Finalizing, &[Final, Dual, Settling]),
     (Final, &[OrderingUndo]),
     (OrderingUndo, &[Undoing, Settling]),
     (Undoing, &[Reopening, CancelingUndo]),
@@ -158,6 +158,11 @@ impl DriverState {
                 | ClosingProof
                 | Finalizing
         )
+    }
+
+    /// The migration stays here until the next command.
+    pub fn is_steady(self) -> bool {
+        matches!(self, Prepared | Dual | Final)
     }
 
     /// On the way back, and the quorum may still keep the cluster.

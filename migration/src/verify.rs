@@ -20,7 +20,9 @@ use kedge_metadata_state::{
     record::shown_config_value,
 };
 use serde::{Deserialize, Serialize};
-use serde_json::{Value, json};
+use serde_json::Value;
+
+pub use kedge_metadata_state::history::ClassProof;
 
 pub use self::security::{AclWords, TokenSummary, credential_digest, entity_name};
 
@@ -179,19 +181,6 @@ pub struct ObjectDifference {
     pub kraft: Value,
 }
 
-/// Count and hash of a class on each side.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct ClassProof {
-    /// Objects in the tree.
-    pub zookeeper_count: usize,
-    /// Objects in the quorum's image.
-    pub kraft_count: usize,
-    /// Hash of the tree's objects, sixteen hex digits.
-    pub zookeeper_hash: String,
-    /// Hash of the quorum's objects.
-    pub kraft_hash: String,
-}
-
 /// The client library through which a comparison read ZooKeeper. The znodes are decoded by separate code in both cases.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
@@ -239,8 +228,33 @@ impl Proof {
     }
 }
 
-/// Canonical JSON of an object, and what may be shown of it.
-type Objects = BTreeMap<String, (Value, Value)>;
+/// An object as canonical JSON text. As a [`Value`], a partition would need ten times the memory.
+struct Object {
+    shown: String,
+    /// The real content, if `shown` hides it.
+    secret: Option<String>,
+}
+
+impl Object {
+    fn public(value: &impl Serialize) -> Object {
+        Object { shown: serde_json::to_string(value).expect("an object has string keys only"), secret: None }
+    }
+
+    fn shown_as(shown: &str, content: &str) -> Object {
+        Object { secret: (shown != content).then(|| content.to_owned()), ..Object::public(&shown) }
+    }
+
+    fn content(&self) -> (&str, Option<&str>) {
+        (&self.shown, self.secret.as_deref())
+    }
+
+    fn to_value(&self) -> Value {
+        serde_json::from_str(&self.shown).expect("it was written as JSON")
+    }
+}
+
+/// The objects of a class, by name.
+type Objects = BTreeMap<String, Object>;
 /// A class's name, and its objects.
 type Class = (&'static str, fn(&TreeSummary) -> Objects);
 
@@ -255,6 +269,7 @@ pub fn compare(tree: &TreeSummary, image: &Image, moved: bool) -> Proof {
     let quorum = summarize(image);
     let mut classes = BTreeMap::new();
     let mut differences = Vec::new();
+    let mut difference_count = 0;
     for (class, objects) in CLASSES {
         let (left, right) = (objects(tree), objects(&quorum));
         let proof = ClassProof {
@@ -267,8 +282,12 @@ pub fn compare(tree: &TreeSummary, image: &Image, moved: bool) -> Proof {
         let names: BTreeSet<&String> = left.keys().chain(right.keys()).collect();
         for name in names {
             let (zookeeper, kraft) = (left.get(name), right.get(name));
-            if zookeeper.map(|(value, _)| value) != kraft.map(|(value, _)| value) {
-                let shown = |side: Option<&(Value, Value)>| side.map_or(Value::Null, |(_, shown)| shown.clone());
+            if zookeeper.map(Object::content) == kraft.map(Object::content) {
+                continue;
+            }
+            difference_count += 1;
+            if differences.len() < DIFFERENCES_MAX {
+                let shown = |side: Option<&Object>| side.map_or(Value::Null, Object::to_value);
                 differences.push(ObjectDifference {
                     class: (*class).to_owned(),
                     name: name.clone(),
@@ -287,60 +306,57 @@ pub fn compare(tree: &TreeSummary, image: &Image, moved: bool) -> Proof {
         (true, false) => Verdict::Different,
         (true, true) => Verdict::Equal,
     };
-    let difference_count = differences.len();
-    differences.truncate(DIFFERENCES_MAX);
     Proof { schema_version: 1, verdict, zookeeper_client: None, reasons, classes, difference_count, differences }
 }
 
+/// The counts and hashes that [`compare`] reports if ZooKeeper is equal to this image.
+pub fn classes_if_equal(image: &Image) -> BTreeMap<String, ClassProof> {
+    let summary = summarize(image);
+    let proofs = CLASSES.iter().map(|(class, objects)| {
+        let objects = objects(&summary);
+        let count = objects.len();
+        let hash = hash(&objects);
+        let proof =
+            ClassProof { zookeeper_count: count, kraft_count: count, zookeeper_hash: hash.clone(), kraft_hash: hash };
+        ((*class).to_owned(), proof)
+    });
+    proofs.collect()
+}
+
 const CLASSES: &[Class] = &[
-    ("topics", |summary| {
-        let topic = |(name, topic): (&String, &TopicSummary)| {
-            let value = json!(topic.topic_id);
-            (name.clone(), (value.clone(), value))
-        };
-        summary.topics.iter().map(topic).collect()
-    }),
+    ("topics", |summary| each(&summary.topics, |topic| Object::public(&topic.topic_id))),
     ("partitions", |summary| {
         let partitions = summary.topics.iter().flat_map(|(name, topic)| {
-            topic.partitions.iter().map(move |(partition_id, partition)| {
-                let value = serde_json::to_value(partition).expect("a partition has string keys only");
-                (format!("{name}-{partition_id}"), (value.clone(), value))
-            })
+            let partitions = topic.partitions.iter();
+            partitions.map(move |(partition_id, it)| (format!("{name}-{partition_id}"), Object::public(it)))
         });
         partitions.collect()
     }),
     ("topic-configs", |summary| configs(&summary.topic_configs)),
     ("broker-configs", |summary| configs(&summary.broker_configs)),
-    ("acls", |summary| summary.acls.iter().map(|acl| (acl.clone(), (json!("there"), json!("there")))).collect()),
-    ("quotas", |summary| each(&summary.quotas, |rate| json!(rate))),
-    ("scram-users", |summary| {
-        let shown = |(user, digest): (&String, &String)| (user.clone(), (json!(digest), json!("[hidden]")));
-        summary.scram_users.iter().map(shown).collect()
-    }),
-    ("delegation-tokens", |summary| each(&summary.tokens, |token| json!(token))),
-    ("producer-ids", |summary| {
-        let value = json!(summary.next_producer_id);
-        BTreeMap::from([("next".to_owned(), (value.clone(), value))])
-    }),
+    ("acls", |summary| summary.acls.iter().map(|acl| (acl.clone(), Object::public(&"there"))).collect()),
+    ("quotas", |summary| each(&summary.quotas, Object::public)),
+    ("scram-users", |summary| each(&summary.scram_users, |digest| Object::shown_as("[hidden]", digest))),
+    ("delegation-tokens", |summary| each(&summary.tokens, Object::public)),
+    ("producer-ids", |summary| BTreeMap::from([("next".to_owned(), Object::public(&summary.next_producer_id))])),
 ];
 
-fn each<T>(by_name: &BTreeMap<String, T>, value: fn(&T) -> Value) -> Objects {
-    by_name.iter().map(|(name, object)| (name.clone(), (value(object), value(object)))).collect()
+fn each<T>(by_name: &BTreeMap<String, T>, object: fn(&T) -> Object) -> Objects {
+    by_name.iter().map(|(name, it)| (name.clone(), object(it))).collect()
 }
 
 fn configs(by_name: &BTreeMap<String, BTreeMap<String, String>>) -> Objects {
     let keys = by_name.iter().flat_map(|(name, config)| {
-        config
-            .iter()
-            .map(move |(key, value)| (format!("{name} {key}"), (json!(value), json!(shown_config_value(key, value)))))
+        let object = |key: &str, value: &str| Object::shown_as(shown_config_value(key, value), value);
+        config.iter().map(move |(key, value)| (format!("{name} {key}"), object(key, value)))
     });
     keys.collect()
 }
 
 fn hash(objects: &Objects) -> String {
     let mut state = FNV_OFFSET_BASIS;
-    for (name, (_, shown)) in objects {
-        for text in [name.as_str(), " ", &shown.to_string(), "\n"] {
+    for (name, object) in objects {
+        for text in [name.as_str(), " ", &object.shown, "\n"] {
             state = fnv1a(state, text.as_bytes());
         }
     }
@@ -372,6 +388,7 @@ mod tests {
         let proof = compare(&summarize(&quorum), &quorum, true);
         assert_eq!(proof.verdict, Verdict::Equal);
         assert_eq!(proof.verdict.exit_code(), 0);
+        assert_eq!(classes_if_equal(&quorum), proof.classes);
         insta::assert_snapshot!("proof_equal", proof.to_json());
     }
 

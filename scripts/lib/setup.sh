@@ -9,6 +9,7 @@
 #   go/            the Go client of compat-tests/clients/go, built
 #   image-packages/  Debian's packages for the container image
 #   guest/         Debian's kernel, for the test of the kernel's TLS
+#   prometheus/    Debian's Prometheus, for the test of the alert rules. Only with KEDGE_LONG=1
 #   nextest-VERSION/  cargo-nextest, which runs the real-process tests
 #   venv/          the Python clients of scripts/parts/requirements.txt
 # Every step is skipped when its result is there and its input has not changed, so a warm run takes under a second and
@@ -146,6 +147,18 @@ setup_guest() {
     dpkg-deb --extract "$guest.new"/*.deb "$guest.new" && rm "$guest.new"/*.deb && mv "$guest.new" "$guest"
 }
 
+# Unpacks the package instead of installing it, which would start a service.
+setup_prometheus() {
+    local target="$KEDGE_CACHE/prometheus"
+    if [ -z "${KEDGE_LONG:-}" ] || [ -d "$target" ]; then return 0; fi
+
+    setup_say "fetching Prometheus"
+    rm -rf "$target.new" && mkdir "$target.new"
+    setup_logged "$KEDGE_CACHE/prometheus.log" env -C "$target.new" apt-get download prometheus \
+        || { setup_fail "Prometheus cannot be fetched (log: $KEDGE_CACHE/prometheus.log)"; return; }
+    dpkg-deb --extract "$target.new"/*.deb "$target.new" && rm "$target.new"/*.deb && mv "$target.new" "$target"
+}
+
 # Locks the cache until the calling subshell ends, so that two runs at once wait for each other.
 setup_lock() {
     mkdir -p "$KEDGE_CACHE/cp" || { setup_fail "cannot write to $KEDGE_CACHE"; return; }
@@ -194,6 +207,9 @@ kedge_setup_tests() (
     # Disks that lose power, and links that fail.
     [ -x /sbin/mkfs.ext4 ] || packages+=(e2fsprogs)
     command -v nft >/dev/null || packages+=(nftables)
+    # The dashboard, and the signature of a report.
+    command -v chromium >/dev/null || packages+=(chromium fonts-dejavu-core)
+    command -v ssh-keygen >/dev/null || packages+=(openssh-client)
 
     setup_lock || exit
     setup_debian_packages "${packages[@]}" || exit
@@ -202,5 +218,6 @@ kedge_setup_tests() (
     setup_go || exit
     setup_image_packages || exit
     setup_guest || exit
+    setup_prometheus || exit
     setup_say "ready, cache in $KEDGE_CACHE"
 )

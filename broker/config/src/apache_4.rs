@@ -6,7 +6,7 @@ mod new_quorum;
 
 use std::collections::BTreeMap;
 
-pub use self::new_quorum::{ControllerLogin, Role, ZooKeeperBroker};
+pub use self::new_quorum::{ControllerLogin, Role, ZooKeeperBroker, is_security_key};
 use super::{
     ConfigError, ListenerConfig, Properties, SecurityProtocol, Warning, check::AUTHORIZERS, directories::escaped,
     is_sensitive, key_spec, key_spec::list, old_spellings, properties::trim,
@@ -130,15 +130,14 @@ impl Converted {
     pub fn text(&self) -> String {
         let mut text = String::from("# Converted by Kedge for KRaft mode, with the keys of Apache Kafka 4.\n");
         for (key, value) in &self.values {
-            text.push_str(&format!("{}={}\n", escape(key, "=: #!"), escape(value, "")));
+            text.push_str(&property_line(key, value));
         }
         text
     }
 
     /// The keys whose values are secrets, other than references to a config provider.
     pub fn secret_keys(&self) -> impl Iterator<Item = &str> {
-        let is_reference = |value: &str| value.starts_with("${") && value.find('}') == Some(value.len() - 1);
-        let secrets = self.values.iter().filter(move |(key, value)| is_sensitive(key) && !is_reference(value));
+        let secrets = self.values.iter().filter(|(key, value)| is_sensitive(key) && !is_reference(value));
         secrets.map(|(key, _)| key.as_str())
     }
 
@@ -251,6 +250,16 @@ impl Converted {
             }
         }
     }
+}
+
+/// Whether a value is one reference to a config provider, and nothing else.
+pub fn is_reference(value: &str) -> bool {
+    value.starts_with("${") && value.find('}') == Some(value.len() - 1)
+}
+
+/// A line of a properties file, in ASCII. The value must be trimmed.
+pub fn property_line(key: &str, value: &str) -> String {
+    format!("{}={}\n", escape(key, "=: #!"), escape(value, ""))
 }
 
 /// Escapes a key or a trimmed value. `separators` are the characters that would end it.

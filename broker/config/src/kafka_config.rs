@@ -373,6 +373,9 @@ kafka_config! {
         /// A node that refuses connections which it took before counts as dead at once, not at the end of its session.
         kedge_fast_failover_enable: bool = "kedge.fast.failover.enable", "false", ANY, ReadOnly;
 
+        /// The dashboard shows topic names and principals, and `/v1/migration` shows who gave each command.
+        kedge_dashboard_show_names: bool = "kedge.dashboard.show.names", "false", ANY, ReadOnly;
+
         /// The active controller spreads partitions over the brokers by itself.
         kedge_balance_enable: bool = "kedge.balance.enable", "false", ANY, ClusterWide;
         /// How far a broker may be from its fair share before anything moves.

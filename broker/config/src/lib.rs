@@ -36,7 +36,7 @@ mod warning;
 #[cfg(test)]
 mod tests;
 
-pub use addresses::{host_and_port, zookeeper_connect};
+pub use addresses::{address, host_and_port, zookeeper_connect};
 pub use directories::Found;
 pub use effective::EffectiveConfig;
 pub use kafka_config::{AdminListen, FirstStart, KafkaConfig, Roles};

@@ -1,4 +1,5 @@
-//! The admin port: `/metrics`, `/healthz`, `/readyz`, `/v1/migration` and Strimzi's `/v1/broker-state` and `/v1/ready`, read-only, over HTTP/1.1.
+//! The admin port: `/metrics`, `/healthz`, `/readyz`, `/ui`, `/v1/migration` and Strimzi's `/v1/broker-state` and `/v1/ready`.
+//! It is read-only, and speaks HTTP/1.1.
 
 use std::{convert::Infallible, fmt, io, net::SocketAddr, sync::Arc, time::Duration};
 
@@ -8,9 +9,10 @@ use hyper::{Method, Request, Response, StatusCode, body::Incoming, header, serve
 use hyper_util::rt::{TokioIo, TokioTimer};
 use kedge_config::AdminListen;
 use kedge_net::blocking::may_block;
+use kedge_report::dashboard::CONTENT_SECURITY_POLICY;
 use tokio::{
     net::{TcpListener, TcpStream},
-    sync::Semaphore,
+    sync::{Notify, Semaphore, watch},
     task::JoinHandle,
     time::{sleep, timeout},
 };
@@ -42,16 +44,18 @@ pub(crate) enum Page {
     BrokerState,
     /// Only on a controller.
     Migration,
+    Dashboard,
 }
 
 /// Every path.
-pub(crate) const ROUTES: [(&str, Page); 6] = [
+pub(crate) const ROUTES: [(&str, Page); 7] = [
     ("/metrics", Page::Metrics),
     ("/healthz", Page::Health),
     ("/readyz", Page::Serving),
     ("/v1/ready", Page::Ready),
     ("/v1/broker-state", Page::BrokerState),
     ("/v1/migration", Page::Migration),
+    ("/ui", Page::Dashboard),
 ];
 
 /// How a node is.
@@ -75,6 +79,28 @@ pub struct Admin {
     pub serving: Box<dyn Fn() -> Health + Send + Sync>,
     /// `/v1/migration`: the state of the move as JSON; none unless the node is a controller now.
     pub migration: Box<dyn Fn() -> Option<String> + Send + Sync>,
+    /// `/ui`.
+    pub dashboard: LivePage,
+}
+
+/// A page that another task renders on demand.
+#[derive(Debug)]
+pub struct LivePage {
+    /// The latest version.
+    pub content: watch::Receiver<Bytes>,
+    /// Asks for a new one.
+    pub wanted: Arc<Notify>,
+}
+
+impl LivePage {
+    /// The next version. None if the task has ended.
+    async fn next(&self) -> Option<Bytes> {
+        let mut content = self.content.clone();
+        content.mark_unchanged();
+        self.wanted.notify_one();
+        content.changed().await.ok()?;
+        Some(content.borrow().clone())
+    }
 }
 
 impl fmt::Debug for Admin {
@@ -138,8 +164,8 @@ async fn accept(listener: TcpListener, admin: Arc<Admin>) {
 
 async fn serve(socket: TcpStream, admin: Arc<Admin>) {
     let service = service_fn(move |request: Request<Incoming>| {
-        let response = answer(&admin, request.method(), request.uri().path());
-        async move { Ok::<_, Infallible>(response) }
+        let admin = admin.clone();
+        async move { Ok::<_, Infallible>(answer(&admin, request.method(), request.uri().path()).await) }
     });
     let connection = http1::Builder::new()
         .timer(TokioTimer::new())
@@ -152,7 +178,7 @@ async fn serve(socket: TcpStream, admin: Arc<Admin>) {
     }
 }
 
-fn answer(admin: &Admin, method: &Method, path: &str) -> Response<Full<Bytes>> {
+async fn answer(admin: &Admin, method: &Method, path: &str) -> Response<Full<Bytes>> {
     if !matches!(*method, Method::GET | Method::HEAD) {
         return text(StatusCode::METHOD_NOT_ALLOWED, "only GET\n".to_owned());
     }
@@ -177,8 +203,19 @@ fn answer(admin: &Admin, method: &Method, path: &str) -> Response<Full<Bytes>> {
         Some(Page::Migration) => {
             (admin.migration)().map_or_else(not_found, |status| typed(StatusCode::OK, "application/json", status))
         }
+        Some(Page::Dashboard) => admin.dashboard.next().await.map_or_else(not_found, dashboard),
         None => not_found(),
     }
+}
+
+fn dashboard(page: Bytes) -> Response<Full<Bytes>> {
+    let response = Response::builder()
+        .header(header::CONTENT_TYPE, "text/html; charset=utf-8")
+        .header(header::CONTENT_SECURITY_POLICY, CONTENT_SECURITY_POLICY.as_str())
+        .header(header::CACHE_CONTROL, "no-store")
+        // Open browser tabs must not keep the connections that probes need.
+        .header(header::CONNECTION, "close");
+    response.body(Full::new(page)).expect("the headers are constants")
 }
 
 fn text(status: StatusCode, body: String) -> Response<Full<Bytes>> {
@@ -208,6 +245,7 @@ mod tests {
             health: Box::new(health),
             serving: Box::new(serving),
             migration: Box::new(move || is_ready.then(|| "{}".to_owned())),
+            dashboard: LivePage { content: watch::channel(Bytes::new()).1, wanted: Arc::default() },
         })
     }
 

@@ -24,7 +24,7 @@ pub use cleaner::collect_cleaner;
 pub use cluster::{collect_broker_state, collect_cluster};
 use families::{Family, Kind};
 pub use groups::collect_groups;
-pub use migration::{MigrationView, collect_migration};
+pub use migration::{CanaryFigures, MigrationView, collect_migration};
 pub use process::{collect_info, collect_process};
 pub use quorum::{VoterView, collect_quorum};
 pub use replicas::collect_replicas;

@@ -35,6 +35,7 @@ pub struct KafkaConfig {
     version: ClassPath,
     /// A properties file that replaces `properties` when the node starts.
     file: Option<PathBuf>,
+    is_kraft_file: bool,
 }
 
 impl KafkaConfig {
@@ -129,6 +130,7 @@ impl KafkaConfig {
             loggers: Properties::new(),
             version: ClassPath::Kafka3_9_2,
             file: None,
+            is_kraft_file: false,
         })
     }
 
@@ -212,6 +214,13 @@ impl KafkaConfig {
     /// directories as this configuration.
     #[must_use]
     pub fn with_kraft_file(mut self, file: &Path) -> KafkaConfig {
+        self.is_kraft_file = true;
+        self.with_zookeeper_file(file)
+    }
+
+    /// As [`Self::with_kraft_file`], for a file of a ZooKeeper-mode broker.
+    #[must_use]
+    pub fn with_zookeeper_file(mut self, file: &Path) -> KafkaConfig {
         self.file = Some(file.to_owned());
         self
     }
@@ -315,7 +324,7 @@ impl KafkaConfig {
     fn started_words(&self) -> String {
         match self.properties.get("process.roles") {
             Some(_) => "Kafka Server started".to_owned(),
-            None if self.file.is_some() => "Kafka Server started".to_owned(),
+            None if self.is_kraft_file => "Kafka Server started".to_owned(),
             None if matches!(self.version, ClassPath::Kafka0_11_0_3) => "], started".to_owned(),
             None => format!("[KafkaServer id={}] started", self.properties.get("broker.id").unwrap_or_default()),
         }

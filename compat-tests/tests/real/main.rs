@@ -12,6 +12,7 @@ mod combined;
 mod common;
 mod consumer_groups;
 mod controller_failover;
+mod dashboard;
 mod dist;
 mod exactly_once;
 mod flips;
@@ -47,6 +48,8 @@ mod long_offline;
 #[cfg(feature = "long")]
 mod long_old_java_clients;
 #[cfg(feature = "long")]
+mod long_rehearsal;
+#[cfg(feature = "long")]
 mod long_streams;
 #[cfg(feature = "long")]
 mod long_undo;
@@ -55,11 +58,13 @@ mod long_zookeeper_versions;
 mod matrix;
 mod migration;
 mod migration_corners;
+mod monitoring;
 mod moving_partitions;
 mod n_minus_one;
 mod offline;
 mod old_clients;
 mod one_identity;
+mod plan;
 mod pods;
 mod power_loss;
 mod preflight;

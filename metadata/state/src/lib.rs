@@ -21,6 +21,7 @@ pub mod apache_4;
 pub mod delta;
 pub mod dialect;
 pub mod diff;
+pub mod history;
 pub mod image;
 pub mod loader;
 pub mod metadata_version;

@@ -8,7 +8,10 @@ use std::{collections::BTreeSet, fmt, sync::Arc};
 use imbl::ordset::DiffItem;
 use serde::{Deserialize, Serialize};
 
-use crate::{BrokerId, PartitionId, TimestampMs, TopicId};
+use crate::{
+    BrokerId, PartitionId, TimestampMs, TopicId,
+    history::{History, Monitoring},
+};
 
 /// One change to the sidecar.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -47,7 +50,7 @@ pub struct ReassignmentRequest {
 }
 
 /// What the operator sees a migration be in (`docs/GLOSSARY.md`, Migration states).
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum MigrationPhase {
     /// The quorum exists; nothing has been ordered.
@@ -62,6 +65,20 @@ pub enum MigrationPhase {
     RollingBack,
     /// The mirror is closed.
     Final,
+}
+
+impl MigrationPhase {
+    /// The name that operators see.
+    pub fn name(self) -> &'static str {
+        match self {
+            MigrationPhase::Prepared => "prepared",
+            MigrationPhase::Joining => "joining",
+            MigrationPhase::Copying => "copying",
+            MigrationPhase::Dual => "dual",
+            MigrationPhase::RollingBack => "rolling-back",
+            MigrationPhase::Final => "final",
+        }
+    }
 }
 
 /// The move's own state, as the quorum agreed on it.
@@ -95,6 +112,12 @@ pub struct MigrationFacts {
     /// The last undo since the last finalization. While it is in progress, the phase is still [`MigrationPhase::Final`].
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub undo: Option<Box<UndoFacts>>,
+    /// The canary and the guard rails.
+    #[serde(default, skip_serializing_if = "Monitoring::is_default")]
+    pub monitoring: Monitoring,
+    /// The driver only carries it along. Its runtime updates it in every commit.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub history: Option<Box<History>>,
 }
 
 /// The last undo. It is kept until the next finalization, because the properties files may still name another ZooKeeper.

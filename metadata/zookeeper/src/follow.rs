@@ -13,7 +13,7 @@ use zookeeper_client::{AddWatchMode, Client, EventType, PersistentWatcher};
 use crate::{
     client::Ensemble,
     model_client::{ModelCluster, ModelConnector},
-    tree::Tree,
+    tree_model::TreeModel,
     zk::ZkConnector,
     znodes,
 };
@@ -137,17 +137,15 @@ async fn listen(client: Client, mut watcher: PersistentWatcher, mut asked: mpsc:
 /// The model's tree is a value: what changed is the difference.
 struct ModelChanges {
     cluster: ModelCluster,
-    known: Tree,
+    known: TreeModel,
 }
 
 #[async_trait]
 impl Changes for ModelChanges {
     async fn take(&mut self) -> Option<BTreeSet<String>> {
-        let now = self.cluster.is_available().then(|| self.cluster.tree().known())?;
+        let now = self.cluster.is_available().then(|| self.cluster.tree())?;
         let known = std::mem::replace(&mut self.known, now);
-        let paths = known.iter().chain(self.known.iter()).map(|(path, _)| path);
-        let changed = paths.filter(|path| is_followed(path) && known.get(path) != self.known.get(path));
-        Some(changed.cloned().collect())
+        Some(self.known.changed_since(&known).filter(|path| is_followed(path)).cloned().collect())
     }
 }
 
@@ -157,6 +155,6 @@ impl Follow for ModelConnector {
         // As real servers: those that take no create in a multi are too old to tell.
         let cluster = self.cluster.clone();
         let can_tell = cluster.creates_in_multi && cluster.is_available();
-        can_tell.then(|| Box::new(ModelChanges { known: cluster.tree().known(), cluster }) as Box<dyn Changes>)
+        can_tell.then(|| Box::new(ModelChanges { known: cluster.tree(), cluster }) as Box<dyn Changes>)
     }
 }

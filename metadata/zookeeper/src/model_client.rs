@@ -1,4 +1,4 @@
-//! [`Zk`] on the pure tree model, for tests: sessions of named processes on one [`ModelCluster`], and faults by name.
+//! [`Zk`] on the pure tree model, for tests and rehearsals: sessions of named processes on one [`ModelCluster`], and faults by name.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -71,7 +71,11 @@ struct Shared {
 impl ModelCluster {
     /// An empty ensemble of a version that takes creates in multis, or of 3.4.
     pub fn new(creates_in_multi: bool) -> ModelCluster {
-        let mut tree = TreeModel::new();
+        ModelCluster::with_tree(TreeModel::new(), creates_in_multi)
+    }
+
+    /// The same with these znodes.
+    pub fn with_tree(mut tree: TreeModel, creates_in_multi: bool) -> ModelCluster {
         let outsider = tree.open_session();
         let shared = Shared {
             tree,

@@ -1,5 +1,5 @@
 //! A ZooKeeper, as a value: znodes with versions and zxids, ephemerals, sequential names, multis that apply all or
-//! nothing, one-shot watches. Pure; the plan tests, the store suite and the simulator all run on it.
+//! nothing, one-shot watches. Pure; the plan tests, the store suite, the simulator and the rehearsal run on it.
 //!
 //! What it leaves out on purpose: time, ACLs, quotas on bytes, containers, TTLs, reconfiguration, null data (see `znodes`).
 
@@ -8,7 +8,7 @@ use std::{
     ops::Bound,
 };
 
-use imbl::OrdMap;
+use imbl::{OrdMap, ordmap::DiffItem};
 
 use crate::{
     ops::{CreateKind, Op, OpResult, Stat, ZkError},
@@ -78,6 +78,32 @@ impl TreeModel {
             zxid: 1 << 32,
             fired: Vec::new(),
         }
+    }
+
+    /// A copy of znodes that were read from a real ZooKeeper, with their Stats. Missing parents are added. The sessions that own the
+    /// ephemeral znodes never end.
+    pub fn copy_of(tree: &Tree) -> TreeModel {
+        let mut model = TreeModel::new();
+        for (path, node) in tree.iter() {
+            model.zxid = model.zxid.max(node.stat.mzxid);
+            model
+                .nodes
+                .insert(path.clone(), ModelNode { data: node.data.clone(), stat: node.stat, children_created: 0 });
+            let mut ancestor = parent(path);
+            while let Some(missing) = ancestor.filter(|it| !model.nodes.contains_key(*it)) {
+                let empty = ModelNode { data: Vec::new(), stat: Stat::default(), children_created: 0 };
+                model.nodes.insert(missing.to_owned(), empty);
+                ancestor = parent(missing);
+            }
+        }
+        model
+    }
+
+    /// The znodes that were created, changed or deleted since `earlier` was cloned. It takes as long as there are changes.
+    pub fn changed_since<'a>(&'a self, earlier: &'a TreeModel) -> impl Iterator<Item = &'a String> {
+        earlier.nodes.diff(&self.nodes).map(|item| match item {
+            DiffItem::Add(path, _) | DiffItem::Remove(path, _) | DiffItem::Update { new: (path, _), .. } => path,
+        })
     }
 
     /// Opens a session.

@@ -17,7 +17,10 @@ use kedge_net::{
 };
 use kedge_protocol::{
     ApiKey, ErrorCode,
-    messages::{ApiVersionsResponse, DescribeConfigsRequest, describe_configs_request::DescribeConfigsResource},
+    messages::{
+        ApiVersionsRequest, ApiVersionsResponse, DescribeConfigsRequest,
+        describe_configs_request::DescribeConfigsResource,
+    },
 };
 use tokio::task::JoinSet;
 
@@ -25,6 +28,10 @@ use tokio::task::JoinSet;
 const TIMEOUT: Duration = Duration::from_secs(5);
 /// The `ConfigSource` of a key that is not set.
 const DEFAULT_SOURCE: i8 = 5;
+/// That of a key in the properties file.
+const FILE_SOURCE: i8 = 4;
+/// Version 0 of DescribeConfigs has no source, only `is_default`. Brokers of that time have no dynamic configs.
+const NO_SOURCE: i8 = -1;
 /// Those of a dynamic config for one broker, and for all.
 const DYNAMIC_SOURCES: [i8; 2] = [2, 3];
 
@@ -62,15 +69,37 @@ pub async fn inspect(
     ApacheFindings { broker, settings }
 }
 
+/// The release and the settings of a broker from Kafka 0.11 on. It does not tell migration mode from ZooKeeper mode, nor Kedge from
+/// Apache Kafka.
+///
+/// # Errors
+/// The broker does not answer, or refuses.
+pub async fn survey(
+    connector: &SharedConnector,
+    broker_id: BrokerId,
+    address: &str,
+) -> Result<(ApacheBroker, ApacheSettings), SettingsError> {
+    let mut connection = NodeConnection::connect(connector, address, "kedge", TIMEOUT).await?;
+    let served = connection.call(0, &ApiVersionsRequest::default(), TIMEOUT).await?;
+    let broker = identify(&served).ok_or(SettingsError::NotABroker)?;
+    Ok((broker, settings(connector, broker_id, address).await?))
+}
+
 /// Why a broker's settings are not known.
 #[derive(Debug, thiserror::Error)]
-enum SettingsError {
+pub enum SettingsError {
+    /// No answer.
     #[error(transparent)]
     Client(#[from] ClientError),
+    /// An error code.
     #[error("DescribeConfigs failed with {}", .0.name())]
     Refused(ErrorCode),
+    /// An answer without a result.
     #[error("the response to DescribeConfigs is empty")]
     Empty,
+    /// It does not serve Produce.
+    #[error("it is not a broker")]
+    NotABroker,
 }
 
 async fn settings(
@@ -85,7 +114,7 @@ async fn settings(
     };
     let request = DescribeConfigsRequest { resources: vec![resource].into(), ..Default::default() };
     let mut connection = NodeConnection::connect(connector, address, "kedge", TIMEOUT).await?;
-    let response = connection.call_newest(1..=4, &request, TIMEOUT).await?;
+    let response = connection.call_newest(0..=4, &request, TIMEOUT).await?;
     let result = response.results.into_iter().next().ok_or(SettingsError::Empty)?;
     if result.error_code != ErrorCode::NONE.0 {
         return Err(SettingsError::Refused(ErrorCode(result.error_code)));
@@ -95,9 +124,17 @@ async fn settings(
         if DYNAMIC_SOURCES.contains(&config.config_source) {
             settings.dynamic.insert(config.name.clone());
         }
+        let source = match config.config_source {
+            NO_SOURCE if config.is_default => DEFAULT_SOURCE,
+            NO_SOURCE => FILE_SOURCE,
+            source => source,
+        };
+        if source == FILE_SOURCE {
+            settings.in_file.insert(config.name.clone());
+        }
         if let Some(value) = config.value {
             settings.values.insert(config.name, value);
-        } else if config.is_sensitive && config.config_source != DEFAULT_SOURCE {
+        } else if config.is_sensitive && source != DEFAULT_SOURCE {
             settings.hidden.insert(config.name);
         }
     }

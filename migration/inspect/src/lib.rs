@@ -6,11 +6,13 @@
 //! - [`tree`]: reads the metadata in ZooKeeper, and converts it for the checks and for `verify`.
 //! - [`brokers`]: queries the registered brokers, and sends them the migration settings.
 //! - [`apache`]: queries those that run Apache Kafka, through Kafka's own APIs.
+//! - [`canary`]: produces and consumes test records during a migration.
 //! - [`ways`]: tests whether the nodes can connect and authenticate to each other.
 //! - [`sessions`]: lists the clients that have a ZooKeeper session.
 
 pub mod apache;
 pub mod brokers;
+pub mod canary;
 #[cfg(any(test, feature = "test-util"))]
 pub mod sample;
 mod security;

@@ -9,6 +9,7 @@ mod place;
 
 use std::{
     collections::{BTreeMap, BTreeSet},
+    sync::Arc,
     time::Duration,
 };
 
@@ -26,6 +27,8 @@ use kedge_tree_reader::{MigrationSummary, RawNode, RawTree, ReadOptions, Summary
 pub use kedge_zookeeper::Ensemble;
 use kedge_zookeeper::{
     Access, ExistingTree, read_as_it_is,
+    tree::Tree,
+    zk::Stat,
     znodes::{ACLS, is_of_acls},
 };
 use tokio::{
@@ -125,6 +128,25 @@ pub async fn read_brokers(ensemble: &Ensemble, time_limit: Duration) -> Result<S
     read_roots(&ensemble.clone().into(), &[BROKER_IDS, "/cluster"], time_limit).await
 }
 
+/// The znodes that [`read_tree`] decodes, as they are and with their Stats. It sends no write, not even one that must fail.
+///
+/// # Errors
+/// No server answers, or the read failed.
+pub async fn read_znodes(place: &Place) -> Result<Tree, InspectError> {
+    for ensemble in [&place.tree].into_iter().chain(&place.acls) {
+        probe(ensemble).await?;
+    }
+    let sessions = place.sessions(Arc::new(ExistingTree(place.tree.clone())));
+    let found = read_as_it_is(&sessions, &ROOTS.map(str::to_owned), true).await;
+    found.map_err(|problem| InspectError::from_store(&place.tree.connect, &problem))
+}
+
+/// A znode of the store's client, in the form that the second reader decodes.
+pub fn raw_node(data: &[u8], stat: Stat) -> RawNode {
+    let data = (!data.is_empty()).then(|| data.to_vec());
+    RawNode { data, zk_version: stat.zk_version, czxid: stat.czxid, ephemeral_owner: stat.ephemeral_owner }
+}
+
 /// Where the registered brokers listen, `host:port` each.
 ///
 /// # Errors
@@ -218,12 +240,7 @@ async fn read_as_the_store_does(
         Some(changed) => changed.iter().for_each(|path| _ = tree.nodes.remove(path)),
         None => tree.nodes.clear(),
     }
-    tree.nodes.extend(found.iter().map(|(path, node)| {
-        let stat = node.stat;
-        let data = (!node.data.is_empty()).then(|| node.data.clone());
-        let (zk_version, czxid, ephemeral_owner) = (stat.zk_version, stat.czxid, stat.ephemeral_owner);
-        (path.clone(), RawNode { data, zk_version, czxid, ephemeral_owner })
-    }));
+    tree.nodes.extend(found.iter().map(|(path, node)| (path.clone(), raw_node(&node.data, node.stat))));
     Ok(())
 }
 

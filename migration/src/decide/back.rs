@@ -14,7 +14,7 @@ use crate::{
     readiness::Problem,
     reconcile,
     rollback::{self, RollbackInput, RollbackOrder},
-    state::DriverState,
+    state::{DriverState, Word},
     verify::Verdict,
 };
 
@@ -70,13 +70,7 @@ impl Driver {
                     Some((order_number, "nothing was copied yet; a broker will become the ZooKeeper controller"));
             }
             Dual | ClosingAhead | ClosingDrain | ClosingProof => {
-                let mut problems = rollback::problems(RollbackInput {
-                    order: &order,
-                    fleet: &self.fleet,
-                    image: self.latest(),
-                    can_hold: self.settings.can_hold,
-                });
-                problems.extend(self.mirror_problem());
+                let problems = self.problems_of_rollback(&order);
                 if !problems.is_empty() {
                     return self.refuse(order_number, problems);
                 }
@@ -87,8 +81,24 @@ impl Driver {
                 self.begin_rollback(&order);
                 self.state_order = Some((order_number, "rolling back"));
             }
-            Final => self.refuse(order_number, vec![wrong_state("the state is final; run kedge migrate undo first")]),
+            Final => self.refuse(order_number, vec![needs_undo()]),
             _ => self.refuse(order_number, vec![wrong_state(&format!("the state is {}", self.status().word))]),
+        }
+    }
+
+    fn problems_of_rollback(&self, order: &RollbackOrder) -> Vec<Problem> {
+        let input = RollbackInput { order, fleet: &self.fleet, image: self.latest(), can_hold: self.settings.can_hold };
+        rollback::problems(input).into_iter().chain(self.mirror_problem()).collect()
+    }
+
+    /// What a rollback would be refused with, apart from [`rollback::losses`], which takes longer to find out. None if there is
+    /// nothing to roll back.
+    pub fn rollback_problems(&self) -> Option<Vec<Problem>> {
+        match self.state.word() {
+            Word::Joining | Word::Copying => Some(Vec::new()),
+            Word::Dual => Some(self.problems_of_rollback(&RollbackOrder { accept_loss: true, ..Default::default() })),
+            Word::Final | Word::Undoing => Some(vec![needs_undo()]),
+            _ => None,
         }
     }
 
@@ -304,6 +314,8 @@ impl Driver {
                 let highest_stamp = self.highest_zk_controller_epoch();
                 self.send_zk(Work::HandOver { successor, highest_stamp, controller_epoch_zk_version });
             }
+            // A hold is being committed. ZooKeeper is inspected again afterwards.
+            Some(_) if self.log_work.is_some() => {}
             Some(successor) => {
                 self.rollback.successor_failed = false;
                 self.report(format!("broker {successor} was chosen as the next ZooKeeper controller"));
@@ -342,6 +354,10 @@ impl Driver {
             facts.successor = None;
         });
     }
+}
+
+fn needs_undo() -> Problem {
+    wrong_state("the state is final; run kedge migrate undo first")
 }
 
 /// A proof that did not end as equal, with what the second reader said.

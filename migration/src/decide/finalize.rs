@@ -97,6 +97,15 @@ impl Driver {
         }
     }
 
+    /// A hold that was committed after the command still comes first. The log must be free, so that none is in flight.
+    pub(super) fn give_up_finalization_if_held(&mut self) {
+        let is_about_to_commit = self.state == DriverState::Finalizing && !self.to_commit.is_empty();
+        if is_about_to_commit && let Some(reason) = self.facts().holding {
+            self.to_commit.clear();
+            self.finalize_failed(Problem::new(codes::HELD, [reason]));
+        }
+    }
+
     /// The quorum rules on and the tree follows, as before the order.
     pub(super) fn finalize_failed(&mut self, problem: Problem) {
         self.zk_work = None;

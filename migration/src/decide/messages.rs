@@ -2,7 +2,7 @@
 
 use std::{collections::BTreeSet, fmt, sync::Arc};
 
-use kedge_metadata_state::{BrokerId, Image, Record, sidecar::ForeignWrite};
+use kedge_metadata_state::{BrokerId, Image, Record, history::Monitoring, sidecar::ForeignWrite};
 use kedge_metadata_store::{
     Claim, ClaimError, Claimant, CommitError, CommitReply, ControllerZnode, KRaftEpoch, LoadError, MirrorPlan, Outcome,
     PartitionPad, Progress, TreeListing,
@@ -80,6 +80,45 @@ pub enum Order {
     Resume,
     /// `kedge migrate acknowledge`: the foreign writes shown so far are known and need not be shown any longer.
     Acknowledge,
+    /// `kedge migrate monitor`.
+    Monitor(MonitoringChange),
+}
+
+/// New values for the fields of [`Monitoring`]. A field without one stays as it is.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct MonitoringChange {
+    /// See [`Monitoring::canary`].
+    pub canary: Option<bool>,
+    /// See [`Monitoring::guard_rails`].
+    pub guard_rails: Option<bool>,
+    /// See [`Monitoring::grace_seconds`].
+    pub grace_seconds: Option<u32>,
+    /// See [`Monitoring::mirror_lag_max`].
+    pub mirror_lag_max: Option<u32>,
+}
+
+impl MonitoringChange {
+    /// Sets the fields that have a new value.
+    pub fn apply_to(self, monitoring: &mut Monitoring) {
+        monitoring.canary = self.canary.unwrap_or(monitoring.canary);
+        monitoring.guard_rails = self.guard_rails.unwrap_or(monitoring.guard_rails);
+        monitoring.grace_seconds = self.grace_seconds.unwrap_or(monitoring.grace_seconds);
+        monitoring.mirror_lag_max = self.mirror_lag_max.unwrap_or(monitoring.mirror_lag_max);
+    }
+}
+
+impl fmt::Display for MonitoringChange {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let switch = |is_on| if is_on { "on" } else { "off" };
+        let changes = [
+            self.canary.map(|is_on| format!("canary {}", switch(is_on))),
+            self.guard_rails.map(|is_on| format!("guard rails {}", switch(is_on))),
+            self.grace_seconds.map(|seconds| format!("grace period {seconds} s")),
+            self.mirror_lag_max.map(|records| format!("mirror lag up to {records} records")),
+        ];
+        f.write_str(&changes.into_iter().flatten().collect::<Vec<_>>().join(", "))
+    }
 }
 
 /// As an operator would say it.
@@ -107,6 +146,7 @@ impl fmt::Display for Order {
             Order::Hold { reason } => write!(f, "hold: {reason}"),
             Order::Resume => f.write_str("resume"),
             Order::Acknowledge => f.write_str("acknowledge"),
+            Order::Monitor(change) => write!(f, "monitor: {change}"),
         }
     }
 }
@@ -254,6 +294,8 @@ pub enum Event {
         /// How.
         reply: Reply,
     },
+    /// The runtime has something to add to the history, and needs a commit for that.
+    SaveHistory,
     /// [`super::Driver::wake_at`] has come.
     Tick,
 }

@@ -34,13 +34,16 @@ use std::{collections::VecDeque, sync::Arc};
 
 use kedge_metadata_state::{
     Image, Record, SidecarRecord, TimestampMs,
+    history::Monitoring,
     image::ZkMigrationState,
     sidecar::{ForeignWrite, ForeignWrites, MigrationFacts, MigrationPhase},
 };
 use kedge_metadata_store::{Claim, CommitReply, KRaftEpoch};
 
 pub use crate::fleet::{BrokerKind, BrokerStatus, Fleet};
-pub use messages::{Action, Answer, Event, Inspection, Listing, Loaded, Order, Reply, Settings, Staged, Ticket, Work};
+pub use messages::{
+    Action, Answer, Event, Inspection, Listing, Loaded, MonitoringChange, Order, Reply, Settings, Staged, Ticket, Work,
+};
 pub use status::Status;
 
 use self::{
@@ -168,6 +171,7 @@ impl Driver {
             Event::Fleet(fleet) => self.look_at(fleet),
             Event::Order { order_number, order } => self.orders.push_back((order_number, order)),
             Event::Reply { ticket, reply } => self.replied(ticket, reply),
+            Event::SaveHistory => self.save_history(),
             Event::Tick => {}
         }
         if self.wake_at.is_some_and(|wake_at| wake_at <= now) {
@@ -194,6 +198,21 @@ impl Driver {
     /// Where it stands.
     pub fn state(&self) -> DriverState {
         self.state
+    }
+
+    /// The order that the commit in flight carries out, if it is for one.
+    pub fn order_being_committed(&self) -> Option<u64> {
+        match self.log_work?.1 {
+            LogWork::Facts(order) => order,
+            LogWork::State => self.state_order.map(|(order_number, _)| order_number).or(self.finalize.order),
+            LogWork::Reload => None,
+        }
+    }
+
+    /// A copy on which to try an order. It does not wait for a commit that changes no state.
+    pub fn for_preview(&self) -> Driver {
+        let log_work = self.log_work.filter(|(_, work)| *work != LogWork::Facts(None));
+        Driver { log_work, ..self.clone() }
     }
 
     fn elected(&mut self, kraft_epoch: KRaftEpoch, loaded: Loaded) {
@@ -289,6 +308,7 @@ impl Driver {
         }
         if self.log_work.is_none() {
             self.give_up_if_nothing_comes_of_it();
+            self.give_up_finalization_if_held();
         }
         if self.log_work.is_none() && !self.to_commit.is_empty() {
             // What goes ahead of the claim may be much, and nobody is frozen: heartbeats come in between.
@@ -459,6 +479,8 @@ impl Driver {
             has_copied: false,
             highest_zk_controller_epoch: None,
             undo: None,
+            monitoring: Monitoring::default(),
+            history: None,
         })
     }
 
@@ -482,6 +504,7 @@ impl Driver {
         for record in &mut records {
             if let Record::Sidecar(SidecarRecord::Migration(facts)) = record {
                 facts.holding.clone_from(&present.holding);
+                facts.monitoring = present.monitoring;
                 facts.foreign_writes.clone_from(&present.foreign_writes);
                 // Pushes may have begun in a new epoch meanwhile.
                 facts.highest_zk_controller_epoch =
@@ -502,6 +525,14 @@ impl Driver {
         }
         let found = std::mem::take(&mut self.foreign_writes);
         self.commit_facts(None, |facts| facts.foreign_writes.add(&found));
+    }
+
+    /// Commits the facts unchanged, so that the runtime can add to their history. Does nothing if that could delay anything else.
+    fn save_history(&mut self) {
+        let is_free = self.log_work.is_none() && self.to_commit.is_empty() && self.orders.is_empty();
+        if self.state.is_steady() && is_free && self.latest().sidecar.migration.is_some() {
+            self.commit_facts(None, |_| {});
+        }
     }
 
     /// Commits facts without a change of state. The log must be free.
@@ -582,6 +613,9 @@ impl Driver {
                 Order::Undo { zookeeper_connect } => self.order_undo(order_number, zookeeper_connect),
                 Order::CancelUndo => self.order_cancel_undo(order_number),
                 Order::Hold { reason } => self.commit_facts(Some(order_number), |facts| facts.holding = Some(reason)),
+                Order::Monitor(change) => {
+                    self.commit_facts(Some(order_number), |facts| change.apply_to(&mut facts.monitoring));
+                }
                 Order::Acknowledge if self.facts().foreign_writes.unacknowledged == 0 => {
                     self.accept(order_number, "there are no external writes to acknowledge");
                 }

@@ -8,6 +8,8 @@ use super::progress::{COPIED, Progress};
 use crate::{
     codes,
     decide::{BrokerStatus, Driver, Fleet},
+    guard_rails::MirrorLag,
+    monitor::{Monitor, history_of},
     node_api::{CopyView, FaultsView, MigrationStatus, TimelineEntry},
     readiness::Problem,
     state::{CREATED_IN_KRAFT, DriverState, Word, is_created_in_kraft, resumed},
@@ -22,6 +24,7 @@ const SCHEMA_VERSION: u32 = 1;
 #[derive(Debug)]
 pub(super) struct Board {
     pub(super) is_active: bool,
+    state: DriverState,
     status: crate::decide::Status,
     since_ms: TimestampMs,
     fleet: Fleet,
@@ -32,12 +35,17 @@ pub(super) struct Board {
     claiming_since: Option<TimestampMs>,
     frozen_since: Option<TimestampMs>,
     timeline: VecDeque<TimelineEntry>,
+    /// Of the current term, or else of the last one.
+    pub(super) monitor: Monitor,
+    /// Where the brokers that are known listen.
+    pub(super) broker_addresses: Vec<String>,
 }
 
 impl Board {
     pub(super) fn new(driver: &Driver, now: TimestampMs) -> Board {
         Board {
             is_active: false,
+            state: driver.state(),
             status: driver.status(),
             since_ms: now,
             fleet: Fleet::default(),
@@ -48,6 +56,8 @@ impl Board {
             claiming_since: None,
             frozen_since: None,
             timeline: VecDeque::new(),
+            monitor: Monitor::default(),
+            broker_addresses: Vec::new(),
         }
     }
 
@@ -65,6 +75,7 @@ impl Board {
     pub(super) fn follow(&mut self, driver: &Driver, before: DriverState, now: TimestampMs) {
         let status = driver.status();
         let (word_before, word) = (self.status.word.clone(), status.word.clone());
+        self.state = driver.state();
         self.status = status;
         self.progress = Progress::next(self.progress, &self.status, &self.fleet, now);
         self.measure(before, driver.state(), now);
@@ -135,6 +146,16 @@ impl Board {
         self.status.mirrored_offset.is_some_and(|mirrored| mirrored >= offset)
     }
 
+    /// The command for which ZooKeeper is compared while metadata changes are paused.
+    pub(super) fn comparing_command(&self) -> &'static str {
+        if self.state == DriverState::Proving { "rollback" } else { "finalize" }
+    }
+
+    pub(super) fn mirror_lag(&self) -> MirrorLag {
+        let lag = self.status.mirror_lag.filter(|_| self.fleet.zookeeper_silence.is_none());
+        lag.map_or(MirrorLag::Unknown, MirrorLag::Records)
+    }
+
     pub(super) fn fleet(&mut self, fleet: &Fleet) {
         self.fleet = fleet.clone();
     }
@@ -151,6 +172,7 @@ impl Board {
             COPIED => Progress { present: node.log_end_offset.clamp(progress.first, progress.last), ..progress },
             _ => progress,
         });
+        let monitor = self.is_active.then_some(&self.monitor);
         MigrationStatus {
             schema_version: SCHEMA_VERSION,
             cluster_id: node.cluster_id,
@@ -189,6 +211,13 @@ impl Board {
             progress: progress.map(|progress| progress.view(node.now_ms)),
             faults: self.faults,
             timeline: self.timeline.iter().cloned().collect(),
+            history: monitor.map(Monitor::history).cloned().unwrap_or_default(),
+            monitoring: monitor.map(Monitor::settings).unwrap_or_default(),
+            canary: monitor.and_then(Monitor::canary),
+            partitions: monitor.and_then(Monitor::partitions),
+            rollback_problems: monitor
+                .and_then(Monitor::rollback_problems)
+                .map(|it| it.iter().map(Into::into).collect()),
         }
     }
 }
@@ -244,6 +273,8 @@ pub fn idle_status(image: &Image, node: IdleNode) -> MigrationStatus {
         blocked: problem.iter().map(Into::into).collect(),
         given_up: None,
         rollback_pending: Vec::new(),
+        history: history_of(facts.as_ref()),
+        monitoring: facts.as_ref().map(|facts| facts.monitoring).unwrap_or_default(),
         foreign_writes: facts.map_or_else(ForeignWrites::default, |facts| facts.foreign_writes),
         mirror_lag: None,
         zookeeper_silence: None,
@@ -261,6 +292,9 @@ pub fn idle_status(image: &Image, node: IdleNode) -> MigrationStatus {
         progress: None,
         faults: FaultsView::default(),
         timeline: Vec::new(),
+        canary: None,
+        partitions: None,
+        rollback_problems: None,
     }
 }
 

@@ -1,10 +1,11 @@
 //! The way to a running migration runtime ([`super::start`]): status, orders, comparisons.
 
 use std::{
-    sync::{Arc, Mutex, PoisonError},
+    sync::{Arc, Mutex, MutexGuard, PoisonError},
     time::Duration,
 };
 
+use kedge_metadata_state::history::Issuer;
 use tokio::sync::{mpsc, oneshot};
 
 use super::{
@@ -13,6 +14,7 @@ use super::{
     ports::Ports,
 };
 use crate::{
+    canary::CanaryReport,
     codes,
     decide::{Answer, Order},
     node_api::{MigrationStatus, NodeReply, NodeRequest, ProblemView},
@@ -26,7 +28,7 @@ const ORDER_TIMEOUT: Duration = Duration::from_secs(40);
 /// What the runtime is asked.
 pub(super) enum Command {
     /// Carry an order out.
-    Order { order: Order, answer: oneshot::Sender<Answer> },
+    Order { order: Order, issuer: Issuer, answer: oneshot::Sender<Answer> },
     /// What the driver would refuse it with; none while this controller is not active.
     Preview { order: Order, answer: oneshot::Sender<Option<Vec<Problem>>> },
     /// What is found before a start.
@@ -68,11 +70,26 @@ impl MigrationHandle {
             silent_voters: self.ports.quorum.silent_voters(),
             now_ms: (self.ports.clock)(),
         };
-        self.board.lock().unwrap_or_else(PoisonError::into_inner).document(facts)
+        self.board().document(facts)
+    }
+
+    fn board(&self) -> MutexGuard<'_, Board> {
+        self.board.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// The addresses of the brokers, if this node should run the canary now.
+    pub fn canary_brokers(&self) -> Option<Vec<String>> {
+        let board = self.board();
+        (board.is_active && board.monitor.wants_canary()).then(|| board.broker_addresses.clone())
+    }
+
+    /// Records what the canary has measured since its last report.
+    pub fn report_canary(&self, report: CanaryReport) {
+        self.board().monitor.canary_reported(report, (self.ports.clock)());
     }
 
     /// Answers [`NodeRequest::Status`], [`NodeRequest::Order`] and [`NodeRequest::Verify`]; none for anything else.
-    pub async fn answer(&self, request: NodeRequest) -> Option<NodeReply> {
+    pub async fn answer(&self, request: NodeRequest, issuer: Issuer) -> Option<NodeReply> {
         let status = self.status();
         let not_active = NodeReply::NotActive { leader: status.leader.clone() };
         match request {
@@ -82,7 +99,9 @@ impl MigrationHandle {
                 let ids = format!("this is cluster {}, but the command is for cluster {cluster_id}", self.cluster_id);
                 Some(refused(&[Problem::new(codes::CLUSTER_ID, [ids])]))
             }
-            NodeRequest::Order { execute: true, order, .. } => Some(self.execute(order).await.unwrap_or(not_active)),
+            NodeRequest::Order { execute: true, order, .. } => {
+                Some(self.execute(order, issuer).await.unwrap_or(not_active))
+            }
             NodeRequest::Order { execute: false, order, .. } => Some(self.preview(order).await.unwrap_or(not_active)),
             NodeRequest::Verify => Some(match self.ask(|answer| Command::Verify { answer }).await {
                 None => not_active,
@@ -112,10 +131,10 @@ impl MigrationHandle {
         answered.await.ok()
     }
 
-    async fn execute(&self, order: Order) -> Option<NodeReply> {
+    async fn execute(&self, order: Order, issuer: Issuer) -> Option<NodeReply> {
         // A finalization reads the whole tree first. The driver gives it up if ZooKeeper is silent, or its term ends.
         let time_limit = if order == Order::Finalize { Duration::MAX } else { ORDER_TIMEOUT };
-        let answered = self.ask(|answer| Command::Order { order, answer });
+        let answered = self.ask(|answer| Command::Order { order, issuer, answer });
         Some(match tokio::time::timeout(time_limit, answered).await {
             Ok(answered) => match answered? {
                 Answer::Done(text) => NodeReply::Done { text: text.to_owned() },

@@ -2,7 +2,7 @@
 //!
 //! - [`ports`]: what it needs of the process. [`handle`]: how it is asked. [`crash_points`]: where a test lets it die.
 //! - `works`: one work carried out. `fleet`: who takes part. `board`: the status and its timeline, with `progress`. `orders`:
-//!   previews. `undo`: the checks before an undo.
+//!   previews. `undo`: the checks before an undo. `monitoring`: the history and the guard rails.
 //!
 //! What the driver is owed ([`crate::decide`]): works of each kind run one at a time in the order they were given, each in
 //! a task of its own, so that a slow ZooKeeper never keeps the runtime from hearing of a deposition. What the quorum
@@ -12,6 +12,7 @@ mod board;
 pub mod crash_points;
 mod fleet;
 pub mod handle;
+mod monitoring;
 mod orders;
 pub mod ports;
 mod progress;
@@ -24,7 +25,7 @@ use std::{
     time::Duration,
 };
 
-use kedge_metadata_state::{BrokerId, Image, TimestampMs, image::Endpoint, undo::UndoFacts};
+use kedge_metadata_state::{BrokerId, Image, TimestampMs, history::Issuer, image::Endpoint, undo::UndoFacts};
 use kedge_metadata_store::{KRaftEpoch, LoadError, TreeControl};
 use tokio::{
     sync::{mpsc, oneshot, watch},
@@ -43,7 +44,8 @@ use self::{
     works::Worker,
 };
 use crate::{
-    decide::{Action, Answer, Driver, Event, Fleet, Loaded, Reply, Settings, Ticket, Work},
+    decide::{Action, Answer, Driver, Event, Fleet, Loaded, Order, Reply, Settings, Ticket, Work},
+    monitor::Monitor,
     reconcile::CanHold,
     state::{DriverState, Word},
 };
@@ -141,6 +143,14 @@ struct Done {
     reply: Option<(Ticket, Reply)>,
 }
 
+/// An order that the driver has not answered yet.
+struct PendingOrder {
+    order: Order,
+    issuer: Issuer,
+    /// None for the guard rails.
+    answer: Option<oneshot::Sender<Answer>>,
+}
+
 /// See the module.
 struct MigrationRuntime {
     driver: Driver,
@@ -172,7 +182,7 @@ struct MigrationRuntime {
     /// When the tree was last read for a preview.
     previewed_at: Option<Instant>,
     last_order: u64,
-    orders: BTreeMap<u64, oneshot::Sender<Answer>>,
+    orders: BTreeMap<u64, PendingOrder>,
 }
 
 impl MigrationRuntime {
@@ -257,8 +267,9 @@ impl MigrationRuntime {
         match before {
             None => {
                 self.worker.kraft_epoch = term.kraft_epoch;
-                self.board().is_active = true;
                 let now = self.now();
+                self.board().monitor = Monitor::new(&term.image, now);
+                self.board().is_active = true;
                 self.board().note(format!("became the active controller in epoch {}", term.kraft_epoch.0), now);
                 // What this process saw of the brokers in an earlier term may be long out of date.
                 self.tell(Event::Fleet(Fleet::default())).await;
@@ -266,6 +277,7 @@ impl MigrationRuntime {
                 self.fleet_timer.reset_immediately();
             }
             Some(changes) if changes != term.changes => {
+                self.board().monitor.follow(&term.image);
                 self.tell(Event::Committed { image: term.image, at: term.at }).await;
             }
             Some(_) => {}
@@ -322,6 +334,12 @@ impl MigrationRuntime {
         if before != after && matches!(after, DriverState::Dual | DriverState::Prepared | DriverState::Standby) {
             self.worker.ports.second_reader.forget();
         }
+        if before != after && after.is_steady() {
+            self.hash_comparisons();
+        }
+        if before.word() != after.word() && !after.is_frozen() {
+            self.check_rollback();
+        }
         if let Some(name) = crash_points::at_change(before, after, freezes) {
             (self.worker.ports.crash)(name);
         }
@@ -342,7 +360,10 @@ impl MigrationRuntime {
                 let now = self.now();
                 self.board().thawed(now);
             }
-            Action::Work { ticket, work } => {
+            Action::Work { ticket, mut work } => {
+                if let Work::Commit { batches } = &mut work {
+                    self.stamp(batches);
+                }
                 if let (Work::Commit { batches }, DriverState::Committing) = (&work, self.driver.state()) {
                     let records = batches.iter().map(Vec::len).sum();
                     let (log_end_offset, now) = (self.worker.ports.quorum.log_end_offset(), self.now());
@@ -364,7 +385,7 @@ impl MigrationRuntime {
                     }
                     Answer::Unknown => self.board().note("the outcome of the command is unknown", now),
                 }
-                if let Some(waiting) = self.orders.remove(&order_number) {
+                if let Some(waiting) = self.orders.remove(&order_number).and_then(|pending| pending.answer) {
                     // Whoever asked may have given up.
                     let _ = waiting.send(answer);
                 }
@@ -473,18 +494,28 @@ impl MigrationRuntime {
         }
         self.followers = followers;
         self.tell(Event::Fleet(fleet)).await;
+        self.monitor().await;
+    }
+
+    async fn order(&mut self, order: Order, issuer: Issuer, answer: Option<oneshot::Sender<Answer>>) {
+        self.last_order += 1;
+        let order_number = self.last_order;
+        let source = if issuer.is_guard_rail { " from the guard rails" } else { "" };
+        let now = self.now();
+        self.board().note(format!("command received{source}: {order}"), now);
+        self.orders.insert(order_number, PendingOrder { order: order.clone(), issuer, answer });
+        self.tell(Event::Order { order_number, order }).await;
     }
 
     async fn obey(&mut self, command: Command) {
         match command {
-            Command::Order { order, answer } => {
+            Command::Order { order, issuer, answer } => {
                 self.follow_feed().await;
-                self.last_order += 1;
-                let order_number = self.last_order;
-                let now = self.now();
-                self.board().note(format!("command received: {order}"), now);
-                self.orders.insert(order_number, answer);
-                self.tell(Event::Order { order_number, order }).await;
+                // After a `resume`, the guard rails may not have looked again yet.
+                if order == Order::Finalize {
+                    self.monitor().await;
+                }
+                self.order(order, issuer, Some(answer)).await;
             }
             Command::Preview { order, answer } => {
                 let refusal = self.heard.map(|_| orders::refusal(&self.driver, order, self.now()));

@@ -36,6 +36,7 @@ pub(super) fn steps(order: &Order) -> Vec<String> {
         Order::Hold { .. } => &["stop the migration before its next step"],
         Order::Resume => &["let the migration continue"],
         Order::Acknowledge => &["clear the warning about the external writes to ZooKeeper found so far"],
+        Order::Monitor(_) => &["change the settings of the canary and the guard rails"],
     };
     lines.iter().map(|line| (*line).to_owned()).collect()
 }
@@ -43,7 +44,7 @@ pub(super) fn steps(order: &Order) -> Vec<String> {
 /// What the driver would refuse an order with: it is asked on a copy of itself. An order that is a fact already would do
 /// nothing, which a preview says too.
 pub(super) fn refusal(driver: &Driver, order: Order, now: i64) -> Vec<Problem> {
-    let mut driver = driver.clone();
+    let mut driver = driver.for_preview();
     let event = Event::Order { order_number: u64::MAX, order };
     let refused = driver.handle(event, now).into_iter().find_map(|action| match action {
         Action::Answer { order_number: u64::MAX, answer: Answer::Refused(problems) } => Some(problems),

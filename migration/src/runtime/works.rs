@@ -2,7 +2,7 @@
 
 use std::{
     collections::BTreeSet,
-    sync::{Arc, Mutex, PoisonError},
+    sync::{Arc, Mutex, MutexGuard, PoisonError},
     time::Duration,
 };
 
@@ -195,8 +195,16 @@ impl Worker {
 
     /// In a freeze: a proof is only made of what differs.
     async fn is_equal(&self) -> bool {
-        let tree = self.ports.second_reader.followed_summary().await;
-        tree.is_ok_and(|tree| self.term().is_some_and(|term| verify::are_equal(&tree, &term.image)))
+        let Ok(tree) = self.ports.second_reader.followed_summary().await else { return false };
+        let Some(term) = self.term().filter(|term| verify::are_equal(&tree, &term.image)) else { return false };
+        let mut board = self.board();
+        let command = board.comparing_command();
+        board.monitor.found_equal(command, term.image, (self.ports.clock)());
+        true
+    }
+
+    pub(super) fn board(&self) -> MutexGuard<'_, Board> {
+        self.board.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Tree and quorum by the second reader; `is_frozen` lets it read only what changed since it read ahead. The error says why
@@ -217,7 +225,7 @@ impl Worker {
                 }
             }
             // The driver drains the mirror before it compares in a freeze.
-            let is_mirrored = is_frozen || self.has_mirrored(before.at.last_offset);
+            let is_mirrored = is_frozen || self.board().has_mirrored(before.at.last_offset);
             let tree = match is_frozen {
                 true => self.ports.second_reader.followed_summary().await?,
                 false => self.ports.second_reader.tree_summary().await?,
@@ -226,14 +234,14 @@ impl Worker {
             let mut proof = verify::compare(&tree, &after.image, before.at != after.at);
             proof.zookeeper_client = self.ports.second_reader.client();
             if proof.verdict == Verdict::Equal || attempt == VERIFY_ATTEMPTS_MAX {
-                return Ok(if is_mirrored { proof } else { proof.with_lagging_mirror() });
+                let proof = if is_mirrored { proof } else { proof.with_lagging_mirror() };
+                let mut board = self.board();
+                let command = if is_frozen { board.comparing_command() } else { "verify" };
+                board.monitor.verified(command, &proof, (self.ports.clock)());
+                return Ok(proof);
             }
             sleep(VERIFY_PAUSE).await;
         }
-    }
-
-    fn has_mirrored(&self, offset: i64) -> bool {
-        self.board.lock().unwrap_or_else(PoisonError::into_inner).has_mirrored(offset)
     }
 
     async fn hand_over(

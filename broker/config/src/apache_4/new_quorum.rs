@@ -221,8 +221,8 @@ impl ZooKeeperBroker {
     }
 }
 
-/// Connection limits are meant for the broker's listener alone.
-fn is_security_key(name: &str) -> bool {
+/// Whether a listener's key, without its prefix, also suits the controller listener. Connection limits do not.
+pub fn is_security_key(name: &str) -> bool {
     !name.starts_with("max.connection") && name != "num.network.threads"
 }
 

@@ -474,6 +474,8 @@ fn copy() -> Vec<Vec<Record>> {
         has_copied: true,
         highest_zk_controller_epoch: None,
         undo: None,
+        monitoring: Default::default(),
+        history: None,
     };
     let mut last = batch([ZkMigrationStateRecord { zk_migration_state: ZkMigrationState::Migration as i8 }.into()]);
     last.push(SidecarRecord::Migration(facts).into());

@@ -294,6 +294,31 @@ families! {
             "Records in the metadata log that have not been written to ZooKeeper yet.", "";
         COPY_FROZEN = Gauge "kedge_migration_copy_frozen_seconds" []
             "Seconds for which metadata changes were paused during the last metadata copy.", "";
+        MOVE_ACTIVE = Gauge "kedge_migration_active" []
+            "1 on the active controller, otherwise 0. Use only the active controller's migration metrics.", "";
+        GUARD_RAILS = Gauge "kedge_migration_guard_rails_enabled" [] "1 if the guard rails are on, otherwise 0.", "";
+        ROLLBACK_POSSIBLE = Gauge "kedge_migration_rollback_possible" []
+            "1 if a rollback would be accepted, otherwise 0. Absent if there is nothing to roll back.", "";
+        VERIFY_TIME = Gauge "kedge_migration_last_verify_timestamp_seconds" []
+            "When ZooKeeper was last compared with the quorum, in seconds since 1970.", "";
+        VERIFY_DIFFERENT = Gauge "kedge_migration_last_verify_different" []
+            "1 if the verdict of that comparison was different, otherwise 0.", "";
+    }
+    "Canary (on the active controller, while it runs)" {
+        CANARY_PARTITIONS = Gauge "kedge_canary_partitions" [] "Partitions that the canary writes to.", "";
+        CANARY_FAILING_PARTITIONS = Gauge "kedge_canary_failing_partitions" []
+            "Partitions of the canary whose last request failed.", "";
+        CANARY_ACKNOWLEDGED = Counter "kedge_canary_records_acknowledged_total" []
+            "Canary records that a broker acknowledged, also under earlier active controllers.", "";
+        CANARY_READ = Counter "kedge_canary_records_read_total" [] "Acknowledged canary records that were read back.", "";
+        CANARY_LOST = Counter "kedge_canary_records_lost_total" []
+            "Acknowledged canary records that were missing from the log later.", "";
+        CANARY_DUPLICATED = Counter "kedge_canary_records_duplicated_total" []
+            "Additional copies of acknowledged canary records in the log.", "";
+        CANARY_GAP = Gauge "kedge_canary_longest_gap_seconds" []
+            "Longest time without an acknowledgement on one partition, in the last minute. About 0.25 in a healthy cluster.", "";
+        CANARY_LATENCY = Gauge "kedge_canary_produce_latency_seconds" ["quantile"]
+            "Produce latency of the canary in the last minute, with retries. The quantiles are 0.5, 0.99 (both rounded up) and 1.", "";
     }
 }
 

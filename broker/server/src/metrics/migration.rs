@@ -1,5 +1,7 @@
 //! The move, from one controller. The state's name is the one word that CLI, log and report use.
 
+use kedge_metadata_state::{TimestampMs, history::CanaryTotals};
+
 use super::{Page, families::*};
 
 /// What `/metrics` says of a move.
@@ -21,6 +23,29 @@ pub struct MigrationView {
     pub copy_frozen_ms: Option<i64>,
     /// Works of the move that failed: on ZooKeeper, and on the quorum's log.
     pub faults: (u64, u64),
+    /// This is the active controller. The remaining fields are shown only then.
+    pub is_active: bool,
+    /// The guard rails are enabled.
+    pub has_guard_rails: bool,
+    /// Whether a rollback would be accepted; none if there is nothing to roll back.
+    pub can_roll_back: Option<bool>,
+    /// When ZooKeeper was last compared with the quorum, and whether they differed.
+    pub last_verification: Option<(TimestampMs, bool)>,
+    /// None unless the canary is running.
+    pub canary: Option<CanaryFigures>,
+}
+
+/// What `/metrics` says of the canary.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct CanaryFigures {
+    /// The partitions that it writes to.
+    pub partitions: usize,
+    /// Those whose last request failed.
+    pub failing_partitions: usize,
+    /// Since it was first enabled.
+    pub totals: CanaryTotals,
+    /// In the last minute.
+    pub recent: CanaryTotals,
 }
 
 /// Prints the move's gauges. What is not known has no series.
@@ -41,6 +66,37 @@ pub fn collect_migration(view: &MigrationView, page: &mut Page) {
     }
     if let Some(frozen_ms) = view.copy_frozen_ms {
         page.put(&COPY_FROZEN, &[], frozen_ms as f64 / 1000.0);
+    }
+    page.count(&MOVE_ACTIVE, &[], view.is_active.into());
+    if !view.is_active {
+        return;
+    }
+    page.count(&GUARD_RAILS, &[], view.has_guard_rails.into());
+    if let Some(can_roll_back) = view.can_roll_back {
+        page.count(&ROLLBACK_POSSIBLE, &[], can_roll_back.into());
+    }
+    if let Some((at_ms, is_different)) = view.last_verification {
+        page.put(&VERIFY_TIME, &[], at_ms as f64 / 1000.0);
+        page.count(&VERIFY_DIFFERENT, &[], is_different.into());
+    }
+    if let Some(canary) = &view.canary {
+        collect_canary(canary, page);
+    }
+}
+
+fn collect_canary(canary: &CanaryFigures, page: &mut Page) {
+    let seconds = |ms: u64| ms as f64 / 1000.0;
+    page.put(&CANARY_PARTITIONS, &[], canary.partitions as f64);
+    page.put(&CANARY_FAILING_PARTITIONS, &[], canary.failing_partitions as f64);
+    page.count(&CANARY_ACKNOWLEDGED, &[], canary.totals.acknowledged);
+    page.count(&CANARY_READ, &[], canary.totals.read);
+    page.count(&CANARY_LOST, &[], canary.totals.lost);
+    page.count(&CANARY_DUPLICATED, &[], canary.totals.duplicated);
+    page.put(&CANARY_GAP, &[], seconds(canary.recent.longest_gap_ms));
+    for (quantile, percent) in [("0.5", 50), ("0.99", 99), ("1", 100)] {
+        if let Some(latency_ms) = canary.recent.percentile_ms(percent) {
+            page.put(&CANARY_LATENCY, &[quantile], seconds(latency_ms));
+        }
     }
 }
 

@@ -1,4 +1,4 @@
-//! The admin port of a node: what `/metrics` and `/healthz` show.
+//! The admin port of a node: what `/metrics`, `/healthz` and `/ui` show.
 
 use std::sync::{
     Arc,
@@ -9,11 +9,13 @@ use kedge_config::KafkaConfig;
 use kedge_controller_shell::runtime::ControllerHandle;
 use kedge_metadata_state::{BrokerId, Image};
 use kedge_raft::RaftNode;
+use kedge_report::dashboard::Dashboard;
 use tokio::runtime::Handle;
 
 use super::{
     Common, RunningBroker, StartupError,
     controller::{ControllerParts, CurrentController, current},
+    dashboard::{self, KnownControllers},
 };
 use crate::{
     admin_http::{self, Admin, Health, RunningAdmin},
@@ -33,6 +35,14 @@ pub(super) async fn start(
     controller: &CurrentController,
 ) -> Result<Option<RunningAdmin>, StartupError> {
     let Some(listen) = config.admin_listen else { return Ok(None) };
+    let dashboard = Dashboard {
+        node_id: config.node_id,
+        cluster_id: cluster_id.to_owned(),
+        shows_names: config.kedge_dashboard_show_names,
+        ..Dashboard::default()
+    };
+    let known = known_controllers(config, common, broker);
+    let dashboard = dashboard::start(dashboard, controller.clone(), known, common.clock.clone());
     let registry = Registry::new();
     let (node_id, cluster_id) = (config.node_id, cluster_id.to_owned());
     registry.add(move |page| metrics::collect_info(&cluster_id, node_id, page));
@@ -92,14 +102,25 @@ pub(super) async fn start(
         }
     });
     let asked = controller.clone();
-    let migration = Box::new(move || current(&asked).map(|controller| controller.answering.status_json()));
+    let shows_names = config.kedge_dashboard_show_names;
+    let migration = Box::new(move || current(&asked).map(|controller| controller.answering.status_json(shows_names)));
     let serving = serving(broker, controller.clone());
-    let admin = Arc::new(Admin { registry: Arc::new(registry), health, serving, migration });
+    let admin = Arc::new(Admin { registry: Arc::new(registry), health, serving, migration, dashboard });
     admin_http::start(listen, admin).await.map_err(|source| StartupError::Bind {
         listener: "kedge.admin.listen".to_owned(),
         address: listen.address.to_string(),
         source,
     })
+}
+
+fn known_controllers(config: &KafkaConfig, common: &Common, broker: Option<&RunningBroker>) -> KnownControllers {
+    if let Some(zookeeper) = broker.and_then(|broker| broker.zookeeper.as_ref()) {
+        return zookeeper.known_controllers();
+    }
+    let voters = config.controller_quorum_voters.values();
+    let addresses: Vec<String> = voters.chain(&config.controller_quorum_bootstrap_servers).cloned().collect();
+    let connector = common.security.to_controllers.clone();
+    Arc::new(move || (addresses.clone(), connector.clone()))
 }
 
 /// Whether every role that the node has does its part, so that another node may be stopped.

@@ -79,7 +79,7 @@ impl RoleAuthorizer {
 /// Answers Kedge's own API on a listener, to whoever has the right that a request needs.
 pub(super) fn serve_node_api<F, Fut>(table: &mut ApiTable, answer: F)
 where
-    F: Fn(NodeRequest) -> Fut + Send + Sync + 'static,
+    F: Fn(NodeRequest, &RequestContext) -> Fut + Send + Sync + 'static,
     Fut: Future<Output = NodeReply> + Send + 'static,
 {
     node_api::serve(table, move |context: RequestContext, request: NodeRequest| {
@@ -93,7 +93,7 @@ where
                 || context.authorize(*last, Resource::Cluster)
         });
         let answer = match is_allowed {
-            true => Ok(answer(request)),
+            true => Ok(answer(request, &context)),
             false => Err(Problem::new(
                 codes::NOT_AUTHORIZED,
                 [format!("{} needs one of the permissions {rights:?} on the cluster", context.principal)],

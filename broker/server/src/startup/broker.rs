@@ -216,7 +216,7 @@ pub(super) fn follow(
 /// Who this node is, for the controllers of a move that has ended: it has never been anything else, so there is nothing to order.
 fn serve_description(apis: &mut ApiTable, services: &Arc<Broker>, census: Arc<Census>, started_ms: TimestampMs) {
     let services = services.clone();
-    serve_node_api(apis, move |request| {
+    serve_node_api(apis, move |request, _| {
         ready(match request {
             NodeRequest::Describe => NodeReply::Described(Box::new(describe(&services, started_ms))),
             NodeRequest::Census => NodeReply::Census { clients: list_old_clients(&census) },

@@ -8,7 +8,13 @@ use kedge_controller_shell::{
     api::{self as controller_api, quorum::Quorum},
     runtime::{self as controller_runtime, ControllerConfig, ControllerHandle},
 };
-use kedge_net::{context::Operation, dispatch::FeatureReport, listener::RunningListener, rights::RAFT_RPC_API};
+use kedge_metadata_state::history::Issuer;
+use kedge_net::{
+    context::Operation,
+    dispatch::{ApiTable, FeatureReport},
+    listener::RunningListener,
+    rights::RAFT_RPC_API,
+};
 use kedge_protocol::Uuid;
 use kedge_raft::{RaftNode, RaftNodeConfig, Retention, Timeouts};
 use kedge_zookeeper::security_reader::SecurityReader;
@@ -167,11 +173,7 @@ pub(super) async fn start(
         balance: balance::start(config, &handle, common),
     });
     tasks.push(tokio::spawn(answering.clone().warn_if_flag_is_missing()));
-    let asked = answering.clone();
-    serve_node_api(&mut apis, move |request| {
-        let answering = asked.clone();
-        async move { answering.answer(request).await }
-    });
+    serve_migration_commands(&mut apis, answering.clone());
     apis.report_features(feature_report(config, &raft, quorum));
     let own = registration::own(config, listener, (common.environment.new_id)());
     tasks.extend(crash_detectors::of_voter(config, common, &raft, &voters, &handle));
@@ -185,6 +187,19 @@ pub(super) async fn start(
     ));
     info!(node_id = config.node_id, address = %listener.local_address, "[ControllerServer id={}] started", config.node_id);
     Ok(RunningController { parts: ControllerParts { raft, handle, answering }, listener, tasks })
+}
+
+/// Serves the node API, and tells it who is asking.
+fn serve_migration_commands(apis: &mut ApiTable, answering: Arc<migration::ControllerNodeApi>) {
+    serve_node_api(apis, move |request, context| {
+        let answering = answering.clone();
+        let issuer = Issuer {
+            principal: Some(context.principal.to_string()),
+            address: Some(context.client_address.to_string()),
+            is_guard_rail: false,
+        };
+        async move { answering.answer(request, issuer).await }
+    });
 }
 
 /// What ApiVersions says about features on the controller listener.

@@ -11,7 +11,7 @@ use async_trait::async_trait;
 use kedge_config::KafkaConfig;
 use kedge_controller_shell::{balance::BalanceHandle, crash_points, runtime::ControllerHandle};
 use kedge_inspect::{apache, brokers, tree::Place, ways};
-use kedge_metadata_state::{BrokerId, Record, TimestampMs};
+use kedge_metadata_state::{BrokerId, Record, TimestampMs, history::Issuer};
 use kedge_metadata_store::{ClaimError, CommitReply, Held, KRaftEpoch, RefusedRegistration, ReplicaProgress};
 use kedge_migration::{
     apache_brokers::{ApacheBroker, ApacheFindings},
@@ -41,7 +41,10 @@ use super::{
     undo::{ControllerZooKeeper, Ensembles, LazyMigration},
     voters::Voters,
 };
-use crate::{metadata_source::observer::records_in, metrics::MigrationView};
+use crate::{
+    metadata_source::observer::records_in,
+    metrics::{CanaryFigures, MigrationView},
+};
 
 /// How long a broker is waited for when it is asked who it is.
 const DESCRIBE_TIMEOUT: Duration = Duration::from_secs(2);
@@ -406,7 +409,7 @@ pub(super) struct ControllerNodeApi {
 }
 
 impl ControllerNodeApi {
-    pub(super) async fn answer(&self, request: NodeRequest) -> NodeReply {
+    pub(super) async fn answer(&self, request: NodeRequest, issuer: Issuer) -> NodeReply {
         // The quorum may have become dynamic while an undo was being checked. The way back to `final` must stay open.
         let returns_to_final = matches!(request, NodeRequest::Order { order: Order::Finalize | Order::CancelUndo, .. });
         if let NodeRequest::Order { .. } | NodeRequest::HandoverOrder { .. } = request
@@ -441,7 +444,7 @@ impl ControllerNodeApi {
             (_, NodeRequest::HandoverOrder { cluster_id, order }) => {
                 handover::carry_out(self, &cluster_id, order).await
             }
-            (Some(migration), request) => match migration.answer(request).await {
+            (Some(migration), request) => match migration.answer(request, issuer).await {
                 Some(reply) => reply,
                 None => self.wrong_role(),
             },
@@ -509,8 +512,12 @@ impl ControllerNodeApi {
     }
 
     /// [`ControllerNodeApi::status`] as a document.
-    pub(super) fn status_json(&self) -> String {
-        serde_json::to_string(&self.status()).expect("a status has string keys only")
+    pub(super) fn status_json(&self, shows_principals: bool) -> String {
+        let mut status = self.status();
+        if !shows_principals {
+            status.hide_principals();
+        }
+        serde_json::to_string(&status).expect("a status has string keys only")
     }
 
     /// The same for `/metrics`.
@@ -526,6 +533,16 @@ impl ControllerNodeApi {
             brokers_on_log,
             copy_frozen_ms: status.copy.and_then(|copy| copy.frozen_ms),
             faults: (status.faults.zookeeper, status.faults.quorum),
+            is_active: status.is_active,
+            has_guard_rails: status.monitoring.guard_rails,
+            can_roll_back: status.rollback_problems.map(|problems| problems.iter().all(|it| !it.is_blocking)),
+            last_verification: status.history.verifications.last().map(|it| (it.at_ms, it.verdict == "different")),
+            canary: status.canary.map(|canary| CanaryFigures {
+                partitions: canary.partitions,
+                failing_partitions: canary.failing_partitions,
+                totals: canary.totals,
+                recent: canary.recent,
+            }),
         }
     }
 

@@ -6,9 +6,11 @@ mod announcements;
 mod authorizer;
 mod balance;
 mod broker;
+mod canary;
 mod controller;
 mod crash_detectors;
 mod current_ensemble;
+mod dashboard;
 mod environment;
 mod handover;
 mod migration;
@@ -50,7 +52,7 @@ use kedge_net::{
     request_metrics::RequestMetrics,
 };
 use kedge_protocol::Uuid;
-use tokio::{sync::watch, time::timeout};
+use tokio::{sync::watch, task::JoinSet, time::timeout};
 use tracing::{error, info, warn};
 
 pub use self::environment::Environment;
@@ -231,6 +233,8 @@ pub struct Node {
     current_controller: CurrentController,
     /// Kept while the node runs; the port closes with it.
     _admin: Option<RunningAdmin>,
+    /// The canary's task, which ends when this is dropped.
+    _canary: JoinSet<()>,
 }
 
 /// How a node that had started came to its end.
@@ -332,7 +336,8 @@ pub async fn start_in(
         let cluster_id = broker.services.cluster_id.clone();
         let admin = admin::start(&config, &cluster_id, &common, Some(&broker), &current_controller).await?;
         info!("[KafkaServer id={}] Kafka Server started", config.node_id);
-        return Ok(Node { config, broker: Some(broker), controller: None, current_controller, _admin: admin });
+        let _canary = start_canary(&common, &current_controller);
+        return Ok(Node { config, broker: Some(broker), controller: None, current_controller, _admin: admin, _canary });
     }
     match &config.first_start {
         FirstStart::Formatted => {}
@@ -353,7 +358,14 @@ pub async fn start_in(
     let admin = admin::start(&config, &cluster_id, &common, broker.as_ref(), &current_controller).await?;
     // Wrapper scripts and ducktape wait for `Kafka\s*Server.*started`.
     info!("[KafkaServer id={}] Kafka Server started", config.node_id);
-    Ok(Node { config, broker, controller, current_controller, _admin: admin })
+    let _canary = start_canary(&common, &current_controller);
+    Ok(Node { config, broker, controller, current_controller, _admin: admin, _canary })
+}
+
+fn start_canary(common: &Common, controller: &CurrentController) -> JoinSet<()> {
+    let mut task = JoinSet::new();
+    task.spawn(canary::run_when_wanted(controller.clone(), common.security.to_brokers.clone(), common.clock.clone()));
+    task
 }
 
 /// Starts the controller of `process.roles`.

@@ -157,17 +157,21 @@ fn get(port: u16, path: &str) -> String {
 
 /// A combined node that has had work serves every metric that `docs/metrics.md` lists, but for those of a move, and of TLS, and no other.
 fn served_as_documented(metrics: &str) {
-    const NOT_HERE: [&str; 5] = [
+    const NOT_HERE: [&str; 8] = [
         "kafka_controller_kafkacontroller_zkwritebehindlag",
         "kedge_migration_copy_frozen_seconds",
+        "kedge_migration_last_verify_different",
+        "kedge_migration_last_verify_timestamp_seconds",
         "kedge_migration_mirror_lag",
+        "kedge_migration_rollback_possible",
         "kedge_network_handshakes_failed_total",
         "kedge_tls_certificate_expiry_days",
     ];
     let page = fs::read_to_string(concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/metrics.md")).unwrap();
     let (_, tables) = page.split_once("<!-- Below").unwrap();
     let listed = tables.lines().filter_map(|line| line.strip_prefix("| `")?.split_once('`'));
-    let listed: BTreeSet<&str> = listed.map(|(name, _)| name).filter(|name| !NOT_HERE.contains(name)).collect();
+    let is_expected = |name: &&str| !NOT_HERE.contains(name) && !name.starts_with("kedge_canary_");
+    let listed: BTreeSet<&str> = listed.map(|(name, _)| name).filter(is_expected).collect();
     let served: BTreeSet<&str> =
         metrics.lines().filter_map(|line| line.strip_prefix("# TYPE ")?.split(' ').next()).collect();
     assert_eq!(served, listed);

@@ -1,5 +1,43 @@
 //! The examples and exit codes at the end of each `--help`.
 
+pub(super) const PLAN: &str = r"Examples:
+  kedge migrate plan --zookeeper zk1:2181/kafka
+  kedge migrate plan --from /etc/kafka/server.properties --route apache-brokers \
+      --voters 3001@ctl1:9093,3002@ctl2:9093,3003@ctl3:9093 --out plan
+
+Exit codes: 0 the route is possible, 2 possible with warnings, 3 blocked, 4 could not read the cluster or write the files.";
+
+pub(super) const REHEARSE: &str = "Examples:
+  kedge migrate rehearse --zookeeper zk1:2181/kafka
+  kedge migrate rehearse --from /etc/kafka/server.properties --json
+
+The rehearsal's metadata log is written to a private directory in TMPDIR, and deleted at the end.
+
+Exit codes: 0 passed, 2 passed with warnings, 3 failed, 4 could not run.";
+
+pub(super) const SAFE_TO_RESTART: &str = "Examples:
+  kedge migrate safe-to-restart 2 --bootstrap-server kafka1:9092,kafka2:9092 --wait
+  kedge migrate safe-to-restart 3001 --bootstrap-server kafka1:9092 --bootstrap-controller ctl1:9093,ctl2:9093
+
+It needs Describe on the cluster, and Describe and DescribeConfigs on all topics.
+
+Exit codes: 0 safe, 3 not safe, 4 could not check.";
+
+pub(super) const MONITOR: &str = "Examples:
+  kedge migrate monitor --bootstrap-controller ctl1:9093 --canary on --guard-rails on
+  kedge migrate monitor --bootstrap-controller ctl1:9093
+
+Exit codes: 0 success, 3 refused or the canary does not work, 4 no answer or unknown outcome (safe to repeat).";
+
+pub(super) const REPORT: &str = r"Examples:
+  kedge migrate report --bootstrap-controller ctl1:9093 --out migration-report
+  kedge migrate report --bootstrap-controller ctl1:9093 --out migration-report --sign id_ed25519
+
+To check a signature, list the signer's name and public key in a file allowed_signers, and run:
+  ssh-keygen -Y verify -f allowed_signers -I NAME -n kedge-report -s migration-report.json.sig < migration-report.json
+
+Exit codes: 0 success, 3 refused, 4 no answer, or a file could not be written or signed.";
+
 pub(super) const PREFLIGHT: &str = "Examples:
   kedge migrate preflight --zookeeper zk1:2181/kafka
   kedge migrate preflight --zookeeper zk1:2181/kafka --bootstrap-controller ctl1:9093

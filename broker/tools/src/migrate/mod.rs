@@ -1,10 +1,13 @@
 //! `kedge migrate …`: the commands that run and monitor a migration from ZooKeeper to KRaft.
 //!
+//! - [`plan`] recommends a route, and writes its runbook. [`rehearse`] migrates a copy of the znodes.
 //! - [`preflight`] checks whether a cluster can be migrated. [`census`] lists old clients.
+//! - [`safe_to_restart`] says whether a node can be restarted now.
 //! - [`prepare`] makes running brokers the voters, and `dismiss` undoes that. Both use [`role_orders`].
 //! - [`config`] converts a properties file after the migration.
 //! - [`order`] has start, rollback, finalize, undo, hold, resume and acknowledge. [`wait`] implements their `--wait`.
 //! - [`status`] shows the state. [`verify`] compares ZooKeeper with the quorum.
+//! - [`monitor`] switches the canary and the guard rails. [`report`] writes the record of the migration.
 //! - [`offline`] converts a stopped cluster instead.
 //! - [`controllers`] finds the active controller. [`view`] formats the output.
 //!
@@ -16,11 +19,16 @@ pub mod controllers;
 mod dismiss;
 mod help;
 pub(crate) mod kraft_properties;
+pub mod monitor;
 pub mod offline;
 pub mod order;
+pub mod plan;
 pub mod preflight;
 pub mod prepare;
+pub mod rehearse;
+pub mod report;
 pub mod role_orders;
+pub mod safe_to_restart;
 pub mod status;
 pub mod verify;
 pub mod view;
@@ -51,12 +59,22 @@ const SEARCH_TIMEOUT: Duration = Duration::from_secs(15);
 /// Arguments of `kedge migrate`.
 #[derive(Debug, Subcommand)]
 pub enum MigrateCommand {
+    /// Recommends a route from ZooKeeper to KRaft, and writes a runbook for this cluster. Changes nothing.
+    #[command(after_help = help::PLAN)]
+    Plan(plan::PlanArgs),
+    /// Runs a migration, a rollback and a finalization on a copy of the cluster's znodes. Changes nothing.
+    #[command(after_help = help::REHEARSE)]
+    Rehearse(rehearse::RehearseArgs),
     /// Checks whether the cluster can be migrated. Changes nothing.
     #[command(after_help = help::PREFLIGHT)]
     Preflight(preflight::PreflightArgs),
     /// Lists clients that use API versions removed in Apache Kafka 4, and clients of ZooKeeper. Changes nothing.
     #[command(after_help = help::CENSUS)]
     Census(census::CensusArgs),
+    /// Checks that restarting a broker or a controller keeps all partitions writable and the quorum's majority.
+    /// Changes nothing.
+    #[command(after_help = help::SAFE_TO_RESTART)]
+    SafeToRestart(safe_to_restart::SafeToRestartArgs),
     /// Makes running Kedge brokers the voters of a new quorum, without a restart. Without --execute, only shows the
     /// voters.
     #[command(after_help = help::PREPARE)]
@@ -65,6 +83,9 @@ pub enum MigrateCommand {
     /// running on ZooKeeper. Without --execute, only shows the steps.
     #[command(after_help = help::DISMISS)]
     Dismiss(role_orders::RoleArgs),
+    /// Turns the canary and the guard rails on or off. Without such an option, shows their settings.
+    #[command(after_help = help::MONITOR)]
+    Monitor(monitor::MonitorArgs),
     /// Starts the migration from ZooKeeper to the KRaft quorum. Without --execute, only shows the steps.
     #[command(after_help = help::START)]
     Start(order::StartArgs),
@@ -81,6 +102,9 @@ pub enum MigrateCommand {
     /// Without --execute, only shows the steps.
     #[command(after_help = help::FINALIZE)]
     Finalize(order::FinalizeArgs),
+    /// Writes the migration's commands, comparisons and canary figures as HTML and JSON. Changes nothing in the cluster.
+    #[command(after_help = help::REPORT)]
+    Report(report::ReportArgs),
     /// Prints a node's properties for KRaft mode, once the migration is finalized. Changes nothing in the cluster.
     #[command(after_help = help::CONFIG)]
     Config(config::ConfigArgs),
@@ -114,6 +138,30 @@ pub struct PlaceArgs {
     /// A client properties file with security.protocol, ssl.* and sasl.* settings, as for Kafka's tools.
     #[arg(long, value_name = "FILE")]
     command_config: Option<PathBuf>,
+}
+
+/// The options of a command that reads a cluster through ZooKeeper, and needs no controller.
+#[derive(Clone, Debug, Args)]
+pub struct ZooKeeperArgs {
+    /// The cluster's zookeeper.connect, including the chroot.
+    #[arg(long, value_name = "CONNECT", required_unless_present = "from")]
+    zookeeper: Option<String>,
+    /// A broker's properties file, with the cluster's ZooKeeper and security settings. Options take precedence.
+    #[arg(long, value_name = "FILE")]
+    from: Option<PathBuf>,
+    /// A client properties file with security.protocol, ssl.*, sasl.* and zookeeper.* settings, as for Kafka's tools.
+    #[arg(long, value_name = "FILE")]
+    command_config: Option<PathBuf>,
+}
+
+impl ZooKeeperArgs {
+    /// What the files say, and the ZooKeeper to read.
+    fn resolve(&self) -> Result<(Places, String), ToolError> {
+        let ZooKeeperArgs { zookeeper, from, command_config } = self.clone();
+        let places = PlaceArgs { bootstrap_controller: Vec::new(), from, command_config }.resolve()?;
+        let connect = places.zookeeper_or(zookeeper)?;
+        Ok((places, connect))
+    }
 }
 
 /// What [`PlaceArgs`] and its file say.
@@ -176,6 +224,16 @@ impl PlaceArgs {
 }
 
 impl Places {
+    /// The value of `--zookeeper`, or else `zookeeper.connect` of the file.
+    fn zookeeper_or(&self, option: Option<String>) -> Result<String, ToolError> {
+        option.or_else(|| self.zookeeper.clone()).ok_or_else(|| {
+            ToolError::new(
+                "no ZooKeeper specified: pass --zookeeper CONNECT, or --from FILE with zookeeper.connect. \
+                 A cluster that was created in KRaft mode needs no migration.",
+            )
+        })
+    }
+
     /// The ensemble at `connect`, as the node reaches it whose file was named.
     ///
     /// # Errors
@@ -226,7 +284,12 @@ fn jvm_options() -> String {
 /// Runs a command; its exit code is that of the process. Tests can end the process in `crash_point`.
 pub fn main(command: &MigrateCommand, crash_point: fn(&str)) -> ExitCode {
     let mut out = std::io::stdout().lock();
-    let runtime = match tokio::runtime::Builder::new_current_thread().enable_all().build() {
+    let mut builder = match command {
+        // It runs a controller and a Raft log, which block their threads at times.
+        MigrateCommand::Rehearse(_) => tokio::runtime::Builder::new_multi_thread(),
+        _ => tokio::runtime::Builder::new_current_thread(),
+    };
+    let runtime = match builder.enable_all().build() {
         Ok(runtime) => runtime,
         Err(error) => {
             eprintln!("{error}");
@@ -248,6 +311,11 @@ pub fn main(command: &MigrateCommand, crash_point: fn(&str)) -> ExitCode {
 /// Runs a command and returns its exit code; an error means that nobody could be asked.
 async fn run(command: &MigrateCommand, crash_point: fn(&str), out: &mut impl Write) -> Result<u8, ToolError> {
     match command {
+        MigrateCommand::Plan(args) => plan::run(args, out).await,
+        MigrateCommand::Rehearse(args) => rehearse::run(args, out).await,
+        MigrateCommand::SafeToRestart(args) => safe_to_restart::run(args, out).await,
+        MigrateCommand::Monitor(args) => monitor::run(args, out).await,
+        MigrateCommand::Report(args) => report::run(args, out).await,
         MigrateCommand::Preflight(args) => preflight::run(args, out).await,
         MigrateCommand::Census(args) => census::run(args, out).await,
         MigrateCommand::Prepare(args) => prepare::run(args, out).await,

@@ -218,7 +218,8 @@ pub(super) async fn acknowledge(args: &AcknowledgeArgs, out: &mut impl Write) ->
     act_at_once(&args.places, Order::Acknowledge, out).await
 }
 
-async fn act_at_once(places: &PlaceArgs, order: Order, out: &mut impl Write) -> Result<u8, ToolError> {
+/// Gives an order that needs no `--execute`.
+pub(super) async fn act_at_once(places: &PlaceArgs, order: Order, out: &mut impl Write) -> Result<u8, ToolError> {
     let controllers = places.controllers()?;
     let status = controllers.find_active().await?.status;
     if let Some(problem) = no_migration(&status) {
@@ -336,6 +337,7 @@ fn order_name(order: &Order) -> &'static str {
         Order::Hold { .. } => "hold",
         Order::Resume => "resume",
         Order::Acknowledge => "acknowledge",
+        Order::Monitor(_) => "monitor",
     }
 }
 
@@ -356,7 +358,7 @@ async fn execute(
     }
     // Before the claim a rollback replaces no controller, and the brokers may never have been reachable from the quorum.
     let was_claimed = active.status.zk_controller_epoch.is_some()
-        || matches!(active.status.state, Word::Copying | Word::Dual | Word::RollingBack);
+        || matches!(active.status.state_without_hold(), Word::Copying | Word::Dual | Word::RollingBack);
     let target = Target { awaits_controller: target.awaits_controller && was_claimed, ..target };
     match act.wait {
         true => follow(controllers, target, Duration::from_secs(act.wait_timeout), out).await,
@@ -364,7 +366,7 @@ async fn execute(
     }
 }
 
-fn refused(problems: &[ProblemView], out: &mut impl Write) -> Result<u8, ToolError> {
+pub(super) fn refused(problems: &[ProblemView], out: &mut impl Write) -> Result<u8, ToolError> {
     writeln!(out, "refused, nothing was done:")?;
     write!(out, "{}", view::problems(problems))?;
     Ok(BLOCKED)

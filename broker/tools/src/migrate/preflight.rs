@@ -98,12 +98,7 @@ struct Report {
 pub(super) async fn run(args: &PreflightArgs, out: &mut impl Write) -> Result<u8, ToolError> {
     let started = Instant::now();
     let places = args.places.resolve()?;
-    let connect = args.zookeeper.clone().or_else(|| places.zookeeper.clone()).ok_or_else(|| {
-        ToolError::new(
-            "no ZooKeeper specified: pass --zookeeper CONNECT, or --from FILE with zookeeper.connect. \
-             A cluster that was created in KRaft mode needs no migration.",
-        )
-    })?;
+    let connect = places.zookeeper_or(args.zookeeper.clone())?;
     let (summary, brokers) = inspect(&places, &connect).await?;
     let active = match places.controllers.is_empty() {
         true => None,
@@ -145,7 +140,10 @@ pub(super) async fn run(args: &PreflightArgs, out: &mut impl Write) -> Result<u8
 }
 
 /// The tree and its brokers. ACLs are read where the brokers have them; until one tells, where the node's file says.
-async fn inspect(places: &Places, connect: &str) -> Result<(Summary, BTreeMap<BrokerId, AskedBroker>), ToolError> {
+pub(super) async fn inspect(
+    places: &Places,
+    connect: &str,
+) -> Result<(Summary, BTreeMap<BrokerId, AskedBroker>), ToolError> {
     let read = async |place: &Place| {
         for ensemble in [&place.tree].into_iter().chain(&place.acls) {
             tree::probe(ensemble).await?;

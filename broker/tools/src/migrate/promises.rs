@@ -2,19 +2,25 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use kedge_metadata_state::sidecar::{ForeignWrite, TreeChange};
+use kedge_metadata_state::{
+    history::{HistoryEntry, Issuer, Verification},
+    sidecar::{ForeignWrite, MigrationPhase, TreeChange},
+};
 use kedge_migration::{
     controller_role::{RoleChange, RoleOrder},
-    decide::Order,
-    node_api::{ArmOrder, CopyView, NodeDescription, NodeReply, NodeRequest, ProblemView, ProgressView},
+    decide::{MonitoringChange, Order},
+    node_api::{
+        ArmOrder, CopyView, MigrationStatus, NodeDescription, NodeReply, NodeRequest, ProblemView, ProgressView,
+    },
     rollback::RollbackOrder,
     state::Word,
     verify::{ClassProof, ObjectDifference, Proof, Verdict},
 };
+use kedge_report::document::Report;
 use serde::Serialize;
 use serde_json::{Value, json};
 
-use super::{census, offline, preflight, tests};
+use super::{census, offline, plan, preflight, rehearse, safe_to_restart, tests};
 
 #[path = "../../../../compat-tests/src/promises.rs"]
 #[allow(unreachable_pub, reason = "another crate's module")]
@@ -69,6 +75,7 @@ fn documents() -> Vec<(&'static str, Value)> {
     status.is_on_brokers = true;
     status.copy = Some(CopyView::default());
     status.progress = Some(ProgressView { what: String::new(), done: 0, total: 0, per_second: None, eta_ms: None });
+    add_history(&mut status);
     let class =
         ClassProof { zookeeper_count: 0, kraft_count: 0, zookeeper_hash: String::new(), kraft_hash: String::new() };
     let difference =
@@ -106,6 +113,7 @@ fn documents() -> Vec<(&'static str, Value)> {
         order(Order::Hold { reason: String::new() }),
         order(Order::Resume),
         order(Order::Acknowledge),
+        order(Order::Monitor(MonitoringChange::default())),
     ];
     let replies = [
         NodeReply::Described(Box::new(description)),
@@ -125,10 +133,31 @@ fn documents() -> Vec<(&'static str, Value)> {
         ("preflight", preflight::tests::document()),
         ("offline", offline::tests::document()),
         ("census", document(&census::tests::report())),
+        ("plan", plan::tests::document()),
+        ("rehearse", document(&rehearse::Document::new(&rehearse::tests::outcome()))),
+        ("safe-to-restart", document(&safe_to_restart::verdict::tests::broker_1(&[1], &[1], 1).verdict(false))),
+        ("report", document(&Report::new(&status, "", 0))),
     ];
     documents.extend(requests.iter().map(|request| ("node-request", tagged(document(request)))));
     documents.extend(replies.iter().map(|reply| ("node-reply", document(reply))));
     documents
+}
+
+fn add_history(status: &mut MigrationStatus) {
+    let command = Some(String::new());
+    let issuer = Some(Issuer::default());
+    let state = MigrationPhase::Dual;
+    status.history.entries.push(HistoryEntry { at_ms: 0, generation: 0, state, command, issuer, problem: None });
+    status.history.verifications.push(Verification {
+        at_ms: 0,
+        command: String::new(),
+        verdict: String::new(),
+        difference_count: 0,
+        classes: BTreeMap::new(),
+    });
+    status.history.canary.insert(state, Default::default());
+    status.canary = Some(Default::default());
+    status.partitions = Some(Default::default());
 }
 
 fn document(value: &impl Serialize) -> Value {

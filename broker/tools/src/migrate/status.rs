@@ -1,6 +1,11 @@
 //! `kedge migrate status`: where the move stands, how far it is, and why it waits.
 
-use std::{io::Write, time::Duration};
+pub(super) mod health;
+
+use std::{
+    io::{IsTerminal as _, Write},
+    time::Duration,
+};
 
 use clap::Args;
 use kedge_metadata_state::{BrokerId, sidecar::ForeignWrites};
@@ -10,12 +15,17 @@ use kedge_migration::{
     state::{CREATED_IN_KRAFT, Word},
 };
 use kedge_net::clock::{Clock as _, SystemClock};
+use kedge_report::summary;
 
 use super::{PlaceArgs, view};
 use crate::ToolError;
 
 /// Between two screens of --watch.
 const WATCH_PAUSE: Duration = Duration::from_secs(1);
+/// Moves the cursor home and clears the terminal.
+const CLEAR: &str = "\x1b[H\x1b[2J";
+/// With more brokers than this, a screen that is redrawn lists only those that need attention.
+const BROKERS_REDRAWN: usize = 8;
 /// Lines of the timeline on a screen.
 const TIMELINE_SHOWN: usize = 8;
 /// The way, in the operator's words.
@@ -26,7 +36,7 @@ const WAY: [Word; 6] = [Word::Zk, Word::Prepared, Word::Joining, Word::Copying, 
 pub struct StatusArgs {
     #[command(flatten)]
     places: PlaceArgs,
-    /// Prints the status every second. Stops when the migration is final, or if the cluster has no migration.
+    /// Prints the status every second, and on a terminal redraws it in place. Stops when the migration is final, or if the cluster has no migration.
     #[arg(long)]
     watch: bool,
     /// Prints the status as JSON. With --watch, prints one document per line.
@@ -41,6 +51,7 @@ pub struct StatusArgs {
 /// Asks the active controller and shows what it says.
 pub(super) async fn run(args: &StatusArgs, out: &mut impl Write) -> Result<u8, ToolError> {
     let controllers = args.places.controllers()?;
+    let redraws = args.watch && std::io::stdout().is_terminal();
     loop {
         let active = match controllers.find_active().await {
             Ok(active) => active,
@@ -55,6 +66,7 @@ pub(super) async fn run(args: &StatusArgs, out: &mut impl Write) -> Result<u8, T
         match (args.json, args.watch) {
             (true, true) => writeln!(out, "{}", serde_json::to_string(&status).expect("string keys only"))?,
             (true, false) => writeln!(out, "{}", serde_json::to_string_pretty(&status).expect("string keys only"))?,
+            (false, _) if redraws => write!(out, "{CLEAR}{}", screen_with(&status, now_ms, BROKERS_REDRAWN))?,
             (false, _) => write!(out, "{}", screen(&status, now_ms))?,
         }
         if !args.watch || status.state == Word::Final || status.is_created_in_kraft {
@@ -74,6 +86,11 @@ pub(super) async fn run(args: &StatusArgs, out: &mut impl Write) -> Result<u8, T
 
 /// The screen: plain text, at most 80 columns.
 fn screen(status: &MigrationStatus, now_ms: i64) -> String {
+    screen_with(status, now_ms, usize::MAX)
+}
+
+/// The screen, with at most `rows` brokers in each table.
+fn screen_with(status: &MigrationStatus, now_ms: i64, rows: usize) -> String {
     if status.is_created_in_kraft {
         return without_migration(status);
     }
@@ -102,10 +119,8 @@ fn screen(status: &MigrationStatus, now_ms: i64) -> String {
     if let Some(copy) = &status.copy {
         text.push_str(&view::wrapped("copy     ", &copy_line(copy)));
     }
-    text.push_str(&brokers(status));
-    if !status.rollback_pending.is_empty() {
-        text.push_str(&view::wrapped("rollback ", &status.rollback_pending.join("; ")));
-    }
+    text.push_str(&brokers(status, rows));
+    text.push_str(&health::lines(status));
     text.push_str(&foreign_writes(&status.foreign_writes));
     text.push_str(&view::problems(&status.blocked));
     if let Some(given_up) = &status.given_up {
@@ -115,12 +130,14 @@ fn screen(status: &MigrationStatus, now_ms: i64) -> String {
     if !status.blocked.is_empty() || status.given_up.is_some() {
         text.push_str(view::EXPLAIN_HINT);
     }
+    text.push_str(&health::commands(&status.history));
     if !status.timeline.is_empty() {
         text.push_str("timeline\n");
         let skipped = status.timeline.len().saturating_sub(TIMELINE_SHOWN);
         status.timeline.iter().skip(skipped).for_each(|entry| text.push_str(&timeline_line(entry)));
     }
-    text
+    let next = summary::next_step(status);
+    text + &view::wrapped("next     ", &next.advice) + &view::command("         ", &next.command)
 }
 
 /// The screen of a cluster that was created in KRaft mode.
@@ -197,7 +214,17 @@ fn copy_line(copy: &CopyView) -> String {
     line
 }
 
-fn brokers(status: &MigrationStatus) -> String {
+/// All brokers by ID. If there are more than `rows`, those that need attention come first.
+fn listed(status: &MigrationStatus, rows: usize) -> Vec<(&BrokerId, &BrokerStatus)> {
+    let mut brokers: Vec<(&BrokerId, &BrokerStatus)> = status.brokers.iter().collect();
+    if brokers.len() > rows {
+        brokers.sort_by_key(|(_, it)| (it.is_alive, it.is_registered, it.next_restart.is_none(), it.follows_log));
+        brokers.truncate(rows);
+    }
+    brokers
+}
+
+fn brokers(status: &MigrationStatus, rows: usize) -> String {
     if status.brokers.is_empty() {
         return String::new();
     }
@@ -206,7 +233,8 @@ fn brokers(status: &MigrationStatus) -> String {
     let mut text = view::wrapped("brokers  ", &format!("{switched} of {all} use the metadata log{pushed}"));
     text.push_str("         id         registered  armed  alive  znode  metadata from\n");
     let yes = |is_so: bool| if is_so { "yes" } else { "no" };
-    for (broker_id, broker) in &status.brokers {
+    let listed = listed(status, rows);
+    for &(broker_id, broker) in &listed {
         let BrokerStatus { is_registered, is_armed, is_alive, has_ephemeral, follows_log, .. } = *broker;
         text.push_str(&format!(
             "         {broker_id:<10} {:<11} {:<6} {:<6} {:<6} {}\n",
@@ -222,12 +250,18 @@ fn brokers(status: &MigrationStatus) -> String {
             }
         ));
     }
-    for (broker_id, broker) in &status.brokers {
+    if listed.len() < status.brokers.len() {
+        text.push_str(&format!(
+            "         and {} more; without --watch, all are listed\n",
+            status.brokers.len() - listed.len()
+        ));
+    }
+    for (broker_id, broker) in &listed {
         if let Some(why) = broker.unreachable.as_ref().filter(|_| !broker.follows_log) {
             text.push_str(&view::wrapped("         ", &format!("broker {broker_id} does not answer: {why}")));
         }
     }
-    text + &restarts(status)
+    text + &restarts(status, &listed)
 }
 
 /// How many brokers get their metadata from the quorum although they are still on ZooKeeper, if any do.
@@ -237,20 +271,13 @@ pub(super) fn pushed_brokers(status: &MigrationStatus) -> Option<String> {
 }
 
 /// Each broker's program, mode and next restart. A cluster of Kedge brokers needs no restart, and gets no such table.
-fn restarts(status: &MigrationStatus) -> String {
+fn restarts(status: &MigrationStatus, listed: &[(&BrokerId, &BrokerStatus)]) -> String {
     if status.brokers.values().all(|broker| matches!(broker.kind, BrokerKind::Kedge | BrokerKind::Unknown)) {
         return String::new();
     }
     let mut text = "restarts id         runs        mode       next restart\n".to_owned();
-    for (broker_id, broker) in &status.brokers {
-        let apache = format!("Apache {}", broker.apache_release.as_deref().unwrap_or_default());
-        let (program, mode) = match broker.kind {
-            BrokerKind::Kedge => ("Kedge", if broker.follows_log { "KRaft" } else { "ZooKeeper" }),
-            BrokerKind::ApacheZooKeeper => (apache.as_str(), "ZooKeeper"),
-            BrokerKind::ApacheMigration => (apache.as_str(), "migration"),
-            BrokerKind::ApacheKRaft => (apache.as_str(), "KRaft"),
-            BrokerKind::Unknown => ("?", "?"),
-        };
+    for (broker_id, broker) in listed {
+        let (program, mode) = summary::program_and_mode(broker);
         let unneeded = if broker.kind == BrokerKind::Unknown { "?" } else { "none" };
         let columns = format!("         {broker_id:<10} {:<11} {mode:<10} ", view::printable(program));
         text.push_str(&view::wrapped(&columns, broker.next_restart.as_deref().unwrap_or(unneeded)));
@@ -363,7 +390,16 @@ mod tests {
             broker.follows_log = !broker.follows_pushes;
             broker.next_restart = broker.needed_restart(true).map(str::to_owned);
         }
-        insta::assert_snapshot!("status_with_apache_brokers", brokers(&dual));
+        insta::assert_snapshot!("status_with_apache_brokers", brokers(&dual, usize::MAX));
+    }
+
+    #[test]
+    fn a_redrawn_screen_of_300_brokers_lists_the_one_that_is_down() {
+        let mut dual = status("dual");
+        let healthy = dual.brokers[&1].clone();
+        dual.brokers = (1..=300).map(|id| (id, BrokerStatus { is_alive: id != 217, ..healthy.clone() })).collect();
+        let text = screen_with(&dual, NOW_MS, BROKERS_REDRAWN);
+        assert!(text.lines().count() < 24 && text.contains(" 217 ") && text.contains("and 292 more"), "{text}");
     }
 
     #[test]

@@ -72,6 +72,11 @@ pub(crate) fn status(state: &str) -> MigrationStatus {
         copy: None,
         progress: None,
         faults: Default::default(),
+        history: Default::default(),
+        monitoring: Default::default(),
+        canary: None,
+        partitions: None,
+        rollback_problems: None,
         timeline: vec![
             TimelineEntry { at_ms: 1_763_719_300_000, state: Word::Zk, text: "elected".to_owned() },
             TimelineEntry {

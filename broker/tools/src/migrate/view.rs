@@ -1,9 +1,7 @@
 //! How numbers, times and problems are shown: plain text, no colour, 80 columns. Pure.
 
-use kedge_migration::{
-    codes,
-    node_api::{ProblemView, ProgressView},
-};
+use kedge_migration::{codes, node_api::ProblemView};
+pub use kedge_report::format::{progress, span, thousands, time_of_day};
 
 /// Columns of a screen.
 pub const WIDTH: usize = 80;
@@ -11,39 +9,6 @@ pub const WIDTH: usize = 80;
 pub const EXPLAIN_HINT: &str = "To look up a KM code, run: kedge explain CODE\n";
 /// Places shown of one problem; the count says how many there are.
 const PLACES_SHOWN: usize = 8;
-
-/// `1204` as `1,204`.
-pub fn thousands(number: impl TryInto<i64>) -> String {
-    let Ok(number) = number.try_into() else { return "very many".to_owned() };
-    let digits = number.unsigned_abs().to_string();
-    let mut text = String::new();
-    for (index, digit) in digits.chars().enumerate() {
-        if index > 0 && (digits.len() - index).is_multiple_of(3) {
-            text.push(',');
-        }
-        text.push(digit);
-    }
-    if number < 0 { format!("-{text}") } else { text }
-}
-
-/// A span of time: `412 ms`, `7.1 s`, `7 min 3 s`, `2 h 5 min`, `3 d 4 h`.
-pub fn span(ms: i64) -> String {
-    let seconds = ms / 1000;
-    match seconds {
-        _ if ms < 0 => "0 ms".to_owned(),
-        0 => format!("{ms} ms"),
-        1..60 => format!("{}.{} s", seconds, ms % 1000 / 100),
-        60..3600 => format!("{} min {} s", seconds / 60, seconds % 60),
-        3600..86_400 => format!("{} h {} min", seconds / 3600, seconds % 3600 / 60),
-        _ => format!("{} d {} h", seconds / 86_400, seconds % 86_400 / 3600),
-    }
-}
-
-/// Time of day in UTC: `10:02:11`.
-pub fn time_of_day(at_ms: i64) -> String {
-    let second = at_ms.div_euclid(1000).rem_euclid(86_400);
-    format!("{:02}:{:02}:{:02}", second / 3600, second % 3600 / 60, second % 60)
-}
 
 /// Escapes control characters, so that text from other users cannot add lines or send commands to the terminal.
 pub fn printable(text: impl std::fmt::Display) -> String {
@@ -70,13 +35,20 @@ pub fn wrapped(label: &str, text: &str) -> String {
     lines + line.trim_end() + "\n"
 }
 
-/// `120 of 200 records mirrored · 80/s · done in 1.0 s`.
-pub fn progress(progress: &ProgressView) -> String {
-    let ProgressView { what, done, total, per_second, eta_ms } = progress;
-    let mut text = format!("{} of {} {what}", thousands(*done), thousands(*total));
-    text.extend(per_second.map(|rate| format!(" · {}/s", thousands(rate))));
-    text.extend(eta_ms.map(|eta_ms| format!(" · done in {}", span(eta_ms))));
-    text
+/// A command that can be pasted into a shell. It is continued with a backslash before an option that does not fit.
+pub fn command(indent: &str, command: &str) -> String {
+    let mut lines = vec![String::new()];
+    for (index, part) in printable(command).split(" --").enumerate() {
+        let line = lines.last_mut().expect("there is one");
+        match index {
+            0 => *line = format!("{indent}{part}"),
+            _ if line.chars().count() + part.chars().count() + " -- \\".len() <= WIDTH => {
+                line.push_str(&format!(" --{part}"))
+            }
+            _ => lines.push(format!("{indent}    --{part}")),
+        }
+    }
+    lines.join(" \\\n") + "\n"
 }
 
 /// A problem: code and what, where, why, what to do.
@@ -140,15 +112,6 @@ fn grouped(problems: &[ProblemView], problem: fn(&ProblemView) -> String) -> Str
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn numbers_and_times() {
-        let shown: Vec<String> = [0, 999, 1204, -88_412_003].into_iter().map(|n: i64| thousands(n)).collect();
-        assert_eq!(shown, ["0", "999", "1,204", "-88,412,003"]);
-        let spans = [-5, 412, 7_190, 423_000, 7_500_000, 273_600_000].map(span);
-        assert_eq!(spans, ["0 ms", "412 ms", "7.1 s", "7 min 3 s", "2 h 5 min", "3 d 4 h"]);
-        assert_eq!(time_of_day(1_763_719_331_123), "10:02:11");
-    }
 
     #[test]
     fn long_text_is_wrapped_under_its_label() {

@@ -67,14 +67,14 @@ impl Target {
 
     fn is_reached(&self, status: &MigrationStatus) -> bool {
         let mut live = status.brokers.values().filter(|broker| broker.is_alive);
-        status.state == self.arrived
+        status.state_without_hold() == self.arrived
             && (!self.awaits_controller || status.rollback_pending.is_empty())
             && self.follows_quorum.is_none_or(|follows| live.all(|broker| broker.follows_quorum() == follows))
             && self.missing_znodes(status).is_none()
     }
 
     fn missing_znodes(&self, status: &MigrationStatus) -> Option<String> {
-        if !self.awaits_znodes || status.state != self.arrived {
+        if !self.awaits_znodes || status.state_without_hold() != self.arrived {
             return None;
         }
         if status.brokers.is_empty() {
@@ -113,7 +113,7 @@ pub async fn follow(
         if target.is_reached(&status) {
             return Ok(0);
         }
-        let is_back = target.gone_back.as_ref() == Some(&status.state);
+        let is_back = target.gone_back.as_ref() == Some(&status.state_without_hold());
         looks_at_home = if is_back { looks_at_home + 1 } else { 0 };
         if is_back && (has_left || looks_at_home > LOOKS_MAX) {
             writeln!(out, "The operation was abandoned. The state is {} again.", status.state)?;
@@ -131,7 +131,7 @@ pub async fn follow(
             return Ok(BLOCKED);
         }
         if Instant::now() >= deadline {
-            if status.state == target.arrived {
+            if status.state_without_hold() == target.arrived {
                 writeln!(out, "Timed out after {timeout:?}: not all brokers have switched. See the line above.")?;
             } else {
                 writeln!(

@@ -117,13 +117,7 @@ impl ApacheMove {
 
     /// Waits until the status document is as `is_right` wants it.
     pub fn wait_for_status(&self, what: &str, is_right: impl Fn(&Value) -> bool) {
-        eventually(SOON, what, || {
-            let status = self.operator.status()?;
-            let mut document = status.document().clone();
-            document["timeline"].take();
-            if is_right(&document) { Ok(()) } else { Err(document.to_string()) }
-        })
-        .unwrap();
+        self.operator.wait_for_status(what, is_right);
     }
 
     pub fn active_controller(&mut self) -> &mut Kedge {

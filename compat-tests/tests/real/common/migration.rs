@@ -331,6 +331,19 @@ impl Move {
         status
     }
 
+    /// Waits until the status document is as `is_right` wants it.
+    pub fn wait_for_status(&self, what: &str, is_right: impl Fn(&Value) -> bool) -> Value {
+        eventually(SOON, what, || {
+            let mut document = self.status()?.0;
+            if is_right(&document) {
+                return Ok(document);
+            }
+            document["timeline"].take();
+            Err(document.to_string())
+        })
+        .unwrap()
+    }
+
     /// Waits until the state is one of `words`, and calls `each` with every status on the way.
     pub fn wait_for_state(&self, words: &[&str], deadline: Duration, mut each: impl FnMut(&Status)) -> Status {
         let what = format!("state {}", words.join(" or "));

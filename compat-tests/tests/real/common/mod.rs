@@ -108,13 +108,14 @@ impl Kedge {
         address.unwrap_or_else(|| panic!("{} has no listener {listener}", self.config.name())).1.to_owned()
     }
 
+    /// `host:port` of its HTTP endpoints.
+    pub fn admin_address(&self) -> &str {
+        self.config.properties().get(ADMIN_KEY).unwrap_or_default()
+    }
+
     /// Its `/metrics`.
     pub fn metrics(&self) -> String {
-        let mut socket = TcpStream::connect(self.config.properties().get(ADMIN_KEY).unwrap_or_default()).unwrap();
-        socket.write_all(b"GET /metrics HTTP/1.1\r\nHost: kedge\r\nConnection: close\r\n\r\n").unwrap();
-        let mut page = String::new();
-        socket.read_to_string(&mut page).unwrap();
-        page
+        http_get(self.admin_address(), "/metrics").unwrap()
     }
 
     /// The value of a series (name and labels) of its `/metrics`.
@@ -158,6 +159,16 @@ impl Kedge {
         let status = self.process.terminate_and_wait(SOON).unwrap();
         assert!(status.success(), "{} ended with {status}", self.config.name());
     }
+}
+
+/// The whole response, with its headers.
+pub fn http_get(address: &str, path: &str) -> std::io::Result<String> {
+    let mut socket = TcpStream::connect(address)?;
+    socket.set_read_timeout(Some(SOON))?;
+    socket.write_all(format!("GET {path} HTTP/1.0\r\nHost: kedge\r\nConnection: close\r\n\r\n").as_bytes())?;
+    let mut response = String::new();
+    socket.read_to_string(&mut response)?;
+    Ok(response)
 }
 
 /// Three nodes, each broker and controller, replication factor 3 for internal topics.

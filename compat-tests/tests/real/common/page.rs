@@ -18,7 +18,7 @@ const COMMAND_SECONDS: &str = "180";
 /// A page and the place where it is followed.
 pub struct Page {
     site: TestSite,
-    file: &'static str,
+    file: PathBuf,
     pub blocks: Vec<Block>,
     /// What the page names, and what it is here. Earlier ones are replaced first.
     pub names: Vec<(String, String)>,
@@ -26,9 +26,13 @@ pub struct Page {
 
 impl Page {
     /// Reads a file of `docs/`.
-    pub fn read(site: &TestSite, file: &'static str) -> Page {
-        let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("../docs").join(file);
-        let blocks = page::blocks(&std::fs::read_to_string(path).unwrap());
+    pub fn read(site: &TestSite, file: &str) -> Page {
+        Page::at(site, Path::new(env!("CARGO_MANIFEST_DIR")).join("../docs").join(file))
+    }
+
+    /// Reads any page with such marks.
+    pub fn at(site: &TestSite, file: PathBuf) -> Page {
+        let blocks = page::blocks(&std::fs::read_to_string(&file).unwrap());
         Page { site: site.clone(), file, blocks, names: Vec::new() }
     }
 
@@ -50,7 +54,7 @@ impl Page {
     pub fn phase(&self, phase: &str) -> Vec<Block> {
         let commands: Vec<Block> =
             self.blocks.iter().filter(|block| block.attribute("run") == Some(phase)).cloned().collect();
-        assert!(!commands.is_empty(), "{} has no phase {phase}", self.file);
+        assert!(!commands.is_empty(), "{} has no phase {phase}", self.file.display());
         commands
     }
 
@@ -65,17 +69,17 @@ impl Page {
     fn try_block(&self, block: &Block) -> Result<(), String> {
         let output = self.shell(&block.text);
         let stdout = String::from_utf8_lossy(&output.stdout);
-        let wanted: i32 = block.attribute("exit").map_or(0, |code| code.parse().expect("a code"));
+        let wanted = block.attribute("exit").unwrap_or("0");
         let expected = block.expected.as_ref().map(|expected| self.real(expected));
-        let is_right = output.status.code() == Some(wanted)
+        let is_right = wanted.split(',').any(|code| output.status.code() == Some(code.parse().expect("a code")))
             && expected.as_ref().is_none_or(|expected| page::is_expected(expected, &stdout));
         if is_right {
             return Ok(());
         }
         Err(format!(
-            "docs/{} line {}, exit code {wanted} wanted:\n{}--- {}, standard output\n{stdout}--- standard error\n{}--- \
+            "{} line {}, exit code {wanted} wanted:\n{}--- {}, standard output\n{stdout}--- standard error\n{}--- \
              expected\n{}",
-            self.file,
+            self.file.display(),
             block.line,
             block.text,
             output.status,

@@ -60,7 +60,7 @@ pub fn end_on_apache_kafka(recorder: &mut Recorder, handover: &mut Handover, say
 
 /// Writes the report as `NAME.json` and `NAME.html`, and prints it. The exit code says whether it is good.
 pub fn show(recorded: &Recorded, name: &str, site: &TestSite, say: &impl Fn(&str)) -> ExitCode {
-    let (json_file, html_file) = report_files(name);
+    let [json_file, html_file] = ["json", "html"].map(|extension| report_name(name).with_extension(extension));
     std::fs::write(&json_file, recorded.report.to_json()).unwrap();
     std::fs::write(&html_file, to_html(&recorded.report, recorded.load.latencies())).unwrap();
     print(&recorded.report, say);
@@ -72,17 +72,16 @@ pub fn show(recorded: &Recorded, name: &str, site: &TestSite, say: &impl Fn(&str
     ExitCode::FAILURE
 }
 
-/// `target/NAME.json` and `.html`, or where `KEDGE_REPORT` (without an ending) says.
-fn report_files(name: &str) -> (PathBuf, PathBuf) {
-    let stem = std::env::var_os("KEDGE_REPORT").map_or_else(
+/// The report's path without an extension: `target/NAME`, or what `KEDGE_REPORT` says.
+pub fn report_name(name: &str) -> PathBuf {
+    std::env::var_os("KEDGE_REPORT").map_or_else(
         || {
             let target = std::env::current_exe().ok();
             let target = target.as_deref().and_then(Path::parent).and_then(Path::parent).and_then(Path::parent);
             target.unwrap_or(Path::new(".")).join(name)
         },
-        PathBuf::from,
-    );
-    (stem.with_extension("json"), stem.with_extension("html"))
+        |path| std::path::absolute(path).unwrap(),
+    )
 }
 
 fn print(report: &Report, say: &impl Fn(&str)) {

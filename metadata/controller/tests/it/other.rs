@@ -128,6 +128,8 @@ fn only_a_finalized_migration_gets_its_state_back_from_the_sidecar() {
             has_copied: true,
             highest_zk_controller_epoch: None,
             undo: None,
+            monitoring: Default::default(),
+            history: None,
         });
         cluster.quietly(|context, _| activate(context, LogState::default()));
         assert_eq!(cluster.image.features.zk_migration_state, expected);

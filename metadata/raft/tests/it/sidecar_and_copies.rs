@@ -23,6 +23,8 @@ fn facts(generation: u32, phase: MigrationPhase) -> Record {
         has_copied: false,
         highest_zk_controller_epoch: None,
         undo: None,
+        monitoring: Default::default(),
+        history: None,
     })
     .into()
 }

@@ -25,6 +25,8 @@ fn with_foreign_writes() -> MigrationFacts {
         has_copied: false,
         highest_zk_controller_epoch: None,
         undo: None,
+        monitoring: Default::default(),
+        history: None,
     }
 }
 
@@ -54,6 +56,8 @@ fn sidecar_records_keep_their_shape() {
         has_copied: true,
         highest_zk_controller_epoch: None,
         undo: None,
+        monitoring: Default::default(),
+        history: None,
     }));
     records.push(SidecarRecord::Migration(with_foreign_writes()));
     let mut text = String::new();

@@ -107,7 +107,7 @@ async fn an_undo_leaves_the_metadata_of_others_untouched() {
         let before = znodes();
         for execute in [false, true] {
             let request = NodeRequest::Order { cluster_id: CLUSTER.to_owned(), execute, order: undo() };
-            let reply = world.leader().answer(request).await.unwrap();
+            let reply = world.leader().answer(request, Default::default()).await.unwrap();
             let (NodeReply::Preview { problems, .. } | NodeReply::Refused { problems }) = reply else {
                 panic!("{reply:?}")
             };
@@ -435,20 +435,20 @@ async fn orders_are_previewed_and_checked() {
     let ask =
         |cluster_id: &str, execute, order| NodeRequest::Order { cluster_id: cluster_id.to_owned(), execute, order };
     let start = Order::Start { without_brokers: [].into() };
-    let reply = world.leader().answer(ask("another", true, start.clone())).await.unwrap();
+    let reply = world.leader().answer(ask("another", true, start.clone()), Default::default()).await.unwrap();
     assert!(matches!(reply, NodeReply::Refused { .. }), "{reply:?}");
-    let reply = world.leader().answer(ask(CLUSTER, false, start.clone())).await.unwrap();
+    let reply = world.leader().answer(ask(CLUSTER, false, start.clone()), Default::default()).await.unwrap();
     let NodeReply::Preview { steps, problems } = reply else { panic!("{reply:?}") };
     assert!(steps.len() > 3 && problems.is_empty(), "{problems:?}");
-    let reply = world.leader().answer(ask(CLUSTER, false, Order::Finalize)).await.unwrap();
+    let reply = world.leader().answer(ask(CLUSTER, false, Order::Finalize), Default::default()).await.unwrap();
     let NodeReply::Preview { problems, .. } = reply else { panic!("{reply:?}") };
     assert_eq!(problems.len(), 1, "{problems:?}");
     assert_eq!(world.leader().status().state, Word::Prepared, "nothing was done");
     let (_, other) = &world.controllers[&CONTROLLERS[1]];
-    let reply = other.answer(ask(CLUSTER, true, start)).await.unwrap();
+    let reply = other.answer(ask(CLUSTER, true, start), Default::default()).await.unwrap();
     assert_eq!(reply, NodeReply::NotActive { leader: Some((100, "c100:9093".to_owned())) });
     // Nothing was copied yet: that is no difference.
-    let reply = world.leader().answer(NodeRequest::Verify).await.unwrap();
+    let reply = world.leader().answer(NodeRequest::Verify, Default::default()).await.unwrap();
     let NodeReply::Refused { problems } = reply else { panic!("{reply:?}") };
     assert_eq!(problems[0].code, "KM610");
     assert!(matches!(world.order(Order::Hold { reason: "lunch".to_owned() }).await, NodeReply::Done { .. }));
@@ -458,14 +458,14 @@ async fn orders_are_previewed_and_checked() {
     assert_eq!(world.leader().status().state, Word::Holding("lunch".to_owned()));
     assert!(matches!(world.order(Order::Resume).await, NodeReply::Done { .. }));
     world.until("dual").await;
-    let reply = world.leader().answer(NodeRequest::Verify).await.unwrap();
+    let reply = world.leader().answer(NodeRequest::Verify, Default::default()).await.unwrap();
     assert!(matches!(reply, NodeReply::Verified { .. }), "{reply:?}");
 }
 
 async fn problems_of_start(world: &World) -> Vec<ProblemView> {
     let order = Order::Start { without_brokers: [].into() };
     let request = NodeRequest::Order { cluster_id: CLUSTER.to_owned(), execute: false, order };
-    let reply = world.leader().answer(request).await.unwrap();
+    let reply = world.leader().answer(request, Default::default()).await.unwrap();
     let NodeReply::Preview { problems, .. } = reply else { panic!("{reply:?}") };
     problems
 }
@@ -498,7 +498,7 @@ async fn an_unanswered_listing_of_brokers_blocks_the_start() {
 }
 
 async fn verdict(world: &World) -> Verdict {
-    let reply = world.leader().answer(NodeRequest::Verify).await.unwrap();
+    let reply = world.leader().answer(NodeRequest::Verify, Default::default()).await.unwrap();
     let NodeReply::Verified { proof } = reply else { panic!("{reply:?}") };
     proof.verdict
 }

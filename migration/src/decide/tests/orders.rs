@@ -153,6 +153,45 @@ fn a_finalization_that_was_not_committed_yet_was_not_begun() {
 }
 
 #[test]
+fn a_hold_that_is_committed_during_a_finalization_prevents_it() {
+    for (steps, is_hold_slow) in (0..).flat_map(|steps| [(steps, false), (steps, true)]) {
+        let mut world = dual();
+        world.order(Order::Finalize);
+        (0..steps).for_each(|_| world.work());
+        if world.driver.state() == DriverState::Finalizing {
+            assert!(steps > 1);
+            return;
+        }
+        world.order(Order::Hold { reason: "offline partitions: 1".to_owned() });
+        let hold = world.works.pop_back().expect("the hold is being committed");
+        while is_hold_slow && !world.works.is_empty() {
+            world.work();
+        }
+        world.works.push_front(hold);
+        world.run();
+        assert!(world.answers[0] == "done" && world.answers[1].contains("KM607"), "{:?}", world.answers);
+        assert_eq!(world.driver.state(), DriverState::Dual);
+        world.assert_agreed();
+    }
+}
+
+#[test]
+fn the_successor_can_be_replaced_while_a_hold_is_being_committed() {
+    let mut world = dual();
+    world.order(rollback());
+    while world.driver.state() != DriverState::HandingOver {
+        world.work();
+    }
+    let successor = world.driver.facts().successor.expect("it is chosen");
+    let mut fleet = world.driver.fleet.clone();
+    fleet.brokers.remove(&successor);
+    world.tell(Event::Fleet(fleet));
+    world.order(Order::Hold { reason: "lost canary records: 1".to_owned() });
+    world.run();
+    assert_eq!(world.driver.state(), DriverState::Prepared);
+}
+
+#[test]
 fn a_start_given_again_is_started_already_and_other_brokers_may_be_left_out() {
     let mut world = World::new();
     world.elect();

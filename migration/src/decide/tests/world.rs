@@ -159,7 +159,7 @@ impl World {
             Event::Order { order, .. } => Some(format!("{order:?}")),
             Event::Elected { kraft_epoch, .. } => Some(format!("Elected({})", kraft_epoch.0)),
             Event::Deposed => Some("Deposed".to_owned()),
-            Event::Fleet(_) => None,
+            Event::Fleet(_) | Event::SaveHistory => None,
             Event::Tick => Some("Tick".to_owned()),
         };
         let actions = self.driver.handle(event, self.now);

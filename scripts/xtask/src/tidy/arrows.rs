@@ -26,6 +26,8 @@ const TREE_READER: &str = "kedge-tree-reader";
 const MIGRATION: &str = "kedge-migration";
 const INSPECT: &str = "kedge-inspect";
 const OFFLINE: &str = "kedge-offline";
+const REHEARSAL: &str = "kedge-rehearsal";
+const REPORT: &str = "kedge-report";
 const REPLICA: &str = "kedge-replica";
 const COORDINATOR: &str = "kedge-coordinator";
 const SHELL: &str = "kedge-controller-shell";
@@ -51,6 +53,7 @@ const SERVER_ARROWS: &[&str] = &[
     TREE_READER,
     MIGRATION,
     INSPECT,
+    REPORT,
     REPLICA,
     COORDINATOR,
     SHELL,
@@ -83,6 +86,8 @@ const ARROWS: &[(&str, &[&str])] = &[
             MIGRATION,
             INSPECT,
             OFFLINE,
+            REHEARSAL,
+            REPORT,
             TREE_READER,
             ZOOKEEPER,
             SCHEMA,
@@ -99,6 +104,8 @@ const ARROWS: &[(&str, &[&str])] = &[
     (MIGRATION, &[BALANCE, STORE, STATE]),
     (INSPECT, &[CONFIG, SECURITY, NET, PROTOCOL, STATE, STORE, MIGRATION, ZOOKEEPER, TREE_READER]),
     (OFFLINE, &[CONFIG, SECURITY, LOG, STATE, STORE, CONTROLLER, MIGRATION, INSPECT, ZOOKEEPER, TREE_READER, RAFT]),
+    (REHEARSAL, &[SECURITY, NET, STATE, STORE, CONTROLLER, SHELL, MIGRATION, INSPECT, ZOOKEEPER, TREE_READER, RAFT]),
+    (REPORT, &[STATE, MIGRATION]),
     (SIMULATOR, SERVER_ARROWS),
     (SERVER, SERVER_ARROWS),
     (

@@ -73,6 +73,7 @@ use super::{
     controller::CurrentController,
     crash_detectors,
     current_ensemble::{CurrentEnsemble, MissingChroot},
+    dashboard::KnownControllers,
     node_keys, serve,
 };
 use crate::{
@@ -132,11 +133,18 @@ pub(super) struct ZooKeeperParts {
     /// This broker as the tree's controller, ruling or not.
     pub(super) controller: ControllerHandle,
     added_controller: Arc<AddedController>,
+    arming: Arc<Arming>,
     sessions: Arc<Sessions>,
     tasks: Vec<JoinHandle<()>>,
 }
 
 impl ZooKeeperParts {
+    /// The voters of the broker's migration settings, which can arrive while it runs.
+    pub(super) fn known_controllers(&self) -> KnownControllers {
+        let arming = self.arming.clone();
+        Arc::new(move || (boot::voters(&arming.config, &arming.files).into_values().collect(), arming.connector()))
+    }
+
     /// Ends the sessions: the ephemeral goes now and not a session timeout later. The broker's voter stops last.
     pub(super) async fn stop(self) {
         self.tasks.iter().for_each(JoinHandle::abort);
@@ -584,7 +592,8 @@ pub(super) async fn start(
     let controller = embedded.controller.clone();
     let added_controller = found.added_controller;
     let current_controller = added_controller.subscribe();
-    let zookeeper = Some(ZooKeeperParts { controller, added_controller, sessions: found.sessions, tasks });
+    let zookeeper =
+        Some(ZooKeeperParts { controller, added_controller, arming: found.arming, sessions: found.sessions, tasks });
     let connector = common.security.to_brokers.clone();
     let broker = RunningBroker { services, lifecycle, connector, listeners, stop, heartbeats, publisher, zookeeper };
     Ok((broker, current_controller))

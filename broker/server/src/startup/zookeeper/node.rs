@@ -71,7 +71,7 @@ impl NodeServices {
     /// Adds the private API to a listener's table.
     pub(super) fn serve(self: &Arc<Self>, table: &mut ApiTable, listener_name: &str) {
         let (node, listener_name) = (self.clone(), listener_name.to_owned());
-        serve_node_api(table, move |request| {
+        serve_node_api(table, move |request, _| {
             let (node, listener_name) = (node.clone(), listener_name.clone());
             async move { node.answer(request, &listener_name).await }
         });

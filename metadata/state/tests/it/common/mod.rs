@@ -220,6 +220,8 @@ pub(crate) fn random_facts(rng: &mut Rng) -> MigrationFacts {
         has_copied: rng.chance(2),
         highest_zk_controller_epoch: None,
         undo: None,
+        monitoring: Default::default(),
+        history: None,
     }
 }
 

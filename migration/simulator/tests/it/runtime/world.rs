@@ -433,7 +433,7 @@ impl World {
 
     pub(super) async fn order(&self, order: Order) -> NodeReply {
         let request = NodeRequest::Order { cluster_id: CLUSTER.to_owned(), execute: true, order };
-        self.leader().answer(request).await.unwrap()
+        self.leader().answer(request, Default::default()).await.unwrap()
     }
 
     /// Waits until the active controller shows this state, and rests in it.

@@ -1,0 +1,187 @@
+//! Where the nodes of a plan run, and where their files are. Pure.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use kedge_config::{address, host_and_port};
+use kedge_metadata_state::BrokerId;
+
+use super::{
+    cluster::{Broker, Cluster, Endpoint},
+    routes::Route,
+};
+
+/// Stands for the broker ID in [`Paths::broker_file`].
+pub(super) const ID: &str = "{id}";
+pub(super) const CONTROLLER_LISTENER: &str = "CONTROLLER";
+const FIRST_CONTROLLER_PORT: u16 = 9093;
+
+/// Absolute paths.
+#[derive(Clone, Debug)]
+pub(super) struct Paths {
+    pub plan: String,
+    pub broker_file: String,
+    pub controller_dir: String,
+    pub from: Option<String>,
+    pub command_config: Option<String>,
+}
+
+#[derive(Debug, thiserror::Error)]
+pub(super) enum LayoutError {
+    #[error(
+        "the route {0} needs separate controllers; pass --voters, such as 3001@ctl1:9093,3002@ctl2:9093,3003@ctl3:9093"
+    )]
+    NoVoters(String),
+    #[error("--voters: {0} is the ID of a broker; separate controllers need their own IDs")]
+    IdOfBroker(BrokerId),
+    #[error(
+        "--voters: on the route combined, voter {0} must be a running broker, with the host of its inter-broker listener"
+    )]
+    NotOnBroker(BrokerId),
+    #[error("broker {0} has not registered its inter-broker listener")]
+    NoInterBrokerListener(BrokerId),
+    #[error(
+        "a listener of broker {0} is named CONTROLLER, which a plan uses for the quorum; follow docs/runbook.md instead"
+    )]
+    ListenerNameTaken(BrokerId),
+    #[error("--voters: the address {0} is already in use by a broker or another voter")]
+    AddressInUse(String),
+    #[error(
+        "several brokers run on {0}, so their files differ; pass --broker-file with {ID} in place of the broker ID"
+    )]
+    SharedFile(String),
+    #[error("{0:?} cannot be written into a runbook")]
+    UnsafeText(String),
+}
+
+#[derive(Debug)]
+pub(super) struct Layout<'a> {
+    pub cluster: &'a Cluster,
+    pub route: Route,
+    pub voters: BTreeMap<BrokerId, String>,
+    pub inter_broker: BTreeMap<BrokerId, &'a Endpoint>,
+    pub paths: Paths,
+}
+
+/// Whether a broker must restart before a live migration can start.
+pub(super) fn restarts_first(broker: &Broker, route: Route) -> bool {
+    broker.apache_release.is_some() || needs_more_settings(broker, route)
+}
+
+/// A running Kedge broker is sent the voters, but not the credentials for a secured controller listener.
+pub(super) fn needs_more_settings(broker: &Broker, route: Route) -> bool {
+    let is_secured = broker.inter_broker_endpoint().is_some_and(|it| it.security_protocol != "PLAINTEXT");
+    let stays_apache = route == Route::ApacheBrokers && broker.apache_release.is_some();
+    stays_apache || (route.has_separate_controllers() && is_secured)
+}
+
+impl<'a> Layout<'a> {
+    pub(super) fn new(
+        cluster: &'a Cluster,
+        route: Route,
+        voters: Option<BTreeMap<BrokerId, String>>,
+        paths: Paths,
+    ) -> Result<Layout<'a>, LayoutError> {
+        let mut inter_broker = BTreeMap::new();
+        for (id, broker) in &cluster.brokers {
+            inter_broker.insert(*id, broker.inter_broker_endpoint().ok_or(LayoutError::NoInterBrokerListener(*id))?);
+            if broker.endpoints.iter().any(|endpoint| endpoint.listener_name == CONTROLLER_LISTENER) {
+                return Err(LayoutError::ListenerNameTaken(*id));
+            }
+        }
+        let voters = match voters.filter(|voters| !voters.is_empty()) {
+            Some(voters) => voters,
+            None if route.has_separate_controllers() => return Err(LayoutError::NoVoters(route.name())),
+            None => voters_on_brokers(cluster, &inter_broker),
+        };
+        let mut hosts = BTreeSet::new();
+        if let Some(shared) =
+            inter_broker.values().find(|it| !hosts.insert(&it.host)).filter(|_| !paths.broker_file.contains(ID))
+        {
+            return Err(LayoutError::SharedFile(shared.host.clone()));
+        }
+        let endpoints = cluster.brokers.values().flat_map(|broker| &broker.endpoints);
+        let mut used: BTreeSet<String> = endpoints.map(|it| address(&it.host, it.port)).collect();
+        for (id, address) in &voters {
+            if !used.insert(address.clone()) {
+                return Err(LayoutError::AddressInUse(address.clone()));
+            }
+            let own_host = inter_broker.get(id).map(|endpoint| &endpoint.host);
+            if route.has_separate_controllers() && own_host.is_some() {
+                return Err(LayoutError::IdOfBroker(*id));
+            }
+            if route == Route::Combined && own_host != Some(&host_of(address)) {
+                return Err(LayoutError::NotOnBroker(*id));
+            }
+        }
+        // Most of these come from ZooKeeper, where anyone may have written them, and the operator will paste them into a shell.
+        let addresses = cluster.brokers.values().map(|broker| &broker.address).chain(voters.values());
+        let of_listeners = inter_broker.values().flat_map(|it| [&it.host, &it.listener_name, &it.security_protocol]);
+        let is_plain = |text: &String| text.chars().all(|c| c.is_ascii_alphanumeric() || "._-:%[],/".contains(c));
+        let of_cluster = [&cluster.id, &cluster.zookeeper].into_iter();
+        if let Some(text) = of_cluster.chain(addresses).chain(of_listeners).find(|text| !is_plain(text)) {
+            return Err(LayoutError::UnsafeText(text.clone()));
+        }
+        Ok(Layout { cluster, route, voters, inter_broker, paths })
+    }
+
+    /// As in `controller.quorum.voters`.
+    pub(super) fn voters_text(&self) -> String {
+        self.voters.iter().map(|(id, address)| format!("{id}@{address}")).collect::<Vec<_>>().join(",")
+    }
+
+    /// The voters that are not brokers.
+    pub(super) fn separate_controllers(&self) -> Vec<BrokerId> {
+        self.voters.keys().copied().filter(|id| !self.cluster.brokers.contains_key(id)).collect()
+    }
+
+    pub(super) fn host(&self, node_id: BrokerId) -> String {
+        self.inter_broker.get(&node_id).map_or_else(|| host_of(&self.voters[&node_id]), |it| it.host.clone())
+    }
+
+    pub(super) fn shares_its_host(&self, node_id: BrokerId) -> bool {
+        let host = self.host(node_id);
+        self.inter_broker.keys().chain(self.voters.keys()).any(|other| *other != node_id && self.host(*other) == host)
+    }
+
+    /// The broker whose file the controllers' files are derived from.
+    pub(super) fn first_broker(&self) -> BrokerId {
+        *self.cluster.brokers.keys().next().expect("a cluster has a broker")
+    }
+
+    pub(super) fn broker_file(&self, broker_id: BrokerId) -> String {
+        self.paths.broker_file.replace(ID, &broker_id.to_string())
+    }
+
+    /// A new file beside the broker's own, such as `server-kraft.properties`.
+    pub(super) fn sibling_file(&self, broker_id: BrokerId, step: &str) -> String {
+        let file = self.broker_file(broker_id);
+        format!("{}-{step}.properties", file.strip_suffix(".properties").unwrap_or(&file))
+    }
+
+    pub(super) fn controller_dir(&self, node_id: BrokerId) -> String {
+        format!("{}/controller-{node_id}", self.paths.controller_dir.trim_end_matches('/'))
+    }
+}
+
+fn host_of(address: &str) -> String {
+    host_and_port(address).map(|(host, _)| host).unwrap_or_default()
+}
+
+/// Three brokers in different racks if possible, or one if there are fewer than three. Each gets a port that no broker on its host uses.
+fn voters_on_brokers(cluster: &Cluster, inter_broker: &BTreeMap<BrokerId, &Endpoint>) -> BTreeMap<BrokerId, String> {
+    let mut racks = BTreeSet::new();
+    let mut ids: Vec<(bool, BrokerId)> =
+        cluster.brokers.iter().map(|(id, broker)| (!racks.insert(broker.settings.get("broker.rack")), *id)).collect();
+    ids.sort_unstable();
+    ids.truncate(if ids.len() < 3 { 1 } else { 3 });
+    let mut taken: BTreeSet<(&str, u16)> = BTreeSet::new();
+    for (id, broker) in &cluster.brokers {
+        taken.extend(broker.endpoints.iter().map(|endpoint| (inter_broker[id].host.as_str(), endpoint.port)));
+    }
+    let voter = |(_, id): (bool, BrokerId)| {
+        let host = inter_broker[&id].host.as_str();
+        let port = (FIRST_CONTROLLER_PORT..).find(|port| taken.insert((host, *port))).expect("a port is free");
+        (id, address(host, port))
+    };
+    ids.into_iter().map(voter).collect()
+}

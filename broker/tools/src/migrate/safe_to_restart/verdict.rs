@@ -1,0 +1,214 @@
+//! Decides whether a node can be restarted. Pure.
+
+use std::collections::BTreeSet;
+
+use kedge_metadata_state::BrokerId;
+use kedge_report::format::thousands;
+use serde::Serialize;
+
+/// What the cluster said.
+#[derive(Clone, Debug)]
+pub(crate) struct Facts {
+    pub node_id: BrokerId,
+    /// None if the node is not a broker.
+    pub broker: Option<Broker>,
+    pub quorum: Quorum,
+}
+
+#[derive(Clone, Debug)]
+pub(crate) struct Broker {
+    /// At least one broker lists it as alive.
+    pub is_alive: bool,
+    /// Those of which it is a replica.
+    pub partitions: Vec<Partition>,
+    /// The other replicas' brokers that are listed as alive but did not answer, each with the error.
+    pub silent: Vec<String>,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+pub(crate) struct Partition {
+    pub topic: String,
+    pub partition: i32,
+    pub replicas: Vec<BrokerId>,
+    /// The replicas that answer, have all committed records, and are in the ISR according to all that answer.
+    pub in_sync: Vec<BrokerId>,
+    /// The highest value that any of them uses.
+    pub min_insync_replicas: usize,
+}
+
+#[derive(Clone, Debug)]
+pub(crate) enum Quorum {
+    /// The brokers are in ZooKeeper mode, and know of none.
+    None,
+    /// No leader answers, for this reason.
+    Leaderless(String),
+    /// It has a leader, and the node is not a voter.
+    OfOtherNodes,
+    /// The node is a voter.
+    Voters { all: BTreeSet<BrokerId>, caught_up: BTreeSet<BrokerId> },
+}
+
+/// The result, as `--json` prints it.
+#[derive(Clone, Debug, Default, Serialize)]
+pub(crate) struct Verdict {
+    schema_version: u32,
+    pub node_id: BrokerId,
+    pub is_safe: bool,
+    /// A partition or the quorum is too small for any restart to be safe.
+    pub needs_accept_downtime: bool,
+    /// Why it is safe, or why not.
+    pub reasons: Vec<String>,
+    pub unsafe_partitions: Vec<Partition>,
+}
+
+/// The members of a partition or of the quorum.
+struct Group {
+    size: usize,
+    /// How many it needs in order to accept writes.
+    minimum: usize,
+    /// How many besides the node are in sync.
+    remaining: usize,
+}
+
+impl Group {
+    fn is_too_small(&self) -> bool {
+        self.size <= self.minimum
+    }
+
+    fn allows_restart(&self, accept_downtime: bool) -> bool {
+        self.remaining >= self.minimum || (accept_downtime && self.is_too_small() && self.remaining + 1 == self.size)
+    }
+}
+
+impl Facts {
+    /// None if the cluster does not know the node.
+    pub(crate) fn verdict(&self, accept_downtime: bool) -> Option<Verdict> {
+        if self.broker.is_none() && matches!(self.quorum, Quorum::None | Quorum::OfOtherNodes) {
+            return None;
+        }
+        let mut verdict = Verdict { schema_version: 1, node_id: self.node_id, is_safe: true, ..Verdict::default() };
+        if let Some(broker) = &self.broker {
+            self.check_partitions(broker, accept_downtime, &mut verdict);
+        }
+        self.check_quorum(accept_downtime, &mut verdict);
+        Some(verdict)
+    }
+
+    fn check_partitions(&self, broker: &Broker, accept_downtime: bool, verdict: &mut Verdict) {
+        if !broker.is_alive {
+            verdict.reasons.push("The broker is not running, so no partition depends on it.".to_owned());
+            return;
+        }
+        let mut unavailable = 0;
+        for partition in &broker.partitions {
+            let group = Group {
+                size: partition.replicas.len(),
+                minimum: partition.min_insync_replicas.max(1),
+                remaining: partition.in_sync.iter().filter(|id| **id != self.node_id).count(),
+            };
+            unavailable += usize::from(group.is_too_small());
+            if !group.allows_restart(accept_downtime) {
+                verdict.needs_accept_downtime |= group.is_too_small() && !accept_downtime;
+                verdict.unsafe_partitions.push(partition.clone());
+            }
+        }
+        let total = thousands(broker.partitions.len());
+        let below = "fewer in-sync replicas than min.insync.replicas";
+        verdict.reasons.push(match (verdict.unsafe_partitions.len(), unavailable) {
+            (0, 0) => format!("None of its {total} partitions would have {below}."),
+            (0, count) => format!("The downtime of {} of its {total} partitions was accepted.", thousands(count)),
+            (count, _) => format!("{} of its {total} partitions would have {below}.", thousands(count)),
+        });
+        verdict.reasons.extend(broker.silent.iter().cloned());
+        verdict.is_safe &= verdict.unsafe_partitions.is_empty();
+    }
+
+    fn check_quorum(&self, accept_downtime: bool, verdict: &mut Verdict) {
+        match &self.quorum {
+            Quorum::None | Quorum::OfOtherNodes => {}
+            // Nothing would elect new leaders for a broker's partitions either.
+            Quorum::Leaderless(why) => {
+                verdict.is_safe = false;
+                verdict.reasons.push(format!("The quorum has no leader that answers: {why}"));
+            }
+            Quorum::Voters { all, caught_up } => {
+                let remaining = caught_up.iter().filter(|id| **id != self.node_id).count();
+                let group = Group { size: all.len(), minimum: all.len() / 2 + 1, remaining };
+                verdict.is_safe &= group.allows_restart(accept_downtime);
+                verdict.needs_accept_downtime |= group.is_too_small() && !accept_downtime;
+                let accepted = if group.is_too_small() && accept_downtime { " Its downtime was accepted." } else { "" };
+                verdict.reasons.push(format!(
+                    "{remaining} of {} voters would stay in sync, and the quorum needs {}.{accepted}",
+                    group.size, group.minimum
+                ));
+            }
+        }
+    }
+}
+
+#[cfg(test)]
+pub(crate) mod tests {
+    use super::*;
+
+    pub(crate) fn broker_1(replicas: &[BrokerId], in_sync: &[BrokerId], minimum: usize) -> Facts {
+        let partition = Partition {
+            topic: "t".to_owned(),
+            partition: 0,
+            replicas: replicas.to_vec(),
+            in_sync: in_sync.to_vec(),
+            min_insync_replicas: minimum,
+        };
+        let broker = Broker { is_alive: true, partitions: vec![partition], silent: Vec::new() };
+        Facts { node_id: 1, broker: Some(broker), quorum: Quorum::None }
+    }
+
+    /// Without and with --accept-downtime.
+    fn is_safe(facts: &Facts) -> [bool; 2] {
+        [false, true].map(|accept_downtime| facts.verdict(accept_downtime).unwrap().is_safe)
+    }
+
+    #[test]
+    fn the_other_in_sync_replicas_must_reach_the_minimum() {
+        assert_eq!(is_safe(&broker_1(&[1, 2, 3], &[1, 2, 3], 2)), [true, true]);
+        assert_eq!(is_safe(&broker_1(&[1, 2, 3], &[2, 3], 2)), [true, true]);
+        assert_eq!(is_safe(&broker_1(&[1, 2, 3], &[1, 2], 2)), [false, false]);
+        assert_eq!(is_safe(&broker_1(&[1, 2, 3], &[2], 2)), [false, false], "it is the replica that is catching up");
+        assert_eq!(is_safe(&broker_1(&[1, 2], &[1], 1)), [false, false]);
+    }
+
+    #[test]
+    fn downtime_is_accepted_only_where_it_cannot_be_avoided() {
+        assert_eq!(is_safe(&broker_1(&[1], &[1], 1)), [false, true]);
+        assert_eq!(is_safe(&broker_1(&[1, 2], &[1, 2], 2)), [false, true]);
+        assert_eq!(is_safe(&broker_1(&[1, 2], &[1], 2)), [false, false]);
+        assert!(broker_1(&[1], &[1], 1).verdict(false).unwrap().needs_accept_downtime);
+        assert!(!broker_1(&[1, 2, 3], &[1], 2).verdict(false).unwrap().needs_accept_downtime);
+    }
+
+    #[test]
+    fn a_broker_that_is_down_can_be_restarted_unless_the_quorum_has_no_leader() {
+        let mut facts = broker_1(&[1, 2, 3], &[2], 2);
+        facts.broker.as_mut().unwrap().is_alive = false;
+        assert_eq!(is_safe(&facts), [true, true]);
+        facts.quorum = Quorum::Leaderless(String::new());
+        assert_eq!(is_safe(&facts), [false, false]);
+    }
+
+    #[test]
+    fn the_other_voters_must_be_a_majority() {
+        let voter_1 = |all: &[BrokerId], caught_up: &[BrokerId]| {
+            let [all, caught_up] = [all, caught_up].map(|ids| ids.iter().copied().collect());
+            is_safe(&Facts { node_id: 1, broker: None, quorum: Quorum::Voters { all, caught_up } })
+        };
+        assert_eq!(voter_1(&[1, 2, 3], &[1, 2, 3]), [true, true]);
+        assert_eq!(voter_1(&[1, 2, 3], &[2, 3]), [true, true]);
+        assert_eq!(voter_1(&[1, 2, 3], &[1, 2]), [false, false]);
+        assert_eq!(voter_1(&[1, 2, 3, 4], &[1, 2, 3]), [false, false]);
+        assert_eq!(voter_1(&[1], &[1]), [false, true]);
+    }
+
+    #[test]
+    fn an_unknown_node_has_no_verdict() {
+        assert!(Facts { node_id: 9, broker: None, quorum: Quorum::OfOtherNodes }.verdict(true).is_none());
+    }
+}

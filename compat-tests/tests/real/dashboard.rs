@@ -1,0 +1,75 @@
+//! The dashboard at `/ui`, in a real browser. With `KEDGE_SCREENSHOTS=DIR`, the screenshots are kept there.
+
+mod browser;
+
+use std::path::PathBuf;
+
+use kedge_real_parts::{Properties, TestSite};
+
+use self::browser::Browser;
+use crate::common::{Kedge, cluster::Shape, http_get, migration::Move, topics::create_on_the_wire};
+
+const HOSTILE_REASON: &str = "<img src=x onerror=\"window.injected=1\"><script>window.injected=1</script> &amp; <b>";
+
+fn url(node: &Kedge) -> String {
+    format!("http://{}/ui", node.admin_address())
+}
+
+#[test]
+fn a_browser_follows_a_migration_forward_and_back() {
+    let site = TestSite::new("dashboard").unwrap();
+    let shape = Shape { n_zookeeper_servers: 1, n_controllers: 3, n_brokers: 3 };
+    let mut subject = Move::prepare_unarmed(&site, shape, &Properties::new());
+    create_on_the_wire(&subject.cluster.bootstrap(), "payroll", (6, 3), &[]).unwrap().unwrap();
+    let pictures = std::env::var_os("KEDGE_SCREENSHOTS").map_or_else(|| site.directory().to_owned(), PathBuf::from);
+    let mut browser = Browser::start(&site);
+
+    // The page is opened once, on a broker that knows no quorum yet.
+    let page = url(&subject.cluster.brokers[0]);
+    browser.open(&page);
+    browser.evaluate("window.isFirstLoad = true");
+    browser.wait_for_text("#state", "zk");
+    browser.wait_for_text("#notices", "kedge migrate plan");
+
+    subject.command("monitor", &["--canary", "on", "--guard-rails", "on"]).success().unwrap();
+    subject.forward();
+    browser.wait_for_text("#state", "dual");
+    browser.wait_for_text("#brokers", "Kedge\tKRaft");
+    browser.wait_for_text("#next", "kedge migrate verify");
+    browser.wait_for_text("#canary", "0 lost · 0 duplicated");
+    subject.wait_until_equal();
+    browser.wait_for_text("#mirror", "equal");
+    browser.wait_for_text("#next", "kedge migrate finalize");
+    assert_eq!(browser.text("#rollback .figure").unwrap(), "possible");
+
+    subject.command("hold", &[HOSTILE_REASON]).success().unwrap();
+    browser.wait_for_text("#hold", HOSTILE_REASON);
+    browser.wait_for_text("#timeline", HOSTILE_REASON);
+    assert_eq!(browser.evaluate("document.querySelectorAll('img, b').length + (window.injected ?? 0)"), 0);
+    browser.screenshot(390, &pictures.join("dashboard-phone.png"));
+
+    subject.command("rollback", &["--execute", "--cluster", &subject.cluster_id, "--wait"]).success().unwrap();
+    subject.command("resume", &[]).success().unwrap();
+    browser.wait_for_text("#state", "prepared");
+    browser.wait_for_text("#brokers", "Kedge\tZooKeeper");
+    browser.wait_for_text("#timeline", "rollback");
+    browser.screenshot(1200, &pictures.join("dashboard-desktop.png"));
+    assert_eq!(browser.text("#lost"), None);
+
+    for node in subject.cluster.controllers.iter().chain(&subject.cluster.brokers) {
+        let response = http_get(node.admin_address(), "/ui").unwrap();
+        assert!(!response.contains("payroll") && !response.contains("User:"), "{response}");
+    }
+
+    subject.cluster.brokers[0].kill();
+    browser.wait_for_text("#lost", "has not answered");
+    assert_eq!(browser.evaluate("window.isFirstLoad"), true);
+    let elsewhere: Vec<&str> =
+        browser.requested_urls().into_iter().filter(|url| *url != page && *url != "data:,").collect();
+    assert_eq!(elsewhere, [""; 0]);
+
+    browser.open(&url(&subject.cluster.controllers[0]));
+    browser.wait_for_text("#state", "prepared");
+    subject.cluster.controllers[1..].iter_mut().for_each(Kedge::kill);
+    browser.wait_for_text("#notices", "No active controller answers");
+}

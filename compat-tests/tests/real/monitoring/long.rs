@@ -1,0 +1,99 @@
+//! A real loss of records, the guard rails with a grace period, and the shipped queries in a real Prometheus.
+
+use kedge_real_parts::{KedgeProcess, ManagedProcess, Parts};
+use serde_json::json;
+
+use super::*;
+use crate::common::{http_get, topics::wait_for_partitions};
+
+const CANARY: &str = "__kedge_canary";
+
+fn monitored(site: &TestSite, shape: Shape, extra: &Properties, more: &[&str]) -> Move {
+    let subject = Move::prepare_unarmed(site, shape, extra);
+    subject.command("monitor", &[&["--canary", "on", "--guard-rails", "on"], more].concat()).success().unwrap();
+    subject.forward();
+    subject
+}
+
+fn wait_for_hold(subject: &Move, reason: &str) -> Value {
+    subject.wait_for_status(reason, |status| status["state"].as_str().unwrap().contains(reason))
+}
+
+#[test]
+fn the_canary_counts_what_an_unclean_election_loses() {
+    let site = TestSite::new("monitoring").unwrap();
+    let shape = Shape { n_controllers: 1, n_brokers: 2, ..THREE };
+    let mut subject = monitored(&site, shape, &Properties::new(), &[]);
+    subject.command("monitor", &["--guard-rails", "off"]).success().unwrap();
+    let [first, second] = [0, 1].map(|index| subject.cluster.brokers[index].bootstrap());
+    subject.cluster.brokers[1].stop();
+    wait_for_partitions(&first, CANARY, "only broker 1 in sync", SOON, |partition| partition.isr == [1]);
+    let acknowledged = |status: &Value| status["canary"]["totals"]["acknowledged"].as_u64().unwrap();
+    let before = acknowledged(subject.status().unwrap().document());
+    subject.wait_for_status("records on broker 1 alone", |status| acknowledged(status) > before + 40);
+    subject.cluster.brokers[0].kill();
+    subject.cluster.brokers[1].restart();
+    subject.wait_for_status("no leaders", |status| status["partitions"]["offline"] == 2);
+    let election =
+        format!("leader-election --bootstrap-server {second} --election-type unclean --all-topic-partitions");
+    KedgeProcess::run(&site, election.split(' '), SOON).unwrap().success().unwrap();
+
+    subject.wait_for_status("losses", |status| status["canary"]["totals"]["lost"].as_u64() > Some(30));
+    subject.command("monitor", &["--guard-rails", "on"]).success().unwrap();
+    wait_for_hold(&subject, "lost canary records");
+    assert!(subject.cluster.controllers[0].metric("kedge_canary_records_lost_total") > 30.0);
+    assert!(subject.cluster.controllers[0].metric("kedge_canary_longest_gap_seconds") > 1.0);
+}
+
+#[test]
+fn lasting_under_replication_and_a_zookeeper_outage_hold_the_migration() {
+    let site = TestSite::new("monitoring").unwrap();
+    let mut subject =
+        monitored(&site, Shape { n_controllers: 1, ..THREE }, &Properties::new(), &["--grace-period", "3"]);
+    subject.cluster.brokers[2].stop();
+    wait_for_hold(&subject, "under-replicated partitions for 3 s: 3");
+    subject.cluster.brokers[2].restart();
+    subject.wait_for_status("all in sync", |status| status["partitions"]["under_replicated"] == 0);
+    subject.command("resume", &[]).success().unwrap();
+    subject.wait_for_state(&["dual"], SOON, |_| ());
+    subject.stop_zookeeper();
+    let status = wait_for_hold(&subject, "mirror lag for 3 s");
+    assert_eq!(status["canary"]["totals"]["lost"], 0);
+}
+
+#[test]
+fn prometheus_evaluates_every_shipped_query_and_alerts_on_a_hold() {
+    let site = TestSite::new("monitoring").unwrap();
+    let subject = monitored(&site, THREE, &Properties::new(), &[]);
+    subject.wait_until_equal();
+    let nodes = subject.cluster.controllers.iter().chain(&subject.cluster.brokers);
+    let targets: Vec<&str> = nodes.map(|node| node.admin_address()).collect();
+    let config = json!({
+        "global": { "scrape_interval": "1s", "evaluation_interval": "1s" },
+        "rule_files": [shipped("prometheus-alerts.yaml")],
+        "scrape_configs": [{ "job_name": "kafka", "static_configs": [{ "targets": targets }] }],
+    });
+    fs::write(site.directory().join("prometheus.yml"), config.to_string()).unwrap();
+    let address = format!("127.0.0.1:{}", site.next_port());
+    let mut command = Command::new(Parts::locate().unwrap().cache().join("prometheus/usr/bin/prometheus"));
+    command.args(["--config.file=prometheus.yml", "--storage.tsdb.path=tsdb", "--web.listen-address", &address]);
+    command.current_dir(site.directory());
+    let _prometheus = ManagedProcess::spawn(&site, "prometheus", command).unwrap();
+    let series = |query: &str| -> Result<Vec<Value>, String> {
+        let encoded: String = query.replace("$job", "kafka").bytes().map(|byte| format!("%{byte:02x}")).collect();
+        let response = http_get(&address, &format!("/api/v1/query?query={encoded}")).map_err(|it| it.to_string())?;
+        let body: Option<Value> = response.split_once("\r\n\r\n").and_then(|(_, body)| serde_json::from_str(body).ok());
+        body.and_then(|body| body["data"]["result"].as_array().cloned()).ok_or(response)
+    };
+    for query in queries("grafana-dashboard.json") {
+        eventually(SOON, &query, || series(&query)?.pop().ok_or_else(|| "no series".to_owned())).unwrap();
+    }
+    for query in queries("prometheus-alerts.yaml") {
+        assert_eq!(series(&query).unwrap(), Vec::<Value>::new(), "{query}");
+    }
+    subject.command("hold", &["test"]).success().unwrap();
+    let firing =
+        eventually(SOON, "an alert", || series(r#"ALERTS{alertstate="firing"}"#).ok().filter(|it| !it.is_empty()))
+            .unwrap();
+    assert_eq!(firing.iter().map(|alert| &alert["metric"]["alertname"]).collect::<Vec<_>>(), ["KedgeMigrationOnHold"]);
+}

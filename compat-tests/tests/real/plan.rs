@@ -1,0 +1,201 @@
+//! Follows the runbook that `kedge migrate plan` writes for an Apache Kafka cluster, with no other knowledge of the route.
+//! The test plays only the service manager: it stops and starts the nodes, with the programs and files that the runbook names.
+
+#[cfg(feature = "long")]
+mod long;
+
+use std::{collections::BTreeMap, fs, path::Path};
+
+use kedge_compat_tests::page::Block;
+use kedge_real_parts::{
+    ClassPath, JavaTool, KafkaConfig, KafkaNode, KedgeProcess, ManagedProcess, TestSite, ToolOutput, ZooKeeperEnsemble,
+    ZooKeeperVersion,
+};
+use serde_json::Value;
+
+use crate::common::{
+    SOON,
+    cluster::{CHROOT, broker_properties, with_all},
+    load::Load,
+    page::Page,
+    topics::{create_on_the_wire, wait_for_full_isr},
+};
+
+enum Process {
+    Apache(Box<KafkaNode>),
+    Kedge(ManagedProcess),
+}
+
+/// An Apache Kafka cluster that Kedge has never touched.
+struct Stage {
+    site: TestSite,
+    zookeeper: ZooKeeperEnsemble,
+    configs: BTreeMap<i32, KafkaConfig>,
+    processes: BTreeMap<i32, Process>,
+}
+
+impl Stage {
+    fn start(
+        site: &TestSite,
+        version: ClassPath,
+        n_brokers: i32,
+        change: impl Fn(KafkaConfig) -> KafkaConfig,
+    ) -> Stage {
+        let is_old = matches!(version, ClassPath::Kafka0_11_0_3 | ClassPath::Kafka2_0_0);
+        let server = if is_old { ZooKeeperVersion::V3_4_14 } else { ZooKeeperVersion::V3_9_5 };
+        let zookeeper = ZooKeeperEnsemble::start(site, 1, server).unwrap();
+        // Nodes on one machine cannot share the admin port.
+        let properties = broker_properties(n_brokers as usize)
+            .with("zookeeper.session.timeout.ms", 18_000)
+            .with("broker.session.timeout.ms", 9_000)
+            .with("transaction.state.log.replication.factor", n_brokers)
+            .with("num.partitions", 2)
+            .with("kedge.admin.listen", "");
+        let mut stage = Stage { site: site.clone(), zookeeper, configs: BTreeMap::new(), processes: BTreeMap::new() };
+        for id in 1..=n_brokers {
+            let config = KafkaConfig::zookeeper_broker(site, id, &stage.connect()).unwrap();
+            let config =
+                change(with_all(config, &properties).without("controlled.shutdown.enable")).with_version(version);
+            let file = site.directory().join(format!("server {id}.properties"));
+            fs::copy(config.write().unwrap(), &file).unwrap();
+            stage.configs.insert(id, config);
+            stage.spawn(id, "apache", &file);
+        }
+        stage.wait_until_started();
+        create_on_the_wire(&stage.bootstrap(), "orders", (4, n_brokers as i16), &[]).unwrap().unwrap();
+        wait_for_full_isr(&stage.bootstrap(), "orders", SOON);
+        stage
+    }
+
+    fn connect(&self) -> String {
+        self.zookeeper.connect_string(CHROOT)
+    }
+
+    fn bootstrap(&self) -> String {
+        self.configs.values().map(KafkaConfig::bootstrap).collect::<Vec<_>>().join(",")
+    }
+
+    fn migrate(&self, verb: &str, more: &[&str]) -> ToolOutput {
+        let connect = self.connect();
+        KedgeProcess::run(&self.site, [&["migrate", verb, "--zookeeper", &connect], more].concat(), SOON).unwrap()
+    }
+
+    /// Writes the plan, and returns its JSON document and its runbook. The voters get free ports.
+    fn plan(&self, voter_ids: &[i32], more: &[&str]) -> (Value, Page) {
+        let voters: Vec<String> =
+            voter_ids.iter().map(|id| format!("{id}@127.0.0.1:{}", self.site.next_port())).collect();
+        let places =
+            ["--out", "the plan", "--broker-file", "server {id}.properties", "--controller-dir", "controllers"];
+        let output = self.migrate("plan", &[&places, more, &["--json", "--voters", &voters.join(",")]].concat());
+        assert!(matches!(output.exit_code(), Some(0 | 2)), "{output:?}");
+        (
+            serde_json::from_str(&output.stdout).unwrap(),
+            Page::at(&self.site, self.site.directory().join("the plan/runbook.md")),
+        )
+    }
+
+    fn follow(&mut self, runbook: &Page, phase: &str) {
+        for block in runbook.phase(phase) {
+            match (block.attribute("stop"), block.attribute("start")) {
+                (Some(id), _) => self.stop(id.parse().unwrap()),
+                (_, Some(program)) => {
+                    let id = block.attribute("node").unwrap().parse().unwrap();
+                    self.spawn(id, program, Path::new(&file_of(runbook, &block)));
+                }
+                _ if block.text.starts_with("kedge topics") => {
+                    self.wait_until_started();
+                    runbook.run(&block);
+                }
+                _ => runbook.run(&block),
+            }
+        }
+    }
+
+    fn spawn(&mut self, id: i32, program: &str, file: &Path) {
+        let apache = |config: KafkaConfig| Box::new(config.start_without_waiting().unwrap());
+        let config = self.configs.get(&id).cloned();
+        let process = match program {
+            "kedge" => {
+                let args = ["server", file.to_str().unwrap()];
+                Process::Kedge(
+                    KedgeProcess::start(&self.site, &format!("kedge-{id}"), args, self.site.directory()).unwrap(),
+                )
+            }
+            "apache" => Process::Apache(apache(config.unwrap().with_zookeeper_file(file))),
+            _ => {
+                let controller = || KafkaConfig::kraft_controllers(&self.site, &[id]).unwrap().remove(0);
+                Process::Apache(apache(
+                    config.unwrap_or_else(controller).with_version(ClassPath::Kafka4_4_0).with_kraft_file(file),
+                ))
+            }
+        };
+        assert!(self.processes.insert(id, process).is_none(), "node {id} was still running");
+    }
+
+    fn wait_until_started(&mut self) {
+        for process in self.processes.values_mut() {
+            match process {
+                Process::Apache(node) => node.wait_until_started().unwrap(),
+                Process::Kedge(process) => drop(process.wait_for_log_line(&["started"], SOON).unwrap()),
+            }
+        }
+    }
+
+    fn stop(&mut self, id: i32) {
+        match self.processes.remove(&id).unwrap() {
+            Process::Apache(mut node) => node.stop().unwrap(),
+            Process::Kedge(mut process) => assert!(process.terminate_and_wait(SOON).unwrap().success()),
+        }
+    }
+
+    /// Follows a live route under load, forward, back and forward to its end.
+    fn follow_under_load(&mut self, runbook: &Page) {
+        let mut load = Load::start(&self.site, &self.bootstrap(), "orders", 1, 50);
+        for phase in ["prepare", "migrate", "back", "migrate", "finish"] {
+            load.wait_for_more(20, SOON);
+            self.follow(runbook, phase);
+        }
+        self.zookeeper.stop_all().unwrap();
+        create_on_the_wire(&self.bootstrap(), "afterwards", (1, 1), &[]).unwrap().unwrap();
+        load.wait_for_more(20, SOON);
+        assert_eq!(load.stop_and_judge(SOON).faults, []);
+        let report: Value =
+            serde_json::from_slice(&fs::read(self.site.directory().join("the plan/report.json")).unwrap()).unwrap();
+        let canary = &report["canary"];
+        assert!(report["state"] == "final" && canary["read"].as_u64() > Some(0) && canary["lost"] == 0, "{report}");
+    }
+
+    /// Every znode with its zxids and versions, as ZooKeeper's own shell prints them.
+    fn zxids(&self) -> Vec<String> {
+        let shell = |input: String| {
+            let tool = JavaTool::zookeeper_shell(&self.site, &self.zookeeper.connect_string(""));
+            tool.input(input + "quit\n").run().unwrap().stdout
+        };
+        let paths = shell("ls -R /\n".to_owned());
+        let paths: Vec<&str> = paths.lines().filter(|line| line.starts_with('/')).collect();
+        let stats = shell(paths.iter().map(|path| format!("stat {path}\n")).collect());
+        let stats: Vec<&str> =
+            stats.lines().filter(|line| line.contains("Zxid = ") || line.contains("ersion = ")).collect();
+        assert!(paths.len() > 20 && stats.len() == paths.len() * 6, "{paths:?} {stats:?}");
+        paths.iter().zip(stats.chunks(6)).map(|(path, stat)| format!("{path} {stat:?}")).collect()
+    }
+}
+
+/// The properties file of a start command, as the shell expands it.
+fn file_of(runbook: &Page, block: &Block) -> String {
+    let (_, word) = block.text.split_once(" -daemon ").unwrap();
+    String::from_utf8(runbook.shell(&format!("printf %s {word}")).stdout).unwrap()
+}
+
+#[test]
+fn kafka_2_0_follows_the_recommended_route_after_a_rehearsal_that_changes_no_znode() {
+    let site = TestSite::new("plan").unwrap();
+    let mut stage = Stage::start(&site, ClassPath::Kafka2_0_0, 2, |config| config);
+    let before = stage.zxids();
+    let rehearsal: Value = serde_json::from_str(&stage.migrate("rehearse", &["--json"]).success().unwrap()).unwrap();
+    assert!(rehearsal["is_complete"] == true && rehearsal["objects"]["partitions"] == 4, "{rehearsal}");
+    let (plan, runbook) = stage.plan(&[1], &[]);
+    assert_eq!(stage.zxids(), before);
+    assert!(plan["route"] == "combined" && plan["brokers"]["2"] == "Apache Kafka 2.0", "{plan}");
+    stage.follow_under_load(&runbook);
+}

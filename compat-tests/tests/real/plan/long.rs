@@ -1,0 +1,130 @@
+//! The other routes, a secured cluster, and `safe-to-restart` on Apache Kafka brokers.
+
+use super::*;
+use crate::common::secured::{Credentials, Login, PLAIN};
+
+const CONTROLLERS: [i32; 3] = [3001, 3002, 3003];
+
+fn follow_apache_brokers(version: ClassPath) {
+    let site = TestSite::new("plan").unwrap();
+    let mut stage = Stage::start(&site, version, 2, |config| config);
+    let (plan, runbook) = stage.plan(&CONTROLLERS, &[]);
+    assert_eq!(plan["route"], "apache-brokers");
+    stage.follow_under_load(&runbook);
+}
+
+#[test]
+fn kafka_3_9_keeps_its_brokers() {
+    follow_apache_brokers(ClassPath::Kafka3_9_2);
+}
+
+#[test]
+fn kafka_3_7_keeps_its_brokers() {
+    follow_apache_brokers(ClassPath::Kafka3_7_1);
+}
+
+#[test]
+fn kafka_0_11_gets_kedge_brokers_and_separate_controllers() {
+    let site = TestSite::new("plan").unwrap();
+    let mut stage = Stage::start(&site, ClassPath::Kafka0_11_0_3, 3, |config| config);
+    assert_eq!(stage.migrate("plan", &["--route", "apache-brokers"]).exit_code(), Some(3));
+    let (plan, runbook) = stage.plan(&CONTROLLERS, &["--route", "kedge"]);
+    assert_eq!(plan["brokers"]["1"], "Apache Kafka 0.11");
+    let controller = fs::read_to_string(site.directory().join("the plan/controller-3001.properties")).unwrap();
+    assert!(controller.contains("\nnum.partitions=2\n"), "{controller}");
+    stage.follow_under_load(&runbook);
+}
+
+fn follow_offline(version: ClassPath, n_brokers: i32, voter_ids: &[i32], more: &[&str]) {
+    let site = TestSite::new("plan").unwrap();
+    let mut stage = Stage::start(&site, version, n_brokers, |config| config.with("broker.session.timeout.ms", 30_000));
+    let mut load = Load::start(&site, &stage.bootstrap(), "orders", 1, 100);
+    load.wait_for_more(200, SOON);
+    load.stop_producers(SOON);
+    load.stop_groups(SOON);
+    let (plan, runbook) = stage.plan(voter_ids, more);
+    assert_eq!(plan["route"], "offline");
+    for phase in ["prepare", "migrate", "back", "migrate", "finish"] {
+        stage.follow(&runbook, phase);
+    }
+    stage.zookeeper.stop_all().unwrap();
+    assert_eq!(load.judge_log(&stage.bootstrap(), SOON).faults, []);
+}
+
+#[test]
+fn a_single_broker_is_converted_offline() {
+    follow_offline(ClassPath::Kafka3_9_2, 1, &[1], &[]);
+}
+
+#[test]
+fn two_brokers_and_a_dedicated_controller_are_converted_offline() {
+    follow_offline(ClassPath::Kafka2_8_2, 2, &[3001], &["--route", "offline"]);
+}
+
+/// The first listener of each broker is for the test's own requests.
+fn follow_secured(version: ClassPath, route: &str) {
+    let site = TestSite::new("plan").unwrap();
+    let credentials = Credentials::new(&site);
+    let mut stage = Stage::start(&site, version, 2, |config| {
+        let node = "user_node=\"planted-hare\" username=\"node\" password=\"planted-hare\"";
+        let listeners = format!("PLAINTEXT://{},SECURE://127.0.0.1:{}", config.bootstrap(), site.next_port());
+        with_all(config, &credentials.stores_of("node"))
+            .with("listeners", listeners)
+            .with("listener.security.protocol.map", "PLAINTEXT:PLAINTEXT,SECURE:SASL_SSL")
+            .with("authorizer.class.name", "kafka.security.authorizer.AclAuthorizer")
+            .with("super.users", "User:node;User:ANONYMOUS")
+            .with("password.encoder.secret", "planted-owl")
+            .with("inter.broker.listener.name", "SECURE")
+            .with("sasl.mechanism.inter.broker.protocol", "PLAIN")
+            .with("listener.name.secure.sasl.enabled.mechanisms", "PLAIN")
+            .with("listener.name.secure.plain.sasl.jaas.config", format!("{PLAIN} {node};"))
+    });
+    let login = credentials.client_file(Login::Password("PLAIN", "node", "planted-hare"));
+    let options = ["--route", route, "--command-config", &login];
+    let refused =
+        stage.migrate("plan", &[&options[..], &["--out", "refused", "--voters", "3001@127.0.0.1:1"]].concat());
+    assert!(refused.exit_code() == Some(4) && refused.stderr.contains("pass --from"), "{refused:?}");
+    let (plan, runbook) = stage.plan(&CONTROLLERS, &[&options[..], &["--from", "server 1.properties"]].concat());
+    for file in plan["written"].as_array().unwrap() {
+        let text = fs::read_to_string(site.directory().join(file.as_str().unwrap())).unwrap();
+        assert!(!text.contains("planted"), "{text}");
+    }
+    stage.follow_under_load(&runbook);
+}
+
+#[test]
+fn a_secured_cluster_keeps_its_brokers() {
+    follow_secured(ClassPath::Kafka3_9_2, "apache-brokers");
+}
+
+#[test]
+fn a_secured_cluster_gets_kedge_brokers() {
+    follow_secured(ClassPath::Kafka2_8_2, "kedge");
+}
+
+#[test]
+fn a_restart_is_not_safe_beside_a_dead_broker_that_is_still_in_the_isr_or_with_hidden_topics() {
+    let site = TestSite::new("plan").unwrap();
+    let mut stage = Stage::start(&site, ClassPath::Kafka3_9_2, 3, |config| {
+        config
+            .with("min.insync.replicas", 2)
+            .with("zookeeper.session.timeout.ms", 40_000)
+            .with("authorizer.class.name", "kafka.security.authorizer.AclAuthorizer")
+            .with("allow.everyone.if.no.acl.found", true)
+    });
+    let bootstrap = stage.configs[&1].bootstrap();
+    let kedge =
+        |line: &str| KedgeProcess::run(&site, line.split(' ').chain(["--bootstrap-server", &bootstrap]), SOON).unwrap();
+    kedge("migrate safe-to-restart 1").success().unwrap();
+
+    let Some(Process::Apache(mut dead)) = stage.processes.remove(&3) else { panic!("it runs Apache Kafka") };
+    dead.kill();
+    let output = kedge("migrate safe-to-restart 1");
+    assert!(output.exit_code() == Some(3) && output.stdout.contains("Broker 3 does not answer"), "{output:?}");
+    assert_eq!(kedge("topics --describe --under-replicated-partitions").success().unwrap(), "");
+
+    kedge("acls --add --deny-principal User:ANONYMOUS --operation Describe --topic orders").success().unwrap();
+    kedge_real_parts::eventually(SOON, "the ACL", || kedge("topics --list").stdout.trim().is_empty()).unwrap();
+    let output = kedge("migrate safe-to-restart 1");
+    assert!(output.exit_code() == Some(4) && output.stderr.contains("Describe on all topics"), "{output:?}");
+}

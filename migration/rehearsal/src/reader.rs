@@ -1,0 +1,72 @@
+//! The migration's second reader, on the model of ZooKeeper. It has the real decoder.
+
+use std::collections::BTreeMap;
+
+use async_trait::async_trait;
+use kedge_inspect::tree;
+use kedge_metadata_state::BrokerId;
+use kedge_migration::{
+    node_api::NodeDescription,
+    readiness::{Findings, QuorumFindings},
+    runtime::ports::SecondReader,
+    verify::TreeSummary,
+};
+use kedge_net::blocking::may_block;
+use kedge_tree_reader::{RawTree, Summary};
+use kedge_zookeeper::{model_client::ModelCluster, tree_model::TreeModel};
+
+pub(crate) fn summarize(model: &TreeModel) -> Summary {
+    let nodes = model.nodes().map(|(path, node)| (path.clone(), tree::raw_node(&node.data, node.stat)));
+    kedge_tree_reader::summarize(&RawTree { nodes: nodes.collect() })
+}
+
+pub(crate) struct ModelReader {
+    model: ModelCluster,
+    /// The last summary, and the znodes that it was made of.
+    last: std::sync::Mutex<Option<(TreeModel, TreeSummary)>>,
+}
+
+impl ModelReader {
+    pub(crate) fn new(model: ModelCluster) -> ModelReader {
+        ModelReader { model, last: Default::default() }
+    }
+
+    fn last(&self) -> std::sync::MutexGuard<'_, Option<(TreeModel, TreeSummary)>> {
+        self.last.lock().unwrap_or_else(std::sync::PoisonError::into_inner)
+    }
+}
+
+#[async_trait]
+impl SecondReader for ModelReader {
+    async fn findings(
+        &self,
+        brokers: BTreeMap<BrokerId, Option<NodeDescription>>,
+        quorum: QuorumFindings,
+    ) -> Result<Findings, String> {
+        let mut findings = may_block(|| tree::findings(&summarize(&self.model.tree()), &brokers, Some(quorum)));
+        // The outcome already lists these, and no replica of the copy will ever catch up.
+        findings.under_replicated.clear();
+        findings.brokers.values_mut().for_each(|broker| broker.has_generated_id = false);
+        Ok(findings)
+    }
+
+    async fn tree_summary(&self) -> Result<TreeSummary, String> {
+        Ok(may_block(|| tree::tree_summary(&summarize(&self.model.tree()))))
+    }
+
+    /// The real reader does not decode everything again during a pause, so this one must not make the pause longer either.
+    async fn followed_summary(&self) -> Result<TreeSummary, String> {
+        let now = self.model.tree();
+        let is_current = |(known, _): &(TreeModel, TreeSummary)| {
+            now.changed_since(known).all(|path| path == kedge_zookeeper::znodes::MIGRATION)
+        };
+        let last = self.last().take().filter(is_current);
+        let summary = last.map_or_else(|| may_block(|| tree::tree_summary(&summarize(&now))), |(_, summary)| summary);
+        *self.last() = Some((now, summary.clone()));
+        Ok(summary)
+    }
+
+    fn forget(&self) {
+        *self.last() = None;
+    }
+}

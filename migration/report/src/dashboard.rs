@@ -1,0 +1,302 @@
+//! The page at `/ui`. It is complete without its script, which only fetches it again and replaces the parts that have changed.
+//!
+//! The admin port has no authentication. Free text from the controller can contain topic names and principals, so it appears only
+//! with [`Dashboard::shows_names`]. Without that, the page is built from codes, counts and the operators' own commands.
+
+use std::sync::LazyLock;
+
+use base64::{Engine as _, engine::general_purpose::STANDARD};
+use kedge_metadata_state::{BrokerId, TimestampMs, sidecar::MigrationPhase};
+use kedge_migration::{
+    node_api::{MigrationStatus, ProblemView},
+    state::{CREATED_IN_KRAFT, Word},
+};
+use maud::{DOCTYPE, Markup, PreEscaped, html};
+use sha2::{Digest as _, Sha256};
+
+use crate::{
+    STYLE, chart,
+    format::{self, date_and_time, thousands, time_of_day},
+    summary::{self, NextStep},
+    tables,
+};
+
+const SCRIPT: &str = include_str!("dashboard.js");
+const STEPS: [&str; 6] = ["zk", "prepared", "joining", "copying", "dual", "final"];
+const PLACES_SHOWN: usize = 8;
+const LOG_LINES_SHOWN: usize = 30;
+
+/// The `Content-Security-Policy` of the page: it loads nothing, and runs no other script.
+pub static CONTENT_SECURITY_POLICY: LazyLock<String> = LazyLock::new(|| {
+    let [script, style] = [SCRIPT, STYLE].map(|text| STANDARD.encode(Sha256::digest(text)));
+    format!(
+        "default-src 'none'; script-src 'sha256-{script}'; style-src 'sha256-{style}'; connect-src 'self'; \
+         img-src data:; base-uri 'none'; form-action 'none'"
+    )
+});
+
+/// What a node knows about the migration.
+#[derive(Clone, Debug, Default)]
+pub struct Dashboard {
+    /// The node that serves the page.
+    pub node_id: BrokerId,
+    /// Its cluster.
+    pub cluster_id: String,
+    /// `kedge.dashboard.show.names`.
+    pub shows_names: bool,
+    /// The last status that the active controller gave, and when.
+    pub status: Option<(TimestampMs, MigrationStatus)>,
+    /// The result of the last attempt to get the status.
+    pub contact: Contact,
+}
+
+/// See [`Dashboard::contact`].
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub enum Contact {
+    /// The active controller answered.
+    Answered,
+    /// This broker knows no controllers.
+    #[default]
+    NoQuorum,
+    /// No active controller answered, for these reasons.
+    Failed(Vec<String>),
+}
+
+impl Dashboard {
+    /// The whole page.
+    pub fn page(&self) -> String {
+        let mut known = self.status.clone().filter(|_| self.contact != Contact::NoQuorum);
+        if let Some((_, status)) = known.as_mut().filter(|_| !self.shows_names) {
+            status.hide_principals();
+        }
+        let known = known.as_ref();
+        let status = known.map(|(_, status)| status).filter(|status| !status.is_created_in_kraft);
+        let state = match (known, &self.contact) {
+            (Some((_, status)), _) if status.is_created_in_kraft => "none",
+            (Some((_, status)), _) => status.state.name(),
+            (None, Contact::NoQuorum) => "zk",
+            (None, _) => "unknown",
+        };
+        let page = html! {
+            (DOCTYPE)
+            html lang="en" {
+                head {
+                    meta charset="utf-8";
+                    meta name="viewport" content="width=device-width, initial-scale=1";
+                    link rel="icon" href="data:,";
+                    title { (state) " · Kedge migration" }
+                    style { (PreEscaped(STYLE)) }
+                }
+                body {
+                    p #lost .banner role="alert" hidden {}
+                    header {
+                        h1 #title data-live { "Migration to KRaft " span #state .state { (state) } }
+                        p #origin .muted data-live {
+                            "Cluster " (self.cluster_id) " · served by node " (self.node_id)
+                            @if let Some((at_ms, _)) = known { " · status of " (time_of_day(*at_ms)) " UTC" }
+                        }
+                    }
+                    div #notices data-live { (self.notices(known.map(|(_, status)| status))) }
+                    main #main {
+                        @if let Some(status) = status { (self.sections(status)) }
+                    }
+                    footer .muted {
+                        "Read-only."
+                        @if !self.shows_names { " Topic names and principals are hidden (kedge.dashboard.show.names)." }
+                    }
+                    script { (PreEscaped(SCRIPT)) }
+                }
+            }
+        };
+        page.into_string()
+    }
+
+    fn notices(&self, status: Option<&MigrationStatus>) -> Markup {
+        html! {
+            @match &self.contact {
+                Contact::Answered => {}
+                Contact::NoQuorum => p .notice {
+                    "This broker runs on ZooKeeper and has not been told of a quorum. The migration appears here after "
+                    code { "kedge migrate start" } ". To choose a route, run " code { "kedge migrate plan" } "."
+                }
+                Contact::Failed(reasons) => p .banner role="alert" {
+                    strong { "! No active controller answers this node." }
+                    @if status.is_some() { " The page shows the last status that it received." }
+                    @if self.shows_names { " " (reasons.join("; ")) }
+                }
+            }
+            @if let Some(status) = status {
+                @if status.is_created_in_kraft { p .notice { "Nothing to show: " (CREATED_IN_KRAFT) "." } }
+                @if let Word::Holding(reason) = &status.state {
+                    p #hold .notice { strong { "On hold: " } span .text { (reason) } }
+                }
+                @if let Some(problem) = &status.given_up {
+                    div .notice { strong { "The last rollback was abandoned." } (self.problem(problem)) }
+                }
+                @for problem in &status.blocked { div .notice { (self.problem(problem)) } }
+            }
+        }
+    }
+
+    fn problem(&self, problem: &ProblemView) -> Markup {
+        html! {
+            p .text {
+                strong { (if problem.is_blocking { "Blocked by " } else { "Warning " }) (problem.code) ": " }
+                (problem.title) " (" (thousands(problem.count)) "). " (problem.fix)
+            }
+            (self.places(problem))
+        }
+    }
+
+    fn places(&self, problem: &ProblemView) -> Markup {
+        let shown = &problem.places[..problem.places.len().min(PLACES_SHOWN)];
+        html! {
+            @if self.shows_names && !shown.is_empty() {
+                p .text .muted { (shown.join(", ")) @if shown.len() < problem.places.len() { ", …" } }
+            }
+        }
+    }
+
+    fn sections(&self, status: &MigrationStatus) -> Markup {
+        let NextStep { advice, command } = summary::next_step(status);
+        html! {
+            section #steps .wide data-live { (self.steps(status)) }
+            section #next .wide data-live { h2 { "Next" } p { (advice) } pre { code { (command) } } }
+            section #quorum data-live { h2 { "Quorum" } (quorum(status)) }
+            section #mirror data-live { h2 { "ZooKeeper" } (mirror(status)) }
+            section #rollback data-live { h2 { "Rollback" } (self.rollback(status)) }
+            section #canary .wide data-live { h2 { "Canary" } (self.canary(status)) }
+            section {
+                h2 { "Brokers" }
+                p #broker-counts data-live { (tables::broker_counts(status)) }
+                div .scroll tabindex="0" { div #brokers data-live { (tables::brokers(status, self.shows_names)) } }
+            }
+            section .double {
+                h2 { "Timeline" }
+                div .scroll tabindex="0" { div #timeline data-live { (tables::history(&status.history, true)) } }
+            }
+            @if self.shows_names {
+                section .wide {
+                    h2 { "Log of the active controller" }
+                    div .scroll tabindex="0" { div #log data-live { (log(status)) } }
+                }
+            }
+        }
+    }
+
+    fn steps(&self, status: &MigrationStatus) -> Markup {
+        let current = current_step(status);
+        let position = STEPS.iter().position(|step| *step == current).unwrap_or(0);
+        html! {
+            ol .steps {
+                @for (index, step) in STEPS.iter().enumerate() {
+                    li .done[index < position] aria-current=[(index == position).then_some("step")] {
+                        @if index < position { "✓ " } @else if index == position { "▸ " }
+                        (step)
+                    }
+                }
+            }
+            p .muted {
+                (status.state.name()) " since " (date_and_time(status.since_ms)) " UTC"
+                @if status.generation > 0 { " · attempt " (status.generation) }
+                @if let Some(progress) = &status.progress { " · " (format::progress(progress)) }
+            }
+            @if let Some(waiting) = status.waiting.as_ref().filter(|_| self.shows_names) {
+                p .text { "Waiting: " (waiting) }
+            }
+        }
+    }
+
+    fn rollback(&self, status: &MigrationStatus) -> Markup {
+        let is_refused = status.rollback_problems.iter().flatten().any(|problem| problem.is_blocking);
+        let problems = status.rollback_problems.iter().flatten().filter(|_| status.state != Word::Final);
+        html! {
+            p .figure .bad[is_refused && status.state != Word::Final] {
+                (summary::rollback(status).unwrap_or_else(|| "nothing to roll back".to_owned()))
+            }
+            @for problem in problems { p .muted { (problem.fix) } (self.places(problem)) }
+            dl { dt { "Guard rails" } dd { (summary::guard_rails(&status.monitoring)) } }
+        }
+    }
+
+    fn canary(&self, status: &MigrationStatus) -> Markup {
+        html! {
+            @if let Some(canary) = &status.canary {
+                p .bad[canary.totals.lost + canary.totals.duplicated > 0] { (summary::canary(canary)) }
+                @if let Some(problem) = &canary.problem {
+                    p .text .bad {
+                        "! Requests are failing"
+                        @if self.shows_names { ": " (problem) } @else { ". kedge migrate status shows why." }
+                    }
+                }
+                (chart::latency(&canary.points, &status.history.entries))
+            } @else if status.monitoring.canary {
+                p { "The canary stopped at the finalization. The report has its figures." }
+            } @else {
+                p { "Off. To turn it on, run " code { "kedge migrate monitor --canary on" } "." }
+            }
+        }
+    }
+}
+
+/// A hold, a problem or a rollback is shown at the step that it has interrupted.
+fn current_step(status: &MigrationStatus) -> &'static str {
+    let mut states = status.history.entries.iter().rev().map(|entry| entry.state);
+    let recorded = states.find(|state| *state != MigrationPhase::RollingBack).map(MigrationPhase::name);
+    match &status.state {
+        Word::Undoing => "final",
+        Word::Holding(_) | Word::Blocked(_) | Word::RollingBack => {
+            recorded.unwrap_or(if status.zk_controller_epoch.is_some() { "dual" } else { "prepared" })
+        }
+        state => state.name(),
+    }
+}
+
+fn quorum(status: &MigrationStatus) -> Markup {
+    let condition = |id: &BrokerId, is_ready: bool| match () {
+        () if *id == status.node_id => "active",
+        () if status.silent_controllers.contains(id) => "! does not answer",
+        () if !is_ready => "! not ready",
+        () => "follower",
+    };
+    html! {
+        p .figure { "controller " (status.node_id) " is active" }
+        dl {
+            dt { "Epoch" } dd { (status.kraft_epoch) }
+            dt { "Log end" } dd { (thousands(status.log_end_offset)) }
+            @for (id, is_ready) in &status.controllers {
+                @let condition = condition(id, *is_ready);
+                dt { "Voter " (id) } dd .bad[condition.starts_with('!')] { (condition) }
+            }
+        }
+    }
+}
+
+fn mirror(status: &MigrationStatus) -> Markup {
+    html! {
+        @match (&status.zookeeper_silence, status.mirror_lag) {
+            (Some(_), _) => p .figure .bad { "! does not answer" },
+            (None, Some(lag)) => p .figure { "mirror lag: " (thousands(lag)) " records" },
+            (None, None) if status.state == Word::Final => p .figure { "no longer updated" },
+            (None, None) if current_step(status) == "dual" => p .figure { "mirror lag: unknown" },
+            (None, None) => p .figure { "holds the metadata" },
+        }
+        dl {
+            dt { "Last verify" }
+            dd { (status.history.verifications.last().map_or_else(|| "none".to_owned(), summary::verification)) }
+            @if let Some(health) = &status.partitions {
+                dt { "Partitions" } dd .bad[health.offline > 0] { (summary::partitions(health)) }
+            }
+        }
+    }
+}
+
+fn log(status: &MigrationStatus) -> Markup {
+    html! {
+        table { tbody {
+            @for entry in status.timeline.iter().rev().take(LOG_LINES_SHOWN) {
+                tr { td .time { (time_of_day(entry.at_ms)) } td .text { (entry.text) } }
+            }
+        } }
+    }
+}

@@ -1,0 +1,21 @@
+//! Presents the status of a migration to people. Everything here is a function of a
+//! [`MigrationStatus`](kedge_migration::node_api::MigrationStatus), and does no I/O.
+//!
+//! - [`dashboard`]: the page that every node serves at `/ui`.
+//! - [`document`]: what `kedge migrate report` writes.
+//! - [`summary`]: the sentences that both share with `kedge migrate status`.
+//! - [`format`]: numbers and times.
+//!
+//! All HTML comes from `maud` templates, which escape every value.
+
+mod chart;
+pub mod dashboard;
+pub mod document;
+pub mod format;
+pub mod summary;
+mod tables;
+#[cfg(test)]
+mod tests;
+
+/// The style sheet of the dashboard and the report.
+const STYLE: &str = include_str!("style.css");

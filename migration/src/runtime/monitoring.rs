@@ -1,0 +1,63 @@
+//! Connects the [`Monitor`](crate::monitor::Monitor) to the driver's commits and orders.
+
+use kedge_metadata_state::{Record, SidecarRecord, history::Issuer};
+
+use super::{MigrationRuntime, fleet};
+use crate::{
+    decide::{Event, Order},
+    verify,
+};
+
+impl MigrationRuntime {
+    /// Adds the history to a commit of the driver.
+    pub(super) fn stamp(&self, batches: &mut [Vec<Record>]) {
+        let pending = self.driver.order_being_committed().and_then(|order_number| self.orders.get(&order_number));
+        let command = pending.map(|pending| (&pending.order, &pending.issuer));
+        for record in batches.iter_mut().flatten() {
+            if let Record::Sidecar(SidecarRecord::Migration(facts)) = record {
+                self.board().monitor.stamp(facts, command, self.now());
+            }
+        }
+    }
+
+    /// Updates what the status says about a rollback.
+    pub(super) fn check_rollback(&self) {
+        let Some(term) = self.worker.term().filter(|_| self.heard.is_some()) else { return };
+        let problems = self.driver.rollback_problems();
+        self.board().monitor.check_rollback(problems, &term.image, self.can_hold, self.now());
+    }
+
+    /// Computes the hashes of the comparisons that were made while metadata changes were paused.
+    pub(super) fn hash_comparisons(&self) {
+        let unhashed = self.board().monitor.take_unhashed();
+        for (at_ms, image) in unhashed {
+            let worker = self.worker.clone();
+            tokio::spawn(async move {
+                let classes = verify::classes_if_equal(&image);
+                worker.board().monitor.hashed(at_ms, classes);
+            });
+        }
+    }
+
+    /// Runs the guard rails, and saves the history if that is due.
+    pub(super) async fn monitor(&mut self) {
+        self.follow_feed().await;
+        let Some(term) = self.worker.term().filter(|_| self.heard.is_some()) else { return };
+        let now = self.now();
+        let addresses = fleet::addresses(&self.worker.ports, &term.image, &self.ephemerals);
+        self.board().broker_addresses = addresses.into_values().collect();
+        self.check_rollback();
+        // The outcome of a hold or a resume that is being committed decides whether another hold is needed.
+        if self.orders.values().any(|pending| matches!(pending.order, Order::Hold { .. } | Order::Resume)) {
+            return;
+        }
+        let mirror_lag = self.board().mirror_lag();
+        let reason = self.board().monitor.check_health(&term.image, mirror_lag, now);
+        if let Some(reason) = reason {
+            let issuer = Issuer { is_guard_rail: true, ..Issuer::default() };
+            self.order(Order::Hold { reason }, issuer, None).await;
+        } else if self.board().monitor.needs_saving(now) {
+            self.tell(Event::SaveHistory).await;
+        }
+    }
+}

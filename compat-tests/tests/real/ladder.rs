@@ -1,5 +1,5 @@
 //! From an old Apache Kafka on ZooKeeper 3.4 to KRaft with no Apache upgrade: Kedge takes the place of one broker after the other, gives
-//! it back once, and the cluster moves, under the load of old and new clients. CI starts from 2.0.0; `--long` adds others.
+//! it back once, and the cluster moves, under the load of old and new clients. It runs only with `--long`. `plan` has the short form.
 
 use kedge_compat_tests::oracle::Fault;
 use kedge_protocol::messages::{
@@ -206,27 +206,22 @@ fn from_2_0() {
     skip_the_ladder(ClassPath::Kafka2_0_0, None);
 }
 
-#[cfg(feature = "long")]
-mod long {
-    use super::*;
+#[test]
+fn from_0_11() {
+    skip_the_ladder(ClassPath::Kafka0_11_0_3, None);
+}
 
-    #[test]
-    fn from_0_11() {
-        skip_the_ladder(ClassPath::Kafka0_11_0_3, None);
-    }
+#[test]
+fn from_1_1() {
+    skip_the_ladder(ClassPath::Kafka1_1_1, None);
+}
 
-    #[test]
-    fn from_1_1() {
-        skip_the_ladder(ClassPath::Kafka1_1_1, None);
-    }
+#[test]
+fn from_2_8() {
+    skip_the_ladder(ClassPath::Kafka2_8_2, None);
+}
 
-    #[test]
-    fn from_2_8() {
-        skip_the_ladder(ClassPath::Kafka2_8_2, None);
-    }
-
-    #[test]
-    fn from_3_9_that_speaks_as_2_4() {
-        skip_the_ladder(ClassPath::Kafka3_9_2, Some("2.4"));
-    }
+#[test]
+fn from_3_9_that_speaks_as_2_4() {
+    skip_the_ladder(ClassPath::Kafka3_9_2, Some("2.4"));
 }

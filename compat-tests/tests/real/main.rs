@@ -22,6 +22,7 @@ mod kernel_tls;
 mod kill_matrix;
 mod kraft_kills;
 mod kraft_observer;
+#[cfg(feature = "long")]
 mod ladder;
 mod large_move;
 mod legacy;

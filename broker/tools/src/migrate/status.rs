@@ -36,7 +36,8 @@ const WAY: [Word; 6] = [Word::Zk, Word::Prepared, Word::Joining, Word::Copying, 
 pub struct StatusArgs {
     #[command(flatten)]
     places: PlaceArgs,
-    /// Prints the status every second, and on a terminal redraws it in place. Stops when the migration is final, or if the cluster has no migration.
+    /// Prints the status every second, and on a terminal redraws it in place. Stops when the migration is final,
+    /// or if the cluster has no migration.
     #[arg(long)]
     watch: bool,
     /// Prints the status as JSON. With --watch, prints one document per line.

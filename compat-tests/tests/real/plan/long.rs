@@ -81,8 +81,8 @@ fn follow_secured(version: ClassPath, route: &str) {
     });
     let login = credentials.client_file(Login::Password("PLAIN", "node", "planted-hare"));
     let options = ["--route", route, "--command-config", &login];
-    let refused =
-        stage.migrate("plan", &[&options[..], &["--out", "refused", "--voters", "3001@127.0.0.1:1"]].concat());
+    let without_from = ["--out", "refused", "--voters", "3001@127.0.0.1:1", "--broker-file", "server {id}.properties"];
+    let refused = stage.migrate("plan", &[&options[..], &without_from].concat());
     assert!(refused.exit_code() == Some(4) && refused.stderr.contains("pass --from"), "{refused:?}");
     let (plan, runbook) = stage.plan(&CONTROLLERS, &[&options[..], &["--from", "server 1.properties"]].concat());
     for file in plan["written"].as_array().unwrap() {

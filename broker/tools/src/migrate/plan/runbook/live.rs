@@ -19,7 +19,10 @@ impl Runbook<'_> {
     pub(super) fn live(&mut self) {
         let route = self.layout.route;
         self.step("Rehearse");
-        self.say("This migrates a copy of the metadata, and tells how long the real migration will take. It changes nothing.");
+        self.say(
+            "This migrates a copy of the metadata, and tells how long the real migration will take. It changes \
+             nothing.",
+        );
         self.kedge("exit=0,2", &format!("migrate rehearse {}", self.zookeeper()));
         if route == Route::ApacheBrokers {
             self.start_controllers();
@@ -42,7 +45,10 @@ impl Runbook<'_> {
     fn start_controllers(&mut self) {
         let layout = self.layout;
         self.step("Start the controllers");
-        self.say("Without an authorizer, anyone who reaches a controller's port can change all metadata. Restrict that port first.");
+        self.say(
+            "Without an authorizer, anyone who reaches a controller's port can change all metadata. Restrict that \
+             port first.",
+        );
         let oldest = layout.cluster.brokers.values().filter_map(|broker| broker.apache_release).min();
         let is_limited = layout.route == Route::ApacheBrokers && oldest.is_some_and(|release| release < Release(3, 9));
         let release = if is_limited { " --release-version 3.7" } else { "" };
@@ -90,7 +96,10 @@ impl Runbook<'_> {
             Route::ApacheBrokers => self.step("Restart the brokers in migration mode"),
             _ => {
                 self.step("Replace the brokers with Kedge");
-                self.say("Read `docs/legacy.md` and `docs/limits.md` first. Let the first broker run for a while before you go on.");
+                self.say(
+                    "Read `docs/legacy.md` and `docs/limits.md` first. Let the first broker run for a while before \
+                     you go on.",
+                );
             }
         }
         self.say(HOW_TO_RESTART);
@@ -142,7 +151,10 @@ impl Runbook<'_> {
         self.say("Migrate, and compare ZooKeeper with the quorum. The verdict must be `equal`.");
         self.kedge("", &format!("migrate start {} {CONTROLLERS} \\\n    {EXECUTE} --wait", self.zookeeper()));
         self.kedge("again", &format!("migrate verify {CONTROLLERS}"));
-        self.say("Stay in this state until you trust the new controllers. Keep ZooKeeper running, so that you can [roll back](#roll-back).");
+        self.say(
+            "Stay in this state until you trust the new controllers. Keep ZooKeeper running, so that you can [roll \
+             back](#roll-back).",
+        );
     }
 
     fn restart_in_kraft_mode(&mut self) {
@@ -173,7 +185,10 @@ impl Runbook<'_> {
         self.kedge("", &format!("migrate finalize {CONTROLLERS} {EXECUTE} --wait"));
         self.say("Write the report. To sign it, add `--sign` with an SSH key.");
         self.kedge("", &format!("migrate report {CONTROLLERS} --out \"$PLAN/report\""));
-        self.say("You can now stop ZooKeeper, and delete the topic `__kedge_canary`. To end on Apache Kafka 4 alone, follow `docs/apache-4.md`.");
+        self.say(
+            "You can now stop ZooKeeper, and delete the topic `__kedge_canary`. To end on Apache Kafka 4 alone, \
+             follow `docs/apache-4.md`.",
+        );
     }
 
     fn roll_back(&mut self) {

@@ -33,7 +33,10 @@ impl Runbook<'_> {
             brokers.iter().map(broker).chain(layout.separate_controllers().into_iter().map(controller)).collect();
 
         self.step("Check every broker");
-        self.say("Apache Kafka 4 rejects clients older than Kafka 2.1. `docs/offline.md` shows how to find them. These commands change nothing.");
+        self.say(
+            "Apache Kafka 4 rejects clients older than Kafka 2.1. `docs/offline.md` shows how to find them. These \
+             commands change nothing.",
+        );
         for &broker_id in &brokers {
             self.on(broker_id);
             self.run("exit=0,2", &format!("kedge migrate offline plan {} {voters}", from(broker_id)));
@@ -41,7 +44,10 @@ impl Runbook<'_> {
 
         self.phase = "migrate";
         self.step("Stop the brokers, and export the metadata");
-        self.say("**The downtime begins here.** Stop the producers first. Wait until each process has exited, and keep it from starting again.");
+        self.say(
+            "**The downtime begins here.** Stop the producers first. Wait until each process has exited, and keep it \
+             from starting again.",
+        );
         for &broker_id in &brokers {
             self.on(broker_id);
             self.stop(broker_id, self.original_program(broker_id));
@@ -80,7 +86,10 @@ impl Runbook<'_> {
             self.on(node.id);
             self.start(node.id, Program::Apache4, &node.kraft_file);
         }
-        self.say("Repeat this command until it prints nothing. Then stop ZooKeeper, and delete every copy of `cluster.bundle`.");
+        self.say(
+            "Repeat this command until it prints nothing. Then stop ZooKeeper, and delete every copy of \
+             `cluster.bundle`.",
+        );
         self.wait_until_in_sync();
     }
 

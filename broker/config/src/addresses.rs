@@ -34,7 +34,7 @@ fn is_of_host(byte: u8) -> bool {
 }
 
 /// `host:port`, an IPv6 address in brackets.
-pub fn address(host: &str, port: u16) -> String {
+pub fn address(host: &str, port: impl std::fmt::Display) -> String {
     if host.contains(':') { format!("[{host}]:{port}") } else { format!("{host}:{port}") }
 }
 

@@ -13,7 +13,7 @@ use consumer::{Consumer, Ended};
 use format::Formatter;
 
 mod assignor;
-mod consumer;
+pub(crate) mod consumer;
 mod fetched;
 mod format;
 mod membership;

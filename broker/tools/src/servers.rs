@@ -3,6 +3,7 @@
 use std::net::ToSocketAddrs;
 
 use super::ToolError;
+pub(crate) use kedge_config::address;
 use kedge_config::host_and_port;
 
 /// Reads a comma-separated list, and leaves out, with a warning, what has no address. What is left is `HOST:PORT`, with brackets around
@@ -28,11 +29,6 @@ pub(crate) fn resolve(servers: &str) -> Result<Vec<String>, ToolError> {
         return Err(ToolError::new("No resolvable bootstrap urls given in bootstrap.servers"));
     }
     Ok(found)
-}
-
-/// `host:port`, an IPv6 address in brackets.
-pub(crate) fn address(host: &str, port: impl std::fmt::Display) -> String {
-    if host.contains(':') { format!("[{host}]:{port}") } else { format!("{host}:{port}") }
 }
 
 #[cfg(test)]

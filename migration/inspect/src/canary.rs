@@ -163,7 +163,7 @@ impl Canary {
     async fn refresh(self: &Arc<Self>, address: &str, running: &mut Running) -> Result<(), CanaryError> {
         let (cluster, topic) = self.describe(address).await?;
         let brokers: BTreeMap<BrokerId, String> =
-            cluster.brokers.iter().map(|it| (it.node_id, host_and_port(&it.host, it.port))).collect();
+            cluster.brokers.iter().map(|it| (it.node_id, kedge_config::address(&it.host, it.port))).collect();
         let broker_ids = brokers.keys().copied().collect();
         let controller = brokers.get(&cluster.controller_id).ok_or(CanaryError::Unknown("controller"));
         if topic.error_code == ErrorCode::UNKNOWN_TOPIC_OR_PARTITION.0 {
@@ -262,8 +262,4 @@ impl Canary {
             result.ok_or(CanaryError::InvalidResponse("CreatePartitions"))?.error_code,
         )
     }
-}
-
-fn host_and_port(host: &str, port: i32) -> String {
-    if host.contains(':') { format!("[{host}]:{port}") } else { format!("{host}:{port}") }
 }

@@ -426,7 +426,12 @@ impl<'a, W: Write> Consumer<'a, W> {
     }
 }
 
-fn list_offsets(partitions: &[TopicPartition], timestamp: i64, read_committed: bool) -> ListOffsetsRequest {
+/// The request of a consumer.
+pub(crate) fn list_offsets<'a>(
+    partitions: impl IntoIterator<Item = &'a TopicPartition>,
+    timestamp: i64,
+    read_committed: bool,
+) -> ListOffsetsRequest {
     let mut topics: BTreeMap<&str, Vec<ListOffsetsPartition>> = BTreeMap::new();
     for (topic, partition_index) in partitions {
         let asked = ListOffsetsPartition { partition_index: *partition_index, timestamp, ..Default::default() };

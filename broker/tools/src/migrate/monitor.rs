@@ -59,7 +59,7 @@ pub(super) async fn run(args: &MonitorArgs, out: &mut impl Write) -> Result<u8, 
     if change != MonitoringChange::default() {
         // The settings below say more than its confirmation.
         let mut answer = Vec::new();
-        let exit_code = order::act_at_once(&args.places, Order::Monitor(change), &mut answer).await?;
+        let exit_code = order::act_at_once(&controllers, Order::Monitor(change), &mut answer).await?;
         if exit_code != 0 {
             out.write_all(&answer)?;
             return Ok(exit_code);

@@ -205,22 +205,25 @@ pub(super) async fn undo(args: &UndoArgs, out: &mut impl Write) -> Result<u8, To
 
 /// A hold acts at once: it changes nothing but what may come next.
 pub(super) async fn hold(args: &HoldArgs, out: &mut impl Write) -> Result<u8, ToolError> {
-    act_at_once(&args.places, Order::Hold { reason: args.reason.clone() }, out).await
+    act_at_once(&args.places.controllers()?, Order::Hold { reason: args.reason.clone() }, out).await
 }
 
 /// As [`hold`].
 pub(super) async fn resume(args: &ResumeArgs, out: &mut impl Write) -> Result<u8, ToolError> {
-    act_at_once(&args.places, Order::Resume, out).await
+    act_at_once(&args.places.controllers()?, Order::Resume, out).await
 }
 
 /// As [`hold`].
 pub(super) async fn acknowledge(args: &AcknowledgeArgs, out: &mut impl Write) -> Result<u8, ToolError> {
-    act_at_once(&args.places, Order::Acknowledge, out).await
+    act_at_once(&args.places.controllers()?, Order::Acknowledge, out).await
 }
 
 /// Gives an order that needs no `--execute`.
-pub(super) async fn act_at_once(places: &PlaceArgs, order: Order, out: &mut impl Write) -> Result<u8, ToolError> {
-    let controllers = places.controllers()?;
+pub(super) async fn act_at_once(
+    controllers: &Controllers,
+    order: Order,
+    out: &mut impl Write,
+) -> Result<u8, ToolError> {
     let status = controllers.find_active().await?.status;
     if let Some(problem) = no_migration(&status) {
         return refused(&[problem], out);

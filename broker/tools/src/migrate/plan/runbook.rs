@@ -42,12 +42,10 @@ struct Runbook<'a> {
     text: String,
     steps: usize,
     phase: &'static str,
-    /// An earlier step has started them.
-    has_controllers: bool,
 }
 
 pub(super) fn runbook(layout: &Layout<'_>, plan: &Plan, files: &Files) -> String {
-    let mut book = Runbook { layout, text: String::new(), steps: 0, phase: "prepare", has_controllers: false };
+    let mut book = Runbook { layout, text: String::new(), steps: 0, phase: "prepare" };
     book.introduction(plan, files);
     match layout.route {
         Route::Offline => book.offline(),

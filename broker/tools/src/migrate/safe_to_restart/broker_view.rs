@@ -8,15 +8,13 @@ use kedge_protocol::{
     ErrorCode,
     messages::{
         DescribeConfigsRequest, ListOffsetsRequest, MetadataRequest, MetadataResponse,
-        describe_configs_request::DescribeConfigsResource,
-        list_offsets_request::{ListOffsetsPartition, ListOffsetsTopic},
-        metadata_request::MetadataRequestTopic,
+        describe_configs_request::DescribeConfigsResource, metadata_request::MetadataRequestTopic,
         metadata_response::MetadataResponsePartition,
     },
 };
 
 use super::{CLIENT_ID, REQUEST_TIMEOUT};
-use crate::{ANY_VERSION, Peer, peer::PeerError};
+use crate::{ANY_VERSION, Peer, consume::consumer::list_offsets, peer::PeerError};
 
 const MIN_INSYNC_REPLICAS: &str = "min.insync.replicas";
 const LATEST_TIMESTAMP: i64 = -1;
@@ -129,17 +127,9 @@ async fn latest_offsets(
     keys: impl Iterator<Item = &Key>,
     replica_id: BrokerId,
 ) -> Result<BTreeMap<Key, i64>, PeerError> {
-    let mut asked: BTreeMap<&str, Vec<ListOffsetsPartition>> = BTreeMap::new();
-    for (topic, index) in keys {
-        let partition =
-            ListOffsetsPartition { partition_index: *index, timestamp: LATEST_TIMESTAMP, ..Default::default() };
-        asked.entry(topic).or_default().push(partition);
-    }
-    let topics =
-        asked.into_iter().map(|(name, partitions)| ListOffsetsTopic { name: name.to_owned(), partitions }).collect();
-    let request = |_| ListOffsetsRequest { replica_id, isolation_level: 0, topics };
+    let request = ListOffsetsRequest { replica_id, ..list_offsets(keys, LATEST_TIMESTAMP, false) };
     let mut offsets = BTreeMap::new();
-    for topic in peer.call(ANY_VERSION, request, REQUEST_TIMEOUT).await?.topics {
+    for topic in peer.call(ANY_VERSION, |_| request, REQUEST_TIMEOUT).await?.topics {
         let answered = topic.partitions.iter().filter(|it| it.error_code == ErrorCode::NONE.0);
         offsets.extend(answered.map(|it| ((topic.name.clone(), it.partition_index), it.offset)));
     }

@@ -58,7 +58,6 @@ impl Runbook<'_> {
             self.run("", &format!("kedge storage format --cluster-id=\"$CLUSTER\" -c {file}{release}"));
             self.start(node_id, Program::Kedge, &file);
         }
-        self.has_controllers = true;
     }
 
     fn make_brokers_voters(&mut self) {
@@ -130,7 +129,9 @@ impl Runbook<'_> {
 
     fn restart(&mut self, broker_id: BrokerId, from: Program, to: Program, file: &str) {
         let accept = if self.layout.cluster.partitions_without_spare_replica > 0 { " --accept-downtime" } else { "" };
-        let controllers = if self.has_controllers { format!(" {CONTROLLERS}") } else { String::new() };
+        // On the other routes, the controllers start after the last restart.
+        let controllers =
+            if self.layout.route == Route::ApacheBrokers { format!(" {CONTROLLERS}") } else { String::new() };
         let servers = format!("--bootstrap-server \"$BROKERS\"{controllers}");
         self.kedge("", &format!("migrate safe-to-restart {broker_id} {servers} --wait{accept}"));
         self.stop(broker_id, from);

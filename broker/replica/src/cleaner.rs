@@ -143,7 +143,7 @@ async fn clean_one(manager: Weak<ReplicaManager>, config: CleanerConfig, throttl
 }
 
 impl ReplicaManager {
-    /// Returns whether a log was cleaned.
+    /// Returns whether a log was cleaned further than before. If not, another try at once would have the same result.
     fn clean_filthiest(&self, config: &CleanerConfig, throttle: &Throttle) -> bool {
         let started_at = Instant::now();
         let pause_after = |bytes| throttle.pause_after(bytes, config.io_bytes_per_second_max);
@@ -158,7 +158,7 @@ impl ReplicaManager {
                     elapsed_ms = started_at.elapsed().as_millis(),
                     "[LogCleaner] cleaned a log"
                 );
-                true
+                cleaned.cleaned_to > cleaned.first_dirty_offset
             }
             Some((partition, Err(problem))) if problem.is_storage() => {
                 self.maintenance_failed("clean", &partition, &problem);

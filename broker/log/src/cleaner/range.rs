@@ -61,7 +61,8 @@ impl CleanableRange {
         let end_offset = end_offset.map_or(first_dirty_offset, |segment| segment.base_offset.max(first_dirty_offset));
 
         let size = |segments: &[SegmentFacts]| segments.iter().map(|segment| segment.size_bytes).sum();
-        let cleanable_count = dirty.partition_point(|segment| segment.base_offset < end_offset);
+        // The first dirty offset may be inside a segment that must stay. Cleaning would then make no progress.
+        let cleanable_count = dirty.partition_point(|segment| segment.base_offset.max(first_dirty_offset) < end_offset);
         CleanableRange {
             first_dirty_offset,
             end_offset,
@@ -149,6 +150,20 @@ mod tests {
         assert_eq!(range(|log| log.settled_ms = 18), (0, 10, 0, 100), "the second is too young");
         assert_eq!(range(|log| log.settled_ms = 19), (0, 20, 0, 200));
         assert_eq!(range(|log| log.segments.truncate(1)), (0, 0, 0, 0), "only the active segment");
+    }
+
+    /// The cleaner rewrote the log without a pause until the last stable offset moved.
+    #[test]
+    fn nothing_is_dirty_while_the_segment_of_the_first_dirty_offset_must_stay() {
+        for last_stable_offset in [22, 25, 27] {
+            let checkpointed = LogFacts { cleaned_to: Some(25), last_stable_offset, ..log() };
+            let mut started = LogFacts { log_start_offset: 25, last_stable_offset, ..log() };
+            started.segments.drain(..2);
+            for log in [checkpointed, started] {
+                let range = CleanableRange::of(&log);
+                assert_eq!((range.end_offset, range.dirty_bytes, range.is_due(0.0)), (25, 0, false));
+            }
+        }
     }
 
     #[test]

@@ -27,8 +27,8 @@ pub(crate) fn check(root: &Path) -> Result<Vec<Finding>, String> {
         return Ok(Vec::new());
     }
     let released = resolved(root, &["--package", SERVER, "--edges", "normal,no-proc-macro"])?;
-    // What scripts/test.sh selects.
-    let selection = ["--workspace", "--edges", "normal,dev,no-proc-macro"];
+    // What scripts/test.sh selects, and so has downloaded.
+    let selection = ["--workspace", "--exclude", "kedge-codec-differential", "--edges", "normal,dev,no-proc-macro"];
     let tested = resolved(root, &selection)?;
     Ok(missing(&released, &tested))
 }

@@ -60,7 +60,7 @@ pub fn write_offset_checkpoint(
 }
 
 /// What an offset checkpoint holds.
-pub(crate) fn offsets_text<'a>(offsets: impl Iterator<Item = (&'a TopicPartition, i64)>) -> String {
+fn offsets_text<'a>(offsets: impl Iterator<Item = (&'a TopicPartition, i64)>) -> String {
     format_entries(offsets, |text, (key, offset)| writeln!(text, "{} {} {offset}", key.topic, key.partition))
 }
 
@@ -85,6 +85,11 @@ pub(crate) fn leader_epochs_text(epochs: &[(i32, i64)]) -> String {
 fn format_entries<T>(entries: impl Iterator<Item = T>, write: impl Fn(&mut String, T) -> fmt::Result) -> String {
     let mut lines = String::new();
     let count = entries.map(|entry| write(&mut lines, entry)).filter(fmt::Result::is_ok).count();
+    with_header(count, &lines)
+}
+
+/// A checkpoint file with these `count` lines.
+pub(crate) fn with_header(count: usize, lines: &str) -> String {
     format!("0\n{count}\n{lines}")
 }
 

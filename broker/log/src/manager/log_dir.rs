@@ -8,6 +8,7 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use kedge_protocol::Uuid;
 
+use super::high_watermarks::HighWatermarkText;
 use crate::checkpoint::{
     CLEAN_SHUTDOWN, CLEANER_OFFSET_CHECKPOINT, CleanShutdown, HIGH_WATERMARK_CHECKPOINT, LOG_START_OFFSET_CHECKPOINT,
     RECOVERY_POINT_CHECKPOINT, read_clean_shutdown, read_offset_checkpoint, write_offset_checkpoint,
@@ -30,6 +31,7 @@ pub(super) struct LogDir {
     pub(super) log_start_offsets: KnownCheckpoint,
     pub(super) recovery_points: KnownCheckpoint,
     cleaned_offsets: KnownCheckpoint,
+    pub(super) high_watermarks: Mutex<HighWatermarkText>,
     /// None if files have to be synced one by one.
     volume: Mutex<Option<Box<dyn Volume>>>,
     /// Holding the descriptor holds the lock.
@@ -58,6 +60,7 @@ impl LogDir {
             directory_id,
             meta_properties,
             clean_shutdown,
+            high_watermarks: Mutex::default(),
             online: AtomicBool::new(true),
             log_start_offsets: checkpoint(LOG_START_OFFSET_CHECKPOINT),
             recovery_points: checkpoint(RECOVERY_POINT_CHECKPOINT),

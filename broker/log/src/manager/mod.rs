@@ -4,6 +4,7 @@ mod bulk;
 mod cleaning;
 mod duplicates;
 mod futures;
+mod high_watermarks;
 mod log_dir;
 mod old_kafka;
 mod placed;

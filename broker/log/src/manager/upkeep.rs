@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use std::sync::{Arc, PoisonError, atomic::Ordering};
 
 use super::{LogManager, log_dir::LogDir};
-use crate::checkpoint::{HIGH_WATERMARK_CHECKPOINT, offsets_text};
+use crate::checkpoint::HIGH_WATERMARK_CHECKPOINT;
 use crate::error::{LogError, Result};
 use crate::files::write_atomically;
 use crate::names::TopicPartition;
@@ -94,7 +94,8 @@ impl LogManager {
     /// take it; the others did.
     pub fn checkpoint_high_watermarks(&self) -> Vec<(PathBuf, LogError)> {
         self.in_every_dir(|index, dir| {
-            let text = self.look_in(index, |logs| offsets_text(logs.map(|(key, log)| (key, log.high_watermark()))));
+            let mut known = dir.high_watermarks.lock().unwrap_or_else(PoisonError::into_inner);
+            let text = self.look_in(index, |logs| known.update(logs.map(|(_, log)| log)));
             write_atomically(self.file_system(), &dir.path.join(HIGH_WATERMARK_CHECKPOINT), text.as_bytes())
         })
     }
@@ -132,13 +133,13 @@ impl LogManager {
     fn look_in<T>(
         &self,
         dir: usize,
-        look: impl FnOnce(&mut dyn Iterator<Item = (&TopicPartition, &PartitionLog)>) -> T,
+        look: impl FnOnce(&mut dyn Iterator<Item = (&TopicPartition, &Arc<PartitionLog>)>) -> T,
     ) -> T {
         let (logs, futures) = (self.logs.read(), self.futures.read());
         let logs = logs.unwrap_or_else(PoisonError::into_inner);
         let futures = futures.unwrap_or_else(PoisonError::into_inner);
         let inside = logs.iter().chain(futures.iter()).filter(|(_, placed)| placed.dir == dir);
-        look(&mut inside.map(|(key, placed)| (key, &*placed.log)))
+        look(&mut inside.map(|(key, placed)| (key, &placed.log)))
     }
 
     /// Writes something into every online directory; one that fails does not keep it from the others.

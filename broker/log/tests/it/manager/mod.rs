@@ -192,6 +192,33 @@ fn clean_and_unclean_stops_come_back_the_same() {
 }
 
 #[test]
+fn the_high_watermark_checkpoint_follows_every_change() {
+    let bench = Bench::new();
+    let (manager, _) = bench.open(&["d1"]);
+    let create = |partition| manager.create_with_defaults(&orders(partition), Some(TOPIC_ID), None).unwrap();
+    let is_written = |lines: &[&str]| {
+        assert!(manager.checkpoint_high_watermarks().is_empty());
+        let written = std::fs::read_to_string(bench.path("d1/replication-offset-checkpoint")).unwrap();
+        let expected: String = lines.iter().map(|line| format!("orders {line}\n")).collect();
+        assert_eq!(written, format!("0\n{}\n{expected}", lines.len()));
+    };
+    let logs = [1, 3, 5].map(create);
+    is_written(&["1 0", "3 0", "5 0"]);
+    append(&manager, 1, 12, 0, None);
+    logs[0].set_high_watermark(12);
+    is_written(&["1 12", "3 0", "5 0"]);
+    is_written(&["1 12", "3 0", "5 0"]);
+    drop(logs);
+    manager.delete(&orders(3)).unwrap();
+    create(2);
+    is_written(&["1 12", "2 0", "5 0"]);
+    manager.delete(&orders(1)).unwrap();
+    is_written(&["2 0", "5 0"]);
+    create(1);
+    is_written(&["1 0", "2 0", "5 0"]);
+}
+
+#[test]
 fn an_idle_broker_holds_no_descriptors() {
     let bench = Bench::new();
     let (manager, _) = bench.open(&["d1"]);

@@ -1,14 +1,16 @@
 //! How fast replicas that a reassignment adds are filled: so that nobody else notices. Pure.
 //!
 //! Who fills cannot tell what others need, but its own fetches take longer when they want the same disk, processor or network. So it
-//! rests after each fetch for as long as that took, and longer the more its bytes cost beyond what they cost at best lately.
+//! rests after a fetch whose bytes took much longer than they did at best lately, and the longer the slower it was.
 
 use std::time::Duration;
 
 /// The longest rest.
 pub(super) const REST_MAX: Duration = Duration::from_secs(1);
 /// How much longer than the fetch itself a rest is at most.
-const TIMEOUT: f64 = 8.0;
+const REST_FACTOR_MAX: f64 = 8.0;
+/// Up to this multiple of the best cost, a fetch is no sign of other work: costs vary that much on an idle machine.
+const USUAL_COST_FACTOR: f64 = 2.0;
 /// Time in which the best cost counts for half as good: a disk that is read cold, or a slower network, becomes the measure.
 const HALF_LIFE: Duration = Duration::from_secs(30);
 
@@ -27,7 +29,8 @@ impl Pace {
         };
         let best = self.best.map_or(cost, faded).min(cost);
         self.best = Some((best, now));
-        took.mul_f64((cost / best.max(f64::MIN_POSITIVE)).clamp(1.0, TIMEOUT)).min(REST_MAX)
+        let excess = cost / best.max(f64::MIN_POSITIVE) - USUAL_COST_FACTOR;
+        took.mul_f64(excess.clamp(0.0, REST_FACTOR_MAX)).min(REST_MAX)
     }
 }
 
@@ -41,11 +44,12 @@ mod tests {
     fn it_gives_way_to_others_and_comes_back() {
         let (mut pace, ms) = (Pace::default(), Duration::from_millis);
         let mut rest = |took_ms, at_s| pace.rest_after(MIB, ms(took_ms), Duration::from_secs(at_s));
-        assert_eq!(rest(10, 0), ms(10), "alone it takes half of the time");
-        assert_eq!(rest(40, 0), ms(160), "somebody else is at work");
+        assert_eq!(rest(10, 0), ms(0), "alone it does not rest");
+        assert_eq!(rest(20, 0), ms(0));
+        assert_eq!(rest(40, 0), ms(80), "somebody else is at work");
         assert_eq!(rest(200, 0), REST_MAX);
-        assert_eq!(rest(10, 0), ms(10));
-        assert_eq!(rest(40, 60), ms(40), "it is as slow for a minute: so it is");
+        assert_eq!(rest(10, 0), ms(0));
+        assert_eq!(rest(80, 60), ms(0), "it is as slow for a minute: so it is");
     }
 
     #[test]

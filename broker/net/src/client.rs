@@ -4,9 +4,11 @@
 //! A peer closes what was idle for its `connections.max.idle.ms`, and all when it ends. As nothing is under way then, the connection opens
 //! itself again.
 
+mod pipelined;
+
 use std::{collections::BTreeMap, io, ops::RangeInclusive, time::Duration};
 
-use bytes::{Buf, Bytes, BytesMut};
+use bytes::{Buf, Bytes, BytesMut, buf::Chain};
 use kedge_protocol::{
     ApiKey, Message, Request,
     header::{self, RequestHeader},
@@ -18,10 +20,11 @@ use tokio::{
     time::{Instant, timeout},
 };
 
+pub use self::pipelined::PipelinedConnection;
 use crate::{
     connector::{Opened, SharedConnector, Stream},
     dispatch::KEDGE_SOFTWARE,
-    limits::FIRST_READ_BYTES,
+    limits::{FIRST_READ_BYTES, TRUSTED_RESPONSE_BYTES},
     node_api::own_identity,
     rights::RAFT_RPC_API,
 };
@@ -219,19 +222,33 @@ impl NodeConnection {
         deadline: Duration,
     ) -> Result<Decoder, ClientError> {
         self.reopen_if_closed(deadline).await?;
-        let correlation_id = self.next_correlation_id;
-        self.next_correlation_id = correlation_id.wrapping_add(1);
-        let client_id = Some(self.client_id.clone());
-        let header = RequestHeader { api_key: key, api_version, correlation_id, client_id, addressee: self.addressee };
+        let header = self.next_header(key, api_version);
         let answer = timeout(deadline, exchange(&mut self.stream, &header, &body)).await;
         let input = answer.map_err(|_| ClientError::TimedOut(deadline))??;
         self.last_used = Instant::now();
         Ok(input)
     }
+
+    fn next_header(&mut self, api_key: ApiKey, api_version: i16) -> RequestHeader {
+        let correlation_id = self.next_correlation_id;
+        self.next_correlation_id = correlation_id.wrapping_add(1);
+        let client_id = Some(self.client_id.clone());
+        RequestHeader { api_key, api_version, correlation_id, client_id, addressee: self.addressee }
+    }
 }
 
 /// Sends one request on a connection that has no other under way; the decoder stands behind the response header.
 async fn exchange(stream: &mut Stream, header: &RequestHeader, body: &Bytes) -> Result<Decoder, ClientError> {
+    // One write: each is a packet, and wakes the peer.
+    stream.write_all_buf(&mut frame(header, body.clone())?).await?;
+    stream.flush().await?;
+    let mut input = Decoder::new(read_frame(stream, header.correlation_id).await?);
+    header::decode_response_header(header.api_key, header.api_version, &mut input)?;
+    Ok(input)
+}
+
+/// A request as it is sent: length, header and body.
+fn frame(header: &RequestHeader, body: Bytes) -> Result<Chain<BytesMut, Bytes>, ClientError> {
     let mut head = Encoder::new();
     header::encode_request_header(header, &mut head)?;
     let head = head.into_bytes();
@@ -240,12 +257,7 @@ async fn exchange(stream: &mut Stream, header: &RequestHeader, body: &Bytes) -> 
     let mut out = BytesMut::with_capacity(4 + head.len());
     out.extend_from_slice(&size_bytes.to_be_bytes());
     out.extend_from_slice(&head);
-    // One write: each is a packet, and wakes the peer.
-    stream.write_all_buf(&mut Buf::chain(out, body.clone())).await?;
-    stream.flush().await?;
-    let mut input = Decoder::new(read_frame(stream, header.correlation_id).await?);
-    header::decode_response_header(header.api_key, header.api_version, &mut input)?;
-    Ok(input)
+    Ok(Buf::chain(out, body))
 }
 
 /// A request of whoever logs in, before the connection is anybody's.
@@ -262,8 +274,8 @@ pub(crate) async fn call_on<R: Request>(
     Ok(R::Response::decode(api_version, &mut input)?)
 }
 
-/// Reads a response of any size: a leader's is as large as `replica.fetch.response.max.bytes` and one batch more. Memory grows with what
-/// arrives.
+/// Reads a response of any size: a leader's is as large as `replica.fetch.response.max.bytes` and one batch more. Beyond
+/// [`TRUSTED_RESPONSE_BYTES`], its buffer grows with what arrives.
 async fn read_frame(stream: &mut Stream, correlation_id: i32) -> Result<Bytes, ClientError> {
     let mut frame = BytesMut::with_capacity(FIRST_READ_BYTES);
     while frame.len() < 8 {
@@ -286,7 +298,7 @@ async fn read_frame(stream: &mut Stream, correlation_id: i32) -> Result<Bytes, C
             "invalid response (correlation ID {echoed}, {claimed} bytes) to request {correlation_id}"
         ))
     })?;
-    frame.reserve(size_bytes.min(1024 * 1024) - frame.len());
+    frame.reserve(size_bytes.min(TRUSTED_RESPONSE_BYTES) - frame.len());
     let mut limited = stream.take((size_bytes - frame.len()) as u64);
     while frame.len() < size_bytes {
         if limited.read_buf(&mut frame).await? == 0 {

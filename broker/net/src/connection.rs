@@ -1,56 +1,49 @@
-//! One client connection: a frame at a time in, its response out, then the next. Kafka mutes a channel the same way, so
-//! responses are always in request order.
+//! One client connection. Its requests take effect in the order in which they arrive, and are answered in that order.
+//!
+//! As in Kafka, a request is normally read only after the one before has been answered. The exception is a Produce
+//! request behind others that wait for replication: see [`pipeline`].
 
+mod frames;
 mod log_in;
+mod pipeline;
+mod send;
 
 use std::{
-    io::{self, IoSliceMut},
+    io,
     net::SocketAddr,
-    os::fd::{AsFd, BorrowedFd},
     pin::pin,
-    sync::{
-        Arc,
-        atomic::{AtomicI64, Ordering},
-    },
+    sync::{Arc, atomic::AtomicI64},
     task::Poll,
-    time::Duration,
 };
 
-use bytes::{Buf, BufMut, Bytes, BytesMut};
+use bytes::{BufMut, Bytes, BytesMut};
 use kedge_protocol::ApiKey;
-use rustix::io::{Errno, ReadWriteFlags};
 use tokio::{
-    io::{AsyncReadExt, AsyncWrite, AsyncWriteExt, Interest},
-    net::TcpStream,
-    sync::{OwnedSemaphorePermit, Semaphore, watch},
-    time::{Instant, sleep, sleep_until, timeout},
+    io::AsyncWriteExt,
+    sync::watch,
+    time::{Instant, sleep_until, timeout},
 };
 
-pub use self::log_in::SaslListener;
-use self::log_in::Session;
+#[cfg(test)]
+pub(crate) use self::send::send_bytes;
+use self::{frames::FrameBounds, log_in::Session};
+pub use self::{frames::FrameBudget, log_in::SaslListener};
+pub(crate) use self::{pipeline::Pipeline, send::write_reply};
 use super::{
     listener::ListenerShared,
-    reply::{FileRange, Part, Reply},
+    reply::{Part, Reply},
 };
 use crate::{
-    blocking::may_block,
     connector::Stream,
     context::{Principal, RequestContext},
     dispatch::{Handled, client_software, read_header},
     handshake,
-    limits::{
-        COPY_STEP_BYTES, FAREWELL_MAX, FIRST_READ_BYTES, FRAME_BUDGET_WAIT, FRAME_STALL_MAX, FREE_FRAME_BYTES,
-        JOINED_PART_BYTES, KERNEL_TLS_FROM_BYTES, REQUEST_HEADER_MIN_BYTES, SENDFILE_STEP_BYTES, TRUSTED_FRAME_BYTES,
-    },
+    limits::{FAREWELL_MAX, KERNEL_TLS_FROM_BYTES, REQUEST_HEADER_MIN_BYTES, TRUSTED_FRAME_BYTES},
+    progress::{Later, Progress},
     quotas::Payer,
-    request_metrics::{RequestTimes, SentBytes},
+    request_metrics::RequestTimes,
     wrong_node::WrongNodeDetector,
 };
-
-/// How a client begins that speaks TLS.
-const TLS_HANDSHAKE: [u8; 3] = [0x16, 3, 1];
-/// The page cache holds no less of a file.
-const PAGE_BYTES_MIN: u64 = 4096;
 
 /// Why a connection ended.
 #[derive(Debug, thiserror::Error)]
@@ -81,79 +74,10 @@ pub(super) enum Ended {
     Io(#[from] io::Error),
 }
 
-/// Bytes of frames in memory, over all connections of the process.
-#[derive(Clone, Debug)]
-pub struct FrameBudget {
-    free_kib: Arc<Semaphore>,
-    total_kib: usize,
-}
-
-impl FrameBudget {
-    /// A budget in KiB.
-    pub fn new(kib: usize) -> FrameBudget {
-        FrameBudget { free_kib: Arc::new(Semaphore::new(kib)), total_kib: kib }
-    }
-
-    /// Whether a frame may get its share before its bytes arrive, which saves a copy. Half of the budget is never given out that way.
-    fn can_advance(&self, size_bytes: usize) -> bool {
-        self.free_kib.available_permits() >= self.total_kib / 2 + size_bytes.div_ceil(1024)
-    }
-
-    /// Returns once the deadline has passed and the budget is used up, as it is whenever a connection waits for a share.
-    async fn exhausted_after(&self, deadline: Instant) {
-        sleep_until(deadline).await;
-        while self.free_kib.available_permits() > 0 {
-            sleep(FRAME_STALL_MAX).await;
-        }
-    }
-
-    async fn take(&self, size_bytes: usize) -> Option<OwnedSemaphorePermit> {
-        let kib = u32::try_from(size_bytes.div_ceil(1024)).ok()?;
-        timeout(FRAME_BUDGET_WAIT, self.free_kib.clone().acquire_many_owned(kib)).await.ok()?.ok()
-    }
-
-    /// Takes a share of it, beside what is held. Frames below [`FREE_FRAME_BYTES`] are bounded by `max.connections`.
-    async fn charge(
-        &self,
-        held: Option<OwnedSemaphorePermit>,
-        size_bytes: usize,
-    ) -> Result<Option<OwnedSemaphorePermit>, Ended> {
-        if size_bytes <= FREE_FRAME_BYTES {
-            return Ok(held);
-        }
-        let more = self.take(size_bytes).await;
-        let more = more.ok_or_else(|| Ended::Refused("no memory is available to read the request".to_owned()))?;
-        Ok(Some(match held {
-            Some(mut held) => {
-                held.merge(more);
-                held
-            }
-            None => more,
-        }))
-    }
-}
-
-/// A frame that gives its share of the budget back with the last reference to its bytes.
-struct ChargedFrame {
-    frame: Bytes,
-    _permit: OwnedSemaphorePermit,
-}
-
-impl AsRef<[u8]> for ChargedFrame {
-    fn as_ref(&self) -> &[u8] {
-        &self.frame
-    }
-}
-
-/// Which frames are read.
-struct FrameBounds {
-    least: usize,
-    /// The most, and the key that says so.
-    most: (usize, &'static str),
-    /// Up to this size a frame gets its buffer at once; a longer one's grows with the bytes that arrive.
-    trusted: usize,
-    /// Where their bytes are counted.
-    budget: FrameBudget,
+/// A request that has taken effect.
+enum Begun {
+    Done(Handled),
+    Waiting(Later<Handled>),
 }
 
 pub(super) struct Connection {
@@ -171,8 +95,9 @@ pub(super) struct Connection {
     pub(super) client_software: Option<Arc<str>>,
     pub(super) wrong_node: WrongNodeDetector,
     pub(super) payer: Payer,
-    /// What was read beyond the last frame, [`FIRST_READ_BYTES`] at most.
+    /// What was read beyond the last frame, [`FIRST_READ_BYTES`](crate::limits::FIRST_READ_BYTES) at most.
     pub(super) read_ahead: BytesMut,
+    pub(super) pipeline: Pipeline,
 }
 
 impl Connection {
@@ -200,6 +125,8 @@ impl Connection {
     /// Serves requests until one side ends it.
     pub(super) async fn serve(mut self) -> Ended {
         let ended = self.serve_requests().await;
+        // These requests have taken effect. A client that is not told so would send them again.
+        let _ = self.drain_pipeline().await;
         if matches!(self.stream, Stream::Tls(_) | Stream::KernelTls(_)) {
             // Else the client takes the end for an attack. One that is gone does not hear it.
             let _ = timeout(FAREWELL_MAX, self.stream.shutdown()).await;
@@ -244,49 +171,10 @@ impl Connection {
                     return Ended::SessionOver;
                 }
             }
-            let (handled, times) = match self.handle(frame).await {
-                Ok(handled) => handled,
+            let is_elsewhere = match self.serve_request(frame).await {
+                Ok(is_elsewhere) => is_elsewhere,
                 Err(ended) => return ended,
             };
-            let heard_again_at = Instant::now() + self.payer.take_rest();
-            let is_elsewhere = matches!(&handled, Handled::Reply(reply) if reply.is_elsewhere);
-            match handled {
-                Handled::Nothing => {}
-                Handled::Close(reason) => return Ended::Refused(reason),
-                Handled::Reply(reply) => {
-                    let is_large =
-                        |part: &Part| matches!(part, Part::File(range) if range.size_bytes >= KERNEL_TLS_FROM_BYTES);
-                    if let Some(tls) = &shared.tls
-                        && reply.parts.iter().any(is_large)
-                        && tls.may_hand_over()
-                        && let Err(error) = self.stream.hand_to_kernel()
-                    {
-                        return Ended::Io(error);
-                    }
-                    match self.payer.sending(pin!(write_reply(&mut self.stream, reply, self.shared.limits.idle))).await
-                    {
-                        Ok(sent) => {
-                            if let Some(times) = times {
-                                times.sent(sent);
-                            }
-                        }
-                        Err(error) if error.kind() == io::ErrorKind::TimedOut => return Ended::Idle,
-                        Err(error) => return Ended::Io(error),
-                    }
-                }
-            }
-            if heard_again_at > Instant::now() {
-                // Whoever is gone by then must not hold a descriptor.
-                let idle_at = Instant::now() + shared.limits.idle;
-                tokio::select! {
-                    biased;
-                    _ = self.shutdown.wait_for(|stopping| *stopping) => return Ended::Shutdown,
-                    () = sleep_until(heard_again_at.min(idle_at)) => {}
-                }
-                if heard_again_at > idle_at {
-                    return Ended::Idle;
-                }
-            }
             if self.wrong_node.hears(api_key, is_elsewhere) {
                 return Ended::Refused(
                     "the client keeps requesting only partitions or groups that other brokers lead; it may have \
@@ -297,8 +185,68 @@ impl Connection {
         }
     }
 
-    /// What becomes of a request, and where its API is counted.
-    async fn handle(&mut self, frame: Bytes) -> Result<(Handled, Option<Arc<RequestTimes>>), Ended> {
+    /// Returns when the next request may be read, with whether the response only names another node.
+    async fn serve_request(&mut self, frame: Bytes) -> Result<bool, Ended> {
+        let size_bytes = frame.len();
+        let (begun, times) = self.begin(frame).await?;
+        let mut is_elsewhere = false;
+        match begun {
+            Begun::Done(Handled::Nothing) => {}
+            Begun::Done(Handled::Close(reason)) => return Err(Ended::Refused(reason)),
+            Begun::Done(Handled::Reply(reply)) => {
+                is_elsewhere = reply.is_elsewhere;
+                if self.pipeline.is_empty() {
+                    let rest = self.payer.take_rest();
+                    let heard_again_at = (!rest.is_zero()).then(|| Instant::now() + rest);
+                    self.send_reply(reply, times).await?;
+                    return self.rest_until(heard_again_at).await.map(|()| is_elsewhere);
+                }
+                self.pipeline.push(Box::pin(std::future::ready(Handled::Reply(reply))), size_bytes, times);
+            }
+            Begun::Waiting(response) => self.pipeline.push(response, size_bytes, times),
+        }
+        let rest = self.payer.take_rest();
+        if !rest.is_zero() {
+            // As in Kafka, the throttle time begins with the response that tells of it.
+            self.drain_pipeline().await?;
+            self.rest_until(Some(Instant::now() + rest)).await?;
+        }
+        self.wait_for_room_in_pipeline().await.map(|()| is_elsewhere)
+    }
+
+    async fn send_reply(&mut self, reply: Reply, times: Option<Arc<RequestTimes>>) -> Result<(), Ended> {
+        let is_large = |part: &Part| matches!(part, Part::File(range) if range.size_bytes >= KERNEL_TLS_FROM_BYTES);
+        if let Some(tls) = &self.shared.tls
+            && reply.parts.iter().any(is_large)
+            && tls.may_hand_over()
+        {
+            self.stream.hand_to_kernel()?;
+        }
+        let sent = match self.payer.sending(pin!(write_reply(&mut self.stream, reply, self.shared.limits.idle))).await {
+            Err(error) if error.kind() == io::ErrorKind::TimedOut => return Err(Ended::Idle),
+            sent => sent?,
+        };
+        if let Some(times) = times {
+            times.sent(sent);
+        }
+        Ok(())
+    }
+
+    /// Reads nothing from a throttled client.
+    async fn rest_until(&mut self, heard_again_at: Option<Instant>) -> Result<(), Ended> {
+        let Some(heard_again_at) = heard_again_at.filter(|at| *at > Instant::now()) else { return Ok(()) };
+        // Whoever is gone by then must not hold a descriptor.
+        let idle_at = Instant::now() + self.shared.limits.idle;
+        tokio::select! {
+            biased;
+            _ = self.shutdown.wait_for(|stopping| *stopping) => return Err(Ended::Shutdown),
+            () = sleep_until(heard_again_at.min(idle_at)) => {}
+        }
+        if heard_again_at > idle_at { Err(Ended::Idle) } else { Ok(()) }
+    }
+
+    /// Lets a request take effect. Returns what has become of it, and where its API is counted.
+    async fn begin(&mut self, frame: Bytes) -> Result<(Begun, Option<Arc<RequestTimes>>), Ended> {
         let (header, input) = read_header(frame.clone()).map_err(Ended::Refused)?;
         if header.api_key == ApiKey::API_VERSIONS {
             self.client_software = client_software(&header, &frame);
@@ -339,256 +287,34 @@ impl Connection {
         let is_listed =
             context.api_key == ApiKey::API_VERSIONS || self.shared.apis.serves(context.api_key, context.api_version);
         let started = Instant::now();
-        let handled = self.shared.apis.handle(context, input).await;
-        match (&times, &handled) {
-            (Some(times), Handled::Close(_)) => times.closed(),
-            (Some(times), _) => times.answered(started.elapsed()),
-            (None, _) => {}
-        }
-        match handled {
+        let count = {
+            let times = times.clone();
+            move |handled: Handled| {
+                match (times, &handled) {
+                    (Some(times), Handled::Close(_)) => times.closed(),
+                    (Some(times), _) => times.answered(started.elapsed()),
+                    (None, _) => {}
+                }
+                handled
+            }
+        };
+        let shared = self.shared.clone();
+        let handled = match self.beside_pipeline(shared.apis.begin(context, input)).await? {
+            Progress::Done(handled) => handled,
+            Progress::Waiting(response) => {
+                return Ok((Begun::Waiting(Box::pin(async { count(response.await) })), times));
+            }
+            Progress::Deferred(work) => {
+                self.drain_pipeline().await?;
+                work.await
+            }
+        };
+        match count(handled) {
             Handled::Close(reason) if !is_listed => {
                 self.shared.requests.not_served();
                 Err(Ended::NotServed(reason))
             }
-            handled => Ok((handled, times)),
+            handled => Ok((Begun::Done(handled), times)),
         }
-    }
-
-    /// Reads one frame into a buffer of its own. Small claims are believed while memory is plentiful; beyond that the buffer only grows with what has
-    /// arrived. The frame's share of the budget is held by its bytes, or comes along.
-    async fn read_frame(&mut self, bounds: &FrameBounds) -> Result<(Bytes, Option<OwnedSemaphorePermit>), Ended> {
-        if *self.shutdown.borrow() {
-            return Err(Ended::Shutdown);
-        }
-        let mut frame = std::mem::take(&mut self.read_ahead);
-        while frame.len() < 4 {
-            frame.reserve(FIRST_READ_BYTES - frame.len());
-            self.read_some(&mut frame, FIRST_READ_BYTES).await?;
-        }
-        let claimed = frame.get_i32();
-        let (most, key) = bounds.most;
-        let frame_bytes = usize::try_from(claimed).ok().filter(|size| *size <= most).ok_or_else(|| {
-            Ended::Refused(match claimed.to_be_bytes().starts_with(&TLS_HANDSHAKE) {
-                true => {
-                    "TLS on a plaintext port: the client's security.protocol must be PLAINTEXT or SASL_PLAINTEXT here"
-                        .to_owned()
-                }
-                false => format!("invalid request size of {claimed} bytes; {key} is {most}"),
-            })
-        })?;
-        if frame_bytes < bounds.least {
-            return Err(Ended::Refused(format!("a frame of {frame_bytes} bytes is too short to be a Kafka request")));
-        }
-        let at_once = frame_bytes.min(bounds.trusted);
-        if at_once > FREE_FRAME_BYTES && !bounds.budget.can_advance(at_once) {
-            frame.reserve(FREE_FRAME_BYTES - frame.len());
-            while frame.len() < FREE_FRAME_BYTES {
-                self.read_some(&mut frame, FREE_FRAME_BYTES).await?;
-            }
-        }
-        let mut permit = bounds.budget.charge(None, at_once).await?;
-        match frame.len() >= frame_bytes {
-            true => self.read_ahead = frame.split_off(frame_bytes),
-            false => frame.reserve(at_once.saturating_sub(frame.len())),
-        }
-        // The length that the frame has to reach next, and by when.
-        let mut target: Option<(usize, Instant)> = None;
-        while frame.len() < frame_bytes {
-            if frame.len() == frame.capacity() {
-                let step = frame.len().min(frame_bytes - frame.len());
-                permit = bounds.budget.charge(permit, step).await?;
-                frame.reserve(step);
-                // The wait for the budget was not the peer's fault.
-                target = None;
-            }
-            target.take_if(|(length, _)| frame.len() >= *length);
-            let (_, deadline) =
-                *target.get_or_insert_with(|| (frame.len() + FREE_FRAME_BYTES, Instant::now() + FRAME_STALL_MAX));
-            tokio::select! {
-                biased;
-                read = self.read_some(&mut frame, frame_bytes) => read?,
-                () = bounds.budget.exhausted_after(deadline), if permit.is_some() => {
-                    return Err(Ended::Refused("the request stalled, and other requests need its memory".to_owned()));
-                }
-            }
-        }
-        self.last_request_ms.store(self.shared.clock.now_ms(), Ordering::Relaxed);
-        let frame = frame.freeze();
-        Ok(match permit {
-            // Its records are dropped once they are appended, and the answer may wait for the followers long after that.
-            Some(permit) if frame.starts_with(&ApiKey::PRODUCE.0.to_be_bytes()) => {
-                (Bytes::from_owner(ChargedFrame { frame, _permit: permit }), None)
-            }
-            permit => (frame, permit),
-        })
-    }
-
-    /// Reads what is there, up to the buffer's capacity and never beyond `wanted`.
-    async fn read_some(&mut self, buffer: &mut BytesMut, wanted: usize) -> Result<(), Ended> {
-        let started = buffer.is_empty();
-        let step = (wanted - buffer.len()).min(buffer.capacity() - buffer.len());
-        let mut limited = (&mut self.stream).take(step as u64);
-        let read = timeout(self.shared.limits.idle, limited.read_buf(buffer));
-        let count = tokio::select! {
-            biased;
-            _ = self.shutdown.wait_for(|stopping| *stopping) => return Err(Ended::Shutdown),
-            result = read => match result {
-                Ok(count) => count?,
-                Err(_) => return Err(Ended::Idle),
-            },
-        };
-        match count {
-            0 if started => Err(Ended::ByPeer),
-            0 => Err(Ended::Io(io::ErrorKind::UnexpectedEof.into())),
-            _ => Ok(()),
-        }
-    }
-}
-
-/// Writes a response; file ranges go from the page cache to the socket without passing through us, unless this process encrypts them.
-///
-/// A peer that takes nothing for as long as `idle` must not hold a response for ever: `TimedOut`. One that reads slowly gets it all.
-pub(super) async fn write_reply(stream: &mut Stream, mut reply: Reply, idle: Duration) -> io::Result<SentBytes> {
-    let mut sent = SentBytes::default();
-    // Small responses are one write: prefix, header and body are joined, large ones keep their own buffers.
-    let mut pending = BytesMut::new();
-    // Without it a few records and the bytes around them are three packets, each of which wakes the peer.
-    let has_files = reply.parts.iter().any(|part| matches!(part, Part::File(_)));
-    let cork = |stream: &Stream, is_corked| match stream {
-        Stream::Plain(socket) if has_files => rustix::net::sockopt::set_tcp_cork(socket, is_corked),
-        _ => Ok(()),
-    };
-    cork(stream, true)?;
-    while let Some(part) = reply.parts.pop_front() {
-        if let Part::Bytes(bytes) = &part {
-            sent.copied += bytes.len() as u64;
-        }
-        match part {
-            Part::Bytes(bytes) if bytes.len() <= JOINED_PART_BYTES => pending.extend_from_slice(&bytes),
-            Part::Bytes(mut bytes) => {
-                send_bytes(stream, &mut pending, idle).await?;
-                send_bytes(stream, &mut bytes, idle).await?;
-            }
-            Part::File(range) => {
-                send_bytes(stream, &mut pending, idle).await?;
-                match stream {
-                    Stream::Plain(socket) => sent.by_sendfile += send_file(socket, range, idle).await?,
-                    Stream::KernelTls(tls) => {
-                        tls.sent_bytes += u64::from(range.size_bytes);
-                        sent.by_sendfile += send_file(&mut tls.socket, range, idle).await?;
-                    }
-                    Stream::Tls(_) | Stream::Memory(_) => sent.copied += copy_file(stream, range, idle).await?,
-                }
-            }
-        }
-    }
-    send_bytes(stream, &mut pending, idle).await?;
-    cork(stream, false)?;
-    // What TLS has taken may not be with the socket yet.
-    timeout(idle, stream.flush()).await??;
-    Ok(sent)
-}
-
-/// Sends all of `bytes`, each step within `idle`.
-pub(super) async fn send_bytes(
-    socket: &mut (impl AsyncWrite + Unpin),
-    bytes: &mut impl Buf,
-    idle: Duration,
-) -> io::Result<()> {
-    while bytes.has_remaining() {
-        if timeout(idle, socket.write_buf(bytes)).await?? == 0 {
-            return Err(io::ErrorKind::WriteZero.into());
-        }
-    }
-    Ok(())
-}
-
-/// Sends the whole range, each step within `idle`, and says how many bytes that were. What has to come from the disk does not hold up
-/// the other tasks of this thread.
-async fn send_file(socket: &mut TcpStream, range: FileRange, idle: Duration) -> io::Result<u64> {
-    let mut position = range.position;
-    let end = range.position + u64::from(range.size_bytes);
-    while position < end {
-        timeout(idle, socket.writable()).await??;
-        let sent = socket.try_io(Interest::WRITABLE, || {
-            let (file, step) = (range.file.fd(), (end - position).min(SENDFILE_STEP_BYTES as u64));
-            let send = || rustix::fs::sendfile(socket.as_fd(), file, Some(&mut position.clone()), step as usize);
-            let last = position + step - 1;
-            let is_one_page = position / PAGE_BYTES_MIN == last / PAGE_BYTES_MIN;
-            let is_in_memory = is_in_memory(file, position) && (is_one_page || is_in_memory(file, last));
-            let sent = if is_in_memory { send() } else { may_block(send) };
-            sent.map_err(io::Error::from)
-        });
-        match sent {
-            Ok(0) => return Err(cut_short()),
-            Ok(count) => position += count as u64,
-            Err(error) if error.kind() == io::ErrorKind::WouldBlock => {}
-            Err(error) => return Err(error),
-        }
-    }
-    Ok(position - range.position)
-}
-
-/// Whether a byte of a file can be read without the disk; yes where the file system does not say. Asking makes the kernel begin to read,
-/// so it is also yes if the disk is done before the call returns.
-fn is_in_memory(file: BorrowedFd<'_>, position: u64) -> bool {
-    let mut byte = [0];
-    let read = rustix::io::preadv2(file, &mut [IoSliceMut::new(&mut byte)], position, ReadWriteFlags::NOWAIT);
-    read != Err(Errno::AGAIN)
-}
-
-/// The same where there is no plain socket.
-async fn copy_file(stream: &mut Stream, range: FileRange, idle: Duration) -> io::Result<u64> {
-    let mut buffer = vec![0; COPY_STEP_BYTES.min(range.size_bytes as usize)];
-    let mut copied = 0;
-    while copied < u64::from(range.size_bytes) {
-        let step = buffer.len().min(range.size_bytes as usize - copied as usize);
-        let (file, position) = (range.file.fd(), range.position + copied);
-        let into = &mut buffer[..step];
-        let count = match rustix::io::preadv2(file, &mut [IoSliceMut::new(into)], position, ReadWriteFlags::NOWAIT) {
-            Ok(count @ 1..) => count,
-            Err(Errno::AGAIN) => may_block(|| rustix::io::pread(file, into, position))?,
-            // The file system does not say what it has in memory.
-            _ => rustix::io::pread(file, into, position)?,
-        };
-        if count == 0 {
-            return Err(cut_short());
-        }
-        send_bytes(stream, &mut &buffer[..count], idle).await?;
-        copied += count as u64;
-    }
-    Ok(copied)
-}
-
-/// The log was cut under us: the frame's length has been announced, so the connection cannot go on.
-fn cut_short() -> io::Error {
-    io::Error::new(io::ErrorKind::UnexpectedEof, "the log file was truncated while the response was being sent")
-}
-
-#[cfg(test)]
-mod tests {
-    use std::io::{Read, Seek, Write};
-
-    use rustix::fs::Advice;
-
-    use super::*;
-
-    const TMPFS: i64 = 0x0102_1994;
-
-    #[test]
-    fn what_only_the_disk_has_is_told_from_what_is_in_memory() {
-        let mut file = tempfile::tempfile().unwrap();
-        file.write_all(&[7; 1 << 20]).unwrap();
-        assert!(is_in_memory(file.as_fd(), 0));
-        file.sync_all().unwrap();
-        let is_missed = |_| {
-            rustix::fs::fadvise(&file, 0, None, Advice::DontNeed).unwrap();
-            !is_in_memory(file.as_fd(), 0)
-        };
-        let has_disk = rustix::fs::fstatfs(&file).unwrap().f_type as i64 != TMPFS;
-        assert_eq!((0..10_000).any(is_missed), has_disk);
-        file.rewind().unwrap();
-        file.read_exact(&mut [0; 10]).unwrap();
-        assert!(is_in_memory(file.as_fd(), 0));
     }
 }

@@ -14,8 +14,8 @@ use kedge_protocol::{
     ApiKey, ErrorCode, Message, Request,
     header::{self, RequestHeader},
     messages::{
-        ApiVersionsRequest, ApiVersionsResponse, SaslAuthenticateRequest, SaslAuthenticateResponse,
-        SaslHandshakeRequest, SaslHandshakeResponse, api_versions_response::ApiVersion,
+        ApiVersionsRequest, ApiVersionsResponse, ProduceRequest, ProduceResponse, SaslAuthenticateRequest,
+        SaslAuthenticateResponse, SaslHandshakeRequest, SaslHandshakeResponse, api_versions_response::ApiVersion,
     },
     wire::{Decoder, Encoder},
 };
@@ -25,6 +25,7 @@ use tokio::{sync::watch, time::timeout};
 use crate::{
     context::{Operation, RequestContext, Resource},
     decode_budget,
+    progress::{Later, Progress},
     quotas::Bill,
     refusals::NAME_MAX,
     reply::{FileRange, Reply},
@@ -72,8 +73,7 @@ pub enum Handled {
     Close(String),
 }
 
-type HandlerFuture = Pin<Box<dyn Future<Output = Handled> + Send>>;
-type Handler = Box<dyn Fn(RequestContext, Decoder) -> HandlerFuture + Send + Sync>;
+type Handler = Box<dyn Fn(RequestContext, Decoder) -> Later<Progress<Handled>> + Send + Sync>;
 
 struct ApiEntry {
     versions: RangeInclusive<i16>,
@@ -165,16 +165,19 @@ impl ApiTable {
         F: Fn(RequestContext, R) -> Fut + Send + Sync + 'static,
         Fut: Future<Output = Answer<R::Response>> + Send + 'static,
     {
-        self.insert::<R, F, Fut>(versions, true, handler);
+        self.insert::<R>(versions, handler_of::<R, F, Fut>(handler));
     }
 
-    fn insert<R, F, Fut>(&mut self, versions: RangeInclusive<i16>, listed: bool, handler: F)
+    /// Serves versions of Produce, whose handler may return before the response is ready.
+    pub fn serve_produce<F, Fut>(&mut self, versions: RangeInclusive<i16>, handler: F)
     where
-        R: Request + Send + 'static,
-        R::Response: Send + 'static,
-        F: Fn(RequestContext, R) -> Fut + Send + Sync + 'static,
-        Fut: Future<Output = Answer<R::Response>> + Send + 'static,
+        F: Fn(RequestContext, ProduceRequest) -> Fut + Send + Sync + 'static,
+        Fut: Future<Output = Progress<Answer<ProduceResponse>>> + Send + 'static,
     {
+        self.insert::<ProduceRequest>(versions, produce_handler_of(handler));
+    }
+
+    fn insert<R: Request>(&mut self, versions: RangeInclusive<i16>, handler: Handler) {
         assert!(
             *versions.start() >= R::MIN_VERSION && *versions.end() <= R::MAX_VERSION,
             "{} serves {versions:?} but the codec knows {}..={}",
@@ -182,7 +185,7 @@ impl ApiTable {
             R::MIN_VERSION,
             R::MAX_VERSION
         );
-        let entry = ApiEntry { versions, listed, handler: handler_of::<R, F, Fut>(handler) };
+        let entry = ApiEntry { versions, listed: true, handler };
         let replaced = self.entries.insert(R::KEY.0, entry);
         assert!(replaced.is_none(), "{} is served twice", R::NAME);
     }
@@ -213,7 +216,7 @@ impl ApiTable {
             let correlation_id = context.correlation_id;
             let answer = handler(context, input.take_rest());
             Box::pin(async move {
-                match answer.await {
+                Progress::Done(match answer.await {
                     Ok(body) => {
                         let mut out = Encoder::new();
                         out.i32(correlation_id);
@@ -221,7 +224,7 @@ impl ApiTable {
                         Handled::Reply(Reply::new(out, Vec::new()))
                     }
                     Err(reason) => Handled::Close(reason),
-                }
+                })
             })
         });
         self.entries.insert(key.0, ApiEntry { versions: 0..=0, listed: false, handler });
@@ -239,8 +242,13 @@ impl ApiTable {
 
     /// Handles one request whose header has been read; `input` stands at the body.
     pub async fn handle(&self, context: RequestContext, input: Decoder) -> Handled {
+        self.begin(context, input).await.finished().await
+    }
+
+    /// The same, until the request has taken effect.
+    pub(crate) async fn begin(&self, context: RequestContext, input: Decoder) -> Progress<Handled> {
         if context.api_key == ApiKey::API_VERSIONS {
-            return self.handle_api_versions(&context, input);
+            return Progress::Done(self.handle_api_versions(&context, input));
         }
         if let Some(hold) = &self.hold
             && !*hold.ready.borrow()
@@ -252,13 +260,13 @@ impl ApiTable {
         if let Some(mut ready) = context.authorizer.not_ready(&context.principal)
             && !matches!(timeout(AUTHORIZER_TIMEOUT, ready.wait_for(|ready| *ready)).await, Ok(Ok(_)))
         {
-            return Handled::Close(format!(
-                "the ACLs are not loaded yet, and {} is not a super user",
-                context.principal
-            ));
+            let reason = format!("the ACLs are not loaded yet, and {} is not a super user", context.principal);
+            return Progress::Done(Handled::Close(reason));
         }
-        match self.entry(context.api_key) {
-            Some(entry) if entry.versions.contains(&context.api_version) => (entry.handler)(context, input).await,
+        let reason = match self.entry(context.api_key) {
+            Some(entry) if entry.versions.contains(&context.api_version) => {
+                return (entry.handler)(context, input).await;
+            }
             Some(ApiEntry { versions, .. }) => {
                 let (name, asked) = (context.api_key.name(), context.api_version);
                 let age = if asked < *versions.start() { "too old" } else { "too new" };
@@ -268,7 +276,7 @@ impl ApiTable {
                     versions.end()
                 );
                 context.tell_refusal(&reason);
-                Handled::Close(reason)
+                reason
             }
             None => {
                 let reason = format!("{} is not supported on listener {}", context.api_key, context.listener_name);
@@ -276,9 +284,10 @@ impl ApiTable {
                 if context.api_key.info().is_some_and(|info| info.broker) {
                     context.tell_refusal(&reason);
                 }
-                Handled::Close(reason)
+                reason
             }
-        }
+        };
+        Progress::Done(Handled::Close(reason))
     }
 
     /// A version we do not know is answered as version 0 with error 35 and the range of ApiVersions alone; its body is not parsed.
@@ -340,27 +349,79 @@ where
     Fut: Future<Output = Answer<R::Response>> + Send + 'static,
 {
     Box::new(move |context, input| {
-        let mut input = decode_budget::for_request(R::KEY, input);
-        let size_bytes = input.remaining();
-        let request = match R::decode(context.api_version, &mut input) {
-            Ok(request) => request,
-            Err(error) => {
-                let reason = format!("cannot parse {} v{}: {error}", R::NAME, context.api_version);
-                return Box::pin(async move { Handled::Close(reason) });
-            }
+        let (request, mut bill) = match decode::<R>(&context, input) {
+            Ok(decoded) => decoded,
+            Err(reason) => return closed(reason),
         };
-        let mut bill = context.bill(size_bytes);
         let (api_version, correlation_id) = (context.api_version, context.correlation_id);
         let answer = handler(context, request);
         Box::pin(async move {
-            let answer = pin!(answer);
-            let answer = match &mut bill {
-                Some(bill) => bill.timed(answer).await,
-                None => answer.await,
-            };
-            finish::<R>(api_version, correlation_id, answer, bill)
+            let answer = on_bill(&mut bill, pin!(answer)).await;
+            Progress::Done(finish::<R>(api_version, correlation_id, answer, bill))
         })
     })
+}
+
+/// The same for [`ApiTable::serve_produce`].
+fn produce_handler_of<F, Fut>(handler: F) -> Handler
+where
+    F: Fn(RequestContext, ProduceRequest) -> Fut + Send + Sync + 'static,
+    Fut: Future<Output = Progress<Answer<ProduceResponse>>> + Send + 'static,
+{
+    Box::new(move |context, input| {
+        let (request, mut bill) = match decode::<ProduceRequest>(&context, input) {
+            Ok(decoded) => decoded,
+            Err(reason) => return closed(reason),
+        };
+        let (api_version, correlation_id) = (context.api_version, context.correlation_id);
+        let finish = move |answer, bill| finish::<ProduceRequest>(api_version, correlation_id, answer, bill);
+        let progress = handler(context, request);
+        Box::pin(async move {
+            match on_bill(&mut bill, pin!(progress)).await {
+                Progress::Done(answer) => Progress::Done(finish(answer, bill)),
+                Progress::Deferred(work) => Progress::Deferred(Box::pin(async move {
+                    let answer = on_bill(&mut bill, pin!(work)).await;
+                    finish(answer, bill)
+                })),
+                Progress::Waiting(answer) => {
+                    // Charged now, so that nothing more is read from a client that has exceeded its quota.
+                    let mut throttle_time_ms = 0;
+                    if let Some(bill) = bill {
+                        bill.settle(Some(&mut throttle_time_ms));
+                    }
+                    Progress::Waiting(Box::pin(async move {
+                        let mut answer = answer.await;
+                        if let Answer::Response { body, .. } = &mut answer {
+                            body.throttle_time_ms = throttle_time_ms;
+                        }
+                        finish(answer, None)
+                    }))
+                }
+            }
+        })
+    })
+}
+
+/// A request and its bill, or the reason to close the connection.
+fn decode<R: Request>(context: &RequestContext, input: Decoder) -> Result<(R, Option<Bill>), String> {
+    let mut input = decode_budget::for_request(R::KEY, input);
+    let size_bytes = input.remaining();
+    match R::decode(context.api_version, &mut input) {
+        Ok(request) => Ok((request, context.bill(size_bytes))),
+        Err(error) => Err(format!("cannot parse {} v{}: {error}", R::NAME, context.api_version)),
+    }
+}
+
+fn closed(reason: String) -> Later<Progress<Handled>> {
+    Box::pin(ready(Progress::Done(Handled::Close(reason))))
+}
+
+/// Does the work, and adds its time to the bill.
+async fn on_bill<T>(bill: &mut Option<Bill>, work: Pin<&mut impl Future<Output = T>>) -> T {
+    match bill {
+        Some(bill) => bill.timed(work).await,
+        None => work.await,
+    }
 }
 
 /// What a client calls itself in a request of ApiVersions: software and version.

@@ -29,6 +29,7 @@ pub mod listener;
 pub mod node_api;
 pub mod old_clients;
 pub mod pool;
+pub mod progress;
 pub mod quotas;
 pub mod random;
 pub mod refusals;

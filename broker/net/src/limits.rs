@@ -8,8 +8,12 @@ pub const FIRST_READ_BYTES: usize = 512;
 pub const FREE_FRAME_BYTES: usize = 16 * 1024;
 /// A frame that claims at most this much gets its buffer in one step; a longer one grows with the bytes that arrive.
 pub const TRUSTED_FRAME_BYTES: usize = 1024 * 1024;
+/// The same for a response. It is above the default of `replica.fetch.response.max.bytes`, because growing copies.
+pub const TRUSTED_RESPONSE_BYTES: usize = 16 * 1024 * 1024;
 /// Encoded pieces of a response up to this size are joined into one write.
 pub const JOINED_PART_BYTES: usize = 64 * 1024;
+/// No further Produce request is read from a connection while requests of this total size wait for replication.
+pub const PIPELINE_BYTES_MAX: usize = 8 * 1024 * 1024;
 /// Smallest legal request: key, version and correlation id.
 pub const REQUEST_HEADER_MIN_BYTES: usize = 8;
 /// Bytes of partly and wholly read frames that all connections together may hold, in KiB (`queued.max.request.bytes` when unset).

@@ -46,6 +46,8 @@ pub struct ConnectionLimits {
     pub per_ip_overrides: BTreeMap<IpAddr, usize>,
     /// `max.connection.creation.rate`.
     pub creation_rate_max: i32,
+    /// `kedge.max.pipelined.produce.requests`.
+    pub pipelined_requests_max: usize,
 }
 
 /// How a listening socket is made.
@@ -142,6 +144,7 @@ impl ListenerShared {
                 connections_per_ip_max: 100,
                 per_ip_overrides: BTreeMap::new(),
                 creation_rate_max: i32::MAX,
+                pipelined_requests_max: 64,
             },
             census: Arc::default(),
             is_protected: false,
@@ -370,6 +373,7 @@ async fn accept_loop(mut incoming: Incoming, shared: Arc<ListenerShared>, mut st
                     client_software: None,
                     wrong_node: Default::default(),
                     read_ahead: bytes::BytesMut::new(),
+                    pipeline: Default::default(),
                     payer,
                 })
             }
@@ -394,5 +398,7 @@ async fn accept_loop(mut incoming: Incoming, shared: Arc<ListenerShared>, mut st
 
 #[cfg(test)]
 mod tests;
+#[cfg(test)]
+mod tests_of_pipelining;
 #[cfg(test)]
 mod tests_of_quotas;

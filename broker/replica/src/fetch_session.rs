@@ -3,7 +3,8 @@
 //!
 //! A request of a session looks at the partitions that it names, at those that have moved since the last look (each session is
 //! registered with its partitions as a [`Waiter`]), and at those that were not settled then: it costs what has changed, not what
-//! the session holds. A [`Sweep`] adds a few of the others, which keeps a follower of an idle partition known as caught up.
+//! the session holds. A [`Sweep`] visits a few of the others. It sets their [`IdleMark`], or looks at them if they have none.
+//! A slower sweep looks at those too, because retention moves a log start without waking anybody.
 //!
 //! Kafka's rules: at most `max.incremental.fetch.session.cache.slots` sessions; followers are privileged. A session idle for two
 //! minutes goes first; else a consumer's goes for a follower's, and one older than two minutes for a larger one. No room means
@@ -27,7 +28,11 @@ use kedge_protocol::{
     wire::LazyArray,
 };
 
-use crate::{Waiter, sweep::Sweep};
+use crate::{
+    Waiter,
+    idle_mark::IdleMark,
+    sweep::{Sweep, period_of_looks},
+};
 
 /// A session younger than this is not evicted by its like, and one idle for longer is evicted first. Milliseconds, as in Kafka.
 const MIN_RESIDENCE_MS: i64 = 120_000;
@@ -66,7 +71,7 @@ pub(crate) struct Wanted {
 }
 
 /// What is to be told about a partition, as far as a session cares.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug)]
 pub(crate) struct Outcome {
     pub(crate) has_records: bool,
     /// An error or a divergence: told every time.
@@ -75,6 +80,8 @@ pub(crate) struct Outcome {
     pub(crate) is_behind: bool,
     pub(crate) high_watermark: i64,
     pub(crate) log_start_offset: i64,
+    /// Set if the reader is an in-sync follower at the log end.
+    pub(crate) idle_mark: Option<IdleMark>,
 }
 
 /// How a request stands to the session table.
@@ -106,9 +113,15 @@ struct Remembered {
     /// What the client was told last; −1 for never.
     high_watermark: i64,
     log_start_offset: i64,
+    /// Of the last look.
+    idle_mark: Option<IdleMark>,
 }
 
 impl Remembered {
+    fn new(wanted: Wanted, place: u64) -> Remembered {
+        Remembered { wanted, place, high_watermark: -1, log_start_offset: -1, idle_mark: None }
+    }
+
     /// Notes what is told; whether it has to be told at all.
     fn tell(&mut self, outcome: &Outcome) -> bool {
         let is_news = outcome.has_records
@@ -118,6 +131,7 @@ impl Remembered {
         // After an error the state is told again, whatever it is.
         self.high_watermark = if outcome.is_exceptional { -1 } else { outcome.high_watermark };
         self.log_start_offset = outcome.log_start_offset;
+        self.idle_mark.clone_from(&outcome.idle_mark);
         is_news
     }
 }
@@ -133,6 +147,8 @@ struct Session {
     /// When the sweep last gave any. None: the next request looks at everything.
     swept_ms: Option<TimestampMs>,
     sweep: Sweep<usize>,
+    slow_swept_ms: TimestampMs,
+    slow_sweep: Sweep<usize>,
     partitions: BTreeMap<usize, Remembered>,
     number_of: HashMap<SessionKey, usize>,
     /// What the next request looks at.
@@ -166,7 +182,7 @@ impl Session {
         wanted.number = number;
         self.number_of.insert(wanted.key.clone(), number);
         let place = self.take_place();
-        self.partitions.insert(number, Remembered { wanted, place, high_watermark: -1, log_start_offset: -1 });
+        self.partitions.insert(number, Remembered::new(wanted, place));
         self.waiter.follow(number);
         number
     }
@@ -192,6 +208,29 @@ impl Session {
         moved
     }
 
+    /// Visits the partitions whose turn it is. What has moved must be due already: its follower may be behind.
+    fn sweep(&mut self, now_ms: TimestampMs, period: Duration) {
+        let Some(swept_ms) = self.swept_ms else {
+            self.swept_ms = Some(now_ms);
+            return self.due.extend(self.partitions.keys());
+        };
+        let since = |then_ms: TimestampMs| Duration::from_millis(u64::try_from(now_ms - then_ms).unwrap_or(0));
+        for number in self.sweep.due(&self.partitions, since(swept_ms), period) {
+            self.swept_ms = Some(now_ms);
+            match &self.partitions[&number].idle_mark {
+                Some(mark) if !self.due.contains(&number) => mark.set(now_ms),
+                _ => _ = self.due.insert(number),
+            }
+        }
+        let slow_period = period_of_looks(self.len(), period);
+        for number in self.slow_sweep.due(&self.partitions, since(self.slow_swept_ms), slow_period) {
+            self.slow_swept_ms = now_ms;
+            if self.partitions[&number].idle_mark.is_some() {
+                self.due.insert(number);
+            }
+        }
+    }
+
     /// These partitions, in the order of fetching.
     fn in_order(&self, numbers: impl IntoIterator<Item = usize>) -> Vec<Wanted> {
         let mut found: Vec<&Remembered> =
@@ -205,7 +244,7 @@ impl Session {
 #[derive(Debug)]
 pub(crate) struct FetchSessions {
     slots: usize,
-    /// How long a session takes to look at each of its partitions.
+    /// How long a session takes to visit each of its partitions.
     sweep_period: Duration,
     sessions: BTreeMap<i32, Session>,
     partitions_count: usize,
@@ -291,13 +330,7 @@ impl FetchSessions {
         }
         let session = self.sessions.get_mut(&session_id).expect("found above");
         session.take_moved();
-        let elapsed = |swept_ms| Duration::from_millis(u64::try_from(now_ms - swept_ms).unwrap_or(0));
-        let elapsed = session.swept_ms.map_or(self.sweep_period, elapsed);
-        let swept = session.sweep.due(&session.partitions, elapsed, self.sweep_period);
-        if !swept.is_empty() {
-            session.swept_ms = Some(now_ms);
-            session.due.extend(swept);
-        }
+        session.sweep(now_ms, self.sweep_period);
         let wanted = session.in_order(session.due.iter().copied());
         Ok(Begun { mode, wanted, waiter: session.waiter.clone() })
     }
@@ -373,6 +406,8 @@ impl FetchSessions {
             last_used_ms: now_ms,
             swept_ms: Some(now_ms),
             sweep: Sweep::default(),
+            slow_swept_ms: now_ms,
+            slow_sweep: Sweep::default(),
             partitions: BTreeMap::new(),
             number_of: HashMap::new(),
             due: BTreeSet::new(),
@@ -385,7 +420,7 @@ impl FetchSessions {
             session.forget(&wanted.key);
             session.number_of.insert(wanted.key.clone(), wanted.number);
             let place = session.take_place();
-            let mut remembered = Remembered { wanted: wanted.clone(), place, high_watermark: -1, log_start_offset: -1 };
+            let mut remembered = Remembered::new(wanted.clone(), place);
             remembered.tell(outcome);
             session.partitions.insert(wanted.number, remembered);
             if outcome.is_exceptional || outcome.is_behind {

@@ -60,7 +60,8 @@ const FETCH_VERSION_TOPIC_IDS: i16 = 13;
 const IDS_TIMEOUT: Duration = Duration::from_secs(5);
 /// From here on the follower's broker epoch goes along (KIP-903).
 const FETCH_VERSION_REPLICA_STATE: i16 = 15;
-/// How many times within `replica.lag.time.max.ms` each partition is looked at: retention moves log starts behind our back.
+/// How many times within `replica.lag.time.max.ms` each partition is looked at, unless there are thousands: retention moves
+/// log starts behind our back.
 const LOOKS_PER_LAG: u32 = 10;
 /// When partitions are added while a long fetch is out, how long its answer is still waited for before the connection is dropped:
 /// otherwise the new partitions would stand still for up to `replica.fetch.wait.max.ms`.
@@ -228,7 +229,11 @@ impl Fetcher {
                     failures = 0;
                     if self.hand_over.is_some() && size_bytes > 0 {
                         let rest = pace.rest_after(size_bytes, now.elapsed(), self.shared.begun.elapsed());
-                        tokio::time::sleep(if self.shared.is_recovering() { REST_MAX } else { rest }).await;
+                        let rest = if self.shared.is_recovering() { REST_MAX } else { rest };
+                        // Even a sleep of nothing lasts until the timer's next millisecond.
+                        if !rest.is_zero() {
+                            tokio::time::sleep(rest).await;
+                        }
                     }
                     if connection.is_none() {
                         interruptible_from = Instant::now() + INTERRUPT_INTERVAL;

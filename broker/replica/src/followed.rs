@@ -8,7 +8,7 @@ use std::{
 
 use kedge_metadata_state::TopicIdPartition;
 
-use crate::sweep::Sweep;
+use crate::sweep::{Sweep, period_of_looks};
 
 /// First wait after a failure; doubled up to the longest. A new leader often learns of its role milliseconds later.
 const BACKOFF_FIRST: Duration = Duration::from_millis(20);
@@ -104,7 +104,7 @@ impl<P: Clone, T: Copy + Ord + Add<Duration, Output = T>> FollowedSet<P, T> {
 
     /// Has those looked at whose turn it is, `elapsed` after it last was anybody's. Returns whether there are any.
     pub(super) fn sweep(&mut self, elapsed: Duration, period: Duration) -> bool {
-        let due = self.sweep.due(&self.entries, elapsed, period);
+        let due = self.sweep.due(&self.entries, elapsed, period_of_looks(self.entries.len(), period));
         self.changed.extend(&due);
         !due.is_empty()
     }

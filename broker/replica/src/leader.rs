@@ -296,6 +296,20 @@ impl LeaderState {
         true
     }
 
+    /// Whether every follower has fetched up to this offset, and the ISR has no other member.
+    pub(crate) fn is_idle_at(&self, log_end_offset: i64) -> bool {
+        self.followers.values().all(|follower| follower.log_end_offset == log_end_offset)
+            && !self.has_unassigned_isr_member()
+    }
+
+    /// Notes that a follower fetched at the log end at that time. It is ignored unless the follower is in the ISR: the
+    /// high watermark must not wait for one that the controller has removed since.
+    pub(crate) fn was_caught_up(&mut self, broker_id: BrokerId, at_ms: TimestampMs) {
+        if let Some(follower) = self.followers.get_mut(&broker_id).filter(|_| self.committed_isr.contains(&broker_id)) {
+            follower.last_caught_up_ms = follower.last_caught_up_ms.max(at_ms);
+        }
+    }
+
     /// Where a follower's log starts, by its last fetch.
     pub(crate) fn log_start_offset_of(&self, broker_id: BrokerId) -> Option<i64> {
         self.followers.get(&broker_id).map(|follower| follower.log_start_offset)

@@ -38,6 +38,7 @@ mod fetcher;
 mod fetchers;
 mod followed;
 mod follower_session;
+mod idle_mark;
 mod isr;
 mod last_replica;
 mod leader;
@@ -79,7 +80,7 @@ pub use kedge_log::{Guard, ProducerEntry};
 pub use metrics::{
     IsrGauges, PartitionGauges, PartitionTraffic, ReplicaGauges, ReplicaMetrics, ThrottledRates, TopicMetrics,
 };
-pub use produce::{Appended, ProduceFailure};
+pub use produce::{Appended, Appends, ProduceFailure};
 pub use relay::RELAY_CLIENT_ID;
 pub use throttle::QuotaWindows;
 
@@ -92,7 +93,7 @@ pub(crate) use waiters::Waiters;
 
 use self::{context::ReplicaContext, fetch_session::FetchSessions, fetchers::Fetchers, log_dirs::DirectoryMoves};
 
-/// How many times within `replica.lag.time.max.ms` a fetch session looks at each of its partitions.
+/// How many times within `replica.lag.time.max.ms` a fetch session confirms that its follower is caught up.
 const LOOKS_PER_LAG: i64 = 10;
 
 /// Who appends through [`ReplicaManager::append`].

@@ -8,7 +8,7 @@ mod following;
 mod measured;
 mod reading;
 
-use std::sync::{Arc, PoisonError, RwLock, RwLockReadGuard, RwLockWriteGuard, atomic::AtomicU64};
+use std::sync::{Arc, Mutex, PoisonError, RwLock, RwLockReadGuard, RwLockWriteGuard, atomic::AtomicU64};
 
 use bytes::Bytes;
 use kedge_log::{AppendOrigin, EpochEndOffset, Guard, LogAppendInfo, LogConfig, LogError, PartitionLog};
@@ -22,6 +22,7 @@ pub(crate) use reading::{PartitionFetch, PartitionRead, Reader, Source};
 
 use super::{
     context::{ReplicaContext, is_isr_eligible},
+    idle_mark::IdleMark,
     leader::{LeaderState, Proposal, ProposalOutcome},
     metrics::{ReplicaMetrics, TopicMetrics},
     throttle::IsThrottled,
@@ -129,6 +130,8 @@ pub struct Partition {
     /// Listed to be throttled.
     pub(super) is_throttled: IsThrottled,
     state: RwLock<State>,
+    /// By follower.
+    idle_marks: Mutex<Vec<(BrokerId, IdleMark)>>,
     /// Woken when the log end or the role moves.
     pub(crate) log_end_moved: Waiters,
     /// Woken when high watermark, ISR, role or the log start of a replica move.
@@ -159,6 +162,7 @@ impl Partition {
             log: RwLock::new(log),
             context,
             state: RwLock::new(State { role: Role::Idle, min_insync_replicas, term: 0 }),
+            idle_marks: Mutex::default(),
             log_end_moved: Waiters::default(),
             high_watermark_moved: Waiters::default(),
         }
@@ -477,10 +481,16 @@ impl Partition {
 
     /// Proposes to drop the ISR members that lag; called every half `replica.lag.time.max.ms`.
     pub(crate) fn shrink_isr_if_lagging(&self) {
+        if !self.may_lag() {
+            return;
+        }
         let now_ms = self.context.now_ms();
         let mut state = self.write_state();
         let min_insync_replicas = state.min_insync_replicas;
         let Role::Leader(leader) = &mut state.role else { return };
+        for (broker_id, mark) in self.idle_marks.lock().unwrap_or_else(PoisonError::into_inner).iter() {
+            leader.was_caught_up(*broker_id, mark.get());
+        }
         let proposes = leader.propose_shrink(self.log().log_end_offset(), now_ms, self.context.lag_max_ms);
         // Who neither caught up nor belongs to the ISR stops holding the high watermark back with time alone.
         let moved = self.advance_high_watermark(leader, min_insync_replicas);
@@ -493,6 +503,14 @@ impl Partition {
         if moved {
             self.high_watermark_moved.wake();
         }
+    }
+
+    /// False for followers and for idle leaders, which most replicas of a large broker are.
+    fn may_lag(&self) -> bool {
+        let Role::Leader(leader) = &self.read_state().role else { return false };
+        let log = self.log.read().unwrap_or_else(PoisonError::into_inner);
+        let log_end_offset = log.log_end_offset();
+        log.high_watermark() != log_end_offset || !leader.is_idle_at(log_end_offset)
     }
 
     /// The ISR to propose, if one waits.

@@ -61,10 +61,36 @@ impl From<AppendFailure> for ProduceFailure {
     }
 }
 
+/// The appends of one request, from the first one until they are acknowledged.
+#[derive(Debug)]
+pub struct Appends {
+    required_acks: i16,
+    origin: AppendOrigin,
+    zstd_allowed: bool,
+    deadline: Instant,
+    /// In the order of the request.
+    results: Vec<Result<Appended, ProduceFailure>>,
+    /// Those that the in-sync replicas still lack, each with its index in `results`.
+    unreplicated: Vec<(usize, Arc<Partition>, LeaderAppend)>,
+}
+
+impl Appends {
+    /// `required_acks`: 0 and 1 do not wait, −1 waits until every in-sync replica has the records, at most `timeout`
+    /// from now.
+    pub fn new(required_acks: i16, origin: AppendOrigin, zstd_allowed: bool, timeout: Duration) -> Appends {
+        let deadline = Instant::now() + timeout;
+        Appends { required_acks, origin, zstd_allowed, deadline, results: Vec::new(), unreplicated: Vec::new() }
+    }
+
+    /// Adds the result of a batch that is not to be appended.
+    pub fn refuse(&mut self, failure: ProduceFailure) {
+        self.results.push(Err(failure));
+    }
+}
+
 impl ReplicaManager {
     /// Appends one batch per partition and waits for the acknowledgements; results in the order of `entries`.
-    ///
-    /// `required_acks`: 0 and 1 do not wait, −1 waits until every in-sync replica has the records, at most `timeout`.
+    /// See [`Appends::new`] for the other arguments.
     pub async fn append_all(
         &self,
         entries: Vec<(TopicIdPartition, Bytes)>,
@@ -81,54 +107,65 @@ impl ReplicaManager {
     /// appended in their order.
     pub async fn append_guarded(
         &self,
-        entries: impl ExactSizeIterator<Item = (TopicIdPartition, Bytes, Option<Guard>)>,
+        entries: impl Iterator<Item = (TopicIdPartition, Bytes, Option<Guard>)>,
         required_acks: i16,
         origin: AppendOrigin,
         zstd_allowed: bool,
         timeout: Duration,
     ) -> Vec<Result<Appended, ProduceFailure>> {
-        let deadline = Instant::now() + timeout;
-        let mut results = Vec::with_capacity(entries.len());
-        let mut waiting: Vec<(usize, Arc<Partition>, LeaderAppend)> = Vec::new();
-        // The records go before the wait, and with them the frame's share of the memory for requests.
-        for (place, (id, records, guard)) in entries.enumerate() {
-            let appended = self.append_one(id, &records, guard, required_acks, origin, zstd_allowed);
-            results.push(appended.map(|(partition, append)| {
-                let appended = appended_of(&append);
-                if required_acks == -1 {
-                    waiting.push((place, partition, append));
-                }
-                appended
-            }));
+        let mut appends = Appends::new(required_acks, origin, zstd_allowed, timeout);
+        for (id, records, guard) in entries {
+            self.append_to(&mut appends, id, records, guard);
         }
-        if waiting.is_empty() {
-            return results;
+        self.acknowledgements(appends).await
+    }
+
+    /// Appends a batch now. The records are dropped before any wait, and with them the frame's share of the memory for
+    /// requests.
+    pub fn append_to(&self, appends: &mut Appends, id: TopicIdPartition, records: Bytes, guard: Option<Guard>) {
+        let appended =
+            self.append_one(id, &records, guard, appends.required_acks, appends.origin, appends.zstd_allowed);
+        let result = appended.map(|(partition, append)| {
+            if appends.required_acks == -1 {
+                appends.unreplicated.push((appends.results.len(), partition, append));
+            }
+            appended_of(&append)
+        });
+        appends.results.push(result);
+    }
+
+    /// Whether any of the appends still waits for replication.
+    pub fn is_waiting(&self, appends: &mut Appends) -> bool {
+        appends.unreplicated.retain(|(index, partition, append)| match partition.check_replicated(append) {
+            None => true,
+            Some(ErrorCode::NONE) => false,
+            Some(code) => {
+                // What follows from the same client must not overtake it.
+                self.relay.close(&self.context.image(), partition.id());
+                appends.results[*index] = Err(unacknowledged(code, append));
+                false
+            }
+        });
+        !appends.unreplicated.is_empty()
+    }
+
+    /// Waits for replication, and returns a result for each batch.
+    pub async fn acknowledgements(&self, mut appends: Appends) -> Vec<Result<Appended, ProduceFailure>> {
+        if !self.is_waiting(&mut appends) {
+            return appends.results;
         }
         let waiter = Arc::new(Waiter::default());
-        for (_, partition, _) in &waiting {
+        for (_, partition, _) in &appends.unreplicated {
             partition.high_watermark_moved.register(&waiter, 0);
         }
-        loop {
-            waiting.retain(|(place, partition, append)| match partition.check_replicated(append) {
-                None => true,
-                Some(ErrorCode::NONE) => false,
-                Some(code) => {
-                    // What follows from the same client must not overtake it.
-                    self.relay.close(&self.context.image(), partition.id());
-                    results[*place] = Err(unacknowledged(code, append));
-                    false
+        while self.is_waiting(&mut appends) {
+            if timeout_at(appends.deadline, waiter.notified()).await.is_err() {
+                for (index, _, append) in appends.unreplicated.drain(..) {
+                    appends.results[index] = Err(unacknowledged(ErrorCode::REQUEST_TIMED_OUT, &append));
                 }
-            });
-            if waiting.is_empty() {
-                return results;
-            }
-            if timeout_at(deadline, waiter.notified()).await.is_err() {
-                for (place, _, append) in &waiting {
-                    results[*place] = Err(unacknowledged(ErrorCode::REQUEST_TIMED_OUT, append));
-                }
-                return results;
             }
         }
+        appends.results
     }
 
     fn append_one(

@@ -10,7 +10,8 @@
 //!   and only its sequence number keeps it from being written twice. Other batches are refused unwritten, as in Kafka.
 //! - Only a success is told as the new leader told it. After any failure, and after one of a batch that this broker itself had taken as the
 //!   leader, nothing more is passed on: the client is told NOT_LEADER_OR_FOLLOWER, and asks the new leader itself.
-//! - A connection's requests are served one after the other, so records arrive in the order in which they were sent.
+//! - A request is passed on only after the earlier ones of its connection are answered, and before a later one is read.
+//!   So records arrive in the order in which they were sent.
 //! - What was passed on is not passed on again.
 
 use std::{
@@ -96,6 +97,11 @@ impl Relay {
 }
 
 impl ReplicaManager {
+    /// Whether [`ReplicaManager::produce`] would pass this batch on to another broker.
+    pub fn would_pass_on(&self, image: &Image, (id, records): &Entry, required_acks: i16) -> bool {
+        required_acks == -1 && self.relay.is_open(image, self.config.broker_id, *id) && is_idempotent(records)
+    }
+
     /// [`ReplicaManager::append_all`] for a client, which may not have heard yet that another broker leads. `image` is the newest there is.
     pub async fn produce(
         &self,
@@ -104,9 +110,7 @@ impl ReplicaManager {
         required_acks: i16,
         timeout: Duration,
     ) -> Vec<Outcome> {
-        let is_elsewhere = |(id, records): &Entry| {
-            required_acks == -1 && self.relay.is_open(image, self.config.broker_id, *id) && is_idempotent(records)
-        };
+        let is_elsewhere = |entry: &Entry| self.would_pass_on(image, entry, required_acks);
         let append = |entries| self.append_all(entries, required_acks, AppendOrigin::Client, true, timeout);
         if !entries.iter().any(is_elsewhere) {
             return append(entries).await;

@@ -5,6 +5,14 @@ use std::{collections::BTreeMap, ops::Bound, time::Duration};
 /// Fewer are not worth a look of their own, unless they are all.
 const SLICE_MIN: usize = 128;
 
+/// The least time from one look to the next. It bounds the cost of idle partitions, however many there are.
+const LOOK_INTERVAL_MIN: Duration = Duration::from_millis(2);
+
+/// The period of a sweep that reads each of `count` partitions: `wanted`, unless there are thousands.
+pub(crate) fn period_of_looks(count: usize, wanted: Duration) -> Duration {
+    wanted.max(LOOK_INTERVAL_MIN.saturating_mul(u32::try_from(count).unwrap_or(u32::MAX)))
+}
+
 /// Goes round the keys of a map once in a period.
 #[derive(Debug)]
 pub(crate) struct Sweep<K> {

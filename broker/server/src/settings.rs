@@ -120,6 +120,7 @@ pub fn connection_limits(config: &KafkaConfig) -> ConnectionLimits {
         connections_per_ip_max: count(config.max_connections_per_ip),
         per_ip_overrides: per_ip_overrides(config),
         creation_rate_max: config.max_connection_creation_rate,
+        pipelined_requests_max: count(config.kedge_max_pipelined_produce_requests),
     }
 }
 

@@ -56,15 +56,18 @@ impl Client {
     ) -> Result<R::Response, ClientError> {
         let mut connection = match self.connections.remove(&broker_id) {
             Some(open) => open,
-            None => {
-                let address = address(broker_id, PLAINTEXT_PORT).to_string();
-                NodeConnection::connect(&self.connector, &address, &self.name, TIMEOUT).await?
-            }
+            None => self.connect(broker_id).await?,
         };
         let answer = connection.call(api_version, request, TIMEOUT).await?;
         // One that failed is of no more use.
         self.connections.insert(broker_id, connection);
         Ok(answer)
+    }
+
+    /// A new connection, for the caller alone.
+    pub(crate) async fn connect(&self, broker_id: BrokerId) -> Result<NodeConnection, ClientError> {
+        let address = address(broker_id, PLAINTEXT_PORT).to_string();
+        NodeConnection::connect(&self.connector, &address, &self.name, TIMEOUT).await
     }
 
     pub(crate) fn any_broker(&mut self) -> BrokerId {

@@ -26,6 +26,7 @@ use crate::{
     plan::{BROKERS, CLIENTS, USUAL_DELAY_MS},
     process::Process,
     site::{Setup, Site, fork, ip},
+    watchdog::Watchdog,
     witness::Witness,
     world::{PANIC, capture_log, notice_panics},
     zookeeper::Ensemble,
@@ -104,6 +105,7 @@ pub(crate) fn run(
     notice_panics();
     let witness = Arc::new(Witness::default());
     let _log = has_log.then(|| capture_log(&witness));
+    let _watchdog = Watchdog::start(format!("seed {seed} of {scenario:?} with {bug:?}"), witness.clone());
     let problems = with_bug(bug, || {
         let mut cluster = Cluster::start(seed, witness.clone());
         let last_problem = cluster.live(scenario).err();

@@ -9,7 +9,7 @@ use kedge_protocol::{
     batch::{BatchBuilder, BatchIter},
     messages::{
         AlterPartitionReassignmentsRequest, CreateTopicsRequest, FetchRequest, InitProducerIdRequest,
-        ListOffsetsRequest, ProduceRequest,
+        ListOffsetsRequest, ProduceRequest, ProduceResponse,
         alter_partition_reassignments_request::{ReassignablePartition, ReassignableTopic},
         create_topics_request::{CreatableTopic, CreatableTopicConfig},
         fetch_request::{FetchPartition, FetchTopic},
@@ -26,6 +26,8 @@ use crate::{
     site::BEGINNING_MS,
     witness::Witness,
 };
+
+pub(crate) const PRODUCE_VERSION: i16 = 8;
 
 /// A topic and what it promises.
 pub(crate) struct Topic {
@@ -186,7 +188,7 @@ fn is_kept(place: Place) -> bool {
     TOPICS.iter().any(|topic| topic.name == place.topic && !topic.is_unclean)
 }
 
-async fn producer_id(client: &mut Client) -> (i64, i16) {
+pub(crate) async fn producer_id(client: &mut Client) -> (i64, i16) {
     loop {
         let broker_id = client.any_broker();
         let request = InitProducerIdRequest { transactional_id: None, transaction_timeout_ms: 1, ..Default::default() };
@@ -206,23 +208,34 @@ pub(crate) async fn send(
     batch: &Bytes,
 ) -> Result<i64, Option<ErrorCode>> {
     let (leader_id, _) = client.leader(place).await.ok_or(None)?;
-    let data = PartitionProduceData { index: place.partition, records: Some(Records::Bytes(batch.clone())) };
-    let request = ProduceRequest {
-        transactional_id: transactional_id.map(str::to_owned),
-        acks,
-        timeout_ms: TIMEOUT.as_millis() as i32 / 2,
-        topic_data: vec![TopicProduceData { name: place.topic.to_owned(), partition_data: vec![data] }],
-    };
-    let answer = client.ask(leader_id, 8, &request).await;
-    let partition = answer.ok().and_then(|answer| answer.responses.into_iter().next()?.partition_responses.pop());
-    let result = match &partition {
-        Some(partition) => code(partition.error_code).map(|()| partition.base_offset).map_err(Some),
-        None => Err(None),
-    };
+    let request = produce_request(place, transactional_id, acks, batch);
+    let result = base_offset(client.ask(leader_id, PRODUCE_VERSION, &request).await.ok());
     if result.is_err() {
         client.forget_leader(place);
     }
     result
+}
+
+pub(crate) fn produce_request(
+    place: Place,
+    transactional_id: Option<&str>,
+    acks: i16,
+    batch: &Bytes,
+) -> ProduceRequest {
+    let data = PartitionProduceData { index: place.partition, records: Some(Records::Bytes(batch.clone())) };
+    ProduceRequest {
+        transactional_id: transactional_id.map(str::to_owned),
+        acks,
+        timeout_ms: TIMEOUT.as_millis() as i32 / 2,
+        topic_data: vec![TopicProduceData { name: place.topic.to_owned(), partition_data: vec![data] }],
+    }
+}
+
+/// The base offset in the response to a [`produce_request`], or its error, if there is a response.
+pub(crate) fn base_offset(response: Option<ProduceResponse>) -> Result<i64, Option<ErrorCode>> {
+    let partition = response.and_then(|response| response.responses.into_iter().next()?.partition_responses.pop());
+    let partition = partition.ok_or(None)?;
+    code(partition.error_code).map(|()| partition.base_offset).map_err(Some)
 }
 
 /// Reads a partition from its beginning, for ever; now and then it asks where it ends.

@@ -51,6 +51,15 @@ fn every_transaction_ends_as_its_producer_was_told() {
 }
 
 #[test]
+fn pipelined_requests_keep_their_order_and_are_written_once() {
+    let waypoints = ["has idempotent-pipelined", "fails behind a failed batch", "truncated", "dropped a duplicate"];
+    for has_partitions in [false, true] {
+        let how = How { has_pipelining: true, has_partitions, ..How::default() };
+        all_end_well(how, 0..seed_count(4, SEEDS / 2), &waypoints);
+    }
+}
+
+#[test]
 fn a_power_loss_of_one_broker_costs_no_acknowledged_record() {
     let waypoints = ["lost unsynced records", "led by -1"];
     all_end_well(How { has_power_loss: true, ..How::default() }, 0..seed_count(16, 64), &waypoints);

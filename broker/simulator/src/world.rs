@@ -32,12 +32,14 @@ use crate::{
     groups,
     load::{self, Producing, TOPICS, places, values},
     oracle::{Checked, Place},
+    pipelining,
     plan::{self, BROKERS, CHAOS_MS, CLIENTS, Event},
     planted::SeamBug,
     process::Process,
     quorum::{self, Agreed},
     site::{self, Setup, Site, fork, ip},
     transactions,
+    watchdog::Watchdog,
     witness::Witness,
     zookeeper::Ensemble,
 };
@@ -83,6 +85,8 @@ pub(crate) struct How {
     pub(crate) has_moves: bool,
     /// The clients are transactional producers.
     pub(crate) has_transactions: bool,
+    /// Producers have several requests in flight.
+    pub(crate) has_pipelining: bool,
     /// A broker loses power.
     pub(crate) has_power_loss: bool,
     /// The network has partial and one-way partitions, and refuses connections.
@@ -99,10 +103,11 @@ pub(crate) struct How {
 
 impl How {
     /// The environment variables that select a kind of run for a replay.
-    pub(crate) fn switches(&mut self) -> [(&'static str, &mut bool); 7] {
+    pub(crate) fn switches(&mut self) -> [(&'static str, &mut bool); 8] {
         [
             ("KEDGE_SIMULATOR_MOVES", &mut self.has_moves),
             ("KEDGE_SIMULATOR_TRANSACTIONS", &mut self.has_transactions),
+            ("KEDGE_SIMULATOR_PIPELINING", &mut self.has_pipelining),
             ("KEDGE_SIMULATOR_POWER_LOSS", &mut self.has_power_loss),
             ("KEDGE_SIMULATOR_PARTITIONS", &mut self.has_partitions),
             ("KEDGE_SIMULATOR_FILE_FAULTS", &mut self.has_file_faults),
@@ -245,6 +250,7 @@ struct World {
     restarts: BTreeMap<BrokerId, Duration>,
     cut: BTreeSet<(BrokerId, BrokerId)>,
     refused: BTreeSet<(BrokerId, BrokerId)>,
+    _watchdog: Watchdog,
 }
 
 impl World {
@@ -270,6 +276,7 @@ impl World {
             how,
             random,
             now: Duration::ZERO,
+            _watchdog: Watchdog::start(format!("seed {seed} with {how:?}"), witness.clone()),
             witness,
             site,
             metadata,
@@ -423,6 +430,9 @@ impl World {
                     load::produce(client, witness, place, producing, batch_records_max, name)
                 });
             }
+        }
+        if self.how.has_pipelining {
+            self.client("pipelining", pipelining::produce);
         }
         if self.how.has_moves {
             self.client("mover", load::reassign);

@@ -60,6 +60,28 @@ async fn serve(apis: ApiTable, requests: Arc<RequestMetrics>) -> RunningListener
     start(socket, shared).unwrap()
 }
 
+/// The server's end of an anonymous connection.
+pub(super) fn connection(
+    stream: Stream,
+    shared: Arc<ListenerShared>,
+    shutdown: tokio::sync::watch::Receiver<bool>,
+) -> Connection {
+    Connection {
+        stream,
+        peer: (Ipv4Addr::LOCALHOST, 1).into(),
+        principal: Principal::anonymous(),
+        session: None,
+        payer: Payer::new(shared.quotas.clone()),
+        shared,
+        shutdown,
+        last_request_ms: Arc::default(),
+        client_software: None,
+        wrong_node: Default::default(),
+        read_ahead: Default::default(),
+        pipeline: Default::default(),
+    }
+}
+
 /// What the listener sends back until it closes the connection.
 async fn answer_until_the_end(to: std::net::SocketAddr, bytes: &[u8]) -> usize {
     let mut socket = TcpStream::connect(to).await.unwrap();
@@ -82,20 +104,7 @@ async fn a_small_request_and_its_answer_are_one_write_and_one_read_each() {
     let ((client, mut near), (mut far, server)) = (packets(), packets());
     let (shared, (_stop, shutdown)) =
         (Arc::new(ListenerShared::for_test("L", ApiTable::new())), tokio::sync::watch::channel(false));
-    let connection = Connection {
-        stream: Stream::Plain(server),
-        peer: (Ipv4Addr::LOCALHOST, 1).into(),
-        principal: Principal::anonymous(),
-        session: None,
-        payer: Payer::new(shared.quotas.clone()),
-        shared,
-        shutdown,
-        last_request_ms: Arc::default(),
-        client_software: None,
-        wrong_node: Default::default(),
-        read_ahead: Default::default(),
-    };
-    tokio::spawn(connection.serve());
+    tokio::spawn(connection(Stream::Plain(server), shared, shutdown).serve());
     tokio::spawn(async move {
         let mut packet = [0; 1024];
         let size = near.read(&mut packet).await.unwrap();

@@ -15,7 +15,7 @@ use tokio::time::Instant;
 
 use super::{Client, Kind, Quotas};
 
-/// A connection, as quotas see it: one request at a time.
+/// A connection, as quotas see it: a request is charged before the next one is read.
 #[derive(Clone, Debug)]
 pub struct Payer {
     quotas: Arc<Quotas>,
@@ -56,6 +56,16 @@ impl Payer {
         output
     }
 
+    /// The same for a step of sending that does not wait.
+    pub(crate) fn sending_now<T>(&self, step: impl FnOnce() -> T) -> T {
+        let begun = self.quotas.is_on().then(Instant::now);
+        let output = step();
+        if let Some(begun) = begun {
+            self.state.sending_ns.fetch_add(begun.elapsed().as_nanos() as u64, Ordering::Relaxed);
+        }
+        output
+    }
+
     /// Whether so many bytes may be fetched now; if not, for how long the client is to rest.
     pub(crate) fn fetched(&self, client: Client<'_>, size_bytes: usize) -> Result<(), i32> {
         let is_free = !self.quotas.is_on() || size_bytes == 0;
@@ -91,7 +101,7 @@ impl Bill {
     /// Does the work of the request.
     pub(crate) async fn timed<T>(&mut self, work: Pin<&mut impl Future<Output = T>>) -> T {
         let (output, busy) = timed(self.payer.quotas.is_on(), work).await;
-        self.busy = busy;
+        self.busy += busy;
         output
     }
 

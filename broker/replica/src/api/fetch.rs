@@ -270,6 +270,7 @@ fn outcome_of(reader: Reader, looked: &Looked) -> Outcome {
             is_behind: true,
             high_watermark: -1,
             log_start_offset: -1,
+            idle_mark: None,
         };
     };
     let end = match reader {
@@ -285,6 +286,7 @@ fn outcome_of(reader: Reader, looked: &Looked) -> Outcome {
         is_behind: end > looked.target.fetch.fetch_offset,
         high_watermark: read.high_watermark,
         log_start_offset: read.log_start_offset,
+        idle_mark: read.idle_mark.clone(),
     }
 }
 

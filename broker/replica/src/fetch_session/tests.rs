@@ -22,7 +22,14 @@ fn forgetting(session_id: i32, session_epoch: i32, partitions: &[i32]) -> FetchR
 }
 
 fn outcome(high_watermark: i64) -> Outcome {
-    Outcome { has_records: false, is_exceptional: false, is_behind: false, high_watermark, log_start_offset: 0 }
+    Outcome {
+        has_records: false,
+        is_exceptional: false,
+        is_behind: false,
+        high_watermark,
+        log_start_offset: 0,
+        idle_mark: None,
+    }
 }
 
 /// Runs one request; every partition comes to what `outcome` says.
@@ -163,6 +170,40 @@ fn no_request_of_a_large_session_looks_at_all_of_it() {
     let (id, _) = look(request(0, 0, &Vec::from_iter(0..5_000)), 0);
     let looks: Vec<usize> = (1..=10).map(|epoch| look(request(id, epoch, &[]), i64::from(epoch) * 100).1).collect();
     assert_eq!(looks, [500; 10]);
+}
+
+#[test]
+fn idle_partitions_of_a_follower_are_marked_often_and_read_seldom() {
+    let mut sessions = FetchSessions::new(10, 1, 1_000);
+    let marks: Vec<IdleMark> = (0..20_000).map(|_| IdleMark::default()).collect();
+    let mut look = |request: FetchRequest, now_ms| {
+        let begun = sessions.begin(&request, 12, now_ms).unwrap();
+        let idle = |wanted: Wanted| {
+            let idle_mark = Some(marks[wanted.key.partition_id as usize].clone());
+            (wanted, Outcome { idle_mark, ..outcome(5) })
+        };
+        let results: Vec<(Wanted, Outcome)> = begun.wanted.into_iter().map(idle).collect();
+        let (id, _) = sessions.finish(begun.mode, &begun.waiter, true, false, &results, now_ms).unwrap();
+        (id, begun.waiter, results.into_iter().map(|(wanted, _)| wanted.key.partition_id).collect::<Vec<_>>())
+    };
+    let (id, waiter, _) = look(request(0, 0, &Vec::from_iter(0..20_000)), 0);
+    let mut read = BTreeSet::new();
+    for second in 1..=40 {
+        let now_ms = i64::from(second) * 1_000;
+        let (_, _, looked) = look(request(id, second, &[]), now_ms);
+        assert_eq!(looked.len(), 500);
+        assert!(marks.iter().all(|mark| mark.get() == now_ms));
+        read.extend(looked);
+    }
+    assert_eq!(read.len(), 20_000);
+
+    let partition = Waiters::default();
+    partition.register_session(&waiter, 7_000, true);
+    partition.wake();
+    assert!(look(request(id, 41, &[]), 41_000).2.contains(&7_000));
+    assert_eq!((marks[7_000].get(), marks[7_001].get()), (40_000, 41_000), "what has moved may be behind");
+    look(forgetting(id, 42, &[7_001]), 42_000);
+    assert_eq!(marks[7_001].get(), 41_000, "it is no longer fetched");
 }
 
 #[test]

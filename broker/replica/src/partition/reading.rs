@@ -1,6 +1,6 @@
 //! What consumers and followers read of a replica, and what its leader learns from a follower's read.
 
-use std::sync::Arc;
+use std::sync::{Arc, PoisonError};
 
 use kedge_log::{EndedTransaction, EpochEndOffset, FetchSlice};
 use kedge_metadata_state::BrokerId;
@@ -8,7 +8,11 @@ use kedge_protocol::ErrorCode;
 use tracing::info;
 
 use super::{Partition, Role};
-use crate::{context::is_isr_eligible, leader::FollowerFetch};
+use crate::{
+    context::is_isr_eligible,
+    idle_mark::IdleMark,
+    leader::{FollowerFetch, LeaderState},
+};
 
 /// Who reads.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -65,6 +69,8 @@ pub(crate) struct PartitionRead {
     pub(crate) preferred_replica: Option<BrokerId>,
     /// The reader is a replica that a reassignment adds.
     pub(crate) is_for_added: bool,
+    /// Set if the reader is an in-sync follower at the log end.
+    pub(crate) idle_mark: Option<IdleMark>,
 }
 
 impl PartitionRead {
@@ -120,6 +126,7 @@ impl Partition {
             diverging: None,
             preferred_replica: None,
             is_for_added,
+            idle_mark: None,
         };
         if let (Some(leader), Source::Near { rack, listener_name }) = (leader, source) {
             let image = self.context.image();
@@ -164,6 +171,9 @@ impl Partition {
             read.aborted = aborted;
         }
         read.log_start_offset = slice.log_start_offset;
+        if fetch.fetch_offset == slice.log_end_offset {
+            read.idle_mark = leader.and_then(|leader| self.idle_mark(reader, leader));
+        }
         let leader_epoch = leader.map(|leader| leader.leader_epoch());
         drop(state);
         if let Reader::Follower { broker_id, broker_epoch } = reader
@@ -180,6 +190,21 @@ impl Partition {
         }
         read.slice = Some(slice);
         Ok(read)
+    }
+
+    /// None unless the reader is an in-sync follower.
+    fn idle_mark(&self, reader: Reader, leader: &LeaderState) -> Option<IdleMark> {
+        let Reader::Follower { broker_id, .. } = reader else { return None };
+        if !leader.isr().contains(&broker_id) {
+            return None;
+        }
+        let mut marks = self.idle_marks.lock().unwrap_or_else(PoisonError::into_inner);
+        if let Some((_, mark)) = marks.iter().find(|(follower_id, _)| *follower_id == broker_id) {
+            return Some(mark.clone());
+        }
+        let mark = IdleMark::default();
+        marks.push((broker_id, mark.clone()));
+        Some(mark)
     }
 
     fn record_follower_fetch(&self, broker_id: BrokerId, leader_epoch: i32, progress: &FollowerFetch) {

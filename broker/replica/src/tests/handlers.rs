@@ -52,7 +52,10 @@ impl Fixture {
         let answer = fetch::fetch(
             &self.broker.manager,
             &self.images,
-            RequestContext::for_test(ApiKey::FETCH, api_version),
+            RequestContext {
+                received_at: self.broker.manager.context.now_ms(),
+                ..RequestContext::for_test(ApiKey::FETCH, api_version)
+            },
             request,
         )
         .await;
@@ -229,14 +232,18 @@ struct Following {
 
 impl Following {
     async fn begin() -> Following {
-        let broker = TestBroker::start(1).with_cluster([0; 3]);
+        Following::of(TestBroker::start(1), 100).await
+    }
+
+    async fn of(broker: TestBroker, partitions: i32) -> Following {
+        let broker = broker.with_cluster([0; 3]);
         let led = |partition_id| MetadataRecord::Partition(state(id(partition_id), 1, 5, &[1, 2], 10)).into();
-        let image = broker.learn((0..100).map(led));
+        let image = broker.learn((0..partitions).map(led));
         let stamp = SourceStamp { authority: Authority::KRaft, controller_epoch: 0, metadata_offset: 0 };
         let fixture = Fixture { broker, images: ImageCell::new(Published { image: Arc::new(image), stamp }) };
         let mut following = Following { fixture, session_id: 0, session_epoch: 0 };
-        let opened = following.fetch(by_id(TOPIC, &(0..100).collect::<Vec<i32>>()), 0).await;
-        assert_eq!((opened.error_code, Following::told(&opened).len()), (0, 100));
+        let opened = following.fetch(by_id(TOPIC, &(0..partitions).collect::<Vec<i32>>()), 0).await;
+        assert_eq!((opened.error_code, Following::told(&opened).len()), (0, partitions as usize));
         following.session_id = opened.session_id;
         following
     }
@@ -329,6 +336,38 @@ async fn where_every_replica_is_in_sync_a_change_of_brokers_costs_a_session_noth
     following.fixture.broker.switch_to(|image| image.dialect = kedge_metadata_state::Dialect::ZOOKEEPER);
     following.fetch(by_id(TOPIC, &[]), 0).await;
     assert_eq!(following.looks(), 0);
+}
+
+#[tokio::test]
+async fn an_idle_follower_counts_as_caught_up_until_its_last_fetch() {
+    let config = ReplicaConfig { replica_lag_time_max: Duration::from_millis(300), ..ReplicaConfig::for_test(1) };
+    let mut following = Following::of(TestBroker::start_with(config), 100).await;
+    for _ in 0..2 {
+        following.fixture.broker.clock.advance(30);
+        following.fetch(by_id(TOPIC, &[]), 0).await;
+    }
+    // The slow sweep takes 200 ms, so the partition was last read when the session began.
+    assert_eq!(following.looks(), 100);
+    following.append(99).await;
+    let partition = following.fixture.broker.manager.find(id(99)).unwrap();
+    for (elapsed_ms, is_dropped) in [(300, false), (1, true)] {
+        following.fixture.broker.clock.advance(elapsed_ms);
+        partition.shrink_isr_if_lagging();
+        assert_eq!(partition.proposal().is_some(), is_dropped);
+    }
+
+    // A mark from before a controlled shutdown does not make the high watermark wait for that follower.
+    following.fetch(by_id(TOPIC, &[]), 0).await;
+    following.fixture.broker.clock.advance(30);
+    following.fetch(by_id(TOPIC, &[]), 0).await;
+    following.fixture.broker.learn([MetadataRecord::Partition(state(id(7), 1, 6, &[1], 11)).into()]);
+    let partition = following.fixture.broker.manager.find(id(7)).unwrap();
+    for _ in 0..2 {
+        following.append(7).await;
+        partition.shrink_isr_if_lagging();
+    }
+    following.append(7).await;
+    assert_eq!(partition.log().high_watermark(), 3);
 }
 
 #[tokio::test(start_paused = true)]

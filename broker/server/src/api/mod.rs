@@ -64,7 +64,7 @@ use kedge_protocol::{
         HeartbeatRequest, IncrementalAlterConfigsRequest, InitProducerIdRequest, JoinGroupRequest, LeaveGroupRequest,
         ListGroupsRequest, ListOffsetsRequest, ListPartitionReassignmentsRequest, ListTransactionsRequest,
         MetadataRequest, OffsetCommitRequest, OffsetDeleteRequest, OffsetFetchRequest, OffsetForLeaderEpochRequest,
-        ProduceRequest, RemoveRaftVoterRequest, RenewDelegationTokenRequest, SyncGroupRequest, TxnOffsetCommitRequest,
+        RemoveRaftVoterRequest, RenewDelegationTokenRequest, SyncGroupRequest, TxnOffsetCommitRequest,
         UnregisterBrokerRequest, UpdateFeaturesRequest, WriteTxnMarkersRequest,
     },
 };
@@ -83,7 +83,8 @@ pub fn broker_apis(broker: &Arc<Broker>) -> ApiTable {
             table.serve($versions, move |context, request: $request| $handler(services.clone(), context, request));
         };
     }
-    serve!(ProduceRequest, produce::VERSIONS, produce::handle);
+    let services = broker.clone();
+    table.serve_produce(produce::VERSIONS, move |context, request| produce::handle(services.clone(), context, request));
     serve!(FetchRequest, fetch::VERSIONS, of_leaders::fetch);
     serve!(ListOffsetsRequest, list_offsets::VERSIONS, of_leaders::list_offsets);
     serve!(MetadataRequest, 0..=12, metadata::handle);

@@ -4,6 +4,7 @@
 //!   v9: flexible. v10: who leads instead (KIP-951). v11: knows TRANSACTION_ABORTABLE.
 //! - v0–2 carry message formats v0 and v1: a partition's messages become one batch.
 //! - The first batch of a transaction in a partition waits for its coordinator's word. Transactions are not passed on to a new leader.
+//! - A request that waits for replication does not hold up the next one of its connection, unless that is passed on.
 //! - acks=0 is never answered; if anything fails the connection is closed, the only sign such a client understands.
 
 use std::{ops::RangeInclusive, sync::Arc, time::Duration};
@@ -15,6 +16,7 @@ use kedge_net::{
     blocking::may_block,
     context::{Operation, RequestContext, Resource},
     dispatch::Answer,
+    progress::Progress,
 };
 use kedge_protocol::{
     ErrorCode,
@@ -28,7 +30,7 @@ use kedge_protocol::{
     wire::Records,
 };
 use kedge_replica::{
-    AppendOrigin, Appended, ProduceFailure, RELAY_CLIENT_ID,
+    AppendOrigin, Appended, Appends, ProduceFailure, RELAY_CLIENT_ID,
     api::leader_hint::{self, HintedNodes},
 };
 
@@ -50,7 +52,7 @@ pub(crate) async fn handle(
     broker: Arc<Broker>,
     context: RequestContext,
     request: ProduceRequest,
-) -> Answer<ProduceResponse> {
+) -> Progress<Answer<ProduceResponse>> {
     let image = broker.image.load().image;
     let (acks, mut room_bytes) = (request.acks, UNPACKED_BYTES_MAX);
     let timeout = Duration::from_millis(request.timeout_ms.max(0) as u64);
@@ -83,25 +85,61 @@ pub(crate) async fn handle(
     let zstd_allowed = context.api_version >= FIRST_ZSTD_VERSION;
     // Any client can send this id, so it only prevents a second hop and grants nothing.
     let is_passed_on = context.client_id.as_deref() == Some(RELAY_CLIENT_ID);
-    let results = match &request.transactional_id {
+    let outline = Outline { context, acks, topic_names, partitions };
+    let mut appends = match &request.transactional_id {
         Some(transactional_id) => {
-            append_in_transaction(&broker, &context, &image, transactional_id, entries, (acks, timeout)).await
+            append_in_transaction(&broker, &outline.context, &image, transactional_id, entries, (acks, timeout)).await
         }
-        None if zstd_allowed && !is_passed_on => broker.replicas.produce(&image, entries, acks, timeout).await,
-        None => broker.replicas.append_all(entries, acks, AppendOrigin::Client, zstd_allowed, timeout).await,
+        None if zstd_allowed
+            && !is_passed_on
+            && entries.iter().any(|entry| broker.replicas.would_pass_on(&image, entry, acks)) =>
+        {
+            // An earlier batch may be about to fail here. This one must not reach the new leader before its retry does.
+            return Progress::Deferred(Box::pin(async move {
+                let results = broker.replicas.produce(&broker.image.load().image, entries, acks, timeout).await;
+                outline.answer(&broker, results)
+            }));
+        }
+        None => {
+            let mut appends = Appends::new(acks, AppendOrigin::Client, zstd_allowed, timeout);
+            for (id, records) in entries {
+                broker.replicas.append_to(&mut appends, id, records, None);
+            }
+            appends
+        }
     };
-    let mut results = results.into_iter();
-    let results = partitions.into_iter().map(|asked| {
-        let result = match asked.admitted {
-            Ok(_) => results.next().expect("one result per admitted partition"),
-            Err(code) => Err(ProduceFailure::from(code)),
-        };
-        (asked, result)
-    });
-    if acks == 0 {
-        return acks_zero(&topic_names, results);
+    let is_waiting = broker.replicas.is_waiting(&mut appends);
+    let answer = async move {
+        let results = broker.replicas.acknowledgements(appends).await;
+        outline.answer(&broker, results)
+    };
+    if is_waiting { Progress::Waiting(Box::pin(answer)) } else { Progress::Done(answer.await) }
+}
+
+/// What the response needs to know of its request. It holds no records.
+struct Outline {
+    context: RequestContext,
+    acks: i16,
+    topic_names: Vec<String>,
+    partitions: Vec<Asked>,
+}
+
+impl Outline {
+    /// `results` has one for each admitted partition.
+    fn answer(self, broker: &Broker, results: Vec<Result<Appended, ProduceFailure>>) -> Answer<ProduceResponse> {
+        let mut results = results.into_iter();
+        let results = self.partitions.into_iter().map(|asked| {
+            let result = match asked.admitted {
+                Ok(_) => results.next().expect("one result per admitted partition"),
+                Err(code) => Err(ProduceFailure::from(code)),
+            };
+            (asked, result)
+        });
+        if self.acks == 0 {
+            return acks_zero(&self.topic_names, results);
+        }
+        respond(broker, &self.context, self.topic_names, results).into()
     }
-    respond(&broker, &context, topic_names, results).into()
 }
 
 /// Appends what the transaction's coordinator knows of; an outcome for each entry.
@@ -112,12 +150,15 @@ async fn append_in_transaction(
     transactional_id: &str,
     entries: Vec<(TopicIdPartition, Bytes)>,
     (acks, timeout): (i16, Duration),
-) -> Vec<Result<Appended, ProduceFailure>> {
+) -> Appends {
+    let begin = || Appends::new(acks, AppendOrigin::Client, context.api_version >= FIRST_ZSTD_VERSION, timeout);
     let headers: Vec<Option<BatchHeader>> = entries.iter().map(|(_, records)| transactional_header(records)).collect();
     let mut producers = headers.iter().flatten().map(|header| (header.producer_id, header.producer_epoch));
     let producer: Producer = producers.next().unwrap_or_default();
     if producers.any(|other| other != producer) {
-        return vec![Err(ErrorCode::INVALID_PRODUCER_ID_MAPPING.into()); entries.len()];
+        let mut appends = begin();
+        entries.iter().for_each(|_| appends.refuse(ErrorCode::INVALID_PRODUCER_ID_MAPPING.into()));
+        return appends;
     }
     let offered = entries.iter().zip(&headers).filter_map(|((id, _), header)| {
         Some(Offered {
@@ -128,22 +169,14 @@ async fn append_in_transaction(
     });
     let offered: Vec<Offered<'_>> = offered.collect();
     let mut guards = broker.transactions.admit(transactional_id, producer, &offered).await.into_iter();
-    let guard = |header: &Option<BatchHeader>| {
-        header.map_or(Ok(None), |_| guards.next().expect("one for each that was offered"))
-    };
-    let guards: Vec<_> = headers.iter().map(guard).collect();
-    let guarded =
-        entries.into_iter().zip(&guards).filter_map(|((id, records), guard)| Some((id, records, guard.ok()?)));
-    let guarded: Vec<_> = guarded.collect();
-    let zstd_allowed = context.api_version >= FIRST_ZSTD_VERSION;
-    let appended =
-        broker.replicas.append_guarded(guarded.into_iter(), acks, AppendOrigin::Client, zstd_allowed, timeout);
-    let mut appended = appended.await.into_iter();
-    let outcome = |guard: Result<_, ErrorCode>| match guard {
-        Ok(_) => appended.next().expect("one result per guarded batch"),
-        Err(error) => Err(unverified(error, context.api_version)),
-    };
-    guards.into_iter().map(outcome).collect()
+    let mut appends = begin();
+    for ((id, records), header) in entries.into_iter().zip(headers) {
+        match header.map_or(Ok(None), |_| guards.next().expect("one for each that was offered")) {
+            Ok(guard) => broker.replicas.append_to(&mut appends, id, records, guard),
+            Err(error) => appends.refuse(unverified(error, context.api_version)),
+        }
+    }
+    appends
 }
 
 fn unverified(error: ErrorCode, api_version: i16) -> ProduceFailure {

@@ -9,6 +9,7 @@ mod leader_and_isr;
 mod log_dirs;
 mod metadata;
 mod offset_delete;
+mod pipelining;
 mod security;
 mod transactions;
 

@@ -32,8 +32,8 @@ fi
 install -m 755 "$here"/scripts/dist/bin/*.sh "$tree/bin/"
 # Scripts that need Apache Kafka. Existing ones are kept.
 for name in connect-{distributed,mirror-maker,plugin-path,standalone} trogdor zookeeper-{security-migration,server-start,server-stop,shell} \
-    kafka-{client-metrics,e2e-latency,groups,jmx,metadata-shell,mirror-maker,replica-verification,streams-application-reset} \
-    kafka-{consumer,producer}-perf-test kafka-verifiable-{consumer,producer}; do
+    kafka-{client-metrics,groups,jmx,metadata-shell,mirror-maker,replica-verification,streams-application-reset} \
+    kafka-verifiable-{consumer,producer}; do
     [ ! -e "$tree/bin/$name.sh" ] || continue
     cat >"$tree/bin/$name.sh" <<SCRIPT
 #!/bin/sh

@@ -6,18 +6,22 @@
 use std::{io::Write, path::PathBuf, process::ExitCode, time::Duration};
 
 use clap::Args;
-use kedge_net::{connector::SharedConnector, random::random_seed};
+use kedge_net::random::random_seed;
 
 use super::{ToolError, key_values::KeyValues, topic_filter::TopicFilter, usage};
 use consumer::{Consumer, Ended};
 use format::Formatter;
+use printer::Printer;
+use settings::{Begin, GroupSettings, Order, PARTITION_MAX_BYTES, Subscription, is_read_committed};
 
 mod assignor;
 pub(crate) mod consumer;
-mod fetched;
+pub(crate) mod fetched;
 mod format;
 mod membership;
 mod positions;
+mod printer;
+pub(crate) mod settings;
 
 const TOOL: &str = "consume";
 
@@ -93,70 +97,24 @@ pub struct ConsumeArgs {
     enable_systest_events: bool,
 }
 
-/// Where to begin where there is no committed offset.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Begin {
-    Earliest,
-    Latest,
-    /// `auto.offset.reset=none`: nowhere.
-    Nowhere,
-    At(i64),
-}
-
-/// Which records are consumed.
-#[derive(Debug)]
-enum Subscription {
-    Topic(String),
-    Pattern(TopicFilter),
-    /// One partition, without a group.
-    Partition(String, i32),
-}
-
-/// What the flags ask for.
-#[derive(Debug)]
-struct Order {
-    servers: String,
-    connector: SharedConnector,
-    client_id: String,
-    subscription: Subscription,
-    begin: Begin,
-    group: GroupSettings,
-    read_committed: bool,
-    /// None: for ever.
-    max_messages: Option<u64>,
-    timeout: Option<Duration>,
-    formatter: Formatter,
-}
-
-/// A group's name and times.
-#[derive(Clone, Debug)]
-struct GroupSettings {
-    name: String,
-    /// How often offsets are committed; nothing when they are not kept.
-    commit_interval: Option<Duration>,
-    session_timeout: Duration,
-    rebalance_timeout: Duration,
-    heartbeat_interval: Duration,
-}
-
 /// Runs the consumer; 130 and 143 after SIGINT and SIGTERM, as Java's.
 pub fn main(args: &ConsumeArgs) -> ExitCode {
-    let order = match args.order() {
-        Ok(order) => order,
+    let (order, formatter) = match args.order() {
+        Ok(parsed) => parsed,
         Err(error) => {
             eprintln!("{error}");
             return ExitCode::FAILURE;
         }
     };
     let mut out = std::io::BufWriter::new(std::io::stdout().lock());
-    let mut printed_count = 0;
+    let mut printer = Printer::new(formatter, &mut out);
     let ended = super::block_on(async {
-        let mut consumer = Consumer::new(order, &mut out, &mut printed_count)?;
+        let mut consumer = Consumer::new(order, &mut printer)?;
         let ended = consumer.run().await;
         consumer.close().await;
         ended
     });
-    eprintln!("Processed a total of {printed_count} messages");
+    eprintln!("Processed a total of {} messages", printer.count());
     if args.enable_systest_events {
         // Nobody reads it: nothing is left to do.
         let _ = writeln!(out, "shutdown_complete");
@@ -173,7 +131,7 @@ pub fn main(args: &ConsumeArgs) -> ExitCode {
 }
 
 impl ConsumeArgs {
-    fn order(&self) -> Result<Order, ToolError> {
+    fn order(&self) -> Result<(Order, Formatter), ToolError> {
         let subscription = self.subscription()?;
         let Some(servers) = &self.bootstrap_server else {
             return Err(usage(TOOL, "Missing required argument \"[bootstrap-server]\""));
@@ -181,16 +139,8 @@ impl ConsumeArgs {
         let consumer = KeyValues::of(self.consumer_config.as_deref(), &self.consumer_property)?;
         let group = self.group_settings(&consumer)?;
         let begin = self.begin(&consumer, &subscription)?;
-        let level = self.isolation_level.as_deref().or(consumer.get("isolation.level")).unwrap_or("read_uncommitted");
-        let read_committed = match level {
-            "read_committed" => true,
-            "read_uncommitted" => false,
-            other => {
-                let text = "for configuration isolation.level: String must be one of: read_committed, read_uncommitted";
-                return Err(ToolError(format!("Invalid value {other} {text}")));
-            }
-        };
-        Ok(Order {
+        let read_committed = is_read_committed(self.isolation_level.as_deref().or(consumer.get("isolation.level")))?;
+        let order = Order {
             servers: servers.clone(),
             connector: consumer.connector()?,
             client_id: consumer.get("client.id").unwrap_or("console-consumer").to_owned(),
@@ -200,8 +150,10 @@ impl ConsumeArgs {
             read_committed,
             max_messages: self.max_messages.and_then(|count| u64::try_from(count).ok()),
             timeout: self.timeout_ms.and_then(|ms| u64::try_from(ms).ok()).map(Duration::from_millis),
-            formatter: self.formatter()?,
-        })
+            partition_max_bytes: PARTITION_MAX_BYTES,
+            checks_crcs: true,
+        };
+        Ok((order, self.formatter()?))
     }
 
     fn subscription(&self) -> Result<Subscription, ToolError> {
@@ -272,21 +224,10 @@ impl ConsumeArgs {
         if !names.is_empty() && self.partition.is_some() {
             return Err(usage(TOOL, "Options group and partition cannot be specified together."));
         }
+        let invented = || format!("console-consumer-{}", random_seed() % 100_000);
+        let name = names.first().map_or_else(invented, |name| (*name).to_owned());
         // A group that nobody named is not used again: its offsets are not kept.
-        let keeps = consumer.flag("enable.auto.commit").unwrap_or(!names.is_empty());
-        let millis = |key: &str, default: u64| {
-            Ok::<_, ToolError>(Duration::from_millis(consumer.number(key)?.unwrap_or(default)))
-        };
-        let commit_interval = millis("auto.commit.interval.ms", 5_000)?.max(Duration::from_millis(1));
-        Ok(GroupSettings {
-            name: names
-                .first()
-                .map_or_else(|| format!("console-consumer-{}", random_seed() % 100_000), |name| (*name).to_owned()),
-            commit_interval: keeps.then_some(commit_interval),
-            session_timeout: millis("session.timeout.ms", 45_000)?,
-            rebalance_timeout: millis("max.poll.interval.ms", 300_000)?,
-            heartbeat_interval: millis("heartbeat.interval.ms", 3_000)?.max(Duration::from_millis(10)),
-        })
+        GroupSettings::of(name, consumer, !names.is_empty())
     }
 
     fn formatter(&self) -> Result<Formatter, ToolError> {

@@ -1,6 +1,6 @@
 //! `key=value` pairs, as flags and properties files have them. Pure.
 
-use std::collections::BTreeMap;
+use std::{collections::BTreeMap, time::Duration};
 
 use super::ToolError;
 
@@ -38,6 +38,11 @@ impl KeyValues {
                 .map_err(|_| ToolError(format!("Invalid value {value} for configuration {key}: not a number")))
         };
         self.get(key).map(parse).transpose()
+    }
+
+    /// A number of milliseconds.
+    pub(super) fn millis(&self, key: &str, default_ms: u64) -> Result<Duration, ToolError> {
+        Ok(Duration::from_millis(self.number(key)?.unwrap_or(default_ms)))
     }
 }
 

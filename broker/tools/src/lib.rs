@@ -30,6 +30,7 @@ pub mod log_dirs;
 pub mod metadata_quorum;
 pub mod migrate;
 mod peer;
+pub mod perf;
 pub mod produce;
 pub mod reassign;
 mod schema_json;

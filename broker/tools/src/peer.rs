@@ -3,12 +3,15 @@
 use std::{collections::HashMap, time::Duration};
 
 use kedge_net::{
-    client::{ClientError, NodeConnection},
+    client::{ClientError, NodeConnection, PipelinedConnection},
     connector::SharedConnector,
 };
 use kedge_protocol::{
     ErrorCode, Request,
-    messages::{ApiVersionsRequest, DescribeQuorumRequest, DescribeQuorumResponse, describe_quorum_request as request},
+    messages::{
+        ApiVersionsRequest, DescribeQuorumRequest, DescribeQuorumResponse, ProduceRequest,
+        describe_quorum_request as request,
+    },
 };
 
 use super::{ToolError, admin::ANY_VERSION};
@@ -84,10 +87,19 @@ impl Peer {
         make: impl FnOnce(i16) -> R,
         deadline: Duration,
     ) -> Result<R::Response, PeerError> {
-        let version = self
-            .version::<R>(highest)
-            .ok_or_else(|| PeerError::NotServed { api: R::KEY.to_string(), address: self.address.clone() })?;
+        let version = self.version_or_error::<R>(highest)?;
         Ok(self.connection.call(version, &make(version), deadline).await?)
+    }
+
+    /// The same connection for Produce requests, of which several may be in flight.
+    pub(crate) fn into_pipelined(self, highest: i16) -> Result<PipelinedConnection, PeerError> {
+        let version = self.version_or_error::<ProduceRequest>(highest)?;
+        Ok(PipelinedConnection::new(self.connection, version))
+    }
+
+    fn version_or_error<R: Request>(&self, highest: i16) -> Result<i16, PeerError> {
+        let not_served = || PeerError::NotServed { api: R::KEY.to_string(), address: self.address.clone() };
+        self.version::<R>(highest).ok_or_else(not_served)
     }
 
     /// The metadata quorum, as this node, or the leader that it asks, describes it.

@@ -5,6 +5,7 @@ use std::time::{Duration, Instant};
 
 use kedge_real_parts::{JavaTool, TestSite, eventually, skipped};
 
+mod load_tools;
 mod package;
 pub(crate) mod tree;
 
@@ -43,6 +44,7 @@ fn the_tree_runs_a_node_and_its_tools_speak_as_apaches() {
     groups(&site, &tree, &mut differences);
     quorum(&site, &tree, &mut differences);
     queries(&site, &tree, &mut differences);
+    load_tools::check(&site, &tree, &mut differences);
     assert!(differences.0.is_empty(), "{}", differences.0.concat());
 
     // Only the node that is meant, and only by this tree's own script.

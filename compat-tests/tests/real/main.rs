@@ -65,6 +65,7 @@ mod n_minus_one;
 mod offline;
 mod old_clients;
 mod one_identity;
+mod pipelining;
 mod plan;
 mod pods;
 mod power_loss;

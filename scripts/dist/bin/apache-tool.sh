@@ -77,13 +77,10 @@ case $script in
     connect-standalone.sh) connect cli.ConnectStandalone connectStandalone ;;
     connect-plugin-path.sh) tool ConnectPluginPath "-Xms256M -Xmx2G" ;;
     kafka-client-metrics.sh) tool ClientMetricsCommand ;;
-    kafka-consumer-perf-test.sh) tool ConsumerPerformance -Xmx512M ;;
-    kafka-e2e-latency.sh) tool EndToEndLatency ;;
     kafka-groups.sh) tool GroupsCommand ;;
     kafka-jmx.sh) tool JmxTool ;;
     kafka-metadata-shell.sh) pick_class org.apache.kafka.shell.MetadataShell ;;
     kafka-mirror-maker.sh) tool MirrorMaker ;;
-    kafka-producer-perf-test.sh) tool ProducerPerformance -Xmx512M ;;
     kafka-replica-verification.sh) tool ReplicaVerificationTool ;;
     kafka-streams-application-reset.sh) tool StreamsResetter -Xmx512M ;;
     kafka-verifiable-consumer.sh) tool VerifiableConsumer -Xmx512M ;;

@@ -20,6 +20,9 @@ case "${class##*.}" in
     ConsumerGroupCommand) tool=groups ;;
     ConsoleConsumer) tool=consume ;;
     ConsoleProducer) tool=produce ;;
+    ProducerPerformance) tool=producer-perf-test ;;
+    ConsumerPerformance) tool=consumer-perf-test ;;
+    EndToEndLatency) tool=e2e-latency ;;
     BrokerApiVersionsCommand) tool=broker-api-versions ;;
     ClusterTool) tool=cluster ;;
     TransactionsCommand) tool=transactions ;;

@@ -69,6 +69,19 @@ pub(super) const CONSUME: &str = r"Examples:
   # Print the record at offset 42 of partition 0
   kedge consume --bootstrap-server localhost:9092 --topic orders --partition 0 --offset 42 --max-messages 1";
 
+pub(super) const PRODUCER_PERF_TEST: &str = r"Examples:
+  # Send a million records of 1 KiB as fast as possible
+  kedge producer-perf-test --topic test --num-records 1000000 --record-size 1024 --throughput -1 \
+    --producer-props bootstrap.servers=localhost:9092 acks=all linger.ms=5";
+
+pub(super) const CONSUMER_PERF_TEST: &str = r"Examples:
+  # Read a million records from the beginning of a topic
+  kedge consumer-perf-test --bootstrap-server localhost:9092 --topic test --messages 1000000";
+
+pub(super) const E2E_LATENCY: &str = r"Examples:
+  # Send and read 10,000 records of 100 bytes, one at a time, with acks=all
+  kedge e2e-latency localhost:9092 test 10000 all 100";
+
 pub(super) const GROUPS: &str = r"Examples:
   # Show the lag of a group
   kedge groups --bootstrap-server localhost:9092 --describe --group billing

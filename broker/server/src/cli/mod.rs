@@ -35,6 +35,11 @@ use kedge_tools::{
     log_dirs::{self, LogDirsArgs},
     metadata_quorum::{self, MetadataQuorumArgs},
     migrate::{self, MigrateCommand},
+    perf::{
+        consumer_test::{self, ConsumerPerfTestArgs},
+        end_to_end::{self, EndToEndLatencyArgs},
+        producer_test::{self, ProducerPerfTestArgs},
+    },
     produce::{self, ProduceArgs},
     reassign::{self, ReassignArgs},
     topics::{self, TopicsArgs},
@@ -90,6 +95,15 @@ enum Command {
     /// Reads records from a topic and prints them to standard output.
     #[command(after_help = examples::CONSUME)]
     Consume(ConsumeArgs),
+    /// Measures the throughput and latency of a producer.
+    #[command(after_help = examples::PRODUCER_PERF_TEST)]
+    ProducerPerfTest(ProducerPerfTestArgs),
+    /// Measures the throughput of a consumer.
+    #[command(after_help = examples::CONSUMER_PERF_TEST)]
+    ConsumerPerfTest(ConsumerPerfTestArgs),
+    /// Measures the time from sending a record until a consumer has read it.
+    #[command(name = "e2e-latency", after_help = examples::E2E_LATENCY)]
+    EndToEndLatency(EndToEndLatencyArgs),
     /// Lists, describes and deletes consumer groups, and resets their offsets.
     #[command(after_help = examples::GROUPS)]
     Groups(GroupsArgs),
@@ -172,6 +186,9 @@ pub fn main() -> ExitCode {
         Command::DelegationTokens(args) => tool(|out| delegation_tokens::run(&args, out)),
         Command::Produce(args) => produce::main(&args),
         Command::Consume(args) => consume::main(&args),
+        Command::ProducerPerfTest(args) => tool(|out| producer_test::run(&args, out)),
+        Command::ConsumerPerfTest(args) => tool(|out| consumer_test::run(&args, out)),
+        Command::EndToEndLatency(args) => tool(|out| end_to_end::run(&args, out)),
         Command::Groups(args) => tool(|out| groups::run(&args, out)),
         Command::Transactions(args) => tool(|out| transactions::run(&args, out)),
         Command::Features(args) => tool(|out| features::run(&args, out)),

@@ -3,12 +3,12 @@
 use std::{
     cell::Cell,
     collections::{BTreeMap, BTreeSet, HashMap},
-    io::Write,
     time::Duration,
 };
 
 use kedge_protocol::{
     ErrorCode,
+    batch::{RecordView, TimestampType},
     messages::{
         FetchRequest, FetchResponse, ListOffsetsRequest, MetadataResponse,
         fetch_response::PartitionData,
@@ -28,15 +28,15 @@ use super::{
         peer::{Peer, PeerError, REQUEST_DEADLINE},
         topic_filter::is_internal,
     },
-    Begin, Order, Subscription,
     assignor::Assignment,
     fetched::visit_records,
     membership::Membership,
     positions::{Positions, TopicPartition},
+    settings::{Begin, Order, Subscription},
 };
 
 /// The last version of Fetch that only leaders serve: a former one may lag, and call a good position out of range.
-const FETCH_FROM_LEADER: i16 = 10;
+pub(crate) const FETCH_FROM_LEADER: i16 = 10;
 /// Timestamps that ListOffsets takes for the ends of a log.
 const LATEST: i64 = -1;
 const EARLIEST: i64 = -2;
@@ -47,8 +47,8 @@ const LOOK_ANYWAY: Duration = Duration::from_secs(30);
 
 /// Why a consumer ended.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Ended {
-    /// `--max-messages` were printed.
+pub(crate) enum Ended {
+    /// As many records as were asked for have been consumed.
     Enough,
     /// Nothing came for `--timeout-ms`.
     TimedOut,
@@ -56,6 +56,15 @@ pub(super) enum Ended {
     OutputClosed,
     /// A signal; the exit code it asks for.
     Signal(u8),
+}
+
+/// Where the consumed records go.
+pub(crate) trait Sink {
+    fn record(&mut self, partition: i32, record: &RecordView<'_>, timestamp_type: TimestampType);
+    /// Called after the records that one Fetch brought for a partition. False if the output is closed.
+    fn flush(&mut self) -> bool;
+    /// The consumer has its partitions, after a rebalance that began at `began`.
+    fn joined(&mut self, _began: Instant) {}
 }
 
 /// A Fetch that has ended.
@@ -66,11 +75,11 @@ struct Fetched {
 }
 
 /// A running consumer.
-pub(super) struct Consumer<'a, W> {
+pub(crate) struct Consumer<'a> {
     order: Order,
     client: AdminClient,
-    out: &'a mut W,
-    printed_count: &'a mut u64,
+    sink: &'a mut dyn Sink,
+    consumed_count: u64,
     membership: Option<Membership>,
     positions: Positions,
     /// Partitions of every topic that is subscribed to.
@@ -82,14 +91,14 @@ pub(super) struct Consumer<'a, W> {
     idle_peers: HashMap<i32, Peer>,
 }
 
-impl<'a, W: Write> Consumer<'a, W> {
-    pub(super) fn new(order: Order, out: &'a mut W, printed_count: &'a mut u64) -> Result<Consumer<'a, W>, ToolError> {
+impl<'a> Consumer<'a> {
+    pub(crate) fn new(order: Order, sink: &'a mut dyn Sink) -> Result<Consumer<'a>, ToolError> {
         let client = AdminClient::new(&order.servers, &order.client_id)?.by(order.connector.clone());
         Ok(Consumer {
             order,
             client,
-            out,
-            printed_count,
+            sink,
+            consumed_count: 0,
             membership: None,
             positions: Positions::default(),
             partitions_count: BTreeMap::new(),
@@ -102,7 +111,7 @@ impl<'a, W: Write> Consumer<'a, W> {
     }
 
     /// Consumes until there is a reason to end.
-    pub(super) async fn run(&mut self) -> Result<Ended, ToolError> {
+    pub(crate) async fn run(&mut self) -> Result<Ended, ToolError> {
         let (mut interrupt, mut terminate) = (signal(SignalKind::interrupt())?, signal(SignalKind::terminate())?);
         if self.order.max_messages == Some(0) {
             return Ok(Ended::Enough);
@@ -118,7 +127,7 @@ impl<'a, W: Write> Consumer<'a, W> {
     }
 
     /// Keeps the group's offsets and leaves it.
-    pub(super) async fn close(&mut self) {
+    pub(crate) async fn close(&mut self) {
         if let Some(membership) = &mut self.membership {
             if membership.settings().commit_interval.is_some() {
                 membership.commit(&mut self.client, self.positions.known()).await;
@@ -138,10 +147,11 @@ impl<'a, W: Write> Consumer<'a, W> {
             timer.set_missed_tick_behavior(MissedTickBehavior::Delay);
         }
         loop {
-            if self.needs_join
-                && let Some(ended) = self.join().await?
-            {
-                return Ok(ended);
+            if self.needs_join {
+                if let Some(ended) = self.join().await? {
+                    return Ok(ended);
+                }
+                look.reset_immediately();
             }
             self.look_up_offsets().await?;
             self.launch(&mut fetches, &mut fetching);
@@ -240,6 +250,7 @@ impl<'a, W: Write> Consumer<'a, W> {
 
     /// Joins the group while the time for it lasts.
     async fn join(&mut self) -> Result<Option<Ended>, ToolError> {
+        let began = Instant::now();
         self.commit().await;
         let idle_at = self.idle_at();
         let membership = match &mut self.membership {
@@ -262,6 +273,7 @@ impl<'a, W: Write> Consumer<'a, W> {
             }
         };
         self.needs_join = false;
+        self.sink.joined(began);
         // Leaders of the new partitions are asked for at the next look.
         self.looked_at = None;
         Ok(None)
@@ -329,7 +341,7 @@ impl<'a, W: Write> Consumer<'a, W> {
             if !fetching.insert(broker) {
                 continue;
             }
-            let request = self.positions.fetch(broker, self.order.read_committed);
+            let request = self.positions.fetch(broker, self.order.read_committed, self.order.partition_max_bytes);
             let idle = self.idle_peers.remove(&broker);
             let (connector, client_id) = (self.client.connector.clone(), self.order.client_id.clone());
             fetches.spawn(async move {
@@ -346,7 +358,7 @@ impl<'a, W: Write> Consumer<'a, W> {
         }
     }
 
-    /// Prints what a Fetch brought and moves on.
+    /// Passes on what a Fetch brought and moves on.
     fn take(&mut self, fetched: Fetched) -> Result<Option<Ended>, ToolError> {
         let Fetched { broker, request, answer } = fetched;
         let (peer, answer) = match answer {
@@ -405,24 +417,23 @@ impl<'a, W: Write> Consumer<'a, W> {
             Some(kedge_protocol::wire::Records::Bytes(bytes)) => bytes.clone(),
             _ => return Ok(None),
         };
-        let mut text = Vec::new();
-        let (formatter, count, max) = (&self.order.formatter, &mut *self.printed_count, self.order.max_messages);
-        let before = *count;
-        let next = visit_records(&bytes, position, aborted, |record, timestamp_type| {
-            formatter.write(at.1, record, timestamp_type, &mut text);
-            *count += 1;
-            max.is_none_or(|max| *count < max)
+        let max = self.order.max_messages;
+        let before = self.consumed_count;
+        let next = visit_records(&bytes, position, aborted, self.order.checks_crcs, |record, timestamp_type| {
+            self.sink.record(at.1, record, timestamp_type);
+            self.consumed_count += 1;
+            max.is_none_or(|max| self.consumed_count < max)
         })
         .map_err(|error| ToolError(format!("{}-{} at offset {position}: {error}", at.0, at.1)))?;
         self.positions.set(at, next);
-        if *self.printed_count > before {
+        if self.consumed_count > before {
             self.last_record_at.set(Instant::now());
         }
-        if self.out.write_all(&text).and_then(|()| self.out.flush()).is_err() {
+        if !self.sink.flush() {
             eprintln!("Unable to write to standard out, closing consumer.");
             return Ok(Some(Ended::OutputClosed));
         }
-        Ok(max.is_some_and(|max| *self.printed_count >= max).then_some(Ended::Enough))
+        Ok(max.is_some_and(|max| self.consumed_count >= max).then_some(Ended::Enough))
     }
 }
 

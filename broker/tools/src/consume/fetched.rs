@@ -12,10 +12,11 @@ const DECOMPRESSED_MAX_BYTES: usize = 1 << 30;
 
 /// Hands out the records of `bytes` at and above `position` until `visit` has enough. Returns the next position. `aborted` are the
 /// transactions to leave out, empty when everything is read.
-pub(super) fn visit_records(
+pub(crate) fn visit_records(
     bytes: &[u8],
     mut position: i64,
     aborted: &[AbortedTransaction],
+    checks_crcs: bool,
     mut visit: impl FnMut(&RecordView<'_>, TimestampType) -> bool,
 ) -> Result<i64, BatchError> {
     let mut open: BTreeSet<i64> = BTreeSet::new();
@@ -33,7 +34,9 @@ pub(super) fn visit_records(
         }
         let is_left_out = header.is_control() || (header.is_transactional() && open.contains(&header.producer_id));
         if header.last_offset() >= position && (header.is_control() || !is_left_out) {
-            batch.validate_crc()?;
+            if checks_crcs {
+                batch.validate_crc()?;
+            }
             for record in batch.unpack(DECOMPRESSED_MAX_BYTES)?.records() {
                 let record = record?;
                 if header.is_control() {
@@ -62,7 +65,7 @@ mod tests {
 
     fn seen(bytes: &[u8], position: i64, aborted: &[AbortedTransaction], max: usize) -> (Vec<String>, i64) {
         let mut values = Vec::new();
-        let next = visit_records(bytes, position, aborted, |record, _| {
+        let next = visit_records(bytes, position, aborted, true, |record, _| {
             values.push(String::from_utf8_lossy(record.value.unwrap_or_default()).into_owned());
             values.len() < max
         });

@@ -27,9 +27,9 @@ use super::{
         admin::{ANY_VERSION, AdminClient, Target, refusal},
         peer::REQUEST_DEADLINE,
     },
-    GroupSettings,
     assignor::{self, Assignment},
     positions::TopicPartition,
+    settings::GroupSettings,
 };
 
 const PROTOCOL_TYPE: &str = "consumer";

@@ -13,8 +13,6 @@ use super::assignor::Assignment;
 const MAX_WAIT_MS: i32 = 500;
 /// `fetch.max.bytes`.
 const MAX_BYTES: i32 = 50 * 1024 * 1024;
-/// `max.partition.fetch.bytes`.
-const PARTITION_MAX_BYTES: i32 = 1024 * 1024;
 
 /// A topic and the index of a partition.
 pub(super) type TopicPartition = (String, i32);
@@ -123,7 +121,7 @@ impl Positions {
     }
 
     /// The Fetch for a leader.
-    pub(super) fn fetch(&self, leader: i32, read_committed: bool) -> FetchRequest {
+    pub(super) fn fetch(&self, leader: i32, read_committed: bool, partition_max_bytes: i32) -> FetchRequest {
         let mut topics: BTreeMap<&str, Vec<FetchPartition>> = BTreeMap::new();
         for ((topic, partition), position) in &self.0 {
             if let (Some(fetch_offset), Some(of)) = (position.next_offset, position.leader)
@@ -132,7 +130,7 @@ impl Positions {
                 topics.entry(topic).or_default().push(FetchPartition {
                     partition: *partition,
                     fetch_offset,
-                    partition_max_bytes: PARTITION_MAX_BYTES,
+                    partition_max_bytes,
                     ..Default::default()
                 });
             }
@@ -183,7 +181,7 @@ mod tests {
         positions.set(&at(0), 5);
         positions.set(&at(3), 7);
         assert_eq!(positions.known(), BTreeMap::from([(at(0), 5)]));
-        let asked = positions.fetch(1, true);
+        let asked = positions.fetch(1, true, 1 << 20);
         assert_eq!((asked.topics[0].partitions.len(), asked.topics[0].partitions[0].fetch_offset), (1, 5));
         assert_eq!(asked.isolation_level, 1);
         positions.lose_broker(1);

@@ -5,7 +5,7 @@ use kedge_protocol::batch::{BatchBuilder, BatchIter, TimestampType};
 use super::{super::parsed, *};
 
 fn order(line: &str) -> Result<Order, ToolError> {
-    parsed::<ConsumeArgs>("consume", &format!("--bootstrap-server h:1 {line}")).order()
+    parsed::<ConsumeArgs>("consume", &format!("--bootstrap-server h:1 {line}")).order().map(|(order, _)| order)
 }
 
 #[test]
@@ -98,8 +98,8 @@ async fn it_waits_no_longer_for_a_broker_than_for_a_record() {
     let port = std::net::TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap().port();
     let mut order = order("--topic t --timeout-ms 200").unwrap();
     order.servers = format!("127.0.0.1:{port}");
-    let (mut out, mut printed_count) = (Vec::new(), 0);
-    let mut consumer = Consumer::new(order, &mut out, &mut printed_count).unwrap();
+    let mut printer = Printer::new(Formatter::configured(&KeyValues::default()).unwrap(), Vec::new());
+    let mut consumer = Consumer::new(order, &mut printer).unwrap();
     let ended = tokio::time::timeout(Duration::from_secs(20), consumer.run()).await.expect("it ends");
     assert!(matches!(ended, Ok(Ended::TimedOut)));
 }

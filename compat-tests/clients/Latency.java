@@ -30,6 +30,7 @@ public final class Latency {
                     LockSupport.parkNanos(left);
                 }
                 int index = sent - warmUp;
+                if (index == 0) System.out.println("warmed up");
                 producer.send(new ProducerRecord<>(topic, PAYLOAD), (metadata, error) -> {
                     if (error != null) {
                         error.printStackTrace();

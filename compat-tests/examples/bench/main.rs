@@ -5,6 +5,7 @@ mod changes;
 #[path = "../../tests/real/common/mod.rs"]
 mod common;
 mod connection;
+mod distance;
 mod limits;
 mod machine;
 mod nodes;

@@ -7,7 +7,7 @@ use std::{
 };
 
 use kedge_compat_tests::benchmark::{Figure, grouped};
-use kedge_real_parts::Properties;
+use kedge_real_parts::{Properties, TestSite};
 
 use super::{Case, Measure, Subject};
 use crate::{
@@ -28,7 +28,7 @@ pub(crate) const CASE: Case = Case { name: "large-move", rounds: 1, measure: Mea
 const SHAPE: Shape = Shape { n_zookeeper_servers: 1, n_controllers: 3, n_brokers: 3 };
 /// More than these have one replica each.
 const PARTITIONS: usize = 10_000;
-const RECORDS_PER_SECOND: u32 = 200;
+pub(super) const RECORDS_PER_SECOND: u32 = 200;
 /// Before the move, and after each way.
 const WARM_UP: usize = 1_000;
 const STEADY_RECORDS: usize = 400;
@@ -37,18 +37,24 @@ const PAUSE: Duration = Duration::from_millis(20);
 
 /// An order, the state that it leads to, and whom brokers follow there.
 type Way = (&'static str, &'static str, &'static str);
-const THERE: Way = ("start", "dual", "kraft");
-const BACK: Way = ("rollback", "prepared", "zookeeper");
+pub(super) const THERE: Way = ("start", "dual", "kraft");
+pub(super) const BACK: Way = ("rollback", "prepared", "zookeeper");
 
-fn measure(subject: &Subject) -> Vec<Figure> {
+/// A cluster that is ready to migrate, and the address of its active controller.
+pub(super) fn prepare(site: &TestSite) -> (Move, String) {
     // Kafka's own values, where the clusters of tests have others.
     let defaults = Properties::new()
         .with("zookeeper.session.timeout.ms", 18_000)
         .with("broker.session.timeout.ms", 9_000)
         .with("leader.imbalance.check.interval.seconds", 300)
         .with("leader.imbalance.per.broker.percentage", 10);
-    let moving = Move::prepare(&subject.site, SHAPE, &defaults);
+    let moving = Move::prepare(site, SHAPE, &defaults);
     let controller = wait_for_controller(&moving.cluster.brokers[0].bootstrap(), SHAPE.n_brokers);
+    (moving, controller)
+}
+
+fn measure(subject: &Subject) -> Vec<Figure> {
+    let (moving, controller) = prepare(&subject.site);
     let (topics, loaded) = (Topics::with_partitions(subject.part_of(PARTITIONS)), Topics::named("load", 1, 6));
     let is_replicated = topics.n_partitions() <= PARTITIONS;
     loaded.create(&controller, 3);
@@ -93,7 +99,7 @@ fn go(moving: &Move, load: &mut Load, topic: &str, way: Way, name: String) -> [F
     })
 }
 
-fn wait_for_end_of(moving: &Move, (_, state, authority): Way) {
+pub(super) fn wait_for_end_of(moving: &Move, (_, state, authority): Way) {
     let controllers: Vec<String> = moving.cluster.controllers.iter().map(|it| it.address_of("CONTROLLER")).collect();
     poll(state, || {
         let (_, status) = node_calls::active_status(&controllers)?;

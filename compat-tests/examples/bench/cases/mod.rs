@@ -16,7 +16,9 @@ mod many_topics;
 mod migration;
 mod offline;
 mod old_consumer;
+mod pipelined;
 mod produce;
+mod quiet;
 mod reassign;
 mod restart;
 mod streams;
@@ -34,6 +36,8 @@ pub(crate) const ALL: &[Case] = &[
     consume::CASE,
     old_consumer::CASE,
     latency::CASE,
+    pipelined::NEAR,
+    pipelined::APART,
     connections::CASE,
     transactions::CASE,
     coordinator::CASE,
@@ -47,6 +51,7 @@ pub(crate) const ALL: &[Case] = &[
     reassign::CASE,
     migration::CASE,
     large_move::CASE,
+    quiet::CASE,
     apache_brokers::CASE,
     handover::CASE,
     offline::CASE,

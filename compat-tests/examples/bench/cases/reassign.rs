@@ -1,30 +1,30 @@
-//! Partitions move from one broker to another, by Kafka's own tool: how long it takes, how much goes over the network for it, and what
+//! Partitions move from one broker to another: how long it takes, how much goes over the network for it, and what
 //! it does to a producer whose partitions stay.
 
 use std::time::{Duration, Instant};
 
 use kedge_compat_tests::benchmark::{Figure, grouped};
 use kedge_protocol::messages::{
-    CreateTopicsRequest,
+    AlterPartitionReassignmentsRequest, CreateTopicsRequest, ListPartitionReassignmentsRequest,
+    alter_partition_reassignments_request::{ReassignablePartition, ReassignableTopic},
     create_topics_request::{CreatableReplicaAssignment, CreatableTopic},
 };
-use kedge_real_parts::{JavaTool, Properties, TestSite, eventually};
-use serde_json::json;
+use kedge_real_parts::Properties;
 
 use super::{Case, Measure, Subject, Turn};
 use crate::{
     common::{SOON, combined_configs, topics::wait_for_full_isr, wire},
-    partitions::Topics,
+    partitions::{Topics, poll},
     tools::{RECORD_SIZE, latencies_ms, latency_program, produce},
 };
 
-pub(crate) const CASE: Case = Case { name: "reassign", rounds: 2, measure: Measure::Warm(begin) };
+pub(crate) const CASE: Case = Case { name: "reassign", rounds: 3, measure: Measure::Warm(begin) };
 
 const CREATE_TOPICS_VERSION: i16 = 7;
 const PARTITIONS: i32 = 4;
 const RECORDS: usize = 400_000;
-/// A move may take that long.
-const DEADLINE: Duration = Duration::from_secs(180);
+/// Keeps the polling from loading the controller.
+const POLL_PAUSE: Duration = Duration::from_millis(40);
 /// The producer that is looked at: records a second, and how many of them count.
 const RATE: usize = 250;
 const LATENCIES: usize = 1_500;
@@ -49,9 +49,10 @@ fn begin(subject: Subject) -> Turn {
             program.spawn("latency", args).unwrap()
         };
         let steady = latencies_ms(measured(LATENCIES))[1];
-        let producer = measured(LATENCIES);
+        let mut producer = measured(LATENCIES);
+        producer.wait_for_log_line(&["warmed up"], SOON).unwrap();
         let (began, sent) = (Instant::now(), loopback_bytes());
-        reassign(&site, &bootstrap, &topic, 2);
+        reassign(&bootstrap, &topic, 2);
         let (seconds, sent) = (began.elapsed().as_secs_f64(), loopback_bytes() - sent);
         let meanwhile = latencies_ms(producer)[1];
         vec![
@@ -87,26 +88,20 @@ fn create_on(bootstrap: &str, topic: &str, broker_id: i32) {
     assert!(answer.topics.iter().all(|topic| topic.error_code == 0), "{answer:?}");
 }
 
-/// `kafka-reassign-partitions`, until it says that all is done.
-fn reassign(site: &TestSite, bootstrap: &str, topic: &str, broker_id: i32) {
-    let partitions =
-        (0..PARTITIONS).map(|partition| json!({"topic": topic, "partition": partition, "replicas": [broker_id]}));
-    let plan = json!({"version": 1, "partitions": partitions.collect::<Vec<_>>()});
-    let file = site.directory().join(format!("{topic}.json"));
-    std::fs::write(&file, plan.to_string()).unwrap();
-    let run = |action: &str| {
-        let file = file.display().to_string();
-        let tool = JavaTool::new(site, "org.apache.kafka.tools.reassign.ReassignPartitionsCommand");
-        let args = ["--bootstrap-server", bootstrap, "--reassignment-json-file", &file, action];
-        tool.args(args).run().unwrap().success().unwrap()
-    };
-    run("--execute");
-    eventually(DEADLINE, "the end of the move", || {
-        let said = run("--verify");
-        let done = said.lines().filter(|line| line.ends_with(" is completed.")).count();
-        if done == PARTITIONS as usize { Ok(()) } else { Err(said) }
-    })
-    .unwrap();
+/// Sends the request of `kafka-reassign-partitions`, and waits until the controller lists no reassignment. The tool
+/// itself would add the seconds that its JVM takes to start, twice.
+fn reassign(bootstrap: &str, topic: &str, broker_id: i32) {
+    let partition = |partition_index| ReassignablePartition { partition_index, replicas: Some(vec![broker_id]) };
+    let topic = ReassignableTopic { name: topic.to_owned(), partitions: (0..PARTITIONS).map(partition).collect() };
+    let request = AlterPartitionReassignmentsRequest { topics: vec![topic], ..Default::default() };
+    let answer = wire::call(bootstrap, 0, &request, SOON).unwrap();
+    let mut partitions = answer.responses.iter().flat_map(|topic| &topic.partitions);
+    assert!(answer.error_code == 0 && partitions.all(|partition| partition.error_code == 0), "{answer:?}");
+    poll("the end of the reassignment", || {
+        let listed = wire::call(bootstrap, 0, &ListPartitionReassignmentsRequest::default(), SOON)?;
+        std::thread::sleep(POLL_PAUSE);
+        if listed.error_code == 0 && listed.topics.is_empty() { Ok(()) } else { Err(format!("{listed:?}")) }
+    });
 }
 
 /// What has arrived on the loopback interface.

@@ -322,6 +322,10 @@ impl Runtime {
                 let elect = || item::internal(Kind::Content, |context, _| election::elect_new_partitions(context));
                 Ok(records.iter().any(is_partition).then(elect))
             }
+            // This image lacks commits that have returned since. Taking it would undo them here, but not in the store.
+            Observed::Reset { at, .. } if at < active_term.position => {
+                Err("the metadata was loaded again while a change was being committed".to_owned())
+            }
             Observed::Reset { at, image } => {
                 let mut delta = Delta::new(&active_term.image);
                 delta.replace(&image);

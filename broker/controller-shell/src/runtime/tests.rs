@@ -329,6 +329,23 @@ async fn a_still_log_gets_no_op_records_and_a_busy_one_none() {
     assert_eq!(end() - start, written as i64, "the registrations alone moved it");
 }
 
+/// The controller took the older image, and went on deciding without its own commit.
+#[tokio::test(start_paused = true)]
+async fn a_reload_that_a_commit_has_overtaken_does_not_undo_it() {
+    let world = world(ZkMigrationState::Migration).await;
+    world.log.state.lock().unwrap().stall = Some(Duration::from_millis(100));
+    let reload = async {
+        tokio::time::sleep(Duration::from_millis(50)).await;
+        let state = world.log.state.lock().unwrap();
+        let reset = Observed::Reset { at: Position(state.end_offset - 1), image: Arc::new(state.image.clone()) };
+        state.observers.last().unwrap().send(reset).unwrap();
+    };
+    let (registered, ()) = tokio::join!(world.register(1, 1), reload);
+    let broker_epoch = registered.expect("decided").expect("registered");
+    tokio::time::sleep(Duration::from_secs(2)).await;
+    world.heartbeat(1, broker_epoch).await.expect("the registration is known");
+}
+
 /// A controller that waits for its log hears nobody; whoever was alive is not fenced for that (KAFKA-15019).
 #[tokio::test(start_paused = true)]
 async fn a_commit_that_hangs_for_longer_than_a_session_fences_nobody() {

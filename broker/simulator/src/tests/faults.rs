@@ -65,7 +65,9 @@ fn brokers_on_zookeeper_lose_no_record() {
 fn no_record_is_removed_against_the_configs_of_its_topic() {
     let how = How { has_partitions: true, has_file_faults: true, ..with_cleanup() };
     let waypoints = ["has Expired records", "has Compacted records", "is deleted", "is to move", "Lost in"];
-    all_end_well(how, 0..seed_count(6, SEEDS / 2), &waypoints);
+    // In this seed the controller lost a topic that it had created while its store was loading the metadata again.
+    let regression_seed = 44;
+    all_end_well(how, (0..seed_count(6, SEEDS / 2)).chain([regression_seed]), &waypoints);
 }
 
 #[test]

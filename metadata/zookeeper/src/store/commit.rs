@@ -29,7 +29,8 @@ impl Actor {
         if self.term != Some(key) {
             return Err(CommitError::Fenced);
         }
-        if !self.loaded && self.reload(false).await.is_err() {
+        // A stream may have missed changes, so the units may be outdated. It hears of them only from a reload in `settle`.
+        if !self.loaded && (!self.streams.is_empty() || self.reload(false).await.is_err()) {
             return Err(CommitError::Unavailable("the metadata has not been loaded from ZooKeeper yet".to_owned()));
         }
         let mut outcomes = Vec::with_capacity(units.len());

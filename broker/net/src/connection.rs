@@ -189,27 +189,23 @@ impl Connection {
     async fn serve_request(&mut self, frame: Bytes) -> Result<bool, Ended> {
         let size_bytes = frame.len();
         let (begun, times) = self.begin(frame).await?;
-        let mut is_elsewhere = false;
+        let is_elsewhere = matches!(&begun, Begun::Done(Handled::Reply(reply)) if reply.is_elsewhere);
+        let mut answered_at = Instant::now();
         match begun {
             Begun::Done(Handled::Nothing) => {}
             Begun::Done(Handled::Close(reason)) => return Err(Ended::Refused(reason)),
-            Begun::Done(Handled::Reply(reply)) => {
-                is_elsewhere = reply.is_elsewhere;
-                if self.pipeline.is_empty() {
-                    let rest = self.payer.take_rest();
-                    let heard_again_at = (!rest.is_zero()).then(|| Instant::now() + rest);
-                    self.send_reply(reply, times).await?;
-                    return self.rest_until(heard_again_at).await.map(|()| is_elsewhere);
-                }
-                self.pipeline.push(Box::pin(std::future::ready(Handled::Reply(reply))), size_bytes, times);
-            }
+            Begun::Done(Handled::Reply(reply)) if self.pipeline.is_empty() => self.send_reply(reply, times).await?,
+            Begun::Done(reply) => self.pipeline.push(Box::pin(std::future::ready(reply)), size_bytes, times),
             Begun::Waiting(response) => self.pipeline.push(response, size_bytes, times),
         }
         let rest = self.payer.take_rest();
         if !rest.is_zero() {
             // As in Kafka, the throttle time begins with the response that tells of it.
-            self.drain_pipeline().await?;
-            self.rest_until(Some(Instant::now() + rest)).await?;
+            if !self.pipeline.is_empty() {
+                self.drain_pipeline().await?;
+                answered_at = Instant::now();
+            }
+            self.rest_until(answered_at + rest).await?;
         }
         self.wait_for_room_in_pipeline().await.map(|()| is_elsewhere)
     }
@@ -233,8 +229,7 @@ impl Connection {
     }
 
     /// Reads nothing from a throttled client.
-    async fn rest_until(&mut self, heard_again_at: Option<Instant>) -> Result<(), Ended> {
-        let Some(heard_again_at) = heard_again_at.filter(|at| *at > Instant::now()) else { return Ok(()) };
+    async fn rest_until(&mut self, heard_again_at: Instant) -> Result<(), Ended> {
         // Whoever is gone by then must not hold a descriptor.
         let idle_at = Instant::now() + self.shared.limits.idle;
         tokio::select! {

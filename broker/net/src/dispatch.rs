@@ -373,7 +373,8 @@ where
             Ok(decoded) => decoded,
             Err(reason) => return closed(reason),
         };
-        let (api_version, correlation_id) = (context.api_version, context.correlation_id);
+        let api_version = context.api_version;
+        let correlation_id = context.correlation_id;
         let finish = move |answer, bill| finish::<ProduceRequest>(api_version, correlation_id, answer, bill);
         let progress = handler(context, request);
         Box::pin(async move {

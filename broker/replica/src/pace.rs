@@ -1,7 +1,7 @@
 //! How fast replicas that a reassignment adds are filled: so that nobody else notices. Pure.
 //!
 //! Who fills cannot tell what others need, but its own fetches take longer when they want the same disk, processor or network. So it
-//! rests after a fetch whose bytes took much longer than they did at best lately, and the longer the slower it was.
+//! rests after a fetch whose bytes took much longer than they did at best lately, in proportion to the excess.
 
 use std::time::Duration;
 

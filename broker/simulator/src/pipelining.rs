@@ -70,7 +70,9 @@ async fn exchange(
 ) -> Option<()> {
     let turns = (0..IN_FLIGHT_MAX).flat_map(|turn| (0..partitions.len()).map(move |index| (index, turn)));
     let sent: Vec<(usize, String, Bytes)> = turns
-        .filter_map(|(index, turn)| partitions[index].batches.get(turn).cloned().map(|it| (index, it.0, it.1)))
+        .filter_map(|(index, turn)| {
+            partitions[index].batches.get(turn).cloned().map(|(value, batch)| (index, value, batch))
+        })
         .collect();
     if sent.is_empty() {
         return Some(());

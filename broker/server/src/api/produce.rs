@@ -142,7 +142,7 @@ impl Outline {
     }
 }
 
-/// Appends what the transaction's coordinator knows of; an outcome for each entry.
+/// Appends what the transaction's coordinator knows of, and refuses the other entries.
 async fn append_in_transaction(
     broker: &Broker,
     context: &RequestContext,

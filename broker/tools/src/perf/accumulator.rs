@@ -44,7 +44,8 @@ pub(super) struct Accumulator {
     producer: Option<(i64, i16)>,
     queues: Vec<Queue>,
     /// The partition that gets the next record, and the bytes that it has got in this turn (KIP-794).
-    sticky: (usize, usize),
+    sticky_partition: usize,
+    sticky_bytes: usize,
     /// Of all records that are not acknowledged.
     held_bytes: usize,
     closed_count: u64,
@@ -53,7 +54,7 @@ pub(super) struct Accumulator {
 impl Accumulator {
     pub(super) fn new(settings: ProducerSettings, producer: Option<(i64, i16)>, partitions: usize) -> Accumulator {
         let queues = (0..partitions).map(|_| Queue::default()).collect();
-        Accumulator { settings, producer, queues, sticky: (0, 0), held_bytes: 0, closed_count: 0 }
+        Accumulator { settings, producer, queues, sticky_partition: 0, sticky_bytes: 0, held_bytes: 0, closed_count: 0 }
     }
 
     pub(super) fn partitions(&self) -> usize {
@@ -75,12 +76,13 @@ impl Accumulator {
         let size_bytes = value.len() + RECORD_OVERHEAD_BYTES;
         let batch_bytes =
             self.settings.batch_bytes.min(self.settings.request_max_bytes).saturating_sub(HEADER_SIZE_BYTES);
-        if self.sticky.1 > 0 && self.sticky.1 + size_bytes > batch_bytes {
-            self.close(self.sticky.0);
-            self.sticky = ((self.sticky.0 + 1) % self.queues.len(), 0);
+        if self.sticky_bytes > 0 && self.sticky_bytes + size_bytes > batch_bytes {
+            self.close(self.sticky_partition);
+            self.sticky_partition = (self.sticky_partition + 1) % self.queues.len();
+            self.sticky_bytes = 0;
         }
-        let partition = self.sticky.0;
-        self.sticky.1 += size_bytes;
+        let partition = self.sticky_partition;
+        self.sticky_bytes += size_bytes;
         self.held_bytes += size_bytes;
         let queue = &mut self.queues[partition];
         let (builder, records) = queue.open.get_or_insert_with(|| {
@@ -94,7 +96,7 @@ impl Accumulator {
         records.push(Sent { at: now, size_bytes: value.len() });
         queue.next_sequence = increment_sequence(queue.next_sequence, 1);
         // Another record of this size would not fit.
-        if self.sticky.1 + size_bytes > batch_bytes {
+        if self.sticky_bytes + size_bytes > batch_bytes {
             self.close(partition);
         }
         partition

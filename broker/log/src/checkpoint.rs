@@ -56,12 +56,13 @@ pub fn write_offset_checkpoint(
     path: &Path,
     offsets: &BTreeMap<TopicPartition, i64>,
 ) -> Result<()> {
-    write_atomically(file_system, path, offsets_text(offsets.iter().map(|(key, offset)| (key, *offset))).as_bytes())
+    let text = format_entries(offsets.iter(), |text, (name, offset)| write_offset_line(text, name, *offset));
+    write_atomically(file_system, path, text.as_bytes())
 }
 
-/// What an offset checkpoint holds.
-fn offsets_text<'a>(offsets: impl Iterator<Item = (&'a TopicPartition, i64)>) -> String {
-    format_entries(offsets, |text, (key, offset)| writeln!(text, "{} {} {offset}", key.topic, key.partition))
+/// Adds a partition's line to the text of an offset checkpoint.
+pub(crate) fn write_offset_line(text: &mut String, name: &TopicPartition, offset: i64) -> fmt::Result {
+    writeln!(text, "{} {} {offset}", name.topic, name.partition)
 }
 
 /// Reads a leader-epoch checkpoint: `(leader_epoch, start_offset)`, both increasing; a missing file has no entries.

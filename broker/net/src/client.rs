@@ -138,8 +138,12 @@ impl NodeConnection {
     /// Whether the next request can be sent on the present connection.
     pub async fn is_open(&mut self) -> bool {
         // Nothing is due between two requests: what can be read is the end, or the late answer to a request that was given up.
-        let is_logged_in = self.until.is_none_or(|until| Instant::now() < until);
-        is_logged_in && self.last_used.elapsed() < IDLE_MAX && self.stream.is_quiet().await
+        !self.is_session_over() && self.last_used.elapsed() < IDLE_MAX && self.stream.is_quiet().await
+    }
+
+    /// Whether the peer wants this node to authenticate again.
+    fn is_session_over(&self) -> bool {
+        self.until.is_some_and(|until| Instant::now() >= until)
     }
 
     /// The newest version of an API that the peer serves and this node speaks. The peer is asked once for each connection.

@@ -31,12 +31,7 @@ impl KeyValues {
 
     /// A number.
     pub(super) fn number<N: std::str::FromStr>(&self, key: &str) -> Result<Option<N>, ToolError> {
-        let parse = |value: &str| {
-            value
-                .trim()
-                .parse()
-                .map_err(|_| ToolError(format!("Invalid value {value} for configuration {key}: not a number")))
-        };
+        let parse = |value: &str| value.trim().parse().map_err(|_| invalid_value(key, value, "not a number"));
         self.get(key).map(parse).transpose()
     }
 
@@ -44,6 +39,11 @@ impl KeyValues {
     pub(super) fn millis(&self, key: &str, default_ms: u64) -> Result<Duration, ToolError> {
         Ok(Duration::from_millis(self.number(key)?.unwrap_or(default_ms)))
     }
+}
+
+/// The error for a value that a property cannot have, in the words of Kafka's clients.
+pub(super) fn invalid_value(key: &str, value: &str, reason: &str) -> ToolError {
+    ToolError(format!("Invalid value {value} for configuration {key}: {reason}"))
 }
 
 impl<'a> Extend<(&'a str, &'a str)> for KeyValues {

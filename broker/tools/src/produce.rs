@@ -15,7 +15,13 @@ use clap::Args;
 use kedge_net::connector::SharedConnector;
 use tokio::sync::mpsc;
 
-use super::{ToolError, admin::AdminClient, block_on, key_values::KeyValues, usage};
+use super::{
+    ToolError,
+    admin::AdminClient,
+    block_on,
+    key_values::{KeyValues, invalid_value},
+    usage,
+};
 use line_reader::{LineReader, Record};
 use sender::{Sender, SenderConfig};
 
@@ -155,11 +161,7 @@ impl ProduceArgs {
         let needs_all = match acks {
             "-1" | "all" => true,
             "0" | "1" => false,
-            other => {
-                return Err(ToolError(format!(
-                    "Invalid value {other} for configuration acks: String must be one of: all, -1, 0, 1"
-                )));
-            }
+            other => return Err(invalid_value("acks", other, "String must be one of: all, -1, 0, 1")),
         };
         let batch_bytes = self.max_partition_memory_bytes.or(self.batch_size).or(producer.number("batch.size")?);
         let sender = SenderConfig {

@@ -3,11 +3,10 @@
 //! It is written every five seconds, and most logs are idle. Their lines are copied from the previous text, which takes
 //! a fraction of the time of formatting them again.
 
-use std::fmt::Write;
 use std::ops::Range;
 use std::sync::{Arc, Weak};
 
-use crate::checkpoint::with_header;
+use crate::checkpoint::{with_header, write_offset_line};
 use crate::partition_log::PartitionLog;
 
 #[derive(Default)]
@@ -37,10 +36,7 @@ impl HighWatermarkText {
             let is_known = known.is_some();
             match known.filter(|line| line.high_watermark == high_watermark) {
                 Some(line) => text.push_str(&self.text[line.range.clone()]),
-                None => {
-                    let name = log.topic_partition();
-                    writeln!(text, "{} {} {high_watermark}", name.topic, name.partition).expect("a String takes it");
-                }
+                None => write_offset_line(&mut text, log.topic_partition(), high_watermark).expect("a String takes it"),
             }
             let range = start..text.len();
             if is_known {

@@ -14,10 +14,7 @@ use kedge_protocol::{
     messages::{ProduceRequest, ProduceResponse},
     wire::{Decoder, Encoder},
 };
-use tokio::{
-    io::{AsyncReadExt, AsyncWrite, AsyncWriteExt},
-    time::Instant,
-};
+use tokio::io::{AsyncReadExt, AsyncWrite, AsyncWriteExt};
 
 use super::{ClientError, NodeConnection, frame};
 
@@ -49,7 +46,7 @@ impl PipelinedConnection {
 
     /// Whether the broker wants the client to authenticate again, which needs a new connection.
     pub fn is_session_over(&self) -> bool {
-        self.connection.until.is_some_and(|until| Instant::now() >= until)
+        self.connection.is_session_over()
     }
 
     /// Queues a request.

@@ -50,10 +50,8 @@ impl Payer {
     }
 
     /// Sends an answer, and puts the time that it takes on a thread on the next bill.
-    pub(crate) async fn sending<T>(&self, work: Pin<&mut impl Future<Output = T>>) -> T {
-        let (output, busy) = timed(self.quotas.is_on(), work).await;
-        self.state.sending_ns.fetch_add(busy.as_nanos() as u64, Ordering::Relaxed);
-        output
+    pub(crate) async fn sending<T>(&self, mut work: Pin<&mut impl Future<Output = T>>) -> T {
+        poll_fn(|context| self.sending_now(|| work.as_mut().poll(context))).await
     }
 
     /// The same for a step of sending that does not wait.

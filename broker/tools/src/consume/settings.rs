@@ -4,7 +4,11 @@ use std::time::Duration;
 
 use kedge_net::connector::SharedConnector;
 
-use crate::{ToolError, key_values::KeyValues, topic_filter::TopicFilter};
+use crate::{
+    ToolError,
+    key_values::{KeyValues, invalid_value},
+    topic_filter::TopicFilter,
+};
 
 /// The default of `max.partition.fetch.bytes`.
 pub(crate) const PARTITION_MAX_BYTES: i32 = 1024 * 1024;
@@ -76,8 +80,7 @@ pub(crate) fn is_read_committed(isolation_level: Option<&str>) -> Result<bool, T
         Some("read_committed") => Ok(true),
         Some("read_uncommitted") | None => Ok(false),
         Some(other) => {
-            let text = "for configuration isolation.level: String must be one of: read_committed, read_uncommitted";
-            Err(ToolError(format!("Invalid value {other} {text}")))
+            Err(invalid_value("isolation.level", other, "String must be one of: read_committed, read_uncommitted"))
         }
     }
 }

@@ -4,7 +4,10 @@ use std::time::Duration;
 
 use kedge_protocol::batch::Compression;
 
-use crate::{ToolError, key_values::KeyValues};
+use crate::{
+    ToolError,
+    key_values::{KeyValues, invalid_value},
+};
 
 /// A leader recognizes only this many batches of a producer as duplicates.
 const IDEMPOTENT_IN_FLIGHT_MAX: usize = 5;
@@ -58,16 +61,16 @@ impl ProducerSettings {
             "all" | "-1" => -1,
             "0" => 0,
             "1" => 1,
-            other => return Err(invalid("acks", other, "String must be one of: all, -1, 0, 1")),
+            other => return Err(invalid_value("acks", other, "String must be one of: all, -1, 0, 1")),
         };
         let codec = values.get("compression.type").map_or("none", str::trim);
         let compression = CODECS.into_iter().find(|known| known.to_string() == codec);
         let compression = compression.ok_or_else(|| {
-            invalid("compression.type", codec, "String must be one of: none, gzip, snappy, lz4, zstd")
+            invalid_value("compression.type", codec, "String must be one of: none, gzip, snappy, lz4, zstd")
         })?;
         let in_flight_max = values.number("max.in.flight.requests.per.connection")?.unwrap_or(5);
         if in_flight_max == 0 {
-            return Err(invalid("max.in.flight.requests.per.connection", "0", "Value must be at least 1"));
+            return Err(invalid_value("max.in.flight.requests.per.connection", "0", "Value must be at least 1"));
         }
         let retries = values.number("retries")?.unwrap_or(u32::MAX);
         let conflict = if acks != -1 {
@@ -126,8 +129,4 @@ impl ProducerSettings {
 pub(super) fn ignored_keys(values: &KeyValues) -> Vec<&str> {
     let is_known = |key: &str| KEYS.contains(&key) || key.starts_with("ssl.") || key.starts_with("sasl.");
     values.pairs().map(|(key, _)| key).filter(|key| !is_known(key)).collect()
-}
-
-fn invalid(key: &str, value: &str, reason: &str) -> ToolError {
-    ToolError(format!("Invalid value {value} for configuration {key}: {reason}"))
 }

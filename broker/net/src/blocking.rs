@@ -1,5 +1,7 @@
 //! Work that holds its thread for longer than a task should: the thread's other tasks go elsewhere meanwhile.
 
+use std::{future::poll_fn, pin::pin};
+
 use tokio::{
     runtime::{Handle, RuntimeFlavor},
     task::JoinError,
@@ -12,6 +14,12 @@ const MANY: usize = 100;
 /// has other threads at all.
 pub fn may_block<R>(f: impl FnOnce() -> R) -> R {
     if has_more_threads() { tokio::task::block_in_place(f) } else { f() }
+}
+
+/// [`may_block`] for each step of `work`.
+pub(crate) async fn may_block_in_each_step<T>(work: impl Future<Output = T>) -> T {
+    let mut work = pin!(work);
+    poll_fn(|context| may_block(|| work.as_mut().poll(context))).await
 }
 
 /// Runs what may block for long on a thread for such work. A runtime of one thread does it in turn, so that its tasks run in the same

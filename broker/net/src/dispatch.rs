@@ -23,8 +23,10 @@ use kedge_protocol::{
 use tokio::{sync::watch, time::timeout};
 
 use crate::{
+    blocking::may_block_in_each_step,
     context::{Operation, RequestContext, Resource},
     decode_budget,
+    limits::LARGE_MESSAGE_BYTES,
     progress::{Later, Progress},
     quotas::Bill,
     refusals::NAME_MAX,
@@ -265,7 +267,11 @@ impl ApiTable {
         }
         let reason = match self.entry(context.api_key) {
             Some(entry) if entry.versions.contains(&context.api_version) => {
-                return (entry.handler)(context, input).await;
+                // The size of a Produce request is that of its records, which cost little.
+                if input.remaining() < LARGE_MESSAGE_BYTES || context.api_key == ApiKey::PRODUCE {
+                    return (entry.handler)(context, input).await;
+                }
+                return Box::pin(may_block_in_each_step(async { (entry.handler)(context, input).await })).await;
             }
             Some(ApiEntry { versions, .. }) => {
                 let (name, asked) = (context.api_key.name(), context.api_version);
@@ -509,6 +515,25 @@ mod tests {
             crate::reply::Part::File(file) => panic!("{file:?}"),
         });
         Decoder::new(parts.collect::<Vec<_>>().concat().into())
+    }
+
+    #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
+    async fn a_large_request_does_not_hold_up_the_other_tasks_of_its_thread() {
+        use kedge_protocol::messages::{DeleteGroupsRequest, DeleteGroupsResponse};
+        let mut apis = ApiTable::new();
+        apis.serve(2..=2, |_, _: DeleteGroupsRequest| async {
+            tokio::task::yield_now().await;
+            let (ran, has_run) = std::sync::mpsc::channel();
+            tokio::spawn(async move { ran.send(()) });
+            has_run.recv_timeout(Duration::from_secs(10)).expect("the other task runs");
+            DeleteGroupsResponse::default().into()
+        });
+        let mut body = Encoder::new();
+        let groups_names = vec!["g".repeat(LARGE_MESSAGE_BYTES / 8); 8];
+        DeleteGroupsRequest { groups_names }.encode(2, &mut body).unwrap();
+        let context = RequestContext::for_test(ApiKey::DELETE_GROUPS, 2);
+        let handled = tokio::spawn(async move { apis.handle(context, Decoder::new(body.into_bytes())).await });
+        assert!(matches!(handled.await.unwrap(), Handled::Reply(_)));
     }
 
     /// How every client finds a version that both speak: it guesses, and must be able to read the answer (KIP-511).

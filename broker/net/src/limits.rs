@@ -14,6 +14,8 @@ pub const TRUSTED_RESPONSE_BYTES: usize = 16 * 1024 * 1024;
 pub const JOINED_PART_BYTES: usize = 64 * 1024;
 /// No further Produce request is read from a connection while requests of this total size wait for replication.
 pub const PIPELINE_BYTES_MAX: usize = 8 * 1024 * 1024;
+/// A request or a metadata response of this size can take milliseconds to process, so its thread hands its other tasks over first.
+pub const LARGE_MESSAGE_BYTES: usize = 64 * 1024;
 /// Smallest legal request: key, version and correlation id.
 pub const REQUEST_HEADER_MIN_BYTES: usize = 8;
 /// Bytes of partly and wholly read frames that all connections together may hold, in KiB (`queued.max.request.bytes` when unset).

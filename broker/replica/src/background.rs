@@ -61,11 +61,11 @@ impl ReplicaManager {
         }));
         let (weak, context) = (Arc::downgrade(self), self.context.clone());
         tasks.push(tokio::spawn(async move {
-            let mut looked_at = None;
+            let mut progress = directories::Progress::default();
             loop {
                 tokio::time::sleep(directories::INTERVAL).await;
                 let Some(manager) = weak.upgrade() else { return };
-                let is_done = manager.assign_directories(&mut looked_at).await;
+                let is_done = manager.assign_directories(&mut progress).await;
                 drop(manager);
                 if is_done {
                     context.image_set.notified().await;
@@ -77,7 +77,7 @@ impl ReplicaManager {
         tasks.push(self.every_if(HOST_AGAIN_INTERVAL, lacks_descriptors, ReplicaManager::host_again));
         let config = &self.config;
         tasks.push(self.every(config.replica_lag_time_max / 2, |manager| {
-            for partition in manager.online() {
+            for partition in manager.not_idle() {
                 partition.shrink_isr_if_lagging();
             }
         }));
@@ -98,15 +98,7 @@ impl ReplicaManager {
                 manager.maintenance_failed("flush", &partition, &problem);
             }
         }));
-        tasks.push(self.every(config.retention_check_interval, |manager| {
-            let (removed, problems) = manager.logs.retention_pass();
-            if removed > 0 {
-                info!(segments = removed, "deleted segments due to retention");
-            }
-            for (partition, problem) in problems {
-                manager.maintenance_failed("apply retention to", &partition, &problem);
-            }
-        }));
+        tasks.push(self.every(config.retention_check_interval, ReplicaManager::apply_retention));
         let awaits_deletion = |manager: &ReplicaManager| manager.logs.awaits_deletion();
         tasks.push(self.every_if(DELETION_INTERVAL, awaits_deletion, |manager| {
             if let Err(problem) = manager.logs.deletion_pass() {
@@ -117,6 +109,22 @@ impl ReplicaManager {
             tasks.push(tokio::spawn(cleaner::run(Arc::downgrade(self))));
         }
         self.tasks.lock().unwrap_or_else(PoisonError::into_inner).extend(tasks);
+    }
+
+    pub(super) fn apply_retention(&self) {
+        let (removed, problems) = self.logs.retention_pass();
+        if removed > 0 {
+            info!(segments = removed, "deleted segments due to retention");
+        }
+        // A deletion that fails has moved the log start already.
+        if removed > 0 || !problems.is_empty() {
+            for partition in self.online().iter().filter(|partition| partition.retention_applied()) {
+                self.fetchers.moved(partition.id());
+            }
+        }
+        for (partition, problem) in problems {
+            self.maintenance_failed("apply retention to", &partition, &problem);
+        }
     }
 
     /// Runs `work` on a thread that may block, every `period`, until the manager is gone.

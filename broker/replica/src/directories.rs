@@ -6,12 +6,12 @@ use std::{
     time::Duration,
 };
 
-use kedge_metadata_state::{Authority, Image};
+use kedge_metadata_state::{Authority, Image, TopicIdPartition};
 use kedge_net::blocking::may_block;
 use kedge_protocol::ErrorCode;
 use tracing::{debug, info};
 
-use super::{Hosted, ReplicaManager, roles::is_reserved_directory};
+use super::{Hosted, Partition, ReplicaManager, roles::is_reserved_directory};
 use crate::link::DirectoryAssignment;
 
 /// Pause between two looks. Nothing waits for it: until a directory fails nobody needs to know where a replica is.
@@ -19,28 +19,45 @@ pub(super) const INTERVAL: Duration = Duration::from_millis(500);
 /// Most assignments in one request (Kafka's `AssignmentsManager`).
 const ASSIGNMENTS_MAX: usize = 2250;
 
+/// What is known from earlier looks.
+#[derive(Default)]
+pub(super) struct Progress {
+    /// The image of the last look after which nothing was left to report.
+    pub(super) complete_for: Option<Arc<Image>>,
+    /// The replicas that the last look did not reach because its request was full, in reverse order.
+    backlog: Vec<TopicIdPartition>,
+}
+
 impl ReplicaManager {
-    /// What the controller does not know, or knows wrongly.
-    fn unassigned(&self, image: &Image) -> Vec<DirectoryAssignment> {
+    /// The next request's share of what the controller does not know, or knows wrongly. Empty only if all replicas were
+    /// examined.
+    fn unassigned(&self, image: &Image, backlog: &mut Vec<TopicIdPartition>) -> Vec<DirectoryAssignment> {
         let mut assignments = self.failed_unnoticed(image);
-        for partition in self.online() {
-            let id = partition.id();
-            if self.directory_moves.is_promised(id) {
-                continue;
-            }
-            let Some(state) = image.topics.partition(&id.topic_id, id.partition_id) else { continue };
-            let known = state.directory(self.config.broker_id);
-            let Some(directory_id) = self.logs.directory_id_of(partition.log().topic_partition()) else { continue };
-            if known.is_some_and(|known| known != directory_id) {
-                let (topic_id, partition_id) = (id.topic_id, id.partition_id);
-                assignments.push(DirectoryAssignment { directory_id, topic_id, partition_id });
-            }
-            if assignments.len() >= ASSIGNMENTS_MAX {
-                break;
-            }
-        }
         assignments.truncate(ASSIGNMENTS_MAX);
+        let room = ASSIGNMENTS_MAX - assignments.len();
+        let take = |backlog: &mut Vec<TopicIdPartition>| -> Vec<DirectoryAssignment> {
+            let partitions = std::iter::from_fn(|| backlog.pop()).filter_map(|id| self.find(id).ok());
+            partitions.filter_map(|partition| self.assignment(image, &partition)).take(room).collect()
+        };
+        let mut found = take(backlog);
+        if found.is_empty() && backlog.is_empty() {
+            backlog.extend(self.hosted.read().unwrap_or_else(PoisonError::into_inner).keys().rev());
+            found = take(backlog);
+        }
+        assignments.extend(found);
         assignments
+    }
+
+    /// The replica's directory, if the image names another one.
+    fn assignment(&self, image: &Image, partition: &Partition) -> Option<DirectoryAssignment> {
+        let id = partition.id();
+        if self.directory_moves.is_promised(id) {
+            return None;
+        }
+        let known = image.topics.partition(&id.topic_id, id.partition_id)?.directory(self.config.broker_id)?;
+        let directory_id = self.logs.directory_id_of(partition.log().topic_partition())?;
+        let assignment = DirectoryAssignment { directory_id, topic_id: id.topic_id, partition_id: id.partition_id };
+        (known != directory_id).then_some(assignment)
     }
 
     /// Replicas that failed before the controller learned their directory. It takes a replica out of the ISR only if that is assigned
@@ -59,12 +76,12 @@ impl ReplicaManager {
         assignments.collect()
     }
 
-    /// One look. `looked_at` is the image of the last one after which nothing was left to say. True if nothing will be before the
-    /// next image.
-    pub(super) async fn assign_directories(&self, looked_at: &mut Option<Arc<Image>>) -> bool {
+    /// One look. True if there will be nothing to report before the next image.
+    pub(super) async fn assign_directories(&self, progress: &mut Progress) -> bool {
         let image = self.context.image();
         let linked = self.context.link.load();
-        let is_looked_at = looked_at.as_ref().is_some_and(|seen| seen.topics.by_id.ptr_eq(&image.topics.by_id));
+        let is_looked_at =
+            progress.complete_for.as_ref().is_some_and(|seen| seen.topics.by_id.ptr_eq(&image.topics.by_id));
         if is_looked_at || image.dialect.authority != Authority::KRaft {
             return true;
         }
@@ -74,9 +91,9 @@ impl ReplicaManager {
         }
         // Asked first: a log that is opened after the look would never be told of.
         let is_settled = self.is_settled() && !self.directory_moves.has_promised();
-        let assignments = may_block(|| self.unassigned(&image));
+        let assignments = may_block(|| self.unassigned(&image, &mut progress.backlog));
         if assignments.is_empty() {
-            *looked_at = is_settled.then_some(image);
+            progress.complete_for = is_settled.then_some(image);
             return false;
         }
         let count = assignments.len();

@@ -3,8 +3,9 @@
 //!
 //! A request of a session looks at the partitions that it names, at those that have moved since the last look (each session is
 //! registered with its partitions as a [`Waiter`]), and at those that were not settled then: it costs what has changed, not what
-//! the session holds. A [`Sweep`] visits a few of the others. It sets their [`IdleMark`], or looks at them if they have none.
-//! A slower sweep looks at those too, because retention moves a log start without waking anybody.
+//! the session holds. Where a follower is in sync and at the log end, its [`IdleMark`] follows the session's requests. A
+//! [`Sweep`] looks at a follower's other partitions in turn, because it may be able to join their ISR. A slow sweep looks at all
+//! partitions, for changes that wake nobody, such as that of an ACL.
 //!
 //! Kafka's rules: at most `max.incremental.fetch.session.cache.slots` sessions; followers are privileged. A session idle for two
 //! minutes goes first; else a consumer's goes for a follower's, and one older than two minutes for a larger one. No room means
@@ -30,7 +31,7 @@ use kedge_protocol::{
 
 use crate::{
     Waiter,
-    idle_mark::IdleMark,
+    idle_mark::{IdleMark, LastRequest},
     sweep::{Sweep, period_of_looks},
 };
 
@@ -113,7 +114,7 @@ struct Remembered {
     /// What the client was told last; −1 for never.
     high_watermark: i64,
     log_start_offset: i64,
-    /// Of the last look.
+    /// The mark that is attached to this session, if any.
     idle_mark: Option<IdleMark>,
 }
 
@@ -131,8 +132,13 @@ impl Remembered {
         // After an error the state is told again, whatever it is.
         self.high_watermark = if outcome.is_exceptional { -1 } else { outcome.high_watermark };
         self.log_start_offset = outcome.log_start_offset;
-        self.idle_mark.clone_from(&outcome.idle_mark);
         is_news
+    }
+
+    fn detach_mark(&mut self, last_request: &LastRequest) {
+        if let Some(mark) = self.idle_mark.take() {
+            mark.detach(last_request);
+        }
     }
 }
 
@@ -143,7 +149,7 @@ struct Session {
     uses_topic_ids: bool,
     is_privileged: bool,
     created_ms: TimestampMs,
-    last_used_ms: TimestampMs,
+    last_request: LastRequest,
     /// When the sweep last gave any. None: the next request looks at everything.
     swept_ms: Option<TimestampMs>,
     sweep: Sweep<usize>,
@@ -153,6 +159,8 @@ struct Session {
     number_of: HashMap<SessionKey, usize>,
     /// What the next request looks at.
     due: BTreeSet<usize>,
+    /// A follower's partitions in which it was at the log end at the last look, but got no [`IdleMark`].
+    unmarked: BTreeMap<usize, ()>,
     next_number: usize,
     next_place: u64,
     /// Registered with the partitions by their numbers.
@@ -194,8 +202,11 @@ impl Session {
 
     fn forget(&mut self, key: &SessionKey) {
         if let Some(number) = self.number_of.remove(key) {
-            self.partitions.remove(&number);
+            if let Some(mut remembered) = self.partitions.remove(&number) {
+                remembered.detach_mark(&self.last_request);
+            }
             self.due.remove(&number);
+            self.unmarked.remove(&number);
             self.waiter.forget(number);
         }
     }
@@ -208,27 +219,50 @@ impl Session {
         moved
     }
 
-    /// Visits the partitions whose turn it is. What has moved must be due already: its follower may be behind.
+    /// Makes the partitions due whose turn it is.
     fn sweep(&mut self, now_ms: TimestampMs, period: Duration) {
         let Some(swept_ms) = self.swept_ms else {
             self.swept_ms = Some(now_ms);
             return self.due.extend(self.partitions.keys());
         };
         let since = |then_ms: TimestampMs| Duration::from_millis(u64::try_from(now_ms - then_ms).unwrap_or(0));
-        for number in self.sweep.due(&self.partitions, since(swept_ms), period) {
+        let unmarked = self.sweep.due(&self.unmarked, since(swept_ms), period);
+        if !unmarked.is_empty() || self.unmarked.is_empty() {
             self.swept_ms = Some(now_ms);
-            match &self.partitions[&number].idle_mark {
-                Some(mark) if !self.due.contains(&number) => mark.set(now_ms),
-                _ => _ = self.due.insert(number),
-            }
         }
-        let slow_period = period_of_looks(self.len(), period);
-        for number in self.slow_sweep.due(&self.partitions, since(self.slow_swept_ms), slow_period) {
+        let others =
+            self.slow_sweep.due(&self.partitions, since(self.slow_swept_ms), period_of_looks(self.len(), period));
+        if !others.is_empty() {
             self.slow_swept_ms = now_ms;
-            if self.partitions[&number].idle_mark.is_some() {
-                self.due.insert(number);
-            }
         }
+        self.due.extend(unmarked.into_iter().chain(others));
+    }
+
+    /// Counts a request as a fetch at the log end, for every partition that has a mark and is not due.
+    fn note_request(&mut self, now_ms: TimestampMs) {
+        for number in &self.due {
+            self.partitions.get_mut(number).expect("what is due is remembered").detach_mark(&self.last_request);
+        }
+        self.last_request.set(now_ms);
+    }
+
+    /// Notes the result of a look at a partition. Returns whether the client has to be told of it.
+    fn settle(&mut self, number: usize, outcome: &Outcome) -> bool {
+        let Some(remembered) = self.partitions.get_mut(&number) else { return true };
+        remembered.detach_mark(&self.last_request);
+        if outcome.is_exceptional || outcome.is_behind {
+            self.due.insert(number);
+            return remembered.tell(outcome);
+        }
+        self.due.remove(&number);
+        if let Some(mark) = &outcome.idle_mark {
+            mark.attach(&self.last_request);
+            remembered.idle_mark = Some(mark.clone());
+            self.unmarked.remove(&number);
+        } else if self.is_privileged {
+            self.unmarked.insert(number, ());
+        }
+        remembered.tell(outcome)
     }
 
     /// These partitions, in the order of fetching.
@@ -240,11 +274,17 @@ impl Session {
     }
 }
 
+impl Drop for Session {
+    fn drop(&mut self) {
+        self.partitions.values_mut().for_each(|remembered| remembered.detach_mark(&self.last_request));
+    }
+}
+
 /// The session table.
 #[derive(Debug)]
 pub(crate) struct FetchSessions {
     slots: usize,
-    /// How long a session takes to visit each of its partitions.
+    /// The period of the sweep, and the shortest period of the slow sweep.
     sweep_period: Duration,
     sessions: BTreeMap<i32, Session>,
     partitions_count: usize,
@@ -277,7 +317,7 @@ impl FetchSessions {
     pub(crate) fn forget_idle(&mut self, now_ms: TimestampMs) {
         // A request that waits holds the waiter too.
         let is_idle = |session: &Session| {
-            now_ms - session.last_used_ms > MIN_RESIDENCE_MS && Arc::strong_count(&session.waiter) == 1
+            now_ms - session.last_request.get() > MIN_RESIDENCE_MS && Arc::strong_count(&session.waiter) == 1
         };
         let idle = self.sessions.iter().filter(|(_, session)| is_idle(session));
         let idle: Vec<i32> = idle.map(|(session_id, _)| *session_id).collect();
@@ -315,7 +355,6 @@ impl FetchSessions {
             session.forget(&key);
         }
         session.next_epoch = next_epoch(epoch);
-        session.last_used_ms = now_ms;
         // Whoever still waits for an earlier request of this session has been overtaken.
         session.waiter.interrupt();
         let (mode, len) = (Mode::Incremental { session_id, next_epoch: session.next_epoch }, session.len());
@@ -331,6 +370,7 @@ impl FetchSessions {
         let session = self.sessions.get_mut(&session_id).expect("found above");
         session.take_moved();
         session.sweep(now_ms, self.sweep_period);
+        session.note_request(now_ms);
         let wanted = session.in_order(session.due.iter().copied());
         Ok(Begun { mode, wanted, waiter: session.waiter.clone() })
     }
@@ -366,19 +406,10 @@ impl FetchSessions {
                 };
                 let mut told = Vec::with_capacity(results.len());
                 for (wanted, outcome) in results {
-                    let Some(remembered) = session.partitions.get_mut(&wanted.number) else {
-                        told.push(true);
-                        continue;
-                    };
-                    told.push(remembered.tell(outcome));
+                    told.push(session.settle(wanted.number, outcome));
                     if outcome.has_records {
-                        session.next_place += 1;
-                        remembered.place = session.next_place;
-                    }
-                    if outcome.is_exceptional || outcome.is_behind {
-                        session.due.insert(wanted.number);
-                    } else {
-                        session.due.remove(&wanted.number);
+                        let place = session.take_place();
+                        session.partitions.entry(wanted.number).and_modify(|remembered| remembered.place = place);
                     }
                 }
                 Ok((session_id, told))
@@ -403,7 +434,7 @@ impl FetchSessions {
             uses_topic_ids,
             is_privileged,
             created_ms: now_ms,
-            last_used_ms: now_ms,
+            last_request: LastRequest::new(now_ms),
             swept_ms: Some(now_ms),
             sweep: Sweep::default(),
             slow_swept_ms: now_ms,
@@ -411,6 +442,7 @@ impl FetchSessions {
             partitions: BTreeMap::new(),
             number_of: HashMap::new(),
             due: BTreeSet::new(),
+            unmarked: BTreeMap::new(),
             next_number: results.len(),
             next_place: 0,
             waiter: waiter.clone(),
@@ -420,12 +452,8 @@ impl FetchSessions {
             session.forget(&wanted.key);
             session.number_of.insert(wanted.key.clone(), wanted.number);
             let place = session.take_place();
-            let mut remembered = Remembered::new(wanted.clone(), place);
-            remembered.tell(outcome);
-            session.partitions.insert(wanted.number, remembered);
-            if outcome.is_exceptional || outcome.is_behind {
-                session.due.insert(wanted.number);
-            }
+            session.partitions.insert(wanted.number, Remembered::new(wanted.clone(), place));
+            session.settle(wanted.number, outcome);
         }
         waiter.keep(session.partitions.keys().copied());
         let session_id = self.new_session_id();
@@ -445,8 +473,9 @@ impl FetchSessions {
 
     /// Makes room for a session of `partitions` partitions, if one is less worth keeping.
     fn evict_for(&mut self, is_privileged: bool, partitions: usize, now_ms: TimestampMs) -> bool {
-        let oldest = self.sessions.iter().min_by_key(|(session_id, session)| (session.last_used_ms, **session_id));
-        let stale = oldest.filter(|(_, session)| now_ms - session.last_used_ms > MIN_RESIDENCE_MS);
+        let oldest =
+            self.sessions.iter().min_by_key(|(session_id, session)| (session.last_request.get(), **session_id));
+        let stale = oldest.filter(|(_, session)| now_ms - session.last_request.get() > MIN_RESIDENCE_MS);
         let victim = stale.map(|(session_id, _)| *session_id).or_else(|| {
             let is_evictable = |session: &Session| {
                 let is_settled = now_ms - session.created_ms > MIN_RESIDENCE_MS;

@@ -60,8 +60,8 @@ const FETCH_VERSION_TOPIC_IDS: i16 = 13;
 const IDS_TIMEOUT: Duration = Duration::from_secs(5);
 /// From here on the follower's broker epoch goes along (KIP-903).
 const FETCH_VERSION_REPLICA_STATE: i16 = 15;
-/// How many times within `replica.lag.time.max.ms` each partition is looked at, unless there are thousands: retention moves
-/// log starts behind our back.
+/// How many times within `replica.lag.time.max.ms` each idle partition is looked at, as far as [`crate::sweep::period_of_looks`]
+/// allows.
 const LOOKS_PER_LAG: u32 = 10;
 /// When partitions are added while a long fetch is out, how long its answer is still waited for before the connection is dropped:
 /// otherwise the new partitions would stand still for up to `replica.fetch.wait.max.ms`.
@@ -184,6 +184,11 @@ impl Fetcher {
     /// The epoch in which it follows a partition.
     pub(super) fn leader_epoch(&self, id: TopicIdPartition) -> Option<i32> {
         self.followed().leader_epoch(id)
+    }
+
+    /// Makes the next request report where a partition's log starts and ends.
+    pub(super) fn moved(&self, id: TopicIdPartition) {
+        self.followed().moved(id);
     }
 
     /// Returns whether nothing is left.

@@ -75,6 +75,14 @@ impl Fetchers {
         table.assigned.clear();
     }
 
+    /// Makes the next fetch report where a partition's log starts and ends, if the partition is fetched.
+    pub(crate) fn moved(&self, id: TopicIdPartition) {
+        let table = locked(&self.table);
+        if let Some(key) = table.assigned.get(&id) {
+            table.by_key[key].moved(id);
+        }
+    }
+
     /// Partitions fetched now, and how many of them are being filled.
     #[cfg(test)]
     pub(crate) fn followed_count(&self) -> (usize, usize) {

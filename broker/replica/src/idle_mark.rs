@@ -1,27 +1,70 @@
-//! How a leader learns cheaply that a follower of an idle partition is still caught up.
+//! How a leader knows, without any work, that a follower of an idle partition is still caught up.
 //!
 //! Each request of a follower's fetch session is a fetch of every partition in the session. Kafka therefore updates the
-//! follower's last caught-up time in all of them. Here the session reads only the partitions that have changed. For the
-//! others it stores the time in a mark that it shares with the partition, which reads it before it shrinks the ISR.
+//! follower's last caught-up time in all of them. Here the session reads only the partitions that have changed. The mark
+//! of each other partition refers to the time of the session's last request. The partition reads its marks before it
+//! shrinks the ISR.
 
 use std::sync::{
-    Arc,
+    Arc, Mutex, MutexGuard, PoisonError,
     atomic::{AtomicI64, Ordering},
 };
 
 use kedge_metadata_state::TimestampMs;
 
-/// The last time at which one follower fetched one partition at the log end.
-#[derive(Clone, Debug, Default)]
-pub(crate) struct IdleMark(Arc<AtomicI64>);
+/// The time of a fetch session's last request.
+#[derive(Clone, Debug)]
+pub(crate) struct LastRequest(Arc<AtomicI64>);
 
-impl IdleMark {
-    pub(crate) fn set(&self, now_ms: TimestampMs) {
-        self.0.store(now_ms, Ordering::Relaxed);
+impl LastRequest {
+    pub(crate) fn new(at_ms: TimestampMs) -> LastRequest {
+        LastRequest(Arc::new(AtomicI64::new(at_ms)))
     }
 
-    /// 0 if it was never set.
+    /// The marks of partitions in which the follower may be behind must be detached first.
+    pub(crate) fn set(&self, at_ms: TimestampMs) {
+        self.0.store(at_ms, Ordering::Relaxed);
+    }
+
     pub(crate) fn get(&self) -> TimestampMs {
         self.0.load(Ordering::Relaxed)
+    }
+}
+
+/// The last time at which one follower fetched one partition at the log end.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct IdleMark(Arc<Mutex<State>>);
+
+#[derive(Debug, Default)]
+struct State {
+    /// The latest time at which it was detached.
+    detached_ms: TimestampMs,
+    /// Usually one. A request that the follower has given up can still open a session, even after the one that it uses.
+    sessions: Vec<LastRequest>,
+}
+
+impl IdleMark {
+    /// From now on, each request of this session counts as a fetch at the log end.
+    pub(crate) fn attach(&self, session: &LastRequest) {
+        let mut state = self.state();
+        state.sessions.reserve_exact(1);
+        state.sessions.push(session.clone());
+    }
+
+    /// Later requests of this session do not count.
+    pub(crate) fn detach(&self, session: &LastRequest) {
+        let mut state = self.state();
+        state.detached_ms = state.detached_ms.max(session.get());
+        state.sessions.retain(|attached| !Arc::ptr_eq(&attached.0, &session.0));
+    }
+
+    /// 0 if it was never attached.
+    pub(crate) fn get(&self) -> TimestampMs {
+        let state = self.state();
+        state.sessions.iter().map(LastRequest::get).fold(state.detached_ms, TimestampMs::max)
+    }
+
+    fn state(&self) -> MutexGuard<'_, State> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }

@@ -58,8 +58,7 @@ mod transactions;
 mod waiters;
 
 use std::{
-    collections::HashMap,
-    hash::{BuildHasherDefault, DefaultHasher},
+    collections::BTreeMap,
     sync::{Arc, Mutex, MutexGuard, PoisonError, RwLock, atomic::AtomicBool},
     time::Duration,
 };
@@ -93,7 +92,7 @@ pub(crate) use waiters::Waiters;
 
 use self::{context::ReplicaContext, fetch_session::FetchSessions, fetchers::Fetchers, log_dirs::DirectoryMoves};
 
-/// How many times within `replica.lag.time.max.ms` a fetch session confirms that its follower is caught up.
+/// How many times within `replica.lag.time.max.ms` a fetch session looks at an idle partition whose follower is not in sync.
 const LOOKS_PER_LAG: i64 = 10;
 
 /// Who appends through [`ReplicaManager::append`].
@@ -122,8 +121,9 @@ enum Hosted {
     Offline(ErrorCode),
 }
 
-/// In an order that is the same in every process: the simulator replays what depends on it.
-type HostedPartitions = Arc<RwLock<HashMap<TopicIdPartition, Hosted, BuildHasherDefault<DefaultHasher>>>>;
+/// Sorted, like the image: the simulator replays what depends on the order, and work on many replicas finds the next one in the
+/// CPU's caches.
+type HostedPartitions = Arc<RwLock<BTreeMap<TopicIdPartition, Hosted>>>;
 
 /// All replicas of a broker.
 pub struct ReplicaManager {
@@ -291,6 +291,14 @@ impl ReplicaManager {
         }
     }
 
+    /// Why a replica of this broker cannot be used. None if it is online, or not hosted here.
+    pub fn offline_reason(&self, id: TopicIdPartition) -> Option<ErrorCode> {
+        match self.hosted.read().unwrap_or_else(PoisonError::into_inner).get(&id)? {
+            Hosted::Online(_) => None,
+            Hosted::Offline(code) => Some(*code),
+        }
+    }
+
     /// A partition by the names that clients use.
     pub fn identify(&self, topic_name: &str, partition_id: i32) -> Result<TopicIdPartition, ErrorCode> {
         let image = self.context.image();
@@ -308,7 +316,14 @@ impl ReplicaManager {
     }
 
     fn online(&self) -> Vec<Arc<Partition>> {
-        online_partitions(&self.hosted)
+        online_partitions(&self.hosted, |_| true)
+    }
+
+    /// The replicas that are not [idle](Partition::is_idle).
+    fn not_idle(&self) -> Vec<Arc<Partition>> {
+        let mut partitions = online_partitions(&self.hosted, |partition| !partition.is_known_idle());
+        partitions.retain(|partition| !partition.is_idle());
+        partitions
     }
 
     /// Appends one batch as leader and waits for the acknowledgement that `required_acks` (0, 1, −1) asks for.
@@ -349,10 +364,10 @@ impl ReplicaManager {
     }
 }
 
-fn online_partitions(hosted: &HostedPartitions) -> Vec<Arc<Partition>> {
+fn online_partitions(hosted: &HostedPartitions, is_wanted: impl Fn(&Partition) -> bool) -> Vec<Arc<Partition>> {
     let hosted = hosted.read().unwrap_or_else(PoisonError::into_inner);
     let online = |hosted: &Hosted| match hosted {
-        Hosted::Online(partition) => Some(partition.clone()),
+        Hosted::Online(partition) => is_wanted(partition).then(|| partition.clone()),
         Hosted::Offline(_) => None,
     };
     hosted.values().filter_map(online).collect()

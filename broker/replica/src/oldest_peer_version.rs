@@ -48,6 +48,9 @@ impl ReplicaManager {
     /// Under a quorum a topic may be deleted and created again while this broker is away: its logs have to say whose they are.
     pub(super) fn write_topic_ids(&self) {
         for partition in self.online() {
+            if partition.log().topic_id() == Some(partition.id().topic_id) {
+                continue;
+            }
             if let Err(problem) = self.logs.set_topic_id(partition.log().topic_partition(), partition.id().topic_id) {
                 error!(partition = partition.name(), %problem, "cannot write the topic ID to partition.metadata");
                 self.fail_directory_of(&problem);

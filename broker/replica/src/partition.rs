@@ -5,10 +5,14 @@
 //! nothing is ever written under a leader epoch that is over, and a fetch that is still on its way cannot touch a new leader's log.
 
 mod following;
+mod idleness;
 mod measured;
 mod reading;
 
-use std::sync::{Arc, Mutex, PoisonError, RwLock, RwLockReadGuard, RwLockWriteGuard, atomic::AtomicU64};
+use std::sync::{
+    Arc, Mutex, PoisonError, RwLock, RwLockReadGuard, RwLockWriteGuard,
+    atomic::{AtomicI64, AtomicU64, Ordering},
+};
 
 use bytes::Bytes;
 use kedge_log::{AppendOrigin, EpochEndOffset, Guard, LogAppendInfo, LogConfig, LogError, PartitionLog};
@@ -20,6 +24,7 @@ use tracing::{info, warn};
 pub(crate) use following::FollowPosition;
 pub(crate) use reading::{PartitionFetch, PartitionRead, Reader, Source};
 
+use self::idleness::Idleness;
 use super::{
     context::{ReplicaContext, is_isr_eligible},
     idle_mark::IdleMark,
@@ -130,6 +135,9 @@ pub struct Partition {
     /// Listed to be throttled.
     pub(super) is_throttled: IsThrottled,
     state: RwLock<State>,
+    idleness: Idleness,
+    /// The log start offset after the last retention pass.
+    retained_from: AtomicI64,
     /// By follower.
     idle_marks: Mutex<Vec<(BrokerId, IdleMark)>>,
     /// Woken when the log end or the role moves.
@@ -159,6 +167,8 @@ impl Partition {
             bytes_in: AtomicU64::new(0),
             bytes_out: AtomicU64::new(0),
             is_throttled: IsThrottled::default(),
+            idleness: Idleness::default(),
+            retained_from: AtomicI64::new(log.log_start_offset()),
             log: RwLock::new(log),
             context,
             state: RwLock::new(State { role: Role::Idle, min_insync_replicas, term: 0 }),
@@ -190,7 +200,9 @@ impl Partition {
     }
 
     fn write_state(&self) -> RwLockWriteGuard<'_, State> {
-        self.state.write().unwrap_or_else(PoisonError::into_inner)
+        let state = self.state.write().unwrap_or_else(PoisonError::into_inner);
+        self.idleness.changed();
+        state
     }
 
     fn wake_all(&self) {
@@ -402,6 +414,7 @@ impl Partition {
             return Err(AppendFailure::Refused(ErrorCode::NOT_ENOUGH_REPLICAS));
         }
         let appended = checked.and_then(|batch| self.log().append_checked(&batch, leader.leader_epoch(), guard));
+        self.idleness.changed();
         let info = appended.map_err(AppendFailure::Log)?;
         let moved = self.advance_high_watermark(leader, state.min_insync_replicas);
         let term = state.term;
@@ -428,8 +441,20 @@ impl Partition {
             }
             log.advance_log_start_offset(start_offset).map(|()| start_offset).map_err(|error| self.failed(&error))
         })?;
+        self.idleness.changed();
         self.wake_all();
         Ok(start_offset)
+    }
+
+    /// Tells the readers if the log start has moved since the last retention pass, and returns whether it has.
+    pub(crate) fn retention_applied(&self) -> bool {
+        let log_start_offset = self.log().log_start_offset();
+        let has_moved = self.retained_from.swap(log_start_offset, Ordering::Relaxed) != log_start_offset;
+        if has_moved {
+            self.idleness.changed();
+            self.high_watermark_moved.wake();
+        }
+        has_moved
     }
 
     /// The lowest log start of the replicas that are alive.
@@ -505,7 +530,7 @@ impl Partition {
         }
     }
 
-    /// False for followers and for idle leaders, which most replicas of a large broker are.
+    /// False for followers, and for leaders whose followers have every record.
     fn may_lag(&self) -> bool {
         let Role::Leader(leader) = &self.read_state().role else { return false };
         let log = self.log.read().unwrap_or_else(PoisonError::into_inner);

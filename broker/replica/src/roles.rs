@@ -126,19 +126,23 @@ impl ReplicaManager {
         }
         let mut settings = SettingsByTopic::new();
         self.apply_configs(old, new, touched, &mut settings);
-        let mut ids = self.own_among(new, touched.partitions.iter().copied());
-        if is_switch {
-            ids.extend(self.online().iter().map(|partition| partition.id()));
+        let (online, others) = self.own_among(new, touched, is_switch);
+        // Elections do not wait for logs that are being deleted or made. A deletion that fails also takes other replicas offline.
+        let mut unassigned = Vec::new();
+        for (id, partition) in &online {
+            match self.given(new, *id) {
+                Some((_, state)) => drop(partition.apply(state, order, &*self.fetchers)),
+                None => unassigned.push(*id),
+            }
         }
-        // Elections do not wait for logs that are being made.
-        let (hosted, others): (Vec<_>, Vec<_>) = ids.iter().partition(|id| self.find(**id).is_ok());
-        hosted.into_iter().for_each(|id| self.apply_partition(new, id, order, &mut settings));
-        self.prepare_logs(new, &ids);
-        others.into_iter().for_each(|id| self.apply_partition(new, id, order, &mut settings));
+        unassigned.into_iter().for_each(|id| self.give_up(new, id));
+        let lacking_id = online.iter().filter(|(_, partition)| partition.log().topic_id().is_none());
+        self.prepare_logs(new, &lacking_id.map(|(id, _)| id).chain(&others).copied().collect());
+        others.iter().for_each(|id| self.apply_partition(new, *id, order, &mut settings));
         if is_switch && new.dialect.authority == Authority::KRaft {
             self.write_topic_ids();
         }
-        self.apply_throttled_replicas(new, ids);
+        self.apply_throttled_replicas(new, others);
         if !self.hosted.read().unwrap_or_else(PoisonError::into_inner).is_empty() {
             self.has_hosted.store(true, Ordering::Release);
         }
@@ -146,21 +150,39 @@ impl ReplicaManager {
             self.directory_moves.look_again();
         }
         if is_switch || !touched.brokers.is_empty() {
-            let online = self.online();
-            if online.iter().any(|partition| partition.lacks_a_follower()) {
+            let not_idle = self.not_idle();
+            if not_idle.iter().any(|partition| partition.lacks_a_follower()) {
                 // Who may join an ISR is decided anew with the next fetch.
                 self.fetch_sessions().look_at_all();
             }
             if !touched.brokers.is_empty() {
-                online.iter().for_each(|partition| partition.brokers_changed());
+                not_idle.iter().for_each(|partition| partition.brokers_changed());
             }
         }
     }
 
-    /// Those that this broker has, or is to have: few of a large cluster's.
-    fn own_among(&self, image: &Image, ids: impl Iterator<Item = TopicIdPartition>) -> BTreeSet<TopicIdPartition> {
+    /// The replicas that this broker has, or is to have, among the touched ones: those that are online, and the others. `with_all_online`
+    /// adds the rest of the online ones.
+    fn own_among(
+        &self,
+        image: &Image,
+        touched: &Touched,
+        with_all_online: bool,
+    ) -> (BTreeMap<TopicIdPartition, Arc<Partition>>, Vec<TopicIdPartition>) {
         let hosted = self.hosted.read().unwrap_or_else(PoisonError::into_inner);
-        ids.filter(|id| hosted.contains_key(id) || self.given(image, *id).is_some()).collect()
+        let ids = &touched.partitions;
+        let as_online = |(id, hosted): (&TopicIdPartition, &Hosted)| match hosted {
+            Hosted::Online(partition) => Some((*id, partition.clone())),
+            Hosted::Offline(_) => None,
+        };
+        let online: BTreeMap<TopicIdPartition, Arc<Partition>> = if with_all_online {
+            hosted.iter().filter_map(as_online).collect()
+        } else {
+            ids.iter().filter_map(|id| hosted.get_key_value(id)).filter_map(as_online).collect()
+        };
+        let is_own = |id: &&TopicIdPartition| hosted.contains_key(id) || self.given(image, **id).is_some();
+        let others = ids.iter().filter(|id| !online.contains_key(id)).filter(is_own).copied().collect();
+        (online, others)
     }
 
     /// A partition with its topic, if this broker is to have a replica of it.
@@ -191,15 +213,18 @@ impl ReplicaManager {
     }
 
     fn apply_partition(&self, image: &Image, id: TopicIdPartition, order: EpochOrder, settings: &mut SettingsByTopic) {
-        let Some((topic, state)) = self.given(image, id) else {
-            return match image.dialect.authority {
-                Authority::KRaft => self.remove(id),
-                // Anyone can edit an assignment in ZooKeeper, so only StopReplica shows that the records are elsewhere.
-                Authority::ZooKeeper => self.stop_hosting(id),
-            };
-        };
+        let Some((topic, state)) = self.given(image, id) else { return self.give_up(image, id) };
         if let Some(partition) = self.host(image, topic, id, state, settings) {
             partition.apply(state, order, &*self.fetchers);
+        }
+    }
+
+    /// Ends a replica that the image does not assign to this broker.
+    fn give_up(&self, image: &Image, id: TopicIdPartition) {
+        match image.dialect.authority {
+            Authority::KRaft => self.remove(id),
+            // Anyone can edit an assignment in ZooKeeper, so only StopReplica shows that the records are elsewhere.
+            Authority::ZooKeeper => self.stop_hosting(id),
         }
     }
 

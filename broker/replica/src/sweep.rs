@@ -6,9 +6,9 @@ use std::{collections::BTreeMap, ops::Bound, time::Duration};
 const SLICE_MIN: usize = 128;
 
 /// The least time from one look to the next. It bounds the cost of idle partitions, however many there are.
-const LOOK_INTERVAL_MIN: Duration = Duration::from_millis(2);
+const LOOK_INTERVAL_MIN: Duration = Duration::from_millis(20);
 
-/// The period of a sweep that reads each of `count` partitions: `wanted`, unless there are thousands.
+/// The period of a sweep that reads each of `count` partitions: `wanted`, but at least [`LOOK_INTERVAL_MIN`] for each.
 pub(crate) fn period_of_looks(count: usize, wanted: Duration) -> Duration {
     wanted.max(LOOK_INTERVAL_MIN.saturating_mul(u32::try_from(count).unwrap_or(u32::MAX)))
 }

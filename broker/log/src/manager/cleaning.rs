@@ -9,6 +9,7 @@ use super::{LogManager, Placed};
 use crate::cleaner::{CleanableRange, Cleaned, CleanerMemory};
 use crate::error::{LogError, Result};
 use crate::names::TopicPartition;
+use crate::partition_log::PartitionLog;
 
 /// A look at all logs lines up another one for every so many that there are: what a cleaning costs does not grow with their number.
 const LOOKS_PER_CLEANING: usize = 100;
@@ -169,7 +170,7 @@ impl LogManager {
     /// Whether any log is due.
     fn line_up(&self) -> std::result::Result<bool, FailedLog> {
         let mut candidates = Vec::new();
-        for placed in self.logs_where(|log| log.config().is_ok_and(|config| config.cleanup_compact)) {
+        for placed in self.logs_where(PartitionLog::is_compacted) {
             candidates.extend(self.candidate(placed.log.topic_partition())?);
         }
         candidates.sort_by(|one, other| other.range.dirty_ratio().total_cmp(&one.range.dirty_ratio()));
@@ -188,7 +189,7 @@ impl LogManager {
     fn candidate(&self, topic_partition: &TopicPartition) -> std::result::Result<Option<Candidate>, FailedLog> {
         // What moves to another log directory waits: a copy that missed a tombstone would keep what it deleted.
         let may_be_cleaned = |placed: &Placed| {
-            placed.log.config().is_ok_and(|config| config.cleanup_compact)
+            placed.log.is_compacted()
                 && self.future_log(topic_partition).is_none()
                 && !self.cleaning.state().uncleanable.contains(topic_partition)
         };

@@ -29,8 +29,10 @@ impl HighWatermarkText {
     pub(super) fn update<'a>(&mut self, logs: impl Iterator<Item = &'a Arc<PartitionLog>>) -> String {
         let mut text = String::with_capacity(self.text.len());
         let mut count = 0;
-        for log in logs {
-            let high_watermark = log.high_watermark();
+        let logs: Vec<&Arc<PartitionLog>> = logs.collect();
+        // Each of these reads misses the CPU's caches. In a loop of their own, the misses overlap.
+        let high_watermarks: Vec<i64> = logs.iter().map(|log| log.high_watermark()).collect();
+        for (log, high_watermark) in logs.into_iter().zip(high_watermarks) {
             let start = text.len();
             let known = self.lines.get(count).filter(|line| line.log.as_ptr() == Arc::as_ptr(log));
             let is_known = known.is_some();

@@ -59,12 +59,9 @@ impl LogManager {
     /// Records are synced first, while the descriptor can still report a write-back error. Returns the failures.
     pub fn idle_pass(&self) -> Vec<(TopicPartition, LogError)> {
         let unused_since_ms = self.clock.now_ms() - self.idle_file_ms;
-        let failures = self.for_each(
-            |log| log.is_idle_and_unsynced(unused_since_ms),
-            |log| log.sync_records().inspect(|()| log.release()),
-        );
+        let failures = self.for_each(PartitionLog::was_used, |log| log.release_if_idle(unused_since_ms));
         self.cache.close_unused_since(unused_since_ms);
-        self.logs_where(|_| true).iter().chain(self.futures().values()).for_each(|placed| placed.log.release_memory());
+        self.futures().values().for_each(|placed| placed.log.release_memory());
         failures
     }
 
@@ -114,7 +111,7 @@ impl LogManager {
     pub fn checkpoint_log_start_offsets(&self) -> Vec<(PathBuf, LogError)> {
         let offset = |log: &PartitionLog| {
             let log_start_offset = log.log_start_offset();
-            (log_start_offset > log.segment_base_offsets()[0]).then_some(log_start_offset)
+            (log_start_offset > 0 && log_start_offset > log.segment_base_offsets()[0]).then_some(log_start_offset)
         };
         self.in_every_dir(|index, dir| {
             dir.log_start_offsets.write(self.file_system(), || self.offsets_in(index, offset))

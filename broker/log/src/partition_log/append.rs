@@ -235,6 +235,8 @@ impl PartitionLog {
             return Err(error);
         }
         active.remember_end(last_offset + 1, active.size_bytes());
+        // An idle pass may have cleared it just before the write.
+        self.was_used.store(true, Ordering::Release);
         Ok(())
     }
 

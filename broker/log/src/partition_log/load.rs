@@ -513,6 +513,8 @@ impl Loader {
             topic_partition: self.open.topic_partition,
             directory: self.directory,
             cache: self.open.cache,
+            is_compacted: AtomicBool::new(self.open.config.cleanup_compact),
+            was_used: AtomicBool::new(true),
             config: RwLock::new(TopicConfig::Known(Arc::new(self.open.config))),
             topic_id: RwLock::new(topic_id),
             producer_expiration_ms: self.open.producer_expiration_ms,

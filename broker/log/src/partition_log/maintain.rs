@@ -68,12 +68,29 @@ impl PartitionLog {
 
     /// Whether a power loss could remove records from this log.
     pub fn has_unsynced_records(&self) -> bool {
-        self.segments().iter().any(|segment| segment.has_unsynced_records())
+        self.peek_segments().iter().any(|segment| segment.has_unsynced_records())
     }
 
-    /// Whether the active segment is open with unsynced writes and was last used at or before `unused_since_ms`.
-    pub(crate) fn is_idle_and_unsynced(&self, unused_since_ms: i64) -> bool {
-        self.active_segment().log.is_idle_and_unsynced(unused_since_ms)
+    /// Whether [`PartitionLog::release_if_idle`] may find something to do. It takes no lock.
+    pub(crate) fn was_used(&self) -> bool {
+        self.was_used.load(Ordering::Acquire)
+    }
+
+    /// Frees cached index blocks. If the active segment is open with unsynced writes, and was last used at or before
+    /// `unused_since_ms`, this also syncs the records and closes the files.
+    pub(crate) fn release_if_idle(&self, unused_since_ms: i64) -> Result<()> {
+        // A swap, so that the writes of an append that has set the flag are seen below.
+        self.was_used.swap(false, Ordering::AcqRel);
+        self.release_memory();
+        let segments = self.peek_segments();
+        let active = &segments.last().expect("a log has a segment").log;
+        if active.is_idle_and_unsynced(unused_since_ms) {
+            self.sync_records()?;
+            self.release();
+        } else if active.is_idle_and_unsynced(i64::MAX) {
+            self.was_used.store(true, Ordering::Release);
+        }
+        Ok(())
     }
 
     /// When it is to be flushed: at once if segments were sealed since the last time, else when `flush.ms` is over, if ever.
@@ -413,12 +430,12 @@ impl PartitionLog {
 
     /// Gives the partition's descriptors and cached index blocks back; the next use opens them again.
     pub fn release(&self) {
-        self.segments().iter().for_each(|segment| segment.release());
+        self.peek_segments().iter().for_each(|segment| segment.release());
     }
 
     /// Frees cached index blocks.
     pub(crate) fn release_memory(&self) {
-        self.segments().iter().for_each(|segment| segment.release_memory());
+        self.peek_segments().iter().for_each(|segment| segment.release_memory());
     }
 
     /// Renames the partition's directory (deletion, stray). Open slices stay readable.

@@ -41,6 +41,8 @@ pub struct PartitionLog {
     directory: Arc<DirPath>,
     cache: Arc<FileCache>,
     config: RwLock<TopicConfig>,
+    /// Mirrors `config`, so that the cleaner finds its logs among many without locking each one.
+    is_compacted: AtomicBool,
     topic_id: RwLock<Option<Uuid>>,
     producer_expiration_ms: i64,
     recovery_point_lowered: Option<RecoveryPointLowered>,
@@ -53,6 +55,8 @@ pub struct PartitionLog {
     /// `i64::MAX` when no transaction is open.
     first_unstable_offset: AtomicI64,
     last_flush_ms: AtomicI64,
+    /// The segments were used since the last idle pass, or that pass left a file with unsynced writes open.
+    was_used: AtomicBool,
     /// A sync failed: nobody knows what is on disk.
     offline: AtomicBool,
     /// Why it is offline: a truncation ran out of file descriptors half-way. What is on disk is good, memory does not match it.
@@ -113,13 +117,24 @@ impl PartitionLog {
 
     /// Puts topic configs in force. They must belong to the topic id of this log.
     pub fn set_config(&self, config: impl Into<Arc<LogConfig>>) {
-        *self.config.write().unwrap_or_else(PoisonError::into_inner) = TopicConfig::Known(config.into());
+        self.replace_config(TopicConfig::Known(config.into()));
         self.await_flush();
     }
 
     /// Marks the topic configs as unknown, for a log whose configs are not being kept up to date.
     pub fn forget_config(&self) {
-        *self.config.write().unwrap_or_else(PoisonError::into_inner) = TopicConfig::Unknown;
+        self.replace_config(TopicConfig::Unknown);
+    }
+
+    fn replace_config(&self, new: TopicConfig) {
+        let mut config = self.config.write().unwrap_or_else(PoisonError::into_inner);
+        self.is_compacted.store(matches!(&new, TopicConfig::Known(new) if new.cleanup_compact), Ordering::Release);
+        *config = new;
+    }
+
+    /// Whether the topic configs are known, and `cleanup.policy` includes `compact`.
+    pub(crate) fn is_compacted(&self) -> bool {
+        self.is_compacted.load(Ordering::Acquire)
     }
 
     /// First offset there is. Only DeleteRecords, retention and truncation to a later start move it.
@@ -178,12 +193,12 @@ impl PartitionLog {
 
     /// Bytes of all segments.
     pub fn size_bytes(&self) -> u64 {
-        self.segments().iter().map(|segment| segment.size_bytes()).sum()
+        self.peek_segments().iter().map(|segment| segment.size_bytes()).sum()
     }
 
     /// Base offsets of the segments, oldest first.
     pub fn segment_base_offsets(&self) -> Vec<i64> {
-        self.segments().iter().map(|segment| segment.base_offset).collect()
+        self.peek_segments().iter().map(|segment| segment.base_offset).collect()
     }
 
     /// The newest leader epoch that wrote to this log.
@@ -233,6 +248,12 @@ impl PartitionLog {
     }
 
     fn segments(&self) -> Arc<Vec<Arc<Segment>>> {
+        self.was_used.store(true, Ordering::Release);
+        self.peek_segments()
+    }
+
+    /// The segments, for a caller that opens no file and reads no index.
+    fn peek_segments(&self) -> Arc<Vec<Arc<Segment>>> {
         self.segments.read().unwrap_or_else(PoisonError::into_inner).clone()
     }
 

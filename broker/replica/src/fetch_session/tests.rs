@@ -65,9 +65,10 @@ fn run_as(
 #[test]
 fn a_session_tells_only_what_is_new() {
     let mut sessions = FetchSessions::new(10, 41, 0);
+    // The requests are a second apart, so that the slow sweep looks at every partition.
     let (id, told) = run(&mut sessions, &request(0, 0, &[0, 1, 2]), |_| outcome(5), 0).unwrap();
     assert_eq!((id, told), (147_276_343, vec![0, 1, 2]));
-    let (_, told) = run(&mut sessions, &request(id, 1, &[]), |_| outcome(5), 1).unwrap();
+    let (_, told) = run(&mut sessions, &request(id, 1, &[]), |_| outcome(5), 1_000).unwrap();
     assert_eq!(told, [] as [i32; 0]);
     // A high watermark that moved, records, an error.
     let at = |partition| match partition {
@@ -75,13 +76,13 @@ fn a_session_tells_only_what_is_new() {
         1 => Outcome { has_records: true, ..outcome(5) },
         _ => Outcome { is_exceptional: true, ..outcome(-1) },
     };
-    assert_eq!(run(&mut sessions, &request(id, 2, &[]), at, 2).unwrap().1, [0, 1, 2]);
+    assert_eq!(run(&mut sessions, &request(id, 2, &[]), at, 2_000).unwrap().1, [0, 1, 2]);
     // After the error the state is told again; 1 had records and went to the end.
-    let (_, told) = run(&mut sessions, &request(id, 3, &[]), |_| outcome(6), 3).unwrap();
+    let (_, told) = run(&mut sessions, &request(id, 3, &[]), |_| outcome(6), 3_000).unwrap();
     assert_eq!(told, [2, 1]);
     // New and forgotten partitions.
-    assert_eq!(run(&mut sessions, &request(id, 4, &[7]), |_| outcome(6), 4).unwrap().1, [7]);
-    assert_eq!(run(&mut sessions, &forgetting(id, 5, &[0, 1]), |_| outcome(9), 5).unwrap().1, [2, 7]);
+    assert_eq!(run(&mut sessions, &request(id, 4, &[7]), |_| outcome(6), 4_000).unwrap().1, [7]);
+    assert_eq!(run(&mut sessions, &forgetting(id, 5, &[0, 1]), |_| outcome(9), 5_000).unwrap().1, [2, 7]);
     assert_eq!(sessions.size(), (1, 2));
 }
 
@@ -173,7 +174,7 @@ fn no_request_of_a_large_session_looks_at_all_of_it() {
 }
 
 #[test]
-fn idle_partitions_of_a_follower_are_marked_often_and_read_seldom() {
+fn idle_partitions_of_a_follower_are_marked_by_every_request_and_read_seldom() {
     let mut sessions = FetchSessions::new(10, 1, 1_000);
     let marks: Vec<IdleMark> = (0..20_000).map(|_| IdleMark::default()).collect();
     let mut look = |request: FetchRequest, now_ms| {
@@ -188,9 +189,9 @@ fn idle_partitions_of_a_follower_are_marked_often_and_read_seldom() {
     };
     let (id, waiter, _) = look(request(0, 0, &Vec::from_iter(0..20_000)), 0);
     let mut read = BTreeSet::new();
-    for second in 1..=40 {
-        let now_ms = i64::from(second) * 1_000;
-        let (_, _, looked) = look(request(id, second, &[]), now_ms);
+    for epoch in 1..=40 {
+        let now_ms = i64::from(epoch) * 10_000;
+        let (_, _, looked) = look(request(id, epoch, &[]), now_ms);
         assert_eq!(looked.len(), 500);
         assert!(marks.iter().all(|mark| mark.get() == now_ms));
         read.extend(looked);
@@ -200,10 +201,39 @@ fn idle_partitions_of_a_follower_are_marked_often_and_read_seldom() {
     let partition = Waiters::default();
     partition.register_session(&waiter, 7_000, true);
     partition.wake();
-    assert!(look(request(id, 41, &[]), 41_000).2.contains(&7_000));
-    assert_eq!((marks[7_000].get(), marks[7_001].get()), (40_000, 41_000), "what has moved may be behind");
-    look(forgetting(id, 42, &[7_001]), 42_000);
-    assert_eq!(marks[7_001].get(), 41_000, "it is no longer fetched");
+    sessions.begin(&forgetting(id, 41, &[7_002]), 12, 401_000).unwrap();
+    assert_eq!(marks[7_000].get(), 400_000, "what has moved may be behind");
+    assert_eq!(marks[7_001].get(), 401_000);
+    assert_eq!(marks[7_002].get(), 400_000, "it is no longer fetched");
+
+    // The response is lost, and the follower asks again.
+    let has_records = |_| Outcome { has_records: true, is_behind: true, ..outcome(5) };
+    assert_eq!(run_as(&mut sessions, &request(id, 42, &[]), has_records, true, 402_000).unwrap().1, [7_000]);
+    run_as(&mut sessions, &request(id, 43, &[]), has_records, true, 402_001).unwrap();
+    assert_eq!((marks[7_000].get(), marks[7_001].get()), (400_000, 402_001));
+}
+
+#[test]
+fn a_session_that_an_abandoned_request_opens_does_not_stop_the_marks_of_the_live_one() {
+    let mut sessions = FetchSessions::new(10, 1, 1_000_000);
+    let mark = IdleMark::default();
+    let idle = |_| Outcome { idle_mark: Some(mark.clone()), ..outcome(5) };
+    let (live, _) = run_as(&mut sessions, &request(0, 0, &[0]), idle, true, 20).unwrap();
+    run_as(&mut sessions, &request(0, 0, &[0]), idle, true, 10).unwrap();
+    run_as(&mut sessions, &request(live, 1, &[]), idle, true, 100_000).unwrap();
+    assert_eq!(mark.get(), 100_000);
+    sessions.forget_idle(200_000);
+    run_as(&mut sessions, &request(live, 2, &[]), idle, true, 200_000).unwrap();
+    assert_eq!((sessions.size(), mark.get()), ((1, 1), 200_000));
+    sessions.forget_idle(400_000);
+    assert_eq!((sessions.size(), mark.get()), ((0, 0), 200_000));
+}
+
+#[test]
+fn idle_partitions_of_a_consumer_are_read_seldom() {
+    let mut sessions = FetchSessions::new(10, 1, 1_000);
+    let (id, _) = run(&mut sessions, &request(0, 0, &Vec::from_iter(0..20_000)), |_| outcome(5), 0).unwrap();
+    assert_eq!(sessions.begin(&request(id, 1, &[]), 12, 10_000).unwrap().wanted.len(), 500);
 }
 
 #[test]

@@ -65,6 +65,7 @@ impl Partition {
         let log_start_offset = leader_log_start_offset.min(self.log().high_watermark());
         if log_start_offset > self.log().log_start_offset() {
             self.log().advance_log_start_offset(log_start_offset)?;
+            self.high_watermark_moved.wake();
         }
         ReplicaMetrics::add(&self.context.metrics.replicated_bytes, size_bytes as u64);
         if let Role::Follower { is_added: true, .. } = state.role {

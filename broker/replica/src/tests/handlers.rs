@@ -224,14 +224,14 @@ async fn fetch_sessions_leave_out_what_is_not_new() {
 }
 
 /// A follower's session over a hundred partitions led by broker 1.
-struct Following {
+pub(super) struct Following {
     fixture: Fixture,
     session_id: i32,
     session_epoch: i32,
 }
 
 impl Following {
-    async fn begin() -> Following {
+    pub(super) async fn begin() -> Following {
         Following::of(TestBroker::start(1), 100).await
     }
 
@@ -265,11 +265,29 @@ impl Following {
         fetched.await
     }
 
+    /// A fetch that names these partitions, with the follower's log start and end. Returns the partitions of the response.
+    pub(super) async fn fetch_from(
+        &mut self,
+        partitions: &[i32],
+        log_start_offset: i64,
+        fetch_offset: i64,
+    ) -> Vec<kedge_protocol::messages::fetch_response::PartitionData> {
+        let mut topic = by_id(TOPIC, partitions);
+        for partition in &mut topic.partitions {
+            (partition.log_start_offset, partition.fetch_offset) = (log_start_offset, fetch_offset);
+        }
+        topics(&self.fetch(topic, 0).await).into_iter().flat_map(|topic| topic.partitions).collect()
+    }
+
+    pub(super) fn broker(&self) -> &TestBroker {
+        &self.fixture.broker
+    }
+
     fn looks(&self) -> u64 {
         self.fixture.broker.manager.metrics().all_topics.fetch_requests.swap(0, Ordering::Relaxed)
     }
 
-    async fn append(&self, partition_id: i32) {
+    pub(super) async fn append(&self, partition_id: i32) {
         let manager = &self.fixture.broker.manager;
         manager.append(id(partition_id), batch(&["v"]), 1, AppendOrigin::Client, Duration::ZERO).await.unwrap();
     }
@@ -346,7 +364,7 @@ async fn an_idle_follower_counts_as_caught_up_until_its_last_fetch() {
         following.fixture.broker.clock.advance(30);
         following.fetch(by_id(TOPIC, &[]), 0).await;
     }
-    // The slow sweep takes 200 ms, so the partition was last read when the session began.
+    // The slow sweep takes 2 s, so the partition was last read when the session began.
     assert_eq!(following.looks(), 100);
     following.append(99).await;
     let partition = following.fixture.broker.manager.find(id(99)).unwrap();

@@ -2,6 +2,7 @@
 
 mod configs;
 mod handlers;
+mod idle;
 mod last_replica;
 mod moves;
 mod partition;

@@ -93,6 +93,19 @@ async fn a_failed_disk_costs_its_replicas_and_the_last_one_the_broker() {
 }
 
 #[tokio::test]
+async fn a_replica_that_a_failed_deletion_takes_offline_gets_no_role_from_the_same_metadata() {
+    let dir = tempfile::tempdir().unwrap();
+    let broker = TestBroker::start_in(dir, &["a", "b"], ReplicaConfig::for_test(1), kraft(), Arc::new(OsFileSystem))
+        .with_cluster([0; 3]);
+    broker.learn([led(0, 0, 0), led(1, 0, 0), led(2, 0, 0)]);
+    broker.lose_disk("a");
+    let moved_away = with_replicas(&[2], state(id(0), 2, 1, &[2], 1));
+    broker.learn([moved_away, with_replicas(&[1, 2], state(id(2), 2, 1, &[1, 2], 1))]);
+    assert_eq!(broker.manager.offline_reason(id(2)), Some(ErrorCode::KAFKA_STORAGE_ERROR));
+    assert_eq!(broker.manager.fetchers.followed_count(), (0, 0));
+}
+
+#[tokio::test]
 async fn a_log_that_cannot_be_created_fails_its_directory_and_the_controller_is_told() {
     let dir = tempfile::tempdir().unwrap();
     let broker = TestBroker::start_in(dir, &["a", "b"], ReplicaConfig::for_test(1), kraft(), Arc::new(OsFileSystem))
@@ -105,7 +118,7 @@ async fn a_log_that_cannot_be_created_fails_its_directory_and_the_controller_is_
     broker.learn([with_replicas(&[1, 2], unassigned)]);
     assert_eq!(broker.append_to(0).await, Err(ErrorCode::KAFKA_STORAGE_ERROR));
     assert_eq!(broker.manager.offline_directories(), [first]);
-    broker.manager.assign_directories(&mut None).await;
+    broker.manager.assign_directories(&mut Default::default()).await;
     let assigned = broker.link.assigned.lock().unwrap();
     assert_eq!(assigned.iter().map(|it| (it.partition_id, it.directory_id)).collect::<Vec<_>>(), [(0, first)]);
 }
@@ -190,9 +203,9 @@ async fn a_partition_without_a_descriptor_is_opened_later() {
     assert_eq!(broker.append_to(0).await, ask_again);
     broker.manager.host_again();
     assert_eq!(broker.append_to(0).await, ask_again);
-    let mut looked_at = None;
-    broker.manager.assign_directories(&mut looked_at).await;
-    assert!(looked_at.is_none(), "the controller is still to be told where it is");
+    let mut progress = crate::directories::Progress::default();
+    broker.manager.assign_directories(&mut progress).await;
+    assert!(progress.complete_for.is_none(), "the controller is still to be told where it is");
     file_system.is_exhausted.store(false, Ordering::SeqCst);
     broker.manager.host_again();
     assert_eq!((broker.append_to(0).await, broker.append_to(1).await), (Ok(0), Ok(0)));

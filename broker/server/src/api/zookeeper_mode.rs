@@ -59,7 +59,7 @@ impl HostedReplicas for ReplicaManager {
     fn fault(&self, at: TopicIdPartition) -> Option<ErrorCode> {
         let is_fault =
             |code: &ErrorCode| matches!(*code, ErrorCode::KAFKA_STORAGE_ERROR | ErrorCode::INCONSISTENT_TOPIC_ID);
-        self.find(at).err().filter(is_fault)
+        self.offline_reason(at).filter(is_fault)
     }
 
     fn confirm_new(&self, at: TopicIdPartition) {

@@ -9,8 +9,10 @@ use bytes::{Bytes, BytesMut};
 use kedge_controller_shell::api::quorum::METADATA_TOPIC;
 use kedge_metadata_state::{BrokerId, voters::VoterEndpoint};
 use kedge_net::{
+    blocking::may_block,
     client::{ClientError, NodeConnection},
     connector::SharedConnector,
+    limits::LARGE_MESSAGE_BYTES,
 };
 use kedge_protocol::{
     ErrorCode, Uuid,
@@ -244,7 +246,9 @@ impl Follower {
             };
             let target = *target;
             self.note_answer(target, &answer);
-            let step = self.observer.on_fetch(answer)?;
+            let is_large = self.observer.bytes_to_decode(&answer) >= LARGE_MESSAGE_BYTES;
+            let on_fetch = || self.observer.on_fetch(answer);
+            let step = if is_large { may_block(on_fetch) } else { on_fetch() }?;
             self.learn_voters();
             match step {
                 Step::Deliver(events) => {
@@ -270,7 +274,7 @@ impl Follower {
                 }
                 Step::FetchSnapshot(snapshot_id) => match self.fetch_snapshot(connection, snapshot_id).await {
                     Ok(Some(file)) => {
-                        let event = self.observer.on_snapshot(snapshot_id, &file)?;
+                        let event = may_block(|| self.observer.on_snapshot(snapshot_id, &file))?;
                         self.learn_voters();
                         if self.events.send(event).await.is_err() {
                             return Ok(());

@@ -229,6 +229,16 @@ impl Observer {
         }
     }
 
+    /// The most that [`Observer::on_fetch`] decodes for this response.
+    pub fn bytes_to_decode(&self, response: &FetchResponse) -> usize {
+        let size_bytes = |partition: &PartitionData| match &partition.records {
+            Some(Records::Bytes(records)) => records.len(),
+            Some(Records::External { .. }) | None => 0,
+        };
+        let fetched = response.responses.iter().map(|topic| topic.partitions.iter().map(size_bytes).sum::<usize>());
+        fetched.chain(self.uncommitted.iter().map(|batch| batch.bytes.len())).sum()
+    }
+
     /// Takes an answer in.
     pub fn on_fetch(&mut self, response: FetchResponse) -> Result<Step, ObserverFault> {
         if response.error_code != 0 {

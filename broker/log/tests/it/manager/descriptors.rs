@@ -184,6 +184,24 @@ fn a_write_back_error_is_reported_before_an_idle_segment_is_closed() {
 }
 
 #[test]
+fn a_log_that_earlier_idle_passes_skipped_is_synced_after_its_next_write() {
+    let bench = Bench::new();
+    let (manager, _) = bench.open(&["d1"]);
+    let log = manager.create_with_defaults(&orders(0), None, None).unwrap();
+    let pass_after = |elapsed_ms| {
+        bench.clock.advance(elapsed_ms);
+        assert!(manager.idle_pass().is_empty());
+    };
+    (0..3).for_each(|_| pass_after(60_000));
+    append(&manager, 0, 2, 0, None);
+    (0..3).for_each(|_| pass_after(1));
+    assert!(log.has_unsynced_records());
+    pass_after(60_000);
+    assert!(!log.has_unsynced_records());
+    assert_eq!(manager.open_files_count(), 0);
+}
+
+#[test]
 fn the_recovery_point_does_not_pass_a_write_lost_while_the_segment_was_closed() {
     for is_shortened in [false, true] {
         let bench = Bench::new();

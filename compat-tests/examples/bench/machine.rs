@@ -1,9 +1,11 @@
-//! The machine: what it is, and who uses it.
+//! The conditions of a run: the machine and who else uses it, the build, and the date.
 
-use std::{path::Path, process::Command};
+use std::{path::Path, process::Command, time::SystemTime};
 
+use chrono::{DateTime, Utc};
 use kedge_compat_tests::benchmark::{Usage, foreign_share};
 use kedge_real_parts::KedgeProcess;
+use sha2::{Digest, Sha256};
 
 /// Processor time until now.
 pub(crate) fn usage() -> Usage {
@@ -33,10 +35,25 @@ pub(crate) fn describe() -> String {
     format!("{processors} × {model}, {} GiB, Linux {kernel}", kibibytes.div_ceil(1 << 20))
 }
 
-/// Name and version, as the binary says them.
-pub(crate) fn kedge_version() -> String {
-    let output = Command::new(KedgeProcess::binary().unwrap()).arg("--version").output().unwrap();
-    String::from_utf8_lossy(&output.stdout).trim().replace("kedge", "Kedge")
+/// The commit of the source tree, unless a file in it has uncommitted changes.
+pub(crate) fn commit() -> Option<String> {
+    let git = |args: &[&str]| {
+        let output = Command::new("git").args(args).current_dir(env!("CARGO_MANIFEST_DIR")).output().ok()?;
+        output.status.success().then(|| String::from_utf8_lossy(&output.stdout).trim().to_owned())
+    };
+    git(&["status", "--porcelain", "--untracked-files=no"]).filter(String::is_empty)?;
+    git(&["rev-parse", "--short=8", "HEAD"])
+}
+
+/// Of the Kedge binary, in hexadecimal.
+pub(crate) fn binary_sha256() -> String {
+    let binary = std::fs::read(KedgeProcess::binary().unwrap()).unwrap();
+    Sha256::digest(binary).iter().map(|byte| format!("{byte:02x}")).collect()
+}
+
+/// In UTC.
+pub(crate) fn today() -> String {
+    DateTime::<Utc>::from(SystemTime::now()).date_naive().to_string()
 }
 
 /// What stands behind the colon of a `name : value` line.

@@ -1,4 +1,4 @@
-//! Kedge and Apache Kafka side by side: each case on one, then on the other, round after round. `cargo xtask bench` runs it.
+//! Kedge and Apache Kafka side by side: each case on one system after the other, round after round. `cargo xtask bench` runs it.
 
 mod cases;
 mod changes;
@@ -6,7 +6,6 @@ mod changes;
 mod common;
 mod connection;
 mod distance;
-mod limits;
 mod machine;
 mod nodes;
 mod partitions;
@@ -14,18 +13,21 @@ mod secured;
 mod tools;
 mod trio;
 
-use std::{collections::BTreeMap, path::PathBuf, process::ExitCode, time::Instant};
+use std::{
+    fs,
+    io::ErrorKind,
+    path::{Path, PathBuf},
+    process::ExitCode,
+    time::Instant,
+};
 
 use clap::Parser;
 use kedge_compat_tests::benchmark::{
-    Figure, Limit, Outcome, Round, Spread, into_page, lines, rows_into_page, to_markdown,
+    CHART_FILE, Conditions, Figure, Outcome, Round, System, into_page, lines, to_markdown, to_svg,
 };
 use kedge_real_parts::TestSite;
 
-use self::{
-    cases::{ALL, Case, Measure, Subject, Turn},
-    nodes::System,
-};
+use self::cases::{ALL, Case, Measure, Subject, Turn};
 
 /// Measures Kedge and Apache Kafka in turn, and prints a table (Markdown)
 #[derive(Parser)]
@@ -46,120 +48,140 @@ struct Arguments {
     /// How much work is done, in percent: to try a case, or to see how its cost grows
     #[arg(long, value_name = "PERCENT", default_value_t = 100, value_parser = clap::value_parser!(u16).range(1..=1000))]
     size: u16,
-    /// Writes every value to this file
+    /// Saves every value to this file after each case
     #[arg(long, value_name = "FILE")]
     json: Option<PathBuf>,
-    /// Puts the table into this page, in the place of the one that is there; with --case only the rows of those cases
-    #[arg(long, value_name = "PAGE", conflicts_with = "size")]
+    /// Continues the run that --json has saved, with the cases that it lacks; the binary and the machine must be the same
+    #[arg(long, requires = "json")]
+    resume: bool,
+    /// Replaces the results in this page, and writes their chart beside it; this needs all cases, and a committed source tree
+    #[arg(long, value_name = "PAGE", conflicts_with_all = ["size", "cases", "alone"])]
     write: Option<PathBuf>,
 }
 
 fn main() -> ExitCode {
-    let arguments = Arguments::parse();
-    let mut run = Run::new(&arguments);
-    let chosen = |case: &&Case| arguments.cases.is_empty() || arguments.cases.iter().any(|name| name == case.name);
-    let rounds: Vec<(&Case, Vec<Round>)> = ALL.iter().filter(chosen).map(|case| (case, run.rounds(case))).collect();
-    let outcome = run.outcome(&rounds);
-    let markdown = to_markdown(&outcome);
+    match run(&Arguments::parse()) {
+        Ok(()) => ExitCode::SUCCESS,
+        Err(message) => {
+            eprintln!("{message}");
+            ExitCode::FAILURE
+        }
+    }
+}
+
+fn run(arguments: &Arguments) -> Result<(), String> {
+    let mut run = Run { arguments, began: Instant::now(), outcome: initial_outcome(arguments)? };
+    if let Some(page) = &arguments.write {
+        // Before hours of work.
+        run.outcome.conditions.commit.as_ref().ok_or("--write needs a source tree without uncommitted changes")?;
+        with_results(page, "")?;
+    }
+    for case in ALL.iter().filter(|case| arguments.cases.is_empty() || arguments.cases.iter().any(|it| it == case.name))
+    {
+        if run.outcome.lines.iter().any(|line| line.case == case.name) {
+            continue;
+        }
+        let rounds = run.rounds(case)?;
+        run.outcome.lines.extend(lines(case.name, &rounds));
+        run.outcome.lines.sort_by_key(|line| ALL.iter().position(|case| case.name == line.case));
+        if let Some(file) = &arguments.json {
+            write(file, &(serde_json::to_string_pretty(&run.outcome).expect("its keys are strings") + "\n"))?;
+        }
+    }
+    let markdown = to_markdown(&run.outcome);
     println!("{markdown}");
-    if let Some(file) = &arguments.json {
-        std::fs::write(file, serde_json::to_string_pretty(&outcome).unwrap()).unwrap();
+    if let Some(page) = &arguments.write {
+        write(page, &with_results(page, &markdown)?)?;
+        write(&page.with_file_name(CHART_FILE), &to_svg(&run.outcome))?;
     }
-    if !run.is_whole {
-        eprintln!(
-            "others use this machine, and rounds are missing: wait until it is quiet, or allow more with --foreign"
-        );
-        return ExitCode::FAILURE;
+    Ok(())
+}
+
+/// An empty outcome, or the one to resume.
+fn initial_outcome(arguments: &Arguments) -> Result<Outcome, String> {
+    let conditions = Conditions {
+        machine: machine::describe(),
+        commit: machine::commit(),
+        binary_sha256: machine::binary_sha256(),
+        size_percent: arguments.size,
+        foreign_percent: arguments.foreign,
+    };
+    let empty = Outcome { date: machine::today(), conditions, discarded_rounds: 0, lines: Vec::new() };
+    let Some(file) = arguments.json.as_ref().filter(|_| arguments.resume) else { return Ok(empty) };
+    let saved: Outcome = match fs::read(file) {
+        Ok(bytes) => serde_json::from_slice(&bytes).map_err(|error| format!("{}: {error}", file.display()))?,
+        Err(error) if error.kind() == ErrorKind::NotFound => return Ok(empty),
+        Err(error) => return Err(format!("{}: {error}", file.display())),
+    };
+    // The same binary may belong to a later commit, which has only changed the docs or repaired a case.
+    let now = Conditions { commit: saved.conditions.commit.clone(), ..empty.conditions };
+    if saved.conditions != now {
+        return Err(format!("cannot resume: the run began with {:?}, and now has {now:?}", saved.conditions));
     }
-    if let Some(file) = &arguments.write {
-        let page = std::fs::read_to_string(file).unwrap();
-        let page = if arguments.cases.is_empty() {
-            into_page(&page, &markdown)
-        } else {
-            rows_into_page(&page, &outcome.lines, &ALL.iter().map(|case| case.name).collect::<Vec<_>>())
-        };
-        std::fs::write(file, page.expect("the page has a place for the table")).unwrap();
-    }
-    ExitCode::SUCCESS
+    Ok(saved)
+}
+
+fn with_results(page: &Path, markdown: &str) -> Result<String, String> {
+    let text = fs::read_to_string(page).map_err(|error| format!("{}: {error}", page.display()))?;
+    into_page(&text, markdown).ok_or_else(|| format!("{} has no place for the results", page.display()))
+}
+
+fn write(file: &Path, text: &str) -> Result<(), String> {
+    fs::write(file, text).map_err(|error| format!("{}: {error}", file.display()))
 }
 
 /// What is known so far.
 struct Run<'a> {
     arguments: &'a Arguments,
     began: Instant,
-    thrown_away: usize,
-    /// Every case has its rounds.
-    is_whole: bool,
-    limits: BTreeMap<Limit, Vec<f64>>,
+    outcome: Outcome,
 }
 
 impl Run<'_> {
-    fn new(arguments: &Arguments) -> Run<'_> {
-        Run { arguments, began: Instant::now(), thrown_away: 0, is_whole: true, limits: BTreeMap::new() }
-    }
-
-    fn say(&self, what: &str) {
-        eprintln!("{:>6.1} s  {what}", self.began.elapsed().as_secs_f32());
-    }
-
-    /// As many rounds as are wanted. One in which others used the machine is thrown away; after more of those than that it stops.
-    fn rounds(&mut self, case: &Case) -> Vec<Round> {
+    /// As many rounds as are wanted. One with other load is repeated, but not more often than that.
+    fn rounds(&mut self, case: &Case) -> Result<Vec<Round>, String> {
         let wanted = self.arguments.rounds.map_or(case.rounds, usize::from);
-        let mut kedge = self.begin(case, System::Kedge);
-        let is_alone = self.arguments.alone || matches!(case.measure, Measure::Alone(_));
-        let mut apache = (!is_alone).then(|| self.begin(case, System::Apache));
+        let systems = if self.arguments.alone { System::ONLY_KEDGE } else { case.systems };
+        let mut turns: Vec<(System, Turn)> =
+            systems.iter().map(|system| (*system, self.begin(case, *system))).collect();
         let mut rounds = Vec::new();
-        let mut thrown_away = 0;
-        while rounds.len() < wanted && thrown_away <= wanted {
-            let round = self.turn(case, System::Kedge, &mut kedge).and_then(|kedge| match &mut apache {
-                Some(apache) => Some(Round { kedge, apache: Some(self.turn(case, System::Apache, apache)?) }),
-                None => Some(Round { kedge, apache: None }),
-            });
-            match round {
+        let mut discarded = 0;
+        while rounds.len() < wanted {
+            let round = turns.iter_mut().map(|(system, turn)| Some((*system, self.turn(case, *system, turn)?)));
+            match round.collect() {
                 Some(round) => rounds.push(round),
-                None => thrown_away += 1,
+                None if discarded < wanted => discarded += 1,
+                None => {
+                    return Err("other processes use this machine: wait for them, or allow more with --foreign".into());
+                }
             }
         }
-        self.thrown_away += thrown_away;
-        self.is_whole &= rounds.len() == wanted;
-        rounds
+        self.outcome.discarded_rounds += discarded;
+        Ok(rounds)
     }
 
     fn begin(&self, case: &Case, system: System) -> Turn {
-        let (name, size) = (format!("bench-{}", case.name), self.arguments.size.into());
+        let name = format!("bench-{}", case.name);
+        let size = self.arguments.size.into();
         let subject = move || Subject { site: TestSite::new(&name).unwrap(), system, size };
         match case.measure {
-            Measure::Anew(measure) | Measure::Alone(measure) => Box::new(move || measure(&subject())),
+            Measure::Anew(measure) => Box::new(move || measure(&subject())),
             Measure::Warm(begin) => begin(subject()),
         }
     }
 
     /// One system's figures, unless others used the machine meanwhile.
-    fn turn(&mut self, case: &Case, system: System, turn: &mut Turn) -> Option<Vec<Figure>> {
+    fn turn(&self, case: &Case, system: System, turn: &mut Turn) -> Option<Vec<Figure>> {
         let before = machine::usage();
-        for (limit, value) in limits::measure() {
-            self.limits.entry(limit).or_default().push(value);
-        }
         let figures = turn();
         let foreign = machine::foreign_percent(&before);
-        let values: Vec<String> = figures.iter().map(|it| format!("{:>20.3}  {}", it.value, it.name)).collect();
         let counts = foreign <= self.arguments.foreign;
-        let verdict = if counts { "" } else { ": thrown away" };
-        self.say(&format!("{} on {system:?}; others {foreign:.1} %{verdict}\n{}", case.name, values.join("\n")));
-        counts.then_some(figures)
-    }
-
-    fn outcome(&self, rounds: &[(&Case, Vec<Round>)]) -> Outcome {
-        let limits: Vec<(Limit, Spread)> =
-            self.limits.iter().map(|(limit, values)| (*limit, Spread::of(values.iter().copied()))).collect();
-        Outcome {
-            machine: machine::describe(),
-            versions: [machine::kedge_version(), "Apache Kafka 3.9.2".to_owned()],
-            size_percent: self.arguments.size,
-            thrown_away: self.thrown_away,
-            foreign_percent: self.arguments.foreign,
-            lines: rounds.iter().flat_map(|(case, rounds)| lines(case.name, rounds, &limits)).collect(),
-            limits,
+        let verdict = if counts { "" } else { ": discarded" };
+        let elapsed = self.began.elapsed().as_secs_f32();
+        eprintln!("{elapsed:>6.1} s  {} on {}; other load {foreign:.1} %{verdict}", case.name, system.name());
+        for figure in &figures {
+            eprintln!("{:>20.3}  {}", figure.value, figure.name);
         }
+        counts.then_some(figures)
     }
 }

@@ -1,17 +1,20 @@
-//! Nodes of either system, started from the same properties, and what is asked of both in the same way.
+//! Nodes of each system, started from the same properties, and what is asked of all in the same way.
 
 use std::time::Duration;
 
+use kedge_compat_tests::benchmark::System;
 use kedge_protocol::messages::{
     DescribeQuorumRequest,
     describe_quorum_request::{PartitionData, TopicData},
 };
 use kedge_real_parts::{
-    KafkaConfig, KafkaNode, ManagedProcess, TEST_CLUSTER_ID, TestSite, ZooKeeperEnsemble, ZooKeeperVersion, eventually,
+    ClassPath, KafkaConfig, KafkaNode, ManagedProcess, TEST_CLUSTER_ID, TestSite, ZooKeeperEnsemble, ZooKeeperVersion,
+    eventually,
 };
 use rustix::process::{Pid, Signal, kill_process};
 
 use crate::{
+    cases::Subject,
     common::{Kedge, SOON, wire},
     partitions::{metadata, poll},
 };
@@ -20,23 +23,16 @@ use crate::{
 const SETTLING: Duration = Duration::from_secs(2);
 const IDLING: Duration = Duration::from_secs(20);
 
-/// Which of the two is measured.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum System {
-    Kedge,
-    Apache,
-}
-
-/// A node of either.
+/// A node of any system.
 pub(crate) enum Node {
     Kedge(Box<Kedge>),
     Apache(Box<KafkaNode>),
 }
 
-impl System {
+impl Subject {
     /// Starts a node for each configuration, Apache's as its own scripts would, and waits until the cluster has them all.
-    pub(crate) fn start(self, site: &TestSite, configs: Vec<KafkaConfig>) -> Vec<Node> {
-        let mut nodes: Vec<Node> = configs.into_iter().map(|config| self.spawn(site, config)).collect();
+    pub(crate) fn start(&self, configs: Vec<KafkaConfig>) -> Vec<Node> {
+        let mut nodes: Vec<Node> = configs.into_iter().map(|config| self.spawn(config)).collect();
         for node in &mut nodes {
             node.wait_until_started();
         }
@@ -45,29 +41,33 @@ impl System {
     }
 
     /// A node that is broker and controller.
-    pub(crate) fn start_one(self, site: &TestSite) -> Node {
-        let config = KafkaConfig::kraft_combined(site, 1).unwrap();
-        self.start(site, vec![config]).remove(0)
+    pub(crate) fn start_one(&self) -> Node {
+        let config = KafkaConfig::kraft_combined(&self.site, 1).unwrap();
+        self.start(vec![config]).remove(0)
     }
 
     /// One broker, on a ZooKeeper server of its own.
-    pub(crate) fn start_one_on_zookeeper(self, site: &TestSite) -> (ZooKeeperEnsemble, Node) {
-        let zookeeper = ZooKeeperEnsemble::start(site, 1, ZooKeeperVersion::V3_9_5).unwrap();
-        let config = KafkaConfig::zookeeper_broker(site, 1, &zookeeper.connect_string("/bench")).unwrap();
-        (zookeeper, self.start(site, vec![config]).remove(0))
+    pub(crate) fn start_one_on_zookeeper(&self) -> (ZooKeeperEnsemble, Node) {
+        let zookeeper = ZooKeeperEnsemble::start(&self.site, 1, ZooKeeperVersion::V3_9_5).unwrap();
+        let config = KafkaConfig::zookeeper_broker(&self.site, 1, &zookeeper.connect_string("/bench")).unwrap();
+        (zookeeper, self.start(vec![config]).remove(0))
     }
 
-    fn spawn(self, site: &TestSite, config: KafkaConfig) -> Node {
-        match self {
-            // Without fast failover, the cases that kill a node would only measure Kafka's session timeouts.
-            System::Kedge => Node::Kedge(Box::new(Kedge::spawn(site, config.with("kedge.fast.failover.enable", true)))),
-            System::Apache => {
-                let has_roles = config.properties().get("process.roles").is_some();
-                let config = if has_roles { config.format_storage(TEST_CLUSTER_ID).unwrap() } else { config };
-                Node::Apache(Box::new(config.as_shipped().start_without_waiting().unwrap()))
-            }
-        }
+    fn spawn(&self, config: KafkaConfig) -> Node {
+        let config = match self.system {
+            System::Kedge => return Node::Kedge(Box::new(Kedge::spawn(&self.site, config))),
+            System::Apache3 => config.with_version(ClassPath::Kafka3_9_2),
+            System::Apache4 => config.with_version(ClassPath::Kafka4_4_0),
+        };
+        let has_roles = config.properties().get("process.roles").is_some();
+        let config = if has_roles { config.format_storage(TEST_CLUSTER_ID).unwrap() } else { config };
+        Node::Apache(Box::new(config.as_shipped().start_without_waiting().unwrap()))
     }
+}
+
+/// For the cases that kill a node. Without it, they would measure only Kafka's session timeouts.
+pub(crate) fn with_fast_failover(configs: Vec<KafkaConfig>) -> Vec<KafkaConfig> {
+    configs.into_iter().map(|config| config.with("kedge.fast.failover.enable", true)).collect()
 }
 
 /// Waits until the cluster has a controller and that many brokers, and returns the controller's address. Apache's controller on

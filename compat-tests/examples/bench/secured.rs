@@ -43,6 +43,6 @@ impl Secured {
             .with("ssl.keystore.location", store)
             .with("sasl.enabled.mechanisms", "SCRAM-SHA-256")
             .with("listener.name.scram.scram-sha-256.sasl.jaas.config", format!("{SCRAM_MODULE};"));
-        Secured { node: subject.system.start(site, vec![config]).remove(0), tls, scram, client }
+        Secured { node: subject.start(vec![config]).remove(0), tls, scram, client }
     }
 }

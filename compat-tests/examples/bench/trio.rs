@@ -7,7 +7,7 @@ use kedge_real_parts::{KafkaConfig, Properties, ZooKeeperEnsemble, ZooKeeperVers
 use crate::{
     cases::Subject,
     common::combined_configs,
-    nodes::{Node, quorum_leader},
+    nodes::{Node, quorum_leader, with_fast_failover},
     partitions::{metadata, poll},
 };
 
@@ -51,7 +51,7 @@ impl Trio {
             }
             Store::Quorum => (combined_configs(site, &Properties::new()), None),
         };
-        Trio { nodes: subject.system.start(site, configs), zookeeper }
+        Trio { nodes: subject.start(with_fast_failover(configs)), zookeeper }
     }
 
     /// The ids of the other two.

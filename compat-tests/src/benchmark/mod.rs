@@ -1,31 +1,49 @@
-//! What `cargo xtask bench` makes of its measurements: ratios with their spread, the load of others, the page. Pure.
+//! What `cargo xtask bench` makes of its measurements: ratios with their range, other load, the page and its chart. Pure.
 
+mod chart;
 mod foreign;
 mod page;
 
-use serde::Serialize;
+use std::collections::BTreeMap;
 
+use serde::{Deserialize, Serialize};
+
+pub use chart::to_svg;
 pub use foreign::{Usage, foreign_share};
-pub use page::{grouped, into_page, rows_into_page, to_markdown};
+pub use page::{CHART_FILE, grouped, into_page, to_markdown};
 
-/// What the machine itself can do, in gigabytes per second of one processor.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
+/// What is measured.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-pub enum Limit {
-    /// CRC-32C, which every batch needs.
-    Checksum,
-    /// From memory to memory.
-    Copy,
-    /// From memory to a file's cached pages.
-    Write,
-    /// From a file's cached pages to a socket.
-    Sendfile,
-    /// From a socket to memory.
-    Receive,
+pub enum System {
+    /// Kedge.
+    Kedge,
+    /// The last Apache Kafka that supports ZooKeeper.
+    Apache3,
+    /// The newest Apache Kafka.
+    Apache4,
+}
+
+impl System {
+    /// In the order of a round.
+    pub const ALL: &[System] = &[System::Kedge, System::Apache3, System::Apache4];
+    /// For what Apache Kafka 4 has dropped.
+    pub const WITHOUT_APACHE_4: &[System] = &[System::Kedge, System::Apache3];
+    /// For what Apache Kafka cannot do at all, or not on a small machine.
+    pub const ONLY_KEDGE: &[System] = &[System::Kedge];
+
+    /// As tables and the chart name it.
+    pub fn name(self) -> &'static str {
+        match self {
+            System::Kedge => "Kedge",
+            System::Apache3 => "Apache Kafka 3.9.2",
+            System::Apache4 => "Apache Kafka 4.4.0",
+        }
+    }
 }
 
 /// Which values of a figure are good ones.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Better {
     /// The more, the better.
@@ -37,20 +55,20 @@ pub enum Better {
 /// One measured value.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Figure {
-    /// What it is, with its unit.
+    /// What it is, with its unit. It may refer to the figure before it.
     pub name: String,
+    /// Set if it is one of the main figures: a name that stands by itself.
+    pub headline: Option<String>,
     /// Which values are good.
     pub better: Better,
     /// The value.
     pub value: f64,
-    /// The work that no implementation is spared, for figures in megabytes per second of a processor.
-    pub bounded_by: &'static [Limit],
 }
 
 impl Figure {
     /// More of it is better.
     pub fn more(name: impl Into<String>, value: f64) -> Figure {
-        Figure { name: name.into(), better: Better::More, value, bounded_by: &[] }
+        Figure { name: name.into(), headline: None, better: Better::More, value }
     }
 
     /// Less of it is better.
@@ -58,110 +76,111 @@ impl Figure {
         Figure { better: Better::Less, ..Figure::more(name, value) }
     }
 
-    /// Compares it with what the machine can do.
+    /// Puts it among the main figures, under this name.
     #[must_use]
-    pub fn bounded_by(self, bounded_by: &'static [Limit]) -> Figure {
-        Figure { bounded_by, ..self }
+    pub fn headline(self, headline: impl Into<String>) -> Figure {
+        Figure { headline: Some(headline.into()), ..self }
     }
 }
 
 /// The middle of some values, and how far they lie apart.
-#[derive(Clone, Copy, Debug, PartialEq, Serialize)]
-pub struct Spread {
-    /// The median; of two in the middle, their mean.
-    pub median: f64,
-    /// The smallest.
-    pub lowest: f64,
-    /// The largest.
-    pub highest: f64,
+#[derive(Clone, Copy, Debug, PartialEq)]
+struct Spread {
+    /// Of two in the middle, their mean.
+    median: f64,
+    lowest: f64,
+    highest: f64,
 }
 
 impl Spread {
     /// Of at least one value.
-    pub fn of(values: impl IntoIterator<Item = f64>) -> Spread {
+    fn of(values: impl IntoIterator<Item = f64>) -> Spread {
         let mut values: Vec<f64> = values.into_iter().collect();
         values.sort_by(f64::total_cmp);
-        let middle = |index: usize| values[index.min(values.len() - 1)];
-        let median = (middle((values.len() - 1) / 2) + middle(values.len() / 2)) / 2.0;
+        let median = (values[(values.len() - 1) / 2] + values[values.len() / 2]) / 2.0;
         Spread { median, lowest: values[0], highest: values[values.len() - 1] }
     }
 }
 
-/// What one round of a case has measured on each system.
-pub struct Round {
-    /// On Kedge.
-    pub kedge: Vec<Figure>,
-    /// The same figures, in the same order, on Apache Kafka, if it was measured.
-    pub apache: Option<Vec<Figure>>,
-}
+/// What one round of a case has measured. Kedge has every figure, and another system may lack some.
+pub type Round = BTreeMap<System, Vec<Figure>>;
 
 /// One figure over all rounds.
-#[derive(Clone, Debug, PartialEq, Serialize)]
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Line {
     /// The case that measured it.
-    pub case: &'static str,
-    /// What it is, with its unit.
+    pub case: String,
+    /// See [`Figure::name`].
     pub figure: String,
+    /// See [`Figure::headline`].
+    pub headline: Option<String>,
     /// Which values are good.
     pub better: Better,
-    /// Kedge and Apache Kafka in each round.
-    pub rounds: Vec<(f64, Option<f64>)>,
-    /// Kedge over the rounds.
-    pub kedge: Spread,
-    /// Apache Kafka over the rounds, if it was measured.
-    pub apache: Option<Spread>,
-    /// How many times as good Kedge is, taken within each round.
-    pub ratio: Option<Spread>,
-    /// Kedge's share of what the machine allows, if the figure has such a bound.
-    pub share_of_limit: Option<f64>,
+    /// The value in each round, for the systems that have the figure.
+    pub rounds: BTreeMap<System, Vec<f64>>,
+}
+
+impl Line {
+    fn spread(&self, system: System) -> Option<Spread> {
+        self.rounds.get(&system).map(|values| Spread::of(values.iter().copied()))
+    }
+
+    /// By which factor Kedge is better than `other`, taken within each round.
+    fn ratio(&self, other: System) -> Option<Spread> {
+        let pairs = self.rounds.get(&System::Kedge)?.iter().zip(self.rounds.get(&other)?);
+        Some(Spread::of(pairs.map(|(kedge, other)| match self.better {
+            Better::More => kedge / other,
+            Better::Less => other / kedge,
+        })))
+    }
 }
 
 /// The lines of a case, from its rounds.
-pub fn lines(case: &'static str, rounds: &[Round], limits: &[(Limit, Spread)]) -> Vec<Line> {
-    let Some(first) = rounds.first() else { return Vec::new() };
-    let line = |index: usize| {
-        let Figure { ref name, better, bounded_by, .. } = first.kedge[index];
-        let pair = |round: &Round| (round.kedge[index].value, round.apache.as_ref().map(|it| it[index].value));
-        let pairs: Vec<(f64, Option<f64>)> = rounds.iter().map(pair).collect();
-        let both: Option<Vec<[f64; 2]>> = pairs.iter().map(|(kedge, apache)| Some([*kedge, (*apache)?])).collect();
-        let ratio = |[kedge, apache]: &[f64; 2]| if better == Better::More { kedge / apache } else { apache / kedge };
-        let kedge = Spread::of(pairs.iter().map(|pair| pair.0));
+pub fn lines(case: &str, rounds: &[Round]) -> Vec<Line> {
+    let Some(figures) = rounds.first().and_then(|round| round.get(&System::Kedge)) else { return Vec::new() };
+    let line = |(index, figure): (usize, &Figure)| {
+        // Names such as "the same: p99, ms" occur more than once.
+        let is_namesake = |other: &&Figure| other.name == figure.name;
+        let occurrence = figures[..index].iter().filter(is_namesake).count();
+        let values = |system: &System| {
+            let value = |round: &Round| Some(round.get(system)?.iter().filter(is_namesake).nth(occurrence)?.value);
+            Some((*system, rounds.iter().map(value).collect::<Option<Vec<f64>>>()?))
+        };
         Line {
-            case,
-            figure: name.clone(),
-            better,
-            kedge,
-            apache: both.as_ref().map(|both| Spread::of(both.iter().map(|pair| pair[1]))),
-            ratio: both.as_ref().map(|both| Spread::of(both.iter().map(ratio))),
-            share_of_limit: megabytes_possible(bounded_by, limits).map(|possible| kedge.median / possible),
-            rounds: pairs,
+            case: case.to_owned(),
+            figure: figure.name.clone(),
+            headline: figure.headline.clone(),
+            better: figure.better,
+            rounds: System::ALL.iter().filter_map(values).collect(),
         }
     };
-    (0..first.kedge.len()).map(line).collect()
+    figures.iter().enumerate().map(line).collect()
 }
 
-/// Megabytes per second of a processor that does nothing but this work, one after the other.
-fn megabytes_possible(work: &[Limit], limits: &[(Limit, Spread)]) -> Option<f64> {
-    let of = |wanted: &Limit| limits.iter().find(|(limit, _)| limit == wanted).map(|(_, spread)| spread.median);
-    let seconds_per_gigabyte: f64 = work.iter().map(|limit| of(limit).map(f64::recip)).sum::<Option<f64>>()?;
-    (!work.is_empty()).then(|| 1000.0 / seconds_per_gigabyte)
+/// What has to stay the same throughout a run.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct Conditions {
+    /// Processors, memory and kernel.
+    pub machine: String,
+    /// The commit of the source tree. None if the tree has uncommitted changes, or is not in Git.
+    pub commit: Option<String>,
+    /// The SHA-256 digest of the Kedge binary.
+    pub binary_sha256: String,
+    /// How much of the work of each case is done, in percent.
+    pub size_percent: u16,
+    /// The share of the machine that other processes may have in a round that counts, in percent.
+    pub foreign_percent: f64,
 }
 
 /// A whole run.
-#[derive(Clone, Debug, PartialEq, Serialize)]
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Outcome {
+    /// The day on which it began.
+    pub date: String,
     /// What it ran on.
-    pub machine: String,
-    /// What was compared.
-    pub versions: [String; 2],
-    /// How much of the work of each case was done, in percent.
-    pub size_percent: u16,
-    /// Rounds thrown away because others used the machine.
-    pub thrown_away: usize,
-    /// The share of the machine that others may have had in a round that counts, in percent.
-    pub foreign_percent: f64,
-    /// What the machine can do, in gigabytes per second of one processor.
-    pub limits: Vec<(Limit, Spread)>,
+    pub conditions: Conditions,
+    /// Rounds that were repeated because of other load.
+    pub discarded_rounds: usize,
     /// The figures.
     pub lines: Vec<Line>,
 }
@@ -171,43 +190,57 @@ mod tests {
     use super::*;
 
     pub(super) fn outcome() -> Outcome {
-        let round = |kedge: [f64; 2], apache: [f64; 2]| {
-            let figures = |[rate, wait]: [f64; 2]| {
-                let rate = Figure::more("MB per second of a processor", rate);
-                vec![rate.bounded_by(&[Limit::Checksum, Limit::Write]), Figure::less("p99, ms", wait)]
-            };
-            Round { kedge: figures(kedge), apache: Some(figures(apache)) }
+        let figures = |[rate, wait]: [f64; 2]| {
+            let rate = Figure::more("MB per CPU-second", rate).headline("Produce: MB per CPU-second");
+            vec![rate, Figure::less("p99, ms", wait).headline("Latency < 1 s, ms")]
+        };
+        let round = |kedge, apache_3, apache_4| {
+            let only_rate = figures([apache_4, 0.0])[..1].to_vec();
+            Round::from([
+                (System::Kedge, figures(kedge)),
+                (System::Apache3, figures(apache_3)),
+                (System::Apache4, only_rate),
+            ])
         };
         let rounds = [
-            round([1200.0, 1.0], [200.0, 8.0]),
-            round([1000.0, 2.0], [250.0, 8.0]),
-            round([1100.0, 1.25], [220.0, 10.0]),
+            round([1200.0, 1.0], [200.0, 8.0], 300.0),
+            round([1000.0, 2.0], [250.0, 8.0], 250.0),
+            round([1100.0, 1.25], [220.0, 10.0], 275.0),
         ];
-        let limits = vec![(Limit::Checksum, Spread::of([6.0])), (Limit::Write, Spread::of([2.9, 3.0, 3.2]))];
-        Outcome {
+        let alone = [Round::from([(System::Kedge, vec![Figure::less("start, s", 2.0)])])];
+        let conditions = Conditions {
             machine: "2 × AMD EPYC, 24 GiB, Linux 6.18".to_owned(),
-            versions: ["Kedge 0.1.0".to_owned(), "Apache Kafka 3.9.2".to_owned()],
+            commit: Some("0123abcd".to_owned()),
+            binary_sha256: "00".to_owned(),
             size_percent: 100,
-            thrown_away: 1,
             foreign_percent: 5.0,
-            lines: lines("produce", &rounds, &limits),
-            limits,
-        }
+        };
+        let lines = [lines("produce", &rounds), lines("large", &alone)].concat();
+        Outcome { date: "2026-01-02".to_owned(), conditions, discarded_rounds: 1, lines }
     }
 
     #[test]
     fn ratios_are_taken_within_a_round_and_in_kedges_favour() {
         let lines = outcome().lines;
-        assert_eq!(lines[0].ratio, Some(Spread { median: 5.0, lowest: 4.0, highest: 6.0 }));
-        assert_eq!(lines[1].ratio, Some(Spread { median: 8.0, lowest: 4.0, highest: 8.0 }));
+        assert_eq!(lines[0].ratio(System::Apache3), Some(Spread { median: 5.0, lowest: 4.0, highest: 6.0 }));
+        assert_eq!(lines[1].ratio(System::Apache3), Some(Spread { median: 8.0, lowest: 4.0, highest: 8.0 }));
+        assert_eq!(lines[1].ratio(System::Apache4), None);
     }
 
     #[test]
-    fn a_bound_is_all_its_work_one_after_the_other() {
-        let lines = outcome().lines;
-        // 1/6 s of checksum and 1/3 s of writing for each gigabyte: 2 GB per second.
-        assert!((lines[0].share_of_limit.unwrap() - 0.55).abs() < 1e-9);
-        assert_eq!(lines[1].share_of_limit, None);
+    fn figures_are_matched_by_name_and_then_by_order() {
+        let figures = |named: &[(&str, f64)]| named.iter().map(|(name, value)| Figure::less(*name, *value)).collect();
+        let round = Round::from([
+            (System::Kedge, figures(&[("on ZooKeeper", 1.0), ("the same", 2.0), ("the same", 3.0)])),
+            (System::Apache4, figures(&[("the same", 20.0), ("the same", 30.0)])),
+        ]);
+        let medians = lines("a", &[round]).into_iter().map(|line| line.spread(System::Apache4).map(|it| it.median));
+        assert_eq!(medians.collect::<Vec<_>>(), [None, Some(20.0), Some(30.0)]);
+    }
+
+    #[test]
+    fn a_saved_run_reads_back() {
+        assert_eq!(serde_json::from_str::<Outcome>(&serde_json::to_string(&outcome()).unwrap()).unwrap(), outcome());
     }
 
     #[test]

@@ -1,30 +1,45 @@
-//! The table as `docs/benchmarks.md` has it.
+//! The tables of `docs/benchmarks.md`.
 
-use std::fmt::Write;
+use super::{Conditions, Line, Outcome, Spread, System};
 
-use super::{Limit, Line, Outcome, Spread};
+/// The chart's file, beside the page.
+pub const CHART_FILE: &str = "benchmarks.svg";
 
 const BEGIN: &str = "<!-- measured: cargo xtask bench --write -->";
 const END: &str = "<!-- /measured -->";
-const HEAD: &str = "| Case | Figure | Kedge | Apache Kafka | Kedge is better |\n|---|---|---|---|---|\n";
+const NOT_MEASURED: &str = "–";
+const VALUE_COLUMNS: &str = "Kedge | Apache Kafka 3.9.2 | Apache Kafka 4.4.0 | Factor to 3.9.2 | Factor to 4.4.0";
 
-/// What was measured on, the figures, and the machine's limits.
+/// The conditions of the run, the main figures with their chart, and all figures.
 pub fn to_markdown(outcome: &Outcome) -> String {
-    let [kedge, apache] = &outcome.versions;
-    let Outcome { machine, size_percent, thrown_away, foreign_percent, .. } = outcome;
-    let is_compared = outcome.lines.iter().any(|line| line.apache.is_some());
-    let systems = if is_compared { format!("{kedge} and {apache}") } else { kedge.clone() };
-    let size = if *size_percent == 100 { String::new() } else { format!(", at {size_percent} % of each case's size") };
-    let mut text = format!(
-        "{systems} on {machine}{size}. Rounds thrown away because others had more than {foreign_percent} % of the machine: \
-         {thrown_away}.\n\n{HEAD}"
+    let mut text = introduction(outcome);
+    let main_row = |line: &Line| {
+        let ratio = |system| line.ratio(system).map(|ratio| format!("{} ×", short(ratio.median)));
+        Some(format!("| {} | {} |\n", line.headline.as_ref()?, values(line, ratio)))
+    };
+    let main_rows: String = outcome.lines.iter().filter_map(main_row).collect();
+    if !main_rows.is_empty() {
+        text += &format!(
+            "\n## Main figures\n\n![A bar chart of the following table]({CHART_FILE})\n\n\
+             | Figure | {VALUE_COLUMNS} |\n|---|---|---|---|---|---|\n{main_rows}"
+        );
+    }
+    text += &format!(
+        "\n## All figures\n\n| Case | Figure | Rounds | {VALUE_COLUMNS} |\n|---|---|---|---|---|---|---|---|\n"
     );
     text.extend(outcome.lines.iter().map(row));
-    text += "\n| Limit of the machine | GB per CPU-second |\n|---|---|\n";
-    for (limit, values) in &outcome.limits {
-        let _ = writeln!(text, "| {} | {} |", words(*limit), spread(values, ""));
-    }
     text
+}
+
+fn introduction(outcome: &Outcome) -> String {
+    let Conditions { machine, commit, size_percent, foreign_percent, .. } = &outcome.conditions;
+    let build = commit.as_ref().map_or("an uncommitted build".to_owned(), |commit| format!("commit `{commit}`"));
+    let size = if *size_percent == 100 { String::new() } else { format!(", at {size_percent} % of each case's size") };
+    format!(
+        "Measured in one run on {}, with {build}, on {machine}{size}.\n\
+         Rounds that were repeated because other processes used more than {foreign_percent} % of the machine: {}.\n",
+        outcome.date, outcome.discarded_rounds
+    )
 }
 
 /// The page with the measured part replaced, or `None` if it has no place for it.
@@ -32,19 +47,6 @@ pub fn into_page(page: &str, markdown: &str) -> Option<String> {
     let (before, rest) = page.split_once(BEGIN)?;
     let (_, after) = rest.split_once(END)?;
     Some(format!("{before}{BEGIN}\n{markdown}{END}{after}"))
-}
-
-/// The page with the rows of the cases of `lines` replaced, and all rows in that order of cases; `None` if it has no table.
-pub fn rows_into_page(page: &str, lines: &[Line], order: &[&str]) -> Option<String> {
-    let (before, rest) = page.split_once(BEGIN)?;
-    let (intro, rest) = rest.split_once(HEAD)?;
-    let old: Vec<&str> = rest.split_inclusive('\n').take_while(|row| row.starts_with('|')).collect();
-    let after = rest.strip_prefix(&old.concat())?;
-    let is_of = |row: &str, case: &str| row.starts_with(&format!("| `{case}` |"));
-    let kept = old.into_iter().filter(|row| !lines.iter().any(|line| is_of(row, line.case)));
-    let mut rows: Vec<String> = kept.map(str::to_owned).chain(lines.iter().map(row)).collect();
-    rows.sort_by_key(|row| order.iter().position(|case| is_of(row, case)).unwrap_or(order.len()));
-    Some(format!("{before}{BEGIN}{intro}{HEAD}{}{after}", rows.concat()))
 }
 
 /// With a comma between thousands.
@@ -56,30 +58,26 @@ pub fn grouped(number: usize) -> String {
 }
 
 fn row(line: &Line) -> String {
-    let share = line.share_of_limit.map_or(String::new(), |share| format!(" ({:.0} % of the limit)", share * 100.0));
-    let apache = line.apache.map_or("–".to_owned(), |apache| short(apache.median));
-    let ratio = line.ratio.map_or("–".to_owned(), |ratio| spread(&ratio, " ×"));
-    format!("| `{}` | {} | {}{share} | {apache} | {ratio} |\n", line.case, line.figure, short(line.kedge.median))
+    let rounds = line.rounds.get(&System::Kedge).map_or(0, Vec::len);
+    let with_range = |Spread { median, lowest, highest }| match rounds {
+        1 => format!("{} ×", short(median)),
+        _ => format!("{} × ({}–{})", short(median), short(lowest), short(highest)),
+    };
+    let values = values(line, |system| line.ratio(system).map(with_range));
+    format!("| `{}` | {} | {rounds} | {values} |\n", line.case, line.figure)
 }
 
-fn words(limit: Limit) -> &'static str {
-    match limit {
-        Limit::Checksum => "checksum (CRC-32C)",
-        Limit::Copy => "copy in memory",
-        Limit::Write => "write to a file's cached pages",
-        Limit::Sendfile => "sendfile from cached pages to a loopback socket, the sender's part",
-        Limit::Receive => "receive from a loopback socket",
-    }
-}
-
-fn spread(values: &Spread, unit: &str) -> String {
-    format!("{}{unit} ({}–{})", short(values.median), short(values.lowest), short(values.highest))
+/// The cells under [`VALUE_COLUMNS`].
+fn values(line: &Line, ratio: impl Fn(System) -> Option<String>) -> String {
+    let medians = System::ALL.iter().map(|system| line.spread(*system).map(|values| short(values.median)));
+    let cells = medians.chain([System::Apache3, System::Apache4].map(ratio));
+    cells.map(|cell| cell.unwrap_or_else(|| NOT_MEASURED.to_owned())).collect::<Vec<_>>().join(" | ")
 }
 
 /// Three digits are more than a benchmark can know.
-fn short(value: f64) -> String {
+pub(super) fn short(value: f64) -> String {
     match value {
-        value if value >= 100.0 => format!("{value:.0}"),
+        value if value >= 100.0 => grouped(value.round() as usize),
         value if value >= 10.0 => format!("{value:.1}"),
         value => format!("{value:.2}"),
     }
@@ -87,33 +85,20 @@ fn short(value: f64) -> String {
 
 #[cfg(test)]
 mod tests {
-    use super::*;
-    use crate::benchmark::{Figure, Round, lines};
-
-    fn alone(case: &'static str, value: f64) -> Vec<Line> {
-        lines(case, &[Round { kedge: vec![Figure::less("s", value)], apache: None }], &[])
-    }
+    use super::{super::tests::outcome, *};
 
     #[test]
-    fn a_run_of_kedge_alone_at_another_size_says_so() {
-        let outcome = Outcome { lines: alone("large", 2.0), size_percent: 10, ..super::super::tests::outcome() };
+    fn a_run_of_another_size_or_without_a_commit_says_so() {
+        let mut outcome = outcome();
+        outcome.conditions = Conditions { commit: None, size_percent: 10, ..outcome.conditions };
         let text = to_markdown(&outcome);
-        assert!(
-            text.starts_with("Kedge 0.1.0 on 2 × AMD EPYC, 24 GiB, Linux 6.18, at 10 % of each case's size."),
-            "{text}"
-        );
-        assert!(text.contains("| `large` | s | 2.00 | – | – |\n"), "{text}");
+        let expected = "with an uncommitted build, on 2 × AMD EPYC, 24 GiB, Linux 6.18, at 10 % of each case's size.";
+        assert!(text.contains(expected), "{text}");
     }
 
     #[test]
-    fn rows_of_some_cases_take_their_place_and_leave_the_rest() {
-        let page = |rows: &str| format!("top\n{BEGIN}\nmachine\n\n{HEAD}{rows}\n| Limit |\n{END}\n| `a` | how |\n");
-        let old = page("| `a` | 1 |\n| `a` | 2 |\n| `a-b` | 4 |\n| `a-b` | 3 |\n| `d` | 5 |\n");
-        let new =
-            page("| `a` | s | 1.00 | – | – |\n| `a-b` | 4 |\n| `a-b` | 3 |\n| `c` | s | 2.00 | – | – |\n| `d` | 5 |\n");
-        let (lines, order) = ([alone("a", 1.0), alone("c", 2.0)].concat(), ["a", "a-b", "c", "d"]);
-        assert_eq!(rows_into_page(&old, &lines, &order), Some(new));
-        assert_eq!(rows_into_page("# Benchmarks\n", &lines, &order), None);
+    fn the_columns_name_every_system() {
+        assert!(VALUE_COLUMNS.split(" | ").take(3).eq(System::ALL.iter().map(|system| system.name())));
     }
 
     #[test]
@@ -122,8 +107,8 @@ mod tests {
     }
 
     #[test]
-    fn the_table() {
-        insta::assert_snapshot!(to_markdown(&super::super::tests::outcome()));
+    fn the_tables() {
+        insta::assert_snapshot!(to_markdown(&outcome()));
     }
 
     #[test]

@@ -1,6 +1,6 @@
 //! What it costs to tell a client of all topics that it may see, where each topic has an ACL.
 
-use kedge_compat_tests::benchmark::{Figure, grouped};
+use kedge_compat_tests::benchmark::{Figure, System, grouped};
 use kedge_metadata_state::acl::{Operation, PatternType, Permission, ResourceType};
 use kedge_protocol::messages::{CreateAclsRequest, MetadataRequest, create_acls_request::AclCreation};
 use kedge_real_parts::{KafkaConfig, eventually};
@@ -11,7 +11,7 @@ use crate::{
     partitions::Topics,
 };
 
-pub(crate) const CASE: Case = Case { name: "acls", rounds: 4, measure: Measure::Warm(begin) };
+pub(crate) const CASE: Case = Case { name: "acls", rounds: 3, systems: System::ALL, measure: Measure::Warm(begin) };
 
 const TOPICS: usize = 10_000;
 /// Topics and ACLs that one request makes.
@@ -27,7 +27,7 @@ fn begin(subject: Subject) -> Turn {
         .unwrap()
         .with("authorizer.class.name", "org.apache.kafka.metadata.authorizer.StandardAuthorizer")
         .with("allow.everyone.if.no.acl.found", true);
-    let mut node = subject.system.start(&subject.site, vec![config]).remove(0);
+    let mut node = subject.start(vec![config]).remove(0);
     let names = Topics::new(subject.part_of(TOPICS), 1).names;
     for names in names.chunks(STEP) {
         Topics { names: names.to_vec(), partitions: 1 }.seconds_to_create(&node.bootstrap());

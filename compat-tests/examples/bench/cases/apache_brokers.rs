@@ -3,7 +3,7 @@
 
 use std::time::Instant;
 
-use kedge_compat_tests::benchmark::{Figure, grouped};
+use kedge_compat_tests::benchmark::{Figure, System, grouped};
 use kedge_real_parts::{KafkaConfig, KafkaNode, Properties};
 
 use super::{Case, Measure, Subject};
@@ -13,11 +13,12 @@ use crate::{
         load::{Library, Load},
         node_calls,
     },
-    nodes::{System, wait_for_controller},
+    nodes::wait_for_controller,
     partitions::{Producer, TIMEOUT, Topics, now_ms, poll},
 };
 
-pub(crate) const CASE: Case = Case { name: "apache-brokers", rounds: 1, measure: Measure::Anew(measure) };
+pub(crate) const CASE: Case =
+    Case { name: "apache-brokers", rounds: 1, systems: System::WITHOUT_APACHE_4, measure: Measure::Anew(measure) };
 
 const BROKERS: usize = 3;
 /// They have one replica each: three Java brokers on one machine need minutes to create more logs.
@@ -47,7 +48,7 @@ fn measure(subject: &Subject) -> Vec<Figure> {
         .with("leader.imbalance.per.broker.percentage", 10);
     let starts = [Start::MigrationMode; BROKERS];
     let mut cluster = ApacheMove::prepare(&subject.site, 1, &starts, &defaults, KafkaConfig::as_shipped);
-    if subject.system == System::Apache {
+    if subject.system != System::Kedge {
         cluster.operator.cluster.controllers[0].lose_disks();
     }
     let controller = wait_for_controller(&cluster.config(1).bootstrap(), BROKERS);
@@ -62,7 +63,7 @@ fn measure(subject: &Subject) -> Vec<Figure> {
 
     let (beginning, _controller) = match subject.system {
         System::Kedge => (migrate_with_kedge(&cluster), None),
-        System::Apache => {
+        System::Apache3 | System::Apache4 => {
             let (beginning, controller) = migrate_with_apache_kafka(&cluster);
             (beginning, Some(controller))
         }

@@ -2,7 +2,7 @@
 
 use std::{io, net::SocketAddr, sync::Arc};
 
-use kedge_compat_tests::benchmark::{Figure, grouped};
+use kedge_compat_tests::benchmark::{Figure, System, grouped};
 use kedge_protocol::messages::ApiVersionsRequest;
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 use tokio::{
@@ -18,7 +18,8 @@ use crate::{
     partitions::{TIMEOUT, seconds},
 };
 
-pub(crate) const CASE: Case = Case { name: "connections", rounds: 2, measure: Measure::Anew(measure) };
+pub(crate) const CASE: Case =
+    Case { name: "connections", rounds: 1, systems: System::ALL, measure: Measure::Anew(measure) };
 
 const CLIENTS: usize = 8_000;
 /// Connections that ask in turn, and how often in all.
@@ -30,7 +31,7 @@ const SPARE: usize = 500;
 fn measure(subject: &Subject) -> Vec<Figure> {
     let (clients, requests) = (subject.part_of(CLIENTS), subject.part_of(REQUESTS));
     allow_descriptors(clients + SPARE);
-    let mut node = subject.system.start_one(&subject.site);
+    let mut node = subject.start_one();
     let request: Arc<[u8]> = frame(0, &ApiVersionsRequest::default()).into();
     let mut busy: Vec<Connection> = (0..BUSY).map(|_| Connection::open(&node.bootstrap())).collect();
     let mut microseconds = |node: &mut Node| {
@@ -50,7 +51,8 @@ fn measure(subject: &Subject) -> Vec<Figure> {
     let words = grouped(idle.len());
     vec![
         Figure::less(format!("{words} clients connect at once, until each has a response, s"), connected),
-        Figure::less("resident memory with these connections, MB", resident as f64 / 1e6),
+        Figure::less("resident memory with these connections, MB", resident as f64 / 1e6)
+            .headline(format!("Resident memory of a broker with {words} connections, MB")),
         Figure::less("CPU per request with 10 connections, µs", among_few),
         Figure::less(format!("the same with {words} additional idle connections, µs"), among_many),
     ]

@@ -1,6 +1,6 @@
 //! Records given out by one broker for each second of a processor that it uses, from cached pages.
 
-use kedge_compat_tests::benchmark::{Figure, Limit};
+use kedge_compat_tests::benchmark::{Figure, System};
 
 use super::{Case, Measure, Subject, Turn};
 use crate::{
@@ -8,14 +8,14 @@ use crate::{
     tools::{RECORD_SIZE, consume, produce},
 };
 
-pub(crate) const CASE: Case = Case { name: "consume", rounds: 4, measure: Measure::Warm(begin) };
+pub(crate) const CASE: Case = Case { name: "consume", rounds: 3, systems: System::ALL, measure: Measure::Warm(begin) };
 
 const RECORDS: usize = 500_000;
 /// In a turn, and before the first: Kedge uses too little of the processor in one for the clock of /proc.
 const PASSES: usize = 3;
 
 fn begin(subject: Subject) -> Turn {
-    let mut node = subject.system.start_one(&subject.site);
+    let mut node = subject.start_one();
     let topics = Topics::new(1, 4);
     topics.seconds_to_create(&node.bootstrap());
     let records = subject.part_of(RECORDS);
@@ -25,7 +25,8 @@ fn begin(subject: Subject) -> Turn {
             (0..PASSES).for_each(|_| consume(&subject.site, bootstrap, &topics.names[0], records, &[]));
         });
         let megabytes = (PASSES * records * RECORD_SIZE) as f64 / 1e6;
-        vec![Figure::more("MB consumed per broker CPU-second", megabytes / seconds).bounded_by(&[Limit::Sendfile])]
+        let figure = Figure::more("MB consumed per broker CPU-second", megabytes / seconds);
+        vec![figure.headline("Consume, MB per broker CPU-second")]
     };
     turn();
     Box::new(turn)

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use kedge_compat_tests::benchmark::Figure;
+use kedge_compat_tests::benchmark::{Figure, System};
 use kedge_protocol::{
     ErrorCode,
     messages::{CreateTopicsRequest, create_topics_request::CreatableTopic},
@@ -15,13 +15,15 @@ use crate::{
     trio::{Store, Trio},
 };
 
-pub(crate) const CASE: Case = Case { name: "controller", rounds: 3, measure: Measure::Anew(measure) };
+pub(crate) const CASE: Case =
+    Case { name: "controller", rounds: 1, systems: System::ALL, measure: Measure::Anew(measure) };
 
 /// A request that was passed on to the dead controller is not waited for.
 const ANSWER_TIMEOUT: Duration = Duration::from_millis(100);
 
 fn measure(subject: &Subject) -> Vec<Figure> {
-    Store::BOTH.map(|store| measure_on(subject, store)).into()
+    let stores: &[Store] = if subject.system == System::Apache4 { &[Store::Quorum] } else { &Store::BOTH };
+    stores.iter().map(|store| measure_on(subject, *store)).collect()
 }
 
 fn measure_on(subject: &Subject, store: Store) -> Figure {

@@ -2,20 +2,21 @@
 
 use std::time::Instant;
 
-use kedge_compat_tests::benchmark::Figure;
+use kedge_compat_tests::benchmark::{Figure, System};
 use kedge_protocol::messages::{FindCoordinatorRequest, InitProducerIdRequest};
 use kedge_real_parts::eventually;
 
 use super::{Case, Measure, Subject, transactions::three_nodes};
 use crate::{
     common::{SOON, topics::all_in_sync, wire},
-    nodes::{Node, quorum_leader},
+    nodes::{Node, quorum_leader, with_fast_failover},
 };
 
-pub(crate) const CASE: Case = Case { name: "coordinator", rounds: 2, measure: Measure::Anew(measure) };
+pub(crate) const CASE: Case =
+    Case { name: "coordinator", rounds: 1, systems: System::ALL, measure: Measure::Anew(measure) };
 
 fn measure(subject: &Subject) -> Vec<Figure> {
-    let mut nodes = three_nodes(subject);
+    let mut nodes = subject.start(with_fast_failover(three_nodes(subject)));
     let controller_id = quorum_leader(&nodes[0].bootstrap());
     let mut served = (0..100).map(|number| format!("id-{number}")).map(|id| (coordinator_of(&id, &nodes), id));
     let (coordinator_id, id) = served.find(|(node_id, _)| *node_id != controller_id).unwrap();

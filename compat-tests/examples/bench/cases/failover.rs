@@ -1,6 +1,6 @@
 //! How long partitions have no leader when the broker that leads them all is killed.
 
-use kedge_compat_tests::benchmark::{Figure, grouped};
+use kedge_compat_tests::benchmark::{Figure, System, grouped};
 
 use super::{Case, Measure, Subject};
 use crate::{
@@ -9,7 +9,8 @@ use crate::{
     trio::{Store, Trio},
 };
 
-pub(crate) const CASE: Case = Case { name: "failover", rounds: 1, measure: Measure::Anew(measure) };
+pub(crate) const CASE: Case =
+    Case { name: "failover", rounds: 1, systems: System::ONLY_KEDGE, measure: Measure::Anew(measure) };
 
 const PARTITIONS: usize = 10_000;
 

@@ -1,6 +1,6 @@
 //! How long metadata changes pause when the quorum goes to Apache Kafka 4, and when Kedge takes it back.
 
-use kedge_compat_tests::benchmark::{Figure, grouped};
+use kedge_compat_tests::benchmark::{Figure, System, grouped};
 use kedge_real_parts::{ClassPath, Properties, TEST_CLUSTER_ID};
 
 use super::{Case, Measure, Subject};
@@ -12,7 +12,8 @@ use crate::{
     partitions::Topics,
 };
 
-pub(crate) const CASE: Case = Case { name: "handover", rounds: 3, measure: Measure::Alone(measure) };
+pub(crate) const CASE: Case =
+    Case { name: "handover", rounds: 1, systems: System::ONLY_KEDGE, measure: Measure::Anew(measure) };
 
 const SHAPE: Shape = Shape { n_zookeeper_servers: 0, n_controllers: 3, n_brokers: 3 };
 const PARTITIONS: usize = 1_000;

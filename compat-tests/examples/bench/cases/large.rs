@@ -1,6 +1,6 @@
 //! Three nodes with more partitions than Apache Kafka has descriptors for.
 
-use kedge_compat_tests::benchmark::{Figure, grouped};
+use kedge_compat_tests::benchmark::{Figure, System, grouped};
 use kedge_real_parts::Properties;
 
 use super::{Case, Measure, Subject};
@@ -10,12 +10,13 @@ use crate::{
     partitions::{Producer, Topics, seconds},
 };
 
-pub(crate) const CASE: Case = Case { name: "large", rounds: 1, measure: Measure::Alone(measure) };
+pub(crate) const CASE: Case =
+    Case { name: "large", rounds: 1, systems: System::ONLY_KEDGE, measure: Measure::Anew(measure) };
 
 const PARTITIONS: usize = 100_000;
 
 fn measure(subject: &Subject) -> Vec<Figure> {
-    let mut nodes = subject.system.start(&subject.site, combined_configs(&subject.site, &Properties::new()));
+    let mut nodes = subject.start(combined_configs(&subject.site, &Properties::new()));
     let bootstrap = nodes[0].bootstrap();
     let topics = Topics::with_partitions(subject.part_of(PARTITIONS));
     let created = topics.seconds_to_create(&bootstrap);

@@ -6,7 +6,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use kedge_compat_tests::benchmark::{Figure, grouped};
+use kedge_compat_tests::benchmark::{Figure, System, grouped};
 use kedge_real_parts::{Properties, TestSite};
 
 use super::{Case, Measure, Subject};
@@ -23,7 +23,8 @@ use crate::{
     partitions::{Producer, TIMEOUT, Topics, now_ms, poll, seconds},
 };
 
-pub(crate) const CASE: Case = Case { name: "large-move", rounds: 1, measure: Measure::Alone(measure) };
+pub(crate) const CASE: Case =
+    Case { name: "large-move", rounds: 1, systems: System::ONLY_KEDGE, measure: Measure::Anew(measure) };
 
 const SHAPE: Shape = Shape { n_zookeeper_servers: 1, n_controllers: 3, n_brokers: 3 };
 /// More than these have one replica each.
@@ -36,7 +37,7 @@ const STEADY_RECORDS: usize = 400;
 const PAUSE: Duration = Duration::from_millis(20);
 
 /// An order, the state that it leads to, and whom brokers follow there.
-type Way = (&'static str, &'static str, &'static str);
+pub(super) type Way = (&'static str, &'static str, &'static str);
 pub(super) const THERE: Way = ("start", "dual", "kraft");
 pub(super) const BACK: Way = ("rollback", "prepared", "zookeeper");
 

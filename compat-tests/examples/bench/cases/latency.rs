@@ -2,7 +2,7 @@
 
 use std::time::{Duration, Instant};
 
-use kedge_compat_tests::benchmark::Figure;
+use kedge_compat_tests::benchmark::{Figure, System};
 use kedge_real_parts::Properties;
 
 use super::{Case, Measure, Subject, Turn};
@@ -13,7 +13,7 @@ use crate::{
     partitions::{PRODUCE_VERSION, Producer, Topics, all_written, leaders, poll},
 };
 
-pub(crate) const CASE: Case = Case { name: "latency", rounds: 3, measure: Measure::Warm(begin) };
+pub(crate) const CASE: Case = Case { name: "latency", rounds: 3, systems: System::ALL, measure: Measure::Warm(begin) };
 
 const PARTITIONS: u32 = 3;
 const RECORDS_PER_SECOND: u32 = 300;
@@ -23,7 +23,7 @@ const WARM_UP: (u32, usize) = (1_000, 10_000);
 
 fn begin(subject: Subject) -> Turn {
     let configs = combined_configs(&subject.site, &Properties::new().with("min.insync.replicas", 2));
-    let mut nodes = subject.system.start(&subject.site, configs);
+    let mut nodes = subject.start(configs);
     let bootstrap = nodes[0].bootstrap();
     let topics = Topics::new(1, PARTITIONS as i32);
     topics.create(&bootstrap, 3);
@@ -39,7 +39,8 @@ fn begin(subject: Subject) -> Turn {
         let ms = |thousandths: usize| waits[(waits.len() - 1) * thousandths / 1000].as_secs_f64() * 1000.0;
         vec![
             Figure::less("produce latency with acks=all, three nodes, 300 records/s: p50, ms", ms(500)),
-            Figure::less("the same: p99, ms", ms(990)),
+            Figure::less("the same: p99, ms", ms(990))
+                .headline("Produce latency with acks=all at a low rate, p99 in ms"),
             Figure::less("the same: p99.9, ms", ms(999)),
             Figure::less("the same: maximum, ms", ms(1000)),
             Figure::less("CPU of all three nodes per record, ms", seconds * 1000.0 / waits.len() as f64),

@@ -1,6 +1,6 @@
 //! Clients that one broker lets in for each second of a processor that it uses. Each connects, logs in, asks once and leaves.
 
-use kedge_compat_tests::benchmark::Figure;
+use kedge_compat_tests::benchmark::{Figure, System};
 use kedge_net::{client::NodeConnection, connector};
 use kedge_protocol::messages::ApiVersionsRequest;
 use kedge_real_parts::JavaTool;
@@ -13,7 +13,7 @@ use crate::{
     secured::{SCRAM_MODULE, Secured},
 };
 
-pub(crate) const CASE: Case = Case { name: "log-ins", rounds: 4, measure: Measure::Warm(begin) };
+pub(crate) const CASE: Case = Case { name: "log-ins", rounds: 3, systems: System::ALL, measure: Measure::Warm(begin) };
 
 const CLIENTS: usize = 8;
 /// Of each client in a turn.

@@ -1,6 +1,6 @@
 //! Many topics of one partition on ZooKeeper: created, given a config, deleted.
 
-use kedge_compat_tests::benchmark::{Figure, grouped};
+use kedge_compat_tests::benchmark::{Figure, System, grouped};
 use kedge_protocol::messages::DeleteTopicsRequest;
 
 use super::{Case, Measure, Subject};
@@ -10,7 +10,8 @@ use crate::{
     partitions::{TIMEOUT, Topics, poll, seconds},
 };
 
-pub(crate) const CASE: Case = Case { name: "many-topics", rounds: 1, measure: Measure::Anew(measure) };
+pub(crate) const CASE: Case =
+    Case { name: "many-topics", rounds: 1, systems: System::WITHOUT_APACHE_4, measure: Measure::Anew(measure) };
 
 const TOPICS: usize = 5_000;
 /// Of so many topics one is asked for, to see that all are gone.
@@ -18,7 +19,7 @@ const SAMPLE_STEP: usize = 50;
 const DELETE_TOPICS_VERSION: i16 = 5;
 
 fn measure(subject: &Subject) -> Vec<Figure> {
-    let (_zookeeper, node) = subject.system.start_one_on_zookeeper(&subject.site);
+    let (_zookeeper, node) = subject.start_one_on_zookeeper();
     let node = node.bootstrap();
     // A name with a dot must not be another's with an underscore.
     let topics = Topics::named("bench.tenant", subject.part_of(TOPICS), 1);

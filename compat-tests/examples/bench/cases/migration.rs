@@ -3,7 +3,7 @@
 
 use std::time::{Duration, Instant, SystemTime};
 
-use kedge_compat_tests::benchmark::{Figure, grouped};
+use kedge_compat_tests::benchmark::{Figure, System, grouped};
 use kedge_real_parts::{KafkaConfig, KafkaNode, Properties, TestSite, ZooKeeperEnsemble, ZooKeeperVersion};
 
 use super::{Case, Measure, Subject};
@@ -15,11 +15,12 @@ use crate::{
         migration::Move,
         topics::wait_for_full_isr,
     },
-    nodes::{System, wait_for_controller},
+    nodes::wait_for_controller,
     partitions::Topics,
 };
 
-pub(crate) const CASE: Case = Case { name: "move", rounds: 2, measure: Measure::Anew(measure) };
+pub(crate) const CASE: Case =
+    Case { name: "move", rounds: 1, systems: System::WITHOUT_APACHE_4, measure: Measure::Anew(measure) };
 
 const SHAPE: Shape = Shape { n_zookeeper_servers: 1, n_controllers: 1, n_brokers: 3 };
 const TOPICS: usize = 30;
@@ -36,7 +37,7 @@ fn measure(subject: &Subject) -> Vec<Figure> {
             let cluster = Move::prepare(&subject.site, SHAPE, &extra);
             under_load(&subject.site, &cluster.cluster.bootstrap(), &topics, || cluster.forward())
         }
-        System::Apache => {
+        System::Apache3 | System::Apache4 => {
             let mut cluster = ApacheMove::prepare(&subject.site, &extra);
             let bootstrap = cluster.bootstrap();
             under_load(&subject.site, &bootstrap, &topics, || cluster.forward(&bootstrap, &topics))
@@ -62,8 +63,10 @@ fn under_load(site: &TestSite, bootstrap: &str, topics: &Topics, forward: impl F
     load.stop_producers(SOON);
     let words = grouped(topics.n_partitions());
     vec![
-        Figure::less(format!("{words} partitions on three brokers, migrated from ZooKeeper to KRaft, s"), seconds),
-        Figure::less("maximum produce latency with acks=all meanwhile, ms", slowest_ms as f64),
+        Figure::less(format!("{words} partitions on three brokers, migrated from ZooKeeper to KRaft, s"), seconds)
+            .headline(format!("Migration of {words} partitions from ZooKeeper to KRaft, seconds")),
+        Figure::less("maximum produce latency with acks=all meanwhile, ms", slowest_ms as f64)
+            .headline("Maximum produce latency during that migration, ms"),
     ]
 }
 

@@ -26,10 +26,8 @@ mod tls;
 mod topics;
 mod transactions;
 
-use kedge_compat_tests::benchmark::Figure;
+use kedge_compat_tests::benchmark::{Figure, System};
 use kedge_real_parts::TestSite;
-
-use crate::nodes::System;
 
 pub(crate) const ALL: &[Case] = &[
     produce::CASE,
@@ -66,6 +64,7 @@ pub(crate) struct Case {
     pub(crate) name: &'static str,
     /// Unless `--rounds` says otherwise.
     pub(crate) rounds: usize,
+    pub(crate) systems: &'static [System],
     pub(crate) measure: Measure,
 }
 
@@ -74,9 +73,7 @@ pub(crate) struct Case {
 pub(crate) enum Measure {
     /// From nothing in each round.
     Anew(fn(&Subject) -> Vec<Figure>),
-    /// The same, and only Kedge: for what Apache Kafka cannot do on such a machine.
-    Alone(fn(&Subject) -> Vec<Figure>),
-    /// Made ready once; the other one idles while this one is measured. For what Java does well only after a while.
+    /// Made ready once; the others idle while this one is measured. For what Java does well only after a while.
     Warm(fn(Subject) -> Turn),
 }
 

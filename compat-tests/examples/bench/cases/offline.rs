@@ -5,7 +5,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use kedge_compat_tests::benchmark::{Figure, grouped};
+use kedge_compat_tests::benchmark::{Figure, System, grouped};
 use kedge_real_parts::{KafkaConfig, KedgeProcess, TestSite, ZooKeeperEnsemble, ZooKeeperVersion};
 
 use super::{Case, Measure, Subject};
@@ -18,7 +18,8 @@ use crate::{
     partitions::{TIMEOUT, Topics},
 };
 
-pub(crate) const CASE: Case = Case { name: "offline", rounds: 1, measure: Measure::Alone(measure) };
+pub(crate) const CASE: Case =
+    Case { name: "offline", rounds: 1, systems: System::ONLY_KEDGE, measure: Measure::Anew(measure) };
 
 const PARTITIONS: usize = 100_000;
 const SAMPLE_INTERVAL: Duration = Duration::from_millis(10);

@@ -1,6 +1,6 @@
 //! Records converted for a consumer of before Kafka 0.11, for each second of a processor, and what that takes of memory.
 
-use kedge_compat_tests::benchmark::Figure;
+use kedge_compat_tests::benchmark::{Figure, System};
 use kedge_protocol::{
     batch::BatchIter,
     messages::{
@@ -17,7 +17,8 @@ use crate::{
     tools::{RECORD_SIZE, produce},
 };
 
-pub(crate) const CASE: Case = Case { name: "old-consumer", rounds: 4, measure: Measure::Warm(begin) };
+pub(crate) const CASE: Case =
+    Case { name: "old-consumer", rounds: 3, systems: System::WITHOUT_APACHE_4, measure: Measure::Warm(begin) };
 
 const RECORDS: usize = 500_000;
 /// One for each old format.
@@ -35,7 +36,7 @@ fn read(address: &str, topic: &str, version: i16, records: usize) {
 }
 
 fn begin(subject: Subject) -> Turn {
-    let mut node = subject.system.start_one(&subject.site);
+    let mut node = subject.start_one();
     let topics = Topics::new(1, 1);
     topics.seconds_to_create(&node.bootstrap());
     let records = subject.part_of(RECORDS);

@@ -2,7 +2,7 @@
 
 use std::time::{Duration, Instant};
 
-use kedge_compat_tests::benchmark::Figure;
+use kedge_compat_tests::benchmark::{Figure, System};
 use kedge_protocol::messages::ProduceRequest;
 use kedge_real_parts::Properties;
 
@@ -14,8 +14,9 @@ use crate::{
     partitions::{PRODUCE_VERSION, Producer, Topics, all_written},
 };
 
-pub(crate) const NEAR: Case = Case { name: "pipelined", rounds: 3, measure: Measure::Warm(near) };
-pub(crate) const APART: Case = Case { name: "pipelined-apart", rounds: 3, measure: Measure::Warm(apart) };
+pub(crate) const NEAR: Case = Case { name: "pipelined", rounds: 3, systems: System::ALL, measure: Measure::Warm(near) };
+pub(crate) const APART: Case =
+    Case { name: "pipelined-apart", rounds: 3, systems: System::ALL, measure: Measure::Warm(apart) };
 
 /// Between brokers, as between the zones of a cloud region.
 const ROUND_TRIP: Duration = Duration::from_millis(2);
@@ -40,7 +41,7 @@ fn begin(subject: Subject, round_trip: Option<Duration>) -> Turn {
     if let Some(round_trip) = round_trip {
         configs = configs.into_iter().map(|config| distance::set_apart(&subject.site, config, round_trip)).collect();
     }
-    let nodes = subject.system.start(&subject.site, configs);
+    let nodes = subject.start(configs);
     let leader = nodes[0].bootstrap();
     let topics = Topics::new(1, PARTITIONS[1]);
     topics.create_on(&leader, |_| vec![1, 2, 3]);
@@ -62,7 +63,9 @@ fn begin(subject: Subject, round_trip: Option<Duration>) -> Turn {
                 rate,
             )
         };
-        PARTITIONS.map(figure).into()
+        let [one, many] = PARTITIONS.map(figure);
+        let headline = format!("One acks=all producer, {place}, requests per second");
+        vec![if round_trip.is_some() { one.headline(headline) } else { one }, many]
     })
 }
 

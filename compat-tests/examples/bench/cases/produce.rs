@@ -1,6 +1,6 @@
 //! Records taken in by one broker for each second of a processor that it uses.
 
-use kedge_compat_tests::benchmark::{Figure, Limit};
+use kedge_compat_tests::benchmark::{Figure, System};
 
 use super::{Case, Measure, Subject, Turn};
 use crate::{
@@ -8,7 +8,7 @@ use crate::{
     tools::{RECORD_SIZE, produce, produce_sized},
 };
 
-pub(crate) const CASE: Case = Case { name: "produce", rounds: 4, measure: Measure::Warm(begin) };
+pub(crate) const CASE: Case = Case { name: "produce", rounds: 3, systems: System::ALL, measure: Measure::Warm(begin) };
 
 const WARM_UP: usize = 1_500_000;
 /// The client's default, and what is set where throughput counts.
@@ -21,10 +21,9 @@ const LOADS: [(usize, usize, usize, &str); 4] = [
     (2_000_000, 100, SMALL_BATCH, "records of 100 B in batches of 16 KiB"),
     (500, 1_000_000, SMALL_BATCH, "records of 1 MB"),
 ];
-const WORK: &[Limit] = &[Limit::Receive, Limit::Checksum, Limit::Write];
 
 fn begin(subject: Subject) -> Turn {
-    let mut node = subject.system.start_one(&subject.site);
+    let mut node = subject.start_one();
     let topics = Topics::new(1, 4);
     topics.seconds_to_create(&node.bootstrap());
     produce(&subject.site, &node.bootstrap(), &topics.names[0], subject.part_of(WARM_UP), SMALL_BATCH, &[]);
@@ -35,8 +34,9 @@ fn begin(subject: Subject) -> Turn {
                 produce_sized(&subject.site, bootstrap, &topics.names[0], (records, size), batch_size, &[]);
             });
             let name = format!("MB produced per broker CPU-second, {words}");
-            Figure::more(name, (records * size) as f64 / 1e6 / seconds).bounded_by(WORK)
+            Figure::more(name, (records * size) as f64 / 1e6 / seconds)
         });
-        figures.into()
+        let [default, others @ ..] = figures;
+        [default.headline("Produce in batches of 16 KiB, MB per broker CPU-second")].into_iter().chain(others).collect()
     })
 }

@@ -3,7 +3,7 @@
 
 use std::time::{Duration, Instant};
 
-use kedge_compat_tests::benchmark::{Figure, grouped};
+use kedge_compat_tests::benchmark::{Figure, System, grouped};
 use kedge_protocol::messages::{
     AlterPartitionReassignmentsRequest, CreateTopicsRequest, ListPartitionReassignmentsRequest,
     alter_partition_reassignments_request::{ReassignablePartition, ReassignableTopic},
@@ -18,7 +18,7 @@ use crate::{
     tools::{RECORD_SIZE, latencies_ms, latency_program, produce},
 };
 
-pub(crate) const CASE: Case = Case { name: "reassign", rounds: 3, measure: Measure::Warm(begin) };
+pub(crate) const CASE: Case = Case { name: "reassign", rounds: 3, systems: System::ALL, measure: Measure::Warm(begin) };
 
 const CREATE_TOPICS_VERSION: i16 = 7;
 const PARTITIONS: i32 = 4;
@@ -31,7 +31,7 @@ const LATENCIES: usize = 1_500;
 
 fn begin(subject: Subject) -> Turn {
     let configs = combined_configs(&subject.site, &Properties::new().with("min.insync.replicas", 2));
-    let nodes = subject.system.start(&subject.site, configs);
+    let nodes = subject.start(configs);
     let site = subject.site.clone();
     let kept = Topics::new(1, 3);
     kept.create(&nodes[0].bootstrap(), 3);
@@ -55,11 +55,10 @@ fn begin(subject: Subject) -> Turn {
         reassign(&bootstrap, &topic, 2);
         let (seconds, sent) = (began.elapsed().as_secs_f64(), loopback_bytes() - sent);
         let meanwhile = latencies_ms(producer)[1];
+        let megabytes = grouped(records / 1000);
         vec![
-            Figure::less(
-                format!("{} MB in four partitions reassigned to another broker, s", grouped(records / 1000)),
-                seconds,
-            ),
+            Figure::less(format!("{megabytes} MB in four partitions reassigned to another broker, s"), seconds)
+                .headline(format!("Reassignment of {megabytes} MB, seconds")),
             Figure::less("network bytes per byte reassigned", sent as f64 / (records * RECORD_SIZE) as f64),
             Figure::less(
                 "p99 latency of another producer meanwhile, as a multiple of its usual p99",

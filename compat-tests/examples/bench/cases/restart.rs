@@ -1,7 +1,7 @@
 //! One node on its own quorum with many partitions: what it takes to make them, to write to each and to keep them, and how long it
 //! is away when it stops and starts.
 
-use kedge_compat_tests::benchmark::{Figure, grouped};
+use kedge_compat_tests::benchmark::{Figure, System, grouped};
 
 use super::{Case, Measure, Subject};
 use crate::{
@@ -9,12 +9,13 @@ use crate::{
     partitions::{Producer, Topics, seconds},
 };
 
-pub(crate) const CASE: Case = Case { name: "restart", rounds: 2, measure: Measure::Anew(measure) };
+pub(crate) const CASE: Case =
+    Case { name: "restart", rounds: 1, systems: System::ALL, measure: Measure::Anew(measure) };
 
 const PARTITIONS: usize = 10_000;
 
 fn measure(subject: &Subject) -> Vec<Figure> {
-    let mut node = subject.system.start_one(&subject.site);
+    let mut node = subject.start_one();
     let bootstrap = node.bootstrap();
     let topics = Topics::with_partitions(subject.part_of(PARTITIONS));
     let start = |node: &mut Node| {
@@ -39,6 +40,7 @@ fn measure(subject: &Subject) -> Vec<Figure> {
         Figure::less("CPU when idle, % of a core", idle),
         Figure::less("clean shutdown, s", stopped),
         Figure::less("start after a clean shutdown, s", after_stop),
-        Figure::less("start after kill -9, s", after_kill),
+        Figure::less("start after kill -9, s", after_kill)
+            .headline(format!("Start after kill -9 with {words} partitions, seconds")),
     ]
 }

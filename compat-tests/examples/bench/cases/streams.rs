@@ -1,6 +1,6 @@
 //! What an exactly-once application of Kafka Streams costs its broker.
 
-use kedge_compat_tests::benchmark::Figure;
+use kedge_compat_tests::benchmark::{Figure, System};
 
 use super::{Case, Measure, Subject};
 use crate::common::{
@@ -8,13 +8,14 @@ use crate::common::{
     streams::{SMOKE_TOPICS, create_topics, program},
 };
 
-pub(crate) const CASE: Case = Case { name: "streams", rounds: 1, measure: Measure::Anew(measure) };
+pub(crate) const CASE: Case =
+    Case { name: "streams", rounds: 1, systems: System::ALL, measure: Measure::Anew(measure) };
 
 /// Half of what the driver writes; it tells of every hundredth record.
 const HUNDREDS: usize = 100;
 
 fn measure(subject: &Subject) -> Vec<Figure> {
-    let mut node = subject.system.start_one(&subject.site);
+    let mut node = subject.start_one();
     let (site, bootstrap) = (&subject.site, node.bootstrap());
     create_topics(site, &bootstrap, SMOKE_TOPICS, 1);
     let start = |command| program(site, &bootstrap, "StreamsSmokeTest", command).spawn(command).unwrap();

@@ -1,6 +1,6 @@
 //! Records taken in and given out over TLS by one broker for each second of a processor that it uses.
 
-use kedge_compat_tests::benchmark::Figure;
+use kedge_compat_tests::benchmark::{Figure, System};
 
 use super::{Case, Measure, Subject, Turn};
 use crate::{
@@ -9,7 +9,7 @@ use crate::{
     tools::{RECORD_SIZE, consume, produce},
 };
 
-pub(crate) const CASE: Case = Case { name: "tls", rounds: 4, measure: Measure::Warm(begin) };
+pub(crate) const CASE: Case = Case { name: "tls", rounds: 3, systems: System::ALL, measure: Measure::Warm(begin) };
 
 const RECORDS: usize = 500_000;
 /// Turns before the first that counts.

@@ -2,17 +2,17 @@
 
 use std::path::Path;
 
-use kedge_compat_tests::benchmark::Figure;
-use kedge_real_parts::{ClassPath, JavaProgram, Properties};
+use kedge_compat_tests::benchmark::{Figure, System};
+use kedge_real_parts::{ClassPath, JavaProgram, KafkaConfig, Properties};
 
 use super::{Case, Measure, Subject, Turn};
 use crate::{
     common::{SOON, combined_configs, topics::wait_for_full_isr},
-    nodes::Node,
     partitions::Topics,
 };
 
-pub(crate) const CASE: Case = Case { name: "transactions", rounds: 3, measure: Measure::Warm(begin) };
+pub(crate) const CASE: Case =
+    Case { name: "transactions", rounds: 3, systems: System::ALL, measure: Measure::Warm(begin) };
 
 /// Of each size, in a turn.
 const COUNT: usize = 300;
@@ -24,17 +24,17 @@ const SIZES: [(&str, &str, &str); 3] = [
 ];
 
 /// Each is broker and controller, with Kafka's defaults for transactions.
-pub(super) fn three_nodes(subject: &Subject) -> Vec<Node> {
+pub(super) fn three_nodes(subject: &Subject) -> Vec<KafkaConfig> {
     let properties = Properties::new()
         .with("min.insync.replicas", 2)
         .with("transaction.state.log.replication.factor", 3)
         .with("transaction.state.log.num.partitions", 50)
         .with("transaction.state.log.min.isr", 2);
-    subject.system.start(&subject.site, combined_configs(&subject.site, &properties))
+    combined_configs(&subject.site, &properties)
 }
 
 fn begin(subject: Subject) -> Turn {
-    let nodes = three_nodes(&subject);
+    let nodes = subject.start(three_nodes(&subject));
     let topics = Topics::new(1, 3);
     topics.create(&nodes[0].bootstrap(), 3);
     wait_for_full_isr(&nodes[0].bootstrap(), &topics.names[0], SOON);
@@ -44,9 +44,11 @@ fn begin(subject: Subject) -> Turn {
         let args = [nodes[0].bootstrap(), topics.names[0].clone(), subject.part_of(COUNT).to_string()];
         let args = args.into_iter().chain(SIZES.map(|(size, ..)| size.to_owned()));
         let printed = program.run(ClassPath::Kafka3_9_2, args, 5 * SOON).unwrap().success().unwrap();
-        let figures = printed.lines().zip(SIZES).flat_map(|(line, (_, rate, slow))| {
+        let figures = printed.lines().zip(SIZES).flat_map(|(line, (size, rate, slow))| {
             let numbers: Vec<f64> = line.split(' ').filter_map(|word| word.parse().ok()).collect();
-            [Figure::more(rate, numbers[0]), Figure::less(slow, numbers[1] / 1000.0)]
+            let rate = Figure::more(rate, numbers[0]);
+            let headline = "Transactions of 100 records per second, one producer";
+            [if size == "100" { rate.headline(headline) } else { rate }, Figure::less(slow, numbers[1] / 1000.0)]
         });
         figures.collect::<Vec<_>>()
     };

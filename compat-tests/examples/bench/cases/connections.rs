@@ -4,6 +4,7 @@ use std::{io, net::SocketAddr, sync::Arc};
 
 use kedge_compat_tests::benchmark::{Figure, System, grouped};
 use kedge_protocol::messages::ApiVersionsRequest;
+use kedge_real_parts::KafkaConfig;
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 use tokio::{
     io::{AsyncReadExt, AsyncWriteExt},
@@ -31,7 +32,9 @@ const SPARE: usize = 500;
 fn measure(subject: &Subject) -> Vec<Figure> {
     let (clients, requests) = (subject.part_of(CLIENTS), subject.part_of(REQUESTS));
     allow_descriptors(clients + SPARE);
-    let mut node = subject.start_one();
+    // With Apache Kafka's default of 50, clients wait for minutes in TCP's retransmissions, and some are reset.
+    let config = KafkaConfig::kraft_combined(&subject.site, 1).unwrap().with("socket.listen.backlog.size", clients);
+    let mut node = subject.start(vec![config]).remove(0);
     let request: Arc<[u8]> = frame(0, &ApiVersionsRequest::default()).into();
     let mut busy: Vec<Connection> = (0..BUSY).map(|_| Connection::open(&node.bootstrap())).collect();
     let mut microseconds = |node: &mut Node| {

@@ -18,8 +18,9 @@ pub(crate) const CASE: Case = Case { name: "latency", rounds: 3, systems: System
 const PARTITIONS: u32 = 3;
 const RECORDS_PER_SECOND: u32 = 300;
 const RECORDS: usize = 6_000;
-/// Before the first turn, at a rate that keeps the brokers busy.
-const WARM_UP: (u32, usize) = (1_000, 10_000);
+/// Before the first turn, at a rate that keeps the brokers busy. After only 10,000 records, the JIT compilers of three Apache
+/// Kafka nodes still take most of a two-core machine.
+const WARM_UP: (u32, usize) = (3_000, 100_000);
 
 fn begin(subject: Subject) -> Turn {
     let configs = combined_configs(&subject.site, &Properties::new().with("min.insync.replicas", 2));

@@ -24,19 +24,20 @@ const ROUND_TRIP: Duration = Duration::from_millis(2);
 const IN_FLIGHT_PER_PARTITION: usize = 5;
 /// The connection writes to this many partitions in turn, all led by one broker.
 const PARTITIONS: [i32; 2] = [1, 10];
-/// A JVM compiles a method after thousands of calls, however long they take.
-const WARM_UP_REQUESTS: usize = 50_000;
+/// A JVM compiles a method after thousands of calls, however long they take. Apart, its speed matters less than the round trip.
+const WARM_UP_REQUESTS_NEAR: usize = 150_000;
+const WARM_UP_REQUESTS_APART: usize = 50_000;
 const MEASURED: Duration = Duration::from_secs(5);
 
 fn near(subject: Subject) -> Turn {
-    begin(subject, None)
+    begin(subject, None, WARM_UP_REQUESTS_NEAR)
 }
 
 fn apart(subject: Subject) -> Turn {
-    begin(subject, Some(ROUND_TRIP))
+    begin(subject, Some(ROUND_TRIP), WARM_UP_REQUESTS_APART)
 }
 
-fn begin(subject: Subject, round_trip: Option<Duration>) -> Turn {
+fn begin(subject: Subject, round_trip: Option<Duration>, warm_up: usize) -> Turn {
     let mut configs = combined_configs(&subject.site, &Properties::new().with("min.insync.replicas", 2));
     if let Some(round_trip) = round_trip {
         configs = configs.into_iter().map(|config| distance::set_apart(&subject.site, config, round_trip)).collect();
@@ -48,7 +49,7 @@ fn begin(subject: Subject, round_trip: Option<Duration>) -> Turn {
     wait_for_full_isr(&leader, &topics.names[0], SOON);
     topics.wait_until_usable(&leader);
     let mut warm_up_requests = 0.0;
-    while warm_up_requests < subject.part_of(WARM_UP_REQUESTS) as f64 {
+    while warm_up_requests < subject.part_of(warm_up) as f64 {
         warm_up_requests += requests_per_second(&leader, &topics.names[0], PARTITIONS[1]) * MEASURED.as_secs_f64();
     }
     let place = round_trip.map_or("on loopback".to_owned(), |it| format!("{} ms between brokers", it.as_millis()));

@@ -38,7 +38,7 @@ fn begin(subject: Subject) -> Turn {
     wait_for_full_isr(&nodes[0].bootstrap(), &kept.names[0], SOON);
     let program = latency_program(&site);
     let mut turns = 0;
-    Box::new(move || {
+    let mut turn = move || {
         turns += 1;
         let (bootstrap, topic) = (nodes[0].bootstrap(), format!("moved-{turns}"));
         create_on(&bootstrap, &topic, 1);
@@ -65,7 +65,9 @@ fn begin(subject: Subject) -> Turn {
                 meanwhile / steady,
             ),
         ]
-    })
+    };
+    turn();
+    Box::new(turn)
 }
 
 /// A topic whose partitions have one replica each, on that broker.

@@ -15,7 +15,7 @@ pub(crate) const CASE: Case =
     Case { name: "transactions", rounds: 3, systems: System::ALL, measure: Measure::Warm(begin) };
 
 /// Of each size, in a turn.
-const COUNT: usize = 300;
+const COUNT: usize = 200;
 /// Records in a transaction, and the words for its two figures.
 const SIZES: [(&str, &str, &str); 3] = [
     ("1", "transactions of 1 record per second", "the same: p99, ms"),
@@ -43,7 +43,8 @@ fn begin(subject: Subject) -> Turn {
     let turn = move || {
         let args = [nodes[0].bootstrap(), topics.names[0].clone(), subject.part_of(COUNT).to_string()];
         let args = args.into_iter().chain(SIZES.map(|(size, ..)| size.to_owned()));
-        let printed = program.run(ClassPath::Kafka3_9_2, args, 5 * SOON).unwrap().success().unwrap();
+        // An older client would keep Apache Kafka 4 from using its faster transaction protocol (KIP-890).
+        let printed = program.run(ClassPath::Kafka4_4_0, args, 5 * SOON).unwrap().success().unwrap();
         let figures = printed.lines().zip(SIZES).flat_map(|(line, (size, rate, slow))| {
             let numbers: Vec<f64> = line.split(' ').filter_map(|word| word.parse().ok()).collect();
             let rate = Figure::more(rate, numbers[0]);

@@ -42,7 +42,8 @@ impl Subject {
 
     /// A node that is broker and controller.
     pub(crate) fn start_one(&self) -> Node {
-        let config = KafkaConfig::kraft_combined(&self.site, 1).unwrap();
+        // Tests disable it. Apache Kafka's next start would then wait for the old session to expire.
+        let config = KafkaConfig::kraft_combined(&self.site, 1).unwrap().without("controlled.shutdown.enable");
         self.start(vec![config]).remove(0)
     }
 

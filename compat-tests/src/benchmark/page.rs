@@ -77,6 +77,8 @@ fn values(line: &Line, ratio: impl Fn(System) -> Option<String>) -> String {
 /// Three digits are more than a benchmark can know.
 pub(super) fn short(value: f64) -> String {
     match value {
+        // A quotient of a CPU time that was too short for the kernel's clock.
+        value if !value.is_finite() => NOT_MEASURED.to_owned(),
         value if value >= 100.0 => grouped(value.round() as usize),
         value if value >= 10.0 => format!("{value:.1}"),
         value => format!("{value:.2}"),
@@ -104,6 +106,11 @@ mod tests {
     #[test]
     fn thousands_are_grouped() {
         assert_eq!([0, 999, 8_000, 1_000_050].map(grouped), ["0", "999", "8,000", "1,000,050"]);
+    }
+
+    #[test]
+    fn a_quotient_of_zero_is_no_figure() {
+        assert_eq!([f64::INFINITY, f64::NAN].map(short), [NOT_MEASURED; 2]);
     }
 
     #[test]

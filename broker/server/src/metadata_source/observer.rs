@@ -231,10 +231,7 @@ impl Observer {
 
     /// The most that [`Observer::on_fetch`] decodes for this response.
     pub fn bytes_to_decode(&self, response: &FetchResponse) -> usize {
-        let size_bytes = |partition: &PartitionData| match &partition.records {
-            Some(Records::Bytes(records)) => records.len(),
-            Some(Records::External { .. }) | None => 0,
-        };
+        let size_bytes = |partition: &PartitionData| partition.records.as_ref().map_or(0, Records::size_bytes);
         let fetched = response.responses.iter().map(|topic| topic.partitions.iter().map(size_bytes).sum::<usize>());
         fetched.chain(self.uncommitted.iter().map(|batch| batch.bytes.len())).sum()
     }

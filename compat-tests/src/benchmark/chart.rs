@@ -42,7 +42,7 @@ fn panel(headline: &str, line: &Line) -> Markup {
     let median = |system: System| line.spread(system).map(|values| values.median);
     let largest = System::ALL.iter().copied().filter_map(median).fold(f64::MIN_POSITIVE, f64::max);
     html! {
-        text y="12" font-size="13" font-weight="bold" { (headline) }
+        text y="12" font-weight="bold" { (headline) }
         text y="28" fill=(GREY) { @if line.better == Better::More { "Higher is better" } @else { "Lower is better" } }
         @for (row, system) in System::ALL.iter().copied().enumerate() {
             @let top = BARS_TOP + row * BAR_STEP;

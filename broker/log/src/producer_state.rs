@@ -110,6 +110,15 @@ pub struct ProducerBatch {
 }
 
 impl ProducerBatch {
+    fn of(header: &BatchHeader) -> ProducerBatch {
+        ProducerBatch {
+            last_sequence: header.last_sequence(),
+            last_offset: header.last_offset(),
+            offset_delta: header.last_offset_delta,
+            timestamp_ms: header.max_timestamp,
+        }
+    }
+
     /// Offset of its first record.
     pub fn base_offset(&self) -> i64 {
         self.last_offset - i64::from(self.offset_delta)
@@ -134,6 +143,8 @@ pub struct ProducerEntry {
     pub last_timestamp_ms: i64,
     /// First offset of the open transaction.
     pub current_txn_start_offset: Option<i64>,
+    /// Loaded from a snapshot, which has only the last batch: the log may have earlier ones that belong in `batches`.
+    may_lack_batches: bool,
 }
 
 impl ProducerEntry {
@@ -254,6 +265,36 @@ impl ProducerState {
         Ok(Admission::Append)
     }
 
+    /// If `header` may be the retry of a batch that a snapshot has left out: the offset before which the log would have that batch.
+    pub(crate) fn lacks_batch_before(&self, header: &BatchHeader) -> Option<i64> {
+        let entry = self.producers.get(&header.producer_id).filter(|entry| {
+            entry.may_lack_batches
+                && entry.producer_epoch == header.producer_epoch
+                && entry.batches.len() < BATCHES_PER_PRODUCER_MAX
+        })?;
+        let oldest = entry.batches.front()?;
+        // Sequences wrap around, so "earlier" means by less than half of their range.
+        let earlier_by = oldest.base_sequence().wrapping_sub(header.base_sequence) & i32::MAX;
+        (1..=i32::MAX / 2).contains(&earlier_by).then(|| oldest.base_offset())
+    }
+
+    /// Takes note of a data batch that is in the log before those that are remembered of its producer.
+    pub(crate) fn restore_earlier(&mut self, header: &BatchHeader) {
+        let Some(entry) = self.producers.get_mut(&header.producer_id) else { return };
+        entry.may_lack_batches &=
+            entry.producer_epoch == header.producer_epoch && entry.batches.len() < BATCHES_PER_PRODUCER_MAX;
+        if entry.may_lack_batches {
+            entry.batches.push_front(ProducerBatch::of(header));
+        }
+    }
+
+    /// No further earlier batch of that producer can be restored.
+    pub(crate) fn stop_restoring(&mut self, producer_id: i64) {
+        if let Some(entry) = self.producers.get_mut(&producer_id) {
+            entry.may_lack_batches = false;
+        }
+    }
+
     /// Decides about a transaction marker before it is appended.
     pub fn admit_marker(&self, header: &BatchHeader, marker: &EndTransaction) -> Result<(), ProducerStateError> {
         let producer_id = header.producer_id;
@@ -293,18 +334,15 @@ impl ProducerState {
                 coordinator_epoch: -1,
                 last_timestamp_ms: header.max_timestamp,
                 current_txn_start_offset: None,
+                may_lack_batches: false,
             });
             if entry.producer_epoch != header.producer_epoch {
                 entry.producer_epoch = header.producer_epoch;
                 entry.batches.clear();
+                entry.may_lack_batches = false;
             }
             if !header.is_control() {
-                entry.push(ProducerBatch {
-                    last_sequence: header.last_sequence(),
-                    last_offset: header.last_offset(),
-                    offset_delta: header.last_offset_delta,
-                    timestamp_ms: header.max_timestamp,
-                });
+                entry.push(ProducerBatch::of(header));
                 entry.last_timestamp_ms = header.max_timestamp;
                 if header.is_transactional() && entry.current_txn_start_offset.is_none() {
                     entry.current_txn_start_offset = Some(header.base_offset);
@@ -400,6 +438,7 @@ impl ProducerState {
             self.ongoing.insert(start_offset, producer_id);
         }
         let entry = ProducerEntry {
+            may_lack_batches: !batches.is_empty(),
             producer_epoch: i16::from_be_bytes([bytes[8], bytes[9]]),
             batches,
             coordinator_epoch: int32(34),

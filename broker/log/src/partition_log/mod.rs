@@ -11,6 +11,7 @@ mod maintain;
 mod read;
 mod read_committed;
 mod replace;
+mod retries;
 mod roll_markers;
 
 use std::collections::BTreeSet;

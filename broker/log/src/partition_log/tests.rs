@@ -493,6 +493,72 @@ fn an_idle_partition_holds_no_descriptor_and_the_cache_is_bounded() {
     assert_eq!(cache.open_count(), 0);
 }
 
+/// Appends a batch of two records for each sequence of producer 7, with other batches between them. Returns their first offsets.
+fn append_among_others(bench: &Bench, sequences: &[i32], others: usize) -> Vec<i64> {
+    let append = |sequence: &i32| {
+        let info = bench.log.append_as_leader(&produced(7, *sequence, 2), OPTIONS).unwrap();
+        for _ in 0..others {
+            bench.append(3);
+        }
+        info.first_offset
+    };
+    sequences.iter().map(append).collect()
+}
+
+/// The first offset with which a retry of such a batch is answered.
+fn retry(bench: &Bench, sequence: i32) -> std::result::Result<i64, ErrorCode> {
+    let info = bench.log.append_as_leader(&produced(7, sequence, 2), OPTIONS).map_err(|error| error.error_code())?;
+    assert!(info.is_duplicate, "sequence {sequence} was appended again");
+    Ok(info.first_offset)
+}
+
+#[test]
+fn retries_of_the_last_five_batches_are_recognized_after_a_restart() {
+    let wrapping = [i32::MAX - 5, i32::MAX - 3, i32::MAX - 1, 0, 2, 4];
+    for (sequences, others) in [([0, 2, 4, 6, 8, 10], 0), ([0, 2, 4, 6, 8, 10], 40), (wrapping, 3)] {
+        for (clean, order) in [(true, [1, 2, 3, 4, 5]), (true, [4, 5, 2, 3, 1]), (false, [1, 2, 3, 4, 5])] {
+            let mut bench = Bench::small_segments();
+            let offsets = append_among_others(&bench, &sequences, others);
+            if clean {
+                bench.log.close().unwrap();
+            } else {
+                bench.log.flush().unwrap();
+            }
+            bench.reopen(clean);
+            for index in order {
+                assert_eq!(retry(&bench, sequences[index]), Ok(offsets[index]), "{sequences:?} {others} {clean}");
+            }
+            assert_eq!(retry(&bench, sequences[0]), Err(ErrorCode::OUT_OF_ORDER_SEQUENCE_NUMBER), "the sixth last");
+        }
+    }
+}
+
+#[test]
+fn retries_are_recognized_after_a_truncation_to_a_snapshot() {
+    let bench = Bench::small_segments();
+    let offsets = append_among_others(&bench, &[0, 2, 4], 5);
+    while bench.log.segment_base_offsets().last() <= offsets.last() {
+        bench.append(1);
+    }
+    bench.append(1);
+    bench.log.truncate_to(bench.log.log_end_offset() - 1).unwrap();
+    assert_eq!([0, 2, 4].map(|sequence| retry(&bench, sequence).unwrap()), offsets[..]);
+}
+
+#[test]
+fn a_batch_that_is_not_in_the_log_is_out_of_order_after_a_restart() {
+    let mut bench = Bench::small_segments();
+    let offsets = append_among_others(&bench, &[10, 12, 14], 5);
+    bench.log.close().unwrap();
+    bench.reopen(true);
+    // After a gap, across two batches, and before the first.
+    for sequence in [18, 11, 8] {
+        assert_eq!(retry(&bench, sequence), Err(ErrorCode::OUT_OF_ORDER_SEQUENCE_NUMBER), "{sequence}");
+    }
+    assert_eq!(retry(&bench, 10), Ok(offsets[0]));
+    assert!(!bench.log.append_as_leader(&produced(7, 16, 2), OPTIONS).unwrap().is_duplicate);
+}
+
 /// Thousands of logs that each removed a file would wait for the file system's journal.
 #[test]
 fn a_start_leaves_the_snapshot_of_an_earlier_stop_for_the_next_roll_or_stop() {

@@ -7,7 +7,7 @@
 use std::collections::{BTreeMap, VecDeque};
 
 use kedge_protocol::ErrorCode;
-use kedge_protocol::batch::{BatchHeader, ControlType, NO_SEQUENCE};
+use kedge_protocol::batch::{BatchHeader, ControlType, NO_SEQUENCE, decrement_sequence};
 
 /// Batches remembered per producer: the most a client keeps in flight.
 const BATCHES_PER_PRODUCER_MAX: usize = 5;
@@ -126,7 +126,7 @@ impl ProducerBatch {
 
     /// Sequence of its first record.
     pub fn base_sequence(&self) -> i32 {
-        kedge_protocol::batch::decrement_sequence(self.last_sequence, self.offset_delta)
+        decrement_sequence(self.last_sequence, self.offset_delta)
     }
 }
 
@@ -281,8 +281,12 @@ impl ProducerState {
     /// Takes note of a data batch that is in the log before those that are remembered of its producer.
     pub(crate) fn restore_earlier(&mut self, header: &BatchHeader) {
         let Some(entry) = self.producers.get_mut(&header.producer_id) else { return };
-        entry.may_lack_batches &=
-            entry.producer_epoch == header.producer_epoch && entry.batches.len() < BATCHES_PER_PRODUCER_MAX;
+        // A batch from before the producer expired can have the sequences of one that is still to come.
+        let is_adjacent =
+            entry.batches.front().is_some_and(|it| decrement_sequence(it.base_sequence(), 1) == header.last_sequence());
+        entry.may_lack_batches &= is_adjacent
+            && entry.producer_epoch == header.producer_epoch
+            && entry.batches.len() < BATCHES_PER_PRODUCER_MAX;
         if entry.may_lack_batches {
             entry.batches.push_front(ProducerBatch::of(header));
         }

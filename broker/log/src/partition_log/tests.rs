@@ -559,6 +559,18 @@ fn a_batch_that_is_not_in_the_log_is_out_of_order_after_a_restart() {
     assert!(!bench.log.append_as_leader(&produced(7, 16, 2), OPTIONS).unwrap().is_duplicate);
 }
 
+#[test]
+fn batches_from_before_a_producer_expired_do_not_make_a_new_one_a_duplicate() {
+    let mut bench = Bench::new(LogConfig::default());
+    append_among_others(&bench, &[0, 2, 4, 6], 0);
+    bench.log.appender().producers.expire(START_MS + DAY_MS, DAY_MS);
+    let offsets = append_among_others(&bench, &[0, 2], 0);
+    bench.log.close().unwrap();
+    bench.reopen(true);
+    assert_eq!(retry(&bench, 0), Ok(offsets[0]));
+    assert!(!bench.log.append_as_leader(&produced(7, 4, 2), OPTIONS).unwrap().is_duplicate);
+}
+
 /// Thousands of logs that each removed a file would wait for the file system's journal.
 #[test]
 fn a_start_leaves_the_snapshot_of_an_earlier_stop_for_the_next_roll_or_stop() {

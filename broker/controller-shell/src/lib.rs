@@ -14,6 +14,7 @@ pub mod crash_points;
 pub mod mutation_quotas;
 pub mod origin;
 pub mod push;
+pub mod random;
 pub mod refused_registrations;
 pub mod runtime;
 pub mod token_keys;

@@ -9,10 +9,14 @@ mod session;
 
 use std::{
     collections::{BTreeMap, BTreeSet},
-    sync::{Arc, Mutex},
+    sync::{
+        Arc, Mutex,
+        atomic::{AtomicU64, Ordering},
+    },
     time::Duration,
 };
 
+use kedge_controller::SplitMix64;
 use kedge_metadata_state::{BrokerId, Image};
 use kedge_raft::WriteThread;
 use kedge_server::startup::{self, ControllerThreads, Ending, Environment};
@@ -129,6 +133,7 @@ impl Ensemble {
             site: site.clone(),
             bugs: ConfigBugs::new(bug, self.clone(), status),
         };
+        let next_seed = AtomicU64::new(state.random.below(usize::MAX) as u64);
         Environment {
             clock: site.clock.clone(),
             file_system: match site.disks.get(&node_id) {
@@ -136,7 +141,7 @@ impl Ensemble {
                 None => site.disk.clone(),
             },
             new_id,
-            seed: state.random.below(usize::MAX) as u64,
+            new_random: Arc::new(move || Box::new(SplitMix64::new(next_seed.fetch_add(1, Ordering::Relaxed)))),
             network: Some((site.network.clone(), ip(node_id))),
             zookeeper: Some(Arc::new(connector)),
             second_reader: Some(Arc::new(ModelReader(self.cluster.clone()))),

@@ -13,7 +13,7 @@ use crate::common::{
     load::Load,
     migration::Move,
     page::Page,
-    topics::{all_in_sync, create_on_the_wire},
+    topics::{all_in_sync, create_on_the_wire, delete_on_the_wire, topic_id, wait_for_full_isr},
 };
 
 const THREE: Shape = Shape { n_zookeeper_servers: 1, n_controllers: 3, n_brokers: 3 };
@@ -28,6 +28,15 @@ fn start_load(subject: &Move) -> Load {
     let mut load = Load::start(&subject.cluster.site, &bootstrap, "orders", 1, 100);
     load.wait_for_more(100, SOON);
     load
+}
+
+/// Creates a topic on all brokers, waits until its replicas are in sync, and returns its ID.
+fn create_and_wait(subject: &Move, topic: &str) -> String {
+    let bootstrap = subject.cluster.bootstrap();
+    let replicas = subject.cluster.brokers.len().min(3) as i16;
+    create_on_the_wire(&bootstrap, topic, (1, replicas), &[]).unwrap().unwrap();
+    wait_for_full_isr(&bootstrap, topic, SOON);
+    topic_id(&bootstrap, topic)
 }
 
 #[track_caller]
@@ -72,6 +81,7 @@ fn the_page_does_what_it_says() {
     run("prepare");
     subject.preflight_finds(&[]);
     subject.forward();
+    create_and_wait(&subject, "in-dual");
     subject.wait_until_equal();
     assert_refused(&subject.dismiss_voters(), &["KM707", "takes its metadata from the quorum"]);
     let file = subject.cluster.brokers[0].config.write().unwrap().display().to_string();
@@ -89,6 +99,7 @@ fn the_page_does_what_it_says() {
     subject.forward();
     subject.finalize();
     subject.stop_zookeeper();
+    create_and_wait(&subject, "finalized");
     assert_eq!(identities(&subject), before, "no broker was restarted");
     run("config");
     let bootstrap = subject.cluster.bootstrap();
@@ -106,7 +117,9 @@ fn the_page_does_what_it_says() {
 fn one_broker_is_its_own_quorum_across_restarts() {
     let site = TestSite::new("combined").unwrap();
     let mut subject = Move::without_voters(&site, ONE, &Properties::new(), |config| config);
+    let deleted_id = create_and_wait(&subject, "deleted");
     let mut load = start_load(&subject);
+    delete_on_the_wire(&subject.cluster.bootstrap(), "deleted");
     let taken = std::net::TcpListener::bind(&subject.controllers).unwrap();
     assert_refused(&subject.add_voters(), &["KM706", "cannot be bound"]);
     drop(taken);
@@ -119,6 +132,9 @@ fn one_broker_is_its_own_quorum_across_restarts() {
     assert_refused(&subject.execute_on_brokers(&["prepare", "--on-brokers", "1"]), &["run kedge migrate dismiss"]);
 
     subject.forward();
+    // The process that was the ZooKeeper controller is now the quorum's, and must not choose the same topic IDs again.
+    assert_ne!(create_and_wait(&subject, "in-dual"), deleted_id);
+    create_and_wait(&subject, "also-in-dual");
     let broker = &mut subject.cluster.brokers[0];
     broker.stop();
     let early = (broker.config.clone().without("zookeeper.connect"))

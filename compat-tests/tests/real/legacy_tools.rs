@@ -4,8 +4,7 @@
 use std::time::{Duration, Instant};
 
 use kedge_protocol::messages::{
-    DescribeClientQuotasRequest, DescribeConfigsRequest, MetadataRequest,
-    describe_configs_request::DescribeConfigsResource, metadata_request::MetadataRequestTopic,
+    DescribeClientQuotasRequest, DescribeConfigsRequest, describe_configs_request::DescribeConfigsResource,
 };
 use kedge_real_parts::{
     ClassPath, JavaTool, KafkaConfig, Properties, TestSite, ToolOutput, ZooKeeperEnsemble, ZooKeeperVersion, eventually,
@@ -15,7 +14,7 @@ use crate::common::{
     SOON,
     cluster::{CHROOT, Cluster, Mode, Shape, broker_properties, controller_id, wait_for_controller, with_all},
     node_calls::ASK_TIMEOUT,
-    topics::{describe, list_topics, wait_for_full_isr, wait_for_partitions},
+    topics::{describe, list_topics, topic_id, wait_for_full_isr, wait_for_partitions},
     wire,
 };
 
@@ -26,7 +25,6 @@ const SOURCE_TOPIC: i8 = 1;
 const SOURCE_BROKER: i8 = 2;
 const DESCRIBE_CONFIGS_VERSION: i16 = 2;
 const DESCRIBE_QUOTAS_VERSION: i16 = 1;
-const METADATA_WITH_IDS: i16 = 10;
 const SHAPE: Shape = Shape { n_zookeeper_servers: 1, n_controllers: 0, n_brokers: 2 };
 
 /// The command line tools of one version, on one tree.
@@ -115,14 +113,6 @@ fn a_topic_is_created_and_extended(tools: &Tools, cluster: &Cluster, topic: &str
     assert_eq!(topic_id(&bootstrap, topic), id);
     let znode = cluster.zookeeper.as_ref().unwrap().znode(&format!("{CHROOT}/brokers/topics/{topic}")).unwrap();
     assert!(znode.as_ref().is_some_and(|data| data.contains(&id)), "{znode:?}");
-}
-
-fn topic_id(bootstrap: &str, topic: &str) -> String {
-    let named = MetadataRequestTopic { name: Some(topic.to_owned()), ..MetadataRequestTopic::default() };
-    let request = MetadataRequest { topics: Some(vec![named].into()), ..MetadataRequest::default() };
-    let address = bootstrap.split(',').next().unwrap();
-    let answer = wire::call(address, METADATA_WITH_IDS, &request, ASK_TIMEOUT).unwrap();
-    answer.topics[0].topic_id.to_string()
 }
 
 /// The overrides of a topic or broker as one broker knows them, `key=value` each.

@@ -70,6 +70,8 @@ pub fn create_token(
     let (now, lifetimes) = (context.now_ms, context.settings.token_lifetimes);
     let asked = Some(request.max_lifetime_ms).filter(|asked| *asked > 0);
     let max_timestamp = now.saturating_add(asked.map_or(lifetimes.max_ms, |asked| asked.min(lifetimes.max_ms)));
+    let tokens = &context.image.security.delegation_tokens;
+    let token_id = random::unused_id(context.random, |id| Some(id.to_string()).filter(|id| !tokens.contains_key(id)));
     let token = DelegationTokenRecord {
         owner: request.owner.clone(),
         requester: request.requester.clone(),
@@ -77,7 +79,7 @@ pub fn create_token(
         issue_timestamp: now,
         max_timestamp,
         expiration_timestamp: max_timestamp.min(now.saturating_add(lifetimes.expiry_ms)),
-        token_id: random::uuid(context.random).to_string(),
+        token_id,
     };
     if zookeeper_limits::apply_to(context.image)
         && let Err(error) = zookeeper_limits::check_token(&token)

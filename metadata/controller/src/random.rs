@@ -8,7 +8,7 @@ pub trait RandomSource {
     fn next_u64(&mut self) -> u64;
 }
 
-/// A small deterministic generator (SplitMix64). Seeded by the runtime in production, by a number in tests.
+/// A small deterministic generator for tests and simulators. A real node does not use it, because equal seeds give equal IDs.
 #[derive(Clone, Debug)]
 pub struct SplitMix64 {
     state: u64,
@@ -39,9 +39,18 @@ pub(crate) fn shuffle<T>(random: &mut dyn RandomSource, items: &mut [T]) {
     }
 }
 
-/// A new id of a topic, an ACL or a token: a random (version 4) UUID, so never one of the reserved ones, whose text does not start with `-`,
-/// which a command line would take for an option.
-pub(crate) fn uuid(random: &mut dyn RandomSource) -> Uuid {
+/// A new ID for a topic or a token. `unless_in_use` turns a random UUID into the ID, or returns `None` if that ID is taken.
+pub(crate) fn unused_id<T>(random: &mut dyn RandomSource, unless_in_use: impl Fn(Uuid) -> Option<T>) -> T {
+    loop {
+        if let Some(id) = unless_in_use(uuid(random)) {
+            return id;
+        }
+    }
+}
+
+/// A random (version 4) UUID, so never one of the reserved ones. Its text does not start with `-`, which a command line would take for
+/// an option.
+fn uuid(random: &mut dyn RandomSource) -> Uuid {
     loop {
         let mut bytes = [0_u8; 16];
         bytes[..8].copy_from_slice(&random.next_u64().to_be_bytes());

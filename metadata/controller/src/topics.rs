@@ -76,6 +76,7 @@ pub fn create_topics(context: &mut Context<'_>, request: &CreateTopicsRequest) -
     let mut budget = limits::PARTITIONS_PER_REQUEST_MAX;
     let mut answered = BTreeSet::new();
     let mut accepted: BTreeSet<&str> = BTreeSet::new();
+    let mut new_ids = BTreeSet::new();
     let is_provisional = oldest_peer_version(context.image) < Release::TOPIC_IDS;
     for topic in &request.topics {
         if !answered.insert(topic.name.as_str()) {
@@ -93,10 +94,11 @@ pub fn create_topics(context: &mut Context<'_>, request: &CreateTopicsRequest) -
                 "the name differs only by '.' and '_' from another topic name in the same request",
             ))
         } else {
-            create_topic(context, topic, is_provisional, &mut budget)
+            create_topic(context, topic, is_provisional, &new_ids, &mut budget)
         };
         let result = result.map(|(created, unit)| {
             accepted.insert(&topic.name);
+            new_ids.insert(created.topic_id);
             if !request.validate_only {
                 decision.units.push(unit);
             }
@@ -111,12 +113,16 @@ fn create_topic(
     context: &mut Context<'_>,
     topic: &CreatableTopic,
     is_provisional: bool,
+    new_ids: &BTreeSet<TopicId>,
     budget: &mut usize,
 ) -> ApiResult<(CreatedTopic, DecisionUnit)> {
     validate_name(context, &topic.name)?;
     let configs = validate_configs(context.image, topic)?;
-    let topic_id = random::uuid(context.random);
-    let topic_id = if is_provisional { provisional(topic_id) } else { topic_id };
+    let topic_id = random::unused_id(context.random, |drawn| {
+        let topic_id = if is_provisional { provisional(drawn) } else { drawn };
+        let is_in_use = context.image.topics.by_id.contains_key(&topic_id) || new_ids.contains(&topic_id);
+        (!is_in_use).then_some(topic_id)
+    });
     let partitions = if topic.assignments.is_empty() {
         place_partitions(context, topic, topic_id, budget)?
     } else {

@@ -12,7 +12,10 @@ use std::{
 use async_trait::async_trait;
 use bytes::Bytes;
 use kedge_controller::{controllers, election};
-use kedge_controller_shell::runtime::{self as controller_runtime, CommitListener, ControllerConfig, ControllerHandle};
+use kedge_controller_shell::{
+    random::OsRandom,
+    runtime::{self as controller_runtime, CommitListener, ControllerConfig, ControllerHandle},
+};
 use kedge_metadata_state::{
     BrokerId, Image, Record, TopicIdPartition, Touched, history::Issuer, image::ControllerRegistration,
     metadata_version::supported_features, undo::UndoFacts,
@@ -87,7 +90,7 @@ impl Quorum {
             rebalance_interval: NEVER,
             max_idle_interval: Duration::ZERO,
             clock: Arc::new(SystemClock),
-            seed: 0,
+            random: Box::new(OsRandom),
             listener: Arc::new(Commits(sender)),
         });
         let voter = Arc::new(Voter { node_id, raft, controller: controller.clone(), pauses: Mutex::default() });

@@ -25,7 +25,7 @@ use std::{
 };
 
 use kedge_controller::{
-    Context, DecisionUnit, Election, Settings, SplitMix64, Subject,
+    Context, DecisionUnit, Election, Settings, Subject,
     activation::{self, LogState},
     brokers::PresumedDead,
     deletion::{self, TopicDeletions},
@@ -43,7 +43,7 @@ use kedge_metadata_store::{
 use tokio::sync::{mpsc, watch};
 use tracing::{debug, error, info, warn};
 
-use crate::{mutation_quotas::MutationQuotas, origin::Origin};
+use crate::{mutation_quotas::MutationQuotas, origin::Origin, random::BoxedRandom};
 use gate::{Control, Gate, Kind};
 pub use item::{ControllerError, ControllerHandle};
 use item::{Item, Settled};
@@ -125,8 +125,8 @@ pub struct ControllerConfig {
     pub max_idle_interval: Duration,
     /// The node's clock.
     pub clock: SharedClock,
-    /// Seed of topic ids and placement.
-    pub seed: u64,
+    /// The source of topic IDs, token IDs and replica placement.
+    pub random: BoxedRandom,
     /// Who hears of commits.
     pub listener: Arc<dyn CommitListener>,
 }
@@ -136,16 +136,14 @@ pub fn start(config: ControllerConfig) -> ControllerHandle {
     let (sender, queue) = mpsc::channel(QUEUE_MAX);
     let (control_sender, control) = mpsc::channel(CONTROL_QUEUE_MAX);
     let (active, active_seen) = watch::channel(None);
-    let random = SplitMix64::new(config.seed);
     let unclean_elections = Arc::<AtomicU64>::default();
     let handle = ControllerHandle::new(sender, control_sender, active_seen, unclean_elections.clone());
-    tokio::spawn(Runtime { config, random, queue, control, active, unclean_elections }.run());
+    tokio::spawn(Runtime { config, queue, control, active, unclean_elections }.run());
     handle
 }
 
 struct Runtime {
     config: ControllerConfig,
-    random: SplitMix64,
     queue: mpsc::Receiver<Box<dyn Item>>,
     control: mpsc::Receiver<Control>,
     /// The controller epoch while this node rules.
@@ -379,7 +377,7 @@ impl Runtime {
                 settings: &self.config.settings,
                 now_ms: self.config.clock.now_ms(),
                 next_offset,
-                random: &mut self.random,
+                random: &mut *self.config.random,
             };
             // A broker that comes or goes has every partition looked at, and the quorum's heartbeats must not wait for that.
             let partitions = (!item.is_brief()).then(|| context.image.topics.partitions()).into_iter().flatten();

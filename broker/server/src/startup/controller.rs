@@ -136,7 +136,7 @@ pub(super) async fn start(
         rebalance_interval: Duration::from_secs(config.leader_imbalance_check_interval_seconds.unsigned_abs()),
         max_idle_interval: settings::millis(config.metadata_max_idle_interval_ms),
         clock: common.clock.clone(),
-        seed: common.environment.seed,
+        random: (common.environment.new_random)(),
         listener: commits.clone(),
     });
     let nodes = Arc::new(migration::Nodes::new(config, common, zookeeper));

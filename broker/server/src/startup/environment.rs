@@ -2,12 +2,13 @@
 
 use std::{net::IpAddr, sync::Arc};
 
+use kedge_controller_shell::random::{BoxedRandom, OsRandom};
 use kedge_log::{FileSystem, OsFileSystem};
 use kedge_migration::runtime::ports::SecondReader;
 use kedge_net::{
     clock::{SharedClock, SystemClock},
     connector::memory::MemoryNetwork,
-    random::{random_seed, random_uuid},
+    random::random_uuid,
 };
 use kedge_protocol::Uuid;
 use kedge_raft::WriteThread;
@@ -22,8 +23,8 @@ pub struct Environment {
     pub file_system: Arc<dyn FileSystem>,
     /// Draws the ids of the process, its directories and its group members.
     pub new_id: fn() -> Uuid,
-    /// Seeds the decisions of a controller.
-    pub seed: u64,
+    /// Creates the random source of a controller. A process may start several controllers, and no two may draw the same numbers.
+    pub new_random: Arc<dyn Fn() -> BoxedRandom + Send + Sync>,
     /// Replaces sockets between nodes and clients: a network in memory, and this node's address in it.
     pub network: Option<(MemoryNetwork, IpAddr)>,
     /// Replaces the ensemble of `zookeeper.connect` for the broker's and the controller's sessions.
@@ -41,7 +42,7 @@ impl Environment {
             clock: Arc::new(SystemClock),
             file_system: Arc::new(OsFileSystem),
             new_id: random_uuid,
-            seed: random_seed(),
+            new_random: Arc::new(|| Box::new(OsRandom)),
             network: None,
             zookeeper: None,
             second_reader: None,

@@ -16,6 +16,7 @@ use super::{SOON, cluster::ask_each, node_calls::ASK_TIMEOUT, wire};
 
 /// The first that asks without making the topic: Kafka 0.11 has it.
 const METADATA_VERSION: i16 = 4;
+const METADATA_WITH_IDS: i16 = 10;
 
 /// What a broker tells clients about one partition.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -82,6 +83,15 @@ pub fn delete_on_the_wire(bootstrap: &str, topic: &str) {
             .is_ok_and(|all| all.topics.iter().all(|it| it.name.as_deref() != Some(topic)))
     })
     .unwrap();
+}
+
+/// A topic's ID, according to the first of the brokers.
+pub fn topic_id(bootstrap: &str, topic: &str) -> String {
+    let named = MetadataRequestTopic { name: Some(topic.to_owned()), ..MetadataRequestTopic::default() };
+    let request = MetadataRequest { topics: Some(vec![named].into()), ..MetadataRequest::default() };
+    let address = bootstrap.split(',').next().unwrap();
+    let answer = wire::call(address, METADATA_WITH_IDS, &request, ASK_TIMEOUT).unwrap();
+    answer.topics[0].topic_id.to_string()
 }
 
 fn send_create(

@@ -1,6 +1,7 @@
 //! CreateTopics, CreatePartitions, DeleteTopics under KRaft.
 
 use kedge_controller::{
+    SplitMix64,
     deletion::{TopicSelector, delete_topics},
     limits,
     partitions::{CreatePartitionsRequest, CreatePartitionsTopic, create_partitions},
@@ -260,4 +261,14 @@ fn deletions_that_are_refused() {
     let decision = cluster.quietly(|context, _| delete_topics(context, &twice[..1]));
     assert!(decision.is_empty());
     assert_eq!(decision.response[0].result.as_ref().unwrap_err().error_code, ErrorCode::TOPIC_DELETION_DISABLED);
+}
+
+#[test]
+fn a_controller_that_repeats_the_random_numbers_of_another_chooses_unused_topic_ids() {
+    for mut cluster in [Cluster::kraft_with([1]), Cluster::zookeeper_with([1])] {
+        cluster.random = SplitMix64::new(5);
+        let first = cluster.create("first", &[&[1]]);
+        cluster.random = SplitMix64::new(5);
+        assert_ne!(cluster.create("second", &[&[1]]), first);
+    }
 }

@@ -4,10 +4,13 @@ use std::collections::BTreeMap;
 
 use bytes::Bytes;
 use kedge_controller::{
-    ApiError, ApiResult, Context, Decision, SplitMix64, Subject,
+    ApiError, ApiResult, Context, Decision, Subject,
     configs::{self, AlterConfigsResult},
 };
-use kedge_controller_shell::api::configs::{changes, resource};
+use kedge_controller_shell::{
+    api::configs::{changes, resource},
+    random::OsRandom,
+};
 use kedge_metadata_state::{Delta, Image};
 use kedge_metadata_store::{CommitError, Outcome, Unit};
 use kedge_net::{context::RequestContext, decode_budget};
@@ -112,14 +115,12 @@ impl ZooKeeperLink {
     ) -> Vec<Answered> {
         let image = self.config.image.load().image;
         let now_ms = self.config.clock.now_ms();
-        // Configs draw nothing; a decision wants a source all the same.
-        let mut random = SplitMix64::new(0);
         let decision = decide(&mut Context {
             image: &image,
             settings: &self.config.settings,
             now_ms,
             next_offset: 0,
-            random: &mut random,
+            random: &mut OsRandom,
         });
         let places: BTreeMap<Subject, usize> =
             decision.units.iter().map(|unit| unit.subject.clone()).zip(0..).collect();

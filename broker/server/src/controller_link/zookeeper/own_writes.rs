@@ -2,11 +2,11 @@
 
 use std::sync::Arc;
 
-use kedge_controller::{Context, Decision, Settings, SplitMix64};
-use kedge_controller_shell::{api::decider::Decider, runtime::ControllerError};
+use kedge_controller::{Context, Decision, Settings};
+use kedge_controller_shell::{api::decider::Decider, random::OsRandom, runtime::ControllerError};
 use kedge_metadata_state::{Image, Record, image::security::client_quota_key, records::MetadataRecord};
 use kedge_metadata_store::{CommitError, Member, Outcome, Unit};
-use kedge_net::{clock::SharedClock, random::random_seed};
+use kedge_net::clock::SharedClock;
 use kedge_replica::{ImageCell, link::SHOWN_TIMEOUT};
 use tokio::time::timeout;
 use tracing::warn;
@@ -29,9 +29,8 @@ impl Decider for OwnWrites {
         let now_ms = self.clock.now_ms();
         let decision = {
             let image = self.image.load().image;
-            let mut random = SplitMix64::new(random_seed());
             let settings = &self.settings;
-            decide(&mut Context { image: &image, settings, now_ms, next_offset: 0, random: &mut random })
+            decide(&mut Context { image: &image, settings, now_ms, next_offset: 0, random: &mut OsRandom })
         };
         if !decision.is_empty() {
             let records: Vec<Record> = decision.records().cloned().collect();

@@ -314,7 +314,7 @@ impl Found {
             rebalance_interval: Duration::from_secs(config.leader_imbalance_check_interval_seconds.unsigned_abs()),
             max_idle_interval: settings::millis(config.metadata_max_idle_interval_ms),
             clock: common.clock.clone(),
-            seed: common.environment.seed,
+            random: (common.environment.new_random)(),
             listener: Arc::new(push),
         });
         feedback.attach(controller.clone());

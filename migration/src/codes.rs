@@ -373,6 +373,16 @@ codes! {
          migration in progress.",
         "If a migration was started, run kedge migrate rollback first. Otherwise correct what is shown for each \
          broker, and run the command again.";
+    pub LOGIN_FAILED 710 Block, "the command could not log in",
+        "The listener rejected the command's credentials or certificate, or it uses another security protocol or SASL \
+         mechanism. This says nothing about the health of the node.",
+        "Pass a client properties file for the brokers' listener with --command-config. If the controller listener \
+         needs other settings, pass a second file with --controller-config.";
+    pub BROKERS_NOT_REACHED 711 Block, "brokers that the command cannot reach",
+        "kedge migrate start sends the migration settings to each broker itself. The migration would wait for a broker \
+         that does not have them.",
+        "Run the command on a host that can reach the brokers, with a --command-config for one of their listeners. If \
+         a broker is down, start it or exclude it with --without-broker ID.";
     pub(crate) HANDOVER_NOT_FINALIZED 801 Block, "the migration is not finalized",
         "Apache Kafka 4 cannot use ZooKeeper, so it can neither take part in dual-write nor be rolled back.",
         "Complete the migration with kedge migrate finalize.";

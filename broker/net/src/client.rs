@@ -69,8 +69,14 @@ pub enum ClientError {
 impl ClientError {
     /// The log-in was refused, or TLS by either end: it will be at the next try too.
     pub fn is_refusal(&self) -> bool {
-        matches!(self, ClientError::Io(error) if matches!(error.kind(), io::ErrorKind::PermissionDenied | io::ErrorKind::InvalidData))
+        matches!(self, ClientError::Io(error) if is_refusal(error))
     }
+}
+
+/// See [`ClientError::is_refusal`]. An error of the operating system, such as that of a firewall, says nothing about the login.
+pub fn is_refusal(error: &io::Error) -> bool {
+    error.raw_os_error().is_none()
+        && matches!(error.kind(), io::ErrorKind::PermissionDenied | io::ErrorKind::InvalidData)
 }
 
 fn listed(served: &Option<RangeInclusive<i16>>) -> String {
@@ -228,7 +234,10 @@ impl NodeConnection {
         self.reopen_if_closed(deadline).await?;
         let header = self.next_header(key, api_version);
         let answer = timeout(deadline, exchange(&mut self.stream, &header, &body)).await;
-        let input = answer.map_err(|_| ClientError::TimedOut(deadline))??;
+        let input = match answer.map_err(|_| ClientError::TimedOut(deadline))? {
+            Err(ClientError::Io(error)) => return Err(self.connector.explain(&self.address, error).await.into()),
+            answer => answer?,
+        };
         self.last_used = Instant::now();
         Ok(input)
     }

@@ -3,6 +3,8 @@
 
 pub mod log_in;
 pub mod memory;
+mod mismatch;
+mod observed;
 mod of_client;
 mod secured;
 
@@ -30,6 +32,7 @@ use tokio::{
 };
 
 pub use self::{
+    observed::observed,
     of_client::of_client,
     secured::{logging_in, to_provider},
 };
@@ -62,6 +65,11 @@ impl From<Stream> for Opened {
 pub trait Connector: Debug + Send + Sync {
     /// A connection to `host:port` that has logged in. It may be tried for ever: callers have a deadline.
     async fn connect(&self, address: &str) -> io::Result<Opened>;
+
+    /// Replaces the error of a request to `address` with a more exact one, if this connector can find the cause.
+    async fn explain(&self, _address: &str, error: io::Error) -> io::Error {
+        error
+    }
 }
 
 /// A connector that several parts of a node share.

@@ -180,6 +180,10 @@ impl AdminClient {
             match self.call_address(&address, highest, &make, deadline).await {
                 Ok(answer) if !is_stale(&answer) || last_chance => return Ok(answer),
                 Err(error @ PeerError::NotServed { .. }) => return Err(ToolError::new(error)),
+                // A listener with SASL turns a client without it away only at the first request.
+                Err(PeerError::Connection(error)) if error.is_refusal() && matches!(target, Target::Any) => {
+                    return Err(ToolError(failed_authentication(&address, &error)));
+                }
                 Err(error) if last_chance => return Err(ToolError(format!("{}: {error}", R::KEY))),
                 Ok(_) | Err(_) => {}
             }
@@ -312,7 +316,7 @@ impl AdminClient {
                         return Ok(Some(address));
                     }
                     Err(PeerError::Connection(error)) if error.is_refusal() => {
-                        refused = Some(format!("Connection to node ({address}) failed authentication due to: {error}"));
+                        refused = Some(failed_authentication(&address, &error));
                     }
                     Err(error) => self.lost(&address, &error),
                 }
@@ -391,6 +395,10 @@ impl AdminClient {
             }
         }
     }
+}
+
+fn failed_authentication(address: &str, error: &ClientError) -> String {
+    format!("Connection to node ({address}) failed authentication due to: {error}")
 }
 
 /// An error that a broker answered with, in its own words or the code's.

@@ -3,17 +3,18 @@
 //! Any node may be named: a broker on ZooKeeper points at the one that rules, a broker on a quorum knows the voters. Exit codes: 0, 3 if an
 //! order was refused, 4 if no active controller answered.
 
-use std::{io::Write, process::ExitCode, time::Duration};
+use std::{cell::RefCell, collections::BTreeSet, io::Write, process::ExitCode, time::Duration};
 
 use clap::{Args, Subcommand};
 use kedge_balance::report::{Activity, Ask, MoveView, MovingView, PlanView, Status, Told};
 use kedge_metadata_state::BrokerId;
 use kedge_migration::node_api::{NodeReply, NodeRequest};
-use kedge_net::{connector::SharedConnector, node_api::call};
+use kedge_net::node_api::call;
 use serde::Serialize;
 
 use crate::{
     ToolError,
+    logins::{LoginArgs, Logins},
     migrate::{
         controllers::{Heard, search, voters},
         view,
@@ -56,9 +57,8 @@ pub struct WayArgs {
     /// Controllers to connect to: HOST:PORT pairs, separated by commas.
     #[arg(long, group = "way", value_name = "SERVERS")]
     bootstrap_controller: Option<String>,
-    /// Properties file with client settings: security.protocol, ssl.* and sasl.*, as for Kafka's clients.
-    #[arg(long, value_name = "FILE")]
-    command_config: Option<std::path::PathBuf>,
+    #[command(flatten)]
+    logins: LoginArgs,
 }
 
 /// Arguments of `kedge balance status`.
@@ -129,8 +129,8 @@ async fn run(command: &BalanceCommand, out: &mut impl Write) -> Result<u8, ToolE
         }
     };
     let named = way.bootstrap_server.as_deref().or(way.bootstrap_controller.as_deref()).unwrap_or_default();
-    let connector = crate::connector_by(way.command_config.as_deref())?;
-    let told = find_and_ask(&connector, &servers::resolve(named)?, &ask).await?;
+    let logins = way.logins.resolve()?;
+    let told = find_and_ask(&logins, &servers::resolve(named)?, way.bootstrap_server.is_some(), &ask).await?;
     match told {
         Told::Status(status) if is_json => json(out, &status)?,
         Told::Plan(plan) if is_json => json(out, &plan)?,
@@ -151,19 +151,31 @@ fn json(out: &mut impl Write, document: &impl Serialize) -> Result<(), ToolError
 }
 
 /// Asks the active controller, found from any node.
-async fn find_and_ask(connector: &SharedConnector, named: &[String], ask: &Ask) -> Result<Told, ToolError> {
+async fn find_and_ask(logins: &Logins, named: &[String], are_brokers: bool, ask: &Ask) -> Result<Told, ToolError> {
     let request = NodeRequest::Balance(ask.clone());
-    let look = async |address: String| match call(connector, &address, &request, CALL_TIMEOUT).await {
-        Ok(NodeReply::Balance(told)) => Heard::Answer(told),
-        Ok(NodeReply::NotActive { leader: Some((_, leader)) }) => Heard::Ask(vec![leader]),
-        // A broker that follows a quorum.
-        Ok(_) => match voters(connector, &address).await {
-            Ok(voters) => Heard::Ask(voters.into_values().collect()),
+    // A node points at another one of its own kind, except that a broker lists the voters.
+    let controllers = RefCell::new(BTreeSet::new());
+    let look = async |address: String| {
+        let is_controller = !are_brokers || controllers.borrow().contains(&address);
+        let connector = if is_controller { &logins.controllers } else { &logins.brokers };
+        match call(connector, &address, &request, CALL_TIMEOUT).await {
+            Ok(NodeReply::Balance(told)) => Heard::Answer(told),
+            Ok(NodeReply::NotActive { leader: Some((_, leader)) }) => {
+                controllers.borrow_mut().extend(is_controller.then(|| leader.clone()));
+                Heard::Ask(vec![leader])
+            }
+            // A broker that follows a quorum.
+            Ok(_) => match voters(connector, &address).await {
+                Ok(voters) => {
+                    controllers.borrow_mut().extend(voters.values().cloned());
+                    Heard::Ask(voters.into_values().collect())
+                }
+                Err(problem) => Heard::Problem(problem.to_string()),
+            },
             Err(problem) => Heard::Problem(problem.to_string()),
-        },
-        Err(problem) => Heard::Problem(problem.to_string()),
+        }
     };
-    search(named, SEARCH_TIMEOUT, look).await
+    search(logins, named, SEARCH_TIMEOUT, look).await
 }
 
 fn status_screen(status: &Status) -> String {

@@ -40,6 +40,9 @@ pub struct Way {
     /// Properties file with client settings: security.protocol, ssl.* and sasl.*, as for Kafka's clients.
     #[arg(long, short, value_name = "FILE")]
     config: Option<PathBuf>,
+    /// Properties file with client settings for --bootstrap-controller. The default is the file of --config.
+    #[arg(long, value_name = "FILE")]
+    controller_config: Option<PathBuf>,
 }
 
 /// Prints the cluster's id, or has a broker forgotten.
@@ -48,7 +51,8 @@ pub fn run(command: &ClusterCommand, out: &mut impl Write) -> Result<(), ToolErr
         ClusterCommand::ClusterId(way) => (way, None),
         ClusterCommand::Unregister { way, id } => (way, Some(*id)),
     };
-    let connector = connector_by(way.config.as_deref())?;
+    let for_controllers = way.controller_config.as_deref().filter(|_| way.bootstrap_controller.is_some());
+    let connector = connector_by(for_controllers.or(way.config.as_deref()))?;
     let (servers, endpoint_type) = match (&way.bootstrap_server, &way.bootstrap_controller) {
         (Some(brokers), _) => (brokers.as_str(), BROKERS),
         (None, controllers) => (controllers.as_deref().unwrap_or_default(), CONTROLLERS),

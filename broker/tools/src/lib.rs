@@ -27,6 +27,7 @@ mod json_file;
 mod key_values;
 pub mod leader_election;
 pub mod log_dirs;
+mod logins;
 pub mod metadata_quorum;
 pub mod migrate;
 mod peer;
@@ -99,8 +100,7 @@ impl Connection {
     fn client_or(&self, broker_list: Option<&str>, client_id: &str) -> Result<Option<AdminClient>, ToolError> {
         let file = self.command_config.as_deref();
         let values = KeyValues::of(file, &[])?;
-        let connector =
-            file.map_or_else(|| Ok(connector::plain()), |file| values.connector().map_err(in_file(file)))?;
+        let connector = connector_of(&values, file)?;
         let servers = self.bootstrap_server.as_deref().or(broker_list);
         let Some(servers) = servers else { return Ok(None) };
         let client = AdminClient::new(servers, client_id)?.by(connector);
@@ -113,7 +113,15 @@ impl Connection {
 
 /// The way to nodes that a client's properties file says, or that to plaintext listeners.
 pub(crate) fn connector_by(file: Option<&Path>) -> Result<SharedConnector, ToolError> {
-    file.map_or_else(|| Ok(connector::plain()), |file| KeyValues::read(file)?.connector().map_err(in_file(file)))
+    connector_of(&KeyValues::of(file, &[])?, file)
+}
+
+/// The same for a file that was read already.
+fn connector_of(values: &KeyValues, file: Option<&Path>) -> Result<SharedConnector, ToolError> {
+    values.connector().map_err(|error| match file {
+        Some(file) => in_file(file)(error),
+        None => error,
+    })
 }
 
 /// Runs a tool's requests on this thread.

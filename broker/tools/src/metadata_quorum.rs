@@ -38,6 +38,9 @@ pub struct MetadataQuorumArgs {
     /// Properties file with client settings: security.protocol, ssl.* and sasl.*, as for Kafka's clients.
     #[arg(long, value_name = "FILE")]
     command_config: Option<PathBuf>,
+    /// Properties file with client settings for --bootstrap-controller. The default is the file of --command-config.
+    #[arg(long, value_name = "FILE")]
+    controller_config: Option<PathBuf>,
     #[command(subcommand)]
     command: QuorumCommand,
 }
@@ -73,7 +76,8 @@ pub fn run(args: &MetadataQuorumArgs, out: &mut impl Write) -> Result<(), ToolEr
         true => (&args.bootstrap_server, BROKERS),
         false => (&args.bootstrap_controller, CONTROLLERS),
     };
-    let connector = connector_by(args.command_config.as_deref())?;
+    let for_controllers = args.controller_config.as_deref().filter(|_| endpoint_type == CONTROLLERS);
+    let connector = connector_by(for_controllers.or(args.command_config.as_deref()))?;
     let addresses = servers::resolve(&addresses.join(","))?;
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
     let cluster = voters::Cluster { connector: &connector, addresses: &addresses, endpoint_type };

@@ -50,6 +50,9 @@ pub struct ReassignArgs {
     /// Controllers to connect to: HOST:PORT pairs, separated by commas. Only for --list and --cancel.
     #[arg(long, value_name = "SERVERS", conflicts_with = "bootstrap_server")]
     bootstrap_controller: Option<String>,
+    /// Properties file with client settings for --bootstrap-controller. The default is the file of --command-config.
+    #[arg(long, value_name = "FILE")]
+    controller_config: Option<PathBuf>,
     /// Proposes an assignment for the topics in --topics-to-move-json-file. Changes nothing.
     #[arg(long)]
     generate: bool,
@@ -207,7 +210,8 @@ impl ReassignArgs {
     fn act(&self, action: Action, out: &mut impl Write) -> Result<(), Failure> {
         let client = match &self.bootstrap_controller {
             Some(controllers) => {
-                let connector = super::connector_by(self.connection.command_config.as_deref())?;
+                let file = self.controller_config.as_deref().or(self.connection.command_config.as_deref());
+                let connector = super::connector_by(file)?;
                 AdminClient::of_controllers(controllers, CLIENT_ID)?.by(connector)
             }
             None => self.connection.client(CLIENT_ID)?.expect("there is a server: the flags were checked"),

@@ -72,6 +72,7 @@ fn a_tool_that_cannot_come_in_and_the_log_say_why() {
         (&clients, wrong("SCRAM-SHA-256"), "invalid credentials", "the password of \"alice\" is wrong"),
         (&clients, client(Login::Bearer(UNSIGNED)), "invalid_token", "the token is unsigned"),
         (&ssl, Properties::new(), "the peer uses TLS", "plaintext on a TLS port"),
+        (&plain, known.clone(), "does not use TLS: security.protocol must be", "TLS on a plaintext port"),
         (&ssl, client(Login::Certificate("old")), "CertificateExpired", "certificate was rejected: it has expired"),
         (&old, known.clone(), "certificate was rejected: it has expired", "the peer rejected the local certificate"),
         (&other, known.clone(), "other.example, but the connection is to 127.0.0.1", "the peer rejected the local"),
@@ -79,10 +80,10 @@ fn a_tool_that_cannot_come_in_and_the_log_say_why() {
         let text = told(address, client, by_tool, by_node);
         assert!(text.contains("failed authentication") && !text.contains("Timed out"), "it tried on: {text}");
     }
-    // A listener that only closes may be a broker's that stops, so it is tried for as long as the file says.
-    let brief = known.with("default.api.timeout.ms", 3_000);
-    let text = told(&plain, brief, "it may be a plaintext listener", "TLS on a plaintext port");
-    assert!((1..=3).any(|left| text.contains(&format!("trying for another {left} s"))), "{text}");
+    // A broker that is down may come back, so it is tried for as long as the file says.
+    node.stop();
+    let run = credentials.tool_with(&plain, &known.with("default.api.timeout.ms", 3_000), "topics --list");
+    assert!((1..=3).any(|left| run.stderr.contains(&format!("trying for another {left} s"))), "{run:?}");
 }
 
 #[test]

@@ -77,6 +77,10 @@ async fn log_in(stream: &mut Stream, login: ClientLogin, host: String) -> Result
     let newest = served.iter().find(|api| api.api_key == key).map_or(0, |api| api.max_version);
     let api_version = newest.min(SaslAuthenticateRequest::MAX_VERSION);
     let handshake = call(stream, 1, &SaslHandshakeRequest { mechanism: mechanism.to_owned() }).await?;
+    if handshake.error_code == ErrorCode::ILLEGAL_SASL_STATE.0 {
+        let protocol = if matches!(stream, Stream::Tls(_)) { "SSL" } else { "PLAINTEXT" };
+        return Err(format!("the listener does not use SASL: security.protocol must be {protocol}").into());
+    }
     if handshake.error_code != 0 {
         return Err(format!("the peer offers only {}", handshake.mechanisms.join(", ")).into());
     }

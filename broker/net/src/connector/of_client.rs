@@ -10,7 +10,7 @@ use kedge_security::{
 };
 use tokio::sync::{OnceCell, watch};
 
-use super::{Connector, Opened, SharedConnector, log_in, plain, tls, to_provider};
+use super::{Connector, Opened, SharedConnector, log_in, mismatch::Diagnosing, plain, tls, to_provider};
 use crate::{clock::SystemClock, identity_provider};
 
 /// Connects as a client's `security.protocol` and the keys that belong to it say. A JAAS file may be named by the options of a JVM.
@@ -34,9 +34,11 @@ pub fn of_client(keys: &ListenerKeys, jvm_options: &str) -> Result<SharedConnect
         true => tls(plain(), ClientTls::new(keys).map_err(|error| error.to_string())?),
         false => plain(),
     };
-    if !is_sasl {
-        return Ok(below);
-    }
+    let inner = if is_sasl { with_sasl(below, keys, jvm_options)? } else { below };
+    Ok(Arc::new(Diagnosing { inner, is_tls, is_sasl }))
+}
+
+fn with_sasl(below: SharedConnector, keys: &ListenerKeys, jvm_options: &str) -> Result<SharedConnector, String> {
     let mechanism = chosen_mechanism(keys, "sasl.mechanism")?;
     let modules = client_modules(keys, &jaas_sections(jvm_options)?)?;
     Ok(match login_source(mechanism, &modules, keys)? {
@@ -62,7 +64,8 @@ impl Connector for WithToken {
         let ready = self.ready.get_or_try_init(async || {
             let token =
                 identity_provider::own_token(self.provider.clone(), self.request.clone(), Arc::new(SystemClock)).await;
-            Ok::<_, io::Error>(log_in::over(self.below.clone(), token.map_err(io::Error::other)?))
+            let token = token.map_err(|problem| io::Error::new(io::ErrorKind::PermissionDenied, problem))?;
+            Ok::<_, io::Error>(log_in::over(self.below.clone(), token))
         });
         ready.await?.connect(address).await
     }

@@ -61,7 +61,10 @@ pub(super) async fn run(args: &CheckArgs, out: &mut impl Write) -> Result<u8, To
     let mut reports = ask_brokers(&places.to_brokers(), &cluster).await;
     let unregistered = cluster.unregistered_brokers.iter();
     reports.extend(unregistered.map(|id| (*id, Err("it has replicas, but is not registered".to_owned()))));
-    let silent_voters = silent_voters(&places.connector(), &cluster).await;
+    let silent_voters = silent_voters(&places.to_controllers(), &cluster).await;
+    places.logins.check_controllers()?;
+    let listeners = cluster.brokers.values().map(|broker| broker.listeners.iter().map(|(_, address)| address.clone()));
+    places.logins.check_brokers(listeners.map(Iterator::collect))?;
     let of_nodes = handover::broker_problems(&reports).into_iter().chain(handover::voter_problems(&silent_voters));
     let mut problems: Vec<ProblemView> = of_nodes.map(|problem| ProblemView::from(&problem)).collect();
     problems.extend_from_slice(&cluster.problems);

@@ -83,7 +83,8 @@ pub(super) async fn run(
     plan: impl Fn(&Voters) -> Result<Plan, Problem>,
     out: &mut impl Write,
 ) -> Result<u8, ToolError> {
-    let quorum = Quorum::find(&args.places.resolve()?).await?;
+    let places = args.places.resolve()?;
+    let quorum = Quorum::find(&places).await?;
     let cluster_id = view::printable(&quorum.cluster_id);
     if let Some(meant) = args.cluster.as_ref().filter(|meant| **meant != quorum.cluster_id) {
         writeln!(out, "refused: this is cluster {cluster_id}, not {meant}; nothing was done")?;
@@ -96,7 +97,10 @@ pub(super) async fn run(
             writeln!(out, "Nothing to do: {text}.")?;
             return Ok(0);
         }
-        Err(problem) => return refused(&[ProblemView::from(&problem)], out),
+        Err(problem) => {
+            places.logins.check()?;
+            return refused(&[ProblemView::from(&problem)], out);
+        }
     };
     let mut blocking = to.iter().filter_map(|id| survey.facts.get(id)).map(|facts| &facts.blocking_problems);
     if let Some(problems) = blocking.find(|problems| !problems.is_empty() && !matches!(order, VoterOrder::Take { .. }))

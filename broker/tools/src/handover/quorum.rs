@@ -87,7 +87,7 @@ impl Quorum {
     /// Learns the cluster and its voters from the first controller that answers.
     pub(super) async fn find(places: &Places) -> Result<Quorum, ToolError> {
         places.find_controllers()?;
-        let connector = places.connector();
+        let connector = places.to_controllers();
         let mut reasons = Vec::new();
         for address in &places.controllers {
             let found = match ask(&connector, address).await {
@@ -100,6 +100,7 @@ impl Quorum {
                 Err(reason) => reasons.push(reason.to_string()),
             }
         }
+        places.logins.check()?;
         Err(ToolError(format!("no controller answers: {}", reasons.join("; "))))
     }
 

@@ -144,8 +144,10 @@ pub(super) fn screen(quorum: &Quorum, survey: &Survey) -> String {
 }
 
 pub(super) async fn run(args: &StatusArgs, out: &mut impl Write) -> Result<u8, ToolError> {
-    let quorum = Quorum::find(&args.places.resolve()?).await?;
+    let places = args.places.resolve()?;
+    let quorum = Quorum::find(&places).await?;
     let survey = quorum.survey().await;
+    places.logins.check()?;
     match args.json {
         true => {
             writeln!(out, "{}", serde_json::to_string_pretty(&report(&quorum, &survey)).expect("string keys only"))?

@@ -10,14 +10,17 @@ use kedge_migration::node_api::{NodeReply, NodeRequest, OldClient};
 use kedge_net::{
     client::NodeConnection,
     clock::{Clock as _, SystemClock},
-    connector::SharedConnector,
     node_api,
 };
 use kedge_protocol::messages::MetadataRequest;
 use serde::Serialize;
 
 use super::{PlaceArgs, Places, view};
-use crate::{ToolError, servers};
+use crate::{
+    ToolError,
+    logins::{LoginArgs, Logins},
+    servers,
+};
 
 /// How long a broker may take.
 const BROKER_TIMEOUT: Duration = Duration::from_secs(10);
@@ -36,6 +39,10 @@ pub struct CensusArgs {
     /// A client properties file with security.protocol, ssl.*, sasl.* and zookeeper.* settings, as for Kafka's tools.
     #[arg(long, value_name = "FILE")]
     command_config: Option<PathBuf>,
+    /// A client properties file for connections to a controller listener. This command makes no such connection, and
+    /// does not read the file.
+    #[arg(long, value_name = "FILE")]
+    pub controller_config: Option<PathBuf>,
     /// Prints the result as JSON.
     #[arg(long)]
     json: bool,
@@ -66,9 +73,10 @@ struct ZooKeeperUsers {
 
 /// Exit code 0 if no old client and no consumer in ZooKeeper was found, else 2.
 pub(super) async fn run(args: &CensusArgs, out: &mut impl Write) -> Result<u8, ToolError> {
-    let places = PlaceArgs { command_config: args.command_config.clone(), ..Default::default() }.resolve()?;
-    let connector = places.connector();
-    let brokers = brokers(&connector, &args.bootstrap_server).await?;
+    let logins = LoginArgs { command_config: args.command_config.clone(), controller_config: None };
+    let places = PlaceArgs { logins, ..Default::default() }.resolve()?;
+    let connector = places.logins.brokers.clone();
+    let brokers = brokers(&places.logins, &args.bootstrap_server).await?;
     let ask = |address| node_api::call(&connector, address, &NodeRequest::Census, BROKER_TIMEOUT);
     let mut report = Report { schema_version: 1, ..Default::default() };
     let mut heard = Vec::new();
@@ -85,6 +93,7 @@ pub(super) async fn run(args: &CensusArgs, out: &mut impl Write) -> Result<u8, T
         };
         report.not_asked.insert(*broker_id, why);
     }
+    places.logins.check_at(brokers.values())?;
     report.clients = merged(heard);
     if let Some(connect) = &args.zookeeper {
         report.zookeeper = Some(zookeeper_users(&places, connect).await?);
@@ -98,12 +107,12 @@ pub(super) async fn run(args: &CensusArgs, out: &mut impl Write) -> Result<u8, T
 }
 
 /// Where the brokers are, by the first server that answers.
-async fn brokers(connector: &SharedConnector, bootstrap: &str) -> Result<BTreeMap<BrokerId, String>, ToolError> {
+async fn brokers(logins: &Logins, bootstrap: &str) -> Result<BTreeMap<BrokerId, String>, ToolError> {
     let request = MetadataRequest { topics: Some(Default::default()), ..Default::default() };
     let mut problems = Vec::new();
     for address in servers::resolve(bootstrap)? {
         let asked = async {
-            let mut connection = NodeConnection::connect(connector, &address, "kedge", BROKER_TIMEOUT).await?;
+            let mut connection = NodeConnection::connect(&logins.brokers, &address, "kedge", BROKER_TIMEOUT).await?;
             connection.call(1, &request, BROKER_TIMEOUT).await
         };
         match asked.await {
@@ -113,6 +122,7 @@ async fn brokers(connector: &SharedConnector, bootstrap: &str) -> Result<BTreeMa
             Err(error) => problems.push(format!("{address}: {error}")),
         }
     }
+    logins.check()?;
     Err(ToolError(format!("no broker answers: {}", problems.join("; "))))
 }
 

@@ -16,7 +16,7 @@ use kedge_protocol::ErrorCode;
 use tokio::time::Instant;
 
 use super::view;
-use crate::{Peer, ToolError, servers};
+use crate::{Peer, ToolError, logins::Logins, servers};
 
 /// One question about who is active, or how things stand.
 const ASK_TIMEOUT: Duration = Duration::from_secs(5);
@@ -28,7 +28,7 @@ const ROUND_PAUSE: Duration = Duration::from_millis(300);
 /// Controllers that may be asked.
 #[derive(Clone, Debug)]
 pub struct Controllers {
-    connector: SharedConnector,
+    logins: Logins,
     addresses: Vec<String>,
     timeout: Duration,
 }
@@ -44,8 +44,8 @@ pub struct Active {
 
 impl Controllers {
     /// Controllers by address; the search for the active one is given up after `timeout`.
-    pub fn new(connector: SharedConnector, addresses: Vec<String>, timeout: Duration) -> Controllers {
-        Controllers { connector, addresses, timeout }
+    pub(crate) fn new(logins: Logins, addresses: Vec<String>, timeout: Duration) -> Controllers {
+        Controllers { logins, addresses, timeout }
     }
 
     /// Finds the active controller, waiting out an election.
@@ -54,7 +54,7 @@ impl Controllers {
     /// None answered as active in time: what each said.
     pub async fn find_active(&self) -> Result<Active, ToolError> {
         let look = async |address: String| {
-            let leader = match call(&self.connector, &address, &NodeRequest::Status, ASK_TIMEOUT).await {
+            let leader = match call(&self.logins.controllers, &address, &NodeRequest::Status, ASK_TIMEOUT).await {
                 Ok(NodeReply::Status(status)) if status.is_active => {
                     return Heard::Answer(Ok(Active { address, status: *status }));
                 }
@@ -75,7 +75,7 @@ impl Controllers {
                 None => Heard::Problem(format!("{address}: does not know the active controller")),
             }
         };
-        search(&self.addresses, self.timeout, look).await?
+        search(&self.logins, &self.addresses, self.timeout, look).await?
     }
 
     /// Asks the active controller something that takes a while and changes nothing; asks anew if it has just been deposed.
@@ -86,7 +86,7 @@ impl Controllers {
         let deadline = Instant::now() + self.timeout;
         loop {
             let active = self.find_active().await?;
-            match call_while_alive(&self.connector, &active.address, request, SILENCE_MAX).await {
+            match call_while_alive(&self.logins.controllers, &active.address, request, SILENCE_MAX).await {
                 Ok(NodeReply::NotActive { .. }) | Err(NodeCallError::Client { .. }) if Instant::now() < deadline => {}
                 Ok(NodeReply::NotActive { .. }) => {
                     return Err(ToolError::new("the active controller keeps changing; try again later"));
@@ -107,7 +107,7 @@ impl Controllers {
         let deadline = Instant::now() + self.timeout;
         loop {
             let active = self.find_active().await?;
-            match call_while_alive(&self.connector, &active.address, request, SILENCE_MAX).await {
+            match call_while_alive(&self.logins.controllers, &active.address, request, SILENCE_MAX).await {
                 Ok(NodeReply::NotActive { .. }) if Instant::now() < deadline => {}
                 Ok(NodeReply::NotActive { .. }) => {
                     return Err(ToolError::new("the active controller keeps changing; nothing was changed"));
@@ -134,8 +134,10 @@ pub(crate) enum Heard<T> {
 /// Asks nodes, and first whomever they point at, until the active controller has answered. Waits out an election.
 ///
 /// # Errors
-/// None answered as active in time: what each said.
+/// None answered as active in time: what each said. A rejected login ends the search at once, unless other nodes accept the login and may
+/// still elect one of themselves.
 pub(crate) async fn search<T>(
+    logins: &Logins,
     named: &[String],
     timeout: Duration,
     look: impl AsyncFn(String) -> Heard<T>,
@@ -154,10 +156,15 @@ pub(crate) async fn search<T>(
                 Heard::Problem(problem) => problems.push(problem),
             }
         }
+        let is_last_round = Instant::now() + ROUND_PAUSE >= deadline;
+        let has_other_problems = problems.len() > logins.rejections(&asked).len();
+        if is_last_round || !has_other_problems || !logins.is_accepted_at_any(&asked) {
+            logins.check_at(&asked)?;
+        }
         if problems.is_empty() {
             problems.push("an election is in progress".to_owned());
         }
-        if Instant::now() + ROUND_PAUSE >= deadline {
+        if is_last_round {
             return Err(ToolError(format!("no active controller answers: {}", problems.join("; "))));
         }
         tokio::time::sleep(ROUND_PAUSE).await;

@@ -38,14 +38,21 @@ use std::{collections::BTreeMap, io::Write, path::PathBuf, process::ExitCode, ti
 
 use clap::{Args, Subcommand};
 use kedge_config::{client_keys, quorum_voters};
-use kedge_inspect::{brokers::Connectors, tree};
+use kedge_inspect::{
+    brokers::{self, AskedBroker, Connectors},
+    tree,
+};
 use kedge_metadata_state::BrokerId;
 use kedge_net::connector::{self, SharedConnector};
 use kedge_security::{ListenerKeys, Secret};
+use kedge_tree_reader::{EndpointSummary, Summary};
 
 use self::controllers::Controllers;
 use super::{ToolError, servers};
-use crate::read_properties;
+use crate::{
+    logins::{LoginArgs, Logins},
+    read_properties,
+};
 
 /// Nobody could be asked.
 pub(crate) const COULD_NOT_LOOK: u8 = 4;
@@ -135,9 +142,8 @@ pub struct PlaceArgs {
     /// A node's properties file to read controller.quorum.voters and zookeeper.connect from. Options take precedence.
     #[arg(long, value_name = "FILE")]
     from: Option<PathBuf>,
-    /// A client properties file with security.protocol, ssl.* and sasl.* settings, as for Kafka's tools.
-    #[arg(long, value_name = "FILE")]
-    command_config: Option<PathBuf>,
+    #[command(flatten)]
+    logins: LoginArgs,
 }
 
 /// The options of a command that reads a cluster through ZooKeeper, and needs no controller.
@@ -152,20 +158,25 @@ pub struct ZooKeeperArgs {
     /// A client properties file with security.protocol, ssl.*, sasl.* and zookeeper.* settings, as for Kafka's tools.
     #[arg(long, value_name = "FILE")]
     command_config: Option<PathBuf>,
+    /// A client properties file for connections to a controller listener. This command makes no such connection, and
+    /// does not read the file.
+    #[arg(long, value_name = "FILE")]
+    pub controller_config: Option<PathBuf>,
 }
 
 impl ZooKeeperArgs {
     /// What the files say, and the ZooKeeper to read.
     fn resolve(&self) -> Result<(Places, String), ToolError> {
-        let ZooKeeperArgs { zookeeper, from, command_config } = self.clone();
-        let places = PlaceArgs { bootstrap_controller: Vec::new(), from, command_config }.resolve()?;
+        let ZooKeeperArgs { zookeeper, from, command_config, .. } = self.clone();
+        let logins = LoginArgs { command_config, controller_config: None };
+        let places = PlaceArgs { bootstrap_controller: Vec::new(), from, logins }.resolve()?;
         let connect = places.zookeeper_or(zookeeper)?;
         Ok((places, connect))
     }
 }
 
 /// What [`PlaceArgs`] and its file say.
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, Debug)]
 pub struct Places {
     /// Addresses of controllers.
     pub controllers: Vec<String>,
@@ -173,7 +184,7 @@ pub struct Places {
     pub voters: BTreeMap<BrokerId, String>,
     /// `zookeeper.connect` of the file.
     pub zookeeper: Option<String>,
-    connector: Option<SharedConnector>,
+    pub(crate) logins: Logins,
     /// What `--command-config` says.
     client: ListenerKeys,
     /// What ZooKeeper is reached with: the node's file, or without one the client's.
@@ -191,9 +202,15 @@ impl PlaceArgs {
     /// # Errors
     /// No option names a server that can be asked, the file cannot be read, or its voters are not of the form `id@host:port`.
     pub fn resolve(&self) -> Result<Places, ToolError> {
-        let connector = crate::connector_by(self.command_config.as_deref())?;
-        let mut places = Places { connector: Some(connector), ..Default::default() };
-        if let Some(file) = &self.command_config {
+        let mut places = Places {
+            controllers: Vec::new(),
+            voters: BTreeMap::new(),
+            zookeeper: None,
+            logins: self.logins.resolve()?,
+            client: ListenerKeys::default(),
+            keys: ListenerKeys::default(),
+        };
+        if let Some(file) = &self.logins.command_config {
             places.client = client_keys(read_properties(file)?.iter()).map_err(crate::in_file(file))?;
             places.keys = places.client.clone();
         }
@@ -242,7 +259,7 @@ impl Places {
         tree::ensemble(connect, &self.keys, &jvm_options()).map_err(ToolError::new)
     }
 
-    /// The ways to brokers, which need not have a listener of the controllers' protocol. None of the further ones shows a password
+    /// The ways to brokers, which need not have a listener of the protocol in `--command-config`. None of the further ones shows a password
     /// without TLS.
     pub fn to_brokers(&self) -> Connectors {
         const PROTOCOL: &str = "security.protocol";
@@ -251,15 +268,32 @@ impl Places {
         let further = [("SASL_SSL", has("sasl.mechanism")), ("SSL", has_certificate), ("PLAINTEXT", true)];
         let further = further.into_iter().filter(|(_, has_keys)| *has_keys).filter_map(|(protocol, _)| {
             let keys = self.client.changed([(PROTOCOL.to_owned(), Secret::new(protocol))]);
-            Some((protocol.to_owned(), connector::of_client(&keys, &jvm_options()).ok()?))
+            let connector = connector::of_client(&keys, &jvm_options()).ok()?;
+            Some((protocol.to_owned(), self.logins.also_to_brokers(connector)))
         });
         let named = self.client.get(PROTOCOL).unwrap_or("PLAINTEXT").to_uppercase();
-        [(named, self.connector())].into_iter().chain(further).collect()
+        [(named, self.logins.brokers.clone())].into_iter().chain(further).collect()
+    }
+
+    /// Asks every registered broker who it is.
+    ///
+    /// # Errors
+    /// A broker that is not in `excluded` has rejected the login.
+    pub(crate) async fn ask_brokers(
+        &self,
+        summary: &Summary,
+        excluded: &[BrokerId],
+    ) -> Result<BTreeMap<BrokerId, AskedBroker>, ToolError> {
+        let asked = brokers::ask_brokers(&self.to_brokers(), summary).await;
+        let needed = summary.brokers.iter().filter(|(id, _)| !excluded.contains(id));
+        self.logins
+            .check_brokers(needed.map(|(_, broker)| broker.endpoints.iter().map(EndpointSummary::address).collect()))?;
+        Ok(asked)
     }
 
     /// The way to the controllers.
-    pub fn connector(&self) -> SharedConnector {
-        self.connector.clone().unwrap_or_else(connector::plain)
+    pub fn to_controllers(&self) -> SharedConnector {
+        self.logins.controllers.clone()
     }
 
     /// The controllers to ask; there must be one.
@@ -268,7 +302,7 @@ impl Places {
     /// No controller is named.
     pub fn find_controllers(&self) -> Result<Controllers, ToolError> {
         match self.controllers.is_empty() {
-            false => Ok(Controllers::new(self.connector(), self.controllers.clone(), SEARCH_TIMEOUT)),
+            false => Ok(Controllers::new(self.logins.clone(), self.controllers.clone(), SEARCH_TIMEOUT)),
             true => Err(ToolError::new(
                 "no controller specified: pass --bootstrap-controller HOST:PORT, \
                  or --from FILE with controller.quorum.voters",
@@ -334,6 +368,8 @@ async fn run(command: &MigrateCommand, crash_point: fn(&str), out: &mut impl Wri
     }
 }
 
+#[cfg(test)]
+mod login_tests;
 #[cfg(test)]
 mod promises;
 #[cfg(test)]

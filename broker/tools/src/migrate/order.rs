@@ -126,7 +126,7 @@ pub struct AcknowledgeArgs {
 /// Forward: arms the brokers, then orders the move.
 pub(super) async fn start(args: &StartArgs, out: &mut impl Write) -> Result<u8, ToolError> {
     let places = args.act.places.resolve()?;
-    let (controllers, connector) = (places.find_controllers()?, places.connector());
+    let controllers = places.find_controllers()?;
     let active = preflight::settled(&controllers).await?;
     if let Some(code) = refuse_wrong_cluster(&args.act, &active, out)? {
         return Ok(code);
@@ -139,14 +139,16 @@ pub(super) async fn start(args: &StartArgs, out: &mut impl Write) -> Result<u8, 
                 writeln!(out, "refused: ZooKeeper at {connect} belongs to cluster {other}; nothing was done")?;
                 return Ok(BLOCKED);
             }
-            brokers::ask_brokers(&places.to_brokers(), &summary).await
+            places.ask_brokers(&summary, &args.without_broker).await?
         }
         None => BTreeMap::new(),
     };
     let order = Order::Start { without_brokers: args.without_broker.iter().copied().collect() };
     let will_arm = !brokers.is_empty() && brokers.values().all(|asked| asked.is_ours() || asked.is_migrating_apache());
+    let unreached = unreached_brokers(&brokers, &active.status, &args.without_broker);
     if !args.act.execute {
-        return preview(&controllers, &active, order, &arm_steps(&brokers), will_arm, out).await;
+        let own_part = OwnPart { steps: arm_steps(&brokers), problem: unreached, will_arm };
+        return preview(&controllers, &active, order, own_part, out).await;
     }
     // The quorum would find it too, but only once the brokers are armed and the order is a fact.
     let (_, mut problems) = ask_preview(&controllers, &active, order.clone(), will_arm).await?;
@@ -158,11 +160,12 @@ pub(super) async fn start(args: &StartArgs, out: &mut impl Write) -> Result<u8, 
     }
     // Whether it fits the state the order itself is answered: one that was given before is no fault.
     problems.retain(|problem| problem.is_blocking && problem.code != codes::WRONG_STATE.to_string());
+    problems.extend(unreached);
     if !problems.is_empty() {
         return refused(&problems, out);
     }
     if brokers.values().any(AskedBroker::is_ours) {
-        let voters = controllers::voters(&connector, &active.address).await?;
+        let voters = controllers::voters(&places.to_controllers(), &active.address).await?;
         let is_on_brokers = active.status.is_on_brokers;
         let arm_order = ArmOrder { cluster_id: active.status.cluster_id.clone(), voters, is_on_brokers };
         match brokers::arm_brokers(&brokers, &arm_order).await {
@@ -178,6 +181,20 @@ pub(super) async fn start(args: &StartArgs, out: &mut impl Write) -> Result<u8, 
         }
     }
     execute(&controllers, &args.act, &active, order, Target::START, out).await
+}
+
+/// The brokers that need the migration settings, and to which this command cannot send them.
+pub(super) fn unreached_brokers(
+    brokers: &BTreeMap<BrokerId, AskedBroker>,
+    status: &MigrationStatus,
+    excluded: &[BrokerId],
+) -> Option<ProblemView> {
+    let has_settings = |id: &BrokerId| status.brokers.get(id).is_some_and(|it| it.is_armed || it.is_registered);
+    let needy =
+        brokers.iter().filter(|(id, asked)| asked.apache.is_none() && !excluded.contains(id) && !has_settings(id));
+    let places = needy.filter_map(|(id, asked)| Some(format!("broker {id} ({})", asked.answer.as_ref().err()?)));
+    let problem = Problem::new(codes::BROKERS_NOT_REACHED, places);
+    (problem.count > 0).then(|| ProblemView::from(&problem))
 }
 
 /// Back, from every state before `final`.
@@ -248,7 +265,7 @@ async fn show_or_act(act: &ActArgs, order: Order, target: Target, out: &mut impl
     }
     match act.execute {
         true => execute(&controllers, act, &active, order, target, out).await,
-        false => preview(&controllers, &active, order, &[], false, out).await,
+        false => preview(&controllers, &active, order, OwnPart::default(), out).await,
     }
 }
 
@@ -291,20 +308,29 @@ pub(super) async fn ask_preview(
     Ok((steps, problems))
 }
 
+/// What the command does itself, before it gives the order.
+#[derive(Default)]
+struct OwnPart {
+    steps: Vec<String>,
+    problem: Option<ProblemView>,
+    /// Every broker has the migration settings, or can be sent them.
+    will_arm: bool,
+}
+
 /// Shows what an order would do, and what stands in its way. Exit code 0, or 3 if something does.
 async fn preview(
     controllers: &Controllers,
     active: &Active,
     order: Order,
-    first_steps: &[String],
-    will_arm: bool,
+    own_part: OwnPart,
     out: &mut impl Write,
 ) -> Result<u8, ToolError> {
     let cluster_id = active.status.cluster_id.clone();
     let name = order_name(&order);
     // What an undo cannot bring back matters more than its steps.
     let lists_problems_first = matches!(order, Order::Undo { .. });
-    let (steps, problems) = ask_preview(controllers, active, order, will_arm).await?;
+    let (steps, mut problems) = ask_preview(controllers, active, order, own_part.will_arm).await?;
+    problems.extend(own_part.problem);
     writeln!(
         out,
         "cluster  {cluster_id}   STATE {}   controller {}",
@@ -315,7 +341,7 @@ async fn preview(
         write!(out, "{}", view::problems(&problems))?;
     }
     writeln!(out, "{name} would")?;
-    for (index, step) in first_steps.iter().chain(&steps).enumerate() {
+    for (index, step) in own_part.steps.iter().chain(&steps).enumerate() {
         write!(out, "{}", view::wrapped(&format!("  {:>2}  ", index + 1), step))?;
     }
     if !lists_problems_first {

@@ -100,27 +100,30 @@ pub(super) async fn run(args: &PreflightArgs, out: &mut impl Write) -> Result<u8
     let places = args.places.resolve()?;
     let connect = places.zookeeper_or(args.zookeeper.clone())?;
     let (summary, brokers) = inspect(&places, &connect).await?;
+    check_protocols(&places, &summary)?;
     let active = match places.controllers.is_empty() {
         true => None,
         false => Some(settled(&places.find_controllers()?).await),
     };
     let quorum = match &active {
         None => None,
-        Some(Ok(active)) => Some(ask_quorum(&places.connector(), active).await),
+        Some(Ok(active)) => Some(ask_quorum(&places.to_controllers(), active).await),
         Some(Err(error)) => {
+            places.logins.check_controllers()?;
             eprintln!("WARN {error}");
             Some(silent_quorum(&places))
         }
     };
     let mut findings = tree::findings(&summary, &brokers::descriptions(&brokers), quorum);
     let voters = match &active {
-        Some(Ok(active)) => controllers::voters(&places.connector(), &active.address).await.unwrap_or_default(),
+        Some(Ok(active)) => controllers::voters(&places.to_controllers(), &active.address).await.unwrap_or_default(),
         _ => places.voters.clone(),
     };
     for (controller_id, address) in voters {
-        let described = brokers::describe(&places.connector(), controller_id, &address, FILES_TIMEOUT).await;
+        let described = brokers::describe(&places.to_controllers(), controller_id, &address, FILES_TIMEOUT).await;
         findings.files.controllers.extend(described.ok().map(|node| (controller_id, node.files)));
     }
+    places.logins.check_controllers()?;
     findings.apache_brokers = brokers::apache_findings(&brokers);
     findings.without_brokers = args.without_broker.iter().copied().collect();
     findings.arming_follows = true;
@@ -139,6 +142,17 @@ pub(super) async fn run(args: &PreflightArgs, out: &mut impl Write) -> Result<u8
     Ok(u8::try_from(report.exit_code).unwrap_or(super::BLOCKED))
 }
 
+/// A broker for whose listeners the command has no settings is not a broker that must be replaced.
+fn check_protocols(places: &Places, summary: &Summary) -> Result<(), ToolError> {
+    let usable: BTreeSet<String> = places.to_brokers().into_iter().map(|(protocol, _)| protocol).collect();
+    let unusable = summary.brokers.iter().filter_map(|(broker_id, broker)| {
+        let protocols: BTreeSet<String> = broker.endpoints.iter().map(|it| it.security_protocol.clone()).collect();
+        let is_unusable = !protocols.is_empty() && protocols.is_disjoint(&usable);
+        is_unusable.then(|| (*broker_id, Vec::from_iter(protocols).join(" and ")))
+    });
+    places.logins.check_protocols(unusable)
+}
+
 /// The tree and its brokers. ACLs are read where the brokers have them; until one tells, where the node's file says.
 pub(super) async fn inspect(
     places: &Places,
@@ -152,7 +166,7 @@ pub(super) async fn inspect(
     };
     let mut place = Place::read(places.ensemble(connect)?, &places.keys, &jvm_options()).map_err(ToolError::new)?;
     let mut summary = read(&place).await.map_err(ToolError::new)?;
-    let brokers = brokers::ask_brokers(&places.to_brokers(), &summary).await;
+    let brokers = places.ask_brokers(&summary, &[]).await?;
     for (broker_id, broker) in &summary.brokers {
         let is_secured = broker.endpoints.iter().any(|endpoint| endpoint.security_protocol != "PLAINTEXT");
         if let AskedBroker { answer: Err(why), apache: None, .. } = &brokers[broker_id]

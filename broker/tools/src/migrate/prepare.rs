@@ -96,6 +96,11 @@ pub(super) async fn run(args: &PrepareArgs, out: &mut impl Write) -> Result<u8, 
             Ok(0)
         }
         Err(why) => {
+            if let Err(rejected) = cluster.places.logins.check_at(voters.values()) {
+                return Err(ToolError(format!(
+                    "{rejected}\nThe brokers have the controller role. Run the command again to check their quorum."
+                )));
+            }
             let mut problems = vec![problem(codes::NO_QUORUM_LEADER, [why])];
             for closed in closed_connections(&cluster, &voters).await {
                 merge(&mut problems, closed);
@@ -130,7 +135,7 @@ fn describe_voters(voters: &Addresses, facts: &BTreeMap<BrokerId, RoleFacts>) ->
 
 /// Waits until there is an active controller with which every voter has registered.
 async fn wait_for_quorum(places: &Places, voters: &Addresses) -> Result<MigrationStatus, String> {
-    let controllers = Controllers::new(places.connector(), voters.values().cloned().collect(), QUORUM_TIMEOUT);
+    let controllers = Controllers::new(places.logins.clone(), voters.values().cloned().collect(), QUORUM_TIMEOUT);
     let deadline = Instant::now() + QUORUM_TIMEOUT;
     loop {
         let status = controllers.find_active().await.map_err(|error| error.to_string())?.status;

@@ -3,10 +3,7 @@
 use std::{collections::BTreeMap, io::Write, path::PathBuf, time::Duration};
 
 use clap::Args;
-use kedge_inspect::{
-    brokers::{self, AskedBroker},
-    tree,
-};
+use kedge_inspect::{brokers::AskedBroker, tree};
 use kedge_metadata_state::BrokerId;
 use kedge_migration::{
     controller_role::{RoleChange, RoleFacts, RoleOrder},
@@ -15,7 +12,7 @@ use kedge_migration::{
 use kedge_net::node_api::call;
 
 use super::{BLOCKED, PlaceArgs, Places, view};
-use crate::ToolError;
+use crate::{ToolError, logins::LoginArgs};
 
 /// How long ZooKeeper may take to list the brokers.
 const TREE_TIMEOUT: Duration = Duration::from_secs(60);
@@ -37,9 +34,8 @@ pub struct RoleArgs {
     /// A broker's properties file to read zookeeper.connect and zookeeper.ssl.* from.
     #[arg(long, value_name = "FILE")]
     from: Option<PathBuf>,
-    /// A client properties file with security.protocol, ssl.* and sasl.* settings, as for Kafka's tools.
-    #[arg(long, value_name = "FILE")]
-    command_config: Option<PathBuf>,
+    #[command(flatten)]
+    logins: LoginArgs,
     /// Runs the command. Without this option, it only shows what it would do.
     #[arg(long, requires = "cluster")]
     pub(super) execute: bool,
@@ -58,8 +54,7 @@ pub(super) struct Cluster {
 impl Cluster {
     /// None if it is not the cluster of `--cluster`, which is then printed.
     pub(super) async fn read(args: &RoleArgs, out: &mut impl Write) -> Result<Option<Cluster>, ToolError> {
-        let files =
-            PlaceArgs { from: args.from.clone(), command_config: args.command_config.clone(), ..PlaceArgs::default() };
+        let files = PlaceArgs { from: args.from.clone(), logins: args.logins.clone(), ..PlaceArgs::default() };
         let places = files.resolve()?;
         let connect = args.zookeeper.clone().or_else(|| places.zookeeper.clone()).ok_or_else(|| {
             ToolError::new("no ZooKeeper specified: pass --zookeeper CONNECT, or --from FILE with zookeeper.connect")
@@ -75,7 +70,7 @@ impl Cluster {
             return Ok(None);
         }
         writeln!(out, "cluster  {shown}")?;
-        let brokers = brokers::ask_brokers(&places.to_brokers(), &summary).await;
+        let brokers = places.ask_brokers(&summary, &[]).await?;
         Ok(Some(Cluster { places, cluster_id, brokers }))
     }
 

@@ -7,16 +7,19 @@ mod partitions;
 mod quorum;
 pub(super) mod verdict;
 
-use std::{io::Write, path::PathBuf, time::Duration};
+use std::{io::Write, time::Duration};
 
 use clap::Args;
 use kedge_metadata_state::BrokerId;
-use kedge_net::connector::SharedConnector;
 use tokio::time::{Instant, sleep};
 
 use self::verdict::{Facts, Partition, Verdict};
 use super::{BLOCKED, view};
-use crate::{ToolError, servers};
+use crate::{
+    ToolError,
+    logins::{LoginArgs, Logins},
+    servers,
+};
 
 const CLIENT_ID: &str = "kedge-migrate";
 /// A node that takes longer than this to answer does not count as in sync.
@@ -37,9 +40,8 @@ pub struct SafeToRestartArgs {
     /// The KRaft controllers, separated by commas. Needed while the brokers are in ZooKeeper mode or migration mode.
     #[arg(long, value_name = "HOST:PORT")]
     bootstrap_controller: Option<String>,
-    /// A client properties file with security.protocol, ssl.* and sasl.* settings, as for Kafka's tools.
-    #[arg(long, value_name = "FILE")]
-    command_config: Option<PathBuf>,
+    #[command(flatten)]
+    logins: LoginArgs,
     /// Accepts the downtime of partitions that have no more replicas than min.insync.replicas, and of a quorum with
     /// fewer than three voters. Their other replicas and voters must still be in sync.
     #[arg(long)]
@@ -56,16 +58,20 @@ pub struct SafeToRestartArgs {
 }
 
 pub(super) async fn run(args: &SafeToRestartArgs, out: &mut impl Write) -> Result<u8, ToolError> {
-    let connector = crate::connector_by(args.command_config.as_deref())?;
+    let logins = args.logins.resolve()?;
     let brokers = servers::resolve(&args.bootstrap_server)?;
     let controllers = args.bootstrap_controller.as_deref().map(servers::resolve).transpose()?.unwrap_or_default();
     let began = Instant::now();
     let mut last_reason = String::new();
     let verdict = loop {
-        let checked = match check(args, &connector, &brokers, &controllers).await.transpose() {
+        let checked = match check(args, &logins, &brokers, &controllers).await.transpose() {
             Some(checked) => checked,
             None => return Err(unknown_node(args.node_id)),
         };
+        // A node that has rejected the login was counted as down. That can only have made the answer less favorable.
+        if !checked.as_ref().is_ok_and(|verdict| verdict.is_safe) {
+            logins.check()?;
+        }
         let reason = match &checked {
             Ok(verdict) if verdict.is_safe || verdict.needs_accept_downtime => break checked?,
             _ if !args.wait || began.elapsed().as_secs() >= args.wait_timeout => break checked?,
@@ -88,14 +94,14 @@ pub(super) async fn run(args: &SafeToRestartArgs, out: &mut impl Write) -> Resul
 /// None if the cluster does not know the node.
 async fn check(
     args: &SafeToRestartArgs,
-    connector: &SharedConnector,
+    logins: &Logins,
     brokers: &[String],
     controllers: &[String],
 ) -> Result<Option<Verdict>, ToolError> {
     let node_id = args.node_id;
-    let cluster = partitions::Cluster::connect(connector, brokers, node_id).await?;
+    let cluster = partitions::Cluster::connect(&logins.brokers, brokers, node_id).await?;
     // The quorum takes a second to measure, so the partitions come last and are the more recent.
-    let quorum = quorum::read(connector, &cluster, controllers, node_id).await?;
+    let quorum = quorum::read(logins, &cluster, controllers, node_id).await?;
     let broker = cluster.read_broker(node_id).await?;
     Ok(Facts { node_id, broker, quorum }.verdict(args.accept_downtime))
 }

@@ -51,12 +51,14 @@ pub struct StatusArgs {
 
 /// Asks the active controller and shows what it says.
 pub(super) async fn run(args: &StatusArgs, out: &mut impl Write) -> Result<u8, ToolError> {
-    let controllers = args.places.controllers()?;
+    let places = args.places.resolve()?;
+    let controllers = places.find_controllers()?;
     let redraws = args.watch && std::io::stdout().is_terminal();
     loop {
         let active = match controllers.find_active().await {
             Ok(active) => active,
             Err(error) if args.watch => {
+                places.logins.check()?;
                 writeln!(out, "{error}")?;
                 out.flush()?;
                 continue;

@@ -26,9 +26,9 @@ use super::*;
 
 #[derive(Debug, Parser)]
 #[command(name = "kedge migrate")]
-struct Cli {
+pub(super) struct Cli {
     #[command(subcommand)]
-    command: MigrateCommand,
+    pub(super) command: MigrateCommand,
 }
 
 /// The status of a cluster of three brokers and three controllers, said by its active controller.

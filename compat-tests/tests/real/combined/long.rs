@@ -338,6 +338,12 @@ fn a_controller_listener_with_its_own_settings_uses_client_certificates() {
     });
 }
 
+/// Runs `kedge migrate prepare` with a login for the controller listener only.
+fn add_voters_as(subject: &Move, credentials: &Credentials, login: Login) -> kedge_real_parts::ToolOutput {
+    let file = credentials.client_file(login);
+    subject.execute_on_brokers(&["prepare", "--on-brokers", &subject.on_brokers(), "--controller-config", &file])
+}
+
 #[test]
 fn prepare_says_why_voters_that_are_no_super_users_elect_nobody() {
     let site = TestSite::new("combined").unwrap();
@@ -347,7 +353,7 @@ fn prepare_says_why_voters_that_are_no_super_users_elect_nobody() {
             .with("super.users", "User:ANONYMOUS")
             .with("allow.everyone.if.no.acl.found", true)
     });
-    assert_refused(&subject.add_voters(), &["KM305", "must be in super.users"]);
+    assert_refused(&add_voters_as(&subject, &credentials, NODE), &["KM305", "must be in super.users"]);
     assert_ne!(subject.cluster.brokers[0].process.log_lines(&["User:node is not a super user"]).unwrap(), [""; 0]);
     subject.dismiss_voters().success().unwrap();
 }
@@ -366,7 +372,10 @@ fn prepare_names_the_connections_between_voters_that_fail() {
             .with("listener.name.quorum.sasl.enabled.mechanisms", "PLAIN")
             .with("listener.name.quorum.plain.sasl.jaas.config", jaas)
     });
-    assert_refused(&subject.add_voters(), &["KM305", "KM416", "broker 1 at controller 2"]);
+    let rejected = subject.add_voters();
+    assert!(rejected.exit_code() == Some(4) && rejected.stderr.contains("KM710"), "{rejected:?}");
+    let accepted = add_voters_as(&subject, &credentials, Login::Password("PLAIN", "node", "hare"));
+    assert_refused(&accepted, &["KM305", "KM416", "broker 1 at controller 2"]);
 }
 
 #[test]

@@ -19,20 +19,20 @@ use kedge_protocol::{
 use tokio::time::sleep;
 
 use super::{CLIENT_ID, REQUEST_TIMEOUT, partitions::Cluster, verdict::Quorum};
-use crate::{ANY_VERSION, Peer, ToolError, migrate::controllers::unexpected, refusal};
+use crate::{ANY_VERSION, Peer, ToolError, logins::Logins, migrate::controllers::unexpected, refusal};
 
 /// A voter that is alive fetches from the leader at least twice in this time.
 const SAMPLE_INTERVAL: Duration = Duration::from_millis(1200);
 
 pub(super) async fn read(
-    connector: &SharedConnector,
+    logins: &Logins,
     cluster: &Cluster,
     controllers: &[String],
     node_id: BrokerId,
 ) -> Result<Quorum, ToolError> {
-    let addresses = match controllers {
-        [] => nodes_that_describe_the_quorum(connector, cluster).await?,
-        _ => controllers.to_vec(),
+    let (connector, addresses) = match controllers {
+        [] => nodes_that_describe_the_quorum(logins, cluster).await?,
+        _ => (&logins.controllers, controllers.to_vec()),
     };
     if addresses.is_empty() {
         return Ok(Quorum::None);
@@ -53,13 +53,16 @@ pub(super) async fn read(
 }
 
 /// A broker in KRaft mode forwards the request. One in ZooKeeper mode does not, but may be a voter after `kedge migrate prepare`.
-async fn nodes_that_describe_the_quorum(
-    connector: &SharedConnector,
+async fn nodes_that_describe_the_quorum<'a>(
+    logins: &'a Logins,
     cluster: &Cluster,
-) -> Result<Vec<String>, ToolError> {
+) -> Result<(&'a SharedConnector, Vec<String>), ToolError> {
+    let connector = &logins.brokers;
     let forwards = match node_api::call(connector, &cluster.address, &NodeRequest::Describe, REQUEST_TIMEOUT).await {
         Ok(NodeReply::Described(node)) if node.authority == Some(MetadataAuthority::KRaft) => true,
-        Ok(NodeReply::Described(node)) => return Ok(node.voters_on_brokers.into_values().collect()),
+        Ok(NodeReply::Described(node)) => {
+            return Ok((&logins.controllers, node.voters_on_brokers.into_values().collect()));
+        }
         Ok(NodeReply::Refused { .. }) => return Err(refusal(ErrorCode::CLUSTER_AUTHORIZATION_FAILED.0, None)),
         Ok(other) => return Err(unexpected(&other)),
         Err(NodeCallError::Foreign { served: Some(served), .. })
@@ -72,7 +75,7 @@ async fn nodes_that_describe_the_quorum(
         Err(error) if error.is_foreign() => cluster.peer.version::<DescribeQuorumRequest>(ANY_VERSION).is_some(),
         Err(error) => return Err(ToolError::new(error)),
     };
-    Ok(if forwards { vec![cluster.address.clone()] } else { Vec::new() })
+    Ok((connector, if forwards { vec![cluster.address.clone()] } else { Vec::new() }))
 }
 
 /// The leader's description, or why none of the nodes gave it. It is an error if none of them answers at all.

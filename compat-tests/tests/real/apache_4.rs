@@ -141,10 +141,26 @@ impl Journey {
         self.run("status", &[]);
         self.run("release", &[("3003", id.to_string())]);
         self.handover.replace_with_apache(id);
-        self.handover.wait_until_led_by("kedge");
+        let kedge_leader = self.handover.wait_until_led_by("kedge");
+        let has_three_voters = self.handover.voter_ids.len() == 3;
+        if has_three_voters {
+            self.assert_restart_is_unsafe(kedge_leader, &format!("Voter {id} does not count"));
+        }
         self.watching(|journey| journey.run("start", &[]));
         assert_eq!(self.handover.wait_until_led_by("apache-kafka"), id);
+        if has_three_voters {
+            self.assert_restart_is_unsafe(id, "passive Kedge voters");
+        }
         id
+    }
+
+    /// `safe-to-restart` finds the voters through a broker.
+    fn assert_restart_is_unsafe(&self, id: i32, reason: &str) {
+        let login = self.handover.login.as_ref().map(|file| format!("--command-config {file}")).unwrap_or_default();
+        let bootstrap = self.handover.bootstrap();
+        let line = format!("{} migrate safe-to-restart {id} --json --bootstrap-server {bootstrap} {login}", kedge());
+        let output = self.handover.site.shell(&line, "").unwrap();
+        assert!(output.exit_code() == Some(3) && output.stdout.contains(reason), "{output:?}");
     }
 
     fn take_quorum(&mut self) {

@@ -8,7 +8,7 @@
 
 mod check;
 mod order;
-mod quorum;
+pub(crate) mod quorum;
 mod status;
 
 use std::process::ExitCode;

@@ -24,7 +24,7 @@ const PRE_VOTE_VERSION: i16 = 2;
 const ENDPOINT_TYPE_CONTROLLERS: i8 = 2;
 
 /// What answers at a controller's address.
-pub(super) enum Answer {
+pub(crate) enum Answer {
     Kedge(VoterFacts),
     ApacheKafka {
         is_version_4: bool,
@@ -35,8 +35,14 @@ pub(super) enum Answer {
 
 /// Asks one controller. The error says why it cannot take part in a handover.
 pub(super) async fn ask(connector: &SharedConnector, address: &str) -> Result<Answer, String> {
+    let answer = identify(connector, address).await?;
+    answer.ok_or_else(|| format!("{address} is not a controller, or runs an older version of Kedge"))
+}
+
+/// The same, with None for a node that does not serve Kafka's Raft protocol, such as a voter that runs an older version of Kedge.
+pub(crate) async fn identify(connector: &SharedConnector, address: &str) -> Result<Option<Answer>, String> {
     match node_api::call(connector, address, &NodeRequest::HandoverVoter, VOTER_TIMEOUT).await {
-        Ok(NodeReply::HandoverVoter(facts)) => Ok(Answer::Kedge(facts)),
+        Ok(NodeReply::HandoverVoter(facts)) => Ok(Some(Answer::Kedge(facts))),
         Ok(NodeReply::Refused { problems }) => {
             let reasons = problems.iter().map(|problem| format!("{} {}", problem.code, problem.places.join(", ")));
             Err(reasons.collect::<Vec<_>>().join("; "))
@@ -50,10 +56,10 @@ pub(super) async fn ask(connector: &SharedConnector, address: &str) -> Result<An
     }
 }
 
-async fn ask_apache_kafka(connector: &SharedConnector, address: &str) -> Result<Answer, ToolError> {
+async fn ask_apache_kafka(connector: &SharedConnector, address: &str) -> Result<Option<Answer>, ToolError> {
     let mut peer = Peer::connect(connector, address, "kedge-handover").await?;
     let Some(vote_version) = peer.version::<VoteRequest>(ANY_VERSION) else {
-        return Err(ToolError(format!("{address} is not a controller, or runs an older version of Kedge")));
+        return Ok(None);
     };
     let described = peer.describe_quorum().await?;
     if described.error_code != ErrorCode::NONE.0 {
@@ -65,7 +71,7 @@ async fn ask_apache_kafka(connector: &SharedConnector, address: &str) -> Result<
         let offsets = partition.current_voters.iter().map(|voter| (voter.replica_id, voter.log_end_offset));
         (partition.leader_id, offsets.collect())
     });
-    Ok(Answer::ApacheKafka { is_version_4: vote_version >= PRE_VOTE_VERSION, as_leader })
+    Ok(Some(Answer::ApacheKafka { is_version_4: vote_version >= PRE_VOTE_VERSION, as_leader }))
 }
 
 /// The quorum, and how to reach its voters.

@@ -19,7 +19,8 @@ pub(super) const SAFE_TO_RESTART: &str = "Examples:
   kedge migrate safe-to-restart 2 --bootstrap-server kafka1:9092,kafka2:9092 --wait
   kedge migrate safe-to-restart 3001 --bootstrap-server kafka1:9092 --bootstrap-controller ctl1:9093,ctl2:9093
 
-It needs Describe on the cluster, and Describe and DescribeConfigs on all topics.
+It needs Describe on the cluster, and Describe and DescribeConfigs on all topics. If the node is a voter, the command
+also connects to the controller listeners.
 
 Exit codes: 0 safe, 3 not safe, 4 could not check.";
 

@@ -1,9 +1,10 @@
-//! `kedge migrate safe-to-restart`: whether one node can be restarted now. It needs only Kafka's own APIs.
+//! `kedge migrate safe-to-restart`: whether one node can be restarted now. It works for Apache Kafka too.
 //!
-//! `partitions`, `broker_view` and `quorum` ask the cluster, and `verdict` decides.
+//! `partitions`, `broker_view`, `quorum` and `programs` ask the cluster, and `verdict` decides.
 
 mod broker_view;
 mod partitions;
+mod programs;
 mod quorum;
 pub(super) mod verdict;
 

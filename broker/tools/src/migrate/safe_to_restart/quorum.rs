@@ -1,6 +1,9 @@
 //! Finds the quorum, and the voters that are in sync with its leader.
 
-use std::{collections::BTreeSet, time::Duration};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    time::Duration,
+};
 
 use kedge_inspect::apache;
 use kedge_metadata_state::BrokerId;
@@ -18,11 +21,35 @@ use kedge_protocol::{
 };
 use tokio::time::sleep;
 
-use super::{CLIENT_ID, REQUEST_TIMEOUT, partitions::Cluster, verdict::Quorum};
-use crate::{ANY_VERSION, Peer, ToolError, logins::Logins, migrate::controllers::unexpected, refusal};
+use super::{
+    CLIENT_ID, REQUEST_TIMEOUT,
+    partitions::Cluster,
+    programs,
+    verdict::{Programs, Quorum},
+};
+use crate::{ANY_VERSION, Peer, ToolError, logins::Logins, migrate::controllers::unexpected, refusal, servers};
 
 /// A voter that is alive fetches from the leader at least twice in this time.
 const SAMPLE_INTERVAL: Duration = Duration::from_millis(1200);
+/// `kedge handover` refuses a smaller quorum.
+const HANDOVER_VOTERS_MIN: usize = 3;
+
+/// Who describes the quorum.
+enum Source {
+    /// The connected broker, which forwards the request.
+    Broker,
+    /// One of these. There are none if the cluster has no quorum.
+    Controllers(Vec<String>),
+}
+
+/// The leader's description of the quorum.
+struct Described {
+    /// The address that answered.
+    given_by: String,
+    log: PartitionData,
+    /// The voters' addresses. Before Kafka 3.9, the response has none.
+    addresses: BTreeMap<BrokerId, String>,
+}
 
 pub(super) async fn read(
     logins: &Logins,
@@ -30,9 +57,13 @@ pub(super) async fn read(
     controllers: &[String],
     node_id: BrokerId,
 ) -> Result<Quorum, ToolError> {
-    let (connector, addresses) = match controllers {
-        [] => nodes_that_describe_the_quorum(logins, cluster).await?,
-        _ => (&logins.controllers, controllers.to_vec()),
+    let source = match controllers {
+        [] => nodes_that_describe_the_quorum(&logins.brokers, cluster).await?,
+        _ => Source::Controllers(controllers.to_vec()),
+    };
+    let (connector, addresses) = match &source {
+        Source::Broker => (&logins.brokers, vec![cluster.address.clone()]),
+        Source::Controllers(addresses) => (&logins.controllers, addresses.clone()),
     };
     if addresses.is_empty() {
         return Ok(Quorum::None);
@@ -41,27 +72,53 @@ pub(super) async fn read(
         Ok(described) => described,
         Err(why) => return Ok(Quorum::Leaderless(why)),
     };
-    if first.current_voters.iter().all(|voter| voter.replica_id != node_id) {
+    if first.log.current_voters.iter().all(|voter| voter.replica_id != node_id) {
         return Ok(Quorum::OfOtherNodes);
     }
     sleep(SAMPLE_INTERVAL).await;
-    Ok(match describe(connector, &addresses).await? {
-        Ok(second) if second.leader_epoch == first.leader_epoch => voters(&first, &second),
-        Ok(_) => Quorum::Leaderless("the leader has just changed".to_owned()),
-        Err(why) => Quorum::Leaderless(why),
-    })
+    let second = match describe(connector, &addresses).await? {
+        Ok(second) if second.log.leader_epoch == first.log.leader_epoch => second,
+        Ok(_) => return Ok(Quorum::Leaderless("the leader has just changed".to_owned())),
+        Err(why) => return Ok(Quorum::Leaderless(why)),
+    };
+    let all: BTreeSet<BrokerId> = second.log.current_voters.iter().map(|voter| voter.replica_id).collect();
+    let caught_up = &caught_up(&first.log, &second.log) & &all;
+    // Of the leaders, only Apache Kafka before 3.9 lists no addresses, and it takes no part in a handover.
+    let is_old_leader = matches!(source, Source::Controllers(_)) && second.addresses.is_empty();
+    let is_uniform = all.len() < HANDOVER_VOTERS_MIN
+        || is_old_leader
+        || programs::is_handover_impossible(connector, &second.given_by).await;
+    let programs = if is_uniform { None } else { Some(read_programs(logins, &second, &caught_up).await?) };
+    Ok(Quorum::Voters { all, caught_up, programs })
+}
+
+async fn read_programs(
+    logins: &Logins,
+    described: &Described,
+    caught_up: &BTreeSet<BrokerId>,
+) -> Result<Programs, ToolError> {
+    const PURPOSE: &str = "During a handover not every voter counts, so the command asks each one what it runs.";
+    if described.addresses.is_empty() {
+        return Err(ToolError(format!(
+            "the broker does not list the controllers; pass --bootstrap-controller. {PURPOSE}"
+        )));
+    }
+    let voters = programs::ask(&logins.controllers, caught_up, &described.addresses).await;
+    match voters.get(&described.log.leader_id) {
+        Some(Ok(leader)) => Ok(Programs { leader: *leader, voters }),
+        Some(Err(why)) => Err(ToolError(format!(
+            "cannot ask the leader of the quorum: {why}. {PURPOSE} Run it on a host that can reach the controllers."
+        ))),
+        None => Err(ToolError::new("the leader of the quorum is not one of its voters; try again")),
+    }
 }
 
 /// A broker in KRaft mode forwards the request. One in ZooKeeper mode does not, but may be a voter after `kedge migrate prepare`.
-async fn nodes_that_describe_the_quorum<'a>(
-    logins: &'a Logins,
-    cluster: &Cluster,
-) -> Result<(&'a SharedConnector, Vec<String>), ToolError> {
-    let connector = &logins.brokers;
+async fn nodes_that_describe_the_quorum(connector: &SharedConnector, cluster: &Cluster) -> Result<Source, ToolError> {
     let forwards = match node_api::call(connector, &cluster.address, &NodeRequest::Describe, REQUEST_TIMEOUT).await {
         Ok(NodeReply::Described(node)) if node.authority == Some(MetadataAuthority::KRaft) => true,
         Ok(NodeReply::Described(node)) => {
-            return Ok((&logins.controllers, node.voters_on_brokers.into_values().collect()));
+            return Ok(Source::Controllers(node.voters_on_brokers.into_values().collect()));
         }
         Ok(NodeReply::Refused { .. }) => return Err(refusal(ErrorCode::CLUSTER_AUTHORIZATION_FAILED.0, None)),
         Ok(other) => return Err(unexpected(&other)),
@@ -75,14 +132,11 @@ async fn nodes_that_describe_the_quorum<'a>(
         Err(error) if error.is_foreign() => cluster.peer.version::<DescribeQuorumRequest>(ANY_VERSION).is_some(),
         Err(error) => return Err(ToolError::new(error)),
     };
-    Ok((connector, if forwards { vec![cluster.address.clone()] } else { Vec::new() }))
+    Ok(if forwards { Source::Broker } else { Source::Controllers(Vec::new()) })
 }
 
 /// The leader's description, or why none of the nodes gave it. It is an error if none of them answers at all.
-async fn describe(
-    connector: &SharedConnector,
-    addresses: &[String],
-) -> Result<Result<PartitionData, String>, ToolError> {
+async fn describe(connector: &SharedConnector, addresses: &[String]) -> Result<Result<Described, String>, ToolError> {
     let mut errors = Vec::new();
     let mut has_answer = false;
     for address in addresses {
@@ -98,7 +152,9 @@ async fn describe(
         let partition = described.topics.into_iter().flat_map(|topic| topic.partitions).next();
         match (ErrorCode(described.error_code), partition) {
             (ErrorCode::NONE, Some(partition)) if partition.error_code == ErrorCode::NONE.0 => {
-                return Ok(Ok(partition));
+                let listed = described.nodes.iter().filter_map(|node| Some((node.node_id, node.listeners.first()?)));
+                let addresses = listed.map(|(id, it)| (id, servers::address(&it.host, it.port))).collect();
+                return Ok(Ok(Described { given_by: address.clone(), log: partition, addresses }));
             }
             (ErrorCode::CLUSTER_AUTHORIZATION_FAILED, _) => return Err(refusal(described.error_code, None)),
             (code, partition) => {
@@ -115,7 +171,7 @@ async fn describe(
 
 /// A voter is in sync if it has fetched between the two descriptions, and has everything that was committed before the first.
 /// No clock is compared with another.
-fn voters(first: &PartitionData, second: &PartitionData) -> Quorum {
+fn caught_up(first: &PartitionData, second: &PartitionData) -> BTreeSet<BrokerId> {
     let mut caught_up = BTreeSet::from([second.leader_id]);
     for voter in second.current_voters.iter().filter(|voter| voter.log_end_offset >= first.high_watermark) {
         let before = first.current_voters.iter().find(|before| before.replica_id == voter.replica_id);
@@ -123,6 +179,5 @@ fn voters(first: &PartitionData, second: &PartitionData) -> Quorum {
             caught_up.insert(voter.replica_id);
         }
     }
-    let all: BTreeSet<BrokerId> = second.current_voters.iter().map(|voter| voter.replica_id).collect();
-    Quorum::Voters { caught_up: &caught_up & &all, all }
+    caught_up
 }

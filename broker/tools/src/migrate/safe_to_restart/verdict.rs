@@ -1,6 +1,6 @@
 //! Decides whether a node can be restarted. Pure.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use kedge_metadata_state::BrokerId;
 use kedge_report::format::thousands;
@@ -44,8 +44,44 @@ pub(crate) enum Quorum {
     Leaderless(String),
     /// It has a leader, and the node is not a voter.
     OfOtherNodes,
-    /// The node is a voter.
-    Voters { all: BTreeSet<BrokerId>, caught_up: BTreeSet<BrokerId> },
+    /// The node is a voter. `programs` is None if no handover can be in progress.
+    Voters { all: BTreeSet<BrokerId>, caught_up: BTreeSet<BrokerId>, programs: Option<Programs> },
+}
+
+/// What a voter runs.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Program {
+    /// Kedge, with its own Raft protocol.
+    Kedge,
+    /// Kedge, released or passive. It votes in Apache Kafka's protocol, and never leads.
+    PassiveKedge,
+    ApacheKafka,
+}
+
+/// What the voters that are in sync run.
+#[derive(Clone, Debug)]
+pub(crate) struct Programs {
+    pub leader: Program,
+    /// An error says why the voter could not be asked.
+    pub voters: BTreeMap<BrokerId, Result<Program, String>>,
+}
+
+impl Programs {
+    /// Why this voter does not count towards the leader's majority.
+    fn exclusion(&self, id: BrokerId) -> Option<String> {
+        let why = match (self.leader, self.voters.get(&id)?) {
+            (_, Err(why)) => format!("it could not be asked what it runs ({why})"),
+            (Program::Kedge, Ok(Program::ApacheKafka)) => "it runs Apache Kafka, and the leader runs Kedge".to_owned(),
+            (Program::Kedge, Ok(Program::PassiveKedge)) => "it is released or passive".to_owned(),
+            (Program::ApacheKafka, Ok(Program::Kedge)) => "it is not passive, and Apache Kafka leads".to_owned(),
+            _ => return None,
+        };
+        Some(format!("Voter {id} does not count: {why}."))
+    }
+
+    fn can_lead(&self, id: BrokerId) -> bool {
+        matches!(self.voters.get(&id), Some(Ok(Program::Kedge | Program::ApacheKafka)))
+    }
 }
 
 /// The result, as `--json` prints it.
@@ -131,8 +167,11 @@ impl Facts {
                 verdict.is_safe = false;
                 verdict.reasons.push(format!("The quorum has no leader that answers: {why}"));
             }
-            Quorum::Voters { all, caught_up } => {
-                let remaining = caught_up.iter().filter(|id| **id != self.node_id).count();
+            Quorum::Voters { all, caught_up, programs } => {
+                let exclusion = |id: BrokerId| programs.as_ref()?.exclusion(id);
+                let others = caught_up.iter().copied().filter(|id| *id != self.node_id);
+                let counted: Vec<BrokerId> = others.clone().filter(|id| exclusion(*id).is_none()).collect();
+                let remaining = counted.len();
                 let group = Group { size: all.len(), minimum: all.len() / 2 + 1, remaining };
                 verdict.is_safe &= group.allows_restart(accept_downtime);
                 verdict.needs_accept_downtime |= group.is_too_small() && !accept_downtime;
@@ -141,6 +180,15 @@ impl Facts {
                     "{remaining} of {} voters would stay in sync, and the quorum needs {}.{accepted}",
                     group.size, group.minimum
                 ));
+                verdict.reasons.extend(others.filter_map(exclusion));
+                if remaining > 0 && programs.as_ref().is_some_and(|it| !counted.iter().any(|id| it.can_lead(*id))) {
+                    verdict.is_safe = false;
+                    verdict.reasons.push(
+                        "They are all passive Kedge voters, which cannot become the leader. Replace one of them with \
+                         Apache Kafka first, or run kedge handover take."
+                            .to_owned(),
+                    );
+                }
             }
         }
     }
@@ -198,13 +246,39 @@ pub(crate) mod tests {
     fn the_other_voters_must_be_a_majority() {
         let voter_1 = |all: &[BrokerId], caught_up: &[BrokerId]| {
             let [all, caught_up] = [all, caught_up].map(|ids| ids.iter().copied().collect());
-            is_safe(&Facts { node_id: 1, broker: None, quorum: Quorum::Voters { all, caught_up } })
+            is_safe(&Facts { node_id: 1, broker: None, quorum: Quorum::Voters { all, caught_up, programs: None } })
         };
         assert_eq!(voter_1(&[1, 2, 3], &[1, 2, 3]), [true, true]);
         assert_eq!(voter_1(&[1, 2, 3], &[2, 3]), [true, true]);
         assert_eq!(voter_1(&[1, 2, 3], &[1, 2]), [false, false]);
         assert_eq!(voter_1(&[1, 2, 3, 4], &[1, 2, 3]), [false, false]);
         assert_eq!(voter_1(&[1], &[1]), [false, true]);
+    }
+
+    /// One letter for each voter, the leader first: **k**edge, **p**assive Kedge, **a**pache Kafka, or **u**nknown.
+    #[test]
+    fn during_a_handover_the_other_voters_must_be_able_to_keep_or_elect_a_leader() {
+        let safe_voters = |letters: &str| {
+            let program = |letter| match letter {
+                'k' => Ok(Program::Kedge),
+                'p' => Ok(Program::PassiveKedge),
+                'a' => Ok(Program::ApacheKafka),
+                _ => Err("connection refused".to_owned()),
+            };
+            let voters: BTreeMap<BrokerId, _> = (0..).zip(letters.chars().map(program)).collect();
+            let all: BTreeSet<BrokerId> = voters.keys().copied().collect();
+            let programs = Some(Programs { leader: voters[&0].clone().unwrap(), voters });
+            let quorum = Quorum::Voters { all: all.clone(), caught_up: all.clone(), programs };
+            let facts = |node_id| Facts { node_id, broker: None, quorum: quorum.clone() };
+            all.into_iter().filter(|id| is_safe(&facts(*id)) != [false, false]).collect::<Vec<_>>()
+        };
+        assert_eq!(safe_voters("kkk"), [0, 1, 2]);
+        assert_eq!(safe_voters("kkp"), [2]);
+        assert_eq!(safe_voters("kka"), [2]);
+        assert_eq!(safe_voters("kku"), [2]);
+        assert_eq!(safe_voters("kkkka"), [0, 1, 2, 3, 4]);
+        assert_eq!(safe_voters("app"), [1, 2]);
+        assert_eq!(safe_voters("aap"), [0, 1, 2]);
     }
 
     #[test]

@@ -1,0 +1,66 @@
+//! Finds out what each voter runs. During a handover, a voter that is in sync does not always help to keep a leader.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use futures_util::future::join_all;
+use kedge_metadata_state::{
+    BrokerId,
+    metadata_version::{DYNAMIC_KRAFT_VERSION, KRAFT_VERSION_FEATURE, METADATA_VERSION_FEATURE, MetadataVersion},
+};
+use kedge_metadata_store::handover::VoterMode;
+use kedge_net::{client::NodeConnection, connector::SharedConnector, node_api};
+
+use super::{CLIENT_ID, REQUEST_TIMEOUT, verdict::Program};
+use crate::handover::quorum::{Answer, identify};
+
+/// Whether the finalized features, as the node at `address` reports them, prove that all voters run the same program.
+pub(super) async fn is_handover_impossible(connector: &SharedConnector, address: &str) -> bool {
+    let ask = async {
+        let mut node = NodeConnection::connect(connector, address, CLIENT_ID, REQUEST_TIMEOUT).await?;
+        node.call(3, &node_api::own_identity(), REQUEST_TIMEOUT).await
+    };
+    let Ok(served) = ask.await else { return false };
+    served.finalized_features.iter().any(|feature| excludes_handover(&feature.name, feature.max_version_level))
+}
+
+/// Kedge does not run at other levels of `metadata.version`, and does not hand a dynamic quorum over.
+fn excludes_handover(feature: &str, level: i16) -> bool {
+    match feature {
+        METADATA_VERSION_FEATURE => MetadataVersion::from_level(level).is_none(),
+        KRAFT_VERSION_FEATURE => level >= DYNAMIC_KRAFT_VERSION,
+        _ => false,
+    }
+}
+
+/// Asks these voters at once. An error says why that voter could not be asked.
+pub(super) async fn ask(
+    connector: &SharedConnector,
+    voters: &BTreeSet<BrokerId>,
+    addresses: &BTreeMap<BrokerId, String>,
+) -> BTreeMap<BrokerId, Result<Program, String>> {
+    let program = async |id: BrokerId| -> Result<Program, String> {
+        let address = addresses.get(&id).ok_or("its address is unknown")?;
+        match identify(connector, address).await? {
+            Some(Answer::Kedge(facts)) if facts.node_id != id => Err(format!("{address} is node {}", facts.node_id)),
+            Some(Answer::Kedge(facts)) => Ok(match facts.status.mode {
+                VoterMode::Openraft { .. } => Program::Kedge,
+                VoterMode::Passive { .. } => Program::PassiveKedge,
+            }),
+            Some(Answer::ApacheKafka { .. }) => Ok(Program::ApacheKafka),
+            None => Ok(Program::Kedge),
+        }
+    };
+    join_all(voters.iter().map(async |id| (*id, program(*id).await))).await.into_iter().collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_levels_at_which_kedge_cannot_be_mixed_in_exclude_a_handover() {
+        let excluded = [16, 17, 21, 22].map(|level| excludes_handover(METADATA_VERSION_FEATURE, level));
+        assert_eq!(excluded, [true, false, false, true]);
+        assert_eq!([0, 1].map(|level| excludes_handover(KRAFT_VERSION_FEATURE, level)), [false, true]);
+    }
+}

@@ -160,7 +160,6 @@ fn unsupported_settings(settings: &ApacheSettings) -> Vec<String> {
     let is_unsupported = |key: &str, value: &str| match key {
         AUTHORIZER => ![ACL_AUTHORIZER, OLD_ACL_AUTHORIZER].contains(&value),
         "create.topic.policy.class.name" | "alter.config.policy.class.name" | "control.plane.listener.name" => true,
-        "remote.log.storage.system.enable" => settings.is_true(key),
         _ => key.ends_with(PRINCIPAL_BUILDER) && ![DEFAULT_PRINCIPAL_BUILDER, OLD_PRINCIPAL_BUILDER].contains(&value),
     };
     let set = settings.values.keys().filter_map(|key| Some((key, settings.get(key)?)));
@@ -276,7 +275,6 @@ pub(crate) mod tests {
             ("alter.config.policy.class.name", "com.example.Policy"),
             (PRINCIPAL_BUILDER, "com.example.Builder"),
             ("listener.name.clients.principal.builder.class", "com.example.Builder"),
-            ("remote.log.storage.system.enable", "true"),
             ("control.plane.listener.name", "CONTROL"),
         ] {
             let controller = FileSecurity { has_authorizer: key == AUTHORIZER, ..FileSecurity::default() };

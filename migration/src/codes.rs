@@ -208,14 +208,33 @@ codes! {
          again. To migrate without a node, compare its properties file with the others before it returns.";
     pub UNSUPPORTED_SETTINGS 420 Block, "broker settings that a Kedge controller does not support",
         "A Kedge controller cannot load Java classes, so it would not apply a custom authorizer, policy or \
-         principal builder to the requests that brokers forward. It does not support tiered storage or a control \
-         plane listener either.",
+         principal builder to the requests that brokers forward. It does not support a control plane listener \
+         either.",
         "Remove these settings and restart the brokers. If the cluster needs them, migrate with Apache Kafka's own \
          controllers.";
     pub SETTINGS_UNCOMPARED 421 Warn, "settings of Apache Kafka brokers that could not be compared",
         "Apache Kafka shows that these keys are set, but not their values. If the controllers have other values, \
          permissions change with the migration, or secrets cannot be used.",
         "Compare these keys in the properties files of the brokers and the controllers yourself.";
+    pub(crate) REPEATED_REPLICAS 430 Block, "partitions that list a broker twice among their replicas",
+        "Kafka on ZooKeeper runs with such an assignment. An Apache Kafka controller in KRaft mode rejects it, so the \
+         broker could not start.",
+        "Reassign these partitions to the same brokers, each listed once, with kafka-reassign-partitions.";
+    pub(crate) CONFLUENT_TIERED_STORAGE 431 Block, "topics with Confluent Server's tiered storage",
+        "Their older records are only in an object store that neither Kedge nor Apache Kafka can read.",
+        "Copy the records that you need to topics without tiered storage, and delete the tiered topics. Then remove \
+         the setting from the brokers. Removing only the setting does not bring the records back.";
+    pub(crate) IGNORED_TOPIC_CONFIGS 432 Warn, "topic configs that Kedge and Apache Kafka ignore",
+        "These configs belong to another distribution of Kafka, or to an old version. What they enforce, such as \
+         schema validation or replica placement, ends.",
+        "Check that your applications do not depend on them.";
+    pub TIERED_STORAGE_ON_KEDGE 433 Block, "tiered storage, which Kedge brokers do not support",
+        "A Kedge broker cannot read the records in remote storage.",
+        "Keep Apache Kafka on every broker: use the route apache-brokers, or the offline conversion to Apache Kafka. \
+         Do not remove the settings, because the remote records would be lost.";
+    pub TIERED_TOPICS 434 Warn, "topics with tiered storage",
+        "Only Apache Kafka brokers with the storage plugin can serve these topics.",
+        "Keep Apache Kafka and the plugin on every broker, and check that the plugin supports Apache Kafka 4.";
     pub(crate) CONTROL_LOST 501 Block, "another KRaft controller holds /controller",
         "Either this quorum has just elected a new active controller, and the problem clears in a moment, or \
          another quorum uses the same ZooKeeper path.",
@@ -564,11 +583,33 @@ codes! {
          delete them too.",
         "If only the process was killed, pass --accept-loss. Otherwise cancel, start the other brokers on ZooKeeper \
          before this one, and stop all of them cleanly.";
+    pub FILE_PLUGIN_CLASSES 930 Warn, "Java classes that Apache Kafka does not ship",
+        "The converted node loads these classes, and does not start if one is missing.",
+        "Put a version of each plugin that supports Apache Kafka 4 on the node's class path, or remove the setting.";
+    pub FILE_OAUTH_REQUIREMENTS 931 Warn, "OAUTHBEARER settings that Apache Kafka 4 requires",
+        "Apache Kafka 4 does not start unless a system property allows the identity provider's URLs. It also expects \
+         the issuer and the audience of tokens to be verified.",
+        "Do what is shown before you start Apache Kafka 4.";
+    pub FILE_LOST_SETTINGS 932 Warn, "settings that lose their effect in Apache Kafka 4",
+        "Apache Kafka 4 does not have these settings, or gives them another meaning.",
+        "Check that the cluster can do without them.";
+    pub FILE_REJECTED_VALUES 933 Block, "values that Apache Kafka 4 rejects",
+        "Apache Kafka 4 does not start with these values, and the conversion cannot tell what was meant.",
+        "Correct or remove them in a copy of the properties file, and pass that copy to --from.";
 }
 
 /// The preflight checks that also apply to an offline conversion.
-pub const OFFLINE_PREFLIGHT: [Code; 6] =
-    [BAD_ZNODES, STALE_MIGRATION, NO_CONTROLLER_EPOCH, CARRY_DELETIONS, ZOOKEEPER_OFFSETS, PASSWORDS_UNREADABLE];
+pub const OFFLINE_PREFLIGHT: [Code; 9] = [
+    BAD_ZNODES,
+    STALE_MIGRATION,
+    NO_CONTROLLER_EPOCH,
+    CARRY_DELETIONS,
+    ZOOKEEPER_OFFSETS,
+    PASSWORDS_UNREADABLE,
+    REPEATED_REPLICAS,
+    CONFLUENT_TIERED_STORAGE,
+    IGNORED_TOPIC_CONFIGS,
+];
 /// Those that apply to it only before the brokers are stopped.
 pub const OFFLINE_PREFLIGHT_WHILE_RUNNING: [Code; 2] = [DEAD_BROKER, UNDER_REPLICATED];
 
@@ -603,7 +644,7 @@ const PAGE_HEAD: &str = "\
 The `kedge migrate` commands and the server log identify each migration problem by a code. A **blocking** problem stops the
 migration, or makes Kedge refuse the command. A **warning** does not. The [runbook](runbook.md) describes the migration itself.
 The KM8xx codes come from `kedge handover` ([apache-4.md](apache-4.md)), and the KM9xx codes from `kedge migrate offline`
-([offline.md](offline.md)).
+([offline.md](offline.md)). Every command that converts a properties file can report KM930 to KM933.
 
 To look up a code in a terminal, run `kedge explain KM102`. Numbers that are missing below are not in use.
 ";

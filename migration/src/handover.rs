@@ -21,6 +21,7 @@ use crate::{
     node_api::{OldClient, ProblemView},
     readiness::Problem,
     state::is_created_in_kraft,
+    topic_checks::TopicFindings,
 };
 
 /// The topic config and the broker config that limit how far a record's timestamp may be from the broker's clock.
@@ -96,7 +97,7 @@ impl ClusterFacts {
         // A broker in migration mode leaves it by a restart in KRaft mode, which may be on Apache Kafka 4.
         let awaits_restarts = image.features.zk_migration_state == ZkMigrationState::Migration
             && image.cluster.apache_brokers_in_migration_mode().next().is_some();
-        let mut problems = metadata_problems(image);
+        let mut problems = all_problems(image);
         problems.retain(|problem| !(awaits_restarts && problem.code == codes::HANDOVER_NOT_FINALIZED));
         let problems = problems.into_iter().chain(combined_nodes(image, &voters));
         ClusterFacts {
@@ -125,10 +126,15 @@ impl RegisteredBroker {
 
 /// The problems in the cluster's metadata under which Apache Kafka must not get the quorum.
 pub fn blocking_problems(image: &Image) -> Vec<ProblemView> {
-    metadata_problems(image).iter().filter(|problem| problem.is_blocking()).map(ProblemView::from).collect()
+    all_problems(image).iter().filter(|problem| problem.is_blocking()).map(ProblemView::from).collect()
 }
 
-/// The problems that Apache Kafka 4 would have with the cluster's metadata.
+/// An earlier version of Kedge may have migrated the cluster without the checks of its topics.
+fn all_problems(image: &Image) -> Vec<Problem> {
+    [TopicFindings::of(image).problems(), metadata_problems(image)].concat()
+}
+
+/// The problems that Apache Kafka 4 would have with the cluster's metadata, beyond those that preflight reports.
 pub fn metadata_problems(image: &Image) -> Vec<Problem> {
     let is_finished =
         image.features.zk_migration_state == ZkMigrationState::PostMigration || is_created_in_kraft(image);

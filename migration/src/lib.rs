@@ -8,6 +8,7 @@
 //! - [`runtime`]: runs the driver on the active controller and performs its actions.
 //! - [`readiness`] and [`files`]: the checks of `kedge migrate preflight`, which also run before the copy.
 //! - [`apache_brokers`]: the same checks for Apache Kafka brokers, from what DescribeConfigs shows of them.
+//! - [`topic_checks`]: the checks of topics and their configs, which the offline conversion and the handover use too.
 //! - [`controller_role`]: the requests and checks with which running brokers become the voters.
 //! - [`codes`]: the `KM` codes, each with its cause and fix.
 //! - [`reconcile`]: computes the records for the initial copy, for dual-write and for repairs.
@@ -36,5 +37,6 @@ pub mod rollback;
 pub mod runtime;
 pub mod state;
 pub mod switch;
+pub mod topic_checks;
 pub mod undo;
 pub mod verify;

@@ -14,6 +14,7 @@ use crate::{
     codes::{self, Code, Severity},
     files::{self, Files},
     fleet::BrokerKind,
+    topic_checks::{self, TopicFindings},
 };
 
 /// Default of `reserved.broker.max.id`: ids above it may have been generated.
@@ -66,6 +67,8 @@ pub struct Findings {
     pub bad_znodes: Vec<BadContent>,
     /// Topics that have no id.
     pub topics_without_id: Vec<String>,
+    /// What is unusual about the topics.
+    pub topics: TopicFindings,
     /// `/migration`.
     pub migration: MigrationZnode,
     /// `/migration` was written by this quorum (the driver knows; preflight without a quorum says no).
@@ -135,6 +138,7 @@ impl std::fmt::Display for Problem {
 pub fn check(findings: &Findings) -> Vec<Problem> {
     let mut problems = Vec::new();
     tree(findings, &mut problems);
+    topic_checks::check(findings, &mut problems);
     brokers(findings, &mut problems);
     quorum(findings, &mut problems);
     carry(&findings.uncarried, &mut problems);
@@ -530,6 +534,7 @@ pub(crate) mod tests {
         findings.under_replicated.push(("t-0".to_owned(), vec![2]));
         findings.uncarried = UncarriedCounts { deletions: 1, encoded_configs: 1 };
         findings.consumer_offsets.insert("group".to_owned(), 1);
+        findings.topics = topic_checks::tests::with_every_problem();
         findings.files = files::tests::nodes_that_disagree();
         findings.files.unchecked.push("controller 101".to_owned());
         let unfit = [("inter.broker.protocol.version", "3.3"), ("create.topic.policy.class.name", "Policy")];

@@ -1,47 +1,38 @@
 //! Converts a node's properties file to one on which both Apache Kafka 4 and Kedge run in KRaft mode.
 //!
 //! References to config providers stay unresolved, so that the new file contains no secret that the old one did not.
+//!
+//! This module and `new_quorum` set the node's role and quorum. `updates` rewrites what Apache Kafka 4 would reject or read differently,
+//! and `review` names what is left to the operator.
 
 mod new_quorum;
+mod review;
+mod updates;
 
-use std::collections::BTreeMap;
+use std::{collections::BTreeMap, path::PathBuf};
 
-pub use self::new_quorum::{ControllerLogin, Role, ZooKeeperBroker, is_security_key};
-use super::{
-    ConfigError, ListenerConfig, Properties, SecurityProtocol, Warning, check::AUTHORIZERS, directories::escaped,
-    is_sensitive, key_spec, key_spec::list, old_spellings, properties::trim,
+pub use self::{
+    new_quorum::{ControllerLogin, Role, ZooKeeperBroker, is_security_key},
+    review::{Review, SHIPPED_CLASSES},
 };
-
-/// Keys that Apache Kafka 4 has removed and that nothing replaces.
-const REMOVED_KEYS: [&str; 10] = [
-    "auto.include.jmx.reporter",
-    "broker.id.generation.enable",
-    "control.plane.listener.name",
-    "controlled.shutdown.max.retries",
-    "controlled.shutdown.retry.backoff.ms",
-    "inter.broker.protocol.version",
-    "log.message.downconversion.enable",
-    "log.message.format.version",
-    "offsets.commit.required.acks",
-    "reserved.broker.max.id",
-];
-const REMOVED_PREFIXES: [&str; 3] = ["zookeeper.", "authorizer.zookeeper.", "password.encoder."];
-
-const MEBIBYTE: i64 = 1024 * 1024;
-/// Sizes for which Apache Kafka 4 has a higher minimum than 3.9. The two internal topics get theirs as `segment.bytes`.
-const MINIMUM_SIZES: [(&str, i64); 4] = [
-    ("log.segment.bytes", MEBIBYTE),
-    ("offsets.topic.segment.bytes", MEBIBYTE),
-    ("transaction.state.log.segment.bytes", MEBIBYTE),
-    ("metadata.log.segment.bytes", 8 * MEBIBYTE),
-];
+use super::{
+    ConfigError, KafkaConfig, ListenerConfig, Properties, SecurityProtocol, Warning,
+    directories::escaped,
+    is_sensitive, key_spec,
+    key_spec::list,
+    old_spellings,
+    properties::trim,
+    providers::{self, Sources},
+    quorum_voters,
+    read::{Values, derive},
+};
 
 pub(crate) const STANDARD_AUTHORIZER: &str = "org.apache.kafka.metadata.authorizer.StandardAuthorizer";
 const OAUTH_PACKAGE: &str = "org.apache.kafka.common.security.oauthbearer";
+const JMX_REPORTER: &str = "org.apache.kafka.common.metrics.JmxReporter";
 const MECHANISMS: &str = "sasl.enabled.mechanisms";
 const PROTOCOL_MAP: &str = "listener.security.protocol.map";
-const TIMESTAMP_DIFFERENCE: &str = "log.message.timestamp.difference.max.ms";
-const TIMESTAMP_BEFORE: &str = "log.message.timestamp.before.max.ms";
+const VOTERS: &str = "controller.quorum.voters";
 /// Its default is unlimited in Kedge and Apache Kafka 3.9, and one hour in Apache Kafka 4.
 pub const TIMESTAMP_AFTER: &str = "log.message.timestamp.after.max.ms";
 
@@ -50,8 +41,8 @@ pub const TIMESTAMP_AFTER: &str = "log.message.timestamp.after.max.ms";
 pub struct Node<'a> {
     /// The node's ID, which may have been generated.
     pub node_id: i32,
-    /// The listeners on which the node accepts connections.
-    pub listeners: &'a [ListenerConfig],
+    /// Apache Kafka runs with the original file, and not Kedge.
+    pub is_apache_kafka: bool,
     /// The address of each voter.
     pub voters: &'a BTreeMap<i32, String>,
     /// The name of the voters' controller listener.
@@ -62,6 +53,10 @@ pub struct Node<'a> {
 #[derive(Clone, PartialEq, Eq)]
 pub struct Converted {
     values: BTreeMap<String, String>,
+    /// The original values that refer to a config provider, each with the text that it stands for.
+    references: BTreeMap<String, String>,
+    /// What the updates have found. The rest of the review is made from the finished file.
+    notes: Review,
     /// One line for each difference from the original file. They contain no secrets.
     pub changes: Vec<String>,
 }
@@ -72,17 +67,52 @@ impl std::fmt::Debug for Converted {
     }
 }
 
-/// Converts a file.
-///
-/// # Errors
-/// A key of an old Kafka version has an invalid value, or a broker listener has the name of the controller listener.
-pub fn convert(properties: &Properties, node: Node<'_>) -> Result<Converted, ConfigError> {
-    let mut file = Converted::read(properties)?;
-    if file.get("process.roles").is_none() {
-        file.add_kraft_keys(node)?;
+/// The properties file of a node whose quorum exists. The node may run Apache Kafka, so the file is not held to what Kedge can run.
+pub struct NodeFile {
+    file: Converted,
+    listeners: Vec<ListenerConfig>,
+    /// `node.id` or `broker.id`, unless the ID is generated.
+    pub node_id: Option<i32>,
+    /// `log.dirs`.
+    pub log_dirs: Vec<PathBuf>,
+    /// The file has `process.roles`.
+    pub is_kraft: bool,
+}
+
+impl NodeFile {
+    /// Reads the keys that the conversion needs.
+    ///
+    /// # Errors
+    /// One of them is invalid.
+    pub fn read(properties: &Properties) -> Result<NodeFile, ConfigError> {
+        let file = Converted::read(properties)?;
+        let derived = derive(&file.resolved_values())?;
+        Ok(NodeFile {
+            file,
+            listeners: derived.listeners,
+            node_id: (derived.node_id != KafkaConfig::NO_NODE_ID).then_some(derived.node_id),
+            log_dirs: derived.log_dirs,
+            is_kraft: derived.process_roles.broker || derived.process_roles.controller,
+        })
     }
-    file.update_old_keys(node.listeners);
-    Ok(file)
+
+    /// Converts the file.
+    ///
+    /// # Errors
+    /// A broker listener has the name of the controller listener.
+    pub fn convert(&self, node: Node<'_>) -> Result<Converted, ConfigError> {
+        let mut file = self.file.clone();
+        if !self.is_kraft {
+            file.add_kraft_keys(node)?;
+        }
+        file.update_old_keys(&self.listeners, node.is_apache_kafka);
+        Ok(file)
+    }
+}
+
+/// The key in `listener.name.LISTENER.KEY`, or the whole key if it has no such prefix.
+fn without_listener(key: &str) -> &str {
+    key.strip_prefix("listener.name.").and_then(|rest| rest.split_once('.')).map_or(key, |(_, key)| key)
 }
 
 /// The beginning of the keys that apply to one listener.
@@ -108,22 +138,33 @@ impl Converted {
             Warning::Superseded { old, .. } | Warning::NoEffect { key: old, .. } => Some(format!("removed {old}")),
             _ => None,
         });
-        Ok(Converted { values, changes: changes.collect() })
+        let mut resolved = values.clone();
+        providers::resolve(&mut resolved, Sources::LOCAL)?;
+        let references = values.values().cloned().zip(resolved.into_values()).filter(|(text, meant)| text != meant);
+        let references = references.collect();
+        Ok(Converted { values, references, notes: Review::default(), changes: changes.collect() })
     }
 
-    /// Removes or replaces what Apache Kafka 4 no longer accepts. These listeners must keep verifying OAUTHBEARER tokens.
-    fn update_old_keys(&mut self, listeners: &[ListenerConfig]) {
-        self.replace_renamed_keys();
-        self.keep_token_validation(listeners);
-        self.keep_timestamp_limits();
-        self.raise_sizes();
-        let is_removed = |key: &&String| {
-            REMOVED_KEYS.contains(&key.as_str()) || REMOVED_PREFIXES.iter().any(|it| key.starts_with(it))
-        };
-        let removed: Vec<String> = self.values.keys().filter(is_removed).cloned().collect();
-        for key in removed {
-            self.remove(&key);
+    /// The values as the node will read them. They may be secret.
+    fn resolved_values(&self) -> Values {
+        Values { values: self.values.iter().map(|(key, value)| (key.clone(), self.resolve(value))).collect() }
+    }
+
+    /// The value of a key as the node will read it, unless it is missing or empty.
+    fn resolved(&self, key: &str) -> Option<String> {
+        self.get(key).map(|value| self.resolve(value)).filter(|value| !value.is_empty())
+    }
+
+    fn resolve(&self, value: &str) -> String {
+        match self.references.get(value) {
+            Some(meant) => meant.clone(),
+            // The conversion has appended to the original value.
+            None => self.references.iter().fold(value.to_owned(), |value, (text, meant)| value.replace(text, meant)),
         }
+    }
+
+    fn is_set_to(&self, key: &str, value: &str) -> bool {
+        self.resolved(key).is_some_and(|set| set.eq_ignore_ascii_case(value))
     }
 
     /// The file's text. It is ASCII, so it means the same in every encoding.
@@ -148,7 +189,7 @@ impl Converted {
     /// Sets a key. Not for secrets: the value appears in [`Self::changes`].
     pub fn set(&mut self, key: &str, value: impl ToString) {
         let value = value.to_string();
-        if self.get(key) != Some(&value) {
+        if self.values.get(key) != Some(&value) {
             self.changes.push(format!("set {key}={value}"));
             self.values.insert(key.to_owned(), value);
         }
@@ -162,7 +203,7 @@ impl Converted {
         self.set("process.roles", "broker");
         self.set("node.id", node.node_id);
         self.remove("broker.id");
-        if self.get("controller.quorum.voters").or(self.get("controller.quorum.bootstrap.servers")).is_none() {
+        if !self.is_migrating_to(node.voters) {
             self.set_voters(node.voters);
         }
         if self.get("controller.listener.names").is_some() {
@@ -172,9 +213,19 @@ impl Converted {
         self.add_controller_listener_name(node.controller_listener_name, SecurityProtocol::Plaintext)
     }
 
+    /// Whether the broker follows these voters at the addresses in its file, which may differ from those that the voters use. Any other
+    /// voters in the file are left over from an earlier attempt.
+    fn is_migrating_to(&self, voters: &BTreeMap<i32, String>) -> bool {
+        let listed = quorum_voters(&self.resolved(VOTERS).unwrap_or_default());
+        self.is_set_to("zookeeper.metadata.migration.enable", "true")
+            && listed.is_ok_and(|listed| listed.keys().eq(voters.keys()))
+    }
+
     fn set_voters(&mut self, voters: &BTreeMap<i32, String>) {
+        // Apache Kafka would look for the leader there, and not at the voters.
+        self.remove("controller.quorum.bootstrap.servers");
         let voters: Vec<String> = voters.iter().map(|(id, address)| format!("{id}@{address}")).collect();
-        self.set("controller.quorum.voters", voters.join(","));
+        self.set(VOTERS, voters.join(","));
     }
 
     fn add_controller_listener_name(&mut self, name: &str, protocol: SecurityProtocol) -> Result<(), ConfigError> {
@@ -192,63 +243,6 @@ impl Converted {
         self.set("controller.listener.names", name);
         self.set(PROTOCOL_MAP, protocols.join(","));
         Ok(())
-    }
-
-    fn replace_renamed_keys(&mut self) {
-        // Of Kafka's three ACL authorizers, Apache Kafka 4 has this one. Any other class decides differently, so it stays.
-        if self.get("authorizer.class.name").is_some_and(|class| AUTHORIZERS.contains(&class) || class.contains("${")) {
-            self.set("authorizer.class.name", STANDARD_AUTHORIZER);
-        }
-        const SECRET_KEY: &str = "delegation.token.secret.key";
-        if let Some(secret) = self.remove("delegation.token.master.key")
-            && self.get(SECRET_KEY).is_none()
-        {
-            self.changes.push(format!("set {SECRET_KEY} to the value of delegation.token.master.key"));
-            self.values.insert(SECRET_KEY.to_owned(), secret);
-        }
-    }
-
-    /// Kedge always verifies OAUTHBEARER tokens. Apache Kafka accepts unsigned ones, unless the listener's own key names the validator.
-    fn keep_token_validation(&mut self, listeners: &[ListenerConfig]) {
-        let old_package = format!("{OAUTH_PACKAGE}.secured.");
-        for (key, value) in self.values.clone() {
-            if let Some(class) = value.strip_prefix(&old_package).filter(|_| key.ends_with(".class")) {
-                self.set(&key, format!("{OAUTH_PACKAGE}.{class}"));
-            }
-        }
-        for listener in listeners.iter().filter(|listener| listener.security_protocol.has_sasl()) {
-            let prefix = listener_prefix(&listener.name);
-            let mechanisms = self.get(&format!("{prefix}{MECHANISMS}")).or(self.get(MECHANISMS)).unwrap_or_default();
-            // A mechanism list that comes from a config provider may contain it.
-            if mechanisms.contains("${") || list(mechanisms).iter().any(|it| it.eq_ignore_ascii_case("OAUTHBEARER")) {
-                let key = format!("{prefix}oauthbearer.sasl.server.callback.handler.class");
-                self.set(&key, format!("{OAUTH_PACKAGE}.OAuthBearerValidatorCallbackHandler"));
-            }
-        }
-    }
-
-    /// In Apache Kafka 3.9, the difference applies wherever one of the two newer limits is unlimited.
-    fn keep_timestamp_limits(&mut self) {
-        let unlimited = i64::MAX.to_string();
-        let difference = self.remove(TIMESTAMP_DIFFERENCE).filter(|value| !value.is_empty());
-        for key in [TIMESTAMP_BEFORE, TIMESTAMP_AFTER] {
-            if let Some(difference) = &difference
-                && self.get(key).is_none_or(|value| value == unlimited)
-            {
-                self.set(key, difference);
-            }
-        }
-        if self.get(TIMESTAMP_AFTER).is_none() {
-            self.set(TIMESTAMP_AFTER, unlimited);
-        }
-    }
-
-    fn raise_sizes(&mut self) {
-        for (key, minimum) in MINIMUM_SIZES {
-            if self.get(key).and_then(|value| value.parse::<i64>().ok()).is_some_and(|bytes| bytes < minimum) {
-                self.set(key, minimum);
-            }
-        }
     }
 }
 
@@ -275,16 +269,15 @@ fn escape(text: &str, separators: &str) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::{KafkaConfig, SecurityProtocol};
 
-    fn converted(file: &[u8]) -> Result<Converted, ConfigError> {
-        converted_with(file, &[])
+    pub(super) fn converted(file: &[u8]) -> Result<Converted, ConfigError> {
+        converted_from(file, false)
     }
 
-    fn converted_with(file: &[u8], listeners: &[ListenerConfig]) -> Result<Converted, ConfigError> {
+    fn converted_from(file: &[u8], is_apache_kafka: bool) -> Result<Converted, ConfigError> {
         let voters = BTreeMap::from([(3001, "ctl1:9093".to_owned()), (3002, "ctl2:9093".to_owned())]);
-        let node = Node { node_id: 1001, listeners, voters: &voters, controller_listener_name: "CONTROLLER" };
-        convert(&Properties::from_bytes(file).unwrap(), node)
+        let node = Node { node_id: 1001, is_apache_kafka, voters: &voters, controller_listener_name: "CONTROLLER" };
+        NodeFile::read(&Properties::from_bytes(file).unwrap())?.convert(node)
     }
 
     #[test]
@@ -320,29 +313,22 @@ mod tests {
 
     #[test]
     fn a_secured_controller_listener_is_kept() {
-        let file = b"controller.listener.names=QUORUM\ncontroller.quorum.voters=1@other:1\nlistener.security.protocol.map=QUORUM:SSL";
+        let file = b"controller.listener.names=QUORUM\nlistener.security.protocol.map=QUORUM:SSL,PLAINTEXT:PLAINTEXT";
         let new = converted(file).unwrap();
-        assert_eq!(new.get(PROTOCOL_MAP), Some("QUORUM:SSL"));
-        assert_eq!(new.get("controller.quorum.voters"), Some("1@other:1"));
+        assert_eq!(new.get(PROTOCOL_MAP), Some("QUORUM:SSL,PLAINTEXT:PLAINTEXT"));
         assert_eq!(new.get(TIMESTAMP_AFTER), Some("9223372036854775807"));
     }
 
     #[test]
     fn every_oauthbearer_listener_keeps_verifying_tokens() {
-        let listeners =
-            [("A", SecurityProtocol::SaslSsl), ("B", SecurityProtocol::SaslSsl), ("C", SecurityProtocol::Ssl)].map(
-                |(name, security_protocol)| ListenerConfig {
-                    name: name.to_owned(),
-                    host: String::new(),
-                    port: 1,
-                    security_protocol,
-                },
-            );
         let file = format!(
-            "{MECHANISMS}=PLAIN,OAUTHBEARER\nlistener.name.b.{MECHANISMS}=PLAIN\n\
+            "listeners=A://:1,B://:2,C://:3\n{PROTOCOL_MAP}=A:SASL_SSL,B:SASL_SSL,C:SSL\n\
+             {MECHANISMS}=PLAIN,OAUTHBEARER\nlistener.name.b.{MECHANISMS}=PLAIN\n\
+             sasl.oauthbearer.jwks.endpoint.url=https://idp/keys\n\
              sasl.login.callback.handler.class={OAUTH_PACKAGE}.secured.OAuthBearerLoginCallbackHandler\n"
         );
-        let new = converted_with(file.as_bytes(), &listeners).unwrap();
+        assert!(!converted_from(file.as_bytes(), true).unwrap().text().contains("Validator"));
+        let new = converted(file.as_bytes()).unwrap();
         let classes: Vec<_> = new.text().lines().filter(|line| line.contains(".class=")).map(str::to_owned).collect();
         let expected = [
             format!(
@@ -354,8 +340,45 @@ mod tests {
     }
 
     #[test]
+    fn spellings_that_apache_kafka_4_rejects_are_rewritten() {
+        const BUILDER: &str = "org.apache.kafka.common.security.authenticator.DefaultKafkaPrincipalBuilder";
+        let old_builder = "org.apache.kafka.common.security.auth.DefaultPrincipalBuilder";
+        for (key, old, new) in [
+            ("listeners", "PLAINTEXT://:9092,", Some("PLAINTEXT://:9092")),
+            ("log.dirs", "/a, ,/b", Some("/a,/b")),
+            ("listener.name.a.ssl.enabled.protocols", "TLSv1.2,TLSv1.2,", Some("TLSv1.2")),
+            ("sasl.enabled.mechanisms", "PLAIN, GSSAPI", Some("PLAIN, GSSAPI")),
+            ("advertised.listeners", "", None),
+            ("create.topic.policy.class.name", "", None),
+            ("principal.builder.class", old_builder, Some(BUILDER)),
+            ("listener.name.a.principal.builder.class", "", Some(BUILDER)),
+            ("remote.log.manager.copier.thread.pool.size", "-1", None),
+        ] {
+            let file = converted(format!("{key}={old}").as_bytes()).unwrap();
+            assert_eq!(file.values.get(key).map(String::as_str), new, "{key}={old}");
+        }
+    }
+
+    #[test]
+    fn the_jmx_reporter_runs_if_it_did_before() {
+        const JMX: &str = "org.apache.kafka.common.metrics.JmxReporter";
+        for (file, reporters) in [
+            ("", None),
+            ("metric.reporters=", None),
+            ("metric.reporters=com.example.Load", Some(format!("com.example.Load,{JMX}"))),
+            ("metric.reporters=com.example.Load\nauto.include.jmx.reporter=false", Some("com.example.Load".to_owned())),
+            ("auto.include.jmx.reporter=FALSE", Some(String::new())),
+        ] {
+            let new = converted(file.as_bytes()).unwrap();
+            assert_eq!(new.values.get("metric.reporters"), reporters.as_ref(), "{file}");
+            assert_eq!(converted(new.text().as_bytes()).unwrap().text(), new.text());
+        }
+    }
+
+    #[test]
     fn a_broker_listener_with_the_name_of_the_controller_listener_is_refused() {
-        assert_eq!(converted(b"listeners=PLAINTEXT://:9092,controller://:9091").unwrap_err().key, "listeners");
+        let file = b"listeners=A://:9092,controller://:9091\nlistener.security.protocol.map=A:SSL,CONTROLLER:SSL";
+        assert_eq!(converted(file).unwrap_err().key, "listeners");
     }
 
     #[test]

@@ -43,8 +43,6 @@ enum Allowed {
     ThrottledReplicas,
     /// A Kafka release such as `3.0-IV1`.
     KafkaVersion,
-    /// `true` needs tiered storage, which is not there.
-    False,
 }
 
 /// How a broker property's number becomes the topic config's.
@@ -101,7 +99,7 @@ const fn key(
     ConfigKey { name, config_type, default, allowed, synonyms }
 }
 
-use Allowed::{Any, AtLeast, Between, EachOf, False, Fraction, GzipLevel, KafkaVersion, OneOf, ThrottledReplicas};
+use Allowed::{Any, AtLeast, Between, EachOf, Fraction, GzipLevel, KafkaVersion, OneOf, ThrottledReplicas};
 use ConfigType::{Boolean, Class, Double, Int, List, Long, Short, String as Text};
 use Conversion::{HoursToMs, MinutesToMs, Same};
 
@@ -153,9 +151,9 @@ pub const TOPIC_CONFIGS: &[ConfigKey] = &[
     key("min.compaction.lag.ms", Long, "0", AtLeast(0), &[("log.cleaner.min.compaction.lag.ms", Same)]),
     key("min.insync.replicas", Int, "1", AtLeast(1), &[("min.insync.replicas", Same)]),
     key("preallocate", Boolean, "false", Any, &[("log.preallocate", Same)]),
-    key("remote.log.copy.disable", Boolean, "false", False, &[]),
-    key("remote.log.delete.on.disable", Boolean, "false", False, &[]),
-    key("remote.storage.enable", Boolean, "false", False, &[]),
+    key("remote.log.copy.disable", Boolean, "false", Any, &[]),
+    key("remote.log.delete.on.disable", Boolean, "false", Any, &[]),
+    key("remote.storage.enable", Boolean, "false", Any, &[]),
     key("retention.bytes", Long, "-1", Any, &[("log.retention.bytes", Same)]),
     key("retention.ms", Long, "604800000", AtLeast(-1), RETENTION_MS),
     key("segment.bytes", Int, "1073741824", AtLeast(14), &[("log.segment.bytes", Same)]),
@@ -405,9 +403,6 @@ fn validate(name: &str, key: &ConfigKey, value: &str) -> Result<(), String> {
     let wrong = |expected: &str| Err(format!("{name} is {value:?}, but must be {expected}"));
     let number = match key.config_type {
         Boolean => match trimmed.to_ascii_lowercase().as_str() {
-            "true" if key.allowed == False => {
-                return Err(format!("{name} cannot be true: this broker has no tiered storage"));
-            }
             "true" | "false" => return Ok(()),
             _ => return wrong("true or false"),
         },
@@ -498,7 +493,7 @@ mod tests {
             ("min.insync.replicas", " 2 ", true),
             ("preallocate", "TRUE", true),
             ("preallocate", "yes", false),
-            ("remote.storage.enable", "true", false),
+            ("remote.storage.enable", "yes", false),
             ("remote.storage.enable", "false", true),
             ("retention.ms", "-1", true),
             ("retention.ms", "-2", false),

@@ -13,7 +13,7 @@ use crate::{
     ApiError, ApiResult, Context, Decision, DecisionUnit, Settings, Subject,
     config_schema::{self, ConfigKey, ConfigType, TOPIC_CONFIGS, broker_config, list_parts, topic_config},
     group_configs::{self, GROUP_CONFIGS},
-    limits, topic_name, zookeeper_limits,
+    limits, tiered_storage, topic_name, zookeeper_limits,
 };
 
 const UNCLEAN_LEADER_ELECTION: &str = "unclean.leader.election.enable";
@@ -186,6 +186,7 @@ fn alter_resource(
     };
     if resource.resource_type == ConfigResourceType::Topic {
         config_schema::validate_topic_configs_together(&value)
+            .and_then(|()| tiered_storage::validate(image, configs.map(AsRef::as_ref), &value))
             .map_err(|why| ApiError::new(ErrorCode::INVALID_CONFIG, why))?;
     } else if resource.resource_type == ConfigResourceType::Group {
         if values.values().any(Option::is_some) {

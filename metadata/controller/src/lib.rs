@@ -54,6 +54,7 @@ pub mod zookeeper_limits;
 mod assignment;
 mod cluster_view;
 mod partition_change;
+mod tiered_storage;
 mod topic_name;
 
 use kedge_metadata_state::{Image, TimestampMs};

@@ -193,6 +193,7 @@ fn validate_configs(image: &Image, topic: &CreatableTopic) -> ApiResult<BTreeMap
         }
     }
     config_schema::validate_topic_configs_together(&|key| configs.get(key).map(String::as_str)).map_err(invalid)?;
+    crate::tiered_storage::validate(image, None, &|key| configs.get(key).map(String::as_str)).map_err(invalid)?;
     Ok(configs)
 }
 

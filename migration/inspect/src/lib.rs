@@ -7,15 +7,18 @@
 //! - [`brokers`]: queries the registered brokers, and sends them the migration settings.
 //! - [`apache`]: queries those that run Apache Kafka, through Kafka's own APIs.
 //! - [`canary`]: produces and consumes test records during a migration.
+//! - [`converted_file`]: the problems of a properties file that was converted for Apache Kafka 4.
 //! - [`ways`]: tests whether the nodes can connect and authenticate to each other.
 //! - [`sessions`]: lists the clients that have a ZooKeeper session.
 
 pub mod apache;
 pub mod brokers;
 pub mod canary;
+pub mod converted_file;
 #[cfg(any(test, feature = "test-util"))]
 pub mod sample;
 mod security;
 pub mod sessions;
+mod topics;
 pub mod tree;
 pub mod ways;

@@ -303,7 +303,7 @@ pub fn tree_summary(summary: &Summary) -> verify::TreeSummary {
 }
 
 /// Topics that are not queued for deletion.
-fn topics(summary: &Summary) -> impl Iterator<Item = (&String, &TopicSummary)> {
+pub(crate) fn topics(summary: &Summary) -> impl Iterator<Item = (&String, &TopicSummary)> {
     summary.topics.iter().filter(|(name, _)| !summary.deletions.contains(*name))
 }
 
@@ -343,6 +343,7 @@ pub fn findings(
         cluster_id: summary.cluster_id.clone().unwrap_or_default(),
         uncarried: uncarried(summary),
         consumer_offsets: summary.consumer_offsets.clone(),
+        topics: crate::topics::findings(summary),
         quorum,
         ..Findings::default()
     };

@@ -4,6 +4,7 @@
 
 use std::collections::BTreeSet;
 
+use kedge_config::apache_4::ZooKeeperBroker;
 use kedge_controller::config_schema::{topic_config, validate_topic_config};
 use kedge_inspect::tree::findings;
 use kedge_metadata_state::{
@@ -14,6 +15,7 @@ use kedge_migration::{
     codes,
     handover::{metadata_problems, name_of},
     readiness::{self, Problem},
+    topic_checks::{self, CONFLUENT_TIERING, REMOTE_STORAGE_SYSTEM},
 };
 use kedge_tree_reader::Summary;
 use kedge_zookeeper::{
@@ -25,6 +27,7 @@ use crate::{
     conversion::is_changed,
     lock,
     options::{ExportOptions, Target},
+    settings_checks,
 };
 
 pub(crate) const UNCLEAN_ELECTION: &str = "unclean.leader.election.enable";
@@ -47,9 +50,17 @@ pub(crate) fn running(broker_ids: impl Iterator<Item = impl std::fmt::Display>) 
 }
 
 /// The preflight checks, on what both readers have found.
-pub(crate) fn preflight(summary: &Summary, read: &ReadTree, without_brokers: &BTreeSet<BrokerId>) -> Vec<Problem> {
+pub(crate) fn preflight(
+    summary: &Summary,
+    read: &ReadTree,
+    broker: &ZooKeeperBroker,
+    options: &ExportOptions,
+) -> Vec<Problem> {
     let mut findings = findings(summary, &Default::default(), None);
-    findings.without_brokers.clone_from(without_brokers);
+    findings.without_brokers.clone_from(&options.without_brokers);
+    if let Some(value) = broker.get(CONFLUENT_TIERING) {
+        findings.topics.add_broker_config("the properties file", CONFLUENT_TIERING, value);
+    }
     findings.uncarried.encoded_configs = read.uncarried.encoded_configs;
     let reported: BTreeSet<String> = findings.bad_znodes.iter().map(|bad| bad.place.clone()).collect();
     let of_first_reader = read.bad.iter().chain(&read.unusable);
@@ -62,7 +73,18 @@ pub(crate) fn preflight(summary: &Summary, read: &ReadTree, without_brokers: &BT
             || (is_running && codes::OFFLINE_PREFLIGHT_WHILE_RUNNING.contains(&problem.code))
     });
     problems.push(reassignments(summary));
+    problems.extend(match options.target {
+        Target::Kedge => topic_checks::against_kedge_brokers(&findings),
+        Target::ApacheKafka => findings.topics.tiered.first().and_then(|topic| without_tiered_storage(broker, topic)),
+    });
     problems
+}
+
+/// Apache Kafka does not start with a tiered topic unless tiered storage is enabled.
+fn without_tiered_storage(broker: &ZooKeeperBroker, topic: &str) -> Option<Problem> {
+    let is_enabled = broker.get(REMOTE_STORAGE_SYSTEM).is_some_and(|value| value.eq_ignore_ascii_case("true"));
+    let reason = format!("{topic} has tiered storage, but the properties file lacks {REMOTE_STORAGE_SYSTEM}=true");
+    (!is_enabled).then(|| settings_checks::unusable(reason))
 }
 
 fn reassignments(summary: &Summary) -> Problem {

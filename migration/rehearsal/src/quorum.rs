@@ -164,7 +164,8 @@ impl Quorum {
             match (&status.state, status.given_up.clone()) {
                 (Word::Blocked(_), _) => return Err(Stop::Refused(status.blocked)),
                 (_, Some(problem)) => return Err(Stop::Refused(vec![problem])),
-                _ if is_reached(&status) => return Ok(()),
+                // The new state is shown before the pause ends, and a paused controller refuses every request.
+                _ if is_reached(&status) && !self.voter.is_paused() => return Ok(()),
                 (state, None) if began.elapsed() > STEP_TIMEOUT => {
                     let waiting = status.waiting.unwrap_or_default();
                     return Err(
@@ -215,6 +216,10 @@ struct Voter {
 }
 
 impl Voter {
+    fn is_paused(&self) -> bool {
+        self.pauses().since.is_some()
+    }
+
     fn pauses(&self) -> MutexGuard<'_, Pauses> {
         self.pauses.lock().unwrap_or_else(PoisonError::into_inner)
     }
@@ -228,6 +233,9 @@ impl QuorumPort for Voter {
     }
 
     async fn thaw(&self, kraft_epoch: KRaftEpoch) {
+        // Every test sees the order of a busy machine: the new state is shown well before the pause ends.
+        #[cfg(test)]
+        sleep(POLL_INTERVAL * 10).await;
         self.controller.thaw(kraft_epoch.0).await;
         let mut pauses = self.pauses();
         let pause = pauses.since.take().map(|since| since.elapsed()).unwrap_or_default();

@@ -46,6 +46,8 @@ impl SecondReader for ModelReader {
         let mut findings = may_block(|| tree::findings(&summarize(&self.model.tree()), &brokers, Some(quorum)));
         // The outcome already lists these, and no replica of the copy will ever catch up.
         findings.under_replicated.clear();
+        // The simulated brokers answer as Kedge, but also stand for the Apache Kafka brokers that serve such topics.
+        findings.topics.tiered.clear();
         findings.brokers.values_mut().for_each(|broker| broker.has_generated_id = false);
         Ok(findings)
     }

@@ -37,10 +37,23 @@ fn difference(before: &[u8], after: &[u8]) -> Option<String> {
         Some(new) if EPOCHS.contains(&field) => new.as_i64() >= value.as_i64(),
         Some(new) => new == value,
         // Kafka leaves this field out when it has its default value.
-        None => field == "leader_recovery_state" && value == 0,
+        None if field == "leader_recovery_state" => value == 0,
+        None => is_empty(value),
     };
     let lost: Vec<&str> = before.iter().filter(|(field, value)| !is_kept(field, value)).map(|(it, _)| &**it).collect();
     (!lost.is_empty()).then(|| format!("these fields changed or are missing: {}", lost.join(", ")))
+}
+
+/// Whether a value says no more than a missing field, such as the flags and lists that Confluent Server adds to every partition.
+fn is_empty(value: &Value) -> bool {
+    match value {
+        Value::Null => true,
+        Value::Bool(is_set) => !is_set,
+        Value::Number(_) => false,
+        Value::String(text) => text.is_empty(),
+        Value::Array(items) => items.is_empty(),
+        Value::Object(fields) => fields.values().all(is_empty),
+    }
 }
 
 /// The configs that belong to no topic.

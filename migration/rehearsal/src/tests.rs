@@ -86,6 +86,20 @@ async fn every_znode_that_does_not_survive_is_named() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_lost_field_without_information_is_no_change() {
+    let state = STATE.replace("\"isr\"", "\"confluent_is_unclean_leader\":false,\"observers\":[],\"isr\"");
+    let outcome = outcome(&[("/brokers/topics/orders/partitions/1/state", &state)], true).await;
+    assert_eq!(outcome.exit_code(), 0, "{outcome:#?}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_tiered_topic_is_rehearsed_with_a_warning() {
+    let tiered = r#"{"version":1,"config":{"remote.storage.enable":"true"}}"#;
+    let outcome = outcome(&[("/config/topics/orders", tiered)], true).await;
+    assert_eq!((outcome.exit_code(), codes(&outcome)), (2, vec!["KM434"]), "{outcome:#?}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_broker_that_is_down_can_be_left_out() {
     let with_broker_3 = ORDERS.replace(r#""0":[1,2]"#, r#""0":[1,2,3]"#);
     let input = Input { without_brokers: [3].into(), ..input(&[("/brokers/topics/orders", &with_broker_3)], true) };
@@ -114,6 +128,8 @@ async fn a_problem_in_the_znodes_ends_the_rehearsal_with_its_code() {
         (("/config/topics/orders", "{"), "KM101"),
         (("/migration", ""), "KM102"),
         (("/admin/delete_topics/orders", ""), "KM406"),
+        (("/brokers/topics/orders", &ORDERS.replace(r#""0":[1,2]"#, r#""0":[1,2,1]"#)), "KM430"),
+        (("/config/topics/orders", r#"{"version":1,"config":{"confluent.tier.enable":"true"}}"#), "KM431"),
     ] {
         let outcome = outcome(&[change], true).await;
         assert_eq!((outcome.exit_code(), outcome.steps.len(), codes(&outcome)), (3, 0, vec![code]));

@@ -14,11 +14,9 @@ use crate::{
     directories::KEYS as DIRECTORY_KEYS,
     host_and_port,
     key_spec::list,
-    providers::{self, Sources},
     read::{Values, derive},
 };
 
-const AUTHORIZER: &str = "authorizer.class.name";
 const LISTENER_NAMES: &str = "controller.listener.names";
 const DEFAULT_MECHANISM: &str = "GSSAPI";
 
@@ -67,9 +65,7 @@ impl ZooKeeperBroker {
     /// # Errors
     /// One of them is invalid, or the file is for KRaft mode.
     pub fn read(properties: &Properties) -> Result<ZooKeeperBroker, ConfigError> {
-        let mut values = Converted::read(properties)?.values;
-        providers::resolve(&mut values, Sources::LOCAL)?;
-        let values = Values { values };
+        let values = Converted::read(properties)?.resolved_values();
         if values.non_empty("process.roles").is_some() {
             return Err(ConfigError::new(
                 "process.roles",
@@ -140,11 +136,8 @@ impl ZooKeeperBroker {
         own_address: Option<String>,
     ) -> Result<Converted, ConfigError> {
         let mut file = Converted::read(&self.properties)?;
-        if let Some(class) = self.get(AUTHORIZER) {
-            // A reference to a config provider would hide whether it is one of Kafka's own.
-            file.set(AUTHORIZER, class);
-        }
-        file.update_old_keys(&self.listeners_that_verify_tokens());
+        // The file does not say which program has run with it, so no listener is left open to unsigned tokens.
+        file.update_old_keys(&self.all_listeners(), false);
         let name = self.controller_listener.as_deref().unwrap_or(CONTROLLER_LISTENER);
         if file.get(LISTENER_NAMES).is_none() {
             file.add_controller_listener_name(name, self.controller_login.protocol)?;
@@ -164,7 +157,7 @@ impl ZooKeeperBroker {
                 file.set("listeners", listeners.join(","));
             }
             (Role::Controller(log_dir), Some(own_listener)) => {
-                let others = ["advertised.listeners", "broker.rack", "kedge.admin.listen"];
+                let others = ["advertised.listeners", "broker.rack", "early.start.listeners", "kedge.admin.listen"];
                 for key in DIRECTORY_KEYS.into_iter().filter(|key| *key != "log.dirs").chain(others) {
                     file.remove(key);
                 }
@@ -182,13 +175,7 @@ impl ZooKeeperBroker {
         Ok(file)
     }
 
-    /// A listener with its own callback handler keeps it, and without a key endpoint there is nothing to verify tokens with.
-    fn listeners_that_verify_tokens(&self) -> Vec<ListenerConfig> {
-        let has_keys = self.values.values.keys().any(|key| key.ends_with("sasl.oauthbearer.jwks.endpoint.url"));
-        let has_handler = |listener: &ListenerConfig| {
-            self.get(&format!("{}oauthbearer.sasl.server.callback.handler.class", listener_prefix(&listener.name)))
-                .is_some()
-        };
+    fn all_listeners(&self) -> Vec<ListenerConfig> {
         // The file's own controller listener is not in `listeners` yet.
         let controller = self.controller_listener.clone().map(|name| ListenerConfig {
             name,
@@ -196,7 +183,7 @@ impl ZooKeeperBroker {
             port: 0,
             security_protocol: self.controller_login.protocol,
         });
-        self.listeners.iter().cloned().chain(controller).filter(|listener| has_keys && !has_handler(listener)).collect()
+        self.listeners.iter().cloned().chain(controller).collect()
     }
 
     fn copy_inter_broker_security(&self, file: &mut Converted) {

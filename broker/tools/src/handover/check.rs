@@ -68,6 +68,12 @@ pub(super) async fn run(args: &CheckArgs, out: &mut impl Write) -> Result<u8, To
     let of_nodes = handover::broker_problems(&reports).into_iter().chain(handover::voter_problems(&silent_voters));
     let mut problems: Vec<ProblemView> = of_nodes.map(|problem| ProblemView::from(&problem)).collect();
     problems.extend_from_slice(&cluster.problems);
+    // Without --write, the file may be any node's, and may serve only to find the controllers.
+    let from = args.places.node_file().filter(|_| args.write.is_some());
+    let converted = from.map(|from| kraft_properties::convert(from, &cluster)).transpose()?;
+    if let Some(converted) = &converted {
+        problems.extend(kraft_properties::problems(converted)?);
+    }
     problems.sort_by(|a, b| a.code.cmp(&b.code));
 
     let exit_code = match problems.iter().any(|problem| problem.is_blocking) {
@@ -75,8 +81,8 @@ pub(super) async fn run(args: &CheckArgs, out: &mut impl Write) -> Result<u8, To
         false if problems.is_empty() => 0,
         false => WARNINGS_ONLY,
     };
-    let written = match args.places.node_file().zip(args.write.as_deref()) {
-        Some((from, to)) if exit_code != BLOCKED => Some(kraft_properties::write(from, to, &cluster)?),
+    let written = match converted.zip(args.write.as_deref()) {
+        Some((converted, to)) if exit_code != BLOCKED => Some(kraft_properties::write(converted, to)?),
         _ => None,
     };
     let report = Report {

@@ -39,11 +39,17 @@ pub(super) async fn run(args: &ConfigArgs, out: &mut impl Write) -> Result<u8, T
         NodeReply::HandoverCluster(cluster) => cluster,
         other => return Err(unexpected(&other)),
     };
+    let converted = kraft_properties::convert(from, &cluster)?;
+    let mut problems = kraft_properties::problems(&converted)?;
+    if !problems.is_empty() {
+        // The node may stay on Kedge, so none of them keeps the file from being written.
+        problems.iter_mut().for_each(|problem| problem.is_blocking = false);
+        eprint!("If you start Apache Kafka 4 with the new file:\n{}", view::own_problems(&problems));
+    }
     if let Some(to) = &args.write {
-        write!(out, "{}", kraft_properties::write(from, to, &cluster)?.screen())?;
+        write!(out, "{}", kraft_properties::write(converted, to)?.screen())?;
         return Ok(0);
     }
-    let converted = kraft_properties::convert(from, &cluster)?;
     if let Some(key) = converted.secret_keys().next() {
         eprintln!(
             "The properties contain secrets, such as {}, which are not printed. Pass --write FILE.",

@@ -3,14 +3,16 @@
 use std::{fs::OpenOptions, io::Write as _, os::unix::fs::OpenOptionsExt as _, path::Path};
 
 use kedge_config::{
-    Found, KafkaConfig,
-    apache_4::{self, Converted, Node, ZooKeeperBroker},
+    Found,
+    apache_4::{Converted, Node, NodeFile, ZooKeeperBroker},
 };
+use kedge_inspect::converted_file;
 use kedge_log::{MetaProperties, OsFileSystem};
-use kedge_migration::handover::ClusterFacts;
+use kedge_migration::{handover::ClusterFacts, node_api::ProblemView};
+use kedge_security::sasl::keys::jaas_sections;
 use serde::Serialize;
 
-use super::view;
+use super::{jvm_options, view};
 use crate::{ToolError, in_file, read_properties};
 
 /// The file may contain passwords.
@@ -35,33 +37,38 @@ impl WrittenFile {
 pub(crate) fn convert(from: &Path, cluster: &ClusterFacts) -> Result<Converted, ToolError> {
     let mut properties = read_properties(from)?;
     properties.settle_directories(Found::under).map_err(in_file(from))?;
-    let (config, _) = KafkaConfig::from_properties(&properties, &[]).map_err(in_file(from))?;
-    let node_id = node_id(&config, &cluster.cluster_id).map_err(in_file(from))?;
+    let file = NodeFile::read(&properties).map_err(in_file(from))?;
+    let node_id = node_id(&file, &cluster.cluster_id).map_err(in_file(from))?;
     // Only `kedge migrate prepare` gives a ZooKeeper-mode broker a quorum whose voters are brokers.
-    if !config.is_kraft() && cluster.voters.keys().any(|id| cluster.brokers.contains_key(id)) {
+    if !file.is_kraft && cluster.voters.keys().any(|id| cluster.brokers.contains_key(id)) {
         let broker = ZooKeeperBroker::read(&properties).map_err(in_file(from))?;
         return broker.convert_prepared(node_id, &cluster.voters).map_err(in_file(from));
     }
     let node = Node {
         node_id,
-        listeners: &config.listeners,
+        is_apache_kafka: cluster.brokers.get(&node_id).is_some_and(|broker| broker.is_apache_kafka),
         voters: &cluster.voters,
         controller_listener_name: &cluster.controller_listener_name,
     };
-    apache_4::convert(&properties, node).map_err(in_file(from))
+    file.convert(node).map_err(in_file(from))
 }
 
-/// Converts the file `from`, and writes the result. An existing file is never replaced.
-pub(crate) fn write(from: &Path, to: &Path, cluster: &ClusterFacts) -> Result<WrittenFile, ToolError> {
-    let converted = convert(from, cluster)?;
+/// The problems that Apache Kafka 4 would have with a converted file.
+pub(crate) fn problems(converted: &Converted) -> Result<Vec<ProblemView>, ToolError> {
+    let sections = jaas_sections(&jvm_options()).map_err(ToolError::new)?;
+    Ok(converted_file::problems(converted.review(&sections)).iter().map(ProblemView::from).collect())
+}
+
+/// Writes a converted file. An existing file is never replaced.
+pub(crate) fn write(converted: Converted, to: &Path) -> Result<WrittenFile, ToolError> {
     let mut file = OpenOptions::new().write(true).create_new(true).mode(OWNER_ONLY).open(to).map_err(in_file(to))?;
     file.write_all(converted.text().as_bytes()).and_then(|()| file.sync_all()).map_err(in_file(to))?;
     Ok(WrittenFile { path: to.display().to_string(), changes: converted.changes })
 }
 
 /// The node's ID according to its log directories, which must belong to this cluster. A generated ID is stored nowhere else.
-fn node_id(config: &KafkaConfig, cluster_id: &str) -> Result<i32, ToolError> {
-    for dir in &config.log_dirs {
+fn node_id(file: &NodeFile, cluster_id: &str) -> Result<i32, ToolError> {
+    for dir in &file.log_dirs {
         let Some(stored) = MetaProperties::read(&OsFileSystem, dir).map_err(ToolError::new)? else { continue };
         if let Some(other) = stored.cluster_id.filter(|stored_id| stored_id != cluster_id) {
             return Err(ToolError(format!("{} belongs to cluster {other}, not {cluster_id}", dir.display())));
@@ -70,12 +77,11 @@ fn node_id(config: &KafkaConfig, cluster_id: &str) -> Result<i32, ToolError> {
             return Ok(node_id);
         }
     }
-    match config.node_id {
-        KafkaConfig::NO_NODE_ID => Err(ToolError::new(
+    file.node_id.ok_or_else(|| {
+        ToolError::new(
             "broker.id is not set, and no log directory has a meta.properties; run the command on the broker's host",
-        )),
-        node_id => Ok(node_id),
-    }
+        )
+    })
 }
 
 #[cfg(test)]
@@ -95,6 +101,50 @@ mod tests {
         }
     }
 
+    /// The new file of broker 1, whose original file has these lines.
+    fn converted(lines: &str) -> String {
+        let dir = tempfile::tempdir().unwrap();
+        let from = dir.path().join("server.properties");
+        let text = format!("broker.id=1\nzookeeper.connect=zk:2181\nlog.dirs={}\n{lines}\n", dir.path().display());
+        std::fs::write(&from, text).unwrap();
+        convert(&from, &cluster_with(&[3001])).unwrap().text()
+    }
+
+    #[test]
+    fn the_new_file_leads_to_the_current_quorum() {
+        let migrating = "zookeeper.metadata.migration.enable=true\ncontroller.listener.names=PLAINTEXT2\n\
+                         listener.security.protocol.map=PLAINTEXT:PLAINTEXT,PLAINTEXT2:PLAINTEXT";
+        for (lines, voters) in [
+            ("controller.quorum.voters=9001@old:9093".to_owned(), "3001@ctl3001:9093"),
+            ("controller.quorum.voters=3001@old:9093".to_owned(), "3001@ctl3001:9093"),
+            ("controller.quorum.bootstrap.servers=old:9093".to_owned(), "3001@ctl3001:9093"),
+            (format!("{migrating}\ncontroller.quorum.voters=9001@old:9093"), "3001@ctl3001:9093"),
+            // The broker uses this address, and may be unable to reach the one that the controllers use.
+            (format!("{migrating}\ncontroller.quorum.voters=3001@proxy:9093"), "3001@proxy:9093"),
+        ] {
+            let text = converted(&lines);
+            let quorum: Vec<&str> = text.lines().filter(|line| line.starts_with("controller.quorum.")).collect();
+            assert_eq!(quorum, [format!("controller.quorum.voters={voters}")], "{lines}");
+        }
+    }
+
+    #[test]
+    fn a_file_that_only_apache_kafka_can_run_is_converted() {
+        for line in ["remote.log.storage.system.enable=true", "client.quota.callback.class=com.example.Quotas"] {
+            assert!(converted(line).contains(line));
+        }
+    }
+
+    #[test]
+    fn the_operators_own_token_validator_is_kept() {
+        let handler = "listener.name.sasl_ssl.oauthbearer.sasl.server.callback.handler.class=SiteValidator";
+        let text = converted(&format!(
+            "listeners=PLAINTEXT://:1,SASL_SSL://:2\nsasl.enabled.mechanisms=OAUTHBEARER\n\
+             sasl.oauthbearer.jwks.endpoint.url=https://idp/keys\n{handler}"
+        ));
+        assert!(text.contains(handler), "{text}");
+    }
+
     #[test]
     fn a_generated_id_is_read_from_the_log_directory_of_this_cluster_only() {
         let dir = tempfile::tempdir().unwrap();
@@ -102,8 +152,9 @@ mod tests {
         let to = dir.path().join("apache-4.properties");
         std::fs::write(&from, format!("zookeeper.connect=zk:2181\nlog.dirs={}\n", dir.path().display())).unwrap();
         let cluster = cluster_with(&[3001]);
+        let convert_and_write = |cluster: &ClusterFacts| write(convert(&from, cluster)?, &to);
         let refusal =
-            |id: &str| write(&from, &to, &ClusterFacts { cluster_id: id.to_owned(), ..cluster.clone() }).unwrap_err().0;
+            |id: &str| convert_and_write(&ClusterFacts { cluster_id: id.to_owned(), ..cluster.clone() }).unwrap_err().0;
         assert!(refusal("ours").contains("broker.id is not set"));
 
         let stored = MetaProperties { cluster_id: Some("ours".to_owned()), node_id: Some(1001), ..Default::default() };
@@ -111,7 +162,7 @@ mod tests {
         assert!(refusal("other").contains("belongs to cluster ours"));
         assert!(!to.exists());
 
-        write(&from, &to, &cluster).unwrap();
+        convert_and_write(&cluster).unwrap();
         assert_eq!(read_properties(&to).unwrap().get("node.id"), Some("1001"));
         assert_eq!(std::fs::metadata(&to).unwrap().permissions().mode() & 0o777, OWNER_ONLY);
         assert!(refusal("ours").contains("exists"));

@@ -29,6 +29,8 @@ use crate::ToolError;
 const PROGRESS_INTERVAL: Duration = Duration::from_secs(5);
 /// Znodes of one kind on the screen. The JSON has all.
 const ZNODES_SHOWN: usize = 20;
+const CHANGED_ZNODES_FIX: &str = "A migration keeps only the fields that Apache Kafka defines. Find the tool or the \
+    distribution of Kafka that wrote the others. If nothing needs them, you can migrate.";
 
 /// Arguments of `kedge migrate rehearse`.
 #[derive(Clone, Debug, Args)]
@@ -130,6 +132,9 @@ fn screen(outcome: &Outcome) -> String {
     text.extend(notes(outcome).iter().map(|note| view::wrapped("note     ", note)));
     text.push_str(&znodes("left out ", "are not copied, and stay in ZooKeeper", &outcome.uncopied_znodes));
     text.push_str(&znodes("CHANGED  ", "differ after the rollback", &outcome.changed_znodes));
+    if !outcome.changed_znodes.is_empty() {
+        text.push_str(&view::wrapped("fix      ", CHANGED_ZNODES_FIX));
+    }
     text.push_str(&view::own_problems(&outcome.problems));
     if !outcome.problems.is_empty() {
         text.push_str(view::EXPLAIN_HINT);

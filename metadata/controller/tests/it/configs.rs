@@ -7,8 +7,8 @@ use kedge_controller::configs::{
 use kedge_controller::features::{FeatureUpdate, UpgradeType, update_features};
 use kedge_controller::{Decision, limits};
 use kedge_metadata_state::{
-    ErrorCode,
-    image::{ConfigResource, ConfigResourceType, ZkMigrationState},
+    ErrorCode, MetadataVersion,
+    image::{BrokerRegistration, ConfigResource, ConfigResourceType, ZkMigrationState},
 };
 
 use crate::cluster::Cluster;
@@ -311,4 +311,54 @@ fn group_configs_exist_only_at_group_version_1() {
     assert_eq!(set_session(&mut cluster), Err(ErrorCode::INVALID_REQUEST));
     assert_eq!(alter_group(&mut cluster, "g", delete(SESSION)), Ok(()));
     assert!(cluster.image.configs.by_resource.is_empty());
+}
+
+/// Topic `t` was tiered when the cluster was migrated, and the broker runs Apache Kafka.
+fn tiered_cluster() -> Cluster {
+    let mut cluster = cluster();
+    let configs = [("remote.storage.enable".to_owned(), "true".to_owned())].into_iter().collect();
+    cluster.image.configs.by_resource.insert(topic("t"), std::sync::Arc::new(configs));
+    set_metadata_versions(&mut cluster, (1, 21));
+    cluster
+}
+
+/// These levels tell Apache Kafka from Kedge.
+fn set_metadata_versions(cluster: &mut Cluster, levels: (i16, i16)) {
+    let mut broker = BrokerRegistration::clone(&cluster.image.cluster.brokers[&1]);
+    broker.features.insert("metadata.version".to_owned(), levels);
+    cluster.image.cluster.brokers.insert(1, broker.into());
+}
+
+#[test]
+fn tiered_topics_follow_the_rules_of_apache_kafka() {
+    let enable = || set("remote.storage.enable", "true");
+    let disable = || set("remote.storage.enable", "false");
+    let is_accepted = |cluster: &mut Cluster, name: &str, changes: Vec<ConfigChange>| {
+        alter(cluster, "", topic(name), changes).response[0].result.is_ok()
+    };
+    for (name, changes, expected) in [
+        ("t", vec![enable(), set("retention.ms", "5")], true),
+        ("u", vec![enable()], true),
+        ("t", vec![disable()], false),
+        ("t", vec![delete("remote.storage.enable")], false),
+        ("t", vec![disable(), set("remote.log.delete.on.disable", "true")], true),
+        ("t", vec![set("cleanup.policy", "compact,delete")], false),
+        ("t", vec![set("retention.ms", "5"), set("local.retention.ms", "6")], false),
+        ("t", vec![set("retention.bytes", "5"), set("local.retention.bytes", "-1")], false),
+        ("t", vec![set("retention.ms", "-1"), set("local.retention.ms", "6")], true),
+        ("t", vec![set("remote.log.copy.disable", "true")], true),
+        ("t", vec![set("remote.log.copy.disable", "true"), set("local.retention.ms", "6")], false),
+    ] {
+        let described = format!("{name} {changes:?}");
+        assert_eq!(is_accepted(&mut tiered_cluster(), name, changes), expected, "{described}");
+    }
+
+    let mut in_dual_write = tiered_cluster();
+    in_dual_write.image.features.zk_migration_state = ZkMigrationState::Migration;
+    assert!(!is_accepted(&mut in_dual_write, "t", vec![set("remote.log.copy.disable", "true")]));
+
+    let mut with_kedge_broker = tiered_cluster();
+    set_metadata_versions(&mut with_kedge_broker, MetadataVersion::supported_levels());
+    assert!(!is_accepted(&mut with_kedge_broker, "u", vec![enable()]));
+    assert!(!is_accepted(&mut cluster(), "u", vec![enable()]));
 }

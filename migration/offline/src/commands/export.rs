@@ -153,7 +153,7 @@ impl Offline<'_> {
         if !may_be_running {
             report.add([cluster_checks::running(summary.brokers.keys())]);
         }
-        report.add(cluster_checks::preflight(&summary, &tree, &options.without_brokers));
+        report.add(cluster_checks::preflight(&summary, &tree, &self.broker, options));
         // The image lacks what could not be decoded, so every further check would mislead.
         if report.has(codes::BAD_ZNODES) {
             return Err(Halt::Blocked);

@@ -7,9 +7,10 @@ mod cancel;
 mod export;
 mod node;
 
-use kedge_config::{Found, Properties, apache_4::ZooKeeperBroker, client_keys};
+use kedge_config::{ConfigError, Found, Properties, apache_4::ZooKeeperBroker, client_keys};
 use kedge_metadata_state::Uuid;
 use kedge_migration::{codes, readiness::Problem};
+use kedge_security::sasl::keys::{JaasSections, jaas_sections};
 use kedge_zookeeper::{
     offline::{ClusterState, Holder},
     znodes::OfflineLock,
@@ -21,6 +22,8 @@ use crate::{Action, Observer, OfflineError, Report, lock, zookeeper::ZooKeeper};
 pub struct Offline<'a> {
     pub(crate) broker: ZooKeeperBroker,
     pub(crate) zookeeper: ZooKeeper,
+    /// The JAAS file that `KAFKA_OPTS` names.
+    pub(crate) jaas_sections: JaasSections,
     pub(crate) now_ms: i64,
     pub(crate) new_directory_id: fn() -> Uuid,
     pub(crate) observer: &'a dyn Observer,
@@ -81,7 +84,8 @@ impl<'a> Offline<'a> {
         properties.settle_directories(Found::under)?;
         let broker = ZooKeeperBroker::read(&properties)?;
         let zookeeper = ZooKeeper::new(&broker.zookeeper_connect, &client_keys(properties.iter())?, jvm_options)?;
-        Ok(Offline { broker, zookeeper, now_ms, new_directory_id, observer })
+        let jaas_sections = jaas_sections(jvm_options).map_err(|error| ConfigError::new("KAFKA_OPTS", error))?;
+        Ok(Offline { broker, zookeeper, jaas_sections, now_ms, new_directory_id, observer })
     }
 
     /// The first contact with ZooKeeper.

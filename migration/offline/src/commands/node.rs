@@ -1,9 +1,12 @@
 //! The node on which a command runs: its directories, its ID and its new properties file.
 
+use std::collections::BTreeMap;
+
 use kedge_config::{
     KafkaConfig, Properties,
     apache_4::{Role, ZooKeeperBroker},
 };
+use kedge_inspect::converted_file;
 use kedge_metadata_state::BrokerId;
 use kedge_migration::readiness::Problem;
 
@@ -106,13 +109,17 @@ impl Offline<'_> {
 
         let file = self.broker.convert(node_id, &node.role, &manifest.options.voters);
         let mut file = file.map_err(|error| refuse(report, settings_checks::unusable(error)))?;
+        let mut configs = BTreeMap::new();
         if node.role == Role::Broker {
-            let configs = dynamic_configs::of_broker(&converted.image, node_id);
+            configs = dynamic_configs::of_broker(&converted.image, node_id);
             report.add([dynamic_configs::listener_security(&configs, &self.broker)]);
+        }
+        if manifest.options.target == Target::ApacheKafka {
             let copied = configs.iter().filter(|(key, _)| dynamic_configs::is_copied(key));
-            copied
-                .filter(|_| manifest.options.target == Target::ApacheKafka)
-                .for_each(|(key, value)| file.set(key, value));
+            copied.for_each(|(key, value)| file.set(key, value));
+            let mut review = file.review(&self.jaas_sections);
+            configs.iter().for_each(|(key, value)| review.add_dynamic_config(key, value));
+            report.add(converted_file::problems(review));
         }
         let new_file_text = file.text();
         let properties = Properties::parse(&new_file_text).expect("every key and value is escaped");

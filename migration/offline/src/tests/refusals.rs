@@ -31,11 +31,14 @@ fn append(world: &World, lines: &str) {
 
 #[test]
 fn problems_in_zookeeper_block_and_leave_no_lock() {
-    let cases: [(&str, Change); 12] = [
+    let cases: [(&str, Change); 15] = [
         ("KM101", |it| it.set("/brokers/topics/old/partitions/0/state", "{")),
         ("KM104", |it| it.delete("/controller_epoch")),
         ("KM406", |it| it.set("/admin/delete_topics/new", "")),
         ("KM410", |it| it.edit_file(1, |text| text.replace("encoder-secret", "another"))),
+        ("KM430", |it| it.set("/brokers/topics/clicks", r#"{"partitions":{"0":[1,1]}}"#)),
+        ("KM431", |it| it.set_config("topics/old", "confluent.tier.enable", "true")),
+        ("KM431", |it| append(it, "confluent.tier.enable=true")),
         ("KM803", |it| it.set_config("topics/old", "segment.bytes", "1000")),
         ("KM901", |it| it.set("/brokers/ids/1", REGISTRATION)),
         ("KM901", |it| it.set("/controller", r#"{"version":1,"brokerid":1,"timestamp":"1"}"#)),
@@ -206,8 +209,62 @@ fn a_java_plug_in_is_kept_for_apache_kafka_and_blocks_for_kedge() {
     append(&world, "authorizer.class.name=com.example.Authorizer");
     let for_kedge = ExportOptions { target: Target::Kedge, ..world.options(&[1]) };
     assert_refused(&world, || world.plan(1, &for_kedge), "KM916");
-    assert_eq!(codes(&world.adopt_alone(1, &execute()).unwrap()), ["warn KM904", "warn KM917"]);
+    assert_eq!(codes(&world.adopt_alone(1, &execute()).unwrap()), ["warn KM904", "warn KM917", "warn KM930"]);
     assert!(fs::read_to_string(world.new_file(1)).unwrap().contains("=com.example.Authorizer\n"));
+}
+
+fn places(report: &Report, code: &str) -> Vec<String> {
+    report.problems.iter().filter(|problem| problem.code == code).flat_map(|it| it.places.clone()).collect()
+}
+
+#[test]
+fn every_class_that_apache_kafka_does_not_ship_is_named() {
+    let world = World::new(&[1]);
+    append(&world, "authorizer.class.name=com.example.Roles\ncreate.topic.policy.class.name=com.example.Names");
+    world.set_config("brokers/<default>", "metric.reporters", "com.example.Load");
+    let report = world.plan(1, &world.options(&[1])).unwrap();
+    let expected = [
+        "com.example.Roles (authorizer.class.name)",
+        "com.example.Names (create.topic.policy.class.name)",
+        "com.example.Load (the dynamic config metric.reporters)",
+    ];
+    assert_eq!(places(&report, "KM930"), expected);
+    assert!(places(&report, "KM932").concat().contains("JmxReporter"), "{:?}", report.problems);
+}
+
+#[test]
+fn a_value_that_apache_kafka_4_rejects_blocks() {
+    let world = World::new(&[1]);
+    append(&world, "controller.quorum.retry.backoff.ms=-1");
+    assert_refused(&world, || world.adopt_alone(1, &execute()), "KM933");
+}
+
+#[test]
+fn topic_configs_that_the_target_ignores_are_listed_without_their_values() {
+    let world = World::new(&[1]);
+    world.set_config("topics/old", "confluent.value.schema.validation", "true");
+    let report = world.plan(1, &world.options(&[1])).unwrap();
+    assert_eq!(places(&report, "KM432"), ["topic old (confluent.value.schema.validation)"]);
+    assert!(!report.is_blocked());
+
+    let known = kedge_controller::config_schema::TOPIC_CONFIGS.iter().map(|key| (key.name, key.default));
+    let known: std::collections::BTreeMap<&str, &str> = known.collect();
+    world.set("/config/topics/old", &serde_json::json!({"version": 1, "config": known}).to_string());
+    assert_eq!(places(&world.plan(1, &world.options(&[1])).unwrap(), "KM432"), [""; 0]);
+}
+
+#[test]
+fn a_tiered_topic_is_converted_only_for_apache_kafka_with_tiered_storage() {
+    let world = World::new(&[1]);
+    world.set_config("topics/old", "remote.storage.enable", "true");
+    let for_kedge = ExportOptions { target: Target::Kedge, ..world.options(&[1]) };
+    assert_refused(&world, || world.export(&for_kedge, &execute()), "KM433");
+    assert_refused(&world, || world.adopt_alone(1, &execute()), "KM916");
+
+    append(&world, "remote.log.storage.system.enable=true");
+    assert!(world.adopt_alone(1, &execute()).unwrap().is_executed);
+    let records: Vec<String> = world.installed_image(1).records().iter().map(ToString::to_string).collect();
+    assert!(records.concat().contains("remote.storage.enable"), "{records:?}");
 }
 
 #[test]

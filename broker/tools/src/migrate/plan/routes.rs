@@ -48,6 +48,8 @@ impl Route {
             codes::TOPIC_WITHOUT_ID | codes::BROKER_NOT_ARMED | codes::BROKER_NOT_KEDGE => false,
             codes::APACHE_BROKER_UNFIT | codes::SETTINGS_UNCOMPARED => self == Route::ApacheBrokers,
             codes::BROKER_ID_INVALID | codes::UNSUPPORTED_SETTINGS => self != Route::Offline,
+            codes::TIERED_STORAGE_ON_KEDGE => matches!(self, Route::Combined | Route::Kedge),
+            codes::TIERED_TOPICS => matches!(self, Route::ApacheBrokers | Route::Offline),
             _ => true,
         }
     }
@@ -202,6 +204,10 @@ fn obstacles(cluster: &Cluster, route: Route) -> Vec<String> {
                 return vec![format!("a broker runs Apache Kafka {oldest}; upgrade to 3.7, 3.8 or 3.9 first")];
             }
             Some(_) => {}
+        }
+        let has_kedge_broker = cluster.brokers.values().any(|broker| broker.apache_release.is_none());
+        if has_kedge_broker && cluster.problems.iter().any(|problem| problem.code == codes::TIERED_STORAGE_ON_KEDGE) {
+            return vec!["the cluster has tiered storage, so every broker must run Apache Kafka".to_owned()];
         }
     }
     // What blocks the offline route blocks all of them, and does not help to choose.

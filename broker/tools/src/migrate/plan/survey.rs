@@ -11,7 +11,7 @@ use kedge_inspect::{
 use kedge_metadata_state::BrokerId;
 use kedge_migration::{
     apache_brokers::{ApacheBroker, ApacheFindings},
-    readiness,
+    readiness, topic_checks,
 };
 use kedge_tree_reader::{EndpointSummary, Summary};
 
@@ -55,7 +55,7 @@ pub(super) async fn survey(places: &Places, connect: &str) -> Result<Cluster, To
         partitions: summary.partitions(),
         partitions_without_spare_replica: partitions_without_spare_replica(&summary, &brokers),
         has_secrets: !summary.delegation_tokens.is_empty() || summary.configs.iter().any(has_passwords),
-        problems: readiness::check(&findings),
+        problems: topic_checks::with_kedge_brokers(readiness::check(&findings), &findings),
         brokers,
     })
 }

@@ -104,6 +104,16 @@ pub(crate) fn document() -> serde_json::Value {
 }
 
 #[test]
+fn only_the_routes_that_keep_apache_kafka_are_possible_with_tiered_storage() {
+    let mut tiered = cluster(3, 3, 9);
+    tiered.problems.push(Problem::new(codes::TIERED_STORAGE_ON_KEDGE, ["topic archive".to_owned()]));
+    let routes = [Route::ApacheBrokers, Route::Offline, Route::Combined, Route::Kedge];
+    assert_eq!(routes.map(|route| Plan::new(&tiered, Some(route)).is_blocked()), [false, false, true, true]);
+    tiered.brokers.get_mut(&1).unwrap().apache_release = None;
+    assert!(Plan::new(&tiered, Some(Route::ApacheBrokers)).is_blocked());
+}
+
+#[test]
 fn the_recommendation_follows_the_release_the_size_and_the_obstacles() {
     let recommended = |cluster: &Cluster| Plan::new(cluster, None).recommended;
     assert_eq!(recommended(&cluster(1, 3, 9)), Route::Offline);

@@ -563,7 +563,7 @@ codes! {
         "Check the reason shown, and correct the options or a copy of the properties file.";
     pub OFFLINE_UNCHECKED_SETTINGS 917 Warn, "settings that could not be checked",
         "They depend on Java classes or on credentials. A mistake shows only when the node starts, and there is no \
-         way back then.",
+         way back once the quorum has a leader.",
         "Check the settings shown, for example on a test cluster.";
     pub OFFLINE_FILE_EXISTS 918 Block, "the output file exists and has other content",
         "The conversion never replaces a file that it has not written.",
@@ -596,6 +596,10 @@ codes! {
     pub FILE_REJECTED_VALUES 933 Block, "values that Apache Kafka 4 rejects",
         "Apache Kafka 4 does not start with these values, and the conversion cannot tell what was meant.",
         "Correct or remove them in a copy of the properties file, and pass that copy to --from.";
+    pub OFFLINE_DISK_SPACE 934 Block, "too little free disk space",
+        "The conversion writes the metadata snapshot, and a small file into each partition directory that has no \
+         topic ID.",
+        "Free some space on this file system, and run the command again.";
 }
 
 /// The preflight checks that also apply to an offline conversion.

@@ -9,7 +9,9 @@ mod new_quorum;
 mod review;
 mod updates;
 
-use std::{collections::BTreeMap, path::PathBuf};
+use std::{collections::BTreeMap, path::PathBuf, sync::Arc};
+
+use kedge_security::ListenerKeys;
 
 pub use self::{
     new_quorum::{ControllerLogin, Role, ZooKeeperBroker, is_security_key},
@@ -20,6 +22,7 @@ use super::{
     directories::escaped,
     is_sensitive, key_spec,
     key_spec::list,
+    listener_keys::hidden,
     old_spellings,
     properties::trim,
     providers::{self, Sources},
@@ -161,6 +164,11 @@ impl Converted {
             // The conversion has appended to the original value.
             None => self.references.iter().fold(value.to_owned(), |value, (text, meant)| value.replace(text, meant)),
         }
+    }
+
+    /// The security settings of a listener, as the node will read them.
+    pub fn listener_keys(&self, listener: &str) -> ListenerKeys {
+        ListenerKeys::of_listener(listener, Arc::new(hidden(self.resolved_values().values)))
     }
 
     fn is_set_to(&self, key: &str, value: &str) -> bool {

@@ -19,7 +19,7 @@ use crate::{
     bundle::Bundle,
     files,
     journal::{self, GUARD, JOURNAL_FILE, Journal},
-    log_dirs::{Identity, LogDir, fingerprint},
+    log_dirs::{Identity, LogDir, data_fingerprint, fingerprint},
     node_checks::MissingTopicIds,
 };
 
@@ -91,6 +91,7 @@ impl Installation<'_> {
             new_file: self.new_file.to_owned(),
             added_topic_ids: missing.iter().map(|(name, _)| name.clone()).collect(),
             fingerprint: None,
+            data_fingerprint: None,
         }
     }
 
@@ -133,7 +134,8 @@ impl Installation<'_> {
             node_id: Some(journal.node_id),
             directory_id: Some(directory_id),
         };
-        Journal { fingerprint: Some(fingerprint(dir)?), ..journal }.write(dir)?;
+        Journal { fingerprint: Some(fingerprint(dir)?), data_fingerprint: Some(data_fingerprint(dir)?), ..journal }
+            .write(dir)?;
         self.observer.crash_point("offline-fingerprint-written");
         write_meta_properties(dir, &properties.to_text())?;
         self.observer.crash_point("offline-unguarded");
@@ -148,7 +150,12 @@ pub(crate) fn restore(dirs: &[LogDir], observer: &dyn Observer) -> Result<(), Of
     for (dir, journal) in &changed {
         // Started on restored directories, Apache Kafka 4 would set every replica without a topic ID aside.
         files::retire(&journal.new_file)?;
-        write_meta_properties(dir, GUARD)?;
+        // On a full disk, nothing can be written until something has been removed.
+        if files::read_optional(&dir.join(META_PROPERTIES))?.as_deref() == Some(GUARD.as_bytes()) {
+            files::sync_dir(dir)?;
+        } else {
+            write_meta_properties(dir, GUARD)?;
+        }
         observer.crash_point("offline-cancel-guarded");
     }
     for (dir, journal) in &changed {

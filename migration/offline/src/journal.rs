@@ -35,6 +35,8 @@ pub(crate) struct Journal {
     pub(crate) added_topic_ids: BTreeSet<String>,
     /// A checksum of the files that a node changes when it starts, taken when the conversion of this directory was complete.
     pub(crate) fingerprint: Option<u32>,
+    /// The same for the files that change only once the quorum has a leader. Kedge 0.1.0 did not write it.
+    pub(crate) data_fingerprint: Option<u32>,
 }
 
 impl Journal {

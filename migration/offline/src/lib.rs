@@ -8,16 +8,20 @@
 //!
 //! - No I/O: `conversion` (the metadata that the cluster starts with), `verification` (its comparison with the second reader's
 //!   result), `bundle`, `lock` (the rules for the lock in ZooKeeper), `cluster_checks`, `node_checks`, `settings_checks`,
-//!   `dynamic_configs` and `report`.
-//! - I/O: `zookeeper`, `log_dirs` (reads a node's directories), `install` (changes and restores them), `journal` and `files`.
+//!   `dynamic_configs`, `disk_space` and `report`.
+//! - I/O: `zookeeper`, `log_dirs` (reads a node's directories), `install` (changes and restores them), `journal`, `files`,
+//!   `controller_listener` (tries the new listener's security settings) and `host`.
 
 mod bundle;
 mod cluster_checks;
 mod commands;
+mod controller_listener;
 mod conversion;
+mod disk_space;
 mod dynamic_configs;
 mod error;
 mod files;
+mod host;
 mod install;
 mod journal;
 mod lock;

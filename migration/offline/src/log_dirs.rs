@@ -32,7 +32,7 @@ pub(crate) enum Identity {
     /// It is the guard: an `adopt` or a `cancel` is unfinished.
     Guarded(Journal),
     /// The conversion of this directory is complete.
-    Adopted { journal: Journal, has_started: bool },
+    Adopted { journal: Journal, has_started: bool, has_same_data: bool },
     /// Anything else, with the reason.
     Unusable(String),
 }
@@ -83,6 +83,7 @@ pub(crate) struct LogDir {
     pub(crate) has_other_owner: bool,
     /// The broker has left the marker of a clean shutdown.
     pub(crate) has_clean_shutdown: bool,
+    pub(crate) has_metadata_log: bool,
     /// Empty until [`LogDir::list`].
     pub(crate) entries: Vec<Entry>,
     lock: Option<File>,
@@ -113,6 +114,7 @@ impl LogDir {
             is_in_use,
             has_other_owner,
             has_clean_shutdown: owner(&path.join(CLEAN_SHUTDOWN))?.is_some(),
+            has_metadata_log: owner(&path.join(METADATA_LOG_DIR))?.is_some(),
             entries: Vec::new(),
             lock,
         })
@@ -176,7 +178,11 @@ fn read_identity(dir: &Path) -> Result<Identity, OfflineError> {
     }
     Ok(match Journal::read(dir)? {
         Some(Ok(journal)) if is_guarded => Identity::Guarded(journal),
-        Some(Ok(journal)) => Identity::Adopted { has_started: journal.fingerprint != Some(fingerprint(dir)?), journal },
+        Some(Ok(journal)) => Identity::Adopted {
+            has_started: journal.fingerprint != Some(fingerprint(dir)?),
+            has_same_data: journal.data_fingerprint == Some(data_fingerprint(dir)?),
+            journal,
+        },
         Some(Err(reason)) => Identity::Unusable(reason),
         None if is_guarded => {
             Identity::Unusable(format!("its conversion is unfinished, and {JOURNAL_FILE} is missing"))
@@ -196,14 +202,34 @@ pub(crate) fn fingerprint(dir: &Path) -> Result<u32, OfflineError> {
             checksum = crc32c::crc32c_append(checksum, &[name.as_bytes(), &content].concat());
         }
     }
+    for (name, size) in metadata_log_files(dir)? {
+        checksum = crc32c::crc32c_append(checksum, format!("{name} {size:?}\n").as_bytes());
+    }
+    Ok(checksum)
+}
+
+/// A checksum that changes when a node gets a metadata record or opens its partitions, but not while it waits for a leader.
+pub(crate) fn data_fingerprint(dir: &Path) -> Result<u32, OfflineError> {
+    let mut data = files::read_optional(&dir.join(HIGH_WATERMARK_CHECKPOINT))?.unwrap_or_default();
+    data.push(u8::from(owner(&dir.join(CLEAN_SHUTDOWN))?.is_some()));
+    for (name, size) in metadata_log_files(dir)? {
+        if name.contains(".checkpoint") || (name.contains(".log") && size != Some(0)) {
+            data.extend(format!("{name} {size:?}\n").bytes());
+        }
+    }
+    Ok(crc32c::crc32c(&data))
+}
+
+/// The names in the directory of the metadata log, each with its size if it is a file.
+fn metadata_log_files(dir: &Path) -> Result<Vec<(String, Option<u64>)>, OfflineError> {
     let metadata_log = dir.join(METADATA_LOG_DIR);
     let names = files::optional(OsFileSystem.list(&metadata_log)).map_err(OfflineError::io("list", &metadata_log))?;
+    let mut found = Vec::new();
     for (name, is_directory) in names.into_iter().flatten() {
         let path = metadata_log.join(&name);
         // A running node may delete the file in between.
         let metadata = files::optional(fs::metadata(&path)).map_err(OfflineError::io("read", &path))?;
-        let size = metadata.filter(|_| !is_directory).map(|metadata| metadata.len());
-        checksum = crc32c::crc32c_append(checksum, format!("{name} {size:?}\n").as_bytes());
+        found.push((name, metadata.filter(|_| !is_directory).map(|metadata| metadata.len())));
     }
-    Ok(checksum)
+    Ok(found)
 }

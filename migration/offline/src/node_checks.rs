@@ -26,6 +26,14 @@ pub(crate) fn started(dirs: &[LogDir]) -> Problem {
     Problem::new(codes::OFFLINE_STARTED, started.map(|dir| dir.path.display().to_string()))
 }
 
+/// As [`started`], except for a node that has only waited for a leader. A node serves nothing before its metadata log has a record
+/// from one. A Kedge broker that is no voter keeps no such log, so any start of it counts.
+pub(crate) fn joined_quorum(dirs: &[LogDir]) -> Problem {
+    let has_other_data = |dir: &LogDir| matches!(dir.identity, Identity::Adopted { has_same_data: false, .. });
+    let has_only_waited = dirs.iter().any(|dir| dir.has_metadata_log) && !dirs.iter().any(has_other_data);
+    started(if has_only_waited { &[] } else { dirs })
+}
+
 pub(crate) fn in_use(dirs: &[LogDir]) -> Problem {
     let in_use = dirs.iter().filter(|dir| dir.is_in_use);
     Problem::new(codes::OFFLINE_RUNNING, in_use.map(|dir| format!("a process has locked {}", dir.path.display())))

@@ -6,13 +6,14 @@ use kedge_migration::{codes, readiness::Problem};
 
 use crate::{bundle::Manifest, options::Target};
 
-const ANONYMOUS: &str = "User:ANONYMOUS";
+pub(crate) const ANONYMOUS: &str = "User:ANONYMOUS";
+pub(crate) const WHY_SUPER_USERS: &str = "only super users can connect to a voter until the quorum has a leader";
 
 pub(crate) fn unusable(reason: impl ToString) -> Problem {
     Problem::new(codes::OFFLINE_SETTINGS, [reason.to_string()])
 }
 
-fn unchecked(reason: String) -> Problem {
+pub(crate) fn unchecked(reason: String) -> Problem {
     Problem::new(codes::OFFLINE_UNCHECKED_SETTINGS, [reason])
 }
 
@@ -39,16 +40,19 @@ fn scram_between_voters(broker: &ZooKeeperBroker) -> Option<Problem> {
 }
 
 fn super_users(broker: &ZooKeeperBroker) -> Option<Problem> {
-    const WHY: &str = "only super users can connect to a voter until the quorum has a leader";
     broker.get("authorizer.class.name")?;
     let Some(super_users) = broker.get("super.users") else {
-        return Some(unusable(format!("super.users must contain the principal of every node, because {WHY}")));
+        return Some(unusable(format!(
+            "super.users must contain the principal of every node, because {WHY_SUPER_USERS}"
+        )));
     };
     if broker.controller_login.protocol != SecurityProtocol::Plaintext {
-        return Some(unchecked(format!("super.users must contain the principal of every node, because {WHY}")));
+        // Each node compares its own principal, when it checks its controller listener.
+        return None;
     }
     let has_anonymous = super_users.split(';').any(|user| user.trim() == ANONYMOUS);
-    (!has_anonymous).then(|| unusable(format!("the nodes are {ANONYMOUS}, which is not in super.users, and {WHY}")))
+    (!has_anonymous)
+        .then(|| unusable(format!("the nodes are {ANONYMOUS}, which is not in super.users, and {WHY_SUPER_USERS}")))
 }
 
 /// A single broker's voter is at `localhost` by default, which is not the name in its certificate or its Kerberos principal.

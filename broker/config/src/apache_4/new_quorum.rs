@@ -110,6 +110,11 @@ impl ZooKeeperBroker {
         self.values.non_empty(key)
     }
 
+    /// The name of the controller listener in the new file.
+    pub fn controller_listener_name(&self) -> &str {
+        self.controller_listener.as_deref().unwrap_or(CONTROLLER_LISTENER)
+    }
+
     /// The file of a node in the quorum of these voters.
     ///
     /// # Errors
@@ -138,7 +143,7 @@ impl ZooKeeperBroker {
         let mut file = Converted::read(&self.properties)?;
         // The file does not say which program has run with it, so no listener is left open to unsigned tokens.
         file.update_old_keys(&self.all_listeners(), false);
-        let name = self.controller_listener.as_deref().unwrap_or(CONTROLLER_LISTENER);
+        let name = self.controller_listener_name();
         if file.get(LISTENER_NAMES).is_none() {
             file.add_controller_listener_name(name, self.controller_login.protocol)?;
             self.copy_inter_broker_security(&mut file);

@@ -49,7 +49,7 @@ impl Offline<'_> {
                 (converted, Some(timestamp_ms))
             }
         };
-        let changes = self.check_node(&mut node, &converted, report)?;
+        let changes = self.check_node(&mut node, &converted, report).await?;
         report.add([node_checks::unclean_shutdown(&node.dirs, changes.node_id, &converted.image)]);
         if existing_file.is_some_and(|content| content != changes.new_file_text.as_bytes()) {
             report.add([Problem::new(codes::OFFLINE_FILE_EXISTS, [new_file.display().to_string()])]);

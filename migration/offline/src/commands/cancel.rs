@@ -36,7 +36,7 @@ impl Offline<'_> {
         let journal = node.dirs.iter().find_map(|dir| dir.identity.journal());
         if let Some(journal) = journal {
             node.identify(report)?;
-            report.add([node_checks::started(&node.dirs), node_checks::in_use(&node.dirs)]);
+            report.add([node_checks::joined_quorum(&node.dirs), node_checks::in_use(&node.dirs)]);
             report.add([node_checks::owners(&node.dirs)]);
             halt_if_blocked(report)?;
             let new_file = &journal.new_file;

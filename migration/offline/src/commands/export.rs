@@ -54,7 +54,7 @@ impl Offline<'_> {
         if options.voters.is_empty() {
             report.add(node.other_nodes(&converted.bundle.manifest, "pass --voters"));
         }
-        self.check_node(&mut node, &converted, report)?;
+        self.check_node(&mut node, &converted, report).await?;
         Ok(())
     }
 

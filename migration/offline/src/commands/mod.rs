@@ -16,7 +16,12 @@ use kedge_zookeeper::{
     znodes::OfflineLock,
 };
 
-use crate::{Action, Observer, OfflineError, Report, lock, zookeeper::ZooKeeper};
+use crate::{
+    Action, Observer, OfflineError, Report,
+    host::{Host, LocalHost},
+    lock,
+    zookeeper::ZooKeeper,
+};
 
 /// The offline conversion of the cluster that a broker's properties file describes.
 pub struct Offline<'a> {
@@ -27,6 +32,7 @@ pub struct Offline<'a> {
     pub(crate) now_ms: i64,
     pub(crate) new_directory_id: fn() -> Uuid,
     pub(crate) observer: &'a dyn Observer,
+    pub(crate) host: &'a dyn Host,
 }
 
 /// Why a command ends early.
@@ -85,7 +91,7 @@ impl<'a> Offline<'a> {
         let broker = ZooKeeperBroker::read(&properties)?;
         let zookeeper = ZooKeeper::new(&broker.zookeeper_connect, &client_keys(properties.iter())?, jvm_options)?;
         let jaas_sections = jaas_sections(jvm_options).map_err(|error| ConfigError::new("KAFKA_OPTS", error))?;
-        Ok(Offline { broker, zookeeper, jaas_sections, now_ms, new_directory_id, observer })
+        Ok(Offline { broker, zookeeper, jaas_sections, now_ms, new_directory_id, observer, host: &LocalHost })
     }
 
     /// The first contact with ZooKeeper.

@@ -13,7 +13,9 @@ use kedge_migration::readiness::Problem;
 use super::{Halt, Offline, export::Converted, refuse};
 use crate::{
     DedicatedController, ExportOptions, NodeReport, OfflineError, Report, Target,
-    bundle::Manifest,
+    bundle::{Bundle, Manifest},
+    controller_listener::ControllerListener,
+    disk_space::{self, Writes},
     dynamic_configs,
     log_dirs::LogDir,
     node_checks::{self, MissingTopicIds},
@@ -89,7 +91,7 @@ impl Offline<'_> {
     }
 
     /// Compares the node's directories with the metadata, and converts its properties file.
-    pub(super) fn check_node(
+    pub(super) async fn check_node(
         &self,
         node: &mut Node,
         converted: &Converted,
@@ -106,6 +108,7 @@ impl Offline<'_> {
         let replicas = node_checks::replicas(&node.dirs, node_id, &converted.image);
         self.observer.progress(&format!("checked {} partition directories", replicas.count));
         report.add(replicas.problems);
+        report.add([self.check_disk_space(node, &replicas.missing_topic_ids, &converted.bundle)?]);
 
         let file = self.broker.convert(node_id, &node.role, &manifest.options.voters);
         let mut file = file.map_err(|error| refuse(report, settings_checks::unusable(error)))?;
@@ -121,6 +124,18 @@ impl Offline<'_> {
             configs.iter().for_each(|(key, value)| review.add_dynamic_config(key, value));
             report.add(converted_file::problems(review));
         }
+        let name = self.broker.controller_listener_name();
+        let listener = ControllerListener {
+            name,
+            login: &self.broker.controller_login,
+            keys: file.listener_keys(name),
+            jaas_sections: &self.jaas_sections,
+            differs_from_inter_broker_listener: self.broker.get("controller.listener.names").is_some(),
+            own_address: manifest.options.voters.get(&node_id).map(String::as_str),
+            voter_count: manifest.options.voters.len(),
+            target: manifest.options.target,
+        };
+        report.add(listener.check(self.host).await);
         let new_file_text = file.text();
         let properties = Properties::parse(&new_file_text).expect("every key and value is escaped");
         if let Err(reason) = KafkaConfig::from_properties(&properties, &[]) {
@@ -129,5 +144,23 @@ impl Offline<'_> {
         let roles = properties.get("process.roles").expect("the conversion sets it").to_owned();
         report.node = Some(NodeReport { node_id, roles, replicas: replicas.count, file_changes: file.changes });
         Ok(NodeChanges { node_id, missing_topic_ids: replicas.missing_topic_ids, new_file_text })
+    }
+
+    fn check_disk_space(
+        &self,
+        node: &Node,
+        missing_topic_ids: &[MissingTopicIds],
+        bundle: &Bundle,
+    ) -> Result<Problem, OfflineError> {
+        let mut writes = Vec::new();
+        for (dir, topic_ids) in node.dirs.iter().zip(missing_topic_ids) {
+            let free =
+                self.host.free_space(&dir.path).map_err(OfflineError::io("read the free space of", &dir.path))?;
+            writes.push(Writes { dir: &dir.path, free, topic_ids, snapshot_bytes: 0 });
+        }
+        // A Kedge voter writes a second snapshot. A node that is no voter fetches one when it starts.
+        let copies = if bundle.manifest.options.target == Target::Kedge { 2 } else { 1 };
+        writes[0].snapshot_bytes = copies * bundle.snapshot.len() as u64;
+        Ok(disk_space::check(&writes))
     }
 }

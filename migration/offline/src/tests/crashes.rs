@@ -4,6 +4,7 @@
 use std::{
     collections::BTreeMap,
     fs,
+    os::unix::fs::MetadataExt as _,
     panic::{AssertUnwindSafe, catch_unwind},
     path::PathBuf,
 };
@@ -97,4 +98,16 @@ fn a_topic_id_that_a_power_loss_has_emptied_is_written_again() {
     fs::write(&path, "").unwrap();
     adopt(&world);
     world.assert_adopted(1);
+}
+
+/// On a full disk, nothing can be written until `cancel` has removed something.
+#[test]
+fn cancel_keeps_a_guard_that_is_there() {
+    let world = World::new(&[1]);
+    let topic_id = world.log_dirs(1)[0].join("old-0/partition.metadata");
+    (0..).find(|after| crashes(&world, adopt, *after) && topic_id.exists()).unwrap();
+    let guard = world.log_dirs(1)[0].join("meta.properties");
+    let open_guard = fs::File::open(&guard).unwrap();
+    (0..).find(|after| crashes(&world, cancel, *after) && !topic_id.exists()).unwrap();
+    assert_eq!(fs::metadata(&guard).unwrap().ino(), open_guard.metadata().unwrap().ino());
 }

@@ -1,5 +1,6 @@
 //! The commands on a model of ZooKeeper and real directories. `world` sets them up.
 
+mod controller_listener;
 mod crashes;
 mod refusals;
 mod world;
@@ -140,6 +141,52 @@ fn a_node_that_has_run_is_neither_adopted_again_nor_restored() {
         let report = world.adopt_alone(1, &execute()).unwrap();
         assert!(report.is_already_converted && !report.is_blocked());
         assert_eq!(world.files(), before);
+    }
+}
+
+/// What Apache Kafka 4 leaves behind if it gives up waiting for a leader.
+fn fail_to_start(world: &World, id: i32) {
+    fs::create_dir_all(world.metadata_log(id)).unwrap();
+    for (name, content) in [
+        ("00000000000000000001.log", ""),
+        ("00000000000000000001.index", "preallocated"),
+        ("quorum-state", r#"{"leaderId":-1,"leaderEpoch":9}"#),
+    ] {
+        fs::write(world.metadata_log(id).join(name), content).unwrap();
+    }
+}
+
+#[test]
+fn a_node_that_has_never_seen_a_leader_can_be_restored() {
+    let world = World::new(&[1, 2]);
+    let before = (world.znodes(), world.log_files());
+    world.export(&world.options(&[1, 3001]), &execute()).unwrap();
+    for id in [1, 2, 3001] {
+        world.adopt(id, &execute()).unwrap();
+        fail_to_start(&world, id);
+    }
+    assert!(world.adopt(1, &execute()).unwrap().is_already_converted, "the voter's vote must not be erased");
+    for id in [1, 2, 3001] {
+        assert_eq!(codes(&world.cancel(id, &[], &execute()).unwrap()), [""; 0]);
+    }
+    assert_eq!((world.znodes(), world.log_files()), before);
+}
+
+#[test]
+fn a_node_with_a_sign_of_a_leader_is_not_restored() {
+    type Sign = fn(&World);
+    let signs: [Sign; 3] = [
+        |world| fs::write(world.metadata_log(2).join("00000000000000000001.log"), "a batch").unwrap(),
+        |world| fs::write(world.metadata_log(2).join("00000000000000000001-0000000003.checkpoint"), "x").unwrap(),
+        |world| fs::write(world.log_dirs(2)[1].join("replication-offset-checkpoint"), "0\n1\nnew 0 7\n").unwrap(),
+    ];
+    for sign in signs {
+        let world = World::new(&[1, 2]);
+        world.export(&world.options(&[1]), &execute()).unwrap();
+        world.adopt(2, &execute()).unwrap();
+        fail_to_start(&world, 2);
+        sign(&world);
+        assert_eq!(codes(&world.cancel(2, &[], &execute()).unwrap()), ["BLOCK KM915"]);
     }
 }
 

@@ -6,6 +6,7 @@ use super::world::{TOPIC_ID, World, codes, execute};
 use crate::{
     Action, AdoptOptions, DedicatedController, ExportOptions, OfflineError, Report, Target,
     bundle::{Bundle, BundleError, Manifest},
+    host::FreeSpace,
 };
 
 const REGISTRATION: &str = r#"{"version":3,"endpoints":["PLAINTEXT://a:1"],"jmx_port":-1}"#;
@@ -68,7 +69,7 @@ fn problems_on_the_disks_block_the_plan_and_the_adoption() {
         fs::create_dir_all(path.parent().unwrap()).unwrap();
         fs::write(path, content).unwrap();
     }
-    let cases: [(&str, Change); 16] = [
+    let cases: [(&str, Change); 19] = [
         ("KM903", |it| write(it, 0, "new-0.0123456789abcdef0123456789abcdef-future/x", "")),
         ("KM908", |it| fs::remove_dir_all(&it.log_dirs(1)[1]).unwrap()),
         ("KM908", |it| fs::remove_file(it.log_dirs(1)[1].join("meta.properties")).unwrap()),
@@ -86,6 +87,10 @@ fn problems_on_the_disks_block_the_plan_and_the_adoption() {
         ("KM916", |it| {
             it.edit_file(1, |text| text.replace("port=9092", "listeners=SSL://:9092\ninter.broker.listener.name=SSL"))
         }),
+        ("KM916", |it| it.listening_error.set(Some(std::io::ErrorKind::AddrInUse))),
+        // Either directory alone would fit.
+        ("KM934", |it| it.free_space.set(FreeSpace { blocks: 40, ..it.free_space.get() })),
+        ("KM934", |it| it.free_space.set(FreeSpace { inodes: Some(40), ..it.free_space.get() })),
         ("KM921", |it| it.set_config("brokers/1", "listener.name.plaintext.ssl.client.auth", "required")),
     ];
     for (code, change) in cases {
@@ -185,15 +190,19 @@ fn a_controller_must_be_a_voter_and_no_broker() {
 fn settings_with_which_voters_cannot_reach_each_other_block() {
     const AUTHORIZER: &str = "authorizer.class.name=kafka.security.auth.SimpleAclAuthorizer";
     const SASL: &str = "listeners=SASL_PLAINTEXT://:9092\nsecurity.inter.broker.protocol=SASL_PLAINTEXT";
-    let scram =
-        format!("{SASL}\nsasl.mechanism.inter.broker.protocol=SCRAM-SHA-256\nsasl.enabled.mechanisms=SCRAM-SHA-256");
+    const WITH_QUORUM: &str = "listener.security.protocol.map=SASL_PLAINTEXT:SASL_PLAINTEXT,QUORUM:PLAINTEXT";
+    let scram = format!(
+        "{SASL}\nsasl.mechanism.inter.broker.protocol=SCRAM-SHA-256\nsasl.enabled.mechanisms=SCRAM-SHA-256\n\
+         listener.name.sasl_plaintext.scram-sha-256.sasl.jaas.config=\
+         org.apache.kafka.common.security.scram.ScramLoginModule required username=\"a\" password=\"b\";"
+    );
     for (lines, with_several_voters) in [
         (AUTHORIZER.to_owned(), &["BLOCK KM916"][..]),
         (format!("{AUTHORIZER}\nsuper.users=User:admin"), &["BLOCK KM916"]),
         (format!("{AUTHORIZER}\nsuper.users=User:admin; User:ANONYMOUS"), &[]),
         (format!("{AUTHORIZER}\nsuper.users=User:admin\n{SASL}"), &["warn KM917"]),
         (scram.clone(), &["BLOCK KM916"]),
-        (format!("{scram}\ncontroller.listener.names=SSL"), &[]),
+        (format!("{scram}\ncontroller.listener.names=QUORUM\n{WITH_QUORUM}"), &[]),
     ] {
         let world = World::new(&[1, 2]);
         append(&world, &lines);

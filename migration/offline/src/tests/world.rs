@@ -3,7 +3,7 @@
 use std::{
     cell::{Cell, RefCell},
     collections::BTreeMap,
-    fs,
+    fs, io,
     path::{Path, PathBuf},
     sync::atomic::{AtomicU64, Ordering},
 };
@@ -21,7 +21,9 @@ use tempfile::TempDir;
 
 use crate::{
     Action, AdoptOptions, DedicatedController, ExportOptions, Observer, Offline, OfflineError, Report, Source,
-    bundle::Bundle, zookeeper::SecondReader,
+    bundle::Bundle,
+    host::{FreeSpace, Host},
+    zookeeper::SecondReader,
 };
 
 pub(super) const CLUSTER_ID: &str = "MkU3OEVBNTcwNTJENDM2Qg";
@@ -56,6 +58,10 @@ pub(super) struct World {
     pub(super) zookeeper: ModelCluster,
     /// How many crash points are passed before the command is ended.
     pub(super) crash_after: Cell<Option<usize>>,
+    /// What is free on the one file system that has all log directories.
+    pub(super) free_space: Cell<FreeSpace>,
+    /// Why no voter can listen at its address.
+    pub(super) listening_error: Cell<Option<io::ErrorKind>>,
     progress: RefCell<String>,
     now_ms: Cell<i64>,
 }
@@ -70,6 +76,16 @@ impl Observer for World {
             Some(0) => std::panic::resume_unwind(Box::new(Crash)),
             other => self.crash_after.set(other.map(|count| count - 1)),
         }
+    }
+}
+
+impl Host for World {
+    fn free_space(&self, _: &Path) -> io::Result<FreeSpace> {
+        Ok(self.free_space.get())
+    }
+
+    fn try_listening(&self, _: &str) -> io::Result<()> {
+        self.listening_error.get().map_or(Ok(()), |kind| Err(kind.into()))
     }
 }
 
@@ -112,6 +128,8 @@ impl World {
             root: tempfile::tempdir().unwrap(),
             zookeeper: ModelCluster::new(false),
             crash_after: Cell::new(None),
+            free_space: Cell::new(FreeSpace { device: 1, block_bytes: 4096, blocks: 1_000_000, inodes: None }),
+            listening_error: Cell::new(None),
             progress: RefCell::default(),
             now_ms: Cell::new(1_700_000_000_000),
         };
@@ -282,6 +300,7 @@ impl World {
         let encoder = offline.zookeeper.encoder.clone();
         offline.zookeeper.connector = Box::new(Sealed { connector: self.zookeeper.connector(id), encoder });
         offline.zookeeper.second_reader = Box::new(self.zookeeper.clone());
+        offline.host = self;
         Ok(offline)
     }
 

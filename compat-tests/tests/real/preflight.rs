@@ -125,3 +125,20 @@ fn everything_that_is_wrong_is_found_at_once() {
     let silent = preflight(&site, &["--zookeeper", &connect]);
     assert_eq!(silent.exit_code(), Some(4), "{silent:?}");
 }
+
+#[test]
+fn a_protected_znode_is_named_at_once() {
+    let site = TestSite::new("preflight").unwrap();
+    let zookeeper = ZooKeeperEnsemble::start(&site, 1, ZooKeeperVersion::V3_9_5).unwrap();
+    // As with zookeeper.set.acl: others can read all but the users' credentials, and change nothing.
+    let create: String = TREE.iter().map(|(path, data)| format!("create /acl{path} {data}\n")).collect();
+    let protect = "create /acl/config/users/secret x ip:192.0.2.1:cdrwa\nsetAcl /acl ip:192.0.2.1:cdrwa,world:anyone:r";
+    shell(&site, &zookeeper, format!("create /acl\n{create}{protect}\nquit\n"));
+    let connect = zookeeper.connect_string("/acl");
+    for command in ["plan", "preflight", "rehearse"] {
+        let args = ["migrate", command, "--zookeeper", &connect];
+        let output = KedgeProcess::run(&site, args, std::time::Duration::from_secs(20)).unwrap();
+        assert!(output.exit_code() == Some(4) && output.stderr.contains("KAFKA_OPTS"), "{output:?}");
+        assert!(command == "rehearse" || output.stderr.contains("/config/users/secret"), "{output:?}");
+    }
+}

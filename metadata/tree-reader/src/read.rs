@@ -17,6 +17,9 @@ use zookeeper_async::{WatchedEvent, ZkError, ZkState, ZooKeeper};
 const READS_IN_FLIGHT: usize = 256;
 /// Pause of the client between its attempts to connect; without one it spins.
 const CONNECT_PAUSE: Duration = Duration::from_millis(100);
+/// The client waits for data for twice the whole seconds of its session timeout. Below one second, it would open a new session again and
+/// again, without a pause.
+const SESSION_TIMEOUT_MIN: Duration = Duration::from_secs(2);
 /// A znode that never exists: deleting it answers after everything that was committed before (the client has no sync).
 const BARRIER_PATH: &str = "/kedge-read-barrier-that-never-exists";
 
@@ -111,7 +114,9 @@ pub async fn read_changed(
 
 async fn read(options: &ReadOptions, tree: &mut RawTree, changed: Option<&BTreeSet<String>>) -> Result<(), ReadError> {
     let limit = options.call_timeout;
-    let connecting = ZooKeeper::connect_with_retry_time(&options.connect, limit, |_: WatchedEvent| {}, CONNECT_PAUSE);
+    let session_timeout = limit.max(SESSION_TIMEOUT_MIN);
+    let connecting =
+        ZooKeeper::connect_with_retry_time(&options.connect, session_timeout, |_: WatchedEvent| {}, CONNECT_PAUSE);
     let client = Arc::new(limited("connecting", limit, connecting).await?);
     let state_changes = Arc::new(AtomicU32::new(0));
     let result = match barrier(&client, limit).await {
@@ -138,7 +143,8 @@ async fn read(options: &ReadOptions, tree: &mut RawTree, changed: Option<&BTreeS
 /// Everything that was committed before this call is seen by the reads after it.
 async fn barrier(client: &ZooKeeper, limit: Duration) -> Result<(), ReadError> {
     match tokio::time::timeout(limit, client.delete(BARRIER_PATH, Some(0))).await {
-        Ok(Err(ZkError::NoNode)) => Ok(()),
+        // A server may check the right to delete first. That refusal passes through the leader in the same way.
+        Ok(Err(ZkError::NoNode | ZkError::NoAuth)) => Ok(()),
         Ok(Ok(())) => Err(ReadError::Failed {
             what: "the sync request before the read".to_owned(),
             problem: "the znode used for it unexpectedly existed".to_owned(),
@@ -163,9 +169,14 @@ async fn pass(
         running.spawn(read_node(client.clone(), permits.clone(), path.clone(), limit, whole));
     }
     while let Some(finished) = running.join_next().await {
-        let Some((path, node, children)) = finished.expect("a read does not panic and is not cancelled")? else {
-            continue;
-        };
+        let found = finished.expect("a read does not panic and is not cancelled");
+        if matches!(found, Err(ReadError::Refused { .. })) {
+            // The client closes its socket as soon as it has asked to end the session. With unread responses, that resets the
+            // connection, and the session would be left to expire.
+            permits.close();
+            while running.join_next().await.is_some() {}
+        }
+        let Some((path, node, children)) = found? else { continue };
         for child in children {
             let child = if path == "/" { format!("/{child}") } else { format!("{path}/{child}") };
             if child != "/zookeeper" {
@@ -187,7 +198,8 @@ async fn read_node(
     limit: Duration,
     with_children: bool,
 ) -> Result<Found, ReadError> {
-    let _permit = permits.acquire().await.expect("never closed");
+    // It is closed only when the pass has failed.
+    let Ok(_permit) = permits.acquire().await else { return Ok(None) };
     if with_children && is_partition(&path) {
         // Kafka keeps nothing in a partition's znode and only `state` below it: one request, not four, for nearly all of a large tree.
         let state = vec!["state".to_owned()];
@@ -251,6 +263,18 @@ fn failed(what: &str, error: ZkError) -> ReadError {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[tokio::test]
+    async fn a_short_call_timeout_opens_only_one_connection() {
+        let silent = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let connect = silent.local_addr().unwrap().to_string();
+        let options = ReadOptions { connect, call_timeout: Duration::from_millis(300), roots: BTreeSet::new() };
+        let two_connections = async { (silent.accept().await, silent.accept().await) };
+        tokio::select! {
+            read = read_tree(&options) => assert!(matches!(read, Err(ReadError::Timeout { .. })), "{read:?}"),
+            _ = two_connections => panic!("the client has reconnected"),
+        }
+    }
 
     #[test]
     fn a_lost_connection_is_retriable_and_a_denied_read_is_not() {

@@ -188,7 +188,8 @@ async fn read_place(
 }
 
 /// Reads the roots with everything below them, or of a tree that was read before only what has `changed`. A pass lasts as long as
-/// it is answered: every call has a limit of its own. After one that failed there is another as long as `time_limit` lasts.
+/// it is answered: every call has a limit of its own. After one that failed there is another as long as `time_limit` lasts,
+/// unless ZooKeeper has refused it.
 async fn read_raw(
     ensemble: &Ensemble,
     client: Client,
@@ -214,7 +215,7 @@ async fn read_raw(
             None => kedge_tree_reader::read_tree(&options).await.map(|read| *tree = read),
         };
         let Err(problem) = pass else { return Ok(()) };
-        if Instant::now() + PASS_PAUSE >= deadline {
+        if !problem.is_retriable() || Instant::now() + PASS_PAUSE >= deadline {
             return Err(InspectError::from_reader(connect, &problem));
         }
         tokio::time::sleep(PASS_PAUSE).await;

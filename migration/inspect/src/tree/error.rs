@@ -4,6 +4,9 @@ use kedge_config::ConfigError;
 use kedge_tree_reader::ReadError;
 use kedge_zookeeper::{AccessError, separate_acls::NO_ACLS_THERE, zk::ZkError};
 
+const CREDENTIALS_HINT: &str = "If the znodes have ACLs, name a JAAS file with the brokers' Client section in KAFKA_OPTS \
+    (-Djava.security.auth.login.config=FILE), or use their zookeeper.ssl.* settings.";
+
 /// Why ZooKeeper could not be inspected. A znode with invalid data is not an error: the summary lists it.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum InspectError {
@@ -28,7 +31,7 @@ pub enum InspectError {
         cause: String,
     },
     /// ZooKeeper refused a request, for example because authentication failed or an ACL denies it.
-    #[error("ZooKeeper at {connect}: {cause}")]
+    #[error("ZooKeeper at {connect}: {cause}. {}", CREDENTIALS_HINT)]
     Refused {
         /// The connection string.
         connect: String,

@@ -23,6 +23,7 @@ pub mod features;
 pub mod get_offsets;
 pub mod groups;
 pub mod handover;
+mod interrupt;
 mod json_file;
 mod key_values;
 pub mod leader_election;

@@ -71,6 +71,13 @@ pub enum HandoverCommand {
 
 /// Runs a command; its exit code is that of the process.
 pub fn main(command: &HandoverCommand) -> ExitCode {
+    if let HandoverCommand::Release(order::ReleaseArgs { order, .. })
+    | HandoverCommand::Start(order)
+    | HandoverCommand::Take(order) = command
+        && order.execute
+    {
+        crate::interrupt::explain_on_interrupt("kedge handover status");
+    }
     let out = &mut std::io::stdout().lock();
     let run = async {
         match command {

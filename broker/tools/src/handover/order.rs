@@ -35,7 +35,7 @@ pub struct OrderArgs {
     places: PlaceArgs,
     /// Runs the command. Without this option, it only shows what it would do.
     #[arg(long, requires = "cluster")]
-    execute: bool,
+    pub(super) execute: bool,
     /// The cluster ID, as a safety check. If it does not match, nothing is changed.
     #[arg(long, value_name = "ID", allow_hyphen_values = true)]
     cluster: Option<String>,

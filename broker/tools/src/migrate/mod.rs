@@ -315,8 +315,26 @@ fn jvm_options() -> String {
     std::env::var("KAFKA_OPTS").unwrap_or_default()
 }
 
+impl MigrateCommand {
+    /// Whether it gives a running cluster an order that takes time.
+    fn starts_operation(&self) -> bool {
+        match self {
+            MigrateCommand::Prepare(args) => args.role.execute,
+            MigrateCommand::Dismiss(args) => args.execute,
+            MigrateCommand::Start(args) => args.act.execute,
+            MigrateCommand::Rollback(args) => args.act.execute,
+            MigrateCommand::Finalize(args) => args.act.execute,
+            MigrateCommand::Undo(args) => args.act.execute,
+            _ => false,
+        }
+    }
+}
+
 /// Runs a command; its exit code is that of the process. Tests can end the process in `crash_point`.
 pub fn main(command: &MigrateCommand, crash_point: fn(&str)) -> ExitCode {
+    if command.starts_operation() {
+        crate::interrupt::explain_on_interrupt("kedge migrate status");
+    }
     let mut out = std::io::stdout().lock();
     let mut builder = match command {
         // It runs a controller and a Raft log, which block their threads at times.

@@ -36,7 +36,7 @@ pub struct ActArgs {
     places: PlaceArgs,
     /// Runs the command. Without this option, it only shows what it would do.
     #[arg(long, requires = "cluster")]
-    execute: bool,
+    pub(super) execute: bool,
     /// The cluster ID, as a safety check. If it does not match, nothing is changed.
     #[arg(long, value_name = "ID", allow_hyphen_values = true)]
     cluster: Option<String>,
@@ -52,7 +52,7 @@ pub struct ActArgs {
 #[derive(Clone, Debug, Args)]
 pub struct StartArgs {
     #[command(flatten)]
-    act: ActArgs,
+    pub(super) act: ActArgs,
     /// The cluster's zookeeper.connect, including the chroot. The brokers registered there receive the migration
     /// settings. Without it, every broker must already have those settings.
     #[arg(long, value_name = "CONNECT")]
@@ -66,7 +66,7 @@ pub struct StartArgs {
 #[derive(Clone, Debug, Args)]
 pub struct RollbackArgs {
     #[command(flatten)]
-    act: ActArgs,
+    pub(super) act: ActArgs,
     /// Proceeds without this broker, which is down. Can be repeated.
     #[arg(long, value_name = "ID")]
     without_broker: Vec<BrokerId>,
@@ -83,14 +83,14 @@ pub struct RollbackArgs {
 #[derive(Clone, Debug, Args)]
 pub struct FinalizeArgs {
     #[command(flatten)]
-    act: ActArgs,
+    pub(super) act: ActArgs,
 }
 
 /// Arguments of `kedge migrate undo`.
 #[derive(Clone, Debug, Args)]
 pub struct UndoArgs {
     #[command(flatten)]
-    act: ActArgs,
+    pub(super) act: ActArgs,
     /// The ZooKeeper to write to, including the chroot: the cluster's former one, or an empty one.
     #[arg(long, value_name = "CONNECT", required_unless_present = "cancel", value_parser = zookeeper_connect)]
     zookeeper: Option<String>,

@@ -39,7 +39,7 @@ pub struct PrepareArgs {
     #[arg(long, required = true, value_name = "ID[:PORT]", value_parser = parse_voters)]
     on_brokers: BTreeMap<BrokerId, u16>,
     #[command(flatten)]
-    role: RoleArgs,
+    pub(super) role: RoleArgs,
 }
 
 fn parse_voters(text: &str) -> Result<BTreeMap<BrokerId, u16>, String> {

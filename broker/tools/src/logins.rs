@@ -38,6 +38,13 @@ pub(crate) struct LoginArgs {
 }
 
 impl LoginArgs {
+    /// The options as they were given, for a command that the operator can paste into a shell.
+    pub(crate) fn options(&self) -> Vec<String> {
+        let given = [(COMMAND_CONFIG, &self.command_config), (CONTROLLER_CONFIG, &self.controller_config)];
+        let option = |(option, file): (&str, &Option<PathBuf>)| Some(format!("{option} {}", quoted(file.as_ref()?)));
+        given.into_iter().filter_map(option).collect()
+    }
+
     /// Reads the files.
     pub(crate) fn resolve(&self) -> Result<Logins, ToolError> {
         let for_brokers = connector_by(self.command_config.as_deref())?;
@@ -54,6 +61,14 @@ impl LoginArgs {
             brokers_option,
             outcomes,
         })
+    }
+}
+
+fn quoted(file: &Path) -> String {
+    let text = file.display().to_string();
+    match text.chars().all(|c| c.is_ascii_alphanumeric() || "._-/".contains(c)) {
+        true => text,
+        false => format!("'{}'", text.replace('\'', r"'\''")),
     }
 }
 

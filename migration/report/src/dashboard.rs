@@ -44,6 +44,10 @@ pub struct Dashboard {
     pub cluster_id: String,
     /// `kedge.dashboard.show.names`.
     pub shows_names: bool,
+    /// The brokers' listeners use TLS or SASL, as far as this node knows.
+    pub are_brokers_secured: bool,
+    /// The controller listener does.
+    pub are_controllers_secured: bool,
     /// The last status that the active controller gave, and when.
     pub status: Option<(TimestampMs, MigrationStatus)>,
     /// The result of the last attempt to get the status.
@@ -157,8 +161,19 @@ impl Dashboard {
         }
     }
 
+    /// The node does not know the operator's files, so these are shell variables, like the other unknown parts of the command.
+    fn login_options(&self) -> Vec<String> {
+        let options: &[&str] = match (self.are_brokers_secured, self.are_controllers_secured) {
+            (false, false) => &[],
+            (false, true) => &["--controller-config $CONTROLLER_CONFIG"],
+            (true, false) => &["--command-config $COMMAND_CONFIG", "--controller-config /dev/null"],
+            (true, true) => &["--command-config $COMMAND_CONFIG", "--controller-config $CONTROLLER_CONFIG"],
+        };
+        options.iter().map(|option| (*option).to_owned()).collect()
+    }
+
     fn sections(&self, status: &MigrationStatus) -> Markup {
-        let NextStep { advice, command } = summary::next_step(status);
+        let NextStep { advice, command } = summary::next_step(status).with_options(&self.login_options());
         html! {
             section #steps .wide data-live { (self.steps(status)) }
             section #next .wide data-live { h2 { "Next" } p { (advice) } pre { code { (command) } } }

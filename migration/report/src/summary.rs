@@ -23,6 +23,16 @@ pub struct NextStep {
     pub command: String,
 }
 
+impl NextStep {
+    /// Adds the options that name the client files, if the command connects to the cluster.
+    pub fn with_options(mut self, options: &[String]) -> NextStep {
+        if self.command.starts_with("kedge migrate ") {
+            self.command.extend(options.iter().map(|option| format!(" {option}")));
+        }
+        self
+    }
+}
+
 /// See [`NextStep`].
 pub fn next_step(status: &MigrationStatus) -> NextStep {
     let controller = status.leader.as_ref().map_or("HOST:PORT", |(_, address)| address);

@@ -105,6 +105,19 @@ fn the_next_step_follows_the_state() {
 }
 
 #[test]
+fn on_a_secured_cluster_the_next_command_names_the_client_files() {
+    let page = |state, is_secured| {
+        let status = Some((5000, status(state)));
+        let (are_brokers_secured, are_controllers_secured) = (is_secured, is_secured);
+        let contact = Contact::Answered;
+        Dashboard { status, contact, are_brokers_secured, are_controllers_secured, ..Dashboard::default() }.page()
+    };
+    assert!(page("dual", true).contains(" --command-config $COMMAND_CONFIG --controller-config $CONTROLLER_CONFIG"));
+    assert!(!page("dual", false).contains("--command-config"));
+    assert!(page("blocked(KM207)", true).contains("<code>kedge explain KM207</code>"));
+}
+
+#[test]
 fn the_report_keeps_its_shape() {
     insta::assert_snapshot!(Report::new(&status("dual"), "0.1.0", 6000).to_json());
 }

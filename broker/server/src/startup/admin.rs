@@ -35,7 +35,15 @@ pub(super) async fn start(
     controller: &CurrentController,
 ) -> Result<Option<RunningAdmin>, StartupError> {
     let Some(listen) = config.admin_listen else { return Ok(None) };
+    let is_secured = |name: &String| {
+        let protocol = config.listener_security_protocol_map.get(name);
+        protocol.is_some_and(|protocol| *protocol != kedge_config::SecurityProtocol::Plaintext)
+    };
+    // Without `controller.listener.names`, `kedge migrate prepare` secures the listener like the inter-broker listener.
+    let controller_listener = config.controller_listener_names.first().unwrap_or(&config.inter_broker_listener_name);
     let dashboard = Dashboard {
+        are_brokers_secured: is_secured(&config.inter_broker_listener_name),
+        are_controllers_secured: is_secured(controller_listener),
         node_id: config.node_id,
         cluster_id: cluster_id.to_owned(),
         shows_names: config.kedge_dashboard_show_names,

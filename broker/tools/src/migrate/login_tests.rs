@@ -85,6 +85,21 @@ async fn controllers_have_their_own_file_and_a_rejected_login_ends_the_command()
 }
 
 #[tokio::test]
+async fn the_command_that_status_suggests_has_the_same_client_files() {
+    let directory = tempfile::tempdir().unwrap();
+    let file = client_file(directory.path(), "it's", "SASL_PLAINTEXT", "planted-a");
+    let controller = node(Some("planted-a")).await;
+    let address = controller.local_address.to_string();
+    let words = ["kedge", "status", "--bootstrap-controller", &address, "--command-config", "/dev/null"];
+    let cli = Cli::try_parse_from(words.into_iter().chain(["--controller-config", &file])).unwrap();
+    let mut out = Vec::new();
+    run(&cli.command, |_| (), &mut out).await.unwrap();
+    let text = String::from_utf8(out).unwrap();
+    let quoted = format!(r"--controller-config '{}/it'\''s'", directory.path().display());
+    assert!(text.contains("--command-config /dev/null") && text.contains(&quoted), "{text}");
+}
+
+#[tokio::test]
 async fn one_controller_that_rejects_the_login_does_not_hide_the_active_one() {
     let nodes = [node(Some("planted-a")).await, node(None).await];
     let words = format!("status --bootstrap-controller {},{}", nodes[0].local_address, nodes[1].local_address);

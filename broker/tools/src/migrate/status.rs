@@ -53,6 +53,7 @@ pub struct StatusArgs {
 pub(super) async fn run(args: &StatusArgs, out: &mut impl Write) -> Result<u8, ToolError> {
     let places = args.places.resolve()?;
     let controllers = places.find_controllers()?;
+    let options = args.places.logins.options();
     let redraws = args.watch && std::io::stdout().is_terminal();
     loop {
         let active = match controllers.find_active().await {
@@ -69,8 +70,8 @@ pub(super) async fn run(args: &StatusArgs, out: &mut impl Write) -> Result<u8, T
         match (args.json, args.watch) {
             (true, true) => writeln!(out, "{}", serde_json::to_string(&status).expect("string keys only"))?,
             (true, false) => writeln!(out, "{}", serde_json::to_string_pretty(&status).expect("string keys only"))?,
-            (false, _) if redraws => write!(out, "{CLEAR}{}", screen_with(&status, now_ms, BROKERS_REDRAWN))?,
-            (false, _) => write!(out, "{}", screen(&status, now_ms))?,
+            (false, _) if redraws => write!(out, "{CLEAR}{}", screen_with(&status, now_ms, BROKERS_REDRAWN, &options))?,
+            (false, _) => write!(out, "{}", screen_with(&status, now_ms, usize::MAX, &options))?,
         }
         if !args.watch || status.state == Word::Final || status.is_created_in_kraft {
             return Ok(if args.exit_code {
@@ -87,13 +88,8 @@ pub(super) async fn run(args: &StatusArgs, out: &mut impl Write) -> Result<u8, T
     }
 }
 
-/// The screen: plain text, at most 80 columns.
-fn screen(status: &MigrationStatus, now_ms: i64) -> String {
-    screen_with(status, now_ms, usize::MAX)
-}
-
-/// The screen, with at most `rows` brokers in each table.
-fn screen_with(status: &MigrationStatus, now_ms: i64, rows: usize) -> String {
+/// The screen: plain text, at most 80 columns, with at most `rows` brokers in each table. The suggested command gets `options`.
+fn screen_with(status: &MigrationStatus, now_ms: i64, rows: usize, options: &[String]) -> String {
     if status.is_created_in_kraft {
         return without_migration(status);
     }
@@ -139,7 +135,7 @@ fn screen_with(status: &MigrationStatus, now_ms: i64, rows: usize) -> String {
         let skipped = status.timeline.len().saturating_sub(TIMELINE_SHOWN);
         status.timeline.iter().skip(skipped).for_each(|entry| text.push_str(&timeline_line(entry)));
     }
-    let next = summary::next_step(status);
+    let next = summary::next_step(status).with_options(options);
     text + &view::wrapped("next     ", &next.advice) + &view::command("         ", &next.command)
 }
 
@@ -326,6 +322,10 @@ mod tests {
 
     const NOW_MS: i64 = 1_763_719_754_000;
 
+    fn screen(status: &MigrationStatus, now_ms: i64) -> String {
+        screen_with(status, now_ms, usize::MAX, &[])
+    }
+
     #[test]
     fn the_screens_of_a_move() {
         let mut joining = status("joining");
@@ -401,7 +401,7 @@ mod tests {
         let mut dual = status("dual");
         let healthy = dual.brokers[&1].clone();
         dual.brokers = (1..=300).map(|id| (id, BrokerStatus { is_alive: id != 217, ..healthy.clone() })).collect();
-        let text = screen_with(&dual, NOW_MS, BROKERS_REDRAWN);
+        let text = screen_with(&dual, NOW_MS, BROKERS_REDRAWN, &[]);
         assert!(text.lines().count() < 24 && text.contains(" 217 ") && text.contains("and 292 more"), "{text}");
     }
 

@@ -5,9 +5,9 @@
 
 use std::{
     ffi::OsString,
-    fs::{self, File, OpenOptions},
+    fs::{self, OpenOptions},
     io::{ErrorKind, Write},
-    os::unix::{ffi::OsStringExt as _, process::CommandExt as _},
+    os::unix::{ffi::OsStringExt as _, fs::MetadataExt as _, process::CommandExt as _},
     path::{Path, PathBuf},
     process::{Command, Stdio},
 };
@@ -75,9 +75,9 @@ pub(super) fn start(args: &StartNodeArgs, out: &mut impl Write) -> Result<(), To
     let log_path = log_dir.join(name);
     let in_log = |error: std::io::Error| ToolError(format!("{}: {error}", log_path.display()));
     fs::create_dir_all(&log_dir).map_err(in_log)?;
-    // Emptied, then opened for appending: the node's log goes to the same file, so that SIGHUP opens it anew.
-    File::create(&log_path).map_err(in_log)?;
-    let log = OpenOptions::new().append(true).open(&log_path).map_err(in_log)?;
+    keep_earlier_log(&args.tree, &log_path);
+    // For appending: the node's log goes to the same file, so that SIGHUP opens it anew.
+    let log = OpenOptions::new().create(true).append(true).open(&log_path).map_err(in_log)?;
     if !words.iter().any(|word| word.as_encoded_bytes().starts_with(b"--log-file")) {
         server.arg("--log-file").arg(&log_path);
     }
@@ -86,6 +86,28 @@ pub(super) fn start(args: &StartNodeArgs, out: &mut impl Write) -> Result<(), To
     let node = server.process_group(0).spawn()?;
     note(&args.tree, node.id(), &file);
     Ok(())
+}
+
+/// Renames the log of an earlier start to `NAME.previous`. If that is not possible, or a running node writes to it, the new node appends.
+fn keep_earlier_log(tree: &Path, log_path: &Path) {
+    let Some(log) = fs::symlink_metadata(log_path).ok().filter(|log| log.is_file() && log.len() > 0) else { return };
+    let has_log_open = |pid: &Pid| {
+        let descriptors = fs::read_dir(format!("/proc/{pid}/fd")).into_iter().flatten().flatten();
+        let mut files = descriptors.filter_map(|entry| fs::metadata(entry.path()).ok());
+        files.any(|file| (file.dev(), file.ino()) == (log.dev(), log.ino()))
+    };
+    if let Some(pid) = running_nodes(tree).into_iter().flatten().map(|(pid, _)| pid).find(has_log_open) {
+        eprintln!(
+            "{}: process {pid} is running and writes to this file; the new node appends to it",
+            log_path.display()
+        );
+        return;
+    }
+    let mut previous = log_path.as_os_str().to_owned();
+    previous.push(".previous");
+    if let Err(error) = fs::rename(log_path, previous) {
+        eprintln!("{}: {error}; the new node appends to it", log_path.display());
+    }
 }
 
 /// Makes the node known to [`stop`]. In a tree that is read-only it runs all the same.

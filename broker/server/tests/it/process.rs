@@ -492,3 +492,55 @@ async fn the_first_metadata_response_of_a_starting_broker_lists_that_broker() {
         assert_eq!(response.brokers.iter().map(|broker| broker.node_id).collect::<Vec<_>>(), [1]);
     }
 }
+
+#[test]
+fn a_daemon_keeps_the_log_of_a_running_or_an_earlier_node() {
+    struct Daemons<'a>(&'a Path);
+    impl Drop for Daemons<'_> {
+        fn drop(&mut self) {
+            let _ =
+                Command::new(env!("CARGO_BIN_EXE_kedge")).arg("stop-node").arg(self.0).env("SIGNAL", "KILL").output();
+        }
+    }
+    let dir = tempfile::tempdir().unwrap();
+    let _daemons = Daemons(dir.path());
+    let start = |args: &[&std::ffi::OsStr]| {
+        let mut command = Command::new(env!("CARGO_BIN_EXE_kedge"));
+        command.arg("start-node").arg(dir.path()).arg("-daemon").args(args).env_remove("LOG_DIR");
+        assert!(command.status().unwrap().success());
+    };
+    let log = dir.path().join("logs/kafkaServer.out");
+    fs::create_dir(dir.path().join("logs")).unwrap();
+    fs::write(&log, "an earlier node\n").unwrap();
+    start(&silent_node(dir.path()).get_args().skip(1).collect::<Vec<_>>());
+    wait_for_line(&log, "Kafka Server started");
+    assert_eq!(fs::read_to_string(log.with_extension("out.previous")).unwrap(), "an earlier node\n");
+    start(&["--nonsense".as_ref()]);
+    wait_for_line(&log, "unexpected argument");
+    assert!(fs::read_to_string(&log).unwrap().contains("Kafka Server started"));
+}
+
+#[test]
+fn an_interrupted_order_says_that_it_may_continue_and_dies_from_the_signal() {
+    use std::os::unix::process::ExitStatusExt as _;
+    for (family, verb) in [("migrate", "finalize"), ("handover", "start")] {
+        let controller = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).unwrap();
+        controller.set_nonblocking(true).unwrap();
+        let address = controller.local_addr().unwrap().to_string();
+        let mut command = Command::new(env!("CARGO_BIN_EXE_kedge"));
+        command.args([family, verb, "--execute", "--cluster", "c", "--bootstrap-controller", &address]);
+        let mut tool = Running(command.stderr(Stdio::piped()).spawn().unwrap());
+        let _unanswered = loop {
+            if let Ok(connection) = controller.accept() {
+                break connection;
+            }
+            assert!(tool.0.try_wait().unwrap().is_none(), "it has ended without connecting");
+            std::thread::sleep(Duration::from_millis(20));
+        };
+        tool.signal(Signal::INT);
+        let mut text = String::new();
+        tool.0.stderr.take().unwrap().read_to_string(&mut text).unwrap();
+        assert!(text.contains("may continue") && text.contains(&format!("kedge {family} status")), "{text}");
+        assert_eq!(tool.0.wait().unwrap().signal(), Some(Signal::INT.as_raw()));
+    }
+}

@@ -55,7 +55,15 @@ impl Cluster<'_> {
 
 /// Reads the new controller's identity from its properties file and its metadata log directory.
 fn add_request(file: &Path) -> Result<AddRaftVoterRequest, ToolError> {
-    let (config, _) = KafkaConfig::from_properties(&read_properties(file)?, &[]).map_err(in_file(file))?;
+    let properties = read_properties(file)?;
+    if properties.get("process.roles").is_none_or(|roles| roles.trim().is_empty()) {
+        return Err(in_file(file)(
+            "process.roles is not set. For add-controller, --command-config must be the properties file of the \
+             controller that you are adding. Add any client settings to a copy of that file, or pass them with \
+             --bootstrap-controller and --controller-config.",
+        ));
+    }
+    let (config, _) = KafkaConfig::from_properties(&properties, &[]).map_err(in_file(file))?;
     let Some(listener) = config.advertised_controller_listener else {
         return Err(in_file(file)("process.roles does not contain controller"));
     };
@@ -116,4 +124,17 @@ pub(super) async fn remove(cluster: &Cluster<'_>, args: &RemoveArgs, out: &mut i
     let response = cluster.send(request).await?;
     check(response.error_code, response.error_message)?;
     Ok(writeln!(out, "Removed {removed}")?)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_client_file_is_not_taken_for_a_broker_file() {
+        let file = tempfile::NamedTempFile::new().unwrap();
+        std::fs::write(&file, "security.protocol=PLAINTEXT\n").unwrap();
+        let error = add_request(file.path()).unwrap_err().0;
+        assert!(error.contains("the controller that you are adding") && !error.contains("zookeeper"), "{error}");
+    }
 }

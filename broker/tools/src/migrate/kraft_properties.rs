@@ -59,11 +59,19 @@ pub(crate) fn problems(converted: &Converted) -> Result<Vec<ProblemView>, ToolEr
     Ok(converted_file::problems(converted.review(&sections)).iter().map(ProblemView::from).collect())
 }
 
-/// Writes a converted file. An existing file is never replaced.
+/// Writes a converted file. An existing file is never replaced, and is accepted if it has that content.
 pub(crate) fn write(converted: Converted, to: &Path) -> Result<WrittenFile, ToolError> {
-    let mut file = OpenOptions::new().write(true).create_new(true).mode(OWNER_ONLY).open(to).map_err(in_file(to))?;
-    file.write_all(converted.text().as_bytes()).and_then(|()| file.sync_all()).map_err(in_file(to))?;
+    write_new_file(to, &converted.text())?;
     Ok(WrittenFile { path: to.display().to_string(), changes: converted.changes })
+}
+
+fn write_new_file(path: &Path, text: &str) -> Result<(), ToolError> {
+    match OpenOptions::new().write(true).create_new(true).mode(OWNER_ONLY).open(path) {
+        Ok(mut file) => file.write_all(text.as_bytes()).and_then(|()| file.sync_all()).map_err(in_file(path)),
+        Err(error) if error.kind() != std::io::ErrorKind::AlreadyExists => Err(in_file(path)(error)),
+        Err(_) if path.is_file() && std::fs::read(path).map_err(in_file(path))? == text.as_bytes() => Ok(()),
+        Err(_) => Err(in_file(path)("the file exists and has other content; choose another name, or move it away")),
+    }
 }
 
 /// The node's ID according to its log directories, which must belong to this cluster. A generated ID is stored nowhere else.
@@ -165,6 +173,9 @@ mod tests {
         convert_and_write(&cluster).unwrap();
         assert_eq!(read_properties(&to).unwrap().get("node.id"), Some("1001"));
         assert_eq!(std::fs::metadata(&to).unwrap().permissions().mode() & 0o777, OWNER_ONLY);
-        assert!(refusal("ours").contains("exists"));
+        convert_and_write(&cluster).expect("the same content again");
+        std::fs::write(&to, "edited").unwrap();
+        assert!(refusal("ours").contains("exists and has other content"));
+        assert_eq!(std::fs::read_to_string(&to).unwrap(), "edited");
     }
 }

@@ -57,6 +57,10 @@ pub(super) async fn run(args: &ReportArgs, out: &mut impl Write) -> Result<u8, T
         let signature_path = with_suffix(&path, ".sig");
         match std::fs::remove_file(&signature_path) {
             Err(error) if error.kind() != ErrorKind::NotFound => return Err(in_file(&signature_path)(error)),
+            Ok(()) if signature.is_none() => {
+                let removed = view::printable(signature_path.display());
+                writeln!(out, "removed  {removed}: it signed the earlier report; pass --sign to sign this one")?;
+            }
             _ => {}
         }
         for (path, bytes) in [(path, text.into_bytes())].into_iter().chain(signature.map(|it| (signature_path, it))) {

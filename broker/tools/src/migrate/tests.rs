@@ -417,6 +417,19 @@ async fn verify_shows_the_proof_and_ends_with_its_verdict() {
     assert_eq!(kedge_migrate(&node, "verify").await.0, 2);
 }
 
+#[tokio::test]
+async fn an_unsigned_report_says_that_it_removes_the_earlier_signatures() {
+    let node = FakeNode::active(&["final"], NodeReply::Done { text: String::new() }).await;
+    let directory = tempfile::tempdir().expect("a directory");
+    let name = directory.path().join("report").display().to_string();
+    std::fs::write(format!("{name}.json.sig"), "old").expect("written");
+    let cli = Cli::try_parse_from(["kedge", "report", "--out", &name, "--bootstrap-controller", &node.address]);
+    let mut out = Vec::new();
+    assert_eq!(run(&cli.expect("words").command, |_| (), &mut out).await.expect("asked"), 0);
+    let text = String::from_utf8(out).expect("text");
+    assert!(text.contains(&format!("removed  {name}.json.sig: ")) && !text.contains(".html.sig"), "{text}");
+}
+
 #[test]
 fn a_properties_file_stands_in_for_options() {
     let directory = tempfile::tempdir().expect("a directory");

@@ -72,6 +72,7 @@ fn a_tool_that_cannot_come_in_and_the_log_say_why() {
         (&clients, wrong("SCRAM-SHA-256"), "invalid credentials", "the password of \"alice\" is wrong"),
         (&clients, client(Login::Bearer(UNSIGNED)), "invalid_token", "the token is unsigned"),
         (&ssl, Properties::new(), "the peer uses TLS", "plaintext on a TLS port"),
+        (&clients, known.clone(), "security.protocol must be SASL_SSL", "is not enabled on this listener"),
         (&plain, known.clone(), "does not use TLS: security.protocol must be", "TLS on a plaintext port"),
         (&ssl, client(Login::Certificate("old")), "CertificateExpired", "certificate was rejected: it has expired"),
         (&old, known.clone(), "certificate was rejected: it has expired", "the peer rejected the local certificate"),
@@ -80,6 +81,15 @@ fn a_tool_that_cannot_come_in_and_the_log_say_why() {
         let text = told(address, client, by_tool, by_node);
         assert!(text.contains("failed authentication") && !text.contains("Timed out"), "it tried on: {text}");
     }
+    let with_sasl = credentials.tool_with(&ssl, &known.clone().merged(&client(ALICE)), "topics --list");
+    assert!(with_sasl.stdout.contains("does not use SASL: security.protocol must be SSL"), "{with_sasl:?}");
+    // Without a truststore of its own, a tool uses that of the JVM.
+    let file = credentials.write("jvm.properties", client(ALICE).without("ssl.truststore.location"));
+    let kedge = KedgeProcess::binary().unwrap();
+    let line = format!("{} topics --list --bootstrap-server {clients} --command-config {file}", kedge.display());
+    assert!(site.shell(&line, "").unwrap().stdout.contains("not signed by a CA in the truststore"));
+    let options = format!("KAFKA_OPTS=-Djavax.net.ssl.trustStore={}", credentials.path("trust.jks"));
+    site.shell(&format!("{options} {line}"), "").unwrap().success().unwrap();
     // A broker that is down may come back, so it is tried for as long as the file says.
     node.stop();
     let run = credentials.tool_with(&plain, &known.with("default.api.timeout.ms", 3_000), "topics --list");

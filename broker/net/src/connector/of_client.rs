@@ -6,14 +6,14 @@ use async_trait::async_trait;
 use kedge_security::{
     ListenerKeys,
     sasl::keys::{LoginSource, TokenRequest, chosen_mechanism, client_modules, jaas_sections, login_source},
-    tls::ClientTls,
+    tls::{ClientTls, with_jvm_truststore},
 };
 use tokio::sync::{OnceCell, watch};
 
-use super::{Connector, Opened, SharedConnector, log_in, mismatch::Diagnosing, plain, tls, to_provider};
+use super::{Connector, Opened, SharedConnector, log_in, mismatch::Diagnosing, plain, secured::provider_keys, tls};
 use crate::{clock::SystemClock, identity_provider};
 
-/// Connects as a client's `security.protocol` and the keys that belong to it say. A JAAS file may be named by the options of a JVM.
+/// Connects as a client's `security.protocol` and the keys that belong to it say. The options of a JVM may name a JAAS file and a truststore.
 ///
 /// # Errors
 /// A sentence that names the key at fault.
@@ -31,11 +31,16 @@ pub fn of_client(keys: &ListenerKeys, jvm_options: &str) -> Result<SharedConnect
         }
     };
     let below = match is_tls {
-        true => tls(plain(), ClientTls::new(keys).map_err(|error| error.to_string())?),
+        true => with_tls(keys, jvm_options)?,
         false => plain(),
     };
     let inner = if is_sasl { with_sasl(below, keys, jvm_options)? } else { below };
     Ok(Arc::new(Diagnosing { inner, is_tls, is_sasl }))
+}
+
+fn with_tls(keys: &ListenerKeys, jvm_options: &str) -> Result<SharedConnector, String> {
+    let keys = with_jvm_truststore(keys, jvm_options)?;
+    Ok(tls(plain(), ClientTls::new(&keys).map_err(|error| error.to_string())?))
 }
 
 fn with_sasl(below: SharedConnector, keys: &ListenerKeys, jvm_options: &str) -> Result<SharedConnector, String> {
@@ -44,7 +49,8 @@ fn with_sasl(below: SharedConnector, keys: &ListenerKeys, jvm_options: &str) -> 
     Ok(match login_source(mechanism, &modules, keys)? {
         LoginSource::Known(login) => log_in::over(below, watch::channel(login).1),
         LoginSource::Provider(request) => {
-            Arc::new(WithToken { below, provider: to_provider(&modules)?, request, ready: OnceCell::new() })
+            let provider = with_tls(&provider_keys(&modules), jvm_options)?;
+            Arc::new(WithToken { below, provider, request, ready: OnceCell::new() })
         }
     })
 }

@@ -45,7 +45,10 @@ pub async fn logging_in(
 /// # Errors
 /// A store cannot be read.
 pub fn to_provider(modules: &[LoginModule]) -> Result<SharedConnector, String> {
-    let options = modules.iter().flat_map(|module| module.options.clone()).collect();
-    let client = ClientTls::new(&ListenerKeys::of_client(options)).map_err(|problem| problem.to_string())?;
+    let client = ClientTls::new(&provider_keys(modules)).map_err(|problem| problem.to_string())?;
     Ok(tls(plain(), client))
+}
+
+pub(super) fn provider_keys(modules: &[LoginModule]) -> ListenerKeys {
+    ListenerKeys::of_client(modules.iter().flat_map(|module| module.options.clone()).collect())
 }

@@ -9,7 +9,9 @@ mod explain;
 pub mod for_fuzzing;
 pub mod for_test;
 mod jks;
+mod jvm_truststore;
 pub mod kernel;
+mod key_type;
 mod name_constraints;
 mod own;
 mod pem;
@@ -39,6 +41,7 @@ pub use tokio_rustls::TlsStream;
 use tokio_rustls::{TlsAcceptor, TlsConnector};
 use x509_parser::{certificate::X509Certificate, prelude::FromDer};
 
+pub use self::jvm_truststore::with_jvm_truststore;
 use self::{
     explain::{End, explained},
     own::OwnCertificate,

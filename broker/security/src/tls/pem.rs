@@ -43,6 +43,10 @@ pub(super) fn read(text: &str, key_password: Option<&Secret>) -> Result<Contents
             "PRIVATE KEY" => PrivateKeyDer::Pkcs8(PrivatePkcs8KeyDer::from(der)),
             "RSA PRIVATE KEY" => PrivateKeyDer::Pkcs1(PrivatePkcs1KeyDer::from(der)),
             "EC PRIVATE KEY" => PrivateKeyDer::Sec1(PrivateSec1KeyDer::from(der)),
+            "DSA PRIVATE KEY" => {
+                contents.has_dsa_key = true;
+                continue;
+            }
             "ENCRYPTED PRIVATE KEY" => match key_password {
                 Some(password) => pkcs12::decrypt_key(&der, password)?,
                 None => {

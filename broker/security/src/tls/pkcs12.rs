@@ -23,7 +23,7 @@ pub(super) fn read(file: &[u8], password: Option<&Secret>) -> Result<Contents, S
         trusted: trusted.map(|bag| certificate(bag.cert.as_der())).collect(),
         certificates: archive.certs.iter().map(|bag| certificate(bag.cert.as_der())).collect(),
         keys: archive.keys.iter().map(|bag| key(bag.key.as_der())).collect(),
-        has_locked_key: false,
+        ..Contents::default()
     })
 }
 

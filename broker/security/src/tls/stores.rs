@@ -9,7 +9,7 @@ use rustls::{
 };
 use x509_parser::{certificate::X509Certificate, prelude::FromDer};
 
-use super::{TlsError, jks, pem, pkcs12};
+use super::{TlsError, jks, key_type, pem, pkcs12};
 use crate::{ListenerKeys, Secret};
 
 /// More than the trust store of any JVM.
@@ -28,6 +28,8 @@ pub(super) struct Contents {
     pub(super) trusted: Vec<CertificateDer<'static>>,
     /// There is a key that only a password opens.
     pub(super) has_locked_key: bool,
+    /// There is a key in OpenSSL's own format for DSA, which is not among `keys`.
+    pub(super) has_dsa_key: bool,
 }
 
 /// Why a store cannot be read.
@@ -122,15 +124,14 @@ pub(super) fn key_store(keys: &ListenerKeys, provider: &CryptoProvider) -> Resul
     if contents.keys.is_empty() {
         return Err(refused(match contents.has_locked_key {
             true => "the private key is encrypted, but ssl.key.password is not set".to_owned(),
+            false if contents.has_dsa_key => key_type::refusal(key_type::DSA),
             false => "no private key was found".to_owned(),
         }));
     }
     let mut last = String::new();
     for der in contents.keys {
         let Ok(key) = provider.key_provider.load_private_key(der.clone_key()) else {
-            last = "the private key cannot be used: RSA of 2048 to 8192 bits, P-256, P-384, P-521 and Ed25519 are \
-                 supported"
-                .to_owned();
+            last = key_type::refusal(&key_type::describe(&der));
             continue;
         };
         match chain(&*key, &contents.certificates) {
@@ -282,6 +283,33 @@ mod tests {
                 .all(|line| !line.contains("puma") && !line.contains("tiger"))
         );
         insta::assert_snapshot!(told);
+    }
+
+    #[test]
+    fn the_type_of_an_unusable_key_is_named() {
+        let dir = tempfile::tempdir().unwrap();
+        let here = |text: &str| text.replace("TMP", &dir.path().display().to_string());
+        for line in [
+            "dsaparam -out TMP/parameters 1024",
+            "req -x509 -newkey dsa:TMP/parameters -nodes -subj /CN=a -keyout TMP/dsa.key -out TMP/dsa.crt",
+            "pkcs12 -export -in TMP/dsa.crt -inkey TMP/dsa.key -passout pass:tiger12 -out TMP/dsa.p12",
+            "pkey -in TMP/dsa.key -traditional -out TMP/old-dsa.key",
+            "genpkey -algorithm ED448 -out TMP/ed448.key",
+            "genrsa -out TMP/rsa.key 1024",
+        ] {
+            super::super::for_test::openssl(&here(line), &[]);
+        }
+        for (file, expected) in [
+            ("dsa.p12", "it is a DSA key"),
+            ("dsa.key", "it is a DSA key"),
+            ("old-dsa.key", "it is a DSA key"),
+            ("ed448.key", "it is an Ed448 key"),
+            ("rsa.key", "it is an RSA key of an unsupported size"),
+        ] {
+            let store = here(&format!("ssl.keystore.location=TMP/{file}\nssl.keystore.password=tiger12"));
+            let error = key_store_of(&store).unwrap_err();
+            assert!(error.contains(expected), "{error}");
+        }
     }
 
     /// Cut anywhere, a store is refused: nothing is believed that is not there.

@@ -18,11 +18,11 @@ use kedge_net::{
 };
 use kedge_replica::{ImageCell, Published, ReplicaManager, SourceStamp};
 use tokio::sync::watch;
-use tracing::error;
+use tracing::{error, info};
 
 use crate::authorizer::AclAuthorizer;
 use crate::membership::SharedMembership;
-use crate::metadata_source::{MetadataSource, SourceEvent, event::replay_what_fits};
+use crate::metadata_source::{MetadataSource, SourceEvent, SourceFault, event::replay_what_fits};
 
 /// Who hears of metadata.
 #[derive(Debug)]
@@ -45,21 +45,24 @@ pub struct Publisher {
     pub quotas: Arc<Quotas>,
     /// Set once replicas and coordinators have taken their first roles.
     pub is_loaded: watch::Sender<bool>,
+    /// Set while the source does not follow the metadata log.
+    pub fault: watch::Sender<Option<SourceFault>>,
 }
 
 impl Publisher {
-    /// Follows a source for ever.
-    ///
-    /// # Panics
-    /// If the source cannot be read any further, which ends the process, as Apache's: a leader that hears of nothing would go on
-    /// acknowledging records after others have taken its place.
+    /// Follows a source until it has a final fault. The node must then stop, as Apache Kafka's does: a leader that hears of nothing
+    /// would go on acknowledging records after others have taken its place.
     pub async fn follow(self, mut source: Box<dyn MetadataSource>) {
         // A broker on ZooKeeper starts with what the tree holds, and no delta brings that again.
         self.quotas.follow(&self.image.load().image.security);
         let mut pending: Option<(Delta, SourceStamp)> = None;
         let mut has_caught_up = false;
         loop {
-            match source.next().await {
+            let event = source.next().await;
+            if !matches!(event, SourceEvent::Fault(_)) && self.fault.send_if_modified(|fault| fault.take().is_some()) {
+                info!("[MetadataLoader] this broker receives metadata again");
+            }
+            match event {
                 SourceEvent::Records { stamp, records } => {
                     let mut delta = match pending.take() {
                         Some((delta, _)) => delta,
@@ -90,15 +93,13 @@ impl Publisher {
                     }
                     has_caught_up = true;
                 }
-                SourceEvent::OtherLog { reason } => {
-                    error!(
-                        reason,
-                        "[MetadataLoader] the quorum's metadata log is not the one that this broker was following; \
-                         the broker keeps serving with its last known metadata"
-                    );
+                SourceEvent::Fault(fault) if fault.is_final() => {
+                    self.fault.send_replace(Some(fault));
+                    return;
                 }
-                SourceEvent::Unreadable { reason } => {
-                    panic!("cannot continue to read the cluster metadata: {reason}")
+                SourceEvent::Fault(fault) => {
+                    error!("[MetadataLoader] this broker is not ready, and keeps its last known metadata: {fault}");
+                    self.fault.send_replace(Some(fault));
                 }
             }
             if !*self.is_loaded.borrow() {

@@ -212,6 +212,7 @@ async fn live(services: Arc<Broker>, site: Arc<Site>, agreed: Agreed, own: Regis
         authorizer: None,
         quotas: services.quotas.clone(),
         is_loaded,
+        fault: watch::Sender::new(None),
     };
     let source = Following::start(services.broker_id, site.clone(), agreed).await;
     tokio::spawn(publisher.follow(Box::new(source)));

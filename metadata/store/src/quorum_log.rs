@@ -11,6 +11,35 @@ pub struct OffsetAndEpoch {
     pub leader_epoch: i32,
 }
 
+/// The leader lacks records that a replica knows to be committed.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("the leader's log diverges at offset {end_offset}, below the high watermark {high_watermark}")]
+pub struct CommittedLogDiverges {
+    /// Where the replica would have to cut its log.
+    pub end_offset: i64,
+    /// The replica's high watermark.
+    pub high_watermark: i64,
+}
+
+/// Where a replica cuts its log after a Fetch response with a diverging epoch, as in Kafka's `ReplicatedLog.truncateToEndOffset`.
+///
+/// `on_leader` is where that epoch ends on the leader. `own_epochs` are the replica's leader epochs with their offsets, ascending.
+pub fn truncation_offset(
+    on_leader: OffsetAndEpoch,
+    own_epochs: &[(i32, i64)],
+    log_end_offset: i64,
+    high_watermark: i64,
+) -> Result<i64, CommittedLogDiverges> {
+    let has_epoch = own_epochs.iter().any(|(epoch, _)| *epoch == on_leader.leader_epoch);
+    let later_epoch_start = own_epochs.iter().find(|(epoch, _)| *epoch > on_leader.leader_epoch).map(|(_, at)| *at);
+    let end_offset = match later_epoch_start {
+        // The next fetch then asks about an earlier epoch.
+        Some(start) if !has_epoch => start,
+        _ => on_leader.end_offset.min(later_epoch_start.unwrap_or(log_end_offset)),
+    };
+    if end_offset < high_watermark { Err(CommittedLogDiverges { end_offset, high_watermark }) } else { Ok(end_offset) }
+}
+
 /// The leader as a node may speak of it.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct LeaderAndEpoch {

@@ -62,6 +62,7 @@ const REGISTER_TIMEOUT: Duration = Duration::from_secs(10);
 pub struct KRaftLink {
     broker_id: BrokerId,
     cluster_id: String,
+    controllers: Controllers,
     /// Offset of our registration; −1 before it.
     broker_epoch: AtomicI64,
     heartbeat_timeout: Duration,
@@ -98,6 +99,7 @@ impl KRaftLink {
         KRaftLink {
             broker_id,
             cluster_id,
+            controllers: voters.clone(),
             broker_epoch: AtomicI64::new(BrokerEpoch::UNKNOWN_VALUE),
             heartbeat_timeout: session_timeout / 2,
             request_timeout,
@@ -163,17 +165,19 @@ impl ControllerLink for KRaftLink {
     }
 
     async fn heartbeat(&self, heartbeat: Heartbeat) -> Result<HeartbeatReply, LinkError> {
+        let is_stalled = self.controllers.stall().is_stalled();
         let request = BrokerHeartbeatRequest {
             broker_id: self.broker_id,
             broker_epoch: self.broker_epoch(),
             current_metadata_offset: heartbeat.current_metadata_offset,
-            want_fence: heartbeat.want_fence,
+            want_fence: heartbeat.want_fence || is_stalled,
             want_shut_down: heartbeat.want_shut_down,
             offline_log_dirs: heartbeat.offline_log_dirs,
         };
         let (spoken, timeout) = (versions::BROKER_HEARTBEAT, self.heartbeat_timeout);
         let answer = self.heartbeats.call(spoken, timeout, |_| request.clone(), |response| response.error_code);
         let response = answer.await?;
+        self.controllers.stall().on_heartbeat(tokio::time::Instant::now());
         Ok(HeartbeatReply {
             is_caught_up: response.is_caught_up,
             is_fenced: response.is_fenced,

@@ -8,6 +8,8 @@ use std::{
 use kedge_config::KafkaConfig;
 use kedge_metadata_state::BrokerId;
 
+use super::stall::StallDetector;
+
 /// `host:port` by node ID.
 type Addresses = BTreeMap<BrokerId, String>;
 
@@ -23,6 +25,7 @@ pub struct Controllers {
     /// This process is a controller too.
     is_combined: bool,
     learned: Arc<Mutex<Learned>>,
+    stall: Arc<Mutex<StallDetector>>,
 }
 
 #[derive(Debug, Default)]
@@ -48,11 +51,17 @@ impl Controllers {
             listener_name: config.controller_listener_names.first().cloned(),
             is_combined: config.process_roles.controller,
             learned: Arc::default(),
+            stall: Arc::default(),
         }
     }
 
     fn learned(&self) -> MutexGuard<'_, Learned> {
         self.learned.lock().expect("no panic while locked")
+    }
+
+    /// Compares how the heartbeats to these controllers and the fetches from them fare.
+    pub(crate) fn stall(&self) -> MutexGuard<'_, StallDetector> {
+        self.stall.lock().expect("no panic while locked")
     }
 
     /// The listener whose endpoints this broker uses.

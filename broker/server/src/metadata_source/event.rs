@@ -30,17 +30,38 @@ pub enum SourceEvent {
         /// Up to here.
         stamp: SourceStamp,
     },
-    /// The quorum has another log than the one delivered so far: its controllers were formatted anew. A log that is followed is
-    /// held on to; one that is only watched has to be read from its beginning.
-    OtherLog {
-        /// How it shows.
-        reason: String,
-    },
-    /// The source has ended at something that it cannot read. Nothing follows.
-    Unreadable {
-        /// What and where.
-        reason: String,
-    },
+    /// The source does not follow the metadata log. Unless the fault is final, any other event shows that it does again.
+    Fault(SourceFault),
+}
+
+/// Why a source does not follow the metadata log. Each variant has the details.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum SourceFault {
+    /// The source keeps trying.
+    #[error("the active controller answers heartbeats, but the metadata log cannot be fetched from it ({0})")]
+    Stalled(String),
+    /// The source keeps trying, because the controllers may come back with the right log.
+    #[error(
+        "the quorum has another metadata log than the one that this broker has read ({0}). Its controllers were \
+         formatted again or restored from a backup. See \"A controller is restored from a backup\" in docs/runbook.md"
+    )]
+    OtherLog(String),
+    /// Final.
+    #[error(
+        "the quorum has lost committed metadata ({0}). Its controllers were formatted again or restored from a \
+         backup. See \"A controller is restored from a backup\" in docs/runbook.md"
+    )]
+    Diverged(String),
+    /// Final.
+    #[error("the metadata log cannot be read any further: {0}")]
+    Unreadable(String),
+}
+
+impl SourceFault {
+    /// Whether the source has ended.
+    pub fn is_final(&self) -> bool {
+        matches!(self, SourceFault::Diverged(_) | SourceFault::Unreadable(_))
+    }
 }
 
 /// Replays what a source has delivered. As in Kafka's `MetadataLoader`, a record that does not fit is named and skipped, alone.

@@ -31,7 +31,7 @@ use tokio::{
 use tracing::{debug, error, info, warn};
 
 use super::{
-    MetadataSource, QuorumLeader, SnapshotId, SourceEvent,
+    MetadataSource, QuorumLeader, SnapshotId, SourceEvent, SourceFault,
     controllers::Controllers,
     observer::{Observer, ObserverFault, Step},
 };
@@ -90,6 +90,8 @@ pub struct LogSource {
     leader: watch::Receiver<QuorumLeader>,
     task: JoinHandle<()>,
     last: SourceStamp,
+    /// A final fault has been delivered.
+    has_ended: bool,
 }
 
 impl LogSource {
@@ -125,19 +127,21 @@ impl LogSource {
                 let reason = fault.to_string();
                 let end = match fault {
                     // On the way, or on that leader's disk: another connection may bring it whole (KAFKA-18723).
-                    ObserverFault::Damaged { .. } | ObserverFault::Snapshot { .. } => {
-                        sleep(DAMAGE_BACKOFF).await;
+                    ObserverFault::Damaged { .. }
+                    | ObserverFault::Snapshot { .. }
+                    | ObserverFault::SnapshotFooter(_) => {
+                        follower.pause_after_failure(reason, DAMAGE_BACKOFF).await;
                         continue;
                     }
-                    ObserverFault::Diverged { .. } => SourceEvent::OtherLog { reason },
-                    _ => SourceEvent::Unreadable { reason },
+                    ObserverFault::Diverged(_) => SourceFault::Diverged(reason),
+                    _ => SourceFault::Unreadable(reason),
                 };
-                // Nobody may listen any more.
-                let _ = follower.events.send(end).await;
+                follower.config.voters.stall().on_end();
+                follower.report(end).await;
                 return;
             }
         });
-        LogSource { events, leader: leader_seen, task, last }
+        LogSource { events, leader: leader_seen, task, last, has_ended: false }
     }
 
     /// Who leads the quorum, as the observer hears it.
@@ -155,12 +159,13 @@ impl MetadataSource for LogSource {
                     SourceEvent::Records { stamp, .. }
                     | SourceEvent::Image { stamp, .. }
                     | SourceEvent::CaughtUp { stamp } => *stamp,
-                    SourceEvent::OtherLog { .. } | SourceEvent::Unreadable { .. } => self.last,
+                    SourceEvent::Fault(_) => self.last,
                 };
+                self.has_ended = matches!(&event, SourceEvent::Fault(fault) if fault.is_final());
                 event
             }
-            // The observer has stopped for good; nothing will ever come.
-            None => std::future::pending().await,
+            None if std::mem::replace(&mut self.has_ended, true) => std::future::pending().await,
+            None => SourceEvent::Fault(SourceFault::Unreadable("the task that fetches it has ended".to_owned())),
         }
     }
 
@@ -241,7 +246,7 @@ impl Follower {
             let (Some(answer), Some((target, connection))) = (answer, connected.as_mut()) else {
                 connected = None;
                 self.lost_leader();
-                sleep(RETRY_BACKOFF).await;
+                self.pause_after_failure("fetch: no response".to_owned(), RETRY_BACKOFF).await;
                 continue;
             };
             let target = *target;
@@ -258,6 +263,7 @@ impl Follower {
                             return Ok(());
                         }
                     }
+                    self.config.voters.stall().on_progress();
                 }
                 Step::FollowLeader => {
                     let leader = self.observer.leader();
@@ -279,31 +285,50 @@ impl Follower {
                         if self.events.send(event).await.is_err() {
                             return Ok(());
                         }
+                        self.behind = VotersBehind::default();
+                        self.config.voters.stall().on_progress();
                     }
-                    Ok(None) => sleep(RETRY_BACKOFF).await,
+                    Ok(None) => {
+                        self.pause_after_failure("the leader does not serve its snapshot".to_owned(), RETRY_BACKOFF)
+                            .await;
+                    }
                     Err(error) => {
                         debug!(%error, "fetch of a metadata snapshot failed");
                         connected = None;
+                        self.pause_after_failure(format!("fetch of a snapshot: {error}"), RETRY_BACKOFF).await;
                     }
                 },
                 Step::Backoff(reason) => {
                     debug!(reason, target, "backing off before the next metadata fetch");
                     self.lost_leader();
-                    sleep(RETRY_BACKOFF).await;
+                    self.pause_after_failure(reason, RETRY_BACKOFF).await;
                 }
                 Step::Behind(reason) => {
                     debug!(reason, target, "backing off before the next metadata fetch");
                     self.lost_leader();
                     // A controller that was removed may stay behind for good.
                     let voters = self.config.voters.voters();
-                    let is_other_log = voters.contains_key(&target) && self.behind.are_most_with(target, voters.len());
-                    if is_other_log && self.events.send(SourceEvent::OtherLog { reason }).await.is_err() {
-                        return Ok(());
+                    if voters.contains_key(&target) && self.behind.are_most_with(target, voters.len()) {
+                        self.report(SourceFault::OtherLog(reason.clone())).await;
                     }
-                    sleep(RETRY_BACKOFF).await;
+                    self.pause_after_failure(reason, RETRY_BACKOFF).await;
                 }
             }
         }
+    }
+
+    async fn report(&self, fault: SourceFault) {
+        // If nobody listens any more, this task is about to be aborted.
+        let _ = self.events.send(SourceEvent::Fault(fault)).await;
+    }
+
+    /// Every fetch that fails, in whatever way, ends here.
+    async fn pause_after_failure(&self, reason: String, pause: Duration) {
+        let has_stalled = self.config.voters.stall().on_failure();
+        if has_stalled {
+            self.report(SourceFault::Stalled(reason)).await;
+        }
+        sleep(pause).await;
     }
 
     /// Takes the leader's endpoint from a response, and warns once about a controller of another cluster.
@@ -418,21 +443,33 @@ impl Follower {
 
 #[cfg(test)]
 mod tests {
-    use std::{collections::BTreeMap, net::SocketAddr, sync::Mutex};
+    use std::{
+        collections::BTreeMap,
+        net::SocketAddr,
+        sync::{
+            Mutex,
+            atomic::{AtomicBool, Ordering},
+        },
+    };
 
     use kedge_metadata_state::records::{MetadataRecord, NoOpRecord};
     use kedge_net::{
-        connector,
+        connector::{self, memory::MemoryNetwork},
         dispatch::ApiTable,
         listener::{self, ListenerShared, RunningListener},
     };
     use kedge_protocol::{
         batch::BatchBuilder,
-        messages::fetch_response::{FetchableTopicResponse, LeaderIdAndEpoch, PartitionData},
+        messages::{
+            BrokerHeartbeatRequest, BrokerHeartbeatResponse,
+            fetch_response::{FetchableTopicResponse, LeaderIdAndEpoch, PartitionData},
+        },
     };
+    use kedge_replica::link::{ControllerLink as _, Heartbeat};
     use tokio::{net::TcpListener, time::timeout};
 
     use super::*;
+    use crate::controller_link::kraft::KRaftLink;
 
     fn batch(base_offset: i64, frame: &[u8]) -> Bytes {
         let mut builder = BatchBuilder::new(base_offset).partition_leader_epoch(1);
@@ -502,7 +539,75 @@ mod tests {
         assert!(matches!(&event, SourceEvent::Records { stamp, .. } if stamp.metadata_offset == 0), "{event:?}");
         assert!(matches!(next().await, SourceEvent::CaughtUp { .. }));
         let end = next().await;
-        assert!(matches!(&end, SourceEvent::Unreadable { reason } if reason.contains("offset 1")), "{end:?}");
+        assert!(
+            matches!(&end, SourceEvent::Fault(SourceFault::Unreadable(why)) if why.contains("offset 1")),
+            "{end:?}"
+        );
+    }
+
+    /// The controller saw a healthy broker, and gave it partitions that it never heard of.
+    #[tokio::test(start_paused = true)]
+    async fn a_broker_asks_to_be_fenced_while_it_cannot_fetch_from_a_controller_that_answers_heartbeats() {
+        let mut no_op = Vec::new();
+        MetadataRecord::NoOp(NoOpRecord::default()).encode_frame(0, &mut no_op).unwrap();
+        let is_damaged = Arc::new(AtomicBool::new(true));
+        let mut apis = ApiTable::new();
+        let serves_damage = is_damaged.clone();
+        apis.serve(FETCH_VERSIONS, move |_, request: FetchRequest| {
+            let fetch_offset = request.topics[0].partitions[0].fetch_offset;
+            let mut records = batch(fetch_offset, &no_op).to_vec();
+            *records.last_mut().unwrap() ^= u8::from(serves_damage.load(Ordering::Relaxed));
+            let partition = PartitionData {
+                current_leader: LeaderIdAndEpoch { leader_id: 1, leader_epoch: 1 },
+                high_watermark: fetch_offset + 1,
+                records: Some(Records::Bytes(records.into())),
+                ..Default::default()
+            };
+            let topic = FetchableTopicResponse { partitions: vec![partition], ..Default::default() };
+            let response = FetchResponse { responses: vec![topic].into(), ..Default::default() };
+            async move { response.into() }
+        });
+        apis.serve(0..=1, |_, request: BrokerHeartbeatRequest| async move {
+            BrokerHeartbeatResponse { is_fenced: request.want_fence, ..Default::default() }.into()
+        });
+        let network = MemoryNetwork::new(|| Duration::from_millis(1));
+        let incoming = network.listen(([10, 0, 0, 1], 9093).into()).unwrap();
+        let _controller = listener::start(incoming, ListenerShared::for_test("CONTROLLER", apis)).unwrap();
+        let connector = network.connector([10, 0, 0, 7].into());
+        let voters = Controllers::from(BTreeMap::from([(1, "10.0.0.1:9093".to_owned())]));
+        let mut source = LogSource::start(ObserverConfig {
+            node_id: 7,
+            cluster_id: "c".to_owned(),
+            directory_id: Uuid::ZERO,
+            connector: connector.clone(),
+            voters: voters.clone(),
+        });
+        let time_limit = Duration::from_secs(9);
+        let link = KRaftLink::start(7, "c".to_owned(), voters, source.leader(), connector, time_limit, time_limit);
+        let is_fenced = async || {
+            sleep(Duration::from_secs(2)).await;
+            let heartbeat = Heartbeat {
+                current_metadata_offset: -1,
+                want_fence: false,
+                want_shut_down: false,
+                offline_log_dirs: Vec::new(),
+            };
+            link.heartbeat(heartbeat).await.unwrap().is_fenced
+        };
+        let mut fenced = Vec::new();
+        for _ in 0..10 {
+            fenced.push(is_fenced().await);
+        }
+        assert_eq!(fenced.iter().position(|is_fenced| *is_fenced), Some(9), "15 s after the first heartbeat");
+        let event = source.next().await;
+        assert!(
+            matches!(&event, SourceEvent::Fault(SourceFault::Stalled(why)) if why.contains("corrupt")),
+            "{event:?}"
+        );
+
+        is_damaged.store(false, Ordering::Relaxed);
+        assert!(matches!(source.next().await, SourceEvent::Records { .. }));
+        assert!(!is_fenced().await);
     }
 
     /// Apache Kafka counted the broker's fetches as acknowledgements of the voter, and committed records that the voter did not have.

@@ -8,12 +8,13 @@ pub mod join;
 pub mod log;
 pub mod observer;
 pub mod rpc;
+mod stall;
 pub mod switch;
 
 use async_trait::async_trait;
 use kedge_replica::SourceStamp;
 
-pub use event::{QuorumLeader, SnapshotId, SourceEvent};
+pub use event::{QuorumLeader, SnapshotId, SourceEvent, SourceFault};
 
 /// A broker's stream of metadata.
 #[async_trait]

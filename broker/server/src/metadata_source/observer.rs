@@ -13,9 +13,10 @@ use kedge_metadata_state::{
     record::Record,
     voters::VoterSet,
 };
+use kedge_metadata_store::{CommittedLogDiverges, OffsetAndEpoch, truncation_offset};
 use kedge_protocol::{
     ErrorCode, Uuid,
-    batch::{BatchError, BatchIter, BatchView, ControlKey, ControlType},
+    batch::{BatchError, BatchHeader, BatchIter, BatchView, ControlKey, ControlType},
     control_records::VotersRecord,
     messages::{
         FetchRequest, FetchResponse,
@@ -93,18 +94,12 @@ pub enum ObserverFault {
         /// How it shows.
         error: BatchError,
     },
-    /// The leader asks to cut what is committed.
-    #[error(
-        "the leader of epoch {leader_epoch} diverges at offset {end_offset}, below the high watermark {high_watermark}"
-    )]
-    Diverged {
-        /// The leader's epoch.
-        leader_epoch: i32,
-        /// Where it wants us to cut.
-        end_offset: i64,
-        /// What was committed.
-        high_watermark: i64,
-    },
+    /// A snapshot ends before its footer.
+    #[error("metadata snapshot {}-{} has no footer", .0.end_offset, .0.leader_epoch)]
+    SnapshotFooter(SnapshotId),
+    /// The leader lacks what is committed.
+    #[error(transparent)]
+    Diverged(#[from] CommittedLogDiverges),
 }
 
 struct Uncommitted {
@@ -120,6 +115,8 @@ pub struct Observer {
     cluster_id: String,
     directory_id: Uuid,
     leader: QuorumLeader,
+    /// The highest epoch that is known to have had a leader. A majority of the voters has reached it.
+    elected_epoch: i32,
     fetch_offset: i64,
     last_fetched_epoch: i32,
     high_watermark: i64,
@@ -148,6 +145,7 @@ impl Observer {
             cluster_id,
             directory_id,
             leader: QuorumLeader { leader_id: None, leader_epoch: 0 },
+            elected_epoch: 0,
             fetch_offset: 0,
             last_fetched_epoch: 0,
             high_watermark: -1,
@@ -249,7 +247,7 @@ impl Observer {
         }
         if partition.error_code != 0 {
             let error = format!("fetch: {}", ErrorCode(partition.error_code).name());
-            let (named, known) = (&partition.current_leader, self.leader.leader_epoch);
+            let (named, known) = (&partition.current_leader, self.elected_epoch);
             // The leader epoch of a quorum never goes down.
             return Ok(match named.leader_id >= 0 && named.leader_epoch < known {
                 true => Step::Behind(format!(
@@ -260,21 +258,31 @@ impl Observer {
             });
         }
         if partition.snapshot_id.end_offset >= 0 {
-            return Ok(Step::FetchSnapshot(SnapshotId {
-                end_offset: partition.snapshot_id.end_offset,
-                leader_epoch: partition.snapshot_id.epoch,
-            }));
+            let end_offset = partition.snapshot_id.end_offset;
+            if end_offset < self.high_watermark {
+                return Err(CommittedLogDiverges { end_offset, high_watermark: self.high_watermark }.into());
+            }
+            return Ok(Step::FetchSnapshot(SnapshotId { end_offset, leader_epoch: partition.snapshot_id.epoch }));
         }
+        let asked_offset = self.fetch_offset;
         if partition.diverging_epoch.end_offset >= 0 {
-            self.truncate(partition.diverging_epoch.epoch, partition.diverging_epoch.end_offset)?;
-            return Ok(Step::Deliver(Vec::new()));
+            let diverging = partition.diverging_epoch;
+            self.truncate(OffsetAndEpoch { end_offset: diverging.end_offset, leader_epoch: diverging.epoch })?;
+            return Ok(match self.fetch_offset < asked_offset {
+                true => Step::Deliver(Vec::new()),
+                false => Step::Backoff("fetch: the leader reports a diverging epoch that cuts no record".to_owned()),
+            });
         }
         match partition.records {
             Some(Records::Bytes(records)) => self.append(&records)?,
             Some(Records::External { .. }) | None => {}
         }
+        let is_at_end = self.fetch_offset >= partition.high_watermark;
+        if !is_at_end && self.fetch_offset == asked_offset {
+            return Ok(Step::Backoff(format!("fetch: no records at offset {asked_offset}, below the high watermark")));
+        }
         self.high_watermark = self.high_watermark.max(partition.high_watermark.min(self.fetch_offset));
-        self.release().map(Step::Deliver)
+        self.release(is_at_end).map(Step::Deliver)
     }
 
     /// Follows the leader and epoch an answer names, if they are newer than ours.
@@ -283,6 +291,9 @@ impl Observer {
             leader_id: Some(partition.current_leader.leader_id).filter(|leader_id| *leader_id >= 0),
             leader_epoch: partition.current_leader.leader_epoch,
         };
+        if named.leader_id.is_some() {
+            self.elected_epoch = self.elected_epoch.max(named.leader_epoch);
+        }
         let is_news = named.leader_epoch > self.leader.leader_epoch
             || (named.leader_epoch == self.leader.leader_epoch
                 && self.leader.leader_id.is_none()
@@ -297,11 +308,12 @@ impl Observer {
         None
     }
 
-    fn truncate(&mut self, leader_epoch: i32, end_offset: i64) -> Result<(), ObserverFault> {
-        if end_offset < self.high_watermark {
-            let high_watermark = self.high_watermark;
-            return Err(ObserverFault::Diverged { leader_epoch, end_offset, high_watermark });
-        }
+    fn truncate(&mut self, on_leader: OffsetAndEpoch) -> Result<(), ObserverFault> {
+        // Of the committed records, only the last one matters: a cut before it is an error anyway.
+        let committed = (self.delivered.controller_epoch, self.delivered.metadata_offset);
+        let uncommitted = self.uncommitted.iter().map(|batch| (batch.leader_epoch, batch.base_offset));
+        let own_epochs: Vec<(i32, i64)> = std::iter::once(committed).chain(uncommitted).collect();
+        let end_offset = truncation_offset(on_leader, &own_epochs, self.fetch_offset, self.high_watermark)?;
         while self.uncommitted.back().is_some_and(|batch| batch.last_offset >= end_offset) {
             self.uncommitted.pop_back();
         }
@@ -322,6 +334,7 @@ impl Observer {
                 Err(error) => return Err(damaged(error)),
             };
             batch.validate_crc().map_err(damaged)?;
+            self.check_order(&batch.header).map_err(damaged)?;
             self.fetch_offset = batch.header.last_offset() + 1;
             self.last_fetched_epoch = batch.header.partition_leader_epoch;
             self.uncommitted.push_back(Uncommitted {
@@ -334,12 +347,24 @@ impl Observer {
         Ok(())
     }
 
-    /// Hands on what lies below the high watermark; says so when that is everything.
-    fn release(&mut self) -> Result<Vec<SourceEvent>, ObserverFault> {
+    /// Checks the two fields that the CRC does not cover.
+    fn check_order(&self, header: &BatchHeader) -> Result<(), BatchError> {
+        let epoch = header.partition_leader_epoch;
+        if header.base_offset != self.fetch_offset {
+            return Err(BatchError::InvalidField { field: "baseOffset", value: header.base_offset });
+        }
+        if !(self.last_fetched_epoch..=self.leader.leader_epoch).contains(&epoch) {
+            return Err(BatchError::InvalidField { field: "partitionLeaderEpoch", value: epoch.into() });
+        }
+        Ok(())
+    }
+
+    /// Hands on what lies below the high watermark. `is_at_end` says that the leader has committed nothing beyond what was fetched.
+    fn release(&mut self, is_at_end: bool) -> Result<Vec<SourceEvent>, ObserverFault> {
         let mut events = Vec::new();
-        while self.uncommitted.front().is_some_and(|batch| batch.last_offset < self.high_watermark) {
-            let Uncommitted { base_offset, leader_epoch, bytes, .. } =
-                self.uncommitted.pop_front().expect("a front was just seen");
+        while self.uncommitted.front().is_some_and(|batch| batch.last_offset < self.high_watermark)
+            && let Some(Uncommitted { base_offset, leader_epoch, bytes, .. }) = self.uncommitted.pop_front()
+        {
             let committed = self.committed_batch(&bytes).map_err(|fault| match fault {
                 ObserverFault::Batch { error, .. } => ObserverFault::Batch { base_offset, error },
                 other => other,
@@ -361,7 +386,7 @@ impl Observer {
             events.push(SourceEvent::Records { stamp: self.delivered, records: vec![record] });
         }
         let is_caught_up = self.high_watermark >= 0 && self.delivered.metadata_offset + 1 >= self.high_watermark;
-        if is_caught_up && !self.transactions.is_in_transaction() {
+        if is_at_end && is_caught_up && !self.transactions.is_in_transaction() {
             events.push(SourceEvent::CaughtUp { stamp: self.delivered });
         }
         Ok(events)
@@ -389,13 +414,18 @@ impl Observer {
         let SnapshotId { end_offset, leader_epoch } = snapshot_id;
         let damaged = |error| ObserverFault::Snapshot { end_offset, leader_epoch, error };
         let mut records = Vec::new();
+        let mut ends_with_control_batch = false;
         for batch in BatchIter::new(file) {
             let batch = batch.map_err(damaged)?;
             batch.validate_crc().map_err(damaged)?;
+            ends_with_control_batch = batch.header.is_control();
             match batch.header.is_control() {
                 true => self.read_voters(&batch)?,
                 false => records.extend(batch_records(file, &batch)?),
             }
+        }
+        if !ends_with_control_batch {
+            return Err(ObserverFault::SnapshotFooter(snapshot_id));
         }
         records.extend(self.take_kraft_version());
         self.uncommitted.clear();
@@ -444,9 +474,109 @@ fn batch_records(bytes: &Bytes, batch: &BatchView<'_>) -> Result<Vec<Record>, Ob
 
 #[cfg(test)]
 mod tests {
-    use kedge_protocol::messages::fetch_response::{FetchableTopicResponse, LeaderIdAndEpoch};
+    use kedge_metadata_state::records::NoOpRecord;
+    use kedge_protocol::{
+        batch::BatchBuilder,
+        messages::fetch_response::{self, EpochEndOffset, FetchableTopicResponse, LeaderIdAndEpoch},
+    };
 
     use super::*;
+
+    const LEADER: LeaderIdAndEpoch = LeaderIdAndEpoch { leader_id: 1, leader_epoch: 7 };
+
+    fn from_leader(partition: PartitionData) -> FetchResponse {
+        let partitions = vec![PartitionData { current_leader: LEADER, ..partition }];
+        let topic = FetchableTopicResponse { partitions, ..Default::default() };
+        FetchResponse { responses: vec![topic].into(), ..Default::default() }
+    }
+
+    /// One record for each of these epochs.
+    fn batches(base_offset: i64, epochs: &[i32], high_watermark: i64) -> FetchResponse {
+        let mut frame = Vec::new();
+        MetadataRecord::NoOp(NoOpRecord::default()).encode_frame(0, &mut frame).unwrap();
+        let batch = |(offset, epoch): (i64, &i32)| {
+            let mut builder = BatchBuilder::new(offset).partition_leader_epoch(*epoch);
+            builder.append(0, None, Some(&frame), &[]);
+            builder.build()
+        };
+        let records = (base_offset..).zip(epochs).map(batch).collect::<Vec<_>>().concat();
+        let records = Some(Records::Bytes(records.into()));
+        from_leader(PartitionData { records, high_watermark, ..Default::default() })
+    }
+
+    fn diverging(epoch: i32, end_offset: i64) -> FetchResponse {
+        from_leader(PartitionData { diverging_epoch: EpochEndOffset { epoch, end_offset }, ..Default::default() })
+    }
+
+    fn observer_of(epochs: &[i32], high_watermark: i64) -> Observer {
+        let mut observer = Observer::new(1, "c".to_owned(), Uuid::ZERO, None);
+        observer.on_fetch(from_leader(PartitionData::default())).unwrap();
+        observer.on_fetch(batches(0, epochs, high_watermark)).unwrap();
+        observer
+    }
+
+    fn position(observer: &Observer) -> (i64, i32) {
+        (observer.fetch_offset, observer.last_fetched_epoch)
+    }
+
+    #[test]
+    fn the_log_is_cut_where_the_diverging_epoch_ends_on_the_leader_or_here() {
+        for (epochs, high_watermark, (epoch, end_offset), expected) in [
+            // After two quick elections, the epoch ends later on the leader than here.
+            (&[5, 5, 6][..], 2, (5, 4), (2, 5)),
+            (&[5, 5, 5, 6], 1, (5, 2), (2, 5)),
+            (&[3, 3, 6, 6], 1, (5, 3), (2, 3)),
+            (&[6, 6], -1, (5, 3), (0, 0)),
+        ] {
+            let mut observer = observer_of(epochs, high_watermark);
+            observer.on_fetch(diverging(epoch, end_offset)).unwrap();
+            assert_eq!(position(&observer), expected, "{epochs:?}");
+        }
+    }
+
+    #[test]
+    fn a_leader_that_lacks_committed_records_has_diverged() {
+        let snapshot_id = fetch_response::SnapshotId { end_offset: 2, epoch: 7 };
+        let older_snapshot = from_leader(PartitionData { snapshot_id, ..Default::default() });
+        for answer in [diverging(6, 2), diverging(5, 9), older_snapshot] {
+            let step = observer_of(&[5, 5, 6], 3).on_fetch(answer);
+            assert!(matches!(step, Err(ObserverFault::Diverged(_))), "{step:?}");
+        }
+    }
+
+    #[test]
+    fn an_answer_that_changes_nothing_is_followed_by_a_pause() {
+        for answer in [diverging(5, 4), batches(2, &[], 9)] {
+            let step = observer_of(&[5, 5], 2).on_fetch(answer);
+            assert!(matches!(step, Ok(Step::Backoff(_))), "{step:?}");
+        }
+    }
+
+    #[test]
+    fn an_observer_has_caught_up_only_at_the_leaders_high_watermark() {
+        let mut observer = observer_of(&[5], 1);
+        for (base_offset, expected) in [(1, false), (2, true)] {
+            let Ok(Step::Deliver(events)) = observer.on_fetch(batches(base_offset, &[5], 3)) else { panic!("records") };
+            assert_eq!(matches!(events.last(), Some(SourceEvent::CaughtUp { .. })), expected);
+        }
+    }
+
+    /// The CRC covers neither.
+    #[test]
+    fn a_batch_with_a_wrong_offset_or_epoch_is_damaged() {
+        for (base_offset, epoch) in [(0, 5), (66, 5), (2, 4), (2, 8)] {
+            let mut observer = observer_of(&[5, 5], 2);
+            let step = observer.on_fetch(batches(base_offset, &[epoch], 3));
+            assert!(matches!(step, Err(ObserverFault::Damaged { .. })), "{step:?}");
+            assert_eq!(position(&observer), (2, 5));
+        }
+    }
+
+    #[test]
+    fn an_empty_snapshot_file_is_not_an_empty_cluster() {
+        let event = observer_of(&[], -1).on_snapshot(SnapshotId { end_offset: 5, leader_epoch: 7 }, &Bytes::new());
+        assert!(event.is_err(), "{event:?}");
+    }
 
     /// Controllers that were formatted anew begin to count at 1 again.
     #[test]
@@ -464,5 +594,9 @@ mod tests {
         assert!(matches!(other, Step::Behind(_)), "{other:?}");
         let election = step(answer(-1, 2, ErrorCode::UNKNOWN_LEADER_EPOCH));
         assert!(matches!(election, Step::Backoff(_)), "{election:?}");
+        // An Apache Kafka voter that is cut off raises its epoch without the others.
+        step(answer(-1, 40, ErrorCode::FENCED_LEADER_EPOCH));
+        let majority = step(answer(3000, 12, ErrorCode::UNKNOWN_LEADER_EPOCH));
+        assert!(matches!(majority, Step::Backoff(_)), "{majority:?}");
     }
 }

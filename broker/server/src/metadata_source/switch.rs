@@ -31,7 +31,7 @@ use observed::Observed;
 pub use witness::LogWitness;
 
 use super::{
-    MetadataSource, SourceEvent,
+    MetadataSource, SourceEvent, SourceFault,
     event::replay_what_fits,
     rpc::{RpcInlet, RpcSource},
 };
@@ -227,7 +227,7 @@ impl FollowedLog {
             SourceEvent::Records { stamp, .. } | SourceEvent::Image { stamp, .. } | SourceEvent::CaughtUp { stamp } => {
                 stamp.metadata_offset
             }
-            SourceEvent::OtherLog { .. } | SourceEvent::Unreadable { .. } => self.metadata_offset,
+            SourceEvent::Fault(_) => self.metadata_offset,
         };
     }
 }
@@ -292,7 +292,7 @@ impl SwitchingSource {
                 biased;
                 event = pushes.next() => Some(event),
                 event = next_observed(observed) => {
-                    if let SourceEvent::OtherLog { reason } = event {
+                    if let SourceEvent::Fault(SourceFault::OtherLog(reason) | SourceFault::Diverged(reason)) = event {
                         warn!(
                             reason,
                             "the quorum's metadata log is not the one that was read so far; reading it from the \
@@ -301,7 +301,7 @@ impl SwitchingSource {
                         self.parts.progress.read_anew();
                         return None;
                     }
-                    if let SourceEvent::Unreadable { .. } = event {
+                    if let SourceEvent::Fault(SourceFault::Unreadable(_)) = event {
                         // This broker serves on under ZooKeeper, and must not follow a log that has nothing more to say.
                         *observed = None;
                         return None;
@@ -410,7 +410,7 @@ impl SwitchingSource {
             match event {
                 SourceEvent::Records { stamp, records, .. } => replay_what_fits(&mut delta, &records, stamp),
                 SourceEvent::Image { image, .. } => delta.replace(&image),
-                SourceEvent::CaughtUp { .. } | SourceEvent::OtherLog { .. } | SourceEvent::Unreadable { .. } => {}
+                SourceEvent::CaughtUp { .. } | SourceEvent::Fault(_) => {}
             }
         }
         let base = self.parts.membership.get().image_after_rollback(delta.apply().0);
@@ -489,7 +489,7 @@ fn state_in(event: &SourceEvent) -> Option<ZkMigrationState> {
     match event {
         SourceEvent::Records { records, .. } => records.iter().rev().find_map(observed::state_set_by),
         SourceEvent::Image { image, .. } => Some(image.features.zk_migration_state),
-        SourceEvent::CaughtUp { .. } | SourceEvent::OtherLog { .. } | SourceEvent::Unreadable { .. } => None,
+        SourceEvent::CaughtUp { .. } | SourceEvent::Fault(_) => None,
     }
 }
 
@@ -498,7 +498,7 @@ fn undo_zookeeper_in(event: &SourceEvent) -> Option<Option<&str>> {
     match event {
         SourceEvent::Records { records, .. } => records.iter().rev().find_map(undo::zookeeper_connect_set_by),
         SourceEvent::Image { image, .. } => Some(undo::zookeeper_connect(image)),
-        SourceEvent::CaughtUp { .. } | SourceEvent::OtherLog { .. } | SourceEvent::Unreadable { .. } => None,
+        SourceEvent::CaughtUp { .. } | SourceEvent::Fault(_) => None,
     }
 }
 

@@ -112,7 +112,7 @@ pub(super) async fn start(
     let asked = controller.clone();
     let shows_names = config.kedge_dashboard_show_names;
     let migration = Box::new(move || current(&asked).map(|controller| controller.answering.status_json(shows_names)));
-    let serving = serving(broker, controller.clone());
+    let serving = serving(broker, controller.clone(), common);
     let admin = Arc::new(Admin { registry: Arc::new(registry), health, serving, migration, dashboard });
     admin_http::start(listen, admin).await.map_err(|source| StartupError::Bind {
         listener: "kedge.admin.listen".to_owned(),
@@ -132,11 +132,20 @@ fn known_controllers(config: &KafkaConfig, common: &Common, broker: Option<&Runn
 }
 
 /// Whether every role that the node has does its part, so that another node may be stopped.
-fn serving(broker: Option<&RunningBroker>, controller: CurrentController) -> Box<dyn Fn() -> Health + Send + Sync> {
+fn serving(
+    broker: Option<&RunningBroker>,
+    controller: CurrentController,
+    common: &Common,
+) -> Box<dyn Fn() -> Health + Send + Sync> {
+    let metadata_fault = common.metadata_fault.subscribe();
     let broker = broker.map(|broker| (broker.services.clone(), broker.lifecycle.clone(), AtomicBool::new(false)));
     Box::new(move || {
         let of_broker = broker.as_ref().map(|(services, lifecycle, has_been_in_sync)| {
             let state = *lifecycle.state.borrow();
+            if let Some(fault) = metadata_fault.borrow().as_ref() {
+                let reason = format!("not following the metadata log: {fault}");
+                return Health { broker_state: state as u8, is_ready: false, reason };
+            }
             broker_serves(state, &services.image.load().image, services.broker_id, has_been_in_sync)
         });
         let of_controller = current(&controller).map(|ControllerParts { raft, .. }| {

@@ -209,6 +209,7 @@ pub(super) fn follow(
         authorizer: common.broker_authorizer.0.clone(),
         quotas: services.quotas.clone(),
         is_loaded,
+        fault: common.metadata_fault.clone(),
     };
     tokio::spawn(publisher.follow(source))
 }

@@ -74,14 +74,15 @@ use crate::{
     bootstrap::BootstrapError,
     descriptors::Descriptors,
     lifecycle::{BrokerState, LifecycleError},
+    metadata_source::SourceFault,
     services::Broker,
     settings,
 };
 
 /// How long requests in work may take when a listener stops.
 const LISTENER_GRACE: Duration = Duration::from_secs(2);
-/// How long a node without a disk may take to stop.
-const STORAGE_LOST_GRACE: Duration = Duration::from_secs(10);
+/// How long a node may take to stop after it has lost its disks or its metadata source.
+const FAILURE_GRACE: Duration = Duration::from_secs(10);
 
 /// Why a node does not start.
 #[derive(Debug, thiserror::Error)]
@@ -180,6 +181,9 @@ pub enum StartupError {
     /// Registration.
     #[error(transparent)]
     Lifecycle(#[from] LifecycleError),
+    /// The broker's metadata source has ended.
+    #[error(transparent)]
+    Metadata(#[from] SourceFault),
     /// What a key of the properties names is not there.
     #[error(transparent)]
     Config(#[from] ConfigError),
@@ -207,6 +211,8 @@ struct Common {
     quotas: Arc<Quotas>,
     /// What this process registers its broker as.
     incarnation_id: Uuid,
+    /// Set while the broker does not follow the metadata log.
+    metadata_fault: watch::Sender<Option<SourceFault>>,
     zookeeper: ZooKeeperKeys,
     controller_threads: ControllerThreads,
 }
@@ -231,6 +237,7 @@ pub struct Node {
     controller: Option<RunningController>,
     /// Either of the two.
     current_controller: CurrentController,
+    metadata_fault: watch::Receiver<Option<SourceFault>>,
     /// Kept while the node runs; the port closes with it.
     _admin: Option<RunningAdmin>,
     /// The canary's task, which ends when this is dropped.
@@ -244,8 +251,8 @@ pub enum Ending {
     Stopped(BrokerId),
     /// It was told to stop before it served.
     Abandoned,
-    /// Its metadata log or its last log directory has failed; the log says which. The process must end now, as Apache's does: a node that
-    /// lives on without its disk looks alive and does nothing.
+    /// Its metadata log, its metadata source or its last log directory has failed; the log says which. The process must end now, as
+    /// Apache's does: a node that lives on without them looks alive and does nothing.
     Failed,
 }
 
@@ -276,14 +283,44 @@ pub async fn serve_until(node: Node, stop: impl Future<Output = ()>) -> Ending {
             error!("[ControllerServer id={node_id}] Encountered fatal fault: the metadata log has failed: {problem}");
             Ending::Failed
         }
-        () = node.storage_lost() => {
-            error!("[KafkaServer id={node_id}] shutting down: all log directories are offline");
-            // An orderly stop still hands the leaderships over at once, if it can be had in time.
-            if timeout(STORAGE_LOST_GRACE, node.shut_down()).await.is_err() {
+        fault = metadata_source_ended(node.metadata_fault.clone()) => {
+            error!("[KafkaServer id={node_id}] Encountered fatal fault: {fault}");
+            // A controlled shutdown would wait for metadata that this broker no longer gets.
+            if timeout(FAILURE_GRACE, node.stop_roles(false)).await.is_err() {
                 warn!("[KafkaServer id={node_id}] the shutdown timed out; exiting without completing it");
             }
             Ending::Failed
         }
+        () = node.storage_lost() => {
+            error!("[KafkaServer id={node_id}] shutting down: all log directories are offline");
+            // An orderly stop still hands the leaderships over at once, if it can be had in time.
+            if timeout(FAILURE_GRACE, node.shut_down()).await.is_err() {
+                warn!("[KafkaServer id={node_id}] the shutdown timed out; exiting without completing it");
+            }
+            Ending::Failed
+        }
+    }
+}
+
+/// Completes when the broker's metadata source has a final fault. Never completes on a node without a broker.
+async fn metadata_source_ended(mut faults: watch::Receiver<Option<SourceFault>>) -> SourceFault {
+    let ended = faults.wait_for(|fault| fault.as_ref().is_some_and(SourceFault::is_final)).await;
+    let fault = ended.ok().and_then(|fault| fault.clone());
+    match fault {
+        Some(fault) => fault,
+        None => std::future::pending().await,
+    }
+}
+
+/// A broker's start waits for metadata, so it would never complete once the source has ended.
+async fn unless_metadata_ends<T>(
+    common: &Common,
+    start: impl Future<Output = Result<T, StartupError>>,
+) -> Result<T, StartupError> {
+    tokio::select! {
+        biased;
+        fault = metadata_source_ended(common.metadata_fault.subscribe()) => Err(fault.into()),
+        started = start => started,
     }
 }
 
@@ -325,19 +362,30 @@ pub async fn start_in(
         controller_authorizer: RoleAuthorizer::new(&config)?,
         quotas: settings::quotas(&config),
         incarnation_id: (environment.new_id)(),
+        metadata_fault: watch::Sender::new(None),
         zookeeper: ZooKeeperKeys::read(&config)?,
         controller_threads: threads.clone(),
         environment,
     };
     let roles = config.process_roles;
+    let metadata_fault = common.metadata_fault.subscribe();
     if !config.is_kraft() {
-        let (broker, current_controller) = zookeeper::start(&config, &common).await?;
+        let (broker, current_controller) =
+            unless_metadata_ends(&common, Box::pin(zookeeper::start(&config, &common))).await?;
         tokio::spawn(common.certificates.clone().keep(Some(broker.services.image.clone())));
         let cluster_id = broker.services.cluster_id.clone();
         let admin = admin::start(&config, &cluster_id, &common, Some(&broker), &current_controller).await?;
         info!("[KafkaServer id={}] Kafka Server started", config.node_id);
         let _canary = start_canary(&common, &current_controller);
-        return Ok(Node { config, broker: Some(broker), controller: None, current_controller, _admin: admin, _canary });
+        return Ok(Node {
+            config,
+            broker: Some(broker),
+            controller: None,
+            current_controller,
+            metadata_fault,
+            _admin: admin,
+            _canary,
+        });
     }
     match &config.first_start {
         FirstStart::Formatted => {}
@@ -351,7 +399,7 @@ pub async fn start_in(
     };
     let (_, current_controller) = watch::channel(controller.as_ref().map(|controller| controller.parts.clone()));
     let broker = match roles.broker {
-        true => Some(broker::start(&config, &cluster_id, &common).await?),
+        true => Some(unless_metadata_ends(&common, Box::pin(broker::start(&config, &cluster_id, &common))).await?),
         false => None,
     };
     tokio::spawn(common.certificates.clone().keep(broker.as_ref().map(|broker| broker.services.image.clone())));
@@ -359,7 +407,7 @@ pub async fn start_in(
     // Wrapper scripts and ducktape wait for `Kafka\s*Server.*started`.
     info!("[KafkaServer id={}] Kafka Server started", config.node_id);
     let _canary = start_canary(&common, &current_controller);
-    Ok(Node { config, broker, controller, current_controller, _admin: admin, _canary })
+    Ok(Node { config, broker, controller, current_controller, metadata_fault, _admin: admin, _canary })
 }
 
 fn start_canary(common: &Common, controller: &CurrentController) -> JoinSet<()> {

@@ -9,7 +9,7 @@ use kedge_metadata_state::{
     loader::TransactionBuffer,
     metadata_version::{KRAFT_VERSION_FEATURE, supported_features},
 };
-use kedge_metadata_store::OffsetAndEpoch;
+use kedge_metadata_store::{OffsetAndEpoch, truncation_offset};
 use kedge_protocol::batch::{BatchError, BatchHeader, BatchIter};
 
 use crate::{
@@ -229,19 +229,12 @@ impl PassiveLog {
         self.replay.advance(&self.segments, high_watermark)
     }
 
-    /// Cuts off what the leader does not have, as Kafka's `truncateToEndOffset` does. `on_leader` is where an epoch ends there.
+    /// Cuts off what the leader does not have. `on_leader` is where an epoch ends there.
     pub(crate) fn truncate(&mut self, on_leader: OffsetAndEpoch) -> io::Result<()> {
-        let own = self.segments.epochs().end_offset_for(on_leader.leader_epoch, self.segments.end_offset());
-        let end_offset = match own {
-            Some(own) if own.leader_epoch != on_leader.leader_epoch => own.end_offset,
-            _ => on_leader.end_offset.min(own.unwrap_or(self.end()).end_offset),
-        };
+        let own_epochs = self.segments.epochs().starts();
         let high_watermark = self.replay.transaction.next_offset();
-        if end_offset < high_watermark {
-            let problem =
-                format!("the leader's log diverges at offset {end_offset}, below the high watermark {high_watermark}");
-            return Err(io::Error::other(problem));
-        }
+        let end_offset =
+            truncation_offset(on_leader, own_epochs, self.segments.end_offset(), high_watermark).map_err(invalid)?;
         tracing::info!(end_offset, "truncating uncommitted records of the metadata log that the leader does not have");
         self.segments.truncate_to(end_offset)?;
         self.segments.sync()

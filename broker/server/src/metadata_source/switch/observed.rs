@@ -45,8 +45,7 @@ impl Observed {
                 self.stamp = stamp;
                 self.is_caught_up = true;
             }
-            // Whoever watches begins anew, or gives up.
-            SourceEvent::OtherLog { .. } | SourceEvent::Unreadable { .. } => {}
+            SourceEvent::Fault(_) => self.is_caught_up = false,
         }
     }
 

@@ -215,8 +215,8 @@ impl Bench {
                     shown.push("image");
                 }
                 SourceEvent::CaughtUp { .. } => shown.push("caught up"),
-                SourceEvent::OtherLog { .. } => shown.push("other log"),
-                SourceEvent::Unreadable { .. } => shown.push("unreadable"),
+                SourceEvent::Fault(SourceFault::OtherLog(_)) => shown.push("other log"),
+                SourceEvent::Fault(_) => shown.push("another fault"),
             }
         }
         shown
@@ -318,7 +318,7 @@ async fn a_log_that_cannot_be_read_to_its_end_is_not_followed() {
     let mut records = topic();
     records.push(state(ZkMigrationState::Migration));
     bench.write(10, records).await;
-    bench.log.send(SourceEvent::Unreadable { reason: "test".to_owned() }).await.unwrap();
+    bench.log.send(SourceEvent::Fault(SourceFault::Unreadable("test".to_owned()))).await.unwrap();
     bench.run().await;
     bench.tree.view.send_replace(broker_rules(Some(3000), 7));
     assert_eq!(bench.run().await, Vec::<&str>::new());
@@ -466,8 +466,9 @@ async fn a_registration_that_is_answered_during_the_way_back_counts() {
 #[tokio::test(start_paused = true)]
 async fn another_log_is_read_from_its_beginning() {
     type Cause = fn(&Bench);
-    let causes: [Cause; 3] = [
-        |bench| bench.log.try_send(SourceEvent::OtherLog { reason: "test".to_owned() }).unwrap(),
+    let causes: [Cause; 4] = [
+        |bench| bench.log.try_send(SourceEvent::Fault(SourceFault::Diverged("test".to_owned()))).unwrap(),
+        |bench| bench.log.try_send(SourceEvent::Fault(SourceFault::OtherLog("test".to_owned()))).unwrap(),
         |bench| bench.progress.read_anew(),
         |bench| bench.quorum.send_modify(|_| ()),
     ];
@@ -483,7 +484,7 @@ async fn another_log_is_read_from_its_beginning() {
         bench.move_forward().await;
         assert_eq!((bench.authority(), bench.progress.observed_offset()), (Authority::KRaft, 10));
         // A log that is followed is held on to, whatever a voter says.
-        bench.log.send(SourceEvent::OtherLog { reason: "test".to_owned() }).await.unwrap();
+        bench.log.send(SourceEvent::Fault(SourceFault::OtherLog("test".to_owned()))).await.unwrap();
         assert_eq!(bench.run().await, ["other log"]);
         assert_eq!((bench.authority(), bench.progress.observed_offset()), (Authority::KRaft, 10));
     }

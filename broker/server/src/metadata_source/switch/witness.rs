@@ -47,7 +47,7 @@ impl LogWitness {
 
     /// False if the log ended there, or is another one: it is read anew.
     fn take_in(&mut self, event: SourceEvent) -> bool {
-        let goes_on = !matches!(event, SourceEvent::OtherLog { .. } | SourceEvent::Unreadable { .. });
+        let goes_on = !matches!(event, SourceEvent::Fault(_));
         match goes_on {
             true => self.observed.take_in(event),
             false => *self.observed = Observed::new((self.quorum.observe)(), 0),

@@ -45,6 +45,7 @@ impl KafkaConfig {
         config.controller_listener_names = vec![listener.name.clone()];
         config.listener_security_protocol_map.insert(listener.name.clone(), listener.security_protocol);
         config.advertised_controller_listener = Some(ListenerConfig { host, ..listener.clone() });
+        config.is_controller_host_guessed = false;
         config.listeners.push(listener);
         Ok(config)
     }

@@ -115,8 +115,10 @@ kafka_config! {
         controller_quorum_voters: BTreeMap<i32, String>,
         /// `controller.quorum.bootstrap.servers`, each as `host:port`.
         controller_quorum_bootstrap_servers: Vec<String>,
-        /// A controller's listener, at its address in `controller.quorum.voters`, else in `advertised.listeners`, else in `listeners`.
+        /// A controller's listener, at its address in `advertised.listeners`, else in `controller.quorum.voters`, else in `listeners`.
         advertised_controller_listener: Option<ListenerConfig>,
+        /// No key names that listener's host, so it is this machine's name.
+        is_controller_host_guessed: bool,
         /// `zookeeper.connect`, chroot included.
         zookeeper_connect: Option<String>,
         /// `listeners` and `advertised.listeners` where `port`, `host.name` and their like stand for them, as `key=value`.

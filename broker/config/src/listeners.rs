@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::fmt;
+use std::net::IpAddr;
 
 use super::{
     addresses::{address, hint, host_and_port},
@@ -57,6 +58,29 @@ impl ListenerConfig {
     pub fn address(&self) -> String {
         address(&self.host, self.port)
     }
+}
+
+/// Where other nodes reach a controller. The arguments are its entries in `advertised.listeners`, `controller.quorum.voters` and
+/// `listeners`. The first that names a host counts, except that a loopback address gives way to a later one that other hosts can reach.
+pub(super) fn advertised_controller_listener(
+    advertised: Option<&ListenerConfig>,
+    voter_address: Option<(String, u16)>,
+    bound: Option<&ListenerConfig>,
+) -> Option<ListenerConfig> {
+    let listener = advertised.or(bound)?;
+    let Some((host, port)) = voter_address else { return Some(listener.clone()) };
+    let as_voter = ListenerConfig { host, port, ..listener.clone() };
+    let is_wildcard = |host: &str| host.parse::<IpAddr>().is_ok_and(|address| address.is_unspecified());
+    let is_loopback = |host: &str| {
+        host.eq_ignore_ascii_case("localhost") || host.parse::<IpAddr>().is_ok_and(|address| address.is_loopback())
+    };
+    let is_voter_routable = !is_loopback(&as_voter.host) && !is_wildcard(&as_voter.host);
+    let takes_listener = match advertised {
+        _ if is_wildcard(&listener.host) || listener.port == 0 => false,
+        Some(_) => !is_voter_routable || !(listener.host.is_empty() || is_loopback(&listener.host)),
+        None => !is_voter_routable && !is_loopback(&listener.host),
+    };
+    Some(if takes_listener { listener.clone() } else { as_voter })
 }
 
 impl fmt::Display for ListenerConfig {

@@ -194,15 +194,15 @@ pub(super) fn derive(values: &Values) -> Result<Derived, ConfigError> {
     };
     let node_id = node_id(values, is_kraft)?;
     let controller_quorum_voters = quorum_voters(values.get("controller.quorum.voters").unwrap_or_default())?;
-    let advertised_controller_listener = advertised_listeners
-        .iter()
-        .chain(&listeners)
-        .find(|listener| Some(&listener.name) == controller_listener_names.first())
-        .filter(|_| process_roles.controller)
-        .map(|listener| match controller_quorum_voters.get(&node_id).and_then(|address| host_and_port(address)) {
-            Some((host, port)) => ListenerConfig { host, port, ..listener.clone() },
-            None => listener.clone(),
-        });
+    let is_controller_listener = |listener: &&ListenerConfig| {
+        process_roles.controller && Some(&listener.name) == controller_listener_names.first()
+    };
+    let advertised_controller_listener = listeners::advertised_controller_listener(
+        values.non_empty("advertised.listeners").and(advertised_listeners.iter().find(is_controller_listener)),
+        controller_quorum_voters.get(&node_id).and_then(|address| host_and_port(address)),
+        listeners.iter().find(is_controller_listener),
+    );
+    let is_controller_host_guessed = advertised_controller_listener.as_ref().is_some_and(|it| it.host.is_empty());
     let advertised_listeners: Vec<ListenerConfig> = advertised_listeners
         .into_iter()
         .filter(|listener| !controller_listener_names.contains(&listener.name))
@@ -225,6 +225,7 @@ pub(super) fn derive(values: &Values) -> Result<Derived, ConfigError> {
         controller_quorum_voters,
         controller_quorum_bootstrap_servers: bootstrap_servers(values)?,
         advertised_controller_listener,
+        is_controller_host_guessed,
         zookeeper_connect: zookeeper(values, is_kraft)?,
         max_connections_per_ip_overrides: per_ip_overrides(values)?,
         log: log_config(values)?,

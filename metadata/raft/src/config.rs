@@ -88,8 +88,10 @@ pub struct RaftNodeConfig {
     pub bootstrap_servers: Vec<String>,
     /// `directory.id` of the meta.properties in `metadata.log.dir`. Zero if there is none.
     pub directory_id: Uuid,
-    /// Where the other controllers of a dynamic quorum reach this one.
+    /// Where the other nodes of a dynamic quorum reach this controller.
     pub endpoint: Option<VoterEndpoint>,
+    /// The host of `endpoint` is this machine's name, because the configuration names none. Other nodes may not know that name.
+    pub is_host_guessed: bool,
     /// `metadata.log.dir`.
     pub metadata_log_dir: PathBuf,
     /// Whether an empty directory may form a new quorum. If not, the voter waits for the leader of an existing one.
@@ -124,6 +126,7 @@ impl RaftNodeConfig {
             bootstrap_servers: Vec::new(),
             directory_id: Uuid::ZERO,
             endpoint: None,
+            is_host_guessed: false,
             metadata_log_dir: metadata_log_dir.to_owned(),
             may_form_quorum: true,
             cluster_id: cluster_id.to_owned(),

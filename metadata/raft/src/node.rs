@@ -226,8 +226,8 @@ impl RaftNode {
         voter.reconfiguration.change_voters(change, timeout).await
     }
 
-    /// On the leader: makes a static quorum dynamic. `endpoints` are those of `controller.quorum.voters`. Returns as
-    /// [`RaftNode::change_voters`] does.
+    /// On the leader: makes a static quorum dynamic. It records the endpoint that each voter advertises. `endpoints` are those of
+    /// `controller.quorum.voters`, for voters whose version does not report one. Returns as [`RaftNode::change_voters`] does.
     pub async fn upgrade_kraft_version(
         &self,
         endpoints: BTreeMap<i32, VoterEndpoint>,

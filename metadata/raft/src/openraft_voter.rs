@@ -163,6 +163,7 @@ impl OpenraftVoter {
         };
         let tasks = Tasks::default();
         tasks.spawn(reconfiguration.clone().keep_observers());
+        tasks.spawn(reconfiguration.clone().keep_endpoint());
         tasks.spawn(establish(leadership.clone(), raft.clone(), shared.clone()));
         tasks.spawn(elections.clone().run(raft.clone(), leadership.clone(), newcomer.clone()));
         tasks.spawn(housekeeping.run());

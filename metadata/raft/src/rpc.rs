@@ -16,7 +16,10 @@
 //! format 1, which older versions read. Only a dynamic quorum, or the upgrade to one, uses format 3.
 
 use bytes::{BufMut, Bytes};
-use kedge_metadata_state::{Uuid, voters::Voter};
+use kedge_metadata_state::{
+    Uuid,
+    voters::{Voter, VoterEndpoint},
+};
 use openraft::{
     error::InstallSnapshotError,
     raft::{AppendEntriesRequest, AppendEntriesResponse, InstallSnapshotRequest, InstallSnapshotResponse, VoteRequest},
@@ -65,6 +68,8 @@ pub(crate) enum ReconfigurationRpc {
     Identify,
     /// To any controller: the sender hears no leader, and wants to be a member at this endpoint. The answer is a [`JoinAnswer`].
     Join(Voter),
+    /// To the leader: the sender is a member, and has started with this other endpoint. The answer is the result of the change.
+    UpdateEndpoint(Voter),
     /// From the leader: it has resigned, so the election need not wait for a timeout.
     Resigned,
     /// To the new leader: the sender has resigned in order to be removed. The answer is the result of the removal.
@@ -82,6 +87,9 @@ pub(crate) struct Identity {
     pub(crate) leader_id: Option<i32>,
     /// The voters in its log. Empty if it has no log of a dynamic quorum.
     pub(crate) voters: Vec<Voter>,
+    /// The endpoint that it advertises. Older versions do not send it.
+    #[serde(default)]
+    pub(crate) endpoint: Option<VoterEndpoint>,
 }
 
 /// The answer to [`ReconfigurationRpc::Join`].

@@ -238,6 +238,7 @@ fn raft_config(config: &KafkaConfig, cluster_id: &str) -> RaftNodeConfig {
     );
     raft_config.bootstrap_servers.clone_from(&config.controller_quorum_bootstrap_servers);
     raft_config.endpoint = voters::own_endpoint(config);
+    raft_config.is_host_guessed = config.is_controller_host_guessed;
     raft_config.snapshot_interval_bytes = config.metadata_log_max_record_bytes_between_snapshots.unsigned_abs();
     raft_config.snapshot_interval_ms = config.metadata_log_max_snapshot_interval_ms;
     raft_config.retention = Retention {

@@ -27,7 +27,7 @@ const LOOK_INTERVAL: Duration = Duration::from_millis(500);
 /// The same once the controller is known.
 const KNOWN_INTERVAL: Duration = Duration::from_secs(10);
 
-/// This process as a controller. The address is the one the other voters know it by.
+/// This process as a controller. The address is the one that it advertises.
 pub(super) fn own(config: &KafkaConfig, listener: &ListenerConfig, incarnation_id: Uuid) -> ControllerRegistration {
     let (host, port) = match own_endpoint(config) {
         Some(endpoint) => (endpoint.host, endpoint.port),

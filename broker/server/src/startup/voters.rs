@@ -106,3 +106,37 @@ impl Voters {
         }
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use kedge_config::Properties;
+
+    use super::*;
+
+    #[test]
+    fn a_controller_advertises_an_address_that_other_hosts_can_reach() {
+        for (voter, listener, advertised, expected) in [
+            ("localhost:9093", ":9093", "ctl1:19093", "ctl1:19093"),
+            ("private:9093", ":9093", "ctl1:9093", "ctl1:9093"),
+            ("ctl1:9093", ":9093", "", "ctl1:9093"),
+            ("ctl1:9093", "10.0.0.1:9093", "", "ctl1:9093"),
+            ("ctl1:9093", ":9093", "localhost:9093", "ctl1:9093"),
+            ("ctl1:9093", ":9093", ":9093", "ctl1:9093"),
+            ("localhost:9093", ":9093", "", "machine:9093"),
+            ("localhost:9093", ":9093", "127.0.0.1:9093", "127.0.0.1:9093"),
+            ("127.0.0.1:9093", "0.0.0.0:9093", "", "127.0.0.1:9093"),
+            ("127.0.0.1:19093", "127.0.0.1:9093", "", "127.0.0.1:19093"),
+        ] {
+            let mut text = format!(
+                "process.roles=controller\nnode.id=1\ncontroller.listener.names=CONTROLLER\n\
+                 controller.quorum.voters=1@{voter}\nlisteners=CONTROLLER://{listener}\n"
+            );
+            if !advertised.is_empty() {
+                text.push_str(&format!("advertised.listeners=CONTROLLER://{advertised}\n"));
+            }
+            let (mut config, _) = KafkaConfig::from_properties(&Properties::parse(&text).unwrap(), &[]).unwrap();
+            config.advertise_host(|| "machine".to_owned());
+            assert_eq!(own_endpoint(&config).unwrap().address(), expected, "{text}");
+        }
+    }
+}

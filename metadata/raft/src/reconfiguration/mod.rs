@@ -12,7 +12,9 @@
 //!
 //! - [`voters`]: the operator's changes: add a voter, remove one, and upgrade a static quorum.
 //! - [`observers`]: how a controller that is not a voter gets the log.
+//! - [`endpoints`]: how a member that starts with another endpoint has it recorded.
 
+mod endpoints;
 mod observers;
 mod voters;
 
@@ -178,7 +180,9 @@ impl Reconfiguration {
                 is_newcomer: self.newcomer.holds_back(),
                 leader_id: self.heard_leader_id(),
                 voters: self.leadership.members().voters().iter().flat_map(VoterSet::iter).cloned().collect(),
+                endpoint: self.config().endpoint.clone(),
             }),
+            ReconfigurationRpc::UpdateEndpoint(member) => rpc::answered(&self.update_endpoint(&member).await),
             ReconfigurationRpc::Join(voter) => rpc::answered(&self.answer_join(&voter).await),
             ReconfigurationRpc::Resigned => {
                 self.network.elections.ended(&self.raft, raft_node_id(address.from));

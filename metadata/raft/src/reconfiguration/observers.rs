@@ -30,7 +30,6 @@ impl Reconfiguration {
         }
         let mut unreachable_since = BTreeMap::new();
         let mut last_refusal = None;
-        let mut endpoint_checked_in = None;
         loop {
             // The pause comes first, so that a member that has just started can hear its leader.
             sleep(self.config().timeouts.heartbeat).await;
@@ -38,12 +37,6 @@ impl Reconfiguration {
                 unreachable_since.clear();
             } else if let Err(error) = self.forget_unreachable(&mut unreachable_since).await {
                 tracing::debug!(%error, "cannot remove an unreachable observer yet");
-            }
-            if let Some(epoch) = self.leader_epoch().filter(|epoch| Some(*epoch) != endpoint_checked_in) {
-                match self.record_own_endpoint().await {
-                    Ok(()) => endpoint_checked_in = Some(epoch),
-                    Err(error) => tracing::debug!(%error, "cannot record this controller's new endpoint yet"),
-                }
             }
             if self.heard_leader_id().is_none() {
                 let refusal = self.join().await.err();
@@ -127,7 +120,7 @@ impl Reconfiguration {
         }
         match self.committed_members().get(applicant.id) {
             Some(member) if member == applicant => Ok(()),
-            // An endpoint that works stays, because the operator may have chosen it.
+            // Once the member hears this leader, it decides itself whether an endpoint that works is replaced.
             Some(member) if self.reaches(member.id) && member.directory_id == applicant.directory_id => Ok(()),
             Some(member) if self.reaches(member.id) => {
                 Err(VoterChangeError::Invalid(format!("another running controller has the node ID {}", member.id)))
@@ -143,18 +136,6 @@ impl Reconfiguration {
         let is_shared = |voter: &Voter| members.has_voter(voter.id, voter.directory_id);
         identity.leader_id.is_some_and(|leader_id| leader_id != self.config().node_id)
             || !(identity.voters.is_empty() || identity.voters.iter().any(is_shared))
-    }
-
-    /// A leader does not ask to join, so it has to notice by itself that it has moved. A recorded endpoint that works stays.
-    async fn record_own_endpoint(&self) -> Outcome {
-        let config = self.config();
-        let recorded = self.committed_members().get(config.node_id).cloned();
-        let (Some(recorded), Some(endpoint)) = (recorded, config.endpoint.clone()) else { return Ok(()) };
-        if recorded.endpoint == endpoint || self.identify(&(&recorded).into()).await.is_ok() {
-            return Ok(());
-        }
-        let permit = self.begin(Instant::now() + config.timeouts.election).await?;
-        self.set_member(&permit, &Voter { endpoint, ..recorded }).await
     }
 
     /// Makes a controller an observer, or changes the endpoint of a member. No voter with another directory may have its node ID.

@@ -158,11 +158,12 @@ impl Reconfiguration {
         }
         let mut members = BTreeMap::new();
         for &id in &self.config().voter_ids {
-            let endpoint = endpoints.remove(&id);
+            let (directory_id, advertised) = self.identity_of_static_voter(id).await?;
+            let endpoint = advertised.or(endpoints.remove(&id));
             let endpoint = endpoint.ok_or_else(|| VoterChangeError::Invalid(format!("voter {id} has no address")))?;
-            let directory_id = self.directory_of_static_voter(id).await?;
             let voter = Voter { id, directory_id, endpoint };
             check_identity(&voter)?;
+            self.check_reachable(&voter).await?;
             members.insert(raft_node_id(id), voter.into());
         }
         if !validate_only {
@@ -173,14 +174,27 @@ impl Reconfiguration {
         Ok(())
     }
 
-    async fn directory_of_static_voter(&self, id: i32) -> Outcome<Uuid> {
+    /// A voter's directory ID, and the endpoint that it advertises.
+    async fn identity_of_static_voter(&self, id: i32) -> Outcome<(Uuid, Option<VoterEndpoint>)> {
         if id == self.config().node_id {
-            return Ok(self.config().directory_id);
+            return Ok((self.config().directory_id, self.config().endpoint.clone()));
         }
         let identity = self.identify(&Target::any_directory(Peer::static_voter(id))).await?;
         if identity.is_newcomer || identity.generation != self.network.generation {
             return Err(VoterChangeError::NotReady(format!("voter {id} has not caught up with the leader yet")));
         }
-        Ok(Uuid::from_bytes(identity.directory_id))
+        Ok((Uuid::from_bytes(identity.directory_id), identity.endpoint))
+    }
+
+    /// The upgrade cannot be undone, and from then on all nodes use this endpoint.
+    async fn check_reachable(&self, voter: &Voter) -> Outcome {
+        self.identify(&voter.into()).await.map(drop).map_err(|why| {
+            VoterChangeError::Invalid(format!(
+                "voter {} does not answer at {} ({why}); list its controller listener in advertised.listeners, with \
+                 an address that all nodes can reach",
+                voter.id,
+                voter.endpoint.address()
+            ))
+        })
     }
 }

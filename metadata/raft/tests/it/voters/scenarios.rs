@@ -2,7 +2,10 @@
 
 use std::{sync::atomic::Ordering, time::Duration};
 
-use kedge_metadata_state::{ErrorCode, Uuid, voters::Voter};
+use kedge_metadata_state::{
+    ErrorCode, Uuid,
+    voters::{Voter, VoterEndpoint},
+};
 use kedge_metadata_store::{
     MetadataStore,
     voter_change::{VoterChange, VoterChangeError},
@@ -194,6 +197,48 @@ async fn a_leader_records_its_own_new_address() {
         quorum.start(1).await;
         sleep(SECOND * 30).await;
         assert_eq!(quorum.voters().await.get(1), Some(&quorum.identities[&1]));
+        quorum.check().await;
+        quorum.stop().await;
+    }
+}
+
+/// The in-process network ignores hosts, so the controllers reach each other at `localhost`, although brokers elsewhere would not.
+#[tokio::test(start_paused = true)]
+async fn the_upgrade_records_the_endpoint_that_each_voter_advertises() {
+    for ids in [&[1][..], &[1, 2, 3]] {
+        let mut quorum = Quorum::of_static_voters(ids).await;
+        sleep(SECOND).await;
+        let local = |id: &i32| VoterEndpoint { host: "localhost".to_owned(), ..quorum.identities[id].endpoint.clone() };
+        let configured = ids.iter().map(|id| (*id, local(id))).collect();
+        quorum.leader().await.upgrade_kraft_version(configured, false, CHANGE_TIMEOUT).await.unwrap();
+        let advertised = ids.iter().map(|id| quorum.identities[id].clone()).collect();
+        assert_eq!(quorum.voters().await, advertised);
+        quorum.check().await;
+        quorum.stop().await;
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_upgrade_is_refused_if_an_advertised_endpoint_cannot_be_reached() {
+    let quorum = Quorum::of_static_voters(&[1]).await;
+    let leader = quorum.leader().await;
+    quorum.network.unplug(1);
+    let refusal = quorum.upgrade().await.unwrap_err().to_string();
+    assert!(refusal.contains("host:1") && refusal.contains("advertised.listeners"), "{refusal}");
+    assert_eq!(leader.dynamic_voters(), None);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_voter_that_starts_with_another_endpoint_updates_it_although_the_old_one_works() {
+    for ids in [&[1][..], &[1, 2, 3]] {
+        let mut quorum = Quorum::formatted(ids).await;
+        sleep(SECOND).await;
+        let id = if ids.len() == 1 { 1 } else { follower(&quorum).await };
+        quorum.kill(id).await;
+        quorum.identities.get_mut(&id).unwrap().endpoint.host = "other".to_owned();
+        quorum.start(id).await;
+        sleep(SECOND * 5).await;
+        assert_eq!(quorum.voters().await.get(id), Some(&quorum.identities[&id]));
         quorum.check().await;
         quorum.stop().await;
     }

@@ -6,7 +6,8 @@
 //! which sends no probes, answers are enough.
 //!
 //! openraft cannot step down by itself. A resigned leader therefore keeps its term, but does not act as the leader until a majority
-//! is in contact again. It learns of a successor in the usual way.
+//! is in contact again. It sends nothing for the time of two elections, then tries to reach the voters for one timeout, and so on. It
+//! learns of a successor in the usual way.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -128,10 +129,9 @@ impl CheckQuorum {
             led.is_extended = true;
         }
         if now >= led.deadline {
-            let mut heard = self.contacts.values().filter_map(|contact| contact.answered_at.max(contact.probed_at));
-            let has_followers = heard.any(|at| now < at + silence);
             led.has_resigned = true;
-            led.muted_until = if has_followers { now + (silence + election) * 2 } else { now };
+            // Even if it hears nobody: its requests may still arrive, and would keep the followers from holding an election.
+            led.muted_until = now + (silence + election) * 2;
             led.deadline = led.muted_until + self.timeout();
         }
         led.next_check = led.deadline.min(now + heartbeat);
@@ -178,7 +178,7 @@ mod tests {
 
     #[test]
     fn a_leader_resigns_three_seconds_after_losing_its_majority_in_either_direction() {
-        assert_eq!(resignation(3, |_, _| ()), Some((SECOND * 3, false)));
+        assert_eq!(resignation(3, |_, _| ()), Some((SECOND * 3, true)));
         assert_eq!(resignation(3, |check, now| check.answered(2, true, now)), Some((SECOND * 3, true)));
         assert_eq!(resignation(3, |check, now| check.probed(2, now)), Some((SECOND * 3, true)));
         assert_eq!(resignation(4, both_ways), Some((SECOND * 3, true)));

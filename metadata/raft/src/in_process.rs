@@ -163,6 +163,13 @@ impl InProcessNetwork {
         }
     }
 
+    /// Drops everything on its way to a node, responses included. Its own requests still arrive.
+    pub fn drop_inbound(&self, node_id: i32) {
+        let mut state = self.state();
+        let links: Vec<(i32, i32)> = state.nodes.keys().map(|other| (*other, node_id)).collect();
+        state.cut.extend(links);
+    }
+
     /// Drops the requests sent to a node. Its own requests are still answered.
     pub fn block_listener(&self, node_id: i32) {
         self.state().blocked_listeners.insert(node_id);

@@ -59,3 +59,15 @@ async fn a_commit_in_progress_does_not_delay_the_resignation() {
     };
     tokio::time::timeout(DEADLINE, given_up).await.expect("neither call waits for the commit timeout");
 }
+
+/// Its heartbeats still reached the followers, which therefore never held an election.
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_leader_that_receives_nothing_is_replaced() {
+    let cluster = Cluster::start(&[1, 2, 3]).await;
+    let old = cluster.leader().await;
+    cluster.converge().await;
+    cluster.network.drop_inbound(old.node_id());
+    cluster.leader_but(&[old.node_id()]).await;
+    let (_, store, term) = cluster.crown().await;
+    commit(&store, &term, vec![topic_unit(1)]).await;
+}

@@ -85,6 +85,8 @@ pub(crate) struct Core {
     pub(crate) refused_entries: u64,
     /// A seal has been applied. That is never written down, so a restart applies it again.
     pub(crate) is_sealed: bool,
+    /// The files have damage before this offset. The next snapshot that reaches it replaces them.
+    damaged_before: Option<i64>,
     closed: bool,
 }
 
@@ -116,10 +118,12 @@ impl Core {
         }
         let snapshots = listed.tidy()?;
         log.mend()?;
-        let applied_file = read_applied(dir)?
-            .filter(|file| file.point.log_id >= base.point.log_id && log.end_offset() >= file.point.end_offset);
+        let reaches_snapshot = log.reaches(base.point.snapshot_id());
+        let applied_file = read_applied(dir)?.filter(|file| {
+            reaches_snapshot && file.point.log_id >= base.point.log_id && log.reaches(file.point.snapshot_id())
+        });
         let target = applied_file.as_ref().map_or(&base.point, |file| &file.point).clone();
-        if log.end_offset() < base.point.end_offset {
+        if !reaches_snapshot {
             log.start_at(base.point.snapshot_id())?;
         }
         log.truncate_to(target.end_offset)?;
@@ -145,6 +149,7 @@ impl Core {
             bytes_since_snapshot: 0,
             refused_entries: 0,
             is_sealed: false,
+            damaged_before: None,
             closed: false,
         };
         core.replay_log(applied_file)?;
@@ -379,12 +384,47 @@ impl Core {
         Ok((self.image.clone(), self.stable.clone()))
     }
 
+    /// Notes that the log or a snapshot could not be read. The image in memory has everything that they had.
+    pub(crate) fn note_damage(&mut self, error: &io::Error) {
+        if self.damaged_before.is_none() {
+            tracing::error!(
+                dir = %self.dir.display(),
+                "the metadata log is damaged on disk ({error}); replacing it with a new snapshot. Check the disk"
+            );
+            self.damaged_before = Some(self.log.end_offset());
+        }
+    }
+
+    /// Whether a snapshot has to replace damaged files.
+    pub(crate) fn is_damaged(&self) -> bool {
+        self.damaged_before.is_some()
+    }
+
+    /// Deletes everything before a snapshot, if that includes all the damage.
+    fn drop_damaged_files(&mut self, id: OffsetAndEpoch) -> io::Result<()> {
+        if self.damaged_before.is_none_or(|offset| id.end_offset < offset) {
+            return Ok(());
+        }
+        self.log.advance_start(id.end_offset)?;
+        // No segment begins at a snapshot that was taken during a transaction.
+        if self.log.start_offset() < id.end_offset {
+            return Ok(());
+        }
+        let older_count = self.snapshots.partition_point(|known| known.id() < id);
+        self.snapshots.drain(..older_count).try_for_each(|older| snapshot::delete(&older))?;
+        self.damaged_before = None;
+        tracing::info!(id.end_offset, "replaced the damaged metadata log with a snapshot");
+        Ok(())
+    }
+
     /// Takes a written snapshot in, and deletes what the retention no longer covers.
     pub(crate) fn finish_snapshot(&mut self, snapshot: StoredSnapshot) -> io::Result<()> {
+        let id = snapshot.id();
         self.snapshots.retain(|known| known.id() != snapshot.id());
         self.snapshots.push(snapshot);
         self.snapshots.sort_by_key(|snapshot| (snapshot.id(), snapshot.point.log_id));
         self.crash.hit("snapshot.written")?;
+        self.drop_damaged_files(id)?;
         while self.snapshots.len() > 1 && self.size_bytes() > self.retention.retention_size_bytes_max {
             let oldest = self.snapshots.remove(0);
             self.log.advance_start(self.snapshots[0].point.end_offset)?;
@@ -413,6 +453,7 @@ impl Core {
             }
         }
         self.snapshots.push(snapshot);
+        self.damaged_before = None;
         self.transaction = TransactionBuffer::new(point.end_offset);
         self.image = Arc::new(image);
         self.applied = point.clone();

@@ -26,6 +26,18 @@ impl EpochTable {
         &self.starts
     }
 
+    /// The epoch of the record at this offset; none before the first one.
+    pub fn epoch_at(&self, offset: i64) -> Option<i32> {
+        let covering = self.starts.partition_point(|(_, start)| *start <= offset).checked_sub(1)?;
+        Some(self.starts[covering].0)
+    }
+
+    /// The part of the table from this offset on.
+    pub fn since(&self, offset: i64) -> EpochTable {
+        let covering = self.starts.partition_point(|(_, start)| *start <= offset).saturating_sub(1);
+        EpochTable { starts: self.starts[covering..].to_vec() }
+    }
+
     /// Where the largest epoch not above `leader_epoch` ends, `log_end_offset` being the log's end. A requested epoch
     /// before the first known one ends where that one starts; one after the last is unknown.
     pub fn end_offset_for(&self, leader_epoch: i32, log_end_offset: i64) -> Option<OffsetAndEpoch> {

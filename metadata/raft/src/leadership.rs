@@ -37,6 +37,9 @@ use crate::{
     types::{Member, Raft, epoch_of, kafka_node_id, leader_epoch_of, raft_node_id},
 };
 
+/// The pause between two requests for a snapshot that replaces damaged files. openraft ignores them while it builds one.
+const REPAIR_INTERVAL: Duration = Duration::from_secs(1);
+
 type Metrics = watch::Receiver<RaftMetrics<u64, Member>>;
 
 /// Who leads, who is the active controller, and who was heard from.
@@ -293,6 +296,7 @@ impl Housekeeping {
         let mut established = self.leadership.established.subscribe();
         let mut seen_term = metrics.borrow().current_term;
         let mut written = None;
+        let mut next_repair = Instant::now();
         let mut last_snapshot_ms = (self.leadership.clock)();
         loop {
             let (term, current_leader, leads, stopped) = {
@@ -316,6 +320,7 @@ impl Housekeeping {
                 written = Some((term, current_leader, membership_id));
             }
             self.maybe_snapshot(&mut last_snapshot_ms).await;
+            self.maybe_repair(&mut next_repair).await;
             if stopped {
                 return;
             }
@@ -346,6 +351,20 @@ impl Housekeeping {
             "this node is no longer the active controller: it lost the quorum leadership"
         );
         self.shared.core().tell(Observed::Deposed { controller_epoch });
+    }
+
+    /// Asks for the snapshot that replaces damaged files.
+    async fn maybe_repair(&self, next_repair: &mut Instant) {
+        let is_due = {
+            let core = self.shared.core();
+            core.is_damaged() && !core.is_in_transaction()
+        };
+        if is_due && Instant::now() >= *next_repair {
+            *next_repair = Instant::now() + REPAIR_INTERVAL;
+            if let Err(error) = self.raft.trigger().snapshot().await {
+                tracing::warn!(%error, "cannot start a metadata snapshot");
+            }
+        }
     }
 
     /// Ends the pause after a resignation when somebody else has won, or nobody did in time. True while it lasts.

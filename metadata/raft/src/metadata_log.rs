@@ -124,6 +124,8 @@ impl MetadataLog {
     }
 
     /// Whole batches from the one that holds `offset` on, at least one, up to about `size_bytes_max`. Empty at the end.
+    ///
+    /// A batch that is damaged on disk is an error. The voter then replaces its log with a snapshot, to which observers are sent.
     pub fn read(&self, offset: i64, size_bytes_max: usize) -> io::Result<Bytes> {
         self.openraft().map_or(Ok(Bytes::new()), |voter| voter.log.read(offset, size_bytes_max))
     }

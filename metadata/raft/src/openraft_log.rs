@@ -19,6 +19,7 @@ use crate::{
     limits::FETCH_SIZE_BYTES_MAX,
     members::Members,
     observers::Observers,
+    snapshot,
     state_machine::Shared,
     types::kafka_node_id,
     verdict::{self, QuorumView},
@@ -112,9 +113,16 @@ impl OpenraftLog {
             // The voter is becoming passive, and the log has its uncommitted tail.
             return Ok(Bytes::new());
         }
-        let slice = core.log.locate(offset, size_bytes_max.min(FETCH_SIZE_BYTES_MAX))?;
+        let slice = core.log.locate(offset, size_bytes_max.min(FETCH_SIZE_BYTES_MAX));
         drop(core);
-        slice.map_or(Ok(Bytes::new()), |slice| slice.read())
+        let read = slice.and_then(|slice| slice.map_or(Ok(Bytes::new()), |slice| slice.read()));
+        read.inspect_err(|error| self.report_damage(error))
+    }
+
+    fn report_damage(&self, error: &io::Error) {
+        self.shared.core().note_damage(error);
+        // Wakes the housekeeping task, which starts the repair.
+        self.leadership.established.send_modify(|_| ());
     }
 
     pub(crate) async fn wait_for_growth(&self, offset: i64) {
@@ -151,12 +159,18 @@ impl OpenraftLog {
         };
         let remaining = file.checkpoint_size_bytes - position as u64;
         let mut buffer = vec![0; size_bytes_max.min(FETCH_SIZE_BYTES_MAX).min(remaining as usize)];
-        match File::open(&file.checkpoint).and_then(|open| open.read_exact_at(&mut buffer, position as u64)) {
+        // A chunk has no checksum of its own. If a later one is damaged, the broker notices it and begins again.
+        let checked = if position == 0 { snapshot::check(&file) } else { Ok(()) };
+        let read = checked.and_then(|()| File::open(&file.checkpoint)?.read_exact_at(&mut buffer, position as u64));
+        if let Err(error) = read {
             // Deleted by retention since the lock was released.
-            Err(error) if error.kind() == io::ErrorKind::NotFound => {
+            if !self.shared.core().snapshots.contains(&file) {
                 return Ok((Err(ErrorCode::SNAPSHOT_NOT_FOUND), state));
             }
-            read => read?,
+            if snapshot::is_damage(&error) {
+                self.report_damage(&error);
+            }
+            return Err(error);
         }
         let chunk = SnapshotChunk { size_bytes: file.checkpoint_size_bytes, bytes: Bytes::from(buffer) };
         Ok((Ok(chunk), state))

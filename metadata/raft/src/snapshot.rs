@@ -332,6 +332,18 @@ fn verify(companion: &Companion, checkpoint: &Bytes) -> Result<(), CodecError> {
     Ok(())
 }
 
+/// Checks a snapshot's files against their checksums.
+pub(crate) fn check(snapshot: &StoredSnapshot) -> io::Result<()> {
+    read_verified(snapshot).map(drop)
+}
+
+/// Whether an error from reading a snapshot is due to its files, and not, for example, to the limit on open files.
+pub(crate) fn is_damage(error: &io::Error) -> bool {
+    const EIO: i32 = 5;
+    matches!(error.kind(), io::ErrorKind::InvalidData | io::ErrorKind::UnexpectedEof | io::ErrorKind::NotFound)
+        || error.raw_os_error() == Some(EIO)
+}
+
 /// Loads a snapshot.
 pub(crate) fn load(snapshot: &StoredSnapshot) -> io::Result<Loaded> {
     let (companion, checkpoint) = read_verified(snapshot)?;

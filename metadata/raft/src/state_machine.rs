@@ -157,7 +157,14 @@ impl RaftStateMachine<TypeConfig> for StateMachine {
     async fn get_current_snapshot(&mut self) -> Result<Option<Snapshot<TypeConfig>>, StorageError> {
         let latest = self.shared.core().snapshots.last().cloned();
         let opened = latest.as_ref().map(open_snapshot).transpose();
-        opened.map_err(|error| io_error(ErrorSubject::Snapshot(None), ErrorVerb::Read, &error))
+        match opened {
+            // Any error would stop the node, and it could not start again from a damaged snapshot.
+            Err(error) if snapshot::is_damage(&error) => {
+                self.shared.core().note_damage(&error);
+                self.get_snapshot_builder().await.build_snapshot().await.map(Some)
+            }
+            opened => opened.map_err(|error| io_error(ErrorSubject::Snapshot(None), ErrorVerb::Read, &error)),
+        }
     }
 }
 

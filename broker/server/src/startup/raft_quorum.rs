@@ -11,6 +11,7 @@ use kedge_metadata_store::{
     handover::{VoterRequest, VoterResponse},
     voter_change::{VoterChange, VoterChangeError},
 };
+use kedge_net::blocking::may_block;
 use kedge_protocol::{ErrorCode, Uuid};
 use kedge_raft::{MetadataLog, RaftNode};
 use tracing::warn;
@@ -61,7 +62,8 @@ impl Quorum for RaftQuorum {
         position: i64,
         max_bytes: usize,
     ) -> (Result<(u64, Bytes), ErrorCode>, FetchState) {
-        match self.log.read_snapshot(current_leader_epoch, snapshot_id, position, max_bytes) {
+        // The first chunk reads the whole snapshot, to check it.
+        match may_block(|| self.log.read_snapshot(current_leader_epoch, snapshot_id, position, max_bytes)) {
             Ok((piece, state)) => (piece.map(|chunk| (chunk.size_bytes, chunk.bytes)), state),
             Err(error) => {
                 warn!(%error, ?snapshot_id, "a metadata snapshot cannot be read");

@@ -21,9 +21,9 @@ use bytes::Bytes;
 use kedge_metadata_store::OffsetAndEpoch;
 use kedge_protocol::{
     Uuid,
-    batch::{BatchHeader, BatchIter},
+    batch::{BatchError, BatchHeader, BatchIter, BatchView},
 };
-use segment::{Segment, read_header};
+use segment::{Segment, damaged_batch};
 
 use crate::{epochs::EpochTable, files};
 
@@ -49,19 +49,46 @@ pub(crate) struct LogSlice {
     file: Arc<File>,
     position: u64,
     size_bytes: usize,
+    /// The base offset of the first batch.
+    base_offset: i64,
+    /// The leader epochs from that offset on.
+    epochs: EpochTable,
 }
 
 impl LogSlice {
-    /// The batches, whole ones only.
+    /// The batches, whole and intact ones only. Damage is an error if it is in the first, so the next read reports it.
     pub(crate) fn read(&self) -> io::Result<Bytes> {
         let mut buffer = vec![0; self.size_bytes];
         self.file.read_exact_at(&mut buffer, self.position)?;
-        let mut batches = BatchIter::new(&buffer);
-        while let Some(Ok(_)) = batches.next() {}
-        let whole = batches.position();
+        let mut next_offset = self.base_offset;
+        let mut intact_bytes = 0;
+        for batch in BatchIter::new(&buffer) {
+            match batch.and_then(|batch| self.check(&batch, next_offset)) {
+                Ok(header) => {
+                    next_offset = header.next_offset();
+                    intact_bytes += header.size_bytes();
+                }
+                Err(error) if intact_bytes == 0 => return Err(damaged_batch(next_offset, &error)),
+                Err(_) => break,
+            }
+        }
         let mut bytes = Bytes::from(buffer);
-        bytes.truncate(whole);
+        bytes.truncate(intact_bytes);
         Ok(bytes)
+    }
+
+    fn check(&self, batch: &BatchView<'_>, base_offset: i64) -> Result<BatchHeader, BatchError> {
+        batch.validate_crc()?;
+        // The CRC covers neither of these.
+        let header = batch.header;
+        let epoch = header.partition_leader_epoch;
+        if header.base_offset != base_offset {
+            return Err(BatchError::InvalidField { field: "baseOffset", value: header.base_offset });
+        }
+        if self.epochs.epoch_at(base_offset) != Some(epoch) {
+            return Err(BatchError::InvalidField { field: "partitionLeaderEpoch", value: epoch.into() });
+        }
+        Ok(header)
     }
 }
 
@@ -140,6 +167,12 @@ impl DerivedLog {
     /// Leader epochs by offset.
     pub(crate) fn epochs(&self) -> &EpochTable {
         &self.epochs
+    }
+
+    /// Whether the log reaches this end, and has this leader epoch there unless it starts later.
+    pub(crate) fn reaches(&self, end: OffsetAndEpoch) -> bool {
+        let epoch = self.epochs.epoch_at(end.end_offset - 1);
+        self.end_offset >= end.end_offset && epoch.is_none_or(|epoch| epoch == end.leader_epoch)
     }
 
     /// Bytes appended since the last sync.
@@ -260,10 +293,12 @@ impl DerivedLog {
         let at = self.segments.partition_point(|segment| segment.base_offset <= offset) - 1;
         let segment = &self.segments[at];
         let position = segment.position_of(offset)?;
-        let first_batch = read_header(&segment.file, position)?.size_bytes();
+        let first = segment.header_at(position)?;
         let remaining = (segment.size_bytes - position) as usize;
-        let size_bytes = size_bytes_max.max(first_batch).min(remaining);
-        Ok(Some(LogSlice { file: segment.file.clone(), position, size_bytes }))
+        let size_bytes = size_bytes_max.max(first.size_bytes()).min(remaining);
+        let base_offset = first.base_offset;
+        let epochs = self.epochs.since(base_offset);
+        Ok(Some(LogSlice { file: segment.file.clone(), position, size_bytes, base_offset, epochs }))
     }
 
     /// Visits the batches that lie wholly within these offsets, the first of which is a batch's base offset.

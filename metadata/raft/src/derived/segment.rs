@@ -8,7 +8,7 @@ use std::{
     sync::Arc,
 };
 
-use kedge_protocol::batch::{BatchHeader, HEADER_SIZE_BYTES, validate_crc};
+use kedge_protocol::batch::{BatchError, BatchHeader, HEADER_SIZE_BYTES, validate_crc};
 
 use crate::limits::INDEX_INTERVAL_BYTES;
 
@@ -102,16 +102,22 @@ impl Segment {
         Ok(())
     }
 
-    /// Position of the batch that holds `offset`, or of the first after it; the segment's end if there is none.
+    /// Position of the batch that holds `offset`; the segment's end if it ends before. The base offset of that batch has been checked.
     pub(crate) fn position_of(&self, offset: i64) -> io::Result<u64> {
         let is_before = |(base_offset, _): &(i64, u64)| *base_offset <= offset;
         let indexed = || self.index[..self.index.partition_point(is_before)].last().copied();
-        let mut position = self.last.filter(is_before).or_else(indexed).map_or(0, |(_, position)| position);
+        let (mut base_offset, mut position) =
+            self.last.filter(is_before).or_else(indexed).unwrap_or((self.base_offset, 0));
         while position < self.size_bytes {
             let header = self.header_at(position)?;
+            if header.base_offset != base_offset {
+                let error = BatchError::InvalidField { field: "baseOffset", value: header.base_offset };
+                return Err(damaged_batch(base_offset, &error));
+            }
             if header.last_offset() >= offset {
                 return Ok(position);
             }
+            base_offset = header.next_offset();
             position += header.size_bytes() as u64;
         }
         Ok(self.size_bytes)
@@ -119,7 +125,9 @@ impl Segment {
 
     /// The batch header at a position.
     pub(crate) fn header_at(&self, position: u64) -> io::Result<BatchHeader> {
-        read_header(&self.file, position)
+        let mut bytes = [0; HEADER_SIZE_BYTES];
+        self.file.read_exact_at(&mut bytes, position)?;
+        BatchHeader::parse(&bytes).map_err(|error| io::Error::new(io::ErrorKind::InvalidData, error))
     }
 
     /// Cuts everything from the batch that starts at `offset`.
@@ -133,11 +141,9 @@ impl Segment {
     }
 }
 
-/// Reads the batch header at a position of a segment file.
-pub(crate) fn read_header(file: &File, position: u64) -> io::Result<BatchHeader> {
-    let mut bytes = [0; HEADER_SIZE_BYTES];
-    file.read_exact_at(&mut bytes, position)?;
-    BatchHeader::parse(&bytes).map_err(|error| io::Error::new(io::ErrorKind::InvalidData, error))
+/// The error for a batch that has changed on disk since it was written.
+pub(crate) fn damaged_batch(base_offset: i64, error: &BatchError) -> io::Error {
+    io::Error::new(io::ErrorKind::InvalidData, format!("the batch at offset {base_offset} is damaged: {error}"))
 }
 
 fn whole_batch(bytes: &[u8]) -> Option<BatchHeader> {

@@ -4,6 +4,7 @@ mod check_quorum;
 mod cluster;
 mod contract;
 mod crash;
+mod damage;
 mod elections;
 mod foreign_log;
 mod handover;

@@ -70,6 +70,12 @@ pub(crate) fn read(key: &[u8], value: Bytes) -> Result<BatchContent, CodecError>
         ControlType::KRaftVoters => {
             let record = VotersRecord::decode(0, &mut Decoder::new(value));
             let record = record.map_err(|error| CodecError::new("VotersRecord", error))?;
+            if let Some(voter) = record.voters.iter().find(|voter| voter.voter_id < 0) {
+                return Err(CodecError::new(
+                    "VotersRecord",
+                    format!("a voter has the negative node ID {}", voter.voter_id),
+                ));
+            }
             let voters = VoterSet::from_record(&record, None);
             voters.map(BatchContent::Voters).ok_or_else(|| CodecError::new("VotersRecord", "a voter has no endpoint"))
         }

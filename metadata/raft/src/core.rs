@@ -534,7 +534,7 @@ pub(crate) fn with_sidecar(mut image: Image, sidecar: Vec<SidecarRecord>) -> io:
 pub(crate) fn read_applied(dir: &Path) -> io::Result<Option<AppliedFile>> {
     let Some(bytes) = files::read_optional(&applied_path(dir))? else { return Ok(None) };
     match sealed::open::<AppliedFile>("kedge-applied", &bytes) {
-        Ok(file) if POINT_FORMATS.contains(&file.format) => Ok(Some(file)),
+        Ok(file) if POINT_FORMATS.contains(&file.format) => file.point.validate().map(|()| Some(file)).map_err(invalid),
         Ok(file) => Err(invalid(CodecError::new("kedge-applied", format!("unknown format {}", file.format)))),
         Err(error) => {
             // It only saves work: the latest snapshot and the Raft log hold everything.

@@ -322,6 +322,11 @@ pub fn read_batch(bytes: &Bytes) -> Result<(BatchHeader, BatchContent), CodecErr
     }
     batch.validate_crc().map_err(bad)?;
     let header = batch.header;
+    let offsets_count = header.next_offset() - header.base_offset;
+    if offsets_count != i64::from(header.records_count) {
+        let problem = format!("it has {offsets_count} offsets, but {} records", header.records_count);
+        return Err(CodecError::new("metadata batch", problem));
+    }
     let mut records = Vec::new();
     let mut control = None;
     for record in batch.records().map_err(bad)? {

@@ -21,7 +21,7 @@
 //! The main private modules are `core` (the result of applying entries), `derived` (the files of the metadata log), `snapshot` (the two
 //! files of a snapshot), `foreign` (a metadata log written by Apache Kafka), `leadership` (from winning a Raft term to starting a
 //! controller term), `newcomer` (a voter with an empty directory) and `check_quorum` (when a leader resigns). `state_machine`, `network`
-//! and `rpc` connect these to openraft.
+//! and `rpc` connect these to openraft, and `validation` checks what reaches it from other voters and from the disk.
 //!
 //! `members` says who the voters are, and `reconfiguration` changes them if the quorum is dynamic.
 //!
@@ -74,6 +74,7 @@ pub mod store;
 mod tasks;
 pub mod transport;
 pub mod types;
+mod validation;
 pub mod verdict;
 pub mod wal;
 

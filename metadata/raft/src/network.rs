@@ -30,6 +30,7 @@ use crate::{
     rpc::{self, Address, Answer, Directories, ReconfigurationRpc},
     transport::{KafkaRequest, Peer, RaftRpc, RaftTransport, TransportError},
     types::{Member, Raft, TypeConfig, Vote, epoch_of, kafka_node_id, leader_epoch_of, raft_node_id, term_of},
+    validation,
 };
 
 /// Pause before a voter that could not be reached is tried again.
@@ -242,6 +243,11 @@ impl Connection {
         Ok(answer)
     }
 
+    fn refuse_answer(&self, error: &CodecError) -> Unreachable {
+        tracing::warn!(%error, "controller {} sent an invalid response", self.node_id);
+        Unreachable::new(error)
+    }
+
     /// Fails while this node, having resigned, lets the others hold an election.
     fn check_not_muted(&self, vote: Vote) -> Result<(), Unreachable> {
         if self.network.check_quorum().is_muted(vote.leader_id().term, Instant::now()) {
@@ -290,6 +296,7 @@ impl RaftNetwork<TypeConfig> for Connection {
             return Ok(AppendEntriesResponse::HigherVote(vote));
         }
         let answer = answer?;
+        validation::append_response(&answer.body, &request).map_err(|error| self.refuse_answer(&error))?;
         self.network.note_append_answer(self.node_id, &answer);
         Ok(answer.body)
     }
@@ -309,6 +316,9 @@ impl RaftNetwork<TypeConfig> for Connection {
             return Ok(InstallSnapshotResponse { vote });
         }
         let answer: Answer<Result<InstallSnapshotResponse<u64>, InstallSnapshotError>> = answer?;
+        if let Ok(response) = &answer.body {
+            validation::others_vote(&response.vote, &request.vote).map_err(|error| self.refuse_answer(&error))?;
+        }
         if answer.body.as_ref().is_ok_and(|response| response.vote == request.vote) {
             self.network.check_quorum().answered(self.node_id, answer.sends_probes, Instant::now());
         }
@@ -329,7 +339,8 @@ impl RaftNetwork<TypeConfig> for Connection {
             return Err(RPCError::Unreachable(Unreachable::new(&error)));
         }
         let bytes = rpc::vote_request(&self.address(), &request);
-        let answer = self.call(RaftRpc::Vote, bytes, self.network.timeouts.election).await?.body;
+        let answer: VoteResponse<u64> = self.call(RaftRpc::Vote, bytes, self.network.timeouts.election).await?.body;
+        validation::vote(&answer.vote).map_err(|error| self.refuse_answer(&error))?;
         self.network.elections.answered(&request, &answer);
         Ok(answer)
     }
@@ -426,5 +437,37 @@ mod tests {
             assert!(start.elapsed() < DEADLINE, "the answer was not counted");
             tokio::time::sleep(HEARTBEAT).await;
         }
+    }
+
+    struct FixedAnswer(Bytes);
+
+    #[async_trait::async_trait]
+    impl RaftTransport for FixedAnswer {
+        async fn call(&self, _: &Peer, _: RaftRpc, _: Bytes, _: Duration) -> Result<Bytes, TransportError> {
+            Ok(self.0.clone())
+        }
+
+        async fn call_kafka(&self, _: i32, _: KafkaRequest, _: Duration) -> Result<KafkaResponse, TransportError> {
+            unreachable!("the other voter runs Kedge")
+        }
+    }
+
+    /// openraft trusts an answer, and panics if it does not fit the request.
+    #[tokio::test]
+    async fn an_impossible_answer_does_not_reach_openraft() {
+        let answering = async |answer| {
+            Network { transport: Arc::new(FixedAnswer(answer)), ..network() }.new_client(2, &Member::default()).await
+        };
+        let no_node = Vote::new_committed(2, 1 << 40);
+        let beyond = AppendEntriesResponse::PartialSuccess(Some(crate::types::log_id(1, 99)));
+        for answer in [AppendEntriesResponse::Conflict, beyond, AppendEntriesResponse::HigherVote(no_node)] {
+            let vote = Vote::new_committed(1, 1);
+            let request = AppendEntriesRequest { vote, prev_log_id: None, entries: Vec::new(), leader_commit: None };
+            let mut connection = answering(rpc::answered(&answer)).await;
+            assert!(connection.append_entries(request, RPCOption::new(DEADLINE)).await.is_err(), "{answer:?}");
+        }
+        let answer = VoteResponse { vote: no_node, vote_granted: false, last_log_id: None };
+        let mut connection = answering(rpc::answered(&answer)).await;
+        assert!(connection.vote(VoteRequest::new(Vote::new(1, 1), None), RPCOption::new(DEADLINE)).await.is_err());
     }
 }

@@ -42,7 +42,8 @@ use crate::{
     state_machine::{Shared, StateMachine},
     tasks::Tasks,
     transport::RaftRpc,
-    types::{Member, Raft, epoch_of, kafka_node_id, leader_epoch_of, raft_node_id, term_of},
+    types::{LogId, Member, Raft, Vote, epoch_of, kafka_node_id, raft_node_id, term_of},
+    validation,
     wal::{WalReader, WalStore},
 };
 
@@ -244,15 +245,22 @@ impl OpenraftVoter {
         let OpenraftVoter { raft, newcomer, elections, leadership, .. } = self;
         let text = |error: CodecError| error.to_string();
         match rpc {
+            RaftRpc::Append | RaftRpc::Pulse | RaftRpc::Vote | RaftRpc::Snapshot
+                if address.from == self.config.node_id =>
+            {
+                Err(format!("another controller has this voter's node ID, {}", address.from))
+            }
             RaftRpc::Append | RaftRpc::Pulse => {
                 let request = rpc::read_append(body).map_err(text)?;
                 if rpc::is_probe(&request) {
                     leadership.check_quorum().probed(address.from, Instant::now());
                     return Ok(rpc::answered(&()));
                 }
-                check_term(request.vote.leader_id().term)?;
+                validation::append_request(&request, address.from).map_err(text)?;
                 let has_caught_up = newcomer::completes_the_log(&request);
                 elections.heard_leader(raft, request.vote.leader_id().term);
+                let sent = request.entries.iter().map(|entry| entry.log_id);
+                self.check_history(&request.vote, sent.chain(request.prev_log_id).chain(request.leader_commit))?;
                 newcomer.before_append(&request);
                 let answer = raft.append_entries(request).await.map_err(|error| error.to_string())?;
                 if has_caught_up && matches!(answer, AppendEntriesResponse::Success) {
@@ -262,7 +270,7 @@ impl OpenraftVoter {
             }
             RaftRpc::Vote => {
                 let request = rpc::read_vote(body).map_err(text)?;
-                check_term(request.vote.leader_id().term)?;
+                validation::senders_vote(&request.vote, address.from, false).map_err(text)?;
                 if let Some(reason) = newcomer.refuses(&request) {
                     return Err(reason);
                 }
@@ -278,11 +286,13 @@ impl OpenraftVoter {
             }
             RaftRpc::Snapshot => {
                 let request = rpc::read_snapshot(body).map_err(text)?;
-                check_term(request.vote.leader_id().term)?;
+                validation::senders_vote(&request.vote, address.from, true).map_err(text)?;
+                validation::snapshot_position(request.meta.last_log_id, &request.meta.last_membership).map_err(text)?;
                 if request.offset.saturating_add(request.data.len() as u64) > SNAPSHOT_SIZE_BYTES_MAX {
                     return Err(format!("the snapshot exceeds the limit of {SNAPSHOT_SIZE_BYTES_MAX} bytes"));
                 }
                 elections.heard_leader(raft, request.vote.leader_id().term);
+                self.check_history(&request.vote, request.meta.last_log_id)?;
                 newcomer.restrain();
                 let answer: Result<_, InstallSnapshotError> = match raft.install_snapshot(request).await {
                     Ok(answer) => Ok(answer),
@@ -296,6 +306,19 @@ impl OpenraftVoter {
             }
             RaftRpc::Handover => Err("a handover request is not for openraft".to_owned()),
         }
+    }
+
+    /// Refuses a leader whose log contradicts what this voter has committed. The log of a deposed one may, and openraft rejects its vote.
+    fn check_history(&self, leader: &Vote, of_leader: impl IntoIterator<Item = LogId>) -> Result<(), String> {
+        // In this order, because a later leader may commit entries in between.
+        let committed = self.shared.core().applied.log_id;
+        let own = self.wal.vote();
+        if leader.leader_id().term < own.leader_id().term {
+            return Ok(());
+        }
+        validation::others_vote(leader, &own)
+            .and_then(|()| validation::same_history(of_leader, committed))
+            .map_err(|error| error.to_string())
     }
 
     /// A voter that was removed while it was down starts one election after another, and must not raise anybody's term. A candidate whose
@@ -360,10 +383,6 @@ async fn stop_consensus(raft: &Raft) {
     if let Err(error) = raft.shutdown().await {
         tracing::warn!(%error, "Raft did not shut down cleanly");
     }
-}
-
-fn check_term(term: u64) -> Result<(), String> {
-    leader_epoch_of(term).map(|_| ()).ok_or_else(|| format!("Raft term {term} exceeds the largest Kafka leader epoch"))
 }
 
 /// openraft's clock stands still: [`crate::elections`] has ours. What is left of its times are bounds above those that

@@ -25,6 +25,7 @@ use crate::{
     limits::{ENTRY_SIZE_BYTES_MAX, SNAPSHOT_BATCH_RECORDS_MAX},
     sealed,
     types::{LogId, SnapshotMeta, StoredMembership},
+    validation,
 };
 
 /// What a node's state is at a stable batch end, besides the image.
@@ -52,6 +53,15 @@ impl Point {
     /// The format of a file that contains it.
     pub(crate) fn format(&self) -> u32 {
         POINT_FORMATS[usize::from(self.voters.is_some())]
+    }
+
+    /// Checks one that comes from a file or from another voter.
+    pub(crate) fn validate(&self) -> Result<(), CodecError> {
+        if self.end_offset < 0 || self.leader_epoch < 0 {
+            let problem = format!("it ends at offset {} in leader epoch {}", self.end_offset, self.leader_epoch);
+            return Err(CodecError::new("snapshot", problem));
+        }
+        validation::snapshot_position(self.log_id, &self.membership)
     }
 
     /// The id of a snapshot cut here.
@@ -313,6 +323,7 @@ fn read_companion(path: &Path) -> io::Result<Companion> {
         let problem = format!("{}: unknown format {}", path.display(), companion.format);
         return Err(io_error(CodecError::new("snapshot companion", problem)));
     }
+    companion.point.validate().map_err(io_error)?;
     Ok(companion)
 }
 
@@ -379,6 +390,7 @@ pub(crate) fn unpack(packed: Bytes) -> Result<Received, CodecError> {
     let companion: Companion = sealed::open("snapshot companion", &reader.bytes("snapshot companion")?)?;
     let checkpoint = reader.bytes("snapshot checkpoint")?;
     reader.end("snapshot")?;
+    companion.point.validate()?;
     verify(&companion, &checkpoint)?;
     let image = companion.image(&checkpoint)?;
     Ok(Received { loaded: Loaded { point: companion.point, image }, sidecar: companion.sidecar, checkpoint })

@@ -10,6 +10,7 @@ use openraft::{AnyError, ErrorSubject, ErrorVerb, RaftSnapshotBuilder, Snapshot,
 use tokio::sync::watch;
 
 use crate::{
+    codec::CodecError,
     core::Core,
     crash_points::CrashPoints,
     entry::Applied,
@@ -149,6 +150,10 @@ impl RaftStateMachine<TypeConfig> for StateMachine {
     ) -> Result<(), StorageError> {
         let subject = ErrorSubject::Snapshot(Some(meta.signature()));
         let received = snapshot::unpack(Bytes::from(snapshot.into_inner()))
+            .and_then(|received| match received.loaded.point.log_id == meta.last_log_id {
+                true => Ok(received),
+                false => Err(CodecError::new("snapshot", "it does not end at the entry that its sender has named")),
+            })
             .map_err(|error| StorageIoError::new(subject.clone(), ErrorVerb::Read, AnyError::new(&error)))?;
         let installed = self.shared.core().install(received);
         self.shared.after(installed).map_err(|error| io_error(subject, ErrorVerb::Write, &error))

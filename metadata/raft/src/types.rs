@@ -59,12 +59,15 @@ pub fn log_id(term: u64, index: u64) -> LogId {
 /// openraft's node id of a Kafka node id.
 ///
 /// # Panics
-/// On a negative node id; the configuration refuses those.
+/// On a negative node id. The configuration refuses those, and so does whatever reads one from a disk or from another voter.
 pub fn raft_node_id(node_id: i32) -> u64 {
     u64::try_from(node_id).expect("node ids are not negative")
 }
 
 /// The Kafka node id of one of our voters.
+///
+/// # Panics
+/// If it does not fit. Votes and memberships from a disk or from another voter are checked for that.
 pub fn kafka_node_id(raft_node_id: u64) -> i32 {
     i32::try_from(raft_node_id).expect("every voter's id came from an i32")
 }

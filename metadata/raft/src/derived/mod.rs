@@ -186,11 +186,11 @@ impl DerivedLog {
     }
 
     /// Appends one whole batch at the end offset.
-    ///
-    /// # Panics
-    /// If the batch does not start at the end offset: apply has checked that.
     pub(crate) fn append(&mut self, header: &BatchHeader, batch: &[u8]) -> io::Result<()> {
-        assert_eq!(header.base_offset, self.end_offset, "offsets of the metadata log are consecutive");
+        if header.base_offset != self.end_offset {
+            let problem = format!("a batch at offset {} cannot follow offset {}", header.base_offset, self.end_offset);
+            return Err(io::Error::new(io::ErrorKind::InvalidData, problem));
+        }
         let full = self.segments.last().is_some_and(|active| {
             active.size_bytes > 0 && active.size_bytes + batch.len() as u64 > self.segment_size_bytes_max
         });
@@ -239,7 +239,10 @@ impl DerivedLog {
         if end_offset >= self.end_offset {
             return Ok(());
         }
-        assert!(end_offset >= self.start_offset, "the log is not cut before its start");
+        if self.locate(end_offset, 0)?.is_none_or(|slice| slice.base_offset != end_offset) {
+            let problem = format!("the metadata log cannot be cut at offset {end_offset}, where no batch begins");
+            return Err(io::Error::new(io::ErrorKind::InvalidData, problem));
+        }
         while self.segments.len() > 1 && self.segments.last().is_some_and(|last| last.base_offset >= end_offset) {
             let last = self.segments.pop().expect("more than one");
             fs::remove_file(&last.path)?;
@@ -337,4 +340,29 @@ fn list_segments(dir: &Path) -> io::Result<Vec<i64>> {
     }
     base_offsets.sort_unstable();
     Ok(base_offsets)
+}
+
+#[cfg(test)]
+mod tests {
+    use kedge_protocol::batch::BatchBuilder;
+
+    use super::*;
+
+    /// The offsets come from `kedge-applied`, or from the leader of a passive voter.
+    #[test]
+    fn an_offset_that_does_not_fit_the_log_is_an_error() {
+        let dir = tempfile::tempdir().unwrap();
+        let mut log =
+            DerivedLog::open(dir.path(), u64::MAX, OffsetAndEpoch { end_offset: 10, leader_epoch: 1 }).unwrap();
+        let mut batch = BatchBuilder::new(10).partition_leader_epoch(1);
+        batch.append(0, None, None, &[]);
+        batch.append(0, None, None, &[]);
+        let batch = batch.build();
+        let header = BatchHeader::parse(&batch).unwrap();
+        log.append(&header, &batch).unwrap();
+        assert!(log.truncate_to(9).is_err(), "before the start");
+        assert!(log.truncate_to(11).is_err(), "inside a batch");
+        assert!(log.append(&header, &batch).is_err(), "not at the end");
+        assert_eq!(log.locate(10, usize::MAX).unwrap().unwrap().read().unwrap(), batch);
+    }
 }

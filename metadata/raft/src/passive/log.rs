@@ -40,6 +40,7 @@ impl Committed {
         let timestamp_ms = BatchHeader::parse(bytes).map_err(invalid)?.max_timestamp;
         let point =
             Point { end_offset: id.end_offset, leader_epoch: id.leader_epoch, timestamp_ms, ..Point::default() };
+        point.validate().map_err(invalid)?;
         Ok(Committed { image: Arc::new(image), point })
     }
 }

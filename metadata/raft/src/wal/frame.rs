@@ -10,6 +10,7 @@ use crate::{
     codec::{CodecError, Reader, put_bytes, put_json},
     entry::MetadataEntry,
     types::{Entry, LogId, Vote, log_id},
+    validation,
 };
 
 /// Bytes in front of a body.
@@ -130,15 +131,12 @@ fn read_body(mut body: Reader) -> Result<WalRecord, CodecError> {
         kind => return Err(CodecError::new("record kind", format!("unknown value {kind}"))),
     };
     body.end("record")?;
-    if let WalRecord::State(HardState { purged: Some(purged), .. }) = &record {
-        check_index("purged index", purged.index)?;
+    if let WalRecord::State(state) = &record {
+        state.vote.iter().try_for_each(validation::vote)?;
+        validation::log_id("committed entry", state.committed)?;
+        validation::log_id("purged entry", state.purged)?;
     }
     Ok(record)
-}
-
-/// Recovery and openraft both compute the index that follows.
-fn check_index(what: &'static str, index: u64) -> Result<(), CodecError> {
-    if index == u64::MAX { Err(CodecError::new(what, format!("{index} is out of range"))) } else { Ok(()) }
 }
 
 /// Appends a Raft entry, as segments and append RPCs carry it.
@@ -169,7 +167,6 @@ pub(crate) fn put_entry(out: &mut Vec<u8>, entry: &Entry) {
 pub(crate) fn read_entry(reader: &mut Reader) -> Result<Entry, CodecError> {
     let term = reader.u64("entry term")?;
     let index = reader.u64("entry index")?;
-    check_index("entry index", index)?;
     let log_id: RaftLogId<u64> = log_id(term, index);
     let kind = reader.u8("entry kind")?;
     let body = reader.bytes("entry body")?;
@@ -181,7 +178,9 @@ pub(crate) fn read_entry(reader: &mut Reader) -> Result<Entry, CodecError> {
         ),
         kind => return Err(CodecError::new("entry kind", format!("unknown value {kind}"))),
     };
-    Ok(Entry { log_id, payload })
+    let entry = Entry { log_id, payload };
+    validation::entry(&entry)?;
+    Ok(entry)
 }
 
 /// Size of an entry as [`put_entry`] writes it, give or take its JSON parts, in bytes.

@@ -10,7 +10,10 @@ use bytes::Bytes;
 use openraft::RaftLogId;
 
 use super::frame::{self, HardState, WalRecord};
-use crate::types::{Entry, LogId};
+use crate::{
+    types::{Entry, LogId},
+    validation,
+};
 
 /// Why the Raft log cannot be used.
 #[derive(Debug, thiserror::Error)]
@@ -174,5 +177,8 @@ fn check_consecutive(dir: &Path, purged: Option<u64>, entries: &BTreeMap<u64, En
         }
         expected = Some(index + 1);
     }
-    Ok(())
+    let mut neighbours = entries.values().zip(entries.values().skip(1));
+    neighbours
+        .try_for_each(|(previous, next)| validation::succession(Some(previous.log_id), next.log_id))
+        .map_err(|error| WalError::Corrupt { path: dir.to_owned(), position: 0, problem: error.problem })
 }

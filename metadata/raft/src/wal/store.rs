@@ -3,7 +3,7 @@
 use std::{
     collections::BTreeMap,
     fmt::Debug,
-    ops::RangeBounds,
+    ops::{Bound, RangeBounds},
     path::Path,
     sync::{Arc, Mutex, MutexGuard},
 };
@@ -72,8 +72,12 @@ impl WalReader {
     pub(crate) fn entries_after(&self, log_id: Option<LogId>) -> Vec<Entry> {
         let first = log_id.map_or(0, |log_id| log_id.index + 1);
         let shared = self.shared();
-        let consecutive =
-            read_range(&shared, first..).zip(first..).take_while(|(entry, index)| entry.log_id.index == *index);
+        let consecutive = shared
+            .entries
+            .range(first..)
+            .map(|(_, entry)| entry)
+            .zip(first..)
+            .take_while(|(entry, index)| entry.log_id.index == *index);
         consecutive.map(|(entry, _)| entry.clone()).collect()
     }
 }
@@ -193,8 +197,19 @@ fn change_state(change: impl FnOnce(&mut HardState)) -> impl FnOnce(&mut Shared,
     }
 }
 
-fn read_range(shared: &Shared, range: impl RangeBounds<u64>) -> impl Iterator<Item = &Entry> {
-    shared.entries.range(range).map(|(_, entry)| entry)
+/// openraft asks for a range that ends before its start if it commits an entry below one that it has applied. Both `BTreeMap::range`
+/// and openraft itself, given no entries, would then panic.
+fn read_range(shared: &Shared, range: impl RangeBounds<u64>) -> std::io::Result<impl Iterator<Item = &Entry>> {
+    if let (Bound::Included(start), Bound::Included(end) | Bound::Excluded(end)) =
+        (range.start_bound(), range.end_bound())
+        && start > end
+    {
+        return Err(std::io::Error::other(format!(
+            "the entries from {start} to {end} were requested, so the Raft log and the applied metadata have \
+             different histories"
+        )));
+    }
+    Ok(shared.entries.range(range).map(|(_, entry)| entry))
 }
 
 impl RaftLogReader<TypeConfig> for WalReader {
@@ -203,7 +218,7 @@ impl RaftLogReader<TypeConfig> for WalReader {
         range: RB,
     ) -> Result<Vec<Entry>, StorageError> {
         let shared = self.shared();
-        Ok(read_range(&shared, range).cloned().collect())
+        Ok(read_range(&shared, range).map_err(|error| StorageIoError::read_logs(&error))?.cloned().collect())
     }
 
     /// At least one entry, then as many as travel together.
@@ -211,7 +226,7 @@ impl RaftLogReader<TypeConfig> for WalReader {
         let shared = self.shared();
         let mut size_bytes = 0;
         let mut entries = Vec::new();
-        for entry in read_range(&shared, start..end) {
+        for entry in read_range(&shared, start..end).map_err(|error| StorageIoError::read_logs(&error))? {
             size_bytes += frame::entry_size_bytes(entry);
             if !entries.is_empty() && size_bytes > APPEND_SIZE_BYTES {
                 break;
@@ -227,7 +242,7 @@ impl RaftLogReader<TypeConfig> for WalStore {
         &mut self,
         range: RB,
     ) -> Result<Vec<Entry>, StorageError> {
-        Ok(read_range(&self.shared(), range).cloned().collect())
+        self.reader().try_get_log_entries(range).await
     }
 }
 

@@ -1,10 +1,14 @@
 //! Small files replaced whole: written beside, synced, renamed.
 
 use std::{
-    fs::{self, File},
+    fs::{self, DirBuilder, File},
     io::{self, Write},
+    os::unix::fs::DirBuilderExt as _,
     path::{Path, PathBuf},
 };
+
+/// The metadata log, its snapshots and the Raft log contain passwords and SCRAM credentials.
+pub(crate) const OWNER_ONLY: u32 = 0o700;
 
 /// Replaces a file's content so that a crash leaves either the old content or the new one.
 pub(crate) fn replace(path: &Path, content: &[u8]) -> io::Result<()> {
@@ -17,13 +21,16 @@ pub(crate) fn replace(path: &Path, content: &[u8]) -> io::Result<()> {
     sync_dir(path.parent().unwrap_or(Path::new(".")))
 }
 
-/// Creates a directory that is still there after a power loss.
-pub(crate) fn create_dir(dir: &Path) -> io::Result<()> {
+/// Creates a directory that only its owner can enter, and that is still there after a power loss. Missing parents get the usual mode,
+/// and an existing directory keeps its own.
+pub fn create_dir(dir: &Path) -> io::Result<()> {
     if dir.exists() {
         return Ok(());
     }
-    fs::create_dir_all(dir)?;
-    sync_dir(dir.parent().unwrap_or(Path::new(".")))
+    let parent = dir.parent().unwrap_or(Path::new("."));
+    fs::create_dir_all(parent)?;
+    DirBuilder::new().mode(OWNER_ONLY).create(dir)?;
+    sync_dir(parent)
 }
 
 /// Makes renames, creations and deletions in a directory durable.

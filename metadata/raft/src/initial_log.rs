@@ -22,8 +22,6 @@ use crate::{
 
 /// Kafka takes a snapshot at offset 0 for the bootstrap records of a new cluster, which brokers do not fetch.
 const END_OFFSET: i64 = 1;
-/// The snapshot contains credentials.
-const OWNER_ONLY: u32 = 0o700;
 /// The generation of a quorum that was never handed over.
 const FIRST_GENERATION: i32 = 0;
 
@@ -43,7 +41,7 @@ pub fn decode(snapshot: &Bytes) -> Result<Image, CodecError> {
 pub fn create(config: &RaftNodeConfig, snapshot: &[u8], leader_epoch: i32) -> io::Result<()> {
     let dir = config.dir();
     let id = OffsetAndEpoch { end_offset: END_OFFSET, leader_epoch };
-    DirBuilder::new().mode(OWNER_ONLY).create(&dir)?;
+    DirBuilder::new().mode(files::OWNER_ONLY).create(&dir)?;
     files::replace(&snapshot::checkpoint_path(&dir, id), snapshot)?;
     let mut log = DerivedLog::open(&dir, config.retention.segment_size_bytes_max, id)?;
     log.mend()?;

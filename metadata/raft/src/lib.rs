@@ -81,6 +81,7 @@ pub mod wal;
 pub use codec::CodecError;
 pub use config::{RaftNodeConfig, StartError, Timeouts};
 pub use core::Retention;
+pub use files::create_dir as create_private_dir;
 pub use handover::HandoverError;
 pub use metadata_log::{AppliedImage, MetadataLog, SnapshotChunk};
 pub use node::RaftNode;

@@ -9,6 +9,7 @@ mod elections;
 mod foreign_log;
 mod handover;
 mod lost_disk;
+mod permissions;
 mod shutdown;
 mod sidecar_and_copies;
 mod support;

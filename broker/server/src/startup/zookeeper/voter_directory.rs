@@ -16,7 +16,7 @@ use std::{
 
 use kedge_config::KafkaConfig;
 use kedge_log::{FileSystem as _, LogError, OsFileSystem, VOTER_DIR, lock_log_dir, write_atomically};
-use kedge_raft::config::METADATA_LOG_DIR;
+use kedge_raft::{config::METADATA_LOG_DIR, create_private_dir};
 use tracing::info;
 
 use crate::settings;
@@ -154,8 +154,7 @@ impl VoterDirectory {
 
     fn create(&self) -> Result<()> {
         let log = self.own_log();
-        fs::create_dir_all(&log).map_err(LogError::storage("create", &log))?;
-        sync(&self.own_dir())?;
+        create_private_dir(&log).map_err(LogError::storage("create", &log))?;
         Ok(write_atomically(&OsFileSystem, &self.standard_log(), PLACEHOLDER_TEXT.as_bytes())?)
     }
 
@@ -273,6 +272,14 @@ mod tests {
 
     fn has_records(open: &OpenDirectory) -> bool {
         open.path.join(METADATA_LOG_DIR).join("records").exists()
+    }
+
+    #[test]
+    fn only_the_owner_can_enter_the_log() {
+        use std::os::unix::fs::PermissionsExt as _;
+
+        let disks = Disks::used();
+        assert_eq!(fs::metadata(disks.first().own_log()).unwrap().permissions().mode() & 0o777, 0o700);
     }
 
     #[test]

@@ -70,6 +70,8 @@ async fn a_copy_that_breaks_off_leaves_nothing() {
     second.push(facts(1, MigrationPhase::Dual));
     commit(&store, &term, vec![unit(second)]).await;
     assert_eq!(store.load().await.unwrap().0, agreed, "nothing of an open transaction is shown");
+    // A voter that started last may not have heard the leader yet, and would not vote for its successor.
+    until("no newcomer", || cluster.running().iter().all(|node| !node.status().is_newcomer).then_some(())).await;
     cluster.kill(leader).await;
     let (next, store, term) = cluster.crown().await;
     assert_ne!(next, leader);

@@ -1,4 +1,4 @@
-//! Checks of values from another voter or from a disk, before openraft sees them. Pure.
+//! Checks of values from another voter or from a disk, before openraft sees them.
 //!
 //! openraft trusts its input: it panics on a request, an answer or a stored log that no correct voter produces, and a panic aborts the
 //! process. [`crate::types::kafka_node_id`] and [`crate::types::raft_node_id`] rely on these checks too.

@@ -8,7 +8,7 @@ use std::{fs, path::Path};
 
 use kedge_log::{
     FileSystem as _, META_PROPERTIES, MetaProperties, OsFileSystem,
-    checkpoint::{PARTITION_METADATA, partition_metadata_text},
+    checkpoint::{LOG_START_OFFSET_CHECKPOINT, PARTITION_METADATA, partition_metadata_text},
     write_atomically,
 };
 use kedge_metadata_state::{BrokerId, Uuid};
@@ -44,7 +44,7 @@ impl Installation<'_> {
         let mut journals = Vec::new();
         for (dir, missing) in dirs.iter_mut().zip(self.missing_topic_ids) {
             dir.create()?;
-            let journal = self.journal(dir, missing);
+            let journal = self.journal(dir, missing)?;
             if dir.identity.journal().is_none() {
                 journal.write(&dir.path)?;
                 self.observer.crash_point("offline-journal-written");
@@ -72,7 +72,7 @@ impl Installation<'_> {
         Ok(())
     }
 
-    fn journal(&self, dir: &LogDir, missing: &MissingTopicIds) -> Journal {
+    fn journal(&self, dir: &LogDir, missing: &MissingTopicIds) -> Result<Journal, OfflineError> {
         let original_meta_properties = match &dir.identity {
             Identity::ZooKeeper { text, .. } => Some(text.clone()),
             other => other.journal().and_then(|earlier| earlier.original_meta_properties.clone()),
@@ -81,7 +81,11 @@ impl Installation<'_> {
             Identity::ZooKeeper { properties, .. } => properties.directory_id.map(|id| id.to_string()),
             other => other.journal().map(|earlier| earlier.directory_id.clone()),
         };
-        Journal {
+        let log_start_offsets = match dir.identity.journal().and_then(|earlier| earlier.log_start_offsets.clone()) {
+            None => read_log_start_offsets(&dir.path)?,
+            saved => saved,
+        };
+        Ok(Journal {
             format: journal::FORMAT,
             export_id: self.bundle.export_id.clone(),
             cluster_id: self.bundle.manifest.cluster_id.clone(),
@@ -90,9 +94,10 @@ impl Installation<'_> {
             original_meta_properties,
             new_file: self.new_file.to_owned(),
             added_topic_ids: missing.iter().map(|(name, _)| name.clone()).collect(),
+            log_start_offsets,
             fingerprint: None,
             data_fingerprint: None,
-        }
+        })
     }
 
     fn write_topic_ids(&self, dir: &Path, missing: &MissingTopicIds) -> Result<(), OfflineError> {
@@ -168,6 +173,11 @@ pub(crate) fn restore(dirs: &[LogDir], observer: &dyn Observer) -> Result<(), Of
         })?;
         files::remove_dir(&dir.join(METADATA_LOG_DIR))?;
         observer.crash_point("offline-cancel-metadata-log-removed");
+        if let Some(text) = &journal.log_start_offsets
+            && read_log_start_offsets(dir)?.as_ref() != Some(text)
+        {
+            write_atomically(&OsFileSystem, &dir.join(LOG_START_OFFSET_CHECKPOINT), text.as_bytes())?;
+        }
     }
     for (dir, journal) in changed.iter().rev() {
         match &journal.original_meta_properties {
@@ -179,6 +189,11 @@ pub(crate) fn restore(dirs: &[LogDir], observer: &dyn Observer) -> Result<(), Of
         observer.progress(&format!("restored {}", dir.display()));
     }
     Ok(())
+}
+
+fn read_log_start_offsets(dir: &Path) -> Result<Option<String>, OfflineError> {
+    let content = files::read_optional(&dir.join(LOG_START_OFFSET_CHECKPOINT))?;
+    Ok(content.map(|bytes| String::from_utf8_lossy(&bytes).into_owned()))
 }
 
 fn write_meta_properties(dir: &Path, text: &str) -> Result<(), OfflineError> {

@@ -33,6 +33,9 @@ pub(crate) struct Journal {
     pub(crate) new_file: PathBuf,
     /// The partition directories whose `partition.metadata` is written by the conversion. After a crash it may be incomplete.
     pub(crate) added_topic_ids: BTreeSet<String>,
+    /// The text of `log-start-offset-checkpoint`. Apache Kafka empties that file if it stops before it has loaded its logs, and records
+    /// that were deleted with DeleteRecords would then be served again.
+    pub(crate) log_start_offsets: Option<String>,
     /// A checksum of the files that a node changes when it starts, taken when the conversion of this directory was complete.
     pub(crate) fingerprint: Option<u32>,
     /// The same for the files that change only once the quorum has a leader. Kedge 0.1.0 did not write it.

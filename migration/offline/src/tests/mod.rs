@@ -159,12 +159,16 @@ fn fail_to_start(world: &World, id: i32) {
 #[test]
 fn a_node_that_has_never_seen_a_leader_can_be_restored() {
     let world = World::new(&[1, 2]);
+    let log_start_offsets = world.log_dirs(2)[1].join("log-start-offset-checkpoint");
+    fs::write(&log_start_offsets, "0\n1\nnew 0 3\n").unwrap();
     let before = (world.znodes(), world.log_files());
     world.export(&world.options(&[1, 3001]), &execute()).unwrap();
     for id in [1, 2, 3001] {
         world.adopt(id, &execute()).unwrap();
         fail_to_start(&world, id);
     }
+    // Apache Kafka does this when it stops without having loaded its logs.
+    fs::write(&log_start_offsets, "0\n0\n").unwrap();
     assert!(world.adopt(1, &execute()).unwrap().is_already_converted, "the voter's vote must not be erased");
     for id in [1, 2, 3001] {
         assert_eq!(codes(&world.cancel(id, &[], &execute()).unwrap()), [""; 0]);

@@ -1,4 +1,4 @@
-//! Notices that a broker reaches the active controller, but does not get the metadata log from it. Pure.
+//! Notices that a broker reaches the active controller, but does not get the metadata log from it. Time is an argument.
 //!
 //! Such a broker must ask to be fenced, or the controller would give it partitions that it never hears of. Only time in which heartbeats
 //! are answered counts. While the quorum is down or unreachable, no broker gets metadata, and each keeps serving.

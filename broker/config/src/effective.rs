@@ -45,7 +45,9 @@ impl KafkaConfig {
             .filter_map(|entry| Some((entry.spec.name, entry.value?.to_owned())))
             .collect();
         if let Some(audit) = SecurityAudit::new(&self.static_configs) {
-            in_force.retain(|key, _| !matches!(audit.finding(key), Some(Finding::Unused(_) | Finding::Ignored(_))));
+            in_force.retain(|key, _| {
+                !matches!(audit.finding(key), Some(Finding::Unused(_) | Finding::Ignored(_) | Finding::OnceVoter))
+            });
         }
         // Read into one of the keys below.
         let merged = ["broker.id", "security.inter.broker.protocol", "log.flush.interval.ms"];

@@ -165,7 +165,7 @@ fn judge_all(values: &BTreeMap<String, String>, warnings: &mut Vec<Warning>) -> 
                 let is_loss = why == NO_JVM_CLASS && !verdict::is_default(&key, value);
                 warnings.push(Warning::NoEffect { key, why, is_loss });
             }
-            Verdict::Honoured | Verdict::Translated { .. } | Verdict::NotUsed { .. } => {}
+            Verdict::Honoured | Verdict::OnceVoter | Verdict::Translated { .. } | Verdict::NotUsed { .. } => {}
         }
     }
     for (weaker, stronger) in verdict::WEAKER {

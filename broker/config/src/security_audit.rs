@@ -58,6 +58,8 @@ pub(super) enum Finding {
     Ignored(String),
     /// It is in force only on some listeners, or only in part.
     Partial(String),
+    /// Only the controller listener reads it, which this broker opens once `kedge migrate prepare` has made it a voter.
+    OnceVoter,
     /// The node must not start.
     Refused(String),
 }
@@ -173,13 +175,27 @@ pub(super) struct SecurityAudit {
     listeners: Vec<Listener>,
     /// All names of `listener.security.protocol.map`, in lower case.
     cluster_listeners: Vec<String>,
+    /// The same keys with an open controller listener, if this is a ZooKeeper-mode broker that can become a voter.
+    as_voter: Option<Box<SecurityAudit>>,
 }
 
 impl SecurityAudit {
     /// None if the keys describe no node; that error is reported when they are read.
     pub(super) fn new(values: &BTreeMap<String, String>) -> Option<SecurityAudit> {
+        let mut audit = SecurityAudit::of_role(values, false)?;
+        let is_set = |key: &str| audit.values.non_empty(key).is_some();
+        let follows_a_quorum =
+            audit.values.get("zookeeper.metadata.migration.enable").is_some_and(|it| it.eq_ignore_ascii_case("true"));
+        if is_set("controller.listener.names") && !is_set("process.roles") && !follows_a_quorum {
+            audit.as_voter = SecurityAudit::of_role(values, true).map(Box::new);
+        }
+        Some(audit)
+    }
+
+    fn of_role(values: &BTreeMap<String, String>, is_added_voter: bool) -> Option<SecurityAudit> {
         let values = Values { values: values.clone() };
         let node = derive(&values).ok()?;
+        let added_listener = node.controller_listener_names.first().filter(|_| is_added_voter);
         let mut listeners = Vec::new();
         for (name, protocol) in &node.listener_security_protocol_map {
             let login_key = if *name == node.inter_broker_listener_name {
@@ -190,7 +206,7 @@ impl SecurityAudit {
             let mut listener = Listener {
                 name: name.to_lowercase(),
                 protocol: *protocol,
-                accepts: node.listeners.iter().any(|own| own.name == *name),
+                accepts: node.listeners.iter().any(|own| own.name == *name) || added_listener == Some(name),
                 login_key,
                 mechanisms: Vec::new(),
             };
@@ -204,11 +220,19 @@ impl SecurityAudit {
         }
         let cluster_listeners = listeners.iter().map(|listener| listener.name.clone()).collect();
         listeners.retain(|listener| listener.accepts || listener.login_key.is_some());
-        Some(SecurityAudit { values, listeners, cluster_listeners })
+        Some(SecurityAudit { values, listeners, cluster_listeners, as_voter: None })
     }
 
     /// None for a key that is in force, is not set, or has nothing to do with security.
     pub(super) fn finding(&self, name: &str) -> Option<Finding> {
+        let finding = self.present_finding(name)?;
+        let is_unread = matches!(finding, Finding::Unused(_) | Finding::Ignored(_));
+        let is_read_by =
+            |voter: &SecurityAudit| matches!(voter.present_finding(name), None | Some(Finding::Partial(_)));
+        Some(if is_unread && self.as_voter.as_deref().is_some_and(is_read_by) { Finding::OnceVoter } else { finding })
+    }
+
+    fn present_finding(&self, name: &str) -> Option<Finding> {
         let value = self.values.get(name)?;
         if let Some(why) = providers::why_unread(name, &self.values.values) {
             return Some(Finding::Ignored(why));

@@ -19,6 +19,8 @@ use super::{
 pub enum Verdict {
     /// It does what it does in Kafka.
     Honoured,
+    /// It secures the controller listener, which this broker opens once it is a voter.
+    OnceVoter,
     /// A key of a former release, read as today's.
     Translated {
         /// Today's key and its value.
@@ -43,6 +45,7 @@ impl fmt::Display for Verdict {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Verdict::Honoured => f.write_str("honoured"),
+            Verdict::OnceVoter => f.write_str("honoured once this broker is a voter"),
             Verdict::Translated { to } => write!(f, "translated to {to}"),
             Verdict::NotUsed { why } => write!(f, "not used: {why}"),
             Verdict::NoEffect(why) => write!(f, "accepted without effect: {why}"),
@@ -193,6 +196,7 @@ pub(super) fn judge(key: &str, value: &str, audit: Option<&SecurityAudit>) -> Ve
         Some(Finding::Refused(why)) => return Verdict::Refused(why),
         Some(Finding::Unused(why)) => return Verdict::NotUsed { why },
         Some(Finding::Ignored(_)) => return Verdict::NotUsed { why: "nothing reads it".to_owned() },
+        Some(Finding::OnceVoter) => return Verdict::OnceVoter,
         Some(Finding::Partial(_)) | None => {}
     }
     match effect(key) {

@@ -6,6 +6,10 @@ const NODE: &str = "zookeeper.connect=zk:2181\nlisteners=PLAINTEXT://:1,TLS://:2
     listener.security.protocol.map=PLAINTEXT:PLAINTEXT,TLS:SSL,SASL_SSL:SASL_SSL,OTHER:SSL\n\
     sasl.enabled.mechanisms=OAUTHBEARER,SCRAM-SHA-256\n";
 
+/// A broker with these lines cannot become a voter. The at sign is escaped, because `check` replaces it.
+const OTHER_QUORUM: &str =
+    "broker.id=1\nzookeeper.metadata.migration.enable=true\ncontroller.quorum.voters=9\\u0040c:1";
+
 /// Checks what `--check-config` and a start make of the last line of each case. `@` stands for `listener.name.`.
 fn check(verdict: &str, is_warned: bool, cases: &[&str]) {
     for case in cases {
@@ -20,6 +24,17 @@ fn check(verdict: &str, is_warned: bool, cases: &[&str]) {
             assert!(verdict == "honoured" || !config.in_force(true).contains_key(line.key.as_str()), "{case}");
         }
     }
+}
+
+#[test]
+fn the_controller_listeners_keys_apply_once_a_broker_is_a_voter() {
+    let with_plain = "listener.security.protocol.map=PLAINTEXT:PLAINTEXT,TLS:SSL,SASL_SSL:SASL_SSL,OTHER:SASL_SSL\n\
+        sasl.mechanism.controller.protocol=PLAIN\ncontroller.listener.names=OTHER\n@other.sasl.enabled.mechanisms=PLAIN";
+    let with_certificates = "controller.listener.names=OTHER\n@other.ssl.client.auth=required";
+    check("honoured once this broker is a voter", false, &[with_plain, with_certificates]);
+    let with_other_quorum = format!("{OTHER_QUORUM}\n{with_certificates}");
+    let without_sasl = "controller.listener.names=OTHER\n@other.sasl.enabled.mechanisms=PLAIN";
+    check("not used", false, &[&with_other_quorum, without_sasl]);
 }
 
 #[test]
@@ -156,8 +171,8 @@ fn sasl_keys_are_honoured_only_for_the_end_that_reads_them() {
             "sasl.mechanism.inter.broker.protocol=PLAIN",
             "sasl.mechanism.controller.protocol=PLAIN",
             "sasl.oauthbearer.token.endpoint.url=file:/a",
-            &format!("{connects_only}\nconnections.max.reauth.ms=1"),
-            &format!("{connects_only}\nsasl.oauthbearer.expected.issuer=a"),
+            &format!("{OTHER_QUORUM}\n{connects_only}\nconnections.max.reauth.ms=1"),
+            &format!("{OTHER_QUORUM}\n{connects_only}\nsasl.oauthbearer.expected.issuer=a"),
             "delegation.token.secret.key=a\ndelegation.token.master.key=b",
         ],
     );

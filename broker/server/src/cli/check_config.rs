@@ -3,12 +3,8 @@
 use std::{collections::BTreeSet, fmt::Write as _, io::Write, path::Path, process::ExitCode};
 
 use kedge_config::{ConfigError, JudgedLine, KafkaConfig, Properties, SecurityProtocol, Verdict, judge_lines};
-use kedge_security::{
-    sasl::{Mechanism, SaslError, kerberos::Acceptor, keys},
-    tls::{ClientTls, ServerTls, TlsError},
-};
+use kedge_security::tls::ServerTls;
 use kedge_tools::ToolError;
-use kedge_zookeeper::Access;
 
 use super::{
     canonical_host_name,
@@ -82,11 +78,8 @@ fn report(
     let mut lines = judge_lines(properties, overrides);
     let loaded = KafkaConfig::from_properties(properties, overrides);
     let loaded = loaded.and_then(|(config, warnings)| {
-        let problems = certificate_problems(&config)?;
-        check_logins(&config)?;
-        check_outgoing(&config)?;
-        check_zookeeper_tls(&config)?;
-        Ok((problems, config, warnings))
+        startup::check_settings(&config)?;
+        Ok((certificate_problems(&config)?, config, warnings))
     });
     if let Err(error) = &loaded {
         for line in lines.iter_mut().filter(|line| line.key == error.key && line.verdict == Verdict::Honoured) {
@@ -144,7 +137,7 @@ fn report(
     }
 }
 
-/// Reads the stores of every listener that has some, as a start does.
+/// The warnings that a start logs about the listeners' certificates.
 fn certificate_problems(config: &KafkaConfig) -> Result<Vec<String>, ConfigError> {
     let mut problems = Vec::new();
     for listener in &config.listeners {
@@ -156,76 +149,10 @@ fn certificate_problems(config: &KafkaConfig) -> Result<Vec<String>, ConfigError
         let keys = config.listener_keys(&listener.name);
         let is_between_nodes = listener.name == config.inter_broker_listener_name;
         let tls = ServerTls::new(&keys, is_sasl, is_between_nodes)
-            .map_err(|error| tls_refusal(config, &listener.name, error))?;
+            .map_err(|error| ConfigError::new(error.key, error.problem))?;
         problems.extend(startup::certificate_problems(config, &listener.name, &tls));
     }
     Ok(problems)
-}
-
-/// Reads how clients log in at each listener. No identity provider is asked, and a JAAS file is not missed: `KAFKA_OPTS` may be set for the
-/// node alone.
-fn check_logins(config: &KafkaConfig) -> Result<(), ConfigError> {
-    let check = |listener: &str| {
-        let sections = keys::jaas_sections(&std::env::var("KAFKA_OPTS").unwrap_or_default())?;
-        let own = config.listener_keys(listener);
-        for mechanism in keys::enabled_mechanisms(&own)? {
-            keys::refuse_callbacks(&own, mechanism)?;
-            let modules = keys::server_modules(&own, listener, mechanism, &sections)?;
-            if mechanism == Mechanism::Gssapi && !modules.is_empty() {
-                Acceptor::new(&modules, &own)?;
-            }
-            keys::session_max(&own, mechanism)?;
-            if mechanism == Mechanism::OauthBearer {
-                keys::token_rules(&own)?;
-            }
-        }
-        Ok::<(), SaslError>(())
-    };
-    for listener in &config.listeners {
-        if listener.security_protocol.has_sasl() {
-            check(&listener.name)
-                .map_err(|problem| ConfigError::new(format!("listener {}", listener.name), problem))?;
-        }
-    }
-    Ok(())
-}
-
-/// Reads the settings with which the node connects to brokers and controllers, whose listeners it need not have itself.
-fn check_outgoing(config: &KafkaConfig) -> Result<(), ConfigError> {
-    let brokers = &config.inter_broker_listener_name;
-    let controllers = config.controller_listener_names.first().map(|name| (name, "sasl.mechanism.controller.protocol"));
-    for (listener, mechanism_key) in [(brokers, "sasl.mechanism.inter.broker.protocol")].into_iter().chain(controllers)
-    {
-        let protocol = config.listener_security_protocol_map.get(listener);
-        let own = config.listener_keys(listener);
-        if matches!(protocol, Some(SecurityProtocol::Ssl | SecurityProtocol::SaslSsl)) {
-            ClientTls::new(&own).map_err(|error| tls_refusal(config, listener, error))?;
-        }
-        if protocol.is_some_and(|protocol| protocol.has_sasl()) {
-            let must_be_enabled = listener == brokers && config.listeners.iter().any(|own| own.name == *listener);
-            keys::login_mechanism(&own, mechanism_key, must_be_enabled)
-                .map_err(|problem| ConfigError::new(format!("listener {listener}"), problem))?;
-        }
-    }
-    Ok(())
-}
-
-/// Names the key as it is written in the file.
-fn tls_refusal(config: &KafkaConfig, listener: &str, TlsError { key, problem }: TlsError) -> ConfigError {
-    let prefixed = format!("listener.name.{}.{key}", listener.to_lowercase());
-    let key = if config.listener_keys(listener).own(key).is_some() { prefixed } else { key.to_owned() };
-    ConfigError::new(key, format!("listener {listener}: {problem}"))
-}
-
-fn check_zookeeper_tls(config: &KafkaConfig) -> Result<(), ConfigError> {
-    if config.zookeeper_connect.is_none() {
-        return Ok(());
-    }
-    let jvm_options = std::env::var("KAFKA_OPTS").unwrap_or_default();
-    Access::check_tls(&config.listener_keys(""), &jvm_options).map_err(|error| match error {
-        kedge_zookeeper::AccessError::Tls { key, problem } => ConfigError::new(key, problem),
-        error => ConfigError::new("zookeeper.ssl.client.enable", error),
-    })
 }
 
 /// Entries wider than this do not widen the column.
@@ -320,12 +247,25 @@ mod tests {
     }
 
     #[test]
+    fn credentials_that_only_a_jaas_file_could_have_are_missed() {
+        let sasl = "listeners=SASL_PLAINTEXT://:1\nsecurity.inter.broker.protocol=SASL_PLAINTEXT";
+        let by = |name| format!("{sasl}\nsasl.enabled.mechanisms={name}\nsasl.mechanism.inter.broker.protocol={name}");
+        for lines in [by("SCRAM-SHA-512"), by("PLAIN"), "zookeeper.set.acl=true".to_owned()] {
+            let properties = Properties::parse(&format!("zookeeper.connect=zk:2181\n{lines}")).unwrap();
+            let (_, problem) = report(&properties, &[], "", || "h".to_owned(), Detail::Changed);
+            assert!(problem.as_ref().is_some_and(|it| it.problem.contains("KAFKA_OPTS")), "{lines}: {problem:?}");
+        }
+    }
+
+    #[test]
     fn settings_for_connections_to_other_nodes_are_checked() {
         let broker = "process.roles=broker\nnode.id=2\ncontroller.quorum.voters=1@c:1\ncontroller.listener.names=C\n\
             listeners=B://:2\ninter.broker.listener.name=B\nlistener.security.protocol.map=B:SASL_PLAINTEXT,C:SASL_SSL\n\
             sasl.enabled.mechanisms=PLAIN\nsasl.mechanism.inter.broker.protocol=PLAIN\nsasl.mechanism.controller.protocol=PLAIN";
+        let login = "plain.sasl.jaas.config=org.apache.kafka.common.security.plain.PlainLoginModule required username=a password=b;";
         let problem = |line: &str| {
-            let properties = Properties::parse(&format!("{broker}\n{line}")).unwrap();
+            let text = format!("{broker}\nlistener.name.b.{login}\nlistener.name.c.{login}\n{line}");
+            let properties = Properties::parse(&text).unwrap();
             report(&properties, &[], "", || "h".to_owned(), Detail::Changed).1
         };
         assert_eq!(problem(""), None);

@@ -324,6 +324,13 @@ async fn unless_metadata_ends<T>(
     }
 }
 
+/// Reads the settings that a start reads before it opens a directory or a port. No other host is contacted.
+pub(crate) fn check_settings(config: &KafkaConfig) -> Result<(), ConfigError> {
+    security::check(config)?;
+    RoleAuthorizer::new(config)?;
+    ZooKeeperKeys::check(config)
+}
+
 /// Starts the roles that `process.roles` names.
 pub async fn start(config: KafkaConfig, threads: &ControllerThreads) -> Result<Node, StartupError> {
     start_in(Environment::of_process(), config, threads).await

@@ -6,7 +6,7 @@ use std::{
     sync::Arc,
 };
 
-use kedge_config::{KafkaConfig, zookeeper_connect};
+use kedge_config::{ConfigError, KafkaConfig, zookeeper_connect};
 use kedge_inspect::tree::Place;
 use kedge_migration::files::{FileSecurity, SHARED_SECRETS};
 use kedge_security::{
@@ -17,7 +17,7 @@ use kedge_security::{
         keys::{JaasSections, jaas_sections, plain_module, server_modules},
     },
 };
-use kedge_zookeeper::{Access, Ensemble, ExistingTree, sealed::Sealed};
+use kedge_zookeeper::{Access, AccessError, Ensemble, ExistingTree, sealed::Sealed};
 
 use super::StartupError;
 use crate::settings;
@@ -68,6 +68,23 @@ impl ZooKeeperKeys {
         let place = place.map_err(|error| StartupError::Unsupported(error.to_string()))?;
         let encoder = PasswordEncoderConfig::read(&keys).map_err(StartupError::Unsupported)?;
         Ok(ZooKeeperKeys { place, encoder: Arc::new(PasswordEncoder::new(encoder)) })
+    }
+
+    /// Runs [`Self::read`] for its errors. With Kerberos, only the TLS settings are read, so that no KDC is contacted.
+    pub(super) fn check(config: &KafkaConfig) -> Result<(), ConfigError> {
+        let options = jvm_options();
+        let uses_zookeeper = config.zookeeper_connect.is_some();
+        if uses_zookeeper {
+            Access::check_tls(&node_keys(config), &options).map_err(|error| match error {
+                AccessError::Tls { key, problem } => ConfigError::new(key, problem),
+                error => ConfigError::new("zookeeper.ssl.client.enable", error),
+            })?;
+        }
+        PasswordEncoderConfig::read(&node_keys(config)).map_err(|error| ConfigError::new("password encoder", error))?;
+        if uses_zookeeper && !Access::contacts_kdc(&options) {
+            ZooKeeperKeys::read(config).map_err(|error| ConfigError::new("ZooKeeper", error))?;
+        }
+        Ok(())
     }
 
     /// The same keys for the ZooKeeper that an undo names.

@@ -40,8 +40,8 @@ pub enum AccessError {
     Sasl(#[from] SaslError),
     /// `zookeeper.set.acl` is true, but the client does not authenticate.
     #[error(
-        "zookeeper.set.acl is true, but this node does not authenticate to ZooKeeper: add a Client section to the \
-         JAAS file, or configure a keystore for TLS"
+        "zookeeper.set.acl is true, but this node does not authenticate to ZooKeeper: name a JAAS file with a Client \
+         section in KAFKA_OPTS (-Djava.security.auth.login.config=FILE), or configure a keystore for TLS"
     )]
     NoIdentity,
 }
@@ -85,6 +85,11 @@ impl Access {
     /// The setting with which a node would not start.
     pub fn check_tls(keys: &ListenerKeys, jvm_options: &str) -> Result<(), AccessError> {
         tls(&with_system_properties(keys, jvm_options)).map(drop)
+    }
+
+    /// Whether [`Self::read`] contacts a Kerberos KDC.
+    pub fn contacts_kdc(jvm_options: &str) -> bool {
+        Login::contacts_kdc(jvm_options)
     }
 
     /// Nobody without keys or a password gets as far: a client that has neither reads the tree as anybody.

@@ -37,6 +37,11 @@ fn section(jvm_options: &str) -> Result<Option<(String, Vec<LoginModule>)>, Sasl
 }
 
 impl Login {
+    pub(super) fn contacts_kdc(jvm_options: &str) -> bool {
+        let modules = section(jvm_options).ok().flatten().map(|(_, modules)| modules).unwrap_or_default();
+        cfg!(feature = "kerberos") && Identity::is_among(&modules) && Identity::read(&modules).is_ok()
+    }
+
     pub(super) fn read(jvm_options: &str) -> Result<Option<Login>, SaslError> {
         let Some((section, modules)) = section(jvm_options)? else { return Ok(None) };
         if jvm_property(jvm_options, "zookeeper.sasl.client").is_some_and(|value| value == "false") {

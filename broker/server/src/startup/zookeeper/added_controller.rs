@@ -111,7 +111,7 @@ impl AddedController {
         let config = self.config.added_controller(voters)?;
         let listener = listener_of(&config);
         self.directory.check_is_free()?;
-        self.common.security.of_added_controller(&self.config, listener, &self.common.clock).await?;
+        self.common.security.of_added_controller(&self.config, listener).await?;
         bind(listener, &config, &self.common).await?;
         Ok(listener.clone())
     }
@@ -170,8 +170,7 @@ impl AddedController {
 
     /// The broker's shared parts, with new ones in place of those that follow a controller for its whole life.
     async fn common_for(&self, config: &Arc<KafkaConfig>, migration: &OwnThreads) -> Result<Common, StartupError> {
-        let Common { security, clock, .. } = &self.common;
-        let security = security.of_added_controller(&self.config, listener_of(config), clock).await?;
+        let security = self.common.security.of_added_controller(&self.config, listener_of(config)).await?;
         if !self.config.shares_inter_broker_security() {
             tokio::spawn(Arc::new(Certificates::new(config.clone(), &security)).keep(None));
         }

@@ -3,6 +3,7 @@
 
 #[cfg(feature = "long")]
 mod long;
+mod scram;
 
 use std::{collections::BTreeMap, fs, path::Path};
 
@@ -44,6 +45,19 @@ impl Stage {
         let is_old = matches!(version, ClassPath::Kafka0_11_0_3 | ClassPath::Kafka2_0_0);
         let server = if is_old { ZooKeeperVersion::V3_4_14 } else { ZooKeeperVersion::V3_9_5 };
         let zookeeper = ZooKeeperEnsemble::start(site, 1, server).unwrap();
+        let stage = Stage::start_brokers(site, zookeeper, version, n_brokers, change);
+        create_on_the_wire(&stage.bootstrap(), "orders", (4, n_brokers as i16), &[]).unwrap().unwrap();
+        wait_for_full_isr(&stage.bootstrap(), "orders", SOON);
+        stage
+    }
+
+    fn start_brokers(
+        site: &TestSite,
+        zookeeper: ZooKeeperEnsemble,
+        version: ClassPath,
+        n_brokers: i32,
+        change: impl Fn(KafkaConfig) -> KafkaConfig,
+    ) -> Stage {
         // Nodes on one machine cannot share the admin port.
         let properties = broker_properties(n_brokers as usize)
             .with("zookeeper.session.timeout.ms", 18_000)
@@ -62,8 +76,6 @@ impl Stage {
             stage.spawn(id, "apache", &file);
         }
         stage.wait_until_started();
-        create_on_the_wire(&stage.bootstrap(), "orders", (4, n_brokers as i16), &[]).unwrap().unwrap();
-        wait_for_full_isr(&stage.bootstrap(), "orders", SOON);
         stage
     }
 
@@ -95,12 +107,28 @@ impl Stage {
     }
 
     fn follow(&mut self, runbook: &Page, phase: &str) {
+        // A node gets the environment of the runbook's shell, and nothing from the earlier start.
+        self.site.set_variable("KAFKA_OPTS", &expanded(runbook, "\"${KAFKA_OPTS:-}\"").concat());
+        let mut released = String::new();
         for block in runbook.phase(phase) {
+            if block.attribute("if-released").is_some_and(|id| id != released)
+                || block.attribute("unless-released").is_some_and(|id| id == released)
+            {
+                continue;
+            }
             match (block.attribute("stop"), block.attribute("start")) {
                 (Some(id), _) => self.stop(id.parse().unwrap()),
                 (_, Some(program)) => {
                     let id = block.attribute("node").unwrap().parse().unwrap();
-                    self.spawn(id, program, Path::new(&file_of(runbook, &block)));
+                    let (_, file) = block.text.split_once(" -daemon ").unwrap();
+                    self.spawn(id, program, Path::new(&expanded(runbook, file)[0]));
+                }
+                _ if block.attribute("release").is_some() => released = release(runbook, &block),
+                _ if block.attribute("features").is_some() => {
+                    let (_, arguments) = block.text.split_once("kafka-features.sh\" ").unwrap();
+                    let tool = JavaTool::new(&self.site, "org.apache.kafka.tools.FeatureCommand");
+                    let tool = tool.of_version(ClassPath::Kafka4_4_0).args(expanded(runbook, arguments));
+                    tool.run().unwrap().success().unwrap();
                 }
                 _ if block.text.starts_with("kedge topics") => {
                     self.wait_until_started();
@@ -181,10 +209,20 @@ impl Stage {
     }
 }
 
-/// The properties file of a start command, as the shell expands it.
-fn file_of(runbook: &Page, block: &Block) -> String {
-    let (_, word) = block.text.split_once(" -daemon ").unwrap();
-    String::from_utf8(runbook.shell(&format!("printf %s {word}")).stdout).unwrap()
+/// Words of a command, as the runbook's shell expands them.
+fn expanded(runbook: &Page, words: &str) -> Vec<String> {
+    let output = runbook.shell(&format!("printf '%s\\n' {words}"));
+    assert!(output.status.success(), "{output:?}");
+    String::from_utf8(output.stdout).unwrap().lines().map(str::to_owned).collect()
+}
+
+/// Runs the commands that release a voter, and returns its ID.
+fn release(runbook: &Page, block: &Block) -> String {
+    let output = runbook.shell(&block.text);
+    let stdout = String::from_utf8_lossy(&output.stdout);
+    let released = stdout.lines().find_map(|line| line.strip_prefix("controller ")?.split_once(" is released"));
+    assert!(output.status.success() && released.is_some(), "{output:?}");
+    released.unwrap().0.to_owned()
 }
 
 #[test]

@@ -1,11 +1,14 @@
 //! `kedge migrate plan`: recommends a route from ZooKeeper to KRaft, and writes a runbook and files for one cluster.
 //!
-//! `survey` reads the `cluster`, and the rest is pure: `routes` compares the routes, `layout` places the voters, `files` and `runbook`
-//! produce what `--out` writes, and `screen` what is printed.
+//! `survey` reads the `cluster`, and the rest is pure: `refusals` finds settings that Kedge cannot run, `routes` compares the routes,
+//! `layout` places the voters, and `controller_listener` secures them. `files` and `runbook` produce what `--out` writes, and `screen`
+//! what is printed.
 
 mod cluster;
+mod controller_listener;
 mod files;
 mod layout;
+mod refusals;
 mod routes;
 mod runbook;
 mod screen;
@@ -15,23 +18,37 @@ pub(super) mod tests;
 
 use std::{
     collections::BTreeMap,
+    fs::OpenOptions,
     io::Write,
+    os::unix::fs::OpenOptionsExt as _,
     path::{Path, PathBuf},
 };
 
 use clap::Args;
-use kedge_config::quorum_voters;
+use kedge_config::{Properties, quorum_voters};
 use kedge_metadata_state::BrokerId;
+use kedge_net::random::random_bytes;
+use kedge_security::{Secret, sasl::jaas::jvm_property};
 
 use self::{
     cluster::Cluster,
+    files::{Inputs, Login},
     layout::{Layout, Paths},
     routes::{Plan, Route},
 };
-use super::ZooKeeperArgs;
+use super::{ZooKeeperArgs, jvm_options};
 use crate::{ToolError, in_file, read_properties};
 
 const DEFAULT_BROKER_FILE: &str = "/etc/kafka/server.properties";
+const OWNER_ONLY: u32 = 0o600;
+/// The system properties that the runbook exports. None of them is a secret, whereas other options may be.
+const LOGIN_PROPERTIES: [&str; 5] = [
+    "java.security.auth.login.config",
+    "java.security.krb5.conf",
+    "zookeeper.sasl.clientconfig",
+    "zookeeper.sasl.client.username",
+    "zookeeper.server.principal",
+];
 
 /// Arguments of `kedge migrate plan`.
 #[derive(Clone, Debug, Args)]
@@ -62,10 +79,15 @@ pub struct PlanArgs {
 
 pub(super) async fn run(args: &PlanArgs, out: &mut impl Write) -> Result<u8, ToolError> {
     let (places, connect) = args.cluster.resolve()?;
-    let cluster = survey::survey(&places, &connect).await?;
+    let mut cluster = survey::survey(&places, &connect).await?;
+    let from = args.cluster.from.as_deref();
+    let broker_file = from.map(read_properties).transpose()?;
+    if let Some((path, properties)) = from.zip(broker_file.as_ref()) {
+        cluster.refusals.extend(refusals::of_file(&path.display().to_string(), properties));
+    }
     let mut plan = Plan::new(&cluster, args.route);
     if let Some(directory) = args.out.as_deref().filter(|_| !plan.is_blocked()) {
-        write_files(args, directory, &cluster, &mut plan)?;
+        write_files(args, directory, &cluster, broker_file.as_ref(), &mut plan)?;
     }
     match args.json {
         true => writeln!(out, "{}", serde_json::to_string_pretty(&plan).expect("string keys only"))?,
@@ -74,7 +96,13 @@ pub(super) async fn run(args: &PlanArgs, out: &mut impl Write) -> Result<u8, Too
     Ok(plan.exit_code)
 }
 
-fn write_files(args: &PlanArgs, directory: &Path, cluster: &Cluster, plan: &mut Plan) -> Result<(), ToolError> {
+fn write_files(
+    args: &PlanArgs,
+    directory: &Path,
+    cluster: &Cluster,
+    broker_file: Option<&Properties>,
+    plan: &mut Plan,
+) -> Result<(), ToolError> {
     let from = args.cluster.from.as_deref();
     let paths = Paths {
         plan: absolute(directory)?,
@@ -82,13 +110,15 @@ fn write_files(args: &PlanArgs, directory: &Path, cluster: &Cluster, plan: &mut 
         controller_dir: absolute(&args.controller_dir)?,
         from: from.map(absolute).transpose()?,
         command_config: args.cluster.command_config.as_deref().map(absolute).transpose()?,
+        login_options: login_options(&jvm_options())?,
     };
     let layout = Layout::new(cluster, plan.route, args.voters.clone(), paths).map_err(ToolError::new)?;
     for comparison in plan.routes.iter_mut().filter(|it| it.route == layout.route) {
-        comparison.new_machines = layout.separate_controllers().len();
+        comparison.set_separate_controllers(layout.separate_controllers().len());
     }
-    let properties = from.map(read_properties).transpose()?;
-    let mut files = files::files(&layout, properties.as_ref()).map_err(ToolError::new)?;
+    let client_file = args.cluster.command_config.as_deref().map(read_properties).transpose()?;
+    let inputs = Inputs { broker_file, client_file: client_file.as_ref(), login: random_login() };
+    let mut files = files::files(&layout, &inputs).map_err(ToolError::new)?;
     let runbook = runbook::runbook(&layout, plan, &files);
     files.texts.insert(runbook::FILE_NAME.to_owned(), runbook);
 
@@ -103,8 +133,31 @@ fn write_files(args: &PlanArgs, directory: &Path, cluster: &Cluster, plan: &mut 
         std::fs::write(&path, text).map_err(in_file(&path))?;
         plan.written.push(path.display().to_string());
     }
+    if let Some(secret) = files.secret {
+        let path = directory.join(files::SECRET_FILE_NAME);
+        let file = OpenOptions::new().write(true).create_new(true).mode(OWNER_ONLY).open(&path);
+        file.and_then(|mut file| file.write_all(secret.reveal().as_bytes())).map_err(in_file(&path))?;
+        plan.written.push(path.display().to_string());
+    }
     plan.to_do = files.to_do;
     Ok(())
+}
+
+/// The user becomes a super user, so its name must not be that of an existing one.
+fn random_login() -> Login {
+    let hex = |bytes: &[u8]| bytes.iter().map(|byte| format!("{byte:02x}")).collect::<Vec<_>>().concat();
+    Login { user: format!("kraft-{}", hex(&random_bytes::<4>())), password: Secret::new(hex(&random_bytes::<24>())) }
+}
+
+/// The [`LOGIN_PROPERTIES`] among the options of a JVM, with absolute paths.
+fn login_options(jvm_options: &str) -> Result<Vec<String>, ToolError> {
+    let set = LOGIN_PROPERTIES.into_iter().filter_map(|name| Some((name, jvm_property(jvm_options, name)?)));
+    let options = set.map(|(name, value)| {
+        // Java also takes a URL, a reference to another property, and a second equals sign.
+        let is_path = name.starts_with("java.") && !value.is_empty() && !value.contains([':', '$', '=']);
+        Ok(format!("-D{name}={}", if is_path { absolute(Path::new(&value))? } else { value }))
+    });
+    options.collect()
 }
 
 /// A path as the runbook names it. It must fit into a line of Markdown, and into a reference to a config provider.

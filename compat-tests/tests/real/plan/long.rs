@@ -102,6 +102,23 @@ fn a_secured_cluster_gets_kedge_brokers() {
     follow_secured(ClassPath::Kafka2_8_2, "kedge");
 }
 
+const THERE_BACK_AND_TO_THE_END: [&str; 6] = ["prepare", "migrate", "back", "migrate", "finish", "handover"];
+
+#[test]
+fn scram_brokers_follow_the_route_combined() {
+    scram::follow("combined", 3, &[1, 2, 3], &THERE_BACK_AND_TO_THE_END);
+}
+
+#[test]
+fn scram_brokers_follow_the_route_kedge() {
+    scram::follow("kedge", 2, &CONTROLLERS, &THERE_BACK_AND_TO_THE_END);
+}
+
+#[test]
+fn scram_brokers_follow_the_route_apache_brokers() {
+    scram::follow("apache-brokers", 2, &CONTROLLERS, &THERE_BACK_AND_TO_THE_END);
+}
+
 #[test]
 fn a_restart_is_not_safe_beside_a_dead_broker_that_is_still_in_the_isr_or_with_hidden_topics() {
     let site = TestSite::new("plan").unwrap();

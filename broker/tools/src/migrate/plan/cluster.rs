@@ -21,6 +21,15 @@ pub(super) struct Cluster {
     pub has_secrets: bool,
     /// What preflight would report now.
     pub problems: Vec<Problem>,
+    /// The settings with which Kedge would not start.
+    pub refusals: Vec<Refusal>,
+}
+
+#[derive(Clone, Debug)]
+pub(super) struct Refusal {
+    pub text: String,
+    /// Separate controllers would get this setting too.
+    pub concerns_controllers: bool,
 }
 
 #[derive(Clone, Debug)]

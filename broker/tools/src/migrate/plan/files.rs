@@ -1,61 +1,59 @@
-//! The properties files of a plan: one for each separate controller, and the lines that each broker needs in addition. Pure.
+//! The properties files of a plan: one for each separate controller, the lines that each broker needs in addition, and the client
+//! file for the controller listener. Pure.
 //!
-//! None of them contains a secret. They refer to a broker's own file through Kafka's `FileConfigProvider` instead.
+//! None of them contains a secret. Through Kafka's `FileConfigProvider`, they refer to a broker's own file, and to the file with the
+//! generated password.
+
+mod writer;
 
 use std::collections::BTreeMap;
 
 use kedge_config::{
     Properties,
-    apache_4::{is_reference, is_security_key, listener_prefix, property_line},
-    is_sensitive, key_spec,
+    apache_4::{listener_prefix, property_line},
 };
 use kedge_metadata_state::BrokerId;
+use kedge_security::{Secret, sasl::jaas};
 
+use self::writer::{Values, Writer};
 use super::{
     cluster::Broker,
-    layout::{CONTROLLER_LISTENER, Layout, needs_more_settings},
+    controller_listener::{Credentials, PLAINTEXT},
+    layout::Layout,
     routes::Route,
 };
 
-const PROVIDER: &str = "brokerfile";
-const PROVIDERS: &str = "config.providers";
-const PROVIDER_PACKAGE: &str = "org.apache.kafka.common.config.provider.";
-const PROTOCOL_MAP: &str = "listener.security.protocol.map";
-const MECHANISM: &str = "sasl.mechanism.inter.broker.protocol";
-/// The beginnings of the keys that a controller must have like the brokers. docs/runbook.md lists them too.
-const CONTROLLER_KEYS: [&str; 17] = [
-    "allow.everyone.if.no.acl.found",
-    "authorizer.",
-    "auto.leader.rebalance.enable",
-    "controller.quota.window.",
-    "default.replication.factor",
-    "delegation.token.",
-    "delete.topic.enable",
-    "kedge.balance.",
-    "kedge.fast.failover.enable",
-    "leader.imbalance.",
-    "min.insync.replicas",
-    "num.partitions",
-    "password.encoder.",
-    "super.users",
-    "unclean.leader.election.enable",
-    "zookeeper.set.acl",
-    "zookeeper.ssl.",
-];
+/// The file for `--controller-config`.
+pub(super) const CLIENT_FILE_NAME: &str = "controller-client.properties";
+pub(super) const SECRET_FILE_NAME: &str = "controller-secret.properties";
+const PASSWORD_KEY: &str = "password";
+const JAAS: &str = "sasl.jaas.config";
+const SUPER_USERS: &str = "super.users";
+const AUTHORIZER: &str = "authorizer.class.name";
 
-const SCRAM_ON_BROKERS: &str = "\
-    The brokers authenticate with SCRAM, which voters cannot use. Give the controller listener its own \
-    settings in each broker's file, as docs/combined.md describes under \"Secured clusters\".";
-const SCRAM_WITH_CONTROLLERS: &str = "\
-    The brokers authenticate with SCRAM, which voters cannot use, so the controller listener uses PLAIN. \
-    Add `listener.name.controller.plain.sasl.jaas.config` to every file of this plan.";
+/// What the files are derived from, besides the cluster.
+pub(super) struct Inputs<'a> {
+    /// That of `--from`.
+    pub broker_file: Option<&'a Properties>,
+    /// That of `--command-config`.
+    pub client_file: Option<&'a Properties>,
+    /// Used if the controller listener needs [its own credentials](Credentials::Generated).
+    pub login: Login,
+}
 
-type Values = BTreeMap<String, String>;
+pub(super) struct Login {
+    pub user: String,
+    pub password: Secret,
+}
 
 #[derive(Debug, Default)]
 pub(super) struct Files {
     /// By file name.
     pub texts: BTreeMap<String, String>,
+    /// The text of [`SECRET_FILE_NAME`], which only its owner may read.
+    pub secret: Option<Secret>,
+    /// Whether the brokers have credentials that are not in their properties files.
+    pub needs_jaas_file: bool,
     /// What the operator must do before the first step.
     pub to_do: Vec<String>,
 }
@@ -74,196 +72,130 @@ pub(super) fn additions_file_name(broker_id: BrokerId) -> String {
     format!("broker-{broker_id}-additions.properties")
 }
 
-/// `broker_file` is that of `--from`.
-pub(super) fn files(layout: &Layout<'_>, broker_file: Option<&Properties>) -> Result<Files, NeedsBrokerFile> {
+pub(super) fn files(layout: &Layout<'_>, inputs: &Inputs<'_>) -> Result<Files, NeedsBrokerFile> {
     let first = &layout.cluster.brokers[&layout.first_broker()];
-    let endpoint = layout.inter_broker[&layout.first_broker()];
-    let mechanism =
-        endpoint.security_protocol.starts_with("SASL").then(|| first.settings.get(MECHANISM).unwrap_or("GSSAPI"));
-    let uses_scram = mechanism.is_some_and(|mechanism| mechanism.starts_with("SCRAM"));
-    let mut files = Files::default();
-    if !layout.route.has_separate_controllers() {
-        if uses_scram {
-            files.to_do.push(SCRAM_ON_BROKERS.to_owned());
-        }
-        return Ok(files);
-    }
-    let source = match broker_file {
+    let source = match inputs.broker_file {
         Some(file) => file.iter().map(|(key, value)| (key.trim().to_owned(), value.trim().to_owned())).collect(),
-        None if endpoint.security_protocol != "PLAINTEXT" || layout.cluster.has_secrets || is_secured(first) => {
-            return Err(NeedsBrokerFile);
-        }
+        None if needs_broker_file(layout, inputs) => return Err(NeedsBrokerFile),
         None => {
             first.settings.values.clone().into_iter().filter(|(key, _)| first.settings.in_file.contains(key)).collect()
         }
     };
-    if uses_scram {
-        files.to_do.push(SCRAM_WITH_CONTROLLERS.to_owned());
+    let mut files = Files { needs_jaas_file: needs_jaas_file(first, &source), ..Files::default() };
+    let mut writer = Writer { layout, source, user: &inputs.login.user, to_do: Vec::new() };
+    if layout.route.has_separate_controllers() {
+        for node_id in layout.separate_controllers() {
+            let values = writer.controller(node_id);
+            files.texts.insert(controller_file_name(node_id), text(&format!("Controller {node_id}"), &values));
+        }
+        if files.texts.values().any(|text| writer::refers_to_broker_file(text)) {
+            files.to_do.push(format!(
+                "The controllers' files refer to `{}` for secrets and keystore paths. Copy that file from broker {} to the same \
+                 path on each controller's host, readable only by the user that runs Kedge, and adjust the paths in the copy.",
+                layout.broker_file(layout.first_broker()),
+                layout.first_broker()
+            ));
+        }
     }
-    let writer = Writer { layout, source, mechanism: mechanism.map(|it| if uses_scram { "PLAIN" } else { it }) };
-    for node_id in layout.separate_controllers() {
-        let values = writer.controller(node_id, &mut files.to_do);
-        files.texts.insert(controller_file_name(node_id), text(&format!("Controller {node_id}"), &values));
-    }
-    for (broker_id, broker) in layout.cluster.brokers.iter().filter(|(_, it)| needs_more_settings(it, layout.route)) {
-        let values = writer.additions(*broker_id, broker, &mut files.to_do);
+    for &broker_id in layout.cluster.brokers.keys().filter(|id| layout.needs_additions(**id)) {
         let title = format!("Lines to append to a copy of the file of broker {broker_id}");
-        files.texts.insert(additions_file_name(*broker_id), text(&title, &values));
+        files.texts.insert(additions_file_name(broker_id), text(&title, &writer.additions(broker_id)));
     }
-    if files.texts.iter().any(|(name, text)| name.starts_with("controller") && text.contains(PROVIDER)) {
-        files.to_do.push(format!(
-            "The controllers' files refer to `{}` for secrets and keystore paths. Copy that file from broker {} to the same \
-             path on each controller's host, readable only by the user that runs Kedge, and adjust the paths in the copy.",
-            layout.broker_file(layout.first_broker()),
-            layout.first_broker()
-        ));
+    if needs_client_file(&writer, inputs) {
+        files.texts.insert(CLIENT_FILE_NAME.to_owned(), text("The file for --controller-config", &writer.client()));
     }
-    if mechanism.is_some() {
-        let name = endpoint.listener_name.to_ascii_lowercase();
-        files.to_do.push(format!(
-            "If your JAAS file has a section `{name}.KafkaServer`, copy it to `controller.KafkaServer`, \
-             and give the controllers the brokers' `KAFKA_OPTS`."
-        ));
+    if layout.listener.credentials == Credentials::Generated {
+        let values = Values::from([(PASSWORD_KEY.to_owned(), inputs.login.password.reveal().to_owned())]);
+        files.secret = Some(Secret::new(text("The password for the controller listener", &values)));
     }
+    files.to_do.extend(jaas_section(&writer));
+    files.to_do.extend(super_user(&writer, first));
+    files.to_do.append(&mut writer.to_do);
     files.to_do.sort();
     files.to_do.dedup();
     Ok(files)
+}
+
+fn needs_broker_file(layout: &Layout<'_>, inputs: &Inputs<'_>) -> bool {
+    let first_id = layout.first_broker();
+    if layout.route.has_separate_controllers() {
+        let first = &layout.cluster.brokers[&first_id];
+        return layout.listener.is_secured() || layout.cluster.has_secrets || is_secured(first);
+    }
+    let needs_client_file = layout.route != Route::Offline && !suits_controllers(layout, inputs.client_file);
+    layout.listener.is_secured() && (layout.needs_additions(first_id) || needs_client_file)
 }
 
 fn is_secured(broker: &Broker) -> bool {
     let settings = &broker.settings;
     let is_for_controllers =
         |key: &String| key.starts_with("password.encoder.") || key.starts_with("delegation.token.");
-    settings.get("authorizer.class.name").is_some()
+    settings.get(AUTHORIZER).is_some()
         || settings.is_true("zookeeper.ssl.client.enable")
         || settings.hidden.iter().any(is_for_controllers)
+}
+
+/// Whether the file of `--command-config` has the protocol and the mechanism of the controller listener.
+fn suits_controllers(layout: &Layout<'_>, client_file: Option<&Properties>) -> bool {
+    let has = |key, default, wanted: &str| {
+        client_file.and_then(|file| file.get(key)).unwrap_or(default).trim().eq_ignore_ascii_case(wanted)
+    };
+    has("security.protocol", PLAINTEXT, &layout.listener.protocol)
+        && layout.listener.mechanism.as_ref().is_none_or(|mechanism| has("sasl.mechanism", "GSSAPI", mechanism))
+}
+
+/// The nodes' own credentials are preferred, because a client listener may have other users, or another certificate authority.
+fn needs_client_file(writer: &Writer<'_>, inputs: &Inputs<'_>) -> bool {
+    let layout = writer.layout;
+    let can_log_in_as_node = layout.listener.is_secured() && inputs.broker_file.is_some() && !writer.uses_jaas_file();
+    layout.route != Route::Offline && (can_log_in_as_node || !suits_controllers(layout, inputs.client_file))
+}
+
+fn needs_jaas_file(broker: &Broker, source: &Values) -> bool {
+    let has_module = |listener: &str| {
+        let mut keys = source.keys().chain(&broker.settings.hidden);
+        keys.any(|key| key.starts_with(&listener_prefix(listener)) && key.ends_with(JAAS))
+    };
+    let settings = &broker.settings;
+    broker.endpoints.iter().any(|it| it.security_protocol.starts_with("SASL") && !has_module(&it.listener_name))
+        || (settings.is_true("zookeeper.set.acl") && !settings.is_true("zookeeper.ssl.client.enable"))
+}
+
+/// A section of the JAAS file applies only to the listener in its name.
+fn jaas_section(writer: &Writer<'_>) -> Option<String> {
+    let listener = &writer.layout.listener;
+    (listener.credentials == Credentials::InterBroker && writer.uses_jaas_file()).then(|| {
+        format!(
+            "If your JAAS file has a section `{}.KafkaServer`, copy it to `{}.KafkaServer`.",
+            writer.secured_like().to_ascii_lowercase(),
+            listener.name.to_ascii_lowercase()
+        )
+    })
+}
+
+/// A voter knows no ACLs until the quorum has a leader. The generated user is added to `super.users` by the plan itself.
+fn super_user(writer: &Writer<'_>, broker: &Broker) -> Option<String> {
+    let listener = &writer.layout.listener;
+    if broker.settings.get(AUTHORIZER).is_none() || listener.credentials == Credentials::Generated {
+        return None;
+    }
+    let module = writer.jaas_key().and_then(|key| jaas::parse_property(&writer.source[&key]).ok());
+    let user = match listener.is_secured() {
+        true => module.as_ref().and_then(|module| module.option("username")),
+        false => Some("ANONYMOUS"),
+    };
+    let mut super_users = writer.source.get(SUPER_USERS).into_iter().flat_map(|users| users.split(';'));
+    if super_users.any(|principal| user.is_some() && principal.trim().strip_prefix("User:") == user) {
+        return None;
+    }
+    Some(format!(
+        "Check that `super.users` contains the principal with which the nodes connect to each other{}. Only super users \
+         can connect to a voter until the quorum has a leader.",
+        if listener.is_secured() { "" } else { ", `User:ANONYMOUS`" }
+    ))
 }
 
 fn text(title: &str, values: &Values) -> String {
     let lines: String = values.iter().map(|(key, value)| property_line(key, value)).collect();
     format!("# {title}, written by kedge migrate plan.\n{lines}")
-}
-
-struct Writer<'a> {
-    layout: &'a Layout<'a>,
-    /// What a broker's file sets.
-    source: Values,
-    /// That of the controller listener.
-    mechanism: Option<&'a str>,
-}
-
-impl Writer<'_> {
-    fn controller(&self, node_id: BrokerId, to_do: &mut Vec<String>) -> Values {
-        let layout = self.layout;
-        let inter_broker = layout.inter_broker[&layout.first_broker()];
-        let own_prefix = listener_prefix(&inter_broker.listener_name);
-        let file = layout.broker_file(layout.first_broker());
-        let mut values = self.controller_listener(&file, to_do);
-        for (key, value) in &self.source {
-            let is_of_listener = key.strip_prefix(&own_prefix).is_some_and(is_security_key);
-            let secures_listener = is_of_listener || key.starts_with("ssl.") || key.starts_with("sasl.");
-            let is_needed = CONTROLLER_KEYS.iter().any(|start| key.starts_with(start))
-                || (secures_listener && inter_broker.security_protocol != "PLAINTEXT");
-            if is_needed {
-                // Nobody can tell whether an unknown key is secret. Keystores differ between hosts.
-                let can_copy = key_spec(key).is_some() && !is_sensitive(key) && !key.ends_with(".location");
-                let value = if can_copy { Some(value.clone()) } else { reference(&file, key, value, to_do) };
-                values.extend(value.map(|value| (key.clone(), value)));
-            }
-        }
-        values.extend(self.providers(to_do));
-        let protocol = &inter_broker.security_protocol;
-        let own = [
-            ("process.roles", "controller".to_owned()),
-            ("node.id", node_id.to_string()),
-            ("controller.quorum.voters", layout.voters_text()),
-            ("listeners", format!("{CONTROLLER_LISTENER}://{}", layout.voters[&node_id])),
-            ("log.dirs", layout.controller_dir(node_id)),
-            ("zookeeper.connect", layout.cluster.zookeeper.clone()),
-            ("zookeeper.metadata.migration.enable", "true".to_owned()),
-            ("inter.broker.listener.name", inter_broker.listener_name.clone()),
-            (PROTOCOL_MAP, format!("{}:{protocol},{CONTROLLER_LISTENER}:{protocol}", inter_broker.listener_name)),
-        ];
-        values.extend(own.map(|(key, value)| (key.to_owned(), value)));
-        self.with_provider(values)
-    }
-
-    fn additions(&self, broker_id: BrokerId, broker: &Broker, to_do: &mut Vec<String>) -> Values {
-        let layout = self.layout;
-        let mut values = self.controller_listener(&layout.broker_file(broker_id), to_do);
-        let is_other = |entry: &&str| entry.split(':').next() != Some(CONTROLLER_LISTENER);
-        let shown = broker.settings.get(PROTOCOL_MAP).unwrap_or_default().split(',').map(str::trim);
-        let mut protocols: Vec<String> =
-            shown.filter(|it| !it.is_empty()).filter(is_other).map(str::to_owned).collect();
-        protocols.push(format!("{CONTROLLER_LISTENER}:{}", layout.inter_broker[&broker_id].security_protocol));
-        values.insert(PROTOCOL_MAP.to_owned(), protocols.join(","));
-        if layout.route == Route::ApacheBrokers && broker.apache_release.is_some() {
-            values.insert("zookeeper.metadata.migration.enable".to_owned(), "true".to_owned());
-            values.insert("controller.quorum.voters".to_owned(), layout.voters_text());
-        }
-        self.with_provider(values)
-    }
-
-    /// Secures the controller listener like the inter-broker listener, with the values in `file`.
-    fn controller_listener(&self, file: &str, to_do: &mut Vec<String>) -> Values {
-        let from = listener_prefix(&self.layout.inter_broker[&self.layout.first_broker()].listener_name);
-        let to = listener_prefix(CONTROLLER_LISTENER);
-        let mut values = Values::from([("controller.listener.names".to_owned(), CONTROLLER_LISTENER.to_owned())]);
-        for (key, value) in &self.source {
-            let Some(name) = key.strip_prefix(&from).filter(|name| is_security_key(name)) else { continue };
-            values.extend(reference(file, key, value, to_do).map(|value| (format!("{to}{name}"), value)));
-        }
-        if let Some(mechanism) = self.mechanism {
-            values.insert("sasl.mechanism.controller.protocol".to_owned(), mechanism.to_owned());
-            values.insert(format!("{to}sasl.enabled.mechanisms"), mechanism.to_owned());
-        }
-        values
-    }
-
-    /// The broker's own config providers. Only the parameters of Kafka's built-in ones are known not to be secret.
-    fn providers(&self, to_do: &mut Vec<String>) -> Values {
-        let mut values = Values::new();
-        for (key, value) in self.source.iter().filter(|(key, _)| key.starts_with(PROVIDERS)) {
-            if key.ends_with(".class") && !value.starts_with(PROVIDER_PACKAGE) {
-                to_do.push(format!(
-                    "Kedge cannot load the class of `{key}`. Use a built-in provider on the controllers."
-                ));
-            }
-            if [PROVIDERS, ".class", ".param.allowed.paths", ".param.allowlist.pattern"]
-                .iter()
-                .any(|end| key.ends_with(end))
-            {
-                values.insert(key.clone(), value.clone());
-            }
-        }
-        values
-    }
-
-    fn with_provider(&self, mut values: Values) -> Values {
-        if values.values().any(|value| value.starts_with(&format!("${{{PROVIDER}:"))) {
-            let others = self.source.get(PROVIDERS).filter(|names| !names.is_empty());
-            values.insert(
-                PROVIDERS.to_owned(),
-                others.map_or_else(|| PROVIDER.to_owned(), |it| format!("{it},{PROVIDER}")),
-            );
-            values.insert(format!("{PROVIDERS}.{PROVIDER}.class"), format!("{PROVIDER_PACKAGE}FileConfigProvider"));
-        }
-        values
-    }
-}
-
-/// What stands for the value of `key` in `file`. A provider's result is not resolved again, so a value that mixes references with
-/// other text, which may be secret, is left to the operator.
-fn reference(file: &str, key: &str, value: &str, to_do: &mut Vec<String>) -> Option<String> {
-    if is_reference(value) {
-        return Some(value.to_owned());
-    }
-    if value.contains("${") {
-        to_do.push(format!(
-            "Copy `{key}` from a broker's file to each controller's file. If it has a listener's prefix, also add it to every \
-             file of this plan with the prefix `listener.name.controller.`."
-        ));
-        return None;
-    }
-    Some(format!("${{{PROVIDER}:{file}:{key}}}"))
 }

@@ -6,13 +6,13 @@ use kedge_config::{address, host_and_port};
 use kedge_metadata_state::BrokerId;
 
 use super::{
-    cluster::{Broker, Cluster, Endpoint},
+    cluster::{Cluster, Endpoint},
+    controller_listener::ControllerListener,
     routes::Route,
 };
 
 /// Stands for the broker ID in [`Paths::broker_file`].
 pub(super) const ID: &str = "{id}";
-pub(super) const CONTROLLER_LISTENER: &str = "CONTROLLER";
 const FIRST_CONTROLLER_PORT: u16 = 9093;
 
 /// Absolute paths.
@@ -23,6 +23,8 @@ pub(super) struct Paths {
     pub controller_dir: String,
     pub from: Option<String>,
     pub command_config: Option<String>,
+    /// The options of `KAFKA_OPTS` that name the JAAS file and the like.
+    pub login_options: Vec<String>,
 }
 
 #[derive(Debug, thiserror::Error)]
@@ -39,10 +41,6 @@ pub(super) enum LayoutError {
     NotOnBroker(BrokerId),
     #[error("broker {0} has not registered its inter-broker listener")]
     NoInterBrokerListener(BrokerId),
-    #[error(
-        "a listener of broker {0} is named CONTROLLER, which a plan uses for the quorum; follow docs/runbook.md instead"
-    )]
-    ListenerNameTaken(BrokerId),
     #[error("--voters: the address {0} is already in use by a broker or another voter")]
     AddressInUse(String),
     #[error(
@@ -59,19 +57,8 @@ pub(super) struct Layout<'a> {
     pub route: Route,
     pub voters: BTreeMap<BrokerId, String>,
     pub inter_broker: BTreeMap<BrokerId, &'a Endpoint>,
+    pub listener: ControllerListener,
     pub paths: Paths,
-}
-
-/// Whether a broker must restart before a live migration can start.
-pub(super) fn restarts_first(broker: &Broker, route: Route) -> bool {
-    broker.apache_release.is_some() || needs_more_settings(broker, route)
-}
-
-/// A running Kedge broker is sent the voters, but not the credentials for a secured controller listener.
-pub(super) fn needs_more_settings(broker: &Broker, route: Route) -> bool {
-    let is_secured = broker.inter_broker_endpoint().is_some_and(|it| it.security_protocol != "PLAINTEXT");
-    let stays_apache = route == Route::ApacheBrokers && broker.apache_release.is_some();
-    stays_apache || (route.has_separate_controllers() && is_secured)
 }
 
 impl<'a> Layout<'a> {
@@ -84,9 +71,6 @@ impl<'a> Layout<'a> {
         let mut inter_broker = BTreeMap::new();
         for (id, broker) in &cluster.brokers {
             inter_broker.insert(*id, broker.inter_broker_endpoint().ok_or(LayoutError::NoInterBrokerListener(*id))?);
-            if broker.endpoints.iter().any(|endpoint| endpoint.listener_name == CONTROLLER_LISTENER) {
-                return Err(LayoutError::ListenerNameTaken(*id));
-            }
         }
         let voters = match voters.filter(|voters| !voters.is_empty()) {
             Some(voters) => voters,
@@ -113,15 +97,16 @@ impl<'a> Layout<'a> {
                 return Err(LayoutError::NotOnBroker(*id));
             }
         }
+        let listener = ControllerListener::new(cluster, route);
         // Most of these come from ZooKeeper, where anyone may have written them, and the operator will paste them into a shell.
         let addresses = cluster.brokers.values().map(|broker| &broker.address).chain(voters.values());
         let of_listeners = inter_broker.values().flat_map(|it| [&it.host, &it.listener_name, &it.security_protocol]);
         let is_plain = |text: &String| text.chars().all(|c| c.is_ascii_alphanumeric() || "._-:%[],/".contains(c));
-        let of_cluster = [&cluster.id, &cluster.zookeeper].into_iter();
+        let of_cluster = [&cluster.id, &cluster.zookeeper, &listener.name].into_iter().chain(&listener.mechanism);
         if let Some(text) = of_cluster.chain(addresses).chain(of_listeners).find(|text| !is_plain(text)) {
             return Err(LayoutError::UnsafeText(text.clone()));
         }
-        Ok(Layout { cluster, route, voters, inter_broker, paths })
+        Ok(Layout { cluster, route, voters, inter_broker, listener, paths })
     }
 
     /// As in `controller.quorum.voters`.
@@ -150,6 +135,18 @@ impl<'a> Layout<'a> {
 
     pub(super) fn broker_file(&self, broker_id: BrokerId) -> String {
         self.paths.broker_file.replace(ID, &broker_id.to_string())
+    }
+
+    pub(super) fn needs_additions(&self, broker_id: BrokerId) -> bool {
+        self.listener.needs_additions(&self.cluster.brokers[&broker_id], self.route)
+    }
+
+    /// The broker's own file, or the copy with the additions if it needs any.
+    pub(super) fn migration_file(&self, broker_id: BrokerId) -> String {
+        match self.needs_additions(broker_id) {
+            true => self.sibling_file(broker_id, "migration"),
+            false => self.broker_file(broker_id),
+        }
     }
 
     /// A new file beside the broker's own, such as `server-kraft.properties`.

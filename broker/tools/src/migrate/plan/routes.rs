@@ -13,7 +13,7 @@ use kedge_migration::{
 use kedge_report::format::thousands;
 use serde::Serialize;
 
-use super::{cluster::Cluster, layout::restarts_first};
+use super::{cluster::Cluster, controller_listener::ControllerListener};
 
 /// Up to this many brokers, three more machines for the controllers are out of proportion.
 const SMALL_CLUSTER: usize = 5;
@@ -60,13 +60,32 @@ impl Route {
 pub(super) struct Comparison {
     pub route: Route,
     pub summary: &'static str,
-    /// Of all brokers together.
+    /// Of all brokers together, until the cluster runs in KRaft mode.
     pub restarts: usize,
+    /// The further restarts that replace the remaining Kedge nodes with Apache Kafka 4.
+    pub handover_broker_restarts: usize,
+    pub handover_controller_restarts: usize,
     pub new_machines: usize,
     pub downtime: String,
     pub way_back: &'static str,
     /// Why this route is not possible now, whereas another one may be.
     pub obstacles: Vec<String>,
+}
+
+impl Comparison {
+    /// Sets the number of controllers that are not brokers.
+    pub(super) fn set_separate_controllers(&mut self, count: usize) {
+        self.new_machines = count;
+        self.handover_controller_restarts = if self.route.has_separate_controllers() { count } else { 0 };
+    }
+
+    /// The restarts of the handover in words. None if the route ends on Apache Kafka 4 without one.
+    pub(super) fn handover_restarts(&self) -> Option<String> {
+        let counts = [(self.handover_broker_restarts, "broker"), (self.handover_controller_restarts, "controller")];
+        let needed = counts.into_iter().filter(|(count, _)| *count > 0);
+        let parts: Vec<String> = needed.map(|(count, role)| format!("{count} {role} restarts")).collect();
+        (!parts.is_empty()).then(|| parts.join(" and "))
+    }
 }
 
 /// The result, as `--json` prints it.
@@ -97,8 +116,8 @@ impl Plan {
         let is_possible = |route: Route| routes.iter().any(|it| it.route == route && it.obstacles.is_empty());
         let (recommended, reason) = recommend(cluster, is_possible);
         let route = chosen.unwrap_or(recommended);
-        let problems = cluster.problems.iter().filter(|problem| route.is_affected_by(problem.code));
-        let problems: Vec<ProblemView> = problems.map(problem_view).collect();
+        let mut problems: Vec<ProblemView> = problems_of(cluster, route).iter().map(problem_view).collect();
+        problems.extend(dynamic_security(cluster).filter(|_| route == Route::Offline));
         let exit_code = match problems.iter().any(|problem| problem.is_blocking) || !is_possible(route) {
             true => BLOCKED,
             false if problems.is_empty() => 0,
@@ -134,6 +153,39 @@ impl Plan {
     }
 }
 
+/// The problems that matter on a route.
+fn problems_of(cluster: &Cluster, route: Route) -> Vec<Problem> {
+    let mut problems = cluster.problems.clone();
+    problems.retain(|problem| route.is_affected_by(problem.code));
+    if route != Route::ApacheBrokers {
+        // Only Apache Kafka brokers need the controller to use this listener. Kedge brokers run and migrate with the key.
+        for problem in problems.iter_mut().filter(|problem| problem.code == codes::UNSUPPORTED_SETTINGS) {
+            problem.places.retain(|place| !place.contains("(control.plane.listener.name="));
+            problem.count = problem.places.len();
+        }
+    }
+    problems.retain(|problem| problem.count > 0);
+    problems
+}
+
+/// Only a warning here: the values are compared with each broker's file on its own host.
+fn dynamic_security(cluster: &Cluster) -> Option<ProblemView> {
+    let places = cluster.brokers.iter().filter_map(|(id, broker)| {
+        let is_security = |key: &&str| key.starts_with("ssl.") || key.contains(".ssl.") || key.contains("sasl.");
+        let keys: Vec<&str> = broker.settings.dynamic.iter().map(String::as_str).filter(is_security).collect();
+        (!keys.is_empty()).then(|| format!("broker {id} ({})", keys.join(", ")))
+    });
+    let problem = Problem::new(codes::OFFLINE_DYNAMIC_SECURITY, places);
+    (problem.count > 0).then(|| ProblemView {
+        title: "dynamic TLS or SASL settings that may differ from the properties file".to_owned(),
+        fix: "Put the current values of these keys into the broker's properties file before you begin. Otherwise \
+              the conversion of that broker is refused."
+            .to_owned(),
+        is_blocking: false,
+        ..ProblemView::from(&problem)
+    })
+}
+
 /// The usual fix for these two names `--without-broker`, but a runbook waits for all replicas after each restart.
 fn problem_view(problem: &Problem) -> ProblemView {
     let mut view = ProblemView::from(problem);
@@ -162,7 +214,8 @@ fn recommend(cluster: &Cluster, is_possible: impl Fn(Route) -> bool) -> (Route, 
 
 fn compare(cluster: &Cluster, route: Route) -> Comparison {
     let apache = cluster.brokers.values().filter(|broker| broker.apache_release.is_some()).count();
-    let restarted = cluster.brokers.values().filter(|broker| restarts_first(broker, route)).count();
+    let listener = ControllerListener::new(cluster, route);
+    let restarted = cluster.brokers.values().filter(|broker| listener.restarts_first(broker, route)).count();
     let (summary, restarts, way_back) = match route {
         Route::ApacheBrokers => (
             "Keep the Apache Kafka brokers. Kedge runs only the controllers. The second restart of each broker can go \
@@ -193,7 +246,22 @@ fn compare(cluster: &Cluster, route: Route) -> Comparison {
         ),
     };
     let new_machines = if route.has_separate_controllers() { 3 } else { 0 };
-    Comparison { route, summary, restarts, new_machines, downtime, way_back, obstacles: obstacles(cluster, route) }
+    let handover_broker_restarts = match route {
+        Route::ApacheBrokers => cluster.brokers.len() - apache,
+        Route::Combined | Route::Kedge => cluster.brokers.len(),
+        Route::Offline => 0,
+    };
+    Comparison {
+        route,
+        summary,
+        restarts,
+        handover_broker_restarts,
+        handover_controller_restarts: new_machines,
+        new_machines,
+        downtime,
+        way_back,
+        obstacles: obstacles(cluster, route),
+    }
 }
 
 fn obstacles(cluster: &Cluster, route: Route) -> Vec<String> {
@@ -211,7 +279,12 @@ fn obstacles(cluster: &Cluster, route: Route) -> Vec<String> {
         }
     }
     // What blocks the offline route blocks all of them, and does not help to choose.
-    let is_own = |code: Code| route.is_affected_by(code) && !Route::Offline.is_affected_by(code);
-    let own = cluster.problems.iter().filter(|problem| problem.is_blocking() && is_own(problem.code));
-    own.map(|problem| format!("{} {}", problem.code, codes::row(problem.code).title)).collect()
+    let is_own = |problem: &Problem| problem.is_blocking() && !Route::Offline.is_affected_by(problem.code);
+    let problems = problems_of(cluster, route).into_iter().filter(is_own).map(|problem| problem.to_string());
+    let refusals = cluster.refusals.iter().filter(|refusal| match route {
+        Route::ApacheBrokers => refusal.concerns_controllers,
+        Route::Combined | Route::Kedge => true,
+        Route::Offline => false,
+    });
+    problems.chain(refusals.map(|refusal| refusal.text.clone())).collect()
 }

@@ -50,7 +50,8 @@ fn route(plan: &Plan, it: &Comparison) -> String {
     };
     let mut text = format!("\n{} ({role})\n{}", it.route.name(), view::wrapped("  ", it.summary));
     if !it.obstacles.is_empty() {
-        return text + &view::wrapped("  obstacle  ", &it.obstacles.join("; "));
+        text.extend(it.obstacles.iter().map(|obstacle| view::wrapped("  obstacle  ", obstacle)));
+        return text;
     }
     if it.route == plan.recommended {
         text.push_str(&view::wrapped("  why       ", &plan.reason));
@@ -60,5 +61,8 @@ fn route(plan: &Plan, it: &Comparison) -> String {
         count => format!("{count} new machines or containers"),
     };
     text.push_str(&view::wrapped("  needs     ", &format!("{} broker restarts · {machines}", it.restarts)));
+    if let Some(restarts) = it.handover_restarts() {
+        text.push_str(&view::wrapped("  handover  ", &format!("another {restarts} to end on Apache Kafka 4")));
+    }
     text + &view::wrapped("  downtime  ", &it.downtime) + &view::wrapped("  way back  ", it.way_back)
 }

@@ -15,7 +15,10 @@ use kedge_migration::{
 };
 use kedge_tree_reader::{EndpointSummary, Summary};
 
-use super::cluster::{Broker, Cluster, Endpoint};
+use super::{
+    cluster::{Broker, Cluster, Endpoint},
+    refusals,
+};
 use crate::{
     ToolError,
     migrate::{Places, preflight},
@@ -56,6 +59,7 @@ pub(super) async fn survey(places: &Places, connect: &str) -> Result<Cluster, To
         partitions_without_spare_replica: partitions_without_spare_replica(&summary, &brokers),
         has_secrets: !summary.delegation_tokens.is_empty() || summary.configs.iter().any(has_passwords),
         problems: topic_checks::with_kedge_brokers(readiness::check(&findings), &findings),
+        refusals: brokers.iter().flat_map(|(id, broker)| refusals::of_broker(*id, broker)).collect(),
         brokers,
     })
 }

@@ -6,7 +6,7 @@ use kedge_migration::{apache_brokers::ApacheSettings, codes, readiness::Problem}
 
 use super::{
     cluster::{Broker, Endpoint},
-    files::Files,
+    files::{Files, NeedsBrokerFile},
     *,
 };
 
@@ -32,6 +32,17 @@ const SECURED: &str = r#"
     super.users=User:node
     log.retention.hours=5
 "#;
+
+const WITH_SCRAM: &str = "
+    sasl.enabled.mechanisms=SCRAM-SHA-512
+    sasl.mechanism.inter.broker.protocol=SCRAM-SHA-512
+    listener.name.nodes.ssl.keystore.location=/etc/kafka/nodes.jks
+    ssl.keystore.location=/etc/kafka/clients.jks
+    ssl.keystore.password=hunter2
+    ssl.truststore.location=/etc/kafka/trust.jks
+    authorizer.class.name=kafka.security.authorizer.AclAuthorizer
+    super.users=User:broker;User:admin
+";
 
 fn cluster_of(size: i32, apache_release: Option<Release>, (listener, protocol): (&str, &str)) -> Cluster {
     let broker = |id: i32| {
@@ -70,6 +81,7 @@ fn cluster_of(size: i32, apache_release: Option<Release>, (listener, protocol): 
         partitions_without_spare_replica: 0,
         has_secrets: false,
         problems: vec![Problem::new(codes::BROKER_NOT_KEDGE, ["broker 1".to_owned()])],
+        refusals: Vec::new(),
     }
 }
 
@@ -84,8 +96,31 @@ fn layout<'a>(cluster: &'a Cluster, route: Route, voters: &str) -> Result<Layout
         controller_dir: "/var/lib/kedge".to_owned(),
         from: None,
         command_config: None,
+        login_options: Vec::new(),
     };
     Layout::new(cluster, route, Some(quorum_voters(voters).unwrap()), paths).map_err(|error| error.to_string())
+}
+
+fn files_of(layout: &Layout<'_>, broker_file: Option<&str>) -> Result<Files, NeedsBrokerFile> {
+    let broker_file = broker_file.map(|text| Properties::parse(text).unwrap());
+    let login = Login { user: "kraft-1".to_owned(), password: Secret::new("generated-hunter2") };
+    files::files(layout, &Inputs { broker_file: broker_file.as_ref(), client_file: None, login })
+}
+
+fn set_everywhere(cluster: &mut Cluster, key: &str, value: &str) {
+    for broker in cluster.brokers.values_mut() {
+        broker.settings.values.insert(key.to_owned(), value.to_owned());
+    }
+}
+
+fn scram_cluster(apache_release: Option<Release>) -> Cluster {
+    let mut cluster = cluster_of(3, apache_release, ("NODES", "SASL_SSL"));
+    set_everywhere(&mut cluster, "sasl.mechanism.inter.broker.protocol", "SCRAM-SHA-512");
+    cluster
+}
+
+fn obstacles(cluster: &Cluster, route: Route) -> String {
+    Plan::new(cluster, Some(route)).comparison().obstacles.join("; ")
 }
 
 fn all_texts(files: &Files) -> String {
@@ -166,7 +201,7 @@ fn voters_that_do_not_fit_the_route_and_text_for_a_shell_are_refused() {
 fn the_runbook_has_the_hosts_and_ids_of_the_cluster() {
     let cluster = cluster(2, 3, 7);
     let layout = layout(&cluster, Route::ApacheBrokers, "3001@ctl1:9093").unwrap();
-    let files = files::files(&layout, None).unwrap();
+    let files = files_of(&layout, None).unwrap();
     let controller = Properties::parse(&files.texts["controller-3001.properties"]).unwrap();
     assert_eq!(KafkaConfig::from_properties(&controller, &[]).unwrap().0.node_id, 3001);
     insta::assert_snapshot!("plan_files", all_texts(&files));
@@ -188,9 +223,102 @@ fn the_stop_script_is_not_used_on_a_host_with_several_nodes() {
 fn secrets_are_referred_to_and_never_copied() {
     let cluster = cluster_of(1, Some(Release(2, 8)), ("NODES", "SASL_SSL"));
     let layout = layout(&cluster, Route::Kedge, "3001@ctl1:9093").unwrap();
-    assert!(files::files(&layout, None).is_err());
-    let files = files::files(&layout, Some(&Properties::parse(SECURED).unwrap())).unwrap();
+    assert!(files_of(&layout, None).is_err());
+    let files = files_of(&layout, Some(SECURED)).unwrap();
     let runbook = runbook::runbook(&layout, &Plan::new(&cluster, Some(Route::Kedge)), &files);
     assert!(!(all_texts(&files) + &runbook).contains("hunter2"));
     insta::assert_snapshot!("plan_secured_files", all_texts(&files));
+}
+
+#[test]
+fn scram_brokers_get_a_complete_controller_listener_with_a_generated_password() {
+    let cluster = scram_cluster(Some(Release(2, 8)));
+    let mut layout = layout(&cluster, Route::Combined, "").unwrap();
+    layout.paths.command_config = Some("/etc/kafka/admin.properties".to_owned());
+    let jvm_options =
+        "-Djava.security.auth.login.config=/etc/kafka/jaas.conf -Dzookeeper.ssl.keyStore.password=hunter2";
+    layout.paths.login_options = login_options(jvm_options).unwrap();
+    assert!(files_of(&layout, None).is_err());
+    let mut files = files_of(&layout, Some(WITH_SCRAM)).unwrap();
+    let runbook = runbook::runbook(&layout, &Plan::new(&cluster, None), &files);
+    assert!(!(all_texts(&files) + &runbook).contains("hunter2"));
+    assert!(files.secret.as_ref().unwrap().reveal().ends_with("\npassword=generated-hunter2\n"));
+    files.texts.retain(|name, _| !name.starts_with("broker-") || name.starts_with("broker-1"));
+    insta::assert_snapshot!("plan_scram_files", all_texts(&files));
+    insta::assert_snapshot!("plan_scram_runbook", runbook);
+}
+
+#[test]
+fn the_offline_route_converts_the_copy_with_the_additions_and_goes_back_to_the_original() {
+    let cluster = scram_cluster(Some(Release(3, 9)));
+    let layout = layout(&cluster, Route::Offline, "").unwrap();
+    let files = files_of(&layout, Some(WITH_SCRAM)).unwrap();
+    let runbook = runbook::runbook(&layout, &Plan::new(&cluster, Some(Route::Offline)), &files);
+    for part in [
+        "export KAFKA_OPTS=\"${KAFKA_OPTS?",
+        "offline plan --from /etc/kafka/server-migration.properties",
+        "offline adopt --from /etc/kafka/server-migration.properties",
+        "\"$KAFKA_HOME/bin/kafka-server-start.sh\" -daemon /etc/kafka/server.properties",
+    ] {
+        assert!(runbook.contains(part), "{part}: {runbook}");
+    }
+}
+
+#[test]
+fn kedge_brokers_restart_only_if_their_files_lack_the_controller_listener() {
+    let restarts = |cluster: &Cluster| Plan::new(cluster, Some(Route::Combined)).comparison().restarts;
+    let mut cluster = scram_cluster(None);
+    assert_eq!(restarts(&cluster), 3);
+    set_everywhere(&mut cluster, "controller.listener.names", "VOTERS");
+    set_everywhere(&mut cluster, "listener.security.protocol.map", "NODES:SASL_SSL,VOTERS:SSL");
+    assert_eq!(restarts(&cluster), 0);
+    let files = files_of(&layout(&cluster, Route::Combined, "").unwrap(), Some(WITH_SCRAM)).unwrap();
+    assert!(files.secret.is_none() && files.texts.len() == 1, "{files:?}");
+    assert!(files.texts[files::CLIENT_FILE_NAME].contains("\nsecurity.protocol=SSL\n"), "{files:?}");
+}
+
+#[test]
+fn a_control_plane_listener_is_an_obstacle_only_for_apache_brokers() {
+    let mut cluster = cluster(3, 3, 9);
+    set_everywhere(&mut cluster, "listeners", "PLAINTEXT://:9092,CONTROLLER://:9090");
+    let place = "broker 1 (control.plane.listener.name=CONTROLLER)";
+    cluster.problems.push(Problem::new(codes::UNSUPPORTED_SETTINGS, [place.to_owned()]));
+    assert!(obstacles(&cluster, Route::ApacheBrokers).contains(place));
+    let plan = Plan::new(&cluster, None);
+    assert_eq!((plan.recommended, plan.exit_code), (Route::Combined, 0));
+    let files = files_of(&layout(&cluster, Route::Combined, "").unwrap(), None).unwrap();
+    assert!(files.texts["broker-2-additions.properties"].contains("\ncontroller.listener.names=QUORUM\n"), "{files:?}");
+}
+
+#[test]
+fn a_login_plugin_is_an_obstacle_where_kedge_would_have_to_load_it() {
+    let file = |listener: &str| {
+        format!(
+            "zookeeper.connect=zk:2181\nlisteners=NODES://:1,APPS://:2\ninter.broker.listener.name=NODES\n\
+             listener.security.protocol.map=NODES:SASL_PLAINTEXT,APPS:SASL_PLAINTEXT\nsasl.enabled.mechanisms=PLAIN\n\
+             listener.name.{listener}.plain.sasl.server.callback.handler.class=com.example.Directory"
+        )
+    };
+    let blocked = |refusals| {
+        let cluster = Cluster { refusals, ..cluster(3, 3, 9) };
+        let routes = [Route::ApacheBrokers, Route::Combined, Route::Kedge, Route::Offline];
+        routes.map(|route| obstacles(&cluster, route).contains("callback.handler.class"))
+    };
+    let of_file = |listener| refusals::of_file("server.properties", &Properties::parse(&file(listener)).unwrap());
+    assert_eq!(blocked(of_file("apps")), [false, true, true, false]);
+    assert_eq!(blocked(of_file("nodes")), [true, true, true, false]);
+    let mut shown = cluster_of(1, Some(Release(3, 9)), ("NODES", "SASL_PLAINTEXT"));
+    Properties::parse(&file("nodes")).unwrap().iter().for_each(|(key, value)| set_everywhere(&mut shown, key, value));
+    assert_eq!(blocked(refusals::of_broker(1, &shown.brokers[&1])), [true, true, true, false]);
+}
+
+#[test]
+fn the_offline_route_warns_of_a_dynamic_keystore() {
+    let mut cluster = cluster(3, 2, 8);
+    let dynamic = ["listener.name.client.ssl.keystore.location", "num.replica.fetchers"];
+    cluster.brokers.get_mut(&2).unwrap().settings.dynamic = dynamic.map(str::to_owned).into();
+    let plan = Plan::new(&cluster, Some(Route::Offline));
+    assert_eq!((plan.exit_code, plan.problems[0].code.as_str()), (2, "KM921"));
+    assert_eq!(plan.problems[0].places, ["broker 2 (listener.name.client.ssl.keystore.location)"]);
+    assert_eq!(Plan::new(&cluster, Some(Route::Combined)).exit_code, 0);
 }

@@ -1,18 +1,12 @@
 //! The steps of the three routes without downtime. Pure.
 
 use kedge_config::host_and_port;
-use kedge_metadata_state::{BrokerId, oldest_peer_version::Release};
+use kedge_metadata_state::oldest_peer_version::Release;
 
-use super::{Program, Runbook, quoted};
-use crate::migrate::plan::{
-    files::{additions_file_name, controller_file_name},
-    layout::{needs_more_settings, restarts_first},
-    routes::Route,
-};
+use super::{CONTROLLERS, EXECUTE, Program, Runbook, quoted};
+use crate::migrate::plan::{files::controller_file_name, routes::Route};
 
-const CONTROLLERS: &str = "--bootstrap-controller \"$CONTROLLERS\"";
-const EXECUTE: &str = "--execute --cluster \"$CLUSTER\"";
-const HOW_TO_RESTART: &str = "Restart one broker at a time. After the stop, wait until the process has exited. After the start, \
+pub(super) const HOW_TO_RESTART: &str = "Restart one broker at a time. After the stop, wait until the process has exited. After the start, \
     repeat the last command until it prints nothing.";
 
 impl Runbook<'_> {
@@ -39,6 +33,7 @@ impl Runbook<'_> {
             self.restart_in_kraft_mode();
         }
         self.finalize();
+        self.hand_over();
         self.roll_back();
     }
 
@@ -55,6 +50,7 @@ impl Runbook<'_> {
         for node_id in layout.separate_controllers() {
             let file = format!("\"$PLAN/{}\"", controller_file_name(node_id));
             self.on(node_id);
+            self.run("", &format!("kedge server --check-config {file}"));
             self.run("", &format!("kedge storage format --cluster-id=\"$CLUSTER\" -c {file}{release}"));
             self.start(node_id, Program::Kedge, &file);
         }
@@ -64,30 +60,21 @@ impl Runbook<'_> {
         self.step("Make the brokers the voters");
         self.say(
             "No broker restarts. Without an authorizer, anyone who reaches a voter's port can change all metadata, so restrict \
-             that port first. With an authorizer, the brokers' own principal must be in `super.users`.",
+             that port first.",
         );
         let port = |address: &str| host_and_port(address).map_or(0, |(_, port)| port);
         let voters: Vec<String> =
             self.layout.voters.iter().map(|(id, address)| format!("{id}:{}", port(address))).collect();
-        self.kedge(
+        self.kedge_with_controllers(
             "",
             &format!("migrate prepare {} --on-brokers {} \\\n    {EXECUTE}", self.zookeeper(), voters.join(",")),
         );
     }
 
-    /// The file that a broker runs with from its first restart on.
-    fn migration_file(&self, broker_id: BrokerId) -> String {
-        let layout = self.layout;
-        quoted(&match needs_more_settings(&layout.cluster.brokers[&broker_id], layout.route) {
-            true => layout.sibling_file(broker_id, "migration"),
-            false => layout.broker_file(broker_id),
-        })
-    }
-
     fn restart_brokers(&mut self) {
         let layout = self.layout;
         let brokers: Vec<_> =
-            layout.cluster.brokers.iter().filter(|(_, it)| restarts_first(it, layout.route)).collect();
+            layout.cluster.brokers.iter().filter(|(_, it)| layout.listener.restarts_first(it, layout.route)).collect();
         if brokers.is_empty() {
             return;
         }
@@ -108,18 +95,12 @@ impl Runbook<'_> {
                  accepts that. Run `safe-to-restart` without it to list them.",
             );
         }
-        for (&broker_id, broker) in brokers {
-            let file = self.migration_file(broker_id);
+        for (&broker_id, _) in brokers {
+            let file = quoted(&layout.migration_file(broker_id));
             let program =
                 if layout.route == Route::ApacheBrokers { self.original_program(broker_id) } else { Program::Kedge };
             self.on(broker_id);
-            if needs_more_settings(broker, layout.route) {
-                let original = quoted(&layout.broker_file(broker_id));
-                // The empty lines end a last line without a line break, and one that ends with a backslash.
-                let parts =
-                    format!("cat {original} && printf '\\n\\n' && cat \"$PLAN/{}\"", additions_file_name(broker_id));
-                self.run("", &format!("(umask 077 && {{ {parts}; }} \\\n    > {file})"));
-            }
+            self.append_additions(broker_id);
             if matches!(program, Program::Kedge) {
                 self.run("", &format!("kedge server --check-config {file}"));
             }
@@ -127,31 +108,22 @@ impl Runbook<'_> {
         }
     }
 
-    fn restart(&mut self, broker_id: BrokerId, from: Program, to: Program, file: &str) {
-        let accept = if self.layout.cluster.partitions_without_spare_replica > 0 { " --accept-downtime" } else { "" };
-        // On the other routes, the controllers start after the last restart.
-        let controllers =
-            if self.layout.route == Route::ApacheBrokers { format!(" {CONTROLLERS}") } else { String::new() };
-        let servers = format!("--bootstrap-server \"$BROKERS\"{controllers}");
-        self.kedge("", &format!("migrate safe-to-restart {broker_id} {servers} --wait{accept}"));
-        self.stop(broker_id, from);
-        self.start(broker_id, to, file);
-        self.wait_until_in_sync();
-    }
-
     fn migrate(&mut self) {
         self.phase = "migrate";
         self.step("Migrate");
         self.say("Check the cluster and the quorum. If a node has just started, repeat the command.");
-        self.kedge("again exit=0,2", &format!("migrate preflight {} {CONTROLLERS}", self.zookeeper()));
+        self.kedge_with_controllers("again exit=0,2", &format!("migrate preflight {} {CONTROLLERS}", self.zookeeper()));
         self.say(
             "Turn on the canary, which writes test records to the topic `__kedge_canary`, and the guard rails. Then open the \
              dashboard, by default at http://127.0.0.1:9404/ui on the host of any Kedge node.",
         );
-        self.kedge("", &format!("migrate monitor {CONTROLLERS} --canary on --guard-rails on"));
+        self.kedge_with_controllers("", &format!("migrate monitor {CONTROLLERS} --canary on --guard-rails on"));
         self.say("Migrate, and compare ZooKeeper with the quorum. The verdict must be `equal`.");
-        self.kedge("", &format!("migrate start {} {CONTROLLERS} \\\n    {EXECUTE} --wait", self.zookeeper()));
-        self.kedge("again", &format!("migrate verify {CONTROLLERS}"));
+        self.kedge_with_controllers(
+            "",
+            &format!("migrate start {} {CONTROLLERS} \\\n    {EXECUTE} --wait", self.zookeeper()),
+        );
+        self.kedge_with_controllers("again", &format!("migrate verify {CONTROLLERS}"));
         self.say(
             "Stay in this state until you trust the new controllers. Keep ZooKeeper running, so that you can [roll \
              back](#roll-back).",
@@ -168,9 +140,9 @@ impl Runbook<'_> {
         self.say(HOW_TO_RESTART);
         for (&broker_id, _) in layout.cluster.brokers.iter().filter(|(_, broker)| broker.apache_release.is_some()) {
             let file = quoted(&layout.sibling_file(broker_id, "kraft"));
-            let files = format!("--from {} --write {file}", self.migration_file(broker_id));
+            let files = format!("--from {} --write {file}", quoted(&layout.migration_file(broker_id)));
             self.on(broker_id);
-            self.kedge("exit=0,2", &format!("handover check {CONTROLLERS} \\\n    {files}"));
+            self.kedge_with_controllers("exit=0,2", &format!("handover check {CONTROLLERS} \\\n    {files}"));
             self.restart(broker_id, Program::Apache, Program::Apache4, &file);
         }
     }
@@ -178,35 +150,36 @@ impl Runbook<'_> {
     fn finalize(&mut self) {
         self.step("Finalize");
         self.say("**After this step, you cannot return to an Apache Kafka version older than 3.7.** Preview it first:");
-        self.kedge("again", &format!("migrate finalize {CONTROLLERS}"));
+        self.kedge_with_controllers("again", &format!("migrate finalize {CONTROLLERS}"));
         self.say(
             "KM607 means that the migration is on hold, for example because a partition was offline during a restart. When the \
              reason is gone, release the hold with `kedge migrate resume`. If nothing blocks, finalize:",
         );
-        self.kedge("", &format!("migrate finalize {CONTROLLERS} {EXECUTE} --wait"));
+        self.kedge_with_controllers("", &format!("migrate finalize {CONTROLLERS} {EXECUTE} --wait"));
         self.say("Write the report. To sign it, add `--sign` with an SSH key.");
-        self.kedge("", &format!("migrate report {CONTROLLERS} --out \"$PLAN/report\""));
-        self.say(
-            "You can now stop ZooKeeper, and delete the topic `__kedge_canary`. To end on Apache Kafka 4 alone, \
-             follow `docs/apache-4.md`.",
-        );
+        self.kedge_with_controllers("", &format!("migrate report {CONTROLLERS} --out \"$PLAN/report\""));
+        self.say("You can now stop ZooKeeper, and delete the topic `__kedge_canary`.");
     }
 
     fn roll_back(&mut self) {
         self.phase = "back";
         self.heading("Roll back");
         self.say("Until you finalize, this command makes a ZooKeeper-mode broker the controller again:");
-        self.kedge("", &format!("migrate rollback {CONTROLLERS} {EXECUTE} --wait"));
+        self.kedge_with_controllers("", &format!("migrate rollback {CONTROLLERS} {EXECUTE} --wait"));
         self.say(match self.layout.route {
             Route::ApacheBrokers => {
                 "If brokers already run in KRaft mode, first restart them one at a time on your old version, with their \
                  `-migration.properties` files. Afterwards you can migrate again, or restart the brokers with their original files."
             }
             Route::Combined => {
-                "Afterwards you can migrate again. To return to Apache Kafka, first run `kedge migrate dismiss`, and then restart \
-                 one broker at a time with its original file."
+                "Afterwards you can migrate again. To return to Apache Kafka, first remove the voters with the next command, \
+                 and then restart one broker at a time with its original file."
             }
             _ => "Afterwards you can migrate again, or restart one broker at a time on Apache Kafka, with its original file.",
         });
+        if self.layout.route == Route::Combined {
+            self.phase = "dismiss";
+            self.kedge_with_controllers("", &format!("migrate dismiss {} \\\n    {EXECUTE}", self.zookeeper()));
+        }
     }
 }

@@ -2,10 +2,9 @@
 
 use kedge_metadata_state::BrokerId;
 
-use super::{Program, Runbook, quoted};
+use super::{EXECUTE, Program, Runbook, quoted};
 
 const BUNDLE: &str = "--bundle \"$PLAN/cluster.bundle\"";
-const EXECUTE: &str = "--execute --cluster \"$CLUSTER\"";
 
 /// A node of the converted cluster.
 struct Node {
@@ -19,7 +18,7 @@ impl Runbook<'_> {
     pub(super) fn offline(&mut self) {
         let layout = self.layout;
         let brokers: Vec<BrokerId> = layout.cluster.brokers.keys().copied().collect();
-        let from = |broker_id| format!("--from {}", quoted(&layout.broker_file(broker_id)));
+        let from = |broker_id| format!("--from {}", quoted(&layout.migration_file(broker_id)));
         let voters = format!("--voters {}", quoted(&layout.voters_text()));
         let first = layout.first_broker();
         let broker =
@@ -35,10 +34,11 @@ impl Runbook<'_> {
         self.step("Check every broker");
         self.say(
             "Apache Kafka 4 rejects clients older than Kafka 2.1. `docs/offline.md` shows how to find them. These \
-             commands change nothing.",
+             commands change nothing in the cluster. Run them on every broker, because each has its own settings.",
         );
         for &broker_id in &brokers {
             self.on(broker_id);
+            self.append_additions(broker_id);
             self.run("exit=0,2", &format!("kedge migrate offline plan {} {voters}", from(broker_id)));
         }
 
@@ -58,10 +58,9 @@ impl Runbook<'_> {
         self.step("Adopt the metadata on every node");
         self.say("`cluster.bundle` contains secrets. Copy it to every host over a secure channel.");
         if nodes.len() > brokers.len() {
-            self.say(&format!(
-                "Also copy `{}` from broker {first} to each controller's host.",
-                layout.broker_file(first)
-            ));
+            let mut files = vec![layout.broker_file(first), layout.migration_file(first)];
+            files.dedup();
+            self.say(&format!("Also copy `{}` from broker {first} to each controller's host.", files.join("` and `")));
         }
         for Node { id, options, kraft_file } in &nodes {
             self.on(*id);

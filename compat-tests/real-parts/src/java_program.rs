@@ -36,6 +36,11 @@ impl JavaProgram {
         Ok(JavaProgram { site: site.clone(), main_class, classes })
     }
 
+    /// The directory with its class files, for a plugin that Apache Kafka loads.
+    pub fn classes(&self) -> &Path {
+        &self.classes
+    }
+
     /// Starts it as the process `name`.
     ///
     /// # Errors

@@ -53,6 +53,8 @@ mod long_rehearsal;
 #[cfg(feature = "long")]
 mod long_streams;
 #[cfg(feature = "long")]
+mod long_tiered_storage;
+#[cfg(feature = "long")]
 mod long_undo;
 #[cfg(feature = "long")]
 mod long_zookeeper_versions;

@@ -8,7 +8,7 @@
 
 mod check;
 mod order;
-pub(crate) mod quorum;
+mod quorum;
 mod status;
 
 use std::process::ExitCode;

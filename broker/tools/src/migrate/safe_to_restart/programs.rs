@@ -11,7 +11,7 @@ use kedge_metadata_store::handover::VoterMode;
 use kedge_net::{client::NodeConnection, connector::SharedConnector, node_api};
 
 use super::{CLIENT_ID, REQUEST_TIMEOUT, verdict::Program};
-use crate::handover::quorum::{Answer, identify};
+use crate::voter::{Answer, identify};
 
 /// Whether the finalized features, as the node at `address` reports them, prove that all voters run the same program.
 pub(super) async fn is_handover_impossible(connector: &SharedConnector, address: &str) -> bool {

@@ -189,7 +189,7 @@ codes! {
         "Set the same hosts and path on every broker and controller, and restart the nodes that you changed.";
     pub WAY_CLOSED 416 Block, "nodes that cannot make a connection that the migration needs",
         "Each node tested its connections with its own keystore, truststore and credentials. Brokers must reach the \
-         controllers. Controllers must reach the brokers, each other and ZooKeeper.",
+         controllers. Controllers must reach the brokers, each other and the ZooKeeper that holds this cluster.",
         "See the reason shown for each connection. Brokers need controller.listener.names and controllers need \
          inter.broker.listener.name, each with that listener's security protocol and credentials. Add the \
          controllers' principals to super.users on all nodes.";
@@ -361,6 +361,12 @@ codes! {
     pub(crate) UNDO_ROLLBACK_LOSES 621 Warn, "metadata that a rollback after the undo would lose",
         "ZooKeeper has no place for this metadata. The quorum keeps it until the rollback.",
         "Remove the metadata, or pass --accept-loss to kedge migrate rollback.";
+    pub(crate) OTHER_CLUSTER 630 Block, "the active controller's ZooKeeper holds another cluster",
+        "/cluster/id is not this cluster's ID, so the controller neither claims that ZooKeeper nor writes to it.",
+        "Correct zookeeper.connect on this controller, including its chroot, and restart it.";
+    pub(crate) NO_CLUSTER 631 Block, "the active controller's ZooKeeper holds no cluster",
+        "/cluster/id does not exist. Either zookeeper.connect is wrong, or ZooKeeper has lost its data.",
+        "Check zookeeper.connect on this controller, including its chroot. If the data is lost, restore it.";
     pub ARM_REFUSED 701 Block, "a broker rejected the migration settings",
         "The broker belongs to another cluster, is configured for another quorum, received an invalid list of \
          voters, or could not save the settings.",

@@ -151,4 +151,6 @@ pub struct Fleet {
     pub zookeeper_silence: Option<String>,
     /// The broker that holds `/controller` and its controller epoch; none if no broker is known to.
     pub zookeeper_controller: Option<(BrokerId, i32)>,
+    /// The cluster ID in this controller's ZooKeeper, if it is not that of the quorum.
+    pub other_cluster_id: Option<String>,
 }

@@ -32,6 +32,9 @@ pub const DIFFERENCES_MAX: usize = 1000;
 /// The tree, without versions, stamps and other things that only ZooKeeper has.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct TreeSummary {
+    /// `/cluster/id`. An image has none, so it is compared by [`Proof::for_cluster`].
+    #[serde(skip)]
+    pub cluster_id: Option<String>,
     /// Topics by name, those queued for deletion aside.
     pub topics: BTreeMap<String, TopicSummary>,
     /// Non-empty topic overrides by topic name.
@@ -222,6 +225,24 @@ impl Proof {
         self
     }
 
+    /// The same comparison, of a ZooKeeper with the cluster ID `found`. Another cluster is different, however equal its metadata is.
+    pub fn for_cluster(mut self, found: Option<&str>, own: &str) -> Proof {
+        if found != Some(own) {
+            let difference = ObjectDifference {
+                class: "cluster".to_owned(),
+                name: "id".to_owned(),
+                zookeeper: found.map_or(Value::Null, Value::from),
+                kraft: Value::from(own),
+            };
+            self.differences.insert(0, difference);
+            self.differences.truncate(DIFFERENCES_MAX);
+            self.difference_count += 1;
+            self.verdict = Verdict::Different;
+            self.reasons.clear();
+        }
+        self
+    }
+
     /// The document.
     pub fn to_json(&self) -> String {
         serde_json::to_string_pretty(self).expect("a proof has string keys only")
@@ -260,7 +281,7 @@ type Class = (&'static str, fn(&TreeSummary) -> Objects);
 
 /// Whether the two are the same, without a proof of it.
 pub fn are_equal(tree: &TreeSummary, image: &Image) -> bool {
-    tree.unreadable.is_empty() && *tree == summarize(image)
+    tree.unreadable.is_empty() && *tree == TreeSummary { cluster_id: tree.cluster_id.clone(), ..summarize(image) }
 }
 
 /// Compares the tree with the quorum's image. `moved` says that the log grew between the two reads; a difference may

@@ -87,5 +87,6 @@ mod smoke_real_parts;
 mod tutorial_kraft;
 mod tutorial_three_brokers;
 mod tutorial_zookeeper;
+mod wrong_zookeeper;
 mod zk_with_apache_controller;
 mod zk_with_kedge_controller;

@@ -11,6 +11,7 @@
 //!   rollback.
 //! - [`member`]: [`ZooKeeperMember`], what a broker does in ZooKeeper without being the controller.
 //! - [`mirror`]: [`ZooKeeperMirror`], the KRaft controller's access to ZooKeeper during a migration, including dual-write.
+//! - [`identity`]: tells the node's own cluster from any other, by `/cluster/id`.
 //! - [`offline`]: the lock and the read of an offline conversion.
 //! - [`follow`]: finds the znodes that changed since they were read.
 //! - [`sealed`]: encodes and decodes the passwords in dynamic broker configs.
@@ -23,6 +24,7 @@ mod executor;
 pub mod follow;
 mod followed;
 mod foreign;
+pub mod identity;
 mod initialize;
 pub mod member;
 pub mod mirror;

@@ -76,17 +76,22 @@ enum Command {
 impl ZooKeeperMember {
     /// Starts the member's task, which opens a session at once. It ends, and closes the session, with the last handle.
     pub fn open(connector: Arc<dyn ZkConnector>) -> ZooKeeperMember {
-        ZooKeeperMember::open_after(connector, BTreeSet::new())
+        ZooKeeperMember::open_after(connector, BTreeSet::new(), None)
     }
 
-    /// The same for a broker that remembers sessions of its processes before this one.
-    pub fn open_after(connector: Arc<dyn ZkConnector>, former_sessions: BTreeSet<i64>) -> ZooKeeperMember {
+    /// The same for a broker that remembers sessions of its processes before this one, and may know its cluster.
+    pub fn open_after(
+        connector: Arc<dyn ZkConnector>,
+        former_sessions: BTreeSet<i64>,
+        own_cluster_id: Option<String>,
+    ) -> ZooKeeperMember {
         let (commands, receiver) = mpsc::channel(64);
         let actor = Actor {
             connector,
             session: None,
             old_sessions: BTreeSet::new(),
             former_sessions,
+            own_cluster_id,
             armed: Armed::default(),
             shadow: Tree::new(),
             notices: Handled::default(),
@@ -285,6 +290,8 @@ struct Actor {
     old_sessions: BTreeSet<i64>,
     /// Sessions of processes of this broker before this one. Whether such a process still lives only its session's end tells.
     former_sessions: BTreeSet<i64>,
+    /// From `meta.properties`.
+    own_cluster_id: Option<String>,
     armed: Armed,
     /// `/controller`, as last read.
     shadow: Tree,
@@ -457,9 +464,12 @@ impl Actor {
         loop {
             match zk.get(znodes::CLUSTER_ID, false).await {
                 Ok((data, _)) => {
-                    create_top_level(&*zk).await?;
                     let bad = |problem| MemberError::Bad(format!("{}: {problem}", znodes::CLUSTER_ID));
-                    return znodes::decode_cluster_id(&data).map(Some).map_err(bad);
+                    let found = znodes::decode_cluster_id(&data).map_err(bad)?;
+                    if self.own_cluster_id.as_ref().is_none_or(|own| *own == found) {
+                        create_top_level(&*zk).await?;
+                    }
+                    return Ok(Some(found));
                 }
                 Err(ZkError::NoNode) => {}
                 Err(error) => return Err(error.into()),

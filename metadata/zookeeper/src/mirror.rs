@@ -1,5 +1,7 @@
 //! [`ZooKeeperMirror`]: the tree under a quorum, from the staging read to the last pad (`docs/decisions/0004-the-switch.md`).
 
+mod control;
+
 use std::{
     collections::{BTreeMap, VecDeque},
     sync::Arc,
@@ -10,19 +12,21 @@ use async_trait::async_trait;
 use kedge_metadata_state::{
     BrokerId, Delta, Image, Record, TopicId,
     diff::{DiffScope, diff_holdable},
-    image::{Endpoint, TopicImage},
+    image::TopicImage,
 };
 use kedge_metadata_store::{
-    BadContent, Claim, ClaimError, Claimant, CommitError, Held, KRaftEpoch, LoadError, MigrationZnode, Mirror,
-    MirrorPlan, Outcome, PartitionPad, Position, Progress, TreeControl, TreeListing,
+    Claim, ClaimError, Claimant, CommitError, Held, KRaftEpoch, LoadError, MigrationZnode, Mirror, MirrorPlan, Outcome,
+    PartitionPad, Position, Progress, TreeControl, TreeListing,
 };
 use tokio::sync::Mutex;
 
+use self::control::{inspect, own_migration_znode, read_control, seize};
 use crate::{
     executor::{ExecuteError, FenceCheck, execute},
     follow::FollowedConnector,
     followed::Followed,
-    foreign::{ForeignWatch, FormerMark},
+    foreign::ForeignWatch,
+    identity::{mismatch, read_cluster_id},
     initialize,
     member::create_top_level,
     plan::{PlanError, PlanInput, PlanMode, plan, schedule},
@@ -30,7 +34,7 @@ use crate::{
     store::{can_hold, now_ms},
     takeover::{epoch_of, release},
     tree::{self, ReadTree, Tree},
-    zk::{CreateKind, MultiError, Op, OpResult, Zk, ZkError, ZkEvents},
+    zk::{Op, Zk, ZkError, ZkEvents},
     znodes,
 };
 
@@ -48,6 +52,8 @@ pub type LogSince = Arc<dyn Fn(i64) -> Option<Vec<Record>> + Send + Sync>;
 /// The ZooKeeper side of a move, in a session of its own.
 pub struct ZooKeeperMirror {
     connector: Arc<dyn FollowedConnector>,
+    /// The only cluster that is claimed or written to. None for a ZooKeeper in memory.
+    cluster_id: Option<String>,
     log_since: LogSince,
     /// One call at a time is the contract; the lock is the queue in front of the one session.
     state: Mutex<State>,
@@ -69,24 +75,62 @@ struct State {
     foreign: ForeignWatch,
 }
 
+/// Why there is no session in which the mirror may write.
+#[derive(Debug, thiserror::Error)]
+enum SessionError {
+    #[error(transparent)]
+    Failed(#[from] ZkError),
+    /// `/cluster/id` is missing, or names another cluster.
+    #[error("{0}")]
+    NotOwnCluster(String),
+}
+
+impl From<SessionError> for LoadError {
+    fn from(error: SessionError) -> LoadError {
+        match error {
+            SessionError::Failed(error) => error.into(),
+            SessionError::NotOwnCluster(why) => LoadError::Refused(why),
+        }
+    }
+}
+
+impl From<SessionError> for ClaimError {
+    fn from(error: SessionError) -> ClaimError {
+        match error {
+            SessionError::Failed(error) => claim_error(error),
+            SessionError::NotOwnCluster(why) => ClaimError::Refused(why),
+        }
+    }
+}
+
+impl From<SessionError> for CommitError {
+    fn from(error: SessionError) -> CommitError {
+        match error {
+            SessionError::Failed(error) => CommitError::Unavailable(error.to_string()),
+            // The claim was not made here.
+            SessionError::NotOwnCluster(_) => CommitError::Fenced,
+        }
+    }
+}
+
 impl ZooKeeperMirror {
-    /// A mirror that connects with its first call.
+    /// A mirror for a ZooKeeper that is known to be the right one, such as a copy in memory. It does not check `/cluster/id`.
     pub fn new(connector: Arc<dyn FollowedConnector>) -> ZooKeeperMirror {
-        ZooKeeperMirror::knowing(connector, Arc::new(|_| None))
+        ZooKeeperMirror { connector, cluster_id: None, log_since: Arc::new(|_| None), state: Mutex::default() }
     }
 
-    /// As [`Self::new`], with the log: after a change of the leader it tells what others wrote from what the former leader did.
-    pub fn knowing(connector: Arc<dyn FollowedConnector>, log_since: LogSince) -> ZooKeeperMirror {
-        ZooKeeperMirror { connector, log_since, state: Mutex::default() }
+    /// A mirror that claims and writes only a ZooKeeper with this cluster ID. It connects with its first call. After a change of
+    /// the leader, it uses the log to tell what others wrote from what the former leader did.
+    pub fn of_cluster(connector: Arc<dyn FollowedConnector>, cluster_id: &str, log_since: LogSince) -> ZooKeeperMirror {
+        ZooKeeperMirror { connector, cluster_id: Some(cluster_id.to_owned()), log_since, state: Mutex::default() }
     }
 
-    /// The session, a new one if the last is over. What was known is read again then.
-    async fn session(&self, state: &mut State) -> Result<Arc<dyn Zk>, ZkError> {
+    /// The session, a new one if the last is over, and the cluster ID that it finds. What was known is read again in a new session.
+    async fn any_session(&self, state: &mut State) -> Result<(Arc<dyn Zk>, Option<String>), ZkError> {
         if let Some((zk, _)) = &state.session {
-            match zk.exists(znodes::CONTROLLER_EPOCH, false).await {
+            match read_cluster_id(&**zk).await {
                 Err(ZkError::SessionOver) => {}
-                Err(error) => return Err(error),
-                Ok(_) => return Ok(zk.clone()),
+                found => return Ok((zk.clone(), found?)),
             }
         }
         state.session = None;
@@ -95,19 +139,29 @@ impl ZooKeeperMirror {
         let session = connected.map_err(|_| ZkError::NotConnected)??;
         let zk = session.0.clone();
         state.session = Some(session);
-        Ok(zk)
+        let found = read_cluster_id(&*zk).await?;
+        Ok((zk, found))
     }
 
-    async fn read(&self, state: &mut State) -> Result<TreeListing, LoadError> {
-        self.refresh(state).await?;
+    /// The session for a claim or a write. The cluster ID is checked every time: a new session may lead to another ensemble, and
+    /// the dataVersions that fence a claim can be the same there.
+    async fn session(&self, state: &mut State) -> Result<Arc<dyn Zk>, SessionError> {
+        let (zk, found) = self.any_session(state).await?;
+        match self.cluster_id.as_ref().and_then(|own| mismatch(found.as_deref(), own)) {
+            Some(why) => Err(SessionError::NotOwnCluster(why)),
+            None => Ok(zk),
+        }
+    }
+
+    async fn read(&self, state: &mut State, zk: &Arc<dyn Zk>) -> Result<TreeListing, LoadError> {
+        self.refresh(state, zk).await?;
         decode(state)
     }
 
     /// Brings the shadow up to date: what changed since it was read, if the servers tell that, or everything.
-    async fn refresh(&self, state: &mut State) -> Result<(), LoadError> {
-        let zk = self.session(state).await?;
+    async fn refresh(&self, state: &mut State, zk: &Arc<dyn Zk>) -> Result<(), LoadError> {
         let before = state.tree.shadow.clone();
-        let changed = state.tree.refresh(&zk, &*self.connector).await?;
+        let changed = state.tree.refresh(zk, &*self.connector).await?;
         state.foreign.compare(&before, &state.tree.shadow, changed.as_ref(), now_ms());
         Ok(())
     }
@@ -119,8 +173,10 @@ impl ZooKeeperMirror {
         claim: &Claim,
         planned: crate::plan::Plan,
     ) -> Result<(), (ExecuteError, bool)> {
-        let session = self.session(state).await;
-        let zk = session.map_err(|error| (ExecuteError::Unavailable(error.to_string()), false))?;
+        let zk = self.session(state).await.map_err(|error| match error {
+            SessionError::Failed(error) => (ExecuteError::Unavailable(error.to_string()), false),
+            SessionError::NotOwnCluster(_) => (ExecuteError::Fenced, false),
+        })?;
         let result = execute(&zk, &fences(claim), planned.clone(), &mut state.tree.shadow).await;
         if result.is_err() {
             state.foreign.doubt(&planned);
@@ -239,19 +295,19 @@ async fn look_at_topics(state: &mut State, zk: &Arc<dyn Zk>) -> Result<(), ZkErr
 impl Mirror for ZooKeeperMirror {
     async fn inspect(&self) -> Result<TreeControl, LoadError> {
         let mut state = self.state.lock().await;
-        let zk = self.session(&mut state).await?;
+        let (zk, _) = self.any_session(&mut state).await?;
         inspect(&zk).await
     }
 
     async fn find_metadata(&self) -> Result<Option<String>, LoadError> {
         let mut state = self.state.lock().await;
-        let zk = self.session(&mut state).await?;
+        let (zk, _) = self.any_session(&mut state).await?;
         Ok(initialize::find_metadata(&zk).await?)
     }
 
     async fn initialize(&self, cluster_id: &str, claimant: Claimant) -> Result<(), ClaimError> {
         let mut state = self.state.lock().await;
-        let zk = self.session(&mut state).await.map_err(claim_error)?;
+        let (zk, _) = self.any_session(&mut state).await.map_err(claim_error)?;
         // A claim here may get the same dataVersion as one in the ZooKeeper that was read before.
         state.foreign.forget();
         initialize::initialize(&zk, cluster_id, claimant).await
@@ -259,7 +315,8 @@ impl Mirror for ZooKeeperMirror {
 
     async fn stage(&self) -> Result<TreeListing, LoadError> {
         let mut state = self.state.lock().await;
-        self.read(&mut state).await
+        let (zk, _) = self.any_session(&mut state).await?;
+        self.read(&mut state, &zk).await
     }
 
     async fn seize(
@@ -269,7 +326,7 @@ impl Mirror for ZooKeeperMirror {
         controller_epoch_zk_version: i32,
     ) -> Result<Claim, ClaimError> {
         let mut state = self.state.lock().await;
-        let zk = self.session(&mut state).await.map_err(claim_error)?;
+        let zk = self.session(&mut state).await?;
         create_top_level(&*zk).await.map_err(claim_error)?;
         let mut claim = seize(&zk, controller_id, kraft_epoch, controller_epoch_zk_version).await?;
         let former_mark;
@@ -280,7 +337,7 @@ impl Mirror for ZooKeeperMirror {
 
     async fn adopt(&self, controller_id: BrokerId, kraft_epoch: KRaftEpoch) -> Result<Claim, ClaimError> {
         let mut state = self.state.lock().await;
-        let zk = self.session(&mut state).await.map_err(claim_error)?;
+        let zk = self.session(&mut state).await?;
         create_top_level(&*zk).await.map_err(claim_error)?;
         let tree = read_control(&zk).await.map_err(claim_error)?;
         let (zk_controller_epoch, controller_epoch_zk_version) = epoch_of(&tree)?;
@@ -332,10 +389,10 @@ impl Mirror for ZooKeeperMirror {
             ZkError::Refused(_) => LoadError::Refused(failed.to_string()),
             _ => LoadError::Unavailable(failed.to_string()),
         })?;
-        self.refresh(&mut state).await?;
+        self.refresh(&mut state, &zk).await?;
         // Threads of Apache's CreateTopics and CreatePartitions are not fenced: look once more at what they write, the topics.
         match state.tree.changes {
-            Some(_) => self.refresh(&mut state).await?,
+            Some(_) => self.refresh(&mut state, &zk).await?,
             None => look_at_topics(&mut state, &zk).await?,
         }
         decode(&mut state)
@@ -351,7 +408,8 @@ impl Mirror for ZooKeeperMirror {
             let before = match state.image.clone() {
                 Some(before) => before,
                 None => {
-                    let read = self.read(&mut state).await;
+                    let zk = self.session(&mut state).await?;
+                    let read = self.read(&mut state, &zk).await;
                     let read = read.map_err(|error| CommitError::Unavailable(error.to_string()))?;
                     if !read.foreign_writes.is_empty() {
                         state.foreign.put_back(read.foreign_writes);
@@ -369,7 +427,7 @@ impl Mirror for ZooKeeperMirror {
             // The plan depends on the kinds of brokers, which only the quorum's registrations show.
             after.cluster = wanted.image.cluster.clone();
             for topic in touched.topics_deleted.values() {
-                let zk = self.session(&mut state).await.map_err(|error| CommitError::Unavailable(error.to_string()))?;
+                let zk = self.session(&mut state).await?;
                 let mut reader = Reader { zk: &zk, armed: None };
                 let walked = reader.walk(&mut state.tree.shadow, &znodes::topic_path(&topic.name)).await;
                 walked.map_err(|error| CommitError::Unavailable(error.to_string()))?;
@@ -432,7 +490,7 @@ impl Mirror for ZooKeeperMirror {
     async fn set_progress(&self, claim: &mut Claim, progress: Progress) -> Result<(), CommitError> {
         let mut state = self.state.lock().await;
         let unavailable = |error: ZkError| CommitError::Unavailable(error.to_string());
-        let zk = self.session(&mut state).await.map_err(unavailable)?;
+        let zk = self.session(&mut state).await?;
         let [(path, zk_version), _] = fences(claim);
         let data = znodes::encode_migration(&progress);
         let set = Op::set(znodes::MIGRATION, data.clone(), Some(claim.migration_zk_version));
@@ -461,7 +519,7 @@ impl Mirror for ZooKeeperMirror {
 
     async fn pad(&self, claim: &Claim, partitions: Vec<PartitionPad>) -> Result<(), CommitError> {
         let mut state = self.state.lock().await;
-        let zk = self.session(&mut state).await.map_err(|error| CommitError::Unavailable(error.to_string()))?;
+        let zk = self.session(&mut state).await?;
         let paths: Vec<(String, bool)> = partitions
             .iter()
             .map(|partition| (znodes::state_path(&partition.topic_name, partition.partition_id), false))
@@ -486,14 +544,14 @@ impl Mirror for ZooKeeperMirror {
 
     async fn release(&self, highest_stamp: Option<i32>, controller_epoch_zk_version: i32) -> Result<(), ClaimError> {
         let mut state = self.state.lock().await;
+        let zk = self.session(&mut state).await?;
         let highest_stamp = match highest_stamp {
             Some(known) => known,
             None => {
-                self.refresh(&mut state).await.map_err(|error| ClaimError::Unavailable(error.into_cause()))?;
+                self.refresh(&mut state, &zk).await.map_err(|error| ClaimError::Unavailable(error.into_cause()))?;
                 state.tree.decode().highest_stamp
             }
         };
-        let zk = self.session(&mut state).await.map_err(claim_error)?;
         let control = read_control(&zk).await.map_err(claim_error)?;
         release(&*zk, &control, highest_stamp, controller_epoch_zk_version).await
     }
@@ -507,11 +565,6 @@ impl Mirror for ZooKeeperMirror {
     }
 }
 
-/// Whether the first operation of a multi found that `/controller_epoch` had changed. It can also fail for lack of permission.
-fn is_fenced(error: &MultiError) -> bool {
-    error.failed_op == Some(0) && matches!(error.error, ZkError::BadVersion | ZkError::NoNode)
-}
-
 pub(crate) fn claim_error(error: ZkError) -> ClaimError {
     match error {
         ZkError::Refused(_) => ClaimError::Refused(error.to_string()),
@@ -523,167 +576,4 @@ pub(crate) fn claim_error(error: ZkError) -> ClaimError {
 fn written_by_others(mut outcomes: Vec<Outcome>) -> Vec<Outcome> {
     outcomes.push(Outcome::Conflict { now: Vec::new() });
     outcomes
-}
-
-/// `/controller_epoch` first, then what a claim would have changed with it.
-async fn read_control(zk: &Arc<dyn Zk>) -> Result<Tree, ZkError> {
-    let mut tree = Tree::new();
-    zk.sync().await?;
-    let mut reader = Reader { zk, armed: None };
-    reader.read_paths(&mut tree, &[(znodes::CONTROLLER_EPOCH.to_owned(), false)]).await?;
-    let then = [znodes::CONTROLLER, znodes::MIGRATION].map(|path| (path.to_owned(), false));
-    reader.read_paths(&mut tree, &then).await?;
-    Ok(tree)
-}
-
-async fn inspect(zk: &Arc<dyn Zk>) -> Result<TreeControl, LoadError> {
-    let mut tree = read_control(zk).await?;
-    let mut reader = Reader { zk, armed: None };
-    let names = reader.list(znodes::BROKER_IDS).await?;
-    let brokers = names.iter().map(|name| format!("{}/{name}", znodes::BROKER_IDS));
-    let paths: Vec<_> = brokers.chain([znodes::CLUSTER_ID.to_owned()]).map(|path| (path, false)).collect();
-    reader.read_paths(&mut tree, &paths).await?;
-    let at = |path: &'static str| move |problem| LoadError::Bad(vec![BadContent { place: path.to_owned(), problem }]);
-    let controller_epoch = tree.get(znodes::CONTROLLER_EPOCH).map(|node| znodes::decode_controller_epoch(&node.data));
-    let broker = |name: &String| name.parse().map(|broker_id| (broker_id, listeners(&tree, broker_id)));
-    let brokers: Result<BTreeMap<BrokerId, Vec<Endpoint>>, std::num::ParseIntError> =
-        names.iter().map(broker).collect();
-    let cluster_id = tree.get(znodes::CLUSTER_ID).map(|node| znodes::decode_cluster_id(&node.data));
-    Ok(TreeControl {
-        cluster_id: cluster_id.map(|decoded| decoded.unwrap_or_else(|problem| format!("({problem})"))),
-        controller: tree::read_controller(&tree).map_err(at(znodes::CONTROLLER))?,
-        controller_epoch: controller_epoch.transpose().map_err(at(znodes::CONTROLLER_EPOCH))?,
-        controller_epoch_zk_version: tree.zk_version(znodes::CONTROLLER_EPOCH),
-        migration: tree::read_migration(&tree).map_err(at(znodes::MIGRATION))?,
-        brokers: brokers
-            .map_err(|_| at(znodes::BROKER_IDS)(format!("the name of a child znode is not a broker ID: {names:?}")))?,
-    })
-}
-
-fn listeners(tree: &Tree, broker_id: BrokerId) -> Vec<Endpoint> {
-    tree::read_broker(tree, broker_id).map(|registration| registration.broker.listeners).unwrap_or_default()
-}
-
-/// The claim, without `/migration`. The fence moves only by a write of ours, so that nobody is deposed whom the caller did
-/// not see.
-async fn seize(
-    zk: &Arc<dyn Zk>,
-    controller_id: BrokerId,
-    kraft_epoch: KRaftEpoch,
-    controller_epoch_zk_version: i32,
-) -> Result<Claim, ClaimError> {
-    let claim = |zk_controller_epoch, controller_epoch_zk_version| Claim {
-        zk_controller_epoch,
-        controller_epoch_zk_version,
-        migration_zk_version: 0,
-        kraft_epoch,
-        controller_id,
-    };
-    let mut fence = controller_epoch_zk_version;
-    for _ in 0..ATTEMPTS_MAX {
-        let tree = read_control(zk).await.map_err(claim_error)?;
-        let (controller_epoch, zk_version) = epoch_of(&tree)?;
-        let controller = tree::read_controller(&tree).map_err(ClaimError::Refused)?;
-        let is_ours =
-            controller.controller_id == Some(controller_id) && controller.kraft_controller_epoch == kraft_epoch.0;
-        if is_ours {
-            // An earlier attempt of ours whose reply was lost: one leader claims once per epoch.
-            return Ok(claim(controller_epoch, zk_version));
-        }
-        if controller.controller_id.is_some() && controller.kraft_controller_epoch >= kraft_epoch.0 {
-            return Err(ClaimError::Superseded { kraft_controller_epoch: controller.kraft_controller_epoch });
-        }
-        if zk_version != fence {
-            return Err(ClaimError::Raced(format!("/controller_epoch has version {zk_version}, expected {fence}")));
-        }
-        let next_epoch = controller_epoch + 1;
-        let data = znodes::encode_controller(controller_id, now_ms(), kraft_epoch.0);
-        let mut ops = vec![Op::set(znodes::CONTROLLER_EPOCH, znodes::encode_controller_epoch(next_epoch), Some(fence))];
-        let in_the_way = tree.zk_version(znodes::CONTROLLER);
-        ops.extend(in_the_way.map(|zk_version| Op::delete(znodes::CONTROLLER, Some(zk_version))));
-        if zk.creates_in_multi() {
-            ops.push(Op::create(znodes::CONTROLLER, data.clone()));
-        }
-        match zk.multi(ops).await {
-            Ok(results) => {
-                let OpResult::Set(stat) = &results[0] else { unreachable!("the first operation sets the epoch") };
-                fence = stat.zk_version;
-            }
-            Err(error) if is_fenced(&error) => {
-                return Err(ClaimError::Raced("/controller_epoch changed".to_owned()));
-            }
-            Err(error) if matches!(error.error, ZkError::NotConnected | ZkError::SessionOver | ZkError::Refused(_)) => {
-                return Err(claim_error(error.error));
-            }
-            // `/controller` came or went under the same epoch, or the reply was lost: look again.
-            Err(_) => continue,
-        }
-        if zk.creates_in_multi() {
-            return Ok(claim(next_epoch, fence));
-        }
-        match zk.create(znodes::CONTROLLER, &data, CreateKind::Persistent).await {
-            Ok(_) => return Ok(claim(next_epoch, fence)),
-            Err(ZkError::NodeExists | ZkError::Unknown(_)) => {}
-            Err(error) => return Err(claim_error(error)),
-        }
-    }
-    Err(ClaimError::Raced("/controller changed during every attempt".to_owned()))
-}
-
-/// `/migration` under the claim: created if absent, else written over with what it says and who writes now, because its
-/// dataVersion is sure only after a write of ours (reads of different znodes are not ordered). Fenced by
-/// `/controller_epoch`: a claim that is over must leave nothing in a tree that a broker rules again. Answers with its dataVersion,
-/// and with the last mark that somebody else left there.
-async fn own_migration_znode(zk: &Arc<dyn Zk>, claim: &Claim) -> Result<(i32, Option<FormerMark>), ClaimError> {
-    let mut former_mark = None;
-    for _ in 0..ATTEMPTS_MAX {
-        let [(path, zk_version), _] = fences(claim);
-        let fence = Op::Check { path, zk_version };
-        let written = match zk.get(znodes::MIGRATION, false).await {
-            Ok((data, stat)) => {
-                let progress = if data.is_empty() { Ok(znodes::NO_PROGRESS) } else { znodes::decode_migration(&data) };
-                let progress =
-                    progress.map_err(|problem| ClaimError::Refused(format!("{}: {problem}", znodes::MIGRATION)))?;
-                if progress.kraft_controller_epoch != claim.kraft_epoch.0 && progress.kraft_metadata_offset >= 0 {
-                    former_mark =
-                        Some(FormerMark { mzxid: stat.mzxid, metadata_offset: progress.kraft_metadata_offset });
-                }
-                let progress = Progress {
-                    kraft_controller_id: claim.controller_id,
-                    kraft_controller_epoch: claim.kraft_epoch.0,
-                    ..progress
-                };
-                let data = znodes::encode_migration(&progress);
-                zk.multi(vec![fence, Op::set(znodes::MIGRATION, data, Some(stat.zk_version))]).await
-            }
-            Err(ZkError::NoNode) => create_migration_znode(zk, fence).await,
-            Err(error) => return Err(claim_error(error)),
-        };
-        match written {
-            Ok(results) => {
-                if let Some(OpResult::Set(stat)) = results.get(1) {
-                    return Ok((stat.zk_version, former_mark));
-                }
-                // Created: the next pass writes it over.
-            }
-            Err(error) if is_fenced(&error) => {
-                return Err(ClaimError::Raced("another controller claimed the role".to_owned()));
-            }
-            Err(error) if matches!(error.error, ZkError::NotConnected | ZkError::SessionOver | ZkError::Refused(_)) => {
-                return Err(claim_error(error.error));
-            }
-            Err(_) => {}
-        }
-    }
-    Err(ClaimError::Raced("/migration changed during every attempt".to_owned()))
-}
-
-async fn create_migration_znode(zk: &Arc<dyn Zk>, fence: Op) -> Result<Vec<OpResult>, MultiError> {
-    let data = znodes::encode_migration(&znodes::NO_PROGRESS);
-    if zk.creates_in_multi() {
-        return zk.multi(vec![fence, Op::create(znodes::MIGRATION, data)]).await;
-    }
-    let results = zk.multi(vec![fence]).await?;
-    zk.create(znodes::MIGRATION, &data, CreateKind::Persistent).await?;
-    Ok(results)
 }

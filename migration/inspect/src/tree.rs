@@ -278,6 +278,7 @@ async fn is_zookeeper(server: &str) -> std::io::Result<bool> {
 /// What the tree says, as verify compares it.
 pub fn tree_summary(summary: &Summary) -> verify::TreeSummary {
     let mut tree = verify::TreeSummary {
+        cluster_id: summary.cluster_id.clone(),
         next_producer_id: summary.last_producer_id.map_or(0, |last| last.saturating_add(1)),
         unreadable: summary.bad.iter().map(|bad| format!("{}: {}", bad.path, bad.problem)).collect(),
         ..verify::TreeSummary::default()

@@ -69,6 +69,10 @@ impl Driver {
             self.waiting = Some(format!("on hold: {reason}"));
             return;
         }
+        if let Some(found) = &self.fleet.other_cluster_id {
+            self.blocked = vec![Problem::new(codes::OTHER_CLUSTER, [self.other_cluster(found)])];
+            return;
+        }
         let missing = self.missing();
         if missing.is_empty() {
             self.go(DriverState::Staging);

@@ -11,6 +11,7 @@ use crate::{
     codes::{self, Code},
     readiness::{MigrationZnode, Problem, is_our_progress},
     state::DriverState,
+    undo::ClusterIdZnode,
 };
 
 /// How much of a refused record is shown: it may have been refused for its size.
@@ -69,11 +70,15 @@ impl Driver {
             Ok(inspection) => inspection,
             Err(reason) => return self.retry_later(reason),
         };
+        let is_own = match self.state {
+            DriverState::Undoing => self.is_destination_own(&inspection),
+            _ => self.is_own_cluster(&inspection),
+        };
+        if !is_own {
+            return;
+        }
         if self.state == DriverState::HandingOver {
             return self.hand_over_inspected(&inspection);
-        }
-        if self.state == DriverState::Undoing && !self.is_destination_own(&inspection) {
-            return;
         }
         let stale = match &inspection.migration {
             MigrationZnode::Absent | MigrationZnode::Empty => None,
@@ -95,6 +100,28 @@ impl Driver {
             self.blocked.retain(|problem| problem.code != codes::CONTROL_LOST);
         }
         self.claiming.step = ClaimStep::Confirm { controller_epoch_zk_version };
+    }
+
+    /// Blocks unless ZooKeeper holds this cluster. Nothing else that an inspection has found means anything before that is known.
+    fn is_own_cluster(&mut self, inspection: &Inspection) -> bool {
+        match &inspection.cluster_id {
+            ClusterIdZnode::Own => {
+                self.blocked.retain(|problem| ![codes::OTHER_CLUSTER, codes::NO_CLUSTER].contains(&problem.code));
+                return true;
+            }
+            ClusterIdZnode::Other(found) => self.block(codes::OTHER_CLUSTER, self.other_cluster(found)),
+            ClusterIdZnode::Absent => {
+                self.block(
+                    codes::NO_CLUSTER,
+                    format!("controller {} finds no /cluster/id", self.settings.controller_id),
+                );
+            }
+        }
+        false
+    }
+
+    pub(super) fn other_cluster(&self, found: &str) -> String {
+        format!("controller {} finds cluster {found}", self.settings.controller_id)
     }
 
     pub(super) fn confirmed(&mut self, is_leader: bool) {

@@ -1,6 +1,7 @@
 //! The driver against a small world of its own: transcripts, a crash at each point, and the rules that may not break.
 
 mod apache_brokers;
+mod cluster_id;
 mod foreign;
 mod late_requests;
 mod orders;

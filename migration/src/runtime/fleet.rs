@@ -98,6 +98,7 @@ pub(super) async fn gather(ports: &Ports, image: &Image, ephemerals: &BTreeMap<B
         unregistered_controllers: unregistered(ports, image),
         zookeeper_silence: None,
         zookeeper_controller: None,
+        other_cluster_id: None,
     }
 }
 

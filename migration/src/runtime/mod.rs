@@ -116,6 +116,7 @@ pub fn start(config: MigrationConfig) -> (MigrationHandle, JoinHandle<()>) {
         ephemerals: BTreeMap::new(),
         zookeeper_silence: None,
         zookeeper_controller: None,
+        other_cluster_id: None,
         followers: 0,
         previewed_at: None,
         last_order: 0,
@@ -178,6 +179,8 @@ struct MigrationRuntime {
     zookeeper_silence: Option<String>,
     /// The broker that held `/controller` at the last look, and its epoch.
     zookeeper_controller: Option<(BrokerId, i32)>,
+    /// See [`Fleet::other_cluster_id`].
+    other_cluster_id: Option<String>,
     followers: usize,
     /// When the tree was last read for a preview.
     previewed_at: Option<Instant>,
@@ -219,16 +222,7 @@ impl MigrationRuntime {
                 }
                 Some(inspected) = self.inspecting.join_next() => {
                     match inspected {
-                        Ok(Ok(control)) => {
-                            let holder = control.controller;
-                            let broker_id = holder.broker_id();
-                            self.zookeeper_controller = broker_id.zip(control.controller_epoch);
-                            self.ephemerals = control.brokers;
-                            if self.undo.is_some() {
-                                self.worker.ports.quorum.set_in_zookeeper(self.ephemerals.keys().copied().collect());
-                            }
-                            self.zookeeper_silence = None;
-                        }
+                        Ok(Ok(control)) => self.inspected(control),
                         Ok(Err(why)) => self.zookeeper_silence = Some(why),
                         Err(_) => {}
                     }
@@ -236,6 +230,22 @@ impl MigrationRuntime {
                 _ = self.fleet_timer.tick() => self.gather(),
                 () = tokio::time::sleep(tick) => self.tell(Event::Tick).await,
             }
+        }
+    }
+
+    fn inspected(&mut self, control: TreeControl) {
+        self.zookeeper_silence = None;
+        self.other_cluster_id = control.cluster_id.filter(|found| *found != self.worker.cluster_id);
+        if self.other_cluster_id.is_some() {
+            // Its brokers and its controller are not ours.
+            self.zookeeper_controller = None;
+            self.ephemerals.clear();
+            return;
+        }
+        self.zookeeper_controller = control.controller.broker_id().zip(control.controller_epoch);
+        self.ephemerals = control.brokers;
+        if self.undo.is_some() {
+            self.worker.ports.quorum.set_in_zookeeper(self.ephemerals.keys().copied().collect());
         }
     }
 
@@ -302,6 +312,7 @@ impl MigrationRuntime {
         self.inspecting = JoinSet::new();
         self.gathering = JoinSet::new();
         self.ephemerals.clear();
+        self.other_cluster_id = None;
         self.zookeeper_silence = None;
         self.zookeeper_controller = None;
     }
@@ -480,6 +491,7 @@ impl MigrationRuntime {
         // Once the mirror is closed nobody looks any more.
         fleet.zookeeper_silence = self.zookeeper_silence.clone().filter(|_| self.driver.state().word() != Word::Final);
         fleet.zookeeper_controller = self.zookeeper_controller;
+        fleet.other_cluster_id.clone_from(&self.other_cluster_id);
         let followers = fleet.brokers.values().filter(|broker| broker.follows_log).count();
         self.board().fleet(&fleet);
         if followers != self.followers && self.driver.state() == DriverState::Dual {

@@ -150,7 +150,9 @@ impl Worker {
         let over = || LoadError::Unavailable("this controller is no longer active".to_owned());
         let image = self.term().ok_or_else(over)?.image;
         let inspected = self.ports.mirror.inspect().await.map_err(LoadError::into_cause);
-        let in_tree = inspected.as_ref().map(|control| control.brokers.clone()).unwrap_or_default();
+        // Another cluster's brokers are not asked anything.
+        let own = inspected.as_ref().ok().filter(|control| control.cluster_id.as_ref() == Some(&self.cluster_id));
+        let in_tree = own.map(|control| control.brokers.clone()).unwrap_or_default();
         let mut brokers = fleet::addresses(&self.ports, &image, &in_tree);
         let described = self.ports.fleet.describe(brokers.clone()).await;
         let apache_brokers = described.iter().filter(|(broker_id, _)| in_tree.contains_key(broker_id));
@@ -196,6 +198,9 @@ impl Worker {
     /// In a freeze: a proof is only made of what differs.
     async fn is_equal(&self) -> bool {
         let Ok(tree) = self.ports.second_reader.followed_summary().await else { return false };
+        if tree.cluster_id.as_ref() != Some(&self.cluster_id) {
+            return false;
+        }
         let Some(term) = self.term().filter(|term| verify::are_equal(&tree, &term.image)) else { return false };
         let mut board = self.board();
         let command = board.comparing_command();
@@ -235,6 +240,7 @@ impl Worker {
             proof.zookeeper_client = self.ports.second_reader.client();
             if proof.verdict == Verdict::Equal || attempt == VERIFY_ATTEMPTS_MAX {
                 let proof = if is_mirrored { proof } else { proof.with_lagging_mirror() };
+                let proof = proof.for_cluster(tree.cluster_id.as_deref(), &self.cluster_id);
                 let mut board = self.board();
                 let command = if is_frozen { board.comparing_command() } else { "verify" };
                 board.monitor.verified(command, &proof, (self.ports.clock)());

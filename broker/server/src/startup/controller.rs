@@ -17,7 +17,7 @@ use kedge_net::{
 };
 use kedge_protocol::Uuid;
 use kedge_raft::{RaftNode, RaftNodeConfig, Retention, Timeouts};
-use kedge_zookeeper::security_reader::SecurityReader;
+use kedge_zookeeper::{identity::OwnCluster, security_reader::SecurityReader};
 use tokio::{sync::watch, task::JoinHandle};
 use tracing::info;
 
@@ -121,7 +121,7 @@ pub(super) async fn start(
     let voters = Voters::new(config, raft.clone());
     let log = raft.metadata_log().clone();
     let zookeeper = ControllerZooKeeper::new(config.clone(), common.zookeeper.clone(), move || log.image());
-    let mut tasks = follow_security(common, &raft, &zookeeper);
+    let mut tasks = follow_security(common, cluster_id, &raft, &zookeeper);
     let commits = Arc::new(MigrationCommits::new(config, common));
     let bootstrap = Bootstrap::read(&config.metadata_log_dir)?;
     let handle = controller_runtime::start(ControllerConfig {
@@ -139,7 +139,7 @@ pub(super) async fn start(
         random: (common.environment.new_random)(),
         listener: commits.clone(),
     });
-    let nodes = Arc::new(migration::Nodes::new(config, common, zookeeper));
+    let nodes = Arc::new(migration::Nodes::new(config, cluster_id, common, zookeeper));
     let migration = async { migration::start(config, cluster_id, common, &nodes, &raft, &handle, &commits) };
     let migration = common.controller_threads.adopt(migration).await;
     tasks.push(tokio::spawn(migration.clone().start_on_undo()));
@@ -214,7 +214,12 @@ fn feature_report(config: &KafkaConfig, raft: &RaftNode, quorum: Arc<dyn Quorum>
 }
 
 /// Keeps the users and ACLs of the controller listener up to date.
-fn follow_security(common: &Common, raft: &RaftNode, zookeeper: &Arc<ControllerZooKeeper>) -> Vec<JoinHandle<()>> {
+fn follow_security(
+    common: &Common,
+    cluster_id: &str,
+    raft: &RaftNode,
+    zookeeper: &Arc<ControllerZooKeeper>,
+) -> Vec<JoinHandle<()>> {
     let security = ControllerSecurity::new(raft.metadata_log().clone());
     let for_users = security.clone();
     common.security.controller_users.follow(move || for_users.image());
@@ -222,8 +227,9 @@ fn follow_security(common: &Common, raft: &RaftNode, zookeeper: &Arc<ControllerZ
     let mut tasks = Vec::from_iter(common.controller_authorizer.follow(security.clone(), may_migrate));
     let for_sessions = zookeeper.clone();
     let ensemble = CurrentEnsemble::new(MissingChroot::Leave, Arc::new(move || for_sessions.keys()));
-    let reader =
-        SecurityReader::new(Arc::new(common.zookeeper.place.sessions(common.environment.zookeeper_or(ensemble))));
+    // Another cluster's users and ACLs must never come into force here.
+    let own = OwnCluster { connector: common.environment.zookeeper_or(ensemble), cluster_id: cluster_id.to_owned() };
+    let reader = SecurityReader::new(Arc::new(common.zookeeper.place.sessions(Arc::new(own))));
     let zookeeper = zookeeper.clone();
     tasks.push(tokio::spawn(security.follow_zookeeper(reader, move || zookeeper.address())));
     tasks

@@ -25,19 +25,22 @@ use kedge_migration::{
         ports::{Described, FleetPort, Ports, QuorumPort},
     },
 };
-use kedge_net::{blocking::may_block, connector::SharedConnector, node_api};
+use kedge_net::{
+    blocking::may_block,
+    connector::SharedConnector,
+    node_api::{self, KEDGE_VERSION},
+};
 use kedge_protocol::batch::BatchIter;
 use kedge_raft::RaftNode;
-use kedge_zookeeper::{ExistingTree, mirror::LogSince, read_as_it_is, store::can_hold, znodes};
+use kedge_zookeeper::{ExistingTree, identity::OwnCluster, mirror::LogSince, read_as_it_is, store::can_hold, znodes};
 use tokio::{runtime::Handle, sync::watch, task::JoinSet, time::timeout};
 use tracing::{error, warn};
 
 use super::{
-    Common,
+    Common, Environment,
     announcements::{self, Announcements},
     description, handover,
     migration_commits::MigrationCommits,
-    node_keys::ZooKeeperKeys,
     undo::{ControllerZooKeeper, Ensembles, LazyMigration},
     voters::Voters,
 };
@@ -74,8 +77,7 @@ pub(super) fn start(
 ) -> Arc<LazyMigration> {
     commits.attach(handle.clone());
     let clock = common.clock.clone();
-    let ensembles =
-        Ensembles { nodes: nodes.clone(), environment: common.environment.clone(), log_since: log_since(raft) };
+    let ensembles = Ensembles { nodes: nodes.clone(), log_since: log_since(raft) };
     let (mirror, second_reader) = ensembles.configured();
     let ports = Ports {
         quorum: Arc::new(RaftQuorumPort {
@@ -213,6 +215,8 @@ fn silent(voters: &[ReplicaProgress]) -> BTreeSet<BrokerId> {
 
 /// The other nodes and ZooKeeper, as this controller reaches them; nodes are asked on connections of their own.
 pub(super) struct Nodes {
+    pub(super) cluster_id: String,
+    pub(super) environment: Environment,
     listener_name: String,
     to_brokers: SharedConnector,
     to_controllers: SharedConnector,
@@ -223,8 +227,15 @@ pub(super) struct Nodes {
 }
 
 impl Nodes {
-    pub(super) fn new(config: &KafkaConfig, common: &Common, zookeeper: Arc<ControllerZooKeeper>) -> Nodes {
+    pub(super) fn new(
+        config: &KafkaConfig,
+        cluster_id: &str,
+        common: &Common,
+        zookeeper: Arc<ControllerZooKeeper>,
+    ) -> Nodes {
         Nodes {
+            cluster_id: cluster_id.to_owned(),
+            environment: common.environment.clone(),
             listener_name: config.inter_broker_listener_name.clone(),
             to_brokers: common.security.to_brokers.clone(),
             to_controllers: common.security.to_controllers.clone(),
@@ -259,7 +270,7 @@ impl Nodes {
         brokers.into_iter().chain(controllers).chain(zookeeper).collect()
     }
 
-    /// Users are read by the tree's owner alone.
+    /// Checks that ZooKeeper holds this cluster, and lets this node read the users, which only the znodes' owner may.
     async fn try_zookeeper(&self) -> Option<ClosedWay> {
         // One that knows no ZooKeeper is not ready, which is said as that.
         self.zookeeper.address()?;
@@ -268,7 +279,8 @@ impl Nodes {
             Ok(keys) => keys.place,
             Err(why) => return Some(closed(why)),
         };
-        let sessions = place.sessions(Arc::new(ExistingTree(place.tree.clone())));
+        let connector = self.environment.zookeeper_or(ExistingTree(place.tree.clone()));
+        let sessions = place.sessions(Arc::new(OwnCluster { connector, cluster_id: self.cluster_id.clone() }));
         let paths = [znodes::USER_CONFIGS, znodes::ACLS[0]].map(str::to_owned);
         let why = match timeout(SESSION_TIMEOUT, read_as_it_is(&sessions, &paths, false)).await {
             Ok(read) => read.err()?.to_string(),
@@ -313,11 +325,15 @@ impl FleetPort for Nodes {
         files: &mut Files,
     ) {
         let described = self.describe_controllers(voters.clone()).await;
+        // Older versions do not check the cluster ID, so only the same address as here is known to be right.
+        let may_be_wrong = |node: &&NodeDescription| {
+            node.kedge_version != KEDGE_VERSION && node.zookeeper_connect != self.zookeeper.config.zookeeper_connect
+        };
+        let unchecked = described.values().flatten().filter(may_be_wrong);
+        files.unchecked.extend(unchecked.map(|node| format!("controller {} (zookeeper.connect)", node.node_id)));
         files.controllers = described.into_iter().filter_map(|(id, answer)| Some((id, answer.ok()?.files))).collect();
-        let is_secured = |keys: ZooKeeperKeys| keys.place.tree.access.is_secured() || keys.place.acls.is_some();
-        let zookeeper = self.zookeeper.keys().is_ok_and(is_secured);
         let of_brokers = Ways { controllers: voters.clone(), ..Ways::default() };
-        let of_controllers = Ways { controllers: voters.clone(), brokers: brokers.clone(), zookeeper };
+        let of_controllers = Ways { controllers: voters.clone(), brokers: brokers.clone(), zookeeper: true };
         // Who has not answered just now is tried, and not waited for.
         brokers.retain(|id, _| files.brokers.contains_key(id));
         voters.retain(|id, _| files.controllers.contains_key(id));
@@ -575,6 +591,8 @@ mod tests {
         let config = Arc::new(KafkaConfig::for_test());
         let keys = ZooKeeperKeys::read(&config).expect("no keys are needed");
         Nodes {
+            cluster_id: "cluster".to_owned(),
+            environment: Environment::of_process(),
             listener_name: String::new(),
             to_brokers: connector::plain(),
             to_controllers: connector::plain(),

@@ -25,7 +25,6 @@ use kedge_raft::MetadataLog;
 use kedge_zookeeper::{Access, ZooKeeperMirror, mirror::LogSince};
 
 use super::{
-    Environment,
     current_ensemble::{CurrentEnsemble, KeySource, MissingChroot},
     migration::{self, Nodes},
     node_keys::{ZooKeeperKeys, zookeeper_access},
@@ -89,7 +88,6 @@ impl ControllerZooKeeper {
 /// Opens the mirror and the second reader for a ZooKeeper.
 pub(super) struct Ensembles {
     pub(super) nodes: Arc<Nodes>,
-    pub(super) environment: Environment,
     pub(super) log_since: LogSince,
 }
 
@@ -97,19 +95,19 @@ impl Ensembles {
     /// For the ZooKeeper of the properties file.
     pub(super) fn configured(&self) -> (Arc<dyn Mirror>, Arc<dyn SecondReader>) {
         let keys = self.nodes.zookeeper.configured.clone();
-        self.both(Arc::new(move || Ok(keys.clone())))
+        self.both(Arc::new(move || Ok(keys.clone())), MissingChroot::Leave)
     }
 
-    fn both(&self, keys: KeySource) -> (Arc<dyn Mirror>, Arc<dyn SecondReader>) {
+    fn both(&self, keys: KeySource, missing_chroot: MissingChroot) -> (Arc<dyn Mirror>, Arc<dyn SecondReader>) {
         let reader = || -> Arc<dyn SecondReader> { Arc::new(TreeReader::new(self.nodes.clone(), keys.clone())) };
-        let reader = self.environment.second_reader.clone().unwrap_or_else(reader);
-        (self.mirror(keys, MissingChroot::Create), reader)
+        let reader = self.nodes.environment.second_reader.clone().unwrap_or_else(reader);
+        (self.mirror(keys, missing_chroot), reader)
     }
 
     fn mirror(&self, keys: KeySource, missing_chroot: MissingChroot) -> Arc<dyn Mirror> {
-        let tree = self.environment.followed_zookeeper_or(CurrentEnsemble::new(missing_chroot, keys));
+        let tree = self.nodes.environment.followed_zookeeper_or(CurrentEnsemble::new(missing_chroot, keys));
         let sessions = self.nodes.zookeeper.configured.place.sessions(tree);
-        Arc::new(ZooKeeperMirror::knowing(Arc::new(sessions), self.log_since.clone()))
+        Arc::new(ZooKeeperMirror::of_cluster(Arc::new(sessions), &self.nodes.cluster_id, self.log_since.clone()))
     }
 }
 
@@ -117,7 +115,11 @@ impl Ensembles {
 impl UndoPort for Ensembles {
     fn open(&self, undo: &UndoFacts) -> (Arc<dyn Mirror>, Arc<dyn SecondReader>) {
         let zookeeper = &self.nodes.zookeeper;
-        self.both(zookeeper.source(undo.connect_for(zookeeper.config.zookeeper_connect.as_deref())))
+        let connect = undo.connect_for(zookeeper.config.zookeeper_connect.as_deref());
+        // An address from the properties file has not been checked.
+        let missing_chroot =
+            if connect == undo.zookeeper_connect { MissingChroot::Create } else { MissingChroot::Leave };
+        self.both(zookeeper.source(connect), missing_chroot)
     }
 
     fn open_for_reading(&self, zookeeper_connect: &str) -> Arc<dyn Mirror> {

@@ -45,6 +45,7 @@ impl SecondReader for ModelReader {
     }
 
     async fn tree_summary(&self) -> Result<TreeSummary, String> {
-        Ok(verify::summarize(&read_image(&self.0.tree().known()).image))
+        let summary = verify::summarize(&read_image(&self.0.tree().known()).image);
+        Ok(TreeSummary { cluster_id: Some(CLUSTER_ID.to_owned()), ..summary })
     }
 }

@@ -337,7 +337,7 @@ async fn a_member_registers_and_its_controller_hears_of_it() {
         assert!(again > broker_epoch);
         let other = ZooKeeperMember::open(Arc::new(cluster.connector(3)));
         let held = cluster.tree().node("/brokers/ids/2").expect("there").stat.ephemeral_owner;
-        let moved = ZooKeeperMember::open_after(Arc::new(cluster.connector(4)), [1, held].into());
+        let moved = ZooKeeperMember::open_after(Arc::new(cluster.connector(4)), [1, held].into(), None);
         // Another broker with the same id, a new process of this one, and one that got another address.
         for (member, port, expected) in [(&other, 9094, false), (&other, 9093, true), (&moved, 9094, true)] {
             match member.register(registration(2, port)).await {

@@ -138,6 +138,7 @@ impl World {
             controllers: CONTROLLERS.map(|controller_id| (controller_id, true)).into(),
             unregistered_controllers: BTreeSet::new(),
             zookeeper_controller: None,
+            other_cluster_id: None,
             zookeeper_silence: (!sees_tree).then(|| "it does not answer".to_owned()),
         }
     }

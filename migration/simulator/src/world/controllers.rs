@@ -48,7 +48,11 @@ impl World {
     }
 
     pub(super) fn new_mirror(&self, controller_id: BrokerId) -> ZooKeeperMirror {
-        ZooKeeperMirror::knowing(Arc::new(self.zookeeper.connector(controller_id)), self.log().log_since())
+        ZooKeeperMirror::of_cluster(
+            Arc::new(self.zookeeper.connector(controller_id)),
+            CLUSTER_ID,
+            self.log().log_since(),
+        )
     }
 
     /// What a controller that begins now knows of the brokers' heartbeats.

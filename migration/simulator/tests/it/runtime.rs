@@ -518,3 +518,17 @@ async fn verify_reports_a_difference_only_after_the_mirror_has_caught_up() {
     world.write_like_an_old_tool(&[Op::set("/config/topics/topic-1", config, None)]);
     assert_eq!(verdict(&world).await, Verdict::Different);
 }
+
+#[tokio::test(start_paused = true)]
+async fn another_cluster_s_zookeeper_is_left_untouched_and_is_never_equal() {
+    let world = World::dual().await;
+    world.write_like_an_old_tool(&[Op::set(znodes::CLUSTER_ID, znodes::encode_cluster_id("other"), None)]);
+    let before = world.shared.raw_tree();
+    assert_eq!(verdict(&world).await, Verdict::Different);
+    world.make_topic(1);
+    world.until("blocked(KM630)").await;
+    world.elect(CONTROLLERS[1]);
+    world.until("blocked(KM630)").await;
+    assert!(matches!(world.rollback().await, NodeReply::Refused { .. }));
+    assert!(world.shared.raw_tree() == before);
+}

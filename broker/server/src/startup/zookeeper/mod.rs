@@ -234,7 +234,8 @@ impl Found {
         let noted = Arc::new(NotedSessions::read(&config.log_dirs, sessions.clone()));
         // The member alone reads and writes ACLs: no election waits for the ensemble that has them.
         let with_acls = Arc::new(keys.place.sessions(noted.clone()));
-        let member = Arc::new(ZooKeeperMember::open_after(with_acls, noted.former()));
+        let member =
+            Arc::new(ZooKeeperMember::open_after(with_acls, noted.former(), disk.cluster_id().map(str::to_owned)));
         let cluster_id = match disk.cluster_id() {
             Some(stored) if is_final || followed_log => stored.to_owned(),
             _ => {

@@ -19,8 +19,8 @@ use kedge_replica::ImageCell;
 use kedge_zookeeper::{
     ZooKeeperStore,
     follow::Follow,
+    identity::read_cluster_id,
     zk::{Zk, ZkConnector, ZkError, ZkEvents},
-    znodes,
 };
 use tokio::{sync::watch, time::sleep};
 use tracing::{error, info};
@@ -130,11 +130,7 @@ impl Sessions {
         let Some(own) = self.cluster_id.get() else { return Ok(true) };
         // A server may be behind.
         session.sync().await?;
-        let found = match session.get(znodes::CLUSTER_ID, false).await {
-            Ok((data, _)) => znodes::decode_cluster_id(&data).unwrap_or_else(|problem| problem.to_string()),
-            Err(ZkError::NoNode) => String::new(),
-            Err(error) => return Err(error),
-        };
+        let found = read_cluster_id(session).await?.unwrap_or_default();
         let is_own = found == *own;
         let was_foreign = self.is_foreign.swap(!is_own, Ordering::Relaxed);
         if is_own && was_foreign {
@@ -314,7 +310,7 @@ mod tests {
     use kedge_metadata_store::{ControllerZnode, Member as _, membership::Process};
     use kedge_net::lines_for_test::LinesForTest;
     use kedge_replica::{Published, SourceStamp};
-    use kedge_zookeeper::{ZooKeeperMember, model_client::ModelCluster, zk::Op};
+    use kedge_zookeeper::{ZooKeeperMember, model_client::ModelCluster, zk::Op, znodes};
     use tokio::task::JoinHandle;
 
     use super::*;

@@ -266,7 +266,11 @@ impl UndoPort for Ensembles {
     }
 
     fn open_for_reading(&self, _: &str) -> Arc<dyn Mirror> {
-        Arc::new(ZooKeeperMirror::knowing(Arc::new(self.0.zookeeper.connector(self.1)), self.0.quorum().log_since()))
+        Arc::new(ZooKeeperMirror::of_cluster(
+            Arc::new(self.0.zookeeper.connector(self.1)),
+            CLUSTER,
+            self.0.quorum().log_since(),
+        ))
     }
 
     async fn describe_controllers(&self, addresses: BTreeMap<BrokerId, String>) -> BTreeMap<BrokerId, Described> {
@@ -313,7 +317,9 @@ impl SecondReader for Reader {
         if let Some(pass) = pass {
             tokio::time::sleep(pass).await;
         }
-        Ok(verify::summarize(&self.0.tree()))
+        let raw = self.0.raw_tree();
+        let cluster_id = raw.get(znodes::CLUSTER_ID).map(|node| znodes::decode_cluster_id(&node.data).unwrap());
+        Ok(TreeSummary { cluster_id, ..verify::summarize(&self.0.tree()) })
     }
 }
 
@@ -396,8 +402,9 @@ impl World {
         let (shared, started) = (self.shared.clone(), tokio::time::Instant::now());
         let ports = Ports {
             quorum: controller.clone(),
-            mirror: Arc::new(ZooKeeperMirror::knowing(
+            mirror: Arc::new(ZooKeeperMirror::of_cluster(
                 Arc::new(self.shared.zookeeper.connector(id)),
+                CLUSTER,
                 self.shared.quorum().log_since(),
             )),
             fleet: Arc::new(Brokers(self.shared.clone())),

@@ -1,0 +1,37 @@
+//! A controller whose `zookeeper.connect` does not lead to its own cluster.
+
+use super::*;
+use crate::undo::ClusterIdZnode;
+
+#[test]
+fn no_state_claims_or_trusts_a_zookeeper_without_this_cluster() {
+    let wrong = [(ClusterIdZnode::Other("x".to_owned()), "blocked(KM630)"), (ClusterIdZnode::Absent, "blocked(KM631)")];
+    for (found, word) in wrong {
+        for state in [DriverState::Seizing, DriverState::Dual, DriverState::HandingOver] {
+            let mut world = World::new();
+            world.elect();
+            world.order(Order::Start { without_brokers: BTreeSet::new() });
+            if state == DriverState::HandingOver {
+                world.run();
+                world.order(Order::Rollback(RollbackOrder::default()));
+            }
+            while world.driver.state() != state {
+                world.work();
+            }
+            world.cluster_id = found.clone();
+            world.transcript.clear();
+            world.elect();
+            world.run();
+            assert_eq!((world.driver.state(), world.driver.status().word.to_string()), (state, word.to_owned()));
+            for write in ["seize", "apply", "mark", "hand over", "initialize"] {
+                assert!(!world.transcript.contains(write), "{}", world.transcript);
+            }
+
+            world.cluster_id = ClusterIdZnode::Own;
+            world.tell(Event::Tick);
+            world.run();
+            let end = if state == DriverState::HandingOver { Word::Prepared } else { Word::Dual };
+            assert_eq!(world.driver.status().word, end);
+        }
+    }
+}

@@ -366,7 +366,8 @@ codes! {
         "Correct zookeeper.connect on this controller, including its chroot, and restart it.";
     pub(crate) NO_CLUSTER 631 Block, "the active controller's ZooKeeper holds no cluster",
         "/cluster/id does not exist. Either zookeeper.connect is wrong, or ZooKeeper has lost its data.",
-        "Check zookeeper.connect on this controller, including its chroot. If the data is lost, restore it.";
+        "Check zookeeper.connect on this controller, including its chroot. If the data is lost, restore it. In the \
+         state dual, kedge migrate undo --zookeeper CONNECT can also write all metadata to an empty ZooKeeper.";
     pub ARM_REFUSED 701 Block, "a broker rejected the migration settings",
         "The broker belongs to another cluster, is configured for another quorum, received an invalid list of \
          voters, or could not save the settings.",

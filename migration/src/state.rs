@@ -25,6 +25,9 @@
 //! Final ────────> OrderingUndo ──> Undoing ───────────────────────> Reopening ──> Dual
 //!   ^                                 │ undo --cancel
 //!   └───────────── CancelingUndo <────┘
+//!
+//!        undo, if dual-write is stalled
+//! Dual ─────────────────────────────────> ReplacingZooKeeper ──> Dual
 //! ```
 
 use std::{fmt, str::FromStr};
@@ -93,6 +96,8 @@ pub enum DriverState {
     Reopening,
     /// Commits the end of an undo that the operator has canceled.
     CancelingUndo,
+    /// Commits the address of a ZooKeeper that takes the place of one that was lost during dual-write.
+    ReplacingZooKeeper,
 }
 
 use DriverState::*;
@@ -107,7 +112,8 @@ pub const MOVES: &[(DriverState, &[DriverState])] = &[
     (Seizing, &[Relisting, GoingBack]),
     (Relisting, &[Seizing, Committing, GoingBack]),
     (Committing, &[Dual, Settling]),
-    (Dual, &[GoingBack, ClosingAhead]),
+    (Dual, &[GoingBack, ClosingAhead, ReplacingZooKeeper]),
+    (ReplacingZooKeeper, &[Dual, Settling]),
     (GoingBack, &[ReadingAhead, HandingOver, Settling]),
     (ReadingAhead, &[Draining, Abandoning]),
     (Draining, &[Evening, Padding, Abandoning]),
@@ -202,6 +208,7 @@ impl DriverState {
             Undoing => "writing the metadata to ZooKeeper for the undo",
             Reopening => "returning to dual-write",
             CancelingUndo => "canceling the undo",
+            ReplacingZooKeeper => "recording the address of the new ZooKeeper in the metadata log",
         }
     }
 
@@ -212,7 +219,9 @@ impl DriverState {
             Prepared => Word::Prepared,
             Joining | Staging | Ordering => Word::Joining,
             Seizing | Relisting | Committing | Settling => Word::Copying,
-            Dual | ClosingAhead | ClosingDrain | ClosingProof | Finalizing | Abandoning => Word::Dual,
+            Dual | ClosingAhead | ClosingDrain | ClosingProof | Finalizing | Abandoning | ReplacingZooKeeper => {
+                Word::Dual
+            }
             GoingBack | ReadingAhead | Draining | Evening | Padding | Proving | Returning | HandingOver | Ending => {
                 Word::RollingBack
             }

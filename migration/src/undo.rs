@@ -1,13 +1,13 @@
 //! What `kedge migrate undo` requires, and what it warns of. Pure.
 //!
-//! An undo returns a finalized cluster to dual-write mode, in its former ZooKeeper or in an empty one. See
-//! `docs/decisions/0025-undo-after-finalize.md`.
+//! An undo returns a finalized cluster to dual-write mode, in its former ZooKeeper or in an empty one. During
+//! dual-write, it replaces a ZooKeeper whose data is lost. See `docs/decisions/0025-undo-after-finalize.md`.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use kedge_metadata_state::{
     BrokerId, Image, Record,
-    image::{ConfigResourceType, Endpoint},
+    image::{ConfigResourceType, Endpoint, ZkMigrationState},
     oldest_peer_version::{self, APACHE_RELEASE, Release},
     records::{ConfigRecord, MetadataRecord},
     undo::zookeeper_connect_record,
@@ -138,12 +138,16 @@ impl UndoFindings {
             "record the address of ZooKeeper in the metadata log".to_owned(),
             match self.destination {
                 Destination::Empty => "create the cluster in the empty ZooKeeper, and write all metadata to it",
-                _ => "write the changes since the finalization to ZooKeeper",
+                _ => "write the changes that ZooKeeper lacks",
             }
             .to_owned(),
             "return to dual-write (state dual); metadata changes are never paused".to_owned(),
             "let each Kedge broker register in ZooKeeper again, without a restart".to_owned(),
         ];
+        if !is_finalized(image) {
+            steps[2] =
+                "continue dual-write there; the state stays dual, and metadata changes are never paused".to_owned();
+        }
         if self.destination == Destination::Empty {
             let epochs = image.topics.partitions().map(|(_, _, partition)| i64::from(partition.partition_epoch));
             let writes: i64 = epochs.sum();
@@ -215,7 +219,14 @@ pub(crate) fn enabled_features(image: &Image) -> Problem {
     Problem::new(codes::UNDO_FEATURES_ENABLED, levels.map(|(name, level)| format!("{name}={level}")))
 }
 
+fn is_finalized(image: &Image) -> bool {
+    image.features.zk_migration_state == ZkMigrationState::PostMigration
+}
+
 fn old_versions(image: &Image) -> Vec<String> {
+    if !is_finalized(image) {
+        return Vec::new();
+    }
     let old = oldest_peer_version::noted(image).filter(|(_, release)| *release < Release::CURRENT);
     old.map(|(broker_id, release)| format!("broker {broker_id} (ran Apache Kafka {release})")).collect()
 }

@@ -1,4 +1,4 @@
-//! A controller whose `zookeeper.connect` does not lead to its own cluster.
+//! A controller whose `zookeeper.connect` does not lead to its own cluster, or no longer does.
 
 use kedge_real_parts::{KafkaConfig, Properties, TestSite};
 
@@ -51,4 +51,22 @@ fn another_cluster_on_the_same_ensemble_is_left_untouched() {
     }
     subject.wait_for_state(&["dual"], SOON, |_| ());
     subject.wait_until_equal();
+}
+
+#[test]
+fn a_zookeeper_that_is_lost_in_dual_is_replaced_and_rolled_back_to() {
+    let site = TestSite::new("lost_zookeeper").unwrap();
+    let shape = Shape { n_zookeeper_servers: 1, n_controllers: 1, n_brokers: 1 };
+    let mut subject = Move::prepare(&site, shape, &Properties::new().with("zookeeper.session.timeout.ms", 6_000));
+    let bootstrap = subject.cluster.bootstrap();
+    create_on_brokers(&bootstrap, "kept", &[1], &[]);
+    subject.forward();
+
+    let connect = subject.replace_zookeeper();
+    subject.wait_for_status("ZooKeeper is missed", |status| status["zookeeper_silence"].is_string());
+    subject.undo(&connect);
+    subject.wait_until_equal();
+    subject.back();
+    create_on_brokers(&bootstrap, "new", &[1], &[]);
+    wait_for_full_isr(&bootstrap, "kept", SOON);
 }

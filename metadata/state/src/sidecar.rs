@@ -109,7 +109,7 @@ pub struct MigrationFacts {
     /// higher one, even if ZooKeeper was restored from an older backup. None before the first copy, and if an older version wrote this.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub highest_zk_controller_epoch: Option<i32>,
-    /// The last undo since the last finalization. While it is in progress, the phase is still [`MigrationPhase::Final`].
+    /// The last undo since the last finalization. While it is in progress, the phase is still the one in which it began.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub undo: Option<Box<UndoFacts>>,
     /// The canary and the guard rails.
@@ -127,7 +127,8 @@ pub struct UndoFacts {
     pub zookeeper_connect: String,
     /// The values of `zookeeper.connect` that the controllers had then.
     pub replaced: BTreeSet<String>,
-    /// ZooKeeper is being brought up to date, and the migration is still finalized.
+    /// ZooKeeper is being brought up to date, and may still be empty. The migration is still finalized, unless the undo was run
+    /// during dual-write to replace a lost ZooKeeper.
     pub is_in_progress: bool,
 }
 

@@ -310,6 +310,7 @@ impl Mirror for ZooKeeperMirror {
         let (zk, _) = self.any_session(&mut state).await.map_err(claim_error)?;
         // A claim here may get the same dataVersion as one in the ZooKeeper that was read before.
         state.foreign.forget();
+        (state.image, state.tree) = (None, Followed::default());
         initialize::initialize(&zk, cluster_id, claimant).await
     }
 

@@ -70,9 +70,9 @@ impl Driver {
             Ok(inspection) => inspection,
             Err(reason) => return self.retry_later(reason),
         };
-        let is_own = match self.state {
-            DriverState::Undoing => self.is_destination_own(&inspection),
-            _ => self.is_own_cluster(&inspection),
+        let is_own = match self.is_filling_named_zookeeper() {
+            true => self.is_destination_own(&inspection),
+            false => self.is_own_cluster(&inspection),
         };
         if !is_own {
             return;

@@ -327,7 +327,7 @@ impl Driver {
             Staging => self.send_zk(Work::Stage),
             Seizing => self.pump_claim(),
             Relisting => self.pump_relisting(),
-            Dual => self.pump_mirror(),
+            Dual => self.pump_dual(),
             ReadingAhead => self.pump_reading_ahead(),
             Draining => self.pump_draining(),
             Evening => self.pump_evening(),
@@ -344,7 +344,7 @@ impl Driver {
             Final => self.pump_undo_checks(),
             Undoing => self.pump_undoing(),
             Standby | Prepared | Ordering | Committing | GoingBack | Returning | Ending | Abandoning | Finalizing
-            | OrderingUndo | Reopening | CancelingUndo => {}
+            | OrderingUndo | Reopening | CancelingUndo | ReplacingZooKeeper => {}
         }
     }
 
@@ -436,7 +436,7 @@ impl Driver {
             GoingBack | Returning => HandingOver,
             Evening => Draining,
             Ending => Prepared,
-            Abandoning | Reopening => Dual,
+            Abandoning | Reopening | ReplacingZooKeeper => Dual,
             Finalizing | CancelingUndo => Final,
             OrderingUndo => Undoing,
             state => panic!("{state:?} commits nothing"),
@@ -589,7 +589,10 @@ impl Driver {
     fn serve_orders(&mut self) {
         while self.log_work.is_none() && self.to_commit.is_empty() && self.state != DriverState::Settling {
             let is_for_the_tree = matches!(self.orders.front(), Some((_, Order::Rollback(_) | Order::Finalize)));
-            if is_for_the_tree && self.is_mirror_beginning() {
+            // An undo in `dual` may be about to replace the ZooKeeper that these commands would use.
+            let is_replacing = self.state == DriverState::Dual && self.undo_command.is_some();
+            let is_undo = matches!(self.orders.front(), Some((_, Order::Undo { .. })));
+            if (is_for_the_tree && is_replacing) || ((is_for_the_tree || is_undo) && self.is_mirror_beginning()) {
                 return;
             }
             // The rollback waits for the claim, and is refused if that fails.

@@ -1,6 +1,8 @@
 //! The undo of a finalized migration: the checks, the first write of all metadata, and the return to `dual`. Pure.
 //!
 //! The controller is never frozen, because the quorum stays authoritative throughout. A later rollback compares both stores.
+//!
+//! In `dual`, the same command names a ZooKeeper in place of one whose data is lost. The checks and the claim are the same.
 
 use kedge_metadata_state::{
     image::ZkMigrationState,
@@ -57,14 +59,20 @@ impl Destination {
 impl Driver {
     pub(super) fn order_undo(&mut self, order_number: u64, zookeeper_connect: String) {
         let running = undo::facts(self.latest()).filter(|undo| undo.is_in_progress);
+        let is_stalled = self.state == DriverState::Dual && self.mirror_problem().is_some();
         let reason = match running {
             Some(undo) if undo.zookeeper_connect == zookeeper_connect => {
                 return self.accept(order_number, "the undo is already in progress");
             }
-            Some(undo) => format!("an undo to {} is in progress; cancel it first", undo.zookeeper_connect),
-            None if self.state != DriverState::Final => format!("the state is {}, not final", self.status().word),
-            None if self.undo_command.is_some() => "another undo is being checked".to_owned(),
-            None => {
+            Some(undo) if !is_stalled => {
+                format!("an undo to {} is in progress; cancel it first", undo.zookeeper_connect)
+            }
+            None if self.state != DriverState::Final && !is_stalled => {
+                format!("the state is {}, not final", self.status().word)
+            }
+            _ if self.undo_command.is_some() => "another undo is being checked".to_owned(),
+            _ => {
+                self.wake_at = None;
                 self.undo_command = Some(UndoCommand { order_number, zookeeper_connect });
                 return;
             }
@@ -84,20 +92,55 @@ impl Driver {
         if problems.iter().any(Problem::is_blocking) {
             return self.refuse(order_number, problems);
         }
-        let configs = first_records(self.latest(), &zookeeper_connect);
+        let is_dual = self.state == DriverState::Dual;
+        let (next, configs) = match is_dual {
+            true => {
+                (DriverState::ReplacingZooKeeper, vec![undo::zookeeper_connect_record(Some(zookeeper_connect.clone()))])
+            }
+            false => (DriverState::OrderingUndo, first_records(self.latest(), &zookeeper_connect)),
+        };
+        // The claim belongs to the former ZooKeeper, but brokers may have seen its epoch.
+        let highest_epoch = self.highest_zk_controller_epoch().max(findings.highest_zk_controller_epoch());
+        self.claim = None;
+        self.mirror.forget();
+        self.blocked.clear();
         let undo = UndoFacts { zookeeper_connect, replaced: findings.replaced_addresses(), is_in_progress: true };
         self.claiming = ClaimState::default();
         self.given_up = None;
-        self.commit_and_go(DriverState::OrderingUndo, None, |facts| {
+        self.commit_and_go(next, None, |facts| {
             facts.undo = Some(Box::new(undo));
             // That dataVersion may belong to another ZooKeeper.
             facts.migration_zk_version = None;
-            facts.without_brokers.clear();
-            facts.highest_zk_controller_epoch =
-                facts.highest_zk_controller_epoch.max(findings.highest_zk_controller_epoch());
+            if !is_dual {
+                facts.without_brokers.clear();
+            }
+            facts.highest_zk_controller_epoch = highest_epoch;
         });
         self.to_commit[0].extend(configs);
         self.state_order = Some((order_number, "writing the metadata to ZooKeeper"));
+    }
+
+    /// Whether ZooKeeper is one that an undo has named, and that may still be empty.
+    pub(super) fn is_filling_named_zookeeper(&self) -> bool {
+        matches!(self.state, DriverState::Undoing | DriverState::Dual) && undo::is_in_progress(self.latest())
+    }
+
+    /// Dual-write, and the replacement of its ZooKeeper.
+    pub(super) fn pump_dual(&mut self) {
+        if self.undo_command.is_some() {
+            return self.pump_undo_checks();
+        }
+        let claimed = self.claim.as_ref().map(|claim| claim.migration_zk_version);
+        // From here on, an empty ZooKeeper is a new loss, and is not filled without another command.
+        if claimed.is_some() && self.is_filling_named_zookeeper() && self.log_work.is_none() {
+            let epoch = self.highest_zk_controller_epoch();
+            self.commit_facts(None, |facts| {
+                facts.migration_zk_version = claimed;
+                facts.highest_zk_controller_epoch = epoch;
+                facts.undo.iter_mut().for_each(|undo| undo.is_in_progress = false);
+            });
+        }
+        self.pump_mirror();
     }
 
     /// Whether the claim may go on. This is checked before every claim, because ZooKeeper may have changed since the command.

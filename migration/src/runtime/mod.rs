@@ -308,6 +308,10 @@ impl MigrationRuntime {
         let former = ports.mirror.clone();
         (ports.mirror, ports.second_reader) = ports.undo.open(undo);
         tokio::spawn(async move { former.close().await });
+        if self.driver.state() == DriverState::ReplacingZooKeeper {
+            // The brokers' znodes that the status shows are those of the former ZooKeeper.
+            self.board().fleet(&Fleet::default());
+        }
         self.zookeeper.waiting.clear();
         self.inspecting = JoinSet::new();
         self.gathering = JoinSet::new();

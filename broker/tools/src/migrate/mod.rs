@@ -115,8 +115,8 @@ pub enum MigrateCommand {
     /// Prints a node's properties for KRaft mode, once the migration is finalized. Changes nothing in the cluster.
     #[command(after_help = help::CONFIG)]
     Config(config::ConfigArgs),
-    /// Returns a finalized cluster to dual-write, from where it can be rolled back. Without --execute, only shows the
-    /// steps.
+    /// Returns a finalized cluster to dual-write, from where it can be rolled back. During dual-write, replaces a
+    /// ZooKeeper whose data is lost. Without --execute, only shows the steps.
     #[command(after_help = help::UNDO)]
     Undo(order::UndoArgs),
     /// Puts the migration on hold: the copy does not begin, and finalize is refused. A rollback remains possible.

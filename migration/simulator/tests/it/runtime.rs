@@ -532,3 +532,20 @@ async fn another_cluster_s_zookeeper_is_left_untouched_and_is_never_equal() {
     assert!(matches!(world.rollback().await, NodeReply::Refused { .. }));
     assert!(world.shared.raw_tree() == before);
 }
+
+#[tokio::test(start_paused = true)]
+async fn an_undo_fills_a_zookeeper_that_has_lost_its_data_in_dual() {
+    let world = World::dual().await;
+    for number in 1..=2 {
+        world.empty_zookeeper();
+        world.make_topic(number);
+        world.until("blocked(KM631)").await;
+        assert!(matches!(world.order(undo()).await, NodeReply::Done { .. }));
+        world.until("dual").await;
+        world.check_equal();
+    }
+    // The controller has to see that the brokers have switched.
+    tokio::time::sleep(Duration::from_secs(3)).await;
+    let reply = world.order(Order::Finalize).await;
+    assert!(matches!(reply, NodeReply::Done { .. }), "{reply:?}");
+}

@@ -198,3 +198,65 @@ fn an_old_apache_kafka_version_does_not_come_into_force_again() {
     assert_eq!(world.driver.state(), DriverState::Dual);
     assert_eq!(oldest_peer_version::noted(&world.tree).count(), 0);
 }
+
+fn dual_without_zookeeper_data() -> World {
+    let mut world = World::new();
+    world.elect();
+    world.start();
+    order_undo(&mut world);
+    assert!(world.answers.last().unwrap().starts_with("KM608"), "dual-write works: {:?}", world.answers);
+    replace_zookeeper(&mut world);
+    world.elect();
+    world.run();
+    assert_eq!(world.driver.status().word.to_string(), "blocked(KM631)");
+    world.transcript.clear();
+    world.works_done = 0;
+    world
+}
+
+#[test]
+fn a_zookeeper_that_is_lost_in_dual_is_replaced_whenever_the_controller_crashes() {
+    for crash_at in (1..=12).flat_map(|work| [(work, false), (work, true)]) {
+        let mut world = dual_without_zookeeper_data();
+        world.crash_at = Some(crash_at);
+        order_undo(&mut world);
+        world.run();
+        if undo_facts::facts(&world.raft).is_none() {
+            order_undo(&mut world);
+            world.run();
+        }
+        assert_eq!(world.driver.status().word, Word::Dual, "{crash_at:?}\n{}", world.transcript);
+        assert!(!world.transcript.contains("freeze"));
+        world.assert_agreed();
+        world.crash_at = None;
+        world.rollback();
+        assert_eq!(world.driver.state(), DriverState::Prepared, "{crash_at:?}\n{}", world.transcript);
+        assert!(world.zk_controller_epoch > SEEN_BY_BROKERS + 1);
+    }
+}
+
+#[test]
+fn a_second_loss_of_zookeeper_needs_a_second_command() {
+    let mut world = dual_without_zookeeper_data();
+    order_undo(&mut world);
+    world.run();
+    replace_zookeeper(&mut world);
+    world.elect();
+    world.run();
+    assert_eq!(world.driver.status().word.to_string(), "blocked(KM631)");
+    order_undo(&mut world);
+    world.run();
+    world.order(Order::Finalize);
+    world.run();
+    assert_eq!(world.driver.state(), DriverState::Final);
+}
+
+#[test]
+fn another_cluster_does_not_replace_a_lost_zookeeper() {
+    let mut world = dual_without_zookeeper_data();
+    world.cluster_id = ClusterIdZnode::Other("x".to_owned());
+    order_undo(&mut world);
+    world.run();
+    assert!(world.answers.last().unwrap().starts_with("KM614"), "{:?}", world.answers);
+    assert!(!world.transcript.contains("commit") && !world.transcript.contains("seize"));
+}

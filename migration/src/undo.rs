@@ -21,6 +21,9 @@ use crate::{
     rollback,
 };
 
+/// The place of the problem [`codes::DYNAMIC_QUORUM`].
+pub const DYNAMIC_QUORUM: &str = "kraft.version=1";
+
 /// What `/cluster/id` says.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum ClusterIdZnode {
@@ -95,6 +98,8 @@ pub struct UndoFindings {
     pub controllers: BTreeMap<BrokerId, NodeAnswer>,
     /// Metadata that ZooKeeper would reject, one line each.
     pub rejected_metadata: Vec<String>,
+    /// See [`crate::runtime::ports::QuorumPort::is_dynamic`].
+    pub is_quorum_dynamic: bool,
 }
 
 fn descriptions(nodes: &BTreeMap<BrokerId, NodeAnswer>) -> impl Iterator<Item = (BrokerId, &KedgeNode)> {
@@ -120,6 +125,7 @@ impl UndoFindings {
         let mut problems = vec![
             self.destination_problem(),
             enabled_features(image),
+            Problem::new(codes::DYNAMIC_QUORUM, self.is_quorum_dynamic.then(|| DYNAMIC_QUORUM.to_owned())),
             Problem::new(codes::UNDO_NODES_UNFIT, self.unfit_nodes(image)),
             Problem::new(codes::UNDO_METADATA_REJECTED, self.rejected_metadata.clone()),
             Problem::new(codes::UNDO_RESTART_NEEDED, self.brokers_in_kraft_mode()),
@@ -290,6 +296,7 @@ mod tests {
             ]),
             controllers: BTreeMap::from([(100, kedge(|_| {})), (101, NodeAnswer::ApacheKafka), (102, silent())]),
             rejected_metadata: vec!["ACLs of a/b".to_owned()],
+            is_quorum_dynamic: false,
         };
         let registered = [(5, false), (6, true)].map(|(broker_id, fenced)| {
             MetadataRecord::RegisterBroker(RegisterBrokerRecord { broker_id, fenced, ..Default::default() }).into()

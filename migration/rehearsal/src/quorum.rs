@@ -262,6 +262,10 @@ impl QuorumPort for Voter {
         [(self.node_id, endpoint(self.node_id).address())].into()
     }
 
+    fn is_dynamic(&self) -> bool {
+        false
+    }
+
     fn is_on_brokers(&self) -> bool {
         false
     }

@@ -26,5 +26,11 @@ pub(crate) fn broker_findings(fleet: &Fleet) -> BTreeMap<BrokerId, BrokerFinding
 /// No node and no metadata is in the way.
 pub(crate) fn undo_findings(destination: Destination) -> Box<UndoFindings> {
     let nodes = BTreeMap::new;
-    Box::new(UndoFindings { destination, brokers: nodes(), controllers: nodes(), rejected_metadata: Vec::new() })
+    Box::new(UndoFindings {
+        destination,
+        brokers: nodes(),
+        controllers: nodes(),
+        rejected_metadata: Vec::new(),
+        is_quorum_dynamic: false,
+    })
 }

@@ -178,6 +178,8 @@ pub struct Inspection {
     pub log_epochs: Vec<(i32, i64)>,
     /// End of our log.
     pub log_end_offset: i64,
+    /// See [`crate::runtime::ports::QuorumPort::is_dynamic`].
+    pub is_quorum_dynamic: bool,
 }
 
 /// The tree, read under the claim.

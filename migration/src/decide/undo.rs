@@ -20,7 +20,7 @@ use crate::{
     codes,
     readiness::{Problem, is_our_progress},
     state::DriverState,
-    undo::{ClusterIdZnode, Destination, UndoFindings, enabled_features, first_records},
+    undo::{ClusterIdZnode, DYNAMIC_QUORUM, Destination, UndoFindings, enabled_features, first_records},
 };
 
 /// An undo that waits for the result of its checks.
@@ -145,6 +145,11 @@ impl Driver {
 
     /// Whether the claim may go on. This is checked before every claim, because ZooKeeper may have changed since the command.
     pub(super) fn is_destination_own(&mut self, inspection: &Inspection) -> bool {
+        // The undo is committed by now, so an upgrade that this inspection has not seen will be refused.
+        if self.state == DriverState::Undoing && inspection.is_quorum_dynamic {
+            self.block(codes::DYNAMIC_QUORUM, DYNAMIC_QUORUM.to_owned());
+            return false;
+        }
         match Destination::of(inspection) {
             Destination::Own => return true,
             Destination::Empty => self.claiming.step = ClaimStep::Initialize,

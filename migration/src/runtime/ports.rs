@@ -112,6 +112,9 @@ pub trait QuorumPort: Send + Sync {
     fn voters(&self) -> BTreeMap<BrokerId, String>;
     /// See [`crate::node_api::MigrationStatus::is_on_brokers`].
     fn is_on_brokers(&self) -> bool;
+    /// `kraft.version` is 1, or an upgrade to it is in progress. An upgrade that begins after this call sees every commit that was
+    /// answered before it.
+    fn is_dynamic(&self) -> bool;
     /// Voters that have not answered this leader for some seconds.
     fn silent_voters(&self) -> BTreeSet<BrokerId>;
     /// The leader, as far as this node knows, and its epoch.

@@ -25,6 +25,7 @@ impl Worker {
             brokers: answers(brokers),
             controllers: answers(controllers),
             rejected_metadata: self.ports.undo.rejected_metadata(image),
+            is_quorum_dynamic: self.ports.quorum.is_dynamic(),
         }
     }
 

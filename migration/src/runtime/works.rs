@@ -121,6 +121,7 @@ impl Worker {
             migration: control.migration,
             log_epochs: self.ports.quorum.log_epochs(),
             log_end_offset: self.ports.quorum.log_end_offset(),
+            is_quorum_dynamic: self.ports.quorum.is_dynamic(),
         }
     }
 

@@ -140,7 +140,7 @@ pub(super) async fn start(
         listener: commits.clone(),
     });
     let nodes = Arc::new(migration::Nodes::new(config, cluster_id, common, zookeeper));
-    let migration = async { migration::start(config, cluster_id, common, &nodes, &raft, &handle, &commits) };
+    let migration = async { migration::start(config, &voters, common, &nodes, &raft, &handle, &commits) };
     let migration = common.controller_threads.adopt(migration).await;
     tasks.push(tokio::spawn(migration.clone().start_on_undo()));
     let quorum: Arc<dyn Quorum> = Arc::new(RaftQuorum {

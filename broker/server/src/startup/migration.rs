@@ -41,6 +41,7 @@ use super::{
     announcements::{self, Announcements},
     description, handover,
     migration_commits::MigrationCommits,
+    static_quorum::needs_static_quorum,
     undo::{ControllerZooKeeper, Ensembles, LazyMigration},
     voters::Voters,
 };
@@ -68,7 +69,7 @@ pub(super) fn is_enabled(config: &KafkaConfig) -> bool {
 /// The runtime, which drives whenever this node's controller rules. It runs on the threads of the caller.
 pub(super) fn start(
     config: &Arc<KafkaConfig>,
-    cluster_id: &str,
+    voters: &Voters,
     common: &Common,
     nodes: &Arc<Nodes>,
     raft: &RaftNode,
@@ -80,11 +81,7 @@ pub(super) fn start(
     let ensembles = Ensembles { nodes: nodes.clone(), log_since: log_since(raft) };
     let (mirror, second_reader) = ensembles.configured();
     let ports = Ports {
-        quorum: Arc::new(RaftQuorumPort {
-            handle: handle.clone(),
-            raft: raft.clone(),
-            voters: Voters::new(config, raft.clone()),
-        }),
+        quorum: Arc::new(RaftQuorumPort { handle: handle.clone(), raft: raft.clone(), voters: voters.clone() }),
         mirror,
         fleet: nodes.clone(),
         pushes: commits.clone(),
@@ -94,7 +91,7 @@ pub(super) fn start(
         crash: Arc::new(crash_points::hit),
     };
     let migration = MigrationConfig {
-        cluster_id: cluster_id.to_owned(),
+        cluster_id: nodes.cluster_id.clone(),
         settings: Settings::new(config.node_id, |record| can_hold(record) != Held::No),
         ports,
         feed: commits.feed.clone(),
@@ -186,6 +183,11 @@ impl QuorumPort for RaftQuorumPort {
 
     fn voters(&self) -> BTreeMap<BrokerId, String> {
         self.voters.addresses()
+    }
+
+    fn is_dynamic(&self) -> bool {
+        // In this order, because an upgrade may end between the two.
+        self.voters.upgrades.is_in_progress() || self.raft.is_dynamic()
     }
 
     fn is_on_brokers(&self) -> bool {
@@ -426,10 +428,7 @@ pub(super) struct ControllerNodeApi {
 
 impl ControllerNodeApi {
     pub(super) async fn answer(&self, request: NodeRequest, issuer: Issuer) -> NodeReply {
-        // The quorum may have become dynamic while an undo was being checked. The way back to `final` must stay open.
-        let returns_to_final = matches!(request, NodeRequest::Order { order: Order::Finalize | Order::CancelUndo, .. });
-        if let NodeRequest::Order { .. } | NodeRequest::HandoverOrder { .. } = request
-            && !returns_to_final
+        if needs_static_quorum(&request)
             && let Some(problem) = self.voters.dynamic_quorum_problem()
         {
             return NodeReply::refused(&problem);

@@ -22,6 +22,7 @@ mod raft_quorum;
 mod registration;
 mod renewal;
 mod security;
+mod static_quorum;
 mod threads;
 mod tree_reader;
 mod undo;

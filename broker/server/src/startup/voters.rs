@@ -9,11 +9,11 @@ use kedge_metadata_state::{
     BrokerId,
     voters::{VoterEndpoint, VoterSet},
 };
-use kedge_migration::{codes, readiness::Problem};
+use kedge_migration::{codes, readiness::Problem, undo::DYNAMIC_QUORUM};
 use kedge_raft::{RaftNode, StartError, initial_voters};
 use tracing::debug;
 
-use super::StartupError;
+use super::{StartupError, static_quorum::Upgrades};
 
 /// How often the active controller looks for registrations of removed voters that an interrupted change has left.
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);
@@ -27,6 +27,7 @@ pub(super) struct Voters {
     configured: Arc<BTreeMap<BrokerId, VoterEndpoint>>,
     /// `kedge migrate prepare` has added them to ZooKeeper-mode brokers.
     pub(super) is_on_brokers: bool,
+    pub(super) upgrades: Upgrades,
 }
 
 fn configured_endpoints(config: &KafkaConfig) -> BTreeMap<BrokerId, VoterEndpoint> {
@@ -61,7 +62,12 @@ pub(super) fn check_format(config: &KafkaConfig) -> Result<(), StartupError> {
 
 impl Voters {
     pub(super) fn new(config: &KafkaConfig, raft: RaftNode) -> Voters {
-        Voters { raft, configured: Arc::new(configured_endpoints(config)), is_on_brokers: config.is_added_controller }
+        Voters {
+            raft,
+            configured: Arc::new(configured_endpoints(config)),
+            is_on_brokers: config.is_added_controller,
+            upgrades: Upgrades::default(),
+        }
     }
 
     pub(super) fn endpoints(&self) -> BTreeMap<BrokerId, VoterEndpoint> {
@@ -78,7 +84,7 @@ impl Voters {
 
     /// Why a command that needs static voters cannot run, if the quorum is dynamic.
     pub(super) fn dynamic_quorum_problem(&self) -> Option<Problem> {
-        self.raft.is_dynamic().then(|| Problem::new(codes::DYNAMIC_QUORUM, ["kraft.version=1".to_owned()]))
+        self.raft.is_dynamic().then(|| Problem::new(codes::DYNAMIC_QUORUM, [DYNAMIC_QUORUM.to_owned()]))
     }
 
     /// While this node is the active controller, brings the metadata log in line with the voters. Runs for the life of the node.

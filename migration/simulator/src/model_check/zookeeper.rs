@@ -139,6 +139,7 @@ impl ZooKeeper {
             migration: self.migration_znode(),
             log_epochs: log.epochs(),
             log_end_offset: log.position().last_offset + 1,
+            is_quorum_dynamic: false,
         }
     }
 

@@ -155,6 +155,7 @@ impl World {
             migration: control.migration,
             log_end_offset: log.end_offset(),
             log_epochs: log.epochs,
+            is_quorum_dynamic: false,
         })
     }
 

@@ -260,3 +260,23 @@ fn another_cluster_does_not_replace_a_lost_zookeeper() {
     assert!(world.answers.last().unwrap().starts_with("KM614"), "{:?}", world.answers);
     assert!(!world.transcript.contains("commit") && !world.transcript.contains("seize"));
 }
+
+#[test]
+fn an_undo_never_reopens_dual_write_on_a_quorum_that_has_become_dynamic() {
+    let mut during_the_checks = finalized();
+    order_undo(&mut during_the_checks);
+    during_the_checks.is_quorum_dynamic = true;
+    during_the_checks.run();
+    assert!(during_the_checks.answers.last().unwrap().starts_with("KM825"), "{:?}", during_the_checks.answers);
+    assert_eq!(during_the_checks.driver.state(), DriverState::Final);
+
+    let mut after_them = finalized();
+    undo_until(&mut after_them, DriverState::OrderingUndo);
+    after_them.is_quorum_dynamic = true;
+    after_them.run();
+    assert_eq!(after_them.driver.status().word.to_string(), "blocked(KM825)");
+    assert!(!after_them.transcript.contains("seize"));
+    after_them.order(Order::CancelUndo);
+    after_them.run();
+    assert_eq!(after_them.driver.status().word, Word::Final);
+}

@@ -42,6 +42,7 @@ pub(super) struct World {
     pub(super) crash_at: Option<(usize, bool)>,
     pub(super) verdict: Verdict,
     pub(super) zookeeper_is_down: bool,
+    pub(super) is_quorum_dynamic: bool,
     /// The successor takes `/controller` over and dies before it answers.
     pub(super) successor_dies: bool,
     pub(super) reports: Vec<String>,
@@ -101,6 +102,7 @@ impl World {
             crash_at: None,
             verdict: Verdict::Equal,
             zookeeper_is_down: false,
+            is_quorum_dynamic: false,
             successor_dies: false,
             reports: Vec::new(),
             foreign_writes: Vec::new(),
@@ -277,6 +279,7 @@ impl World {
                 brokers: BTreeMap::new(),
                 controllers: BTreeMap::new(),
                 rejected_metadata: Vec::new(),
+                is_quorum_dynamic: self.is_quorum_dynamic,
             })),
             Work::Initialize(claimant) => {
                 assert_eq!(self.cluster_id, ClusterIdZnode::Absent);
@@ -379,6 +382,7 @@ impl World {
             migration: self.migration.clone(),
             log_epochs: self.epochs.clone(),
             log_end_offset: self.log_end,
+            is_quorum_dynamic: self.is_quorum_dynamic,
         }
     }
 

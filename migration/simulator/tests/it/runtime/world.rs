@@ -121,6 +121,10 @@ impl QuorumPort for Controller {
     fn voters(&self) -> BTreeMap<BrokerId, String> {
         CONTROLLERS.map(|id| (id, format!("c{id}:9093"))).into()
     }
+    fn is_dynamic(&self) -> bool {
+        false
+    }
+
     fn is_on_brokers(&self) -> bool {
         false
     }

@@ -426,6 +426,7 @@ pub(crate) mod tests {
             has_copied: false,
             highest_zk_controller_epoch: None,
             undo: None,
+            stored_topics_digest: None,
             monitoring: Default::default(),
             history: None,
         }

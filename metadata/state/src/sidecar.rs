@@ -112,6 +112,10 @@ pub struct MigrationFacts {
     /// The last undo since the last finalization. While it is in progress, the phase is still the one in which it began.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub undo: Option<Box<UndoFacts>>,
+    /// A digest of the IDs of topics that dual-write has stored, all of them. While it matches the topics of the image, a new active
+    /// controller may send them to Apache Kafka brokers without asking ZooKeeper. Older versions drop it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub stored_topics_digest: Option<String>,
     /// The canary and the guard rails.
     #[serde(default, skip_serializing_if = "Monitoring::is_default")]
     pub monitoring: Monitoring,

@@ -182,7 +182,7 @@ impl FleetPort for Brokers {
 
 /// Only Apache Kafka brokers are sent metadata.
 impl PushPort for Brokers {
-    fn start(&self, _: KRaftEpoch, _: i32) {}
+    fn start(&self, _: KRaftEpoch, _: i32, _: &Image) {}
 
     fn stop(&self) {}
 

@@ -460,6 +460,8 @@ pub enum Action {
     StartPushes {
         /// The controller epoch of the requests. It is committed.
         controller_epoch: i32,
+        /// ZooKeeper holds the topics of this image. No other committed topic was ever pushed, and each waits for [`Action::Mirrored`].
+        stored: Arc<Image>,
     },
     /// Send them nothing that is committed from now on. The end of a term stops the pushes too.
     StopPushes,

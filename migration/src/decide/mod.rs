@@ -6,7 +6,8 @@
 //!
 //! - [`mod@messages`]: events and actions. [`mod@forward`]: Fwd0 to Fwd3. [`mod@mirror`]: claim, Fwd4 and the mirror. [`mod@back`]: Back1 to Back7.
 //!   [`mod@ahead`]: what of the way back is done before the freeze. [`mod@finalize`]: the end. [`mod@undo`]: from there back to `dual`.
-//!   [`mod@pushes`]: metadata for Apache Kafka brokers in migration mode. [`mod@status`]: what an operator sees.
+//!   [`mod@pushes`]: metadata for Apache Kafka brokers in migration mode. [`mod@stored_topics`]: which topics they may get.
+//!   [`mod@status`]: what an operator sees.
 //!
 //! **What the shell owes.** It runs the [`Work`] of each kind in the order it was given, one at a time, also when the
 //! driver no longer waits for the first. It delivers [`Event::Committed`] in the order of the log, and before the reply
@@ -26,6 +27,7 @@ mod messages;
 mod mirror;
 mod pushes;
 mod status;
+mod stored_topics;
 #[cfg(test)]
 mod tests;
 mod undo;
@@ -116,6 +118,8 @@ pub struct Driver {
     finalize: FinalizeState,
     undo_command: Option<UndoCommand>,
     pushes: Pushes,
+    /// ZooKeeper is known to hold the topics of this image. Only kept while Apache Kafka brokers are in migration mode.
+    stored_topics: Option<Arc<Image>>,
     actions: Vec<Action>,
     now: TimestampMs,
 }
@@ -156,6 +160,7 @@ impl Driver {
             finalize: FinalizeState::default(),
             undo_command: None,
             pushes: Pushes::default(),
+            stored_topics: None,
             actions: Vec::new(),
             now: 0,
         }
@@ -164,6 +169,7 @@ impl Driver {
     /// One event; answers with what is to be done.
     pub fn handle(&mut self, event: Event, now: TimestampMs) -> Vec<Action> {
         self.now = now;
+        let is_periodic = matches!(event, Event::Fleet(_));
         match event {
             Event::Elected { kraft_epoch, loaded } => self.elected(kraft_epoch, loaded),
             Event::Deposed => self.stand_by(),
@@ -179,6 +185,9 @@ impl Driver {
         }
         self.pump();
         self.pump_pushes();
+        if is_periodic {
+            self.record_stored_topics();
+        }
         self.settle_freeze();
         std::mem::take(&mut self.actions)
     }
@@ -251,6 +260,7 @@ impl Driver {
     /// Goes on from what the quorum agreed on.
     fn resume(&mut self, loaded: Loaded) {
         self.mirror.offer(loaded.image, loaded.at);
+        self.recall_stored_topics();
         let phase = self.latest().sidecar.migration.as_ref().map(|facts| facts.phase);
         match resumed(self.latest()) {
             Some(DriverState::Standby) => {
@@ -479,6 +489,7 @@ impl Driver {
             has_copied: false,
             highest_zk_controller_epoch: None,
             undo: None,
+            stored_topics_digest: None,
             monitoring: Monitoring::default(),
             history: None,
         })

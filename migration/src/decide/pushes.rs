@@ -21,8 +21,8 @@ const EPOCH_LEAD: i32 = 1_000;
 pub(super) enum Pushes {
     #[default]
     Stopped,
-    /// This epoch is being committed.
-    Starting { controller_epoch: i32 },
+    /// This epoch is being committed. The topics of `earlier` may have been pushed before, so ZooKeeper must hold them first.
+    Starting { controller_epoch: i32, earlier: Arc<Image> },
     /// `mirrored` is the content of ZooKeeper that the pushes were last told of.
     Running { controller_epoch: i32, mirrored: Option<Arc<Image>> },
 }
@@ -47,6 +47,7 @@ impl Driver {
 
     /// Starts or stops the pushes as the state requires, and tells them what ZooKeeper holds.
     pub(super) fn pump_pushes(&mut self) {
+        self.follow_stored_topics();
         if let Pushes::Running { controller_epoch, .. } = self.pushes {
             let has_lost_lead = self.claimed_epoch().is_some_and(|claimed| controller_epoch - claimed < EPOCH_LEAD / 2);
             if has_lost_lead || !self.wants_pushes() {
@@ -74,17 +75,22 @@ impl Driver {
         let committed = self.facts().highest_zk_controller_epoch;
         match self.pushes {
             Pushes::Running { .. } => {}
-            Pushes::Starting { controller_epoch } if committed == Some(controller_epoch) => {
+            Pushes::Starting { controller_epoch, ref earlier } if committed == Some(controller_epoch) => {
+                let Some(stored) = self.stored_topics_including(earlier).cloned() else { return };
                 self.pushes = Pushes::Running { controller_epoch, mirrored: None };
                 self.rollback.forget_evening();
-                self.actions.push(Action::StartPushes { controller_epoch });
+                self.actions.push(Action::StartPushes { controller_epoch, stored });
             }
             Pushes::Starting { .. } | Pushes::Stopped => {
                 let Some(highest) = self.highest_zk_controller_epoch() else { return };
                 let next = highest + i32::from(!has_bug(PlantedBug::PushEpochIsNotRaised));
                 let controller_epoch = self.claimed_epoch().map_or(next, |claimed| next.max(claimed + EPOCH_LEAD));
-                self.pushes = Pushes::Starting { controller_epoch };
-                self.commit_facts(None, |facts| facts.highest_zk_controller_epoch = Some(controller_epoch));
+                self.pushes = Pushes::Starting { controller_epoch, earlier: self.latest().clone() };
+                let digest = self.stored_topics_digest();
+                self.commit_facts(None, |facts| {
+                    facts.highest_zk_controller_epoch = Some(controller_epoch);
+                    facts.stored_topics_digest = digest;
+                });
             }
         }
     }

@@ -405,7 +405,9 @@ impl MigrationRuntime {
                     let _ = waiting.send(answer);
                 }
             }
-            Action::StartPushes { controller_epoch } => self.worker.ports.pushes.start(kraft_epoch, controller_epoch),
+            Action::StartPushes { controller_epoch, stored } => {
+                self.worker.ports.pushes.start(kraft_epoch, controller_epoch, &stored);
+            }
             Action::StopPushes => self.worker.ports.pushes.stop(),
             Action::Mirrored(tree) => self.worker.ports.pushes.mirrored(&tree),
             Action::CloseMirror => self.zookeeper.waiting.push_back(Job::CloseMirror),

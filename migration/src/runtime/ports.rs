@@ -128,7 +128,7 @@ pub trait QuorumPort: Send + Sync {
 /// The active controller's requests to Apache Kafka brokers in migration mode.
 pub trait PushPort: Send + Sync {
     /// See [`crate::decide::Action::StartPushes`]. Does nothing if that term is over.
-    fn start(&self, kraft_epoch: KRaftEpoch, controller_epoch: i32);
+    fn start(&self, kraft_epoch: KRaftEpoch, controller_epoch: i32, stored: &Image);
     /// See [`crate::decide::Action::StopPushes`].
     fn stop(&self);
     /// See [`crate::decide::Action::Mirrored`].

@@ -42,14 +42,15 @@ impl QuorumPush {
     }
 
     /// Sends every broker the committed metadata, and then every change, in this controller epoch. The quorum must have committed the
-    /// epoch. Does nothing if the term is over.
-    pub fn start(&self, kraft_epoch: KRaftEpoch, controller_epoch: i32) {
+    /// epoch. Topics that `stored` lacks wait for [`Self::mirrored`]. Does nothing if the term is over.
+    pub fn start(&self, kraft_epoch: KRaftEpoch, controller_epoch: i32, stored: &Image) {
         let mut term = self.term();
         let Some(term) = term.as_mut().filter(|term| term.kraft_epoch == kraft_epoch) else { return };
         info!(controller_epoch, "[Controller] sending metadata to the Apache Kafka brokers in ZooKeeper mode");
         let pusher = Arc::new(Pusher { is_kraft_controller: true, ..self.config.pusher(controller_epoch) });
-        let plan = QuorumPlan::new(pusher.clone(), term.committed.clone());
-        term.running = Some((plan, ActivePushes::begin(&self.config, &self.events, pusher, &term.committed)));
+        let plan = QuorumPlan::new(pusher.clone(), term.committed.clone(), stored);
+        let active = ActivePushes::begin(&self.config, &self.events, pusher, plan.image());
+        term.running = Some((plan, active));
     }
 
     /// No broker is sent anything that is committed after this returns.

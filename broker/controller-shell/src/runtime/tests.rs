@@ -491,6 +491,7 @@ fn copy() -> Vec<Vec<Record>> {
         has_copied: true,
         highest_zk_controller_epoch: None,
         undo: None,
+        stored_topics_digest: None,
         monitoring: Default::default(),
         history: None,
     };

@@ -60,8 +60,8 @@ impl CommitListener for MigrationCommits {
 }
 
 impl PushPort for MigrationCommits {
-    fn start(&self, kraft_epoch: KRaftEpoch, controller_epoch: i32) {
-        self.pushes.start(kraft_epoch, controller_epoch);
+    fn start(&self, kraft_epoch: KRaftEpoch, controller_epoch: i32, stored: &Image) {
+        self.pushes.start(kraft_epoch, controller_epoch, stored);
     }
 
     fn stop(&self) {

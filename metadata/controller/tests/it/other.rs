@@ -128,6 +128,7 @@ fn only_a_finalized_migration_gets_its_state_back_from_the_sidecar() {
             has_copied: true,
             highest_zk_controller_epoch: None,
             undo: None,
+            stored_topics_digest: None,
             monitoring: Default::default(),
             history: None,
         });

@@ -23,6 +23,7 @@ fn facts(generation: u32, phase: MigrationPhase) -> Record {
         has_copied: false,
         highest_zk_controller_epoch: None,
         undo: None,
+        stored_topics_digest: None,
         monitoring: Default::default(),
         history: None,
     })

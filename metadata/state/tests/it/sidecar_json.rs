@@ -25,6 +25,7 @@ fn with_foreign_writes() -> MigrationFacts {
         has_copied: false,
         highest_zk_controller_epoch: None,
         undo: None,
+        stored_topics_digest: None,
         monitoring: Default::default(),
         history: None,
     }
@@ -56,6 +57,7 @@ fn sidecar_records_keep_their_shape() {
         has_copied: true,
         highest_zk_controller_epoch: None,
         undo: None,
+        stored_topics_digest: None,
         monitoring: Default::default(),
         history: None,
     }));

@@ -141,10 +141,10 @@ impl World {
                 Action::Answer { answer, .. } => {
                     self.trace.push(format!("controller {controller_id} answers {answer:?}"))
                 }
-                Action::StartPushes { controller_epoch } => {
+                Action::StartPushes { controller_epoch, stored } => {
                     self.trace.push(format!("controller {controller_id} pushes in epoch {controller_epoch}"));
                     self.push_epochs.push(controller_epoch);
-                    controller.pushes.start(controller_epoch);
+                    controller.pushes.start(controller_epoch, &stored);
                 }
                 Action::StopPushes => self.late_requests.extend(controller.pushes.stop()),
                 Action::Mirrored(tree) => controller.pushes.mirrored(&tree),

@@ -73,14 +73,14 @@ impl Pushes {
         }
     }
 
-    pub(super) fn start(&mut self, controller_epoch: i32) {
+    pub(super) fn start(&mut self, controller_epoch: i32, stored: &Image) {
         let pusher = Arc::new(Pusher {
             controller_id: self.controller_id,
             controller_epoch,
             is_kraft_controller: true,
             inter_broker_listener_name: "PLAINTEXT".to_owned(),
         });
-        let plan = QuorumPlan::new(pusher.clone(), self.committed.clone());
+        let plan = QuorumPlan::new(pusher.clone(), self.committed.clone(), stored);
         let mut running = Running { pusher, plan, queues: BTreeMap::new() };
         running.post(BTreeMap::new());
         self.running = Some(running);

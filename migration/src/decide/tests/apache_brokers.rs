@@ -6,7 +6,7 @@ use kedge_metadata_state::{
 use kedge_metadata_store::ControllerZnode;
 
 use super::*;
-use crate::reconcile::tests::topic_id;
+use crate::reconcile::tests::{config, partition, topic, topic_id};
 
 fn registration(broker_id: i32) -> Record {
     let broker = BrokerRegistration {
@@ -112,4 +112,37 @@ fn finalize_waits_for_a_broker_in_migration_mode_even_if_the_fleet_does_not_show
     let refusal = "KM606 brokers that have not switched to the metadata log (3): broker 1, broker 2, broker 3";
     assert_eq!(world.answers[1..], [refusal, refusal]);
     assert_eq!(world.driver.state(), DriverState::Dual);
+}
+
+fn create_topic(world: &mut World) {
+    world.append(vec![topic("b", 2), partition(2, 0, 1, 1), config("b", "-1")]);
+    world.tell(Event::Committed { image: Arc::new(world.raft.clone()), at: world.at() });
+    world.run();
+    world.tell(Event::Fleet(world.driver.fleet.clone()));
+    world.run();
+}
+
+/// The broker would create the log with its default retention, and delete the records.
+#[test]
+fn a_new_leader_does_not_push_a_topic_before_zookeeper_has_it() {
+    let mut world = migrated();
+    world.zookeeper_is_down = true;
+    create_topic(&mut world);
+    world.elect();
+    world.run();
+    assert_eq!(push_epochs(&world), [1008]);
+    world.zookeeper_is_down = false;
+    world.run();
+    let [stored, pushed] = ["apply Topic", "push in epoch 1009"].map(|step| world.transcript.find(step));
+    assert!(stored.is_some() && stored < pushed, "{}", world.transcript);
+}
+
+#[test]
+fn a_topic_that_zookeeper_has_stored_does_not_make_a_new_leader_wait() {
+    let mut world = migrated();
+    create_topic(&mut world);
+    world.zookeeper_is_down = true;
+    world.elect();
+    world.run();
+    assert_eq!(push_epochs(&world), [1008, 1009]);
 }

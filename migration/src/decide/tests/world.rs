@@ -179,7 +179,7 @@ impl World {
             Action::Freeze => "freeze".to_owned(),
             Action::Unfreeze => "unfreeze".to_owned(),
             Action::CloseMirror => "close the mirror".to_owned(),
-            Action::StartPushes { controller_epoch } => format!("push in epoch {controller_epoch}"),
+            Action::StartPushes { controller_epoch, .. } => format!("push in epoch {controller_epoch}"),
             Action::StopPushes => "stop pushing".to_owned(),
             Action::Mirrored(_) => return,
             Action::Report(text) => return self.reports.push(text),

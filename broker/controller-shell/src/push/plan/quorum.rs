@@ -27,9 +27,16 @@ pub struct QuorumPlan {
 }
 
 impl QuorumPlan {
-    /// Withholds no topic of this image, because an earlier controller may have pushed it.
-    pub fn new(pusher: Arc<Pusher>, image: Arc<Image>) -> QuorumPlan {
-        QuorumPlan { pusher, committed: image.clone(), withheld: BTreeSet::new(), pushed: image }
+    /// Withholds the committed topics that `stored` lacks. None of them may have been pushed before, because a broker renames the logs
+    /// that a full request leaves out.
+    pub fn new(pusher: Arc<Pusher>, committed: Arc<Image>, stored: &Image) -> QuorumPlan {
+        let topic_ids = committed.topics.by_id.keys().copied();
+        let withheld: BTreeSet<TopicId> = topic_ids.filter(|id| !stored.topics.by_id.contains_key(id)).collect();
+        let mut pushed = committed.clone();
+        for topic_id in &withheld {
+            Arc::make_mut(&mut pushed).topics.remove(topic_id);
+        }
+        QuorumPlan { pusher, committed, withheld, pushed }
     }
 
     /// What the brokers know once they have handled every request so far.

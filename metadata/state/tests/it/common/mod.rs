@@ -220,6 +220,7 @@ pub(crate) fn random_facts(rng: &mut Rng) -> MigrationFacts {
         has_copied: rng.chance(2),
         highest_zk_controller_epoch: None,
         undo: None,
+        stored_topics_digest: None,
         monitoring: Default::default(),
         history: None,
     }

@@ -143,7 +143,7 @@ impl QuorumPort for Controller {
 
 /// These brokers are all Kedge.
 impl PushPort for Brokers {
-    fn start(&self, _: KRaftEpoch, _: i32) {
+    fn start(&self, _: KRaftEpoch, _: i32, _: &Image) {
         panic!("no broker needs pushes");
     }
     fn stop(&self) {}

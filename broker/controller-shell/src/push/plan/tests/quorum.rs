@@ -25,7 +25,7 @@ impl Quorum {
     fn with(records: &[Record]) -> Quorum {
         let brokers = [registered(1, 101, (21, 21)), registered(2, 102, (1, 21))];
         let committed = Arc::new(image(&[&brokers, records].concat()));
-        Quorum { plan: QuorumPlan::new(Quorum::pusher(), committed.clone()), committed }
+        Quorum { plan: QuorumPlan::new(Quorum::pusher(), committed.clone(), &committed), committed }
     }
 
     fn commit(&mut self, records: &[Record]) -> String {
@@ -116,4 +116,13 @@ fn a_restarted_broker_gets_full_requests() {
 fn a_broker_without_replicas_gets_a_full_request_too() {
     let text = Quorum::with(&[topic(), partition(0, &[2], &[2])]).everything();
     assert!(text.contains("LeaderAndIsr controller 3000 epoch 5 broker epoch 101 type 2"), "{text}");
+}
+
+#[test]
+fn a_topic_that_is_created_while_the_pushes_start_waits_for_zookeeper() {
+    let stored = Quorum::with(&[]).committed;
+    let mut quorum = Quorum::with(&[topic(), partition(0, &[1, 2], &[1, 2])]);
+    quorum.plan = QuorumPlan::new(Quorum::pusher(), quorum.committed.clone(), &stored);
+    assert!(!quorum.everything().contains("orders"));
+    assert!(quorum.mirror().contains(&format!("orders-0 id {ORDERS}")));
 }

@@ -14,8 +14,8 @@ use crate::{codes, readiness::Problem, state::DriverState, verify::Verdict};
 /// What the driver remembers while it finalizes.
 #[derive(Clone, Debug, Default)]
 pub(super) struct FinalizeState {
-    /// The command that waits for the outcome.
-    pub(super) order: Option<u64>,
+    /// The commands that wait for the outcome: the one that began the finalization, and its repetitions.
+    pub(super) orders: Vec<u64>,
     /// Comparisons that had to be repeated.
     proofs_failed: u32,
 }
@@ -26,6 +26,9 @@ impl Driver {
         if self.state == DriverState::Final {
             return self.accept(order_number, "the migration is already finalized");
         }
+        if !self.finalize.orders.is_empty() {
+            return self.finalize.orders.push(order_number);
+        }
         if self.state != DriverState::Dual {
             return self.refuse(order_number, vec![wrong_state(&format!("the state is {}", self.status().word))]);
         }
@@ -33,7 +36,7 @@ impl Driver {
         if !problems.is_empty() {
             return self.refuse(order_number, problems);
         }
-        self.finalize = FinalizeState { order: Some(order_number), proofs_failed: 0 };
+        self.finalize = FinalizeState { orders: vec![order_number], proofs_failed: 0 };
         self.begin_ahead();
         self.go(DriverState::ClosingAhead);
     }
@@ -111,8 +114,8 @@ impl Driver {
         self.zk_work = None;
         self.mirror.distrust();
         self.go(DriverState::Dual);
-        if let Some(order_number) = self.finalize.order.take() {
-            self.refuse(order_number, vec![problem]);
+        for order_number in std::mem::take(&mut self.finalize.orders) {
+            self.refuse(order_number, vec![problem.clone()]);
         }
     }
 
@@ -120,7 +123,7 @@ impl Driver {
         self.actions.push(Action::CloseMirror);
         self.claim = None;
         self.mirror.forget();
-        if let Some(order_number) = self.finalize.order.take() {
+        for order_number in std::mem::take(&mut self.finalize.orders) {
             self.accept(order_number, "finalized");
         }
     }

@@ -213,7 +213,9 @@ impl Driver {
     pub fn order_being_committed(&self) -> Option<u64> {
         match self.log_work?.1 {
             LogWork::Facts(order) => order,
-            LogWork::State => self.state_order.map(|(order_number, _)| order_number).or(self.finalize.order),
+            LogWork::State => {
+                self.state_order.map(|(order_number, _)| order_number).or(self.finalize.orders.first().copied())
+            }
             LogWork::Reload => None,
         }
     }
@@ -248,7 +250,7 @@ impl Driver {
         let of_state = self.state_order.take().map(|(order_number, _)| order_number);
         let queued = std::mem::take(&mut self.orders).into_iter().map(|(order_number, _)| order_number);
         let of_undo = self.undo_command.take().map(|command| command.order_number);
-        let kept = of_state.into_iter().chain(self.finalize.order.take()).chain(of_undo).chain(queued);
+        let kept = of_state.into_iter().chain(std::mem::take(&mut self.finalize.orders)).chain(of_undo).chain(queued);
         let unknown = sent.into_iter().map(|order_number| (order_number, Answer::Unknown));
         for (order_number, answer) in
             unknown.chain(kept.map(|order_number| (order_number, Answer::NotActive))).collect::<Vec<_>>()
@@ -427,7 +429,7 @@ impl Driver {
             LogWork::Facts(order) => order.into_iter().collect(),
             LogWork::State => {
                 let of_state = self.state_order.take().map(|(order_number, _)| order_number);
-                of_state.into_iter().chain(self.finalize.order.take()).collect()
+                of_state.into_iter().chain(std::mem::take(&mut self.finalize.orders)).collect()
             }
             LogWork::Reload => Vec::new(),
         }

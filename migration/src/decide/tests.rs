@@ -2,6 +2,7 @@
 
 mod apache_brokers;
 mod cluster_id;
+mod finalize;
 mod foreign;
 mod late_requests;
 mod orders;

@@ -1,0 +1,29 @@
+//! What a finalization meets on its way.
+
+use super::*;
+
+fn migrated() -> World {
+    let mut world = World::new();
+    world.elect();
+    world.start();
+    world.answers.clear();
+    world
+}
+
+#[test]
+fn a_repeated_finalize_gets_the_outcome_of_the_running_one() {
+    for (verdict, outcome) in [(Verdict::Equal, "finalized"), (Verdict::Different, "KM603")] {
+        for state in [DriverState::ClosingAhead, DriverState::ClosingProof] {
+            let mut world = migrated();
+            world.verdict = verdict;
+            world.order(Order::Finalize);
+            while world.driver.state() != state {
+                world.work();
+            }
+            world.tell(Event::Order { order_number: 2, order: Order::Finalize });
+            world.run();
+            assert_eq!(world.answers.len(), 2);
+            assert!(world.answers.iter().all(|answer| answer.starts_with(outcome)), "{:?}", world.answers);
+        }
+    }
+}

@@ -11,6 +11,9 @@ use super::{
 };
 use crate::{codes, readiness::Problem, state::DriverState, verify::Verdict};
 
+/// How a comparison names a difference in the next producer ID.
+const PRODUCER_IDS_DIFFER: &str = "producer-ids next";
+
 /// What the driver remembers while it finalizes.
 #[derive(Clone, Debug, Default)]
 pub(super) struct FinalizeState {
@@ -94,6 +97,14 @@ impl Driver {
             // A change that was in flight when the freeze began has been committed since the drain.
             _ if !self.mirror.is_drained() && self.finalize.proofs_failed + 1 < PROOFS_FAILED_MAX => {
                 self.finalize.proofs_failed += 1;
+                self.go(DriverState::ClosingDrain);
+            }
+            // They were taken after ZooKeeper was last read. The next read makes the quorum skip them.
+            Verdict::Different
+                if why == [PRODUCER_IDS_DIFFER] && self.finalize.proofs_failed + 1 < PROOFS_FAILED_MAX =>
+            {
+                self.finalize.proofs_failed += 1;
+                self.mirror.distrust();
                 self.go(DriverState::ClosingDrain);
             }
             Verdict::Different | Verdict::NotComparable => self.finalize_failed(not_proved(verdict, why)),

@@ -1,6 +1,10 @@
 //! The claim, Fwd4, and the tree that follows the log. Pure.
 
-use kedge_metadata_state::sidecar::{ForeignWrite, MigrationPhase};
+use kedge_metadata_state::{
+    SidecarRecord,
+    records::{MetadataRecord, ProducerIdsRecord},
+    sidecar::{ForeignWrite, MigrationPhase},
+};
 use kedge_metadata_store::{
     Claim, ClaimError, CommitError, LoadError, Outcome, Progress,
     planted::{PlantedBug, has_bug},
@@ -258,6 +262,25 @@ impl Driver {
         self.foreign_writes.extend_from_slice(found);
     }
 
+    /// A broker before Apache Kafka 3.0 takes its producer IDs from ZooKeeper, if it is started by mistake. Dual-write cannot take that
+    /// back, because producers may use them. So the quorum skips them instead.
+    pub(super) fn raise_producer_ids(&mut self) {
+        let is_mirroring =
+            matches!(self.state, DriverState::Dual | DriverState::ClosingAhead | DriverState::ClosingDrain);
+        if !is_mirroring || self.log_work.is_some() {
+            return;
+        }
+        let higher = self.higher_producer_id.take().filter(|next| *next > self.latest().next_producer_id);
+        let Some(next_producer_id) = higher else { return };
+        self.report(format!(
+            "raising the next producer ID to {next_producer_id}, because ZooKeeper has handed out the IDs below"
+        ));
+        let record = ProducerIdsRecord { broker_id: -1, broker_epoch: -1, next_producer_id };
+        // With the facts, the entry is not empty if the controller has passed this ID meanwhile and leaves the record out.
+        let records = vec![MetadataRecord::ProducerIds(record).into(), SidecarRecord::Migration(self.facts()).into()];
+        self.send_log(LogWork::Facts(None), Work::Commit { batches: vec![records] });
+    }
+
     pub(super) fn listed(&mut self, listed: Result<Listing, LoadError>) {
         let listing = match listed {
             Ok(listing) => listing,
@@ -280,6 +303,8 @@ impl Driver {
         // What was written before the copy is copied.
         if self.state != DriverState::Relisting {
             self.found_foreign_writes(&listing.foreign_writes);
+            self.higher_producer_id =
+                Some(listing.tree.next_producer_id).filter(|next| *next > self.latest().next_producer_id);
         }
         match self.state {
             DriverState::Relisting => self.copy(&listing),

@@ -84,6 +84,8 @@ pub struct Driver {
     listed_at: TimestampMs,
     /// Highest controller epoch in a `state` then.
     highest_stamp: Option<i32>,
+    /// The next producer ID in ZooKeeper then, if it is above the quorum's and has not been committed yet.
+    higher_producer_id: Option<i64>,
     /// Writes of others that are not facts yet. Nothing is mirrored over them before they are.
     foreign_writes: Vec<ForeignWrite>,
     /// The position on its way into `/migration`.
@@ -137,6 +139,7 @@ impl Driver {
             claiming: ClaimState::default(),
             listed_at: 0,
             highest_stamp: None,
+            higher_producer_id: None,
             foreign_writes: Vec::new(),
             marking: None,
             last_ticket: Ticket::default(),
@@ -331,6 +334,7 @@ impl Driver {
         }
         self.remember_foreign_writes();
         self.remember_zk_controller_epoch();
+        self.raise_producer_ids();
         if self.wake_at.is_some() {
             return;
         }

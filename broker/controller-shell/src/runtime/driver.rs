@@ -1,7 +1,7 @@
 //! What the move's driver asks of a term: freeze, thaw, and commits of its own. The quorum asks for its VotersRecord in the same way.
 
 use kedge_controller::liveness::Liveness;
-use kedge_metadata_state::{Delta, Record};
+use kedge_metadata_state::{Delta, Image, Record, records::MetadataRecord};
 use kedge_metadata_store::{CommitError, CommitReply, Fence, Outcome, Unit};
 use tokio::sync::oneshot;
 use tracing::info;
@@ -88,7 +88,8 @@ impl Runtime {
         let mut position = active_term.position;
         let batches = crash_points::cut_copy(batches);
         let (is_copy, n_entries) = (crash_points::is_copy(&batches), batches.len());
-        for (index, records) in batches.into_iter().enumerate() {
+        for (index, mut records) in batches.into_iter().enumerate() {
+            records.retain(|record| !is_passed_producer_id(record, delta.image()));
             // Of an entry that was refused nothing was applied; but a transaction may stand open then, which only the next
             // term closes.
             let refused = if index == 0 { CommitReply::Refused } else { CommitReply::Unknown };
@@ -112,4 +113,9 @@ impl Runtime {
         self.advance(active_term, delta, position);
         Ok(())
     }
+}
+
+/// The driver decides on an image that may be behind, and a ProducerIdsRecord that does not raise the ID cannot be replayed.
+fn is_passed_producer_id(record: &Record, image: &Image) -> bool {
+    matches!(record, Record::Metadata(MetadataRecord::ProducerIds(ids)) if ids.next_producer_id <= image.next_producer_id)
 }

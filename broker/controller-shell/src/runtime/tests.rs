@@ -561,3 +561,14 @@ async fn a_move_of_partitions_does_not_hang_at_its_end() {
         assert_eq!(replicas(), [3], "{dialect:?}");
     }
 }
+
+#[tokio::test(start_paused = true)]
+async fn the_driver_cannot_lower_the_next_producer_id() {
+    let world = world(ZkMigrationState::Migration).await;
+    for next_producer_id in [2000, 1000] {
+        let ids = kedge_metadata_state::records::ProducerIdsRecord { next_producer_id, ..Default::default() };
+        let records = batch([ids.into(), alive(1)]);
+        assert_eq!(world.handle.commit_batches(1, vec![records]).await, CommitReply::Committed);
+    }
+    assert_eq!(world.log.state.lock().unwrap().image.next_producer_id, 2000);
+}

@@ -549,3 +549,24 @@ async fn an_undo_fills_a_zookeeper_that_has_lost_its_data_in_dual() {
     let reply = world.order(Order::Finalize).await;
     assert!(matches!(reply, NodeReply::Done { .. }), "{reply:?}");
 }
+
+/// As an Apache Kafka 2.8 broker does when it starts. Returns the first ID after the block.
+fn take_producer_ids(world: &World) -> i64 {
+    let start = world.shared.quorum().image.next_producer_id;
+    let block = format!(r#"{{"version":1,"broker":3,"block_start":"{start}","block_end":"{}"}}"#, start + 999);
+    world.write_like_an_old_tool(&[Op::set(znodes::PRODUCER_ID_BLOCK, block, None)]);
+    start + 1000
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_quorum_skips_producer_ids_that_an_old_broker_has_taken() {
+    let world = World::dual().await;
+    let next = take_producer_ids(&world);
+    tokio::time::sleep(Duration::from_secs(50)).await;
+    assert_eq!(verdict(&world).await, Verdict::Equal);
+    assert_eq!(world.shared.quorum().image.next_producer_id, next);
+    let next = take_producer_ids(&world);
+    let reply = world.order(Order::Finalize).await;
+    assert!(matches!(reply, NodeReply::Done { .. }), "{reply:?}");
+    assert_eq!(world.shared.quorum().image.next_producer_id, next);
+}

@@ -480,7 +480,9 @@ codes! {
          voters cannot be handed over.";
     pub(crate) HANDOVER_NOT_RELEASED 819 Block, "a voter that cannot be released",
         "Only a follower that has caught up can be released, and the remaining Kedge voters must be a majority.",
-        "Choose another voter. If Apache Kafka already runs on one, continue with kedge handover start.";
+        "If the voter is stopped, start Kedge on it and release it before you start Apache Kafka there. If it is the \
+         leader, choose another voter. If it is behind, wait. If Apache Kafka already runs on one voter, continue \
+         with kedge handover start.";
     pub(crate) HANDOVER_NO_KEDGE_LEADER 820 Block, "no Kedge voter leads the quorum",
         "Kedge's voters lack a majority, an election is in progress, or they are passive and no Apache Kafka voter \
          has been elected.",

@@ -283,6 +283,12 @@ mod tests {
     }
 
     #[test]
+    fn a_voter_that_was_stopped_without_a_release_has_to_run_kedge_again() {
+        let problem = voters("slf").release(0).unwrap_err();
+        assert!(ProblemView::from(&problem).fix.starts_with("If the voter is stopped, start Kedge"), "{problem}");
+    }
+
+    #[test]
     fn the_start_needs_an_apache_kafka_4_voter() {
         let cases = [
             ("fla", "[1]"),

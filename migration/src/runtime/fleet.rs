@@ -81,6 +81,7 @@ pub(super) async fn gather(ports: &Ports, image: &Image, ephemerals: &BTreeMap<B
     }
     let refusals = ports.quorum.refused_registrations();
     let pushes = if is_copied { ports.pushes.progress() } else { BTreeMap::new() };
+    let voters_on_brokers = if ports.quorum.is_on_brokers() { voter_ids(&*ports.quorum) } else { BTreeSet::new() };
     let status = |id: BrokerId| {
         let status = broker_status(Evidence {
             registration: image.cluster.brokers.get(&id).map(AsRef::as_ref),
@@ -89,7 +90,8 @@ pub(super) async fn gather(ports: &Ports, image: &Image, ephemerals: &BTreeMap<B
             refusal: refusals.get(&id),
             pushes: pushes.get(&id),
         });
-        BrokerStatus { next_restart: status.needed_restart(is_copied).map(str::to_owned), ..status }
+        let restart = next_restart(&status, described.get(&id), voters_on_brokers.contains(&id), is_copied);
+        BrokerStatus { next_restart: restart.map(str::to_owned), ..status }
     };
     let brokers = broker_ids.into_iter().map(|broker_id| (broker_id, status(broker_id))).collect();
     Fleet {
@@ -99,6 +101,23 @@ pub(super) async fn gather(ports: &Ports, image: &Image, ephemerals: &BTreeMap<B
         zookeeper_silence: None,
         zookeeper_controller: None,
         other_cluster_id: None,
+    }
+}
+
+/// See [`BrokerStatus::next_restart`]. No mode of Apache Kafka helps a broker that is also a voter, or whose release is too old.
+fn next_restart(
+    status: &BrokerStatus,
+    answer: Option<&Described>,
+    is_voter: bool,
+    is_copied: bool,
+) -> Option<&'static str> {
+    let apache = answer.and_then(|answer| answer.as_ref().err()?.apache);
+    match apache.filter(|apache| apache.kind.is_apache_on_zookeeper()) {
+        Some(_) if is_voter => Some("now, with Kedge, because it is a voter"),
+        Some(apache) if !apache.can_migrate() => {
+            Some("now, with Kedge, because its Apache Kafka is too old to migrate")
+        }
+        _ => status.needed_restart(is_copied),
     }
 }
 
@@ -283,6 +302,19 @@ mod tests {
     fn apache(kind: BrokerKind) -> Described {
         let apache = Some(ApacheBroker { kind, release: Release(3, 9) });
         Err(Silence { why: "not Kedge".to_owned(), is_foreign: true, apache })
+    }
+
+    #[test]
+    fn a_voter_or_an_old_release_is_told_to_run_kedge() {
+        let advice = |release, is_voter| {
+            let apache = Some(ApacheBroker { kind: BrokerKind::ApacheZooKeeper, release });
+            let answer = Err(Silence { why: "not Kedge".to_owned(), is_foreign: true, apache });
+            let status = broker_status(Evidence { answer: Some(&answer), ..Evidence::default() });
+            next_restart(&status, Some(&answer), is_voter, true).unwrap()
+        };
+        assert_eq!(advice(Release(3, 9), false), "now, in migration mode or KRaft mode");
+        assert!(advice(Release(3, 9), true).starts_with("now, with Kedge"));
+        assert!(advice(Release(2, 8), false).starts_with("now, with Kedge"));
     }
 
     fn apache_registration(is_migrating_zk_broker: bool) -> BrokerRegistration {

@@ -240,7 +240,6 @@ pub fn classify(error: Error) -> ZkError {
         | Error::InvalidAcl
         | Error::QuotaExceeded
         | Error::NotReadOnly
-        | Error::Throttled
         | Error::Unimplemented
         | Error::MarshallingError
         | Error::NoHosts
@@ -249,6 +248,11 @@ pub fn classify(error: Error) -> ZkError {
         Error::SessionExpired | Error::ClientClosed => ZkError::SessionOver,
         // Refused because the session has another connection by now.
         Error::SessionMoved => ZkError::NotConnected,
+        // The server was too busy and dropped the request unprocessed. Unlike a refusal, that says nothing about any other request.
+        Error::Throttled => {
+            tracing::warn!("ZooKeeper is overloaded and has dropped a request (throttledOpWaitTime)");
+            ZkError::NotConnected
+        }
         other => ZkError::Unknown(other.to_string()),
     }
 }
@@ -494,6 +498,14 @@ mod tests {
         for error in [Error::NoNode, Error::BadVersion, Error::NodeExists, Error::NotEmpty, Error::NoAuth] {
             assert!(classify(error).is_definite());
         }
+    }
+
+    /// After a refused claim, a rollback no longer waits for earlier claims that may still be on their way.
+    #[test]
+    fn a_throttled_claim_is_tried_again_and_does_not_count_as_refused() {
+        let error = classify(Error::Throttled);
+        assert!(error.is_definite());
+        assert!(matches!(crate::mirror::claim_error(error), kedge_metadata_store::ClaimError::Unavailable(_)));
     }
 
     #[test]

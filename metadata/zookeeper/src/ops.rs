@@ -168,7 +168,7 @@ pub enum ZkError {
     /// The separate ensemble that holds the ACLs did not answer; nothing applied. The cluster's own session is not affected.
     #[error("{0}")]
     AclsUnavailable(String),
-    /// Nothing was sent: the session is not connected now.
+    /// Nothing applied, and the request may be repeated: the session is not connected now, or its server is too busy.
     #[error("not connected")]
     NotConnected,
     /// The session is over. What was in flight may have applied; ephemerals are on their way out.

@@ -297,6 +297,17 @@ pub trait MetadataStore: Send + Sync {
     /// Commits units in order, returning when they are durable: one outcome per unit. One call in flight per term.
     async fn commit(&self, fence: Fence<'_>, units: Vec<Unit>) -> Result<Vec<Outcome>, CommitError>;
 
+    /// As [`Self::commit`], for units that were decided when the stream had been applied up to `observed`. A unit that changes what a
+    /// later external write has changed is an [`Outcome::Conflict`]. Only ZooKeeper has external writes.
+    async fn commit_after(
+        &self,
+        fence: Fence<'_>,
+        _observed: Position,
+        units: Vec<Unit>,
+    ) -> Result<Vec<Outcome>, CommitError> {
+        self.commit(fence, units).await
+    }
+
     /// Commits a VotersRecord if the quorum's voters differ from the last one, and returns its position. It goes through the
     /// controller because it takes offsets. Only a quorum has voters.
     async fn commit_voters_record(&self, _term: &ControllerTerm) -> Result<Option<Position>, CommitError> {

@@ -157,6 +157,8 @@ struct ActiveTerm {
     image: Arc<Image>,
     position: Position,
     observations: Observations,
+    /// The image has every external write up to here. Own commits can move `position` past writes that still wait in the stream.
+    observed: Position,
     soft: SoftState,
     /// Requests to decide anew before anything else.
     again: Vec<Box<dyn Item>>,
@@ -233,8 +235,17 @@ impl Runtime {
         let soft = SoftState::new(liveness);
         // A move may have arrived while nobody ruled, and an old tool may have asked for one.
         let (again, scans) = (Vec::new(), catch_up_scans());
-        let mut active_term =
-            ActiveTerm { term, image, position, observations, soft, again, scans, failed_commit: None };
+        let mut active_term = ActiveTerm {
+            term,
+            image,
+            position,
+            observations,
+            observed: position,
+            soft,
+            again,
+            scans,
+            failed_commit: None,
+        };
         active_term.soft.deletions.follow(&active_term.image);
         self.config.listener.activated(active_term.term.controller_epoch, &active_term.image, active_term.position);
         let end = self.rule_until_the_end(&mut active_term).await;
@@ -265,6 +276,9 @@ impl Runtime {
         let mut timers =
             Timers::new(self.config.rebalance_interval, self.config.max_idle_interval, token_check_interval);
         loop {
+            if let Err(reason) = self.observe_before_deciding_again(active_term) {
+                return End::Lost(reason);
+            }
             let mut items = std::mem::take(&mut active_term.again);
             if items.is_empty() {
                 tokio::select! {
@@ -306,8 +320,22 @@ impl Runtime {
         }
     }
 
+    /// The external write that caused a conflict waits in the stream. Applied after the next commit, it would undo that in the image.
+    fn observe_before_deciding_again(&mut self, active_term: &mut ActiveTerm) -> Result<(), String> {
+        while !active_term.again.is_empty()
+            && let Some(event) = active_term.observations.try_next()
+        {
+            let item = self.on_observed(active_term, event)?;
+            active_term.again.extend(item);
+        }
+        Ok(())
+    }
+
     /// What the store saw that we did not write.
     fn on_observed(&mut self, active_term: &mut ActiveTerm, event: Observed) -> Result<Option<Box<dyn Item>>, String> {
+        if let Observed::Batch { at, .. } | Observed::Reset { at, .. } = &event {
+            active_term.observed = *at;
+        }
         match event {
             // What we committed has been replayed when its commit returned.
             Observed::Batch { own: true, .. } => Ok(None),
@@ -451,7 +479,8 @@ impl Runtime {
         let units: Vec<Unit> = stored.map(|(unit, _)| Unit { records: unit.records.clone(), at }).collect();
         let mut outcomes = Vec::new();
         if !units.is_empty() {
-            outcomes = self.config.store.commit(Fence::ControllerTerm(&active_term.term), units).await?;
+            let fence = Fence::ControllerTerm(&active_term.term);
+            outcomes = self.config.store.commit_after(fence, active_term.observed, units).await?;
             active_term.soft.liveness.excuse_silence(at, self.config.clock.now_ms());
         }
         let last = outcomes.iter().rev().find_map(|outcome| match outcome {
@@ -474,6 +503,7 @@ impl Runtime {
     ) {
         let mut delta = Delta::new(&active_term.image);
         let mut outcomes = outcomes.into_iter().enumerate();
+        let mut needs_revisit = false;
         for (mut item, units) in decided {
             let mut settled = Settled::Committed;
             for (unit, (number, outcome)) in units.iter().zip(outcomes.by_ref()) {
@@ -491,6 +521,8 @@ impl Runtime {
                     Some(Outcome::TooLarge) => settled = Settled::TooLarge,
                 }
             }
+            // The image has taken the broker's arrival or departure, so deciding that again would repeat none of its elections.
+            needs_revisit |= settled == Settled::Conflict && item.kind() == Kind::Membership;
             if settled == Settled::Conflict && item.conflicts() < CONFLICT_RETRIES_MAX {
                 active_term.again.push(item);
             } else if settled == Settled::Committed {
@@ -498,6 +530,9 @@ impl Runtime {
             } else {
                 item.settle(settled);
             }
+        }
+        if needs_revisit {
+            active_term.again.push(item::internal(Kind::Content, |context, _| activation::revisit(context)));
         }
         let position = active_term.position;
         self.advance(active_term, delta, position);

@@ -43,6 +43,8 @@ struct FakeState {
     fail_at_entry: Option<usize>,
     /// The next commit takes so long.
     stall: Option<Duration>,
+    /// The next commit finds this external write, and conflicts with it.
+    external: Option<Vec<Record>>,
     observers: Vec<tokio::sync::mpsc::UnboundedSender<Observed>>,
 }
 
@@ -55,6 +57,7 @@ impl FakeLog {
             entries: Vec::new(),
             fail_at_entry: None,
             stall: None,
+            external: None,
             observers: Vec::new(),
         };
         Arc::new(FakeLog { state: Mutex::new(state) })
@@ -69,8 +72,13 @@ impl FakeLog {
 
 #[async_trait]
 impl MetadataStore for FakeLog {
-    fn can_hold(&self, _: &Record) -> Held {
-        Held::Exactly
+    fn can_hold(&self, record: &Record) -> Held {
+        let is_departure = matches!(record, Record::Metadata(MetadataRecord::UnregisterBroker(_)));
+        if is_departure && self.state.lock().unwrap().image.dialect == Dialect::ZOOKEEPER {
+            Held::No
+        } else {
+            Held::Exactly
+        }
     }
 
     async fn load(&self) -> Result<(Arc<Image>, Position, Observations), LoadError> {
@@ -93,6 +101,12 @@ impl MetadataStore for FakeLog {
             tokio::time::sleep(stall).await;
         }
         let mut state = self.state.lock().unwrap();
+        if let Some(records) = state.external.take() {
+            let batch = Observed::Batch { at: Position(state.end_offset), records: records.clone(), own: false };
+            state.end_offset += 1;
+            state.observers.retain(|observer| observer.send(batch.clone()).is_ok());
+            return Ok(units.iter().map(|_| Outcome::Conflict { now: records.clone() }).collect());
+        }
         let mut outcomes = Vec::new();
         for unit in units {
             if state.fail_at_entry == Some(state.entries.len()) {
@@ -571,4 +585,32 @@ async fn the_driver_cannot_lower_the_next_producer_id() {
         assert_eq!(world.handle.commit_batches(1, vec![records]).await, CommitReply::Committed);
     }
     assert_eq!(world.log.state.lock().unwrap().image.next_producer_id, 2000);
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_external_write_is_not_applied_after_the_commit_that_follows_its_conflict() {
+    let mut records = vec![alive(1), alive(2)];
+    records.extend(old_topic(1, &[1, 2], &[1, 2], 1));
+    let world = world_of(Dialect::ZOOKEEPER, ZkMigrationState::None, records).await;
+    let partition = old_topic(1, &[1, 2], &[2, 1], 1).pop();
+    world.log.state.lock().unwrap().external = Some(batch(partition));
+    let id = kedge_metadata_state::TopicIdPartition { topic_id: TopicId::from_bytes([7; 16]), partition_id: 0 };
+    world.handle.decide(move |context, _| election::raise_leader_epochs(context, &[id])).await.expect("decided");
+    tokio::time::sleep(Duration::from_millis(10)).await;
+    let leader_epoch = world.handle.decide(|context, _| {
+        kedge_controller::Decision::unchanged(context.image.topics.get("old").unwrap().partitions[&0].leader_epoch)
+    });
+    assert_eq!(leader_epoch.await, Ok(6));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_partition_whose_election_conflicts_does_not_keep_its_dead_leader() {
+    let mut records = vec![alive(1), alive(2)];
+    records.extend(old_topic(1, &[1, 2], &[1, 2], 1));
+    let world = world_of(Dialect::ZOOKEEPER, ZkMigrationState::None, records).await;
+    world.log.state.lock().unwrap().external = Some(batch(old_topic(1, &[1, 2], &[2, 1], 1).pop()));
+    let broker_epoch = world.log.state.lock().unwrap().image.cluster.brokers[&1].broker_epoch;
+    let down = world.handle.decide_membership(move |context, _| brokers::broker_down(context, 1, broker_epoch));
+    down.await.expect("decided");
+    assert_eq!(world.log.state.lock().unwrap().image.topics.get("old").unwrap().partitions[&0].leader, 2);
 }

@@ -57,7 +57,7 @@ impl Actor {
         if let Some(record) = unit.records.iter().find(|record| can_hold(record) == Held::No) {
             return Ok(Outcome::NotHeld(Box::new(record.clone())));
         }
-        let mut changed_meanwhile = false;
+        let mut changed_meanwhile = self.unseen.conflict_with(unit);
         for _ in 0..PLANS_MAX {
             let mut delta = Delta::new(&self.image);
             if delta.replay_all(&unit.records).is_err() {
@@ -90,6 +90,9 @@ impl Actor {
 
     /// The units at the head that go together, at least one. Those that do not apply so are tried alone.
     async fn commit_run(&mut self, key: FenceKey, units: &[Unit]) -> Result<Vec<Outcome>, UnitError> {
+        let count = count_elections(units).max(count_small_topics(&self.image, units));
+        let current = units[..count].iter().take_while(|unit| !self.unseen.conflict_with(unit)).count();
+        let units = &units[..current.max(1)];
         let applied = match (count_elections(units), count_small_topics(&self.image, units)) {
             (count @ 2.., _) => self.apply_elections(key, &units[..count]).await?,
             (_, count @ 2..) => vec![self.apply_at_once(key, &units[..count]).await?; count],

@@ -8,15 +8,18 @@
 //! - `ahead.rs`: the tree, read before the term.
 //! - `claim.rs`: an attempt at `/controller`.
 //! - `observe.rs`: watches that fired, into absolute records and events.
-//! - `commit.rs`: units, into fenced multis; `runs.rs`: which of them go together.
+//! - `commit.rs`: units, into fenced multis; `runs.rs`: which of them go together; `held.rs`: which can be stored.
+//! - `unseen.rs`: external writes that a commit must not pass.
 //!
 //! A lost connection is waited out within the session ([`Retrying`]); only the session's end is the end of a term.
 
 mod ahead;
 mod claim;
 mod commit;
+mod held;
 mod observe;
 mod runs;
+mod unseen;
 
 use std::{
     collections::VecDeque,
@@ -26,10 +29,8 @@ use std::{
 
 use async_trait::async_trait;
 use kedge_metadata_state::{
-    BrokerId, Delta, Dialect, Image, Record, SidecarRecord, TopicId,
+    BrokerId, Delta, Dialect, Image, Record, TopicId,
     diff::{DiffScope, diff},
-    image::{ConfigResourceType, topics::DIRECTORY_MIGRATING},
-    records::MetadataRecord,
 };
 use kedge_metadata_store::{
     BadContent, CampaignError, Candidate, ClaimError, CommitError, ControllerTerm, Fence, Held, LoadError,
@@ -41,7 +42,11 @@ use tokio::{
     time::{Instant, sleep_until},
 };
 
-use self::claim::{Claim, claim};
+pub use self::held::can_hold;
+use self::{
+    claim::{Claim, claim},
+    unseen::UnseenWrites,
+};
 use crate::{
     executor::FenceCheck,
     follow::Follow,
@@ -55,10 +60,7 @@ use crate::{
     topic_ids,
     tree::{self, Tree},
     zk::{Op, Zk, ZkConnector, ZkError, ZkEvent, ZkEvents},
-    znodes::{
-        self, Subject,
-        security::{can_hold_acl, scram_key},
-    },
+    znodes,
 };
 
 /// Elections of one commit: some ten multis.
@@ -79,7 +81,7 @@ pub struct ZooKeeperStore {
 enum Command {
     Load(oneshot::Sender<Result<Loaded, LoadError>>),
     Campaign(Candidate, oneshot::Sender<Result<ControllerTerm, CampaignError>>),
-    Commit(FenceKey, Vec<Unit>, oneshot::Sender<Result<Vec<Outcome>, CommitError>>),
+    Commit(FenceKey, Position, Vec<Unit>, oneshot::Sender<Result<Vec<Outcome>, CommitError>>),
     Resign(FenceKey, oneshot::Sender<()>),
     HighestStamp(oneshot::Sender<Result<i32, LoadError>>),
     ReadAhead(Arc<dyn Follow>, oneshot::Sender<()>),
@@ -128,57 +130,6 @@ impl ZooKeeperStore {
     }
 }
 
-/// How faithfully Kafka's tree keeps a record.
-pub fn can_hold(record: &Record) -> Held {
-    match record {
-        Record::Metadata(record) => match record {
-            MetadataRecord::Topic(_) | MetadataRecord::RemoveTopic(_) | MetadataRecord::ProducerIds(_) => Held::Exactly,
-            MetadataRecord::AccessControlEntry(acl) => held(can_hold_acl(acl)),
-            MetadataRecord::UserScramCredential(scram) => {
-                held(scram_key(scram).is_some() && Subject::of(record).is_some())
-            }
-            MetadataRecord::ClientQuota(_) | MetadataRecord::DelegationToken(_) => held(Subject::of(record).is_some()),
-            MetadataRecord::RemoveAccessControlEntry(_)
-            | MetadataRecord::RemoveUserScramCredential(_)
-            | MetadataRecord::RemoveDelegationToken(_) => Held::Exactly,
-            MetadataRecord::Partition(partition) => {
-                let directories = &partition.directories;
-                lossy([
-                    (directories.iter().any(|directory| *directory != DIRECTORY_MIGRATING), "Directories"),
-                    (partition.eligible_leader_replicas.is_some(), "EligibleLeaderReplicas"),
-                    (partition.last_known_elr.is_some(), "LastKnownElr"),
-                ])
-            }
-            MetadataRecord::PartitionChange(change) => lossy([
-                (change.directories.is_some(), "Directories"),
-                (change.eligible_leader_replicas.is_some(), "EligibleLeaderReplicas"),
-                (change.last_known_elr.is_some(), "LastKnownElr"),
-            ]),
-            MetadataRecord::Config(config) => match ConfigResourceType::from_code(config.resource_type) {
-                Some(ConfigResourceType::Topic | ConfigResourceType::Broker) => Held::Exactly,
-                _ => Held::No,
-            },
-            // Registrations are the brokers' own ephemerals, never a commit: a controller keeps them in its image alone.
-            _ => Held::No,
-        },
-        Record::Sidecar(
-            SidecarRecord::TopicDeletionQueued { .. }
-            | SidecarRecord::TopicDeletionFinished { .. }
-            | SidecarRecord::ReassignmentRequests { .. },
-        ) => Held::Exactly,
-        Record::Sidecar(SidecarRecord::Migration(_)) => Held::No,
-    }
-}
-
-fn held(is_held: bool) -> Held {
-    if is_held { Held::Exactly } else { Held::No }
-}
-
-fn lossy<const N: usize>(fields: [(bool, &'static str); N]) -> Held {
-    let lost: Vec<&'static str> = fields.into_iter().filter(|(is_lost, _)| *is_lost).map(|(_, name)| name).collect();
-    if lost.is_empty() { Held::Exactly } else { Held::Lossy(lost) }
-}
-
 #[async_trait]
 impl MetadataStore for ZooKeeperStore {
     fn can_hold(&self, record: &Record) -> Held {
@@ -194,6 +145,15 @@ impl MetadataStore for ZooKeeperStore {
     }
 
     async fn commit(&self, fence: Fence<'_>, units: Vec<Unit>) -> Result<Vec<Outcome>, CommitError> {
+        self.commit_after(fence, Position(i64::MAX), units).await
+    }
+
+    async fn commit_after(
+        &self,
+        fence: Fence<'_>,
+        observed: Position,
+        units: Vec<Unit>,
+    ) -> Result<Vec<Outcome>, CommitError> {
         // A broker that does not rule writes through its Member; under a foreign fence nothing applies here.
         let Fence::ControllerTerm(ControllerTerm {
             controller_epoch,
@@ -203,7 +163,7 @@ impl MetadataStore for ZooKeeperStore {
             return Err(CommitError::Fenced);
         };
         let key = (*controller_epoch, *controller_epoch_zk_version);
-        self.ask(|reply| Command::Commit(key, units, reply)).await
+        self.ask(|reply| Command::Commit(key, observed, units, reply)).await
     }
 
     fn units_at_once(&self) -> usize {
@@ -252,6 +212,7 @@ struct Actor {
     loaded: bool,
     position: i64,
     streams: Vec<mpsc::UnboundedSender<Observed>>,
+    unseen: UnseenWrites,
     term: Option<FenceKey>,
     /// The term for which the tree was tidied up.
     tidied: Option<FenceKey>,
@@ -278,6 +239,7 @@ impl Actor {
             loaded: false,
             position: 0,
             streams: Vec::new(),
+            unseen: UnseenWrites::default(),
             term: None,
             tidied: None,
             campaigns: Vec::new(),
@@ -327,7 +289,8 @@ impl Actor {
                 self.campaigns.push((candidate, reply));
                 self.try_campaigns().await;
             }
-            Command::Commit(key, units, reply) => {
+            Command::Commit(key, observed, units, reply) => {
+                self.unseen.seen_up_to(observed);
                 let outcomes = self.commit(key, units).await;
                 let _ = reply.send(outcomes);
             }
@@ -643,6 +606,11 @@ impl Actor {
     }
 
     fn tell(&mut self, event: Observed) {
+        if let Observed::Batch { at, records, own: false } = &event
+            && self.term.is_some()
+        {
+            self.unseen.add(records, *at);
+        }
         self.streams.retain(|stream| stream.send(event.clone()).is_ok());
     }
 

@@ -437,3 +437,38 @@ async fn a_member_deposes_the_broker_that_it_names_and_nobody_else() {
     member.depose(1).await.expect("a quorum rules");
     assert!(data_at(&cluster, znodes::CONTROLLER).is_some());
 }
+
+/// An Apache Kafka leader shrinks its ISR. The store has read that, but the controller has not when it elects the removed replica.
+#[tokio::test(start_paused = true)]
+async fn a_decision_that_has_not_seen_an_external_write_conflicts_with_it() {
+    let cluster = cluster();
+    let (store, term, mut observations) = active_controller(&cluster).await;
+    let fence = || Fence::ControllerTerm(&term);
+    let other_id = TopicId::from_bytes([8; 16]);
+    let change = |topic_id, leader, isr: &[i32]| {
+        let (replicas, isr) = (Some(vec![1, 2]), Some(isr.to_vec()));
+        let change = PartitionChangeRecord { topic_id, partition_id: 0, leader, replicas, isr, ..Default::default() };
+        vec![Record::from(MetadataRecord::PartitionChange(change))]
+    };
+    for records in [orders(), topic("other", other_id), change(TOPIC_ID, 1, &[1, 2])] {
+        store.commit(fence(), unit(records)).await.expect("committed");
+    }
+    let state_path = znodes::state_path("orders", 0);
+    let shrunk = r#"{"controller_epoch":1,"leader":1,"version":1,"leader_epoch":1,"isr":[1]}"#;
+    let notice = r#"{"version":1,"partitions":[{"topic":"orders","partition":0}]}"#;
+    let notice_path = format!("{}/isr_change_0000000000", znodes::ISR_NOTICES);
+    cluster.outside_write(&[Op::set(state_path.clone(), shrunk, None), Op::create(notice_path, notice)]).unwrap();
+    let written_at = loop {
+        if let Observed::Batch { at, own: false, .. } = observations.next().await.expect("the store runs") {
+            break at;
+        }
+    };
+
+    let before = kedge_metadata_store::Position(written_at.0 - 1);
+    let units = [unit(change(TOPIC_ID, 2, &[2])), unit(change(other_id, 1, &[1]))].concat();
+    let outcomes = store.commit_after(fence(), before, units).await.expect("answered");
+    assert!(matches!(outcomes[..], [Outcome::Conflict { .. }, Outcome::Committed(_)]), "{outcomes:?}");
+    assert_eq!(data_at(&cluster, &state_path).as_deref(), Some(shrunk));
+    let outcomes = store.commit_after(fence(), written_at, unit(change(TOPIC_ID, 1, &[1]))).await.expect("answered");
+    assert!(matches!(outcomes[..], [Outcome::Committed(_)]), "{outcomes:?}");
+}

@@ -295,6 +295,15 @@ impl MetadataStore for CandidateStore {
         self.store.commit(fence, units).await
     }
 
+    async fn commit_after(
+        &self,
+        fence: Fence<'_>,
+        observed: Position,
+        units: Vec<Unit>,
+    ) -> Result<Vec<Outcome>, CommitError> {
+        self.store.commit_after(fence, observed, units).await
+    }
+
     fn units_at_once(&self) -> usize {
         self.store.units_at_once()
     }

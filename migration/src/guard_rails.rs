@@ -2,7 +2,7 @@
 //!
 //! A reason contains counts and no names, because the dashboard shows it to everybody who can reach the admin port.
 
-use kedge_metadata_state::{BrokerId, Image, TimestampMs, history::Monitoring};
+use kedge_metadata_state::{BrokerId, Image, MonotonicTime, history::Monitoring};
 use serde::{Deserialize, Serialize};
 
 /// The partitions in the quorum's metadata.
@@ -55,13 +55,13 @@ pub(crate) struct Observation {
 /// Remembers how long the problems that need to last have lasted.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct GuardRails {
-    under_replicated_since: Option<TimestampMs>,
-    lagging_since: Option<TimestampMs>,
+    under_replicated_since: Option<MonotonicTime>,
+    lagging_since: Option<MonotonicTime>,
 }
 
 impl GuardRails {
     /// Returns the reason for a hold, if there is one.
-    pub(crate) fn check(&mut self, settings: &Monitoring, seen: Observation, now: TimestampMs) -> Option<String> {
+    pub(crate) fn check(&mut self, settings: &Monitoring, seen: Observation, now: MonotonicTime) -> Option<String> {
         if !settings.guard_rails {
             *self = GuardRails::default();
             return None;
@@ -73,7 +73,7 @@ impl GuardRails {
             _ => None,
         };
         let grace = settings.grace_seconds;
-        let has_lasted = |since: &mut Option<TimestampMs>, is_present: bool| {
+        let has_lasted = |since: &mut Option<MonotonicTime>, is_present: bool| {
             *since = is_present.then(|| since.unwrap_or(now));
             since.is_some_and(|since| now - since >= i64::from(grace) * 1000)
         };
@@ -114,16 +114,16 @@ mod tests {
     #[test]
     fn losses_and_offline_partitions_count_at_once_but_only_if_enabled() {
         let seen = Observation { new_losses: 3, ..partitions(2, 0) };
-        let reason = GuardRails::default().check(&ON, seen, 0);
+        let reason = GuardRails::default().check(&ON, seen, MonotonicTime::from_ms(0));
         assert_eq!(reason.as_deref(), Some("lost canary records: 3; offline partitions: 2"));
-        assert_eq!(GuardRails::default().check(&Monitoring::default(), seen, 0), None);
+        assert_eq!(GuardRails::default().check(&Monitoring::default(), seen, MonotonicTime::from_ms(0)), None);
     }
 
     #[test]
     fn under_replication_must_last_without_a_break() {
         let mut rails = GuardRails::default();
         let steps = [(0, 1), (9_000, 4), (9_500, 0), (10_000, 1), (19_999, 1), (20_000, 5)];
-        let reasons = steps.map(|(now, count)| rails.check(&ON, partitions(0, count), now));
+        let reasons = steps.map(|(now, count)| rails.check(&ON, partitions(0, count), MonotonicTime::from_ms(now)));
         assert_eq!(reasons[..5], [const { None }; 5]);
         assert_eq!(reasons[5].as_deref(), Some("under-replicated partitions for 10 s: 5"));
     }
@@ -133,8 +133,8 @@ mod tests {
         let after_grace = |lag| {
             let mut rails = GuardRails::default();
             let seen = Observation { mirror_lag: Some(lag), ..Observation::default() };
-            assert_eq!(rails.check(&ON, seen, 0), None);
-            rails.check(&ON, seen, 10_000)
+            assert_eq!(rails.check(&ON, seen, MonotonicTime::from_ms(0)), None);
+            rails.check(&ON, seen, MonotonicTime::from_ms(10_000))
         };
         assert_eq!(after_grace(MirrorLag::Records(100)), None);
         assert_eq!(after_grace(MirrorLag::Records(101)).as_deref(), Some("mirror lag for 10 s: 101 records"));

@@ -6,7 +6,7 @@
 use std::{collections::BTreeMap, sync::Arc};
 
 use kedge_metadata_state::{
-    Image, TimestampMs,
+    Image, MonotonicTime, TimestampMs,
     history::{CanaryTotals, ClassProof, History, HistoryEntry, Issuer, Monitoring, Verification},
     image::ZkMigrationState,
     sidecar::{MigrationFacts, MigrationPhase},
@@ -41,11 +41,11 @@ pub(crate) struct Monitor {
     committed: Option<MigrationFacts>,
     /// The committed entries, and the latest of everything else.
     history: History,
-    saved_at: TimestampMs,
+    saved_at: MonotonicTime,
     window: Window,
     guard_rails: GuardRails,
     partitions: Option<PartitionHealth>,
-    losses: Option<(TimestampMs, Vec<String>)>,
+    losses: Option<(MonotonicTime, Vec<String>)>,
     rollback_problems: Option<Vec<Problem>>,
     /// The images that comparisons found equal, until their hashes are computed.
     unhashed: Vec<(TimestampMs, Arc<Image>)>,
@@ -53,7 +53,7 @@ pub(crate) struct Monitor {
 
 impl Monitor {
     /// For a term that begins with this image.
-    pub(crate) fn new(image: &Image, now: TimestampMs) -> Monitor {
+    pub(crate) fn new(image: &Image, now: MonotonicTime) -> Monitor {
         let committed = image.sidecar.migration.clone();
         Monitor { history: history_of(committed.as_ref()), committed, saved_at: now, ..Monitor::default() }
     }
@@ -89,13 +89,19 @@ impl Monitor {
     }
 
     /// Puts the history into facts that are about to be committed for `command`, or for none.
-    pub(crate) fn stamp(&mut self, facts: &mut MigrationFacts, command: Option<(&Order, &Issuer)>, now: TimestampMs) {
+    pub(crate) fn stamp(
+        &mut self,
+        facts: &mut MigrationFacts,
+        command: Option<(&Order, &Issuer)>,
+        at_ms: TimestampMs,
+        now: MonotonicTime,
+    ) {
         let mut history = self.history.clone();
         if command.is_some() || facts.phase != self.phase() {
             let issuer = |issuer: &Issuer| Issuer { principal: issuer.principal.as_deref().map(cut), ..issuer.clone() };
             let known_problem = self.committed.as_ref().and_then(|before| before.blocked.as_ref());
             history.entries.push(HistoryEntry {
-                at_ms: now,
+                at_ms,
                 generation: facts.generation,
                 state: facts.phase,
                 command: command.map(|(order, _)| cut(&order.to_string())),
@@ -112,7 +118,7 @@ impl Monitor {
     }
 
     /// Whether something has waited long enough in memory to deserve a commit of its own.
-    pub(crate) fn needs_saving(&self, now: TimestampMs) -> bool {
+    pub(crate) fn needs_saving(&self, now: MonotonicTime) -> bool {
         let Some(facts) = &self.committed else { return false };
         let saved = history_of(Some(facts));
         let faults = |history: &History| {
@@ -187,7 +193,7 @@ impl Monitor {
         of_driver: Option<Vec<Problem>>,
         image: &Image,
         can_hold: CanHold,
-        now: TimestampMs,
+        now: MonotonicTime,
     ) {
         self.rollback_problems = of_driver;
         let (Some(problems), MigrationPhase::Dual) = (&mut self.rollback_problems, phase_of(image)) else { return };
@@ -201,7 +207,7 @@ impl Monitor {
     }
 
     /// Looks at the cluster, and returns the reason if the migration must be put on hold now.
-    pub(crate) fn check_health(&mut self, image: &Image, mirror_lag: MirrorLag, now: TimestampMs) -> Option<String> {
+    pub(crate) fn check_health(&mut self, image: &Image, mirror_lag: MirrorLag, now: MonotonicTime) -> Option<String> {
         let facts = self.committed.as_ref()?;
         let is_in_control = image.features.zk_migration_state != ZkMigrationState::PreMigration;
         self.partitions = is_in_control.then(|| PartitionHealth::of(image, &facts.without_brokers));
@@ -242,6 +248,10 @@ mod tests {
     use super::*;
     use crate::{reconcile::tests::facts, verify};
 
+    fn at(elapsed_ms: i64) -> MonotonicTime {
+        MonotonicTime::from_ms(elapsed_ms)
+    }
+
     /// A monitor in the state `dual`, and the image that it follows.
     struct Term {
         monitor: Monitor,
@@ -254,13 +264,13 @@ mod tests {
             let monitoring = Monitoring { canary: true, guard_rails: true, ..Monitoring::default() };
             image.features.zk_migration_state = ZkMigrationState::Migration;
             image.sidecar.migration = Some(MigrationFacts { monitoring, ..facts(MigrationPhase::Dual) });
-            Term { monitor: Monitor::new(&image, 0), image }
+            Term { monitor: Monitor::new(&image, at(0)), image }
         }
 
         fn commit(&mut self, order: Option<&Order>, now: TimestampMs, change: impl FnOnce(&mut MigrationFacts)) {
             let facts = self.image.sidecar.migration.as_mut().unwrap();
             change(facts);
-            self.monitor.stamp(facts, order.zip(Some(&Issuer::default())), now);
+            self.monitor.stamp(facts, order.zip(Some(&Issuer::default())), now, at(now));
             self.monitor.follow(&self.image);
         }
 
@@ -270,7 +280,7 @@ mod tests {
         }
 
         fn check(&mut self) -> Option<String> {
-            self.monitor.check_health(&self.image, MirrorLag::Records(0), 0)
+            self.monitor.check_health(&self.image, MirrorLag::Records(0), at(0))
         }
     }
 
@@ -281,10 +291,10 @@ mod tests {
         term.lose(2);
         assert_eq!(term.check(), None);
         term.commit(Some(&Order::Resume), 0, |facts| facts.holding = None);
-        term.monitor = Monitor::new(&term.image, 0);
+        term.monitor = Monitor::new(&term.image, at(0));
         assert_eq!(term.check().as_deref(), Some("lost canary records: 2"));
         term.commit(None, 0, |_| {});
-        term.monitor = Monitor::new(&term.image, 0);
+        term.monitor = Monitor::new(&term.image, at(0));
         assert_eq!(term.check(), None);
     }
 
@@ -307,13 +317,13 @@ mod tests {
     #[test]
     fn faults_are_saved_soon_and_other_measurements_once_a_minute() {
         let mut term = Term::new();
-        assert!(!term.monitor.needs_saving(CANARY_SAVE_MS));
+        assert!(!term.monitor.needs_saving(at(CANARY_SAVE_MS)));
         let totals = CanaryTotals { acknowledged: 1, ..CanaryTotals::default() };
         term.monitor.canary_reported(CanaryReport { totals, ..CanaryReport::default() }, 0);
-        assert!(!term.monitor.needs_saving(CANARY_SAVE_MS - 1) && term.monitor.needs_saving(CANARY_SAVE_MS));
+        assert!(!term.monitor.needs_saving(at(CANARY_SAVE_MS - 1)) && term.monitor.needs_saving(at(CANARY_SAVE_MS)));
         term.lose(1);
-        assert!(term.monitor.needs_saving(SAVE_PAUSE_MS));
+        assert!(term.monitor.needs_saving(at(SAVE_PAUSE_MS)));
         term.commit(None, SAVE_PAUSE_MS, |_| {});
-        assert!(!term.monitor.needs_saving(i64::MAX) && term.monitor.history().entries.is_empty());
+        assert!(!term.monitor.needs_saving(at(i64::MAX)) && term.monitor.history().entries.is_empty());
     }
 }

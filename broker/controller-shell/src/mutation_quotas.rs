@@ -48,9 +48,9 @@ impl Mutator {
         let Some((limit, payer)) = quotas.limits.find(Kind::Mutation, client) else { return 0 };
         let settings = context.settings;
         let windows = Windows::of(settings.controller_quota_window_num, settings.controller_quota_window_size_seconds);
-        let now_ms = context.now_ms;
+        let now = context.monotonic_now;
         if quotas.buckets.len() >= BUCKETS_MIN {
-            quotas.buckets.retain(|_, (limit, bucket)| !bucket.is_full(windows, *limit, now_ms));
+            quotas.buckets.retain(|_, (limit, bucket)| !bucket.is_full(windows, *limit, now));
         }
         let key = (payer.user.to_owned(), payer.client_id.to_owned());
         let (known_limit, bucket) = quotas.buckets.entry(key).or_default();
@@ -66,17 +66,17 @@ impl Mutator {
             let Some((topic_id, size)) = topic_of(result).and_then(|topic_id| sizes.get_key_value(&topic_id)) else {
                 continue;
             };
-            if self.is_strict && bucket.throttle_ms(windows, limit, now_ms) > 0 {
+            if self.is_strict && bucket.throttle_ms(windows, limit, now) > 0 {
                 is_to_rest = true;
                 refused.insert(topic_id);
                 let why = "The throttling quota has been exceeded.";
                 refuse(result, ApiError::new(ErrorCode::THROTTLING_QUOTA_EXCEEDED, why));
             } else {
-                bucket.take(windows, limit, *size as f64, now_ms);
+                bucket.take(windows, limit, *size as f64, now);
             }
         }
         decision.units.retain(|unit| topic_of_unit(unit).is_none_or(|topic_id| !refused.contains(&topic_id)));
-        let throttle_ms = if is_to_rest { bucket.throttle_ms(windows, limit, now_ms) } else { 0 };
+        let throttle_ms = if is_to_rest { bucket.throttle_ms(windows, limit, now) } else { 0 };
         i32::try_from(throttle_ms).unwrap_or(i32::MAX)
     }
 }

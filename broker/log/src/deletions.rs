@@ -5,6 +5,8 @@ use std::io::ErrorKind;
 use std::path::PathBuf;
 use std::sync::{Arc, Mutex, PoisonError};
 
+use kedge_protocol::MonotonicTime;
+
 use crate::error::{LogError, Result};
 use crate::files::{DirPath, FileSystem};
 
@@ -16,10 +18,10 @@ pub(crate) enum Deleted {
 
 /// By the time at which they are due.
 #[derive(Default)]
-pub(crate) struct Deletions(Mutex<BTreeMap<i64, Vec<Deleted>>>);
+pub(crate) struct Deletions(Mutex<BTreeMap<MonotonicTime, Vec<Deleted>>>);
 
 impl Deletions {
-    pub(crate) fn add(&self, due_ms: i64, deleted: Deleted) {
+    pub(crate) fn add(&self, due_ms: MonotonicTime, deleted: Deleted) {
         self.0.lock().unwrap_or_else(PoisonError::into_inner).entry(due_ms).or_default().push(deleted);
     }
 
@@ -28,7 +30,7 @@ impl Deletions {
     }
 
     /// Removes what is due; what cannot go does not keep the others, and is found again at the next start. Returns how many wait still.
-    pub(crate) fn remove_due(&self, file_system: &dyn FileSystem, now_ms: i64) -> Result<usize> {
+    pub(crate) fn remove_due(&self, file_system: &dyn FileSystem, now_ms: MonotonicTime) -> Result<usize> {
         let due = {
             let mut waiting = self.0.lock().unwrap_or_else(PoisonError::into_inner);
             let later = waiting.split_off(&(now_ms + 1));

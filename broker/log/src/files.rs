@@ -12,9 +12,11 @@ use std::io::{self, IoSlice};
 use std::os::fd::{AsFd, BorrowedFd};
 use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
-use std::sync::atomic::{AtomicBool, AtomicI64, Ordering};
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, RwLock, Weak};
 use std::time::{Duration, UNIX_EPOCH};
+
+use kedge_protocol::{AtomicMonotonicTime, MonotonicTime};
 
 use crate::clock::Clock;
 use crate::deletions::Deletions;
@@ -233,7 +235,7 @@ pub struct FileCache {
 
 struct Slot {
     file: Mutex<Option<Arc<dyn RawFile>>>,
-    last_used_ms: AtomicI64,
+    last_used_ms: AtomicMonotonicTime,
     /// Whether the cache's list holds it; changes only under the list's lock.
     listed: AtomicBool,
     unsynced: Mutex<Option<Unsynced>>,
@@ -276,7 +278,7 @@ impl FileCache {
 
     /// Removes what was deleted `file.delete.delay.ms` ago. Returns how many files and directories wait still.
     pub fn remove_deleted(&self) -> Result<usize> {
-        self.deletions.remove_due(self, self.clock.now_ms())
+        self.deletions.remove_due(self, self.clock.monotonic_now())
     }
 
     /// Number of files the cache holds open.
@@ -287,11 +289,11 @@ impl FileCache {
 
     /// Closes the files nobody used for `idle_ms` milliseconds.
     pub fn close_idle(&self, idle_ms: i64) {
-        self.close_unused_since(self.clock.now_ms() - idle_ms);
+        self.close_unused_since(self.clock.monotonic_now() - idle_ms);
     }
 
     /// Closes the files that were last used at or before `unused_since_ms`.
-    pub(crate) fn close_unused_since(&self, unused_since_ms: i64) {
+    pub(crate) fn close_unused_since(&self, unused_since_ms: MonotonicTime) {
         let mut open = self.open.lock().unwrap_or_else(PoisonError::into_inner);
         open.retain(|slot| {
             let Some(slot) = slot.upgrade() else { return false };
@@ -459,7 +461,7 @@ impl LogFile {
     pub fn new(cache: Arc<FileCache>, directory: Arc<DirPath>, name: String) -> LogFile {
         let slot = Arc::new(Slot {
             file: Mutex::new(None),
-            last_used_ms: AtomicI64::new(0),
+            last_used_ms: AtomicMonotonicTime::default(),
             listed: AtomicBool::new(false),
             unsynced: Mutex::default(),
         });
@@ -496,7 +498,7 @@ impl LogFile {
     }
 
     fn open(&self, create: bool) -> Result<Arc<dyn RawFile>> {
-        self.slot.last_used_ms.store(self.cache.clock.now_ms(), Ordering::Relaxed);
+        self.slot.last_used_ms.store(self.cache.clock.monotonic_now(), Ordering::Relaxed);
         let slot = || self.slot.file.lock().unwrap_or_else(PoisonError::into_inner);
         if let Some(file) = &*slot() {
             return Ok(file.clone());
@@ -561,7 +563,7 @@ impl LogFile {
     }
 
     /// Whether the file is open with unsynced writes and was last used at or before `unused_since_ms`.
-    pub(crate) fn is_idle_and_unsynced(&self, unused_since_ms: i64) -> bool {
+    pub(crate) fn is_idle_and_unsynced(&self, unused_since_ms: MonotonicTime) -> bool {
         let is_unsynced = self.slot.unsynced().is_some();
         is_unsynced && self.slot.last_used_ms.load(Ordering::Relaxed) <= unused_since_ms && self.slot.is_open()
     }

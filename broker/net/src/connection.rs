@@ -8,16 +8,10 @@ mod log_in;
 mod pipeline;
 mod send;
 
-use std::{
-    io,
-    net::SocketAddr,
-    pin::pin,
-    sync::{Arc, atomic::AtomicI64},
-    task::Poll,
-};
+use std::{io, net::SocketAddr, pin::pin, sync::Arc, task::Poll};
 
 use bytes::{BufMut, Bytes, BytesMut};
-use kedge_protocol::ApiKey;
+use kedge_protocol::{ApiKey, AtomicMonotonicTime};
 use tokio::{
     io::AsyncWriteExt,
     sync::watch,
@@ -90,7 +84,7 @@ pub(super) struct Connection {
     pub(super) shared: Arc<ListenerShared>,
     pub(super) shutdown: watch::Receiver<bool>,
     /// When the last request had arrived, ms since 1970.
-    pub(super) last_request_ms: Arc<AtomicI64>,
+    pub(super) last_request_ms: Arc<AtomicMonotonicTime>,
     /// What the client called itself.
     pub(super) client_software: Option<Arc<str>>,
     pub(super) wrong_node: WrongNodeDetector,
@@ -269,13 +263,13 @@ impl Connection {
             api_key: ApiKey(header.api_key.0),
             api_version: header.api_version,
             correlation_id: header.correlation_id,
-            received_at: self.shared.clock.now_ms(),
+            received_at: self.shared.clock.monotonic_now(),
             authorizer: self.shared.authorizer.clone(),
             client_software: self.client_software.clone(),
             refusals: self.shared.census.refusals.clone(),
             payer: Some(self.payer.clone()),
         };
-        self.shared.census.old_clients.note(&context);
+        self.shared.census.old_clients.note(&context, || self.shared.clock.now_ms());
         // An API that is not served gets no row of its own: a peer could name any number of them.
         let is_served = self.shared.apis.serves_any_version(context.api_key);
         let times = is_served.then(|| self.shared.requests.api(context.api_key));

@@ -3,7 +3,7 @@
 use std::{net::IpAddr, sync::Arc};
 
 pub use kedge_metadata_state::acl::{Operation, ResourceType};
-use kedge_metadata_state::{TimestampMs, acl::CLUSTER_NAME};
+use kedge_metadata_state::{MonotonicTime, acl::CLUSTER_NAME};
 use kedge_protocol::ApiKey;
 use tokio::sync::watch;
 
@@ -141,7 +141,7 @@ pub struct RequestContext {
     /// Echoed in the response.
     pub correlation_id: i32,
     /// When the frame was complete, by the node's clock.
-    pub received_at: TimestampMs,
+    pub received_at: MonotonicTime,
     /// Who decides.
     pub authorizer: Arc<dyn Authorizer>,
     /// What the client called itself in ApiVersions, name and version.
@@ -163,7 +163,7 @@ impl RequestContext {
             api_key,
             api_version,
             correlation_id: 1,
-            received_at: 0,
+            received_at: MonotonicTime::from_ms(0),
             authorizer: Arc::new(AllowAll),
             client_software: None,
             refusals: Arc::default(),

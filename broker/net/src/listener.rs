@@ -6,11 +6,12 @@ use std::{
     net::{IpAddr, SocketAddr},
     sync::{
         Arc, Mutex,
-        atomic::{AtomicI64, AtomicUsize, Ordering},
+        atomic::{AtomicUsize, Ordering},
     },
     time::Duration,
 };
 
+use kedge_protocol::AtomicMonotonicTime;
 use kedge_security::tls::ServerTls;
 use tokio::{
     net::{TcpListener, TcpSocket},
@@ -172,7 +173,7 @@ pub struct Census {
 /// A connection that gives way when a broker comes and `max.connections` is reached.
 #[derive(Debug)]
 struct Client {
-    last_request_ms: Arc<AtomicI64>,
+    last_request_ms: Arc<AtomicMonotonicTime>,
     task: AbortHandle,
 }
 
@@ -354,7 +355,7 @@ async fn accept_loop(mut incoming: Incoming, shared: Arc<ListenerShared>, mut st
         if !pause.is_zero() {
             sleep(pause).await;
         }
-        let last_request_ms = Arc::new(AtomicI64::new(shared.clock.now_ms()));
+        let last_request_ms = Arc::new(AtomicMonotonicTime::new(shared.clock.monotonic_now()));
         let listener_name = shared.listener_name.clone();
         let counted = shared.requests.connected(&listener_name);
         let connection = {

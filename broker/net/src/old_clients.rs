@@ -53,7 +53,7 @@ pub struct Heard {
 pub struct OldClients(Mutex<BTreeMap<(String, IpAddr), Heard>>);
 
 impl OldClients {
-    pub(crate) fn note(&self, context: &RequestContext) {
+    pub(crate) fn note(&self, context: &RequestContext, now_ms: impl FnOnce() -> TimestampMs) {
         if context.api_version >= first_in_kafka_4(context.api_key) {
             return;
         }
@@ -67,7 +67,7 @@ impl OldClients {
         let heard = known.entry(client).or_default();
         heard.software = heard.software.take().or_else(|| context.client_software.as_deref().map(str::to_owned));
         let lowest = heard.lowest.entry(context.api_key).or_insert(context.api_version);
-        (*lowest, heard.last_ms) = (context.api_version.min(*lowest), context.received_at);
+        (*lowest, heard.last_ms) = (context.api_version.min(*lowest), now_ms());
     }
 
     /// All of them.
@@ -87,12 +87,9 @@ mod tests {
     #[test]
     fn the_lowest_version_is_kept_and_a_crowd_of_names_takes_no_more_memory() {
         let clients = OldClients::default();
-        let note = |name: &str, key, api_version, received_at| {
-            clients.note(&RequestContext {
-                client_id: Some(name.into()),
-                received_at,
-                ..RequestContext::for_test(key, api_version)
-            });
+        let note = |name: &str, key, api_version, now_ms| {
+            let context = RequestContext { client_id: Some(name.into()), ..RequestContext::for_test(key, api_version) };
+            clients.note(&context, || now_ms);
         };
         note("new", ApiKey::FETCH, 4, 0);
         [2, 1, 3].into_iter().for_each(|api_version| note("old", ApiKey::FETCH, api_version, 9));

@@ -8,7 +8,7 @@ use std::{
     sync::{Mutex, PoisonError},
 };
 
-use kedge_metadata_state::TimestampMs;
+use kedge_metadata_state::MonotonicTime;
 use kedge_protocol::ApiKey;
 use tracing::warn;
 
@@ -28,18 +28,18 @@ pub struct Refusals {
 
 #[derive(Debug, Default)]
 struct Named {
-    since: TimestampMs,
+    since: MonotonicTime,
     clients: BTreeSet<(IpAddr, String, ApiKey)>,
 }
 
 impl Named {
     /// True the first time, while there is room. What is full is forgotten after an hour.
-    fn is_news(&mut self, client: (IpAddr, String, ApiKey), now: TimestampMs) -> bool {
+    fn is_news(&mut self, client: (IpAddr, String, ApiKey), now: MonotonicTime) -> bool {
         if self.clients.contains(&client) {
             return false;
         }
         if self.clients.len() >= NAMED_MAX {
-            if now.saturating_sub(self.since) < HOUR_MS {
+            if now - self.since < HOUR_MS {
                 return false;
             }
             self.clients.clear();
@@ -71,12 +71,14 @@ mod tests {
     fn each_client_is_named_once_and_a_crowd_of_names_is_no_flood() {
         let client = |name: &str, api| (IpAddr::from([127, 0, 0, 1]), name.to_owned(), api);
         let mut named = Named::default();
-        assert!(named.is_news(client("old", ApiKey::FETCH), 0));
-        assert!(!named.is_news(client("old", ApiKey::FETCH), 2 * HOUR_MS), "once is enough");
-        assert!(named.is_news(client("old", ApiKey::PRODUCE), 1));
-        let crowd = (0..10_000).filter(|number| named.is_news(client(&number.to_string(), ApiKey::FETCH), 2)).count();
+        assert!(named.is_news(client("old", ApiKey::FETCH), MonotonicTime::from_ms(0)));
+        assert!(!named.is_news(client("old", ApiKey::FETCH), MonotonicTime::from_ms(2 * HOUR_MS)), "once is enough");
+        assert!(named.is_news(client("old", ApiKey::PRODUCE), MonotonicTime::from_ms(1)));
+        let crowd = (0..10_000)
+            .filter(|number| named.is_news(client(&number.to_string(), ApiKey::FETCH), MonotonicTime::from_ms(2)))
+            .count();
         assert_eq!((crowd, named.clients.len()), (NAMED_MAX - 2, NAMED_MAX));
-        assert!(named.is_news(client("late", ApiKey::FETCH), HOUR_MS));
+        assert!(named.is_news(client("late", ApiKey::FETCH), MonotonicTime::from_ms(HOUR_MS)));
         assert_eq!(named.clients.len(), 1);
     }
 }

@@ -15,6 +15,7 @@ pub mod generated;
 pub mod group_records;
 pub mod header;
 pub mod metadata_records;
+pub mod monotonic;
 #[cfg(feature = "test-util")]
 pub mod sample;
 pub mod split_mix;
@@ -26,5 +27,6 @@ pub use api::{ApiInfo, ApiKey};
 pub use error::ErrorCode;
 pub use generated::{messages, principal, transaction_records};
 pub use metadata_records::MetadataRecord;
+pub use monotonic::{AtomicMonotonicTime, MonotonicTime};
 pub use uuid::Uuid;
 pub use wire::{Message, Request};

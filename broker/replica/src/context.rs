@@ -9,7 +9,7 @@ use std::{
 };
 
 use kedge_metadata_state::{
-    Authority, BrokerEpoch, BrokerId, Image, TimestampMs, TopicIdPartition, oldest_peer_version::Release,
+    Authority, BrokerEpoch, BrokerId, Image, MonotonicTime, TopicIdPartition, oldest_peer_version::Release,
 };
 use kedge_net::{clock::SharedClock, connector::SharedConnector};
 
@@ -91,8 +91,8 @@ impl ReplicaContext {
         self.without_descriptors.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    pub(crate) fn now_ms(&self) -> TimestampMs {
-        self.clock.now_ms()
+    pub(crate) fn now_ms(&self) -> MonotonicTime {
+        self.clock.monotonic_now()
     }
 
     /// The metadata that partitions here act upon.

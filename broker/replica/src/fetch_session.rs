@@ -18,7 +18,7 @@ use std::{
     time::Duration,
 };
 
-use kedge_metadata_state::TimestampMs;
+use kedge_metadata_state::MonotonicTime;
 use kedge_protocol::{
     ErrorCode, Uuid,
     messages::{
@@ -148,12 +148,12 @@ struct Session {
     next_epoch: i32,
     uses_topic_ids: bool,
     is_privileged: bool,
-    created_ms: TimestampMs,
+    created_ms: MonotonicTime,
     last_request: LastRequest,
     /// When the sweep last gave any. None: the next request looks at everything.
-    swept_ms: Option<TimestampMs>,
+    swept_ms: Option<MonotonicTime>,
     sweep: Sweep<usize>,
-    slow_swept_ms: TimestampMs,
+    slow_swept_ms: MonotonicTime,
     slow_sweep: Sweep<usize>,
     partitions: BTreeMap<usize, Remembered>,
     number_of: HashMap<SessionKey, usize>,
@@ -220,12 +220,12 @@ impl Session {
     }
 
     /// Makes the partitions due whose turn it is.
-    fn sweep(&mut self, now_ms: TimestampMs, period: Duration) {
+    fn sweep(&mut self, now_ms: MonotonicTime, period: Duration) {
         let Some(swept_ms) = self.swept_ms else {
             self.swept_ms = Some(now_ms);
             return self.due.extend(self.partitions.keys());
         };
-        let since = |then_ms: TimestampMs| Duration::from_millis(u64::try_from(now_ms - then_ms).unwrap_or(0));
+        let since = |then_ms: MonotonicTime| Duration::from_millis(u64::try_from(now_ms - then_ms).unwrap_or(0));
         let unmarked = self.sweep.due(&self.unmarked, since(swept_ms), period);
         if !unmarked.is_empty() || self.unmarked.is_empty() {
             self.swept_ms = Some(now_ms);
@@ -239,7 +239,7 @@ impl Session {
     }
 
     /// Counts a request as a fetch at the log end, for every partition that has a mark and is not due.
-    fn note_request(&mut self, now_ms: TimestampMs) {
+    fn note_request(&mut self, now_ms: MonotonicTime) {
         for number in &self.due {
             self.partitions.get_mut(number).expect("what is due is remembered").detach_mark(&self.last_request);
         }
@@ -314,7 +314,7 @@ impl FetchSessions {
 
     /// Forgets sessions that nobody has used for two minutes. Most clients leave without a word, and what they fetched would stay in memory
     /// until the slots are full; one that comes back begins a new session.
-    pub(crate) fn forget_idle(&mut self, now_ms: TimestampMs) {
+    pub(crate) fn forget_idle(&mut self, now_ms: MonotonicTime) {
         // A request that waits holds the waiter too.
         let is_idle = |session: &Session| {
             now_ms - session.last_request.get() > MIN_RESIDENCE_MS && Arc::strong_count(&session.waiter) == 1
@@ -329,7 +329,7 @@ impl FetchSessions {
         &mut self,
         request: &FetchRequest,
         api_version: i16,
-        now_ms: TimestampMs,
+        now_ms: MonotonicTime,
     ) -> Result<Begun, ErrorCode> {
         let (session_id, epoch) =
             if api_version < 7 { (NO_SESSION, FINAL_EPOCH) } else { (request.session_id, request.session_epoch) };
@@ -390,7 +390,7 @@ impl FetchSessions {
         is_privileged: bool,
         uses_topic_ids: bool,
         results: &[(Wanted, Outcome)],
-        now_ms: TimestampMs,
+        now_ms: MonotonicTime,
     ) -> Result<(i32, Vec<bool>), ErrorCode> {
         match mode {
             Mode::Sessionless => Ok((NO_SESSION, vec![true; results.len()])),
@@ -423,7 +423,7 @@ impl FetchSessions {
         is_privileged: bool,
         uses_topic_ids: bool,
         results: &[(Wanted, Outcome)],
-        now_ms: TimestampMs,
+        now_ms: MonotonicTime,
     ) -> i32 {
         let has_room = self.sessions.len() < self.slots || self.evict_for(is_privileged, results.len(), now_ms);
         if !has_room || self.partitions_count + results.len() > PARTITIONS_MAX {
@@ -472,7 +472,7 @@ impl FetchSessions {
     }
 
     /// Makes room for a session of `partitions` partitions, if one is less worth keeping.
-    fn evict_for(&mut self, is_privileged: bool, partitions: usize, now_ms: TimestampMs) -> bool {
+    fn evict_for(&mut self, is_privileged: bool, partitions: usize, now_ms: MonotonicTime) -> bool {
         let oldest =
             self.sessions.iter().min_by_key(|(session_id, session)| (session.last_request.get(), **session_id));
         let stale = oldest.filter(|(_, session)| now_ms - session.last_request.get() > MIN_RESIDENCE_MS);

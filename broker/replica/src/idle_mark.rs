@@ -5,28 +5,25 @@
 //! of each other partition refers to the time of the session's last request. The partition reads its marks before it
 //! shrinks the ISR.
 
-use std::sync::{
-    Arc, Mutex, MutexGuard, PoisonError,
-    atomic::{AtomicI64, Ordering},
-};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError, atomic::Ordering};
 
-use kedge_metadata_state::TimestampMs;
+use kedge_protocol::{AtomicMonotonicTime, MonotonicTime};
 
 /// The time of a fetch session's last request.
 #[derive(Clone, Debug)]
-pub(crate) struct LastRequest(Arc<AtomicI64>);
+pub(crate) struct LastRequest(Arc<AtomicMonotonicTime>);
 
 impl LastRequest {
-    pub(crate) fn new(at_ms: TimestampMs) -> LastRequest {
-        LastRequest(Arc::new(AtomicI64::new(at_ms)))
+    pub(crate) fn new(at_ms: MonotonicTime) -> LastRequest {
+        LastRequest(Arc::new(AtomicMonotonicTime::new(at_ms)))
     }
 
     /// The marks of partitions in which the follower may be behind must be detached first.
-    pub(crate) fn set(&self, at_ms: TimestampMs) {
+    pub(crate) fn set(&self, at_ms: MonotonicTime) {
         self.0.store(at_ms, Ordering::Relaxed);
     }
 
-    pub(crate) fn get(&self) -> TimestampMs {
+    pub(crate) fn get(&self) -> MonotonicTime {
         self.0.load(Ordering::Relaxed)
     }
 }
@@ -38,7 +35,7 @@ pub(crate) struct IdleMark(Arc<Mutex<State>>);
 #[derive(Debug, Default)]
 struct State {
     /// The latest time at which it was detached.
-    detached_ms: TimestampMs,
+    detached_ms: MonotonicTime,
     /// Usually one. A request that the follower has given up can still open a session, even after the one that it uses.
     sessions: Vec<LastRequest>,
 }
@@ -58,10 +55,10 @@ impl IdleMark {
         state.sessions.retain(|attached| !Arc::ptr_eq(&attached.0, &session.0));
     }
 
-    /// 0 if it was never attached.
-    pub(crate) fn get(&self) -> TimestampMs {
+    /// [`MonotonicTime::LONG_AGO`] if it was never attached.
+    pub(crate) fn get(&self) -> MonotonicTime {
         let state = self.state();
-        state.sessions.iter().map(LastRequest::get).fold(state.detached_ms, TimestampMs::max)
+        state.sessions.iter().map(LastRequest::get).fold(state.detached_ms, MonotonicTime::max)
     }
 
     fn state(&self) -> MutexGuard<'_, State> {

@@ -8,7 +8,7 @@
 
 use std::collections::BTreeMap;
 
-use kedge_metadata_state::{BrokerId, TimestampMs, image::PartitionImage};
+use kedge_metadata_state::{BrokerId, MonotonicTime, image::PartitionImage};
 use kedge_metadata_store::planted::{PlantedBug, has_bug};
 use kedge_protocol::ErrorCode;
 
@@ -35,7 +35,7 @@ pub(crate) struct FollowerFetch {
     /// Broker epoch in the request, −1 if unknown.
     pub(crate) broker_epoch: i64,
     /// When.
-    pub(crate) now_ms: TimestampMs,
+    pub(crate) now_ms: MonotonicTime,
 }
 
 /// What a leader remembers of a follower.
@@ -46,8 +46,8 @@ pub(crate) struct FollowerProgress {
     /// Broker epoch of its last fetch; −1 unknown.
     pub(crate) broker_epoch: i64,
     /// The last time at which it had all that the leader had.
-    last_caught_up_ms: TimestampMs,
-    last_fetch_ms: TimestampMs,
+    last_caught_up_ms: MonotonicTime,
+    last_fetch_ms: MonotonicTime,
     /// The leader's log end at its last fetch: reaching it later proves it was caught up then.
     leader_end_at_last_fetch: i64,
     refusal: Option<Refusal>,
@@ -59,7 +59,7 @@ struct Refusal {
     /// The registration that was refused; another one may join at once.
     broker_epoch: i64,
     pause_ms: i64,
-    ends_ms: TimestampMs,
+    ends_ms: MonotonicTime,
 }
 
 impl FollowerProgress {
@@ -81,7 +81,7 @@ impl FollowerProgress {
         self.refusal.is_some_and(holds)
     }
 
-    fn is_caught_up(&self, leader_log_end_offset: i64, now_ms: TimestampMs, lag_max_ms: i64) -> bool {
+    fn is_caught_up(&self, leader_log_end_offset: i64, now_ms: MonotonicTime, lag_max_ms: i64) -> bool {
         self.log_end_offset == leader_log_end_offset || now_ms - self.last_caught_up_ms <= lag_max_ms
     }
 
@@ -166,7 +166,7 @@ impl LeaderState {
         own_id: BrokerId,
         image: &PartitionImage,
         log_end_offset: i64,
-        now_ms: TimestampMs,
+        now_ms: MonotonicTime,
     ) -> LeaderState {
         let mut state = LeaderState {
             own_id,
@@ -185,7 +185,7 @@ impl LeaderState {
     }
 
     /// The same leader in a new epoch: where its followers' logs end is still known.
-    pub(crate) fn reelected(&self, image: &PartitionImage, log_end_offset: i64, now_ms: TimestampMs) -> LeaderState {
+    pub(crate) fn reelected(&self, image: &PartitionImage, log_end_offset: i64, now_ms: MonotonicTime) -> LeaderState {
         let mut state = LeaderState::new(self.own_id, image, log_end_offset, now_ms);
         for (broker_id, follower) in &mut state.followers {
             if let Some(before) = self.followers.get(broker_id) {
@@ -247,7 +247,7 @@ impl LeaderState {
     /// Metadata in the same leader epoch; fetch progress stays. A newer partition epoch, or another authority's (`is_absolute`),
     /// also says what the ISR is and settles a pending proposal. The epoch we have brings only the assignment: the answer to
     /// AlterPartition may have been here before its metadata. Returns whether anything is different now.
-    pub(crate) fn update(&mut self, image: &PartitionImage, is_absolute: bool, now_ms: TimestampMs) -> bool {
+    pub(crate) fn update(&mut self, image: &PartitionImage, is_absolute: bool, now_ms: MonotonicTime) -> bool {
         assert_eq!(image.leader_epoch, self.leader_epoch, "an update stays in the leader epoch");
         if !is_absolute && image.partition_epoch < self.partition_epoch {
             return false;
@@ -265,7 +265,7 @@ impl LeaderState {
     }
 
     /// Returns whether a replica came or went.
-    fn set_assignment(&mut self, image: &PartitionImage, now_ms: TimestampMs) -> bool {
+    fn set_assignment(&mut self, image: &PartitionImage, now_ms: MonotonicTime) -> bool {
         self.adding.clone_from(&image.adding_replicas);
         self.is_reassigning = !(image.adding_replicas.is_empty() && image.removing_replicas.is_empty());
         let replicas = &image.replicas;
@@ -280,8 +280,8 @@ impl LeaderState {
                 log_start_offset: UNKNOWN_OFFSET,
                 log_end_offset: UNKNOWN_OFFSET,
                 broker_epoch: -1,
-                last_caught_up_ms: if is_in_sync { now_ms } else { 0 },
-                last_fetch_ms: 0,
+                last_caught_up_ms: if is_in_sync { now_ms } else { MonotonicTime::LONG_AGO },
+                last_fetch_ms: MonotonicTime::LONG_AGO,
                 leader_end_at_last_fetch: UNKNOWN_OFFSET,
                 refusal: None,
             });
@@ -304,7 +304,7 @@ impl LeaderState {
 
     /// Notes that a follower fetched at the log end at that time. It is ignored unless the follower is in the ISR: the
     /// high watermark must not wait for one that the controller has removed since.
-    pub(crate) fn was_caught_up(&mut self, broker_id: BrokerId, at_ms: TimestampMs) {
+    pub(crate) fn was_caught_up(&mut self, broker_id: BrokerId, at_ms: MonotonicTime) {
         if let Some(follower) = self.followers.get_mut(&broker_id).filter(|_| self.committed_isr.contains(&broker_id)) {
             follower.last_caught_up_ms = follower.last_caught_up_ms.max(at_ms);
         }
@@ -386,7 +386,7 @@ impl LeaderState {
         &self,
         log_end_offset: i64,
         min_insync_replicas: usize,
-        now_ms: TimestampMs,
+        now_ms: MonotonicTime,
         lag_max_ms: i64,
         eligible: Eligible<'_>,
     ) -> Option<i64> {
@@ -427,7 +427,7 @@ impl LeaderState {
     }
 
     /// Proposes to drop the members that have not caught up for `lag_max_ms` milliseconds. True if there is a new proposal.
-    pub(crate) fn propose_shrink(&mut self, log_end_offset: i64, now_ms: TimestampMs, lag_max_ms: i64) -> bool {
+    pub(crate) fn propose_shrink(&mut self, log_end_offset: i64, now_ms: MonotonicTime, lag_max_ms: i64) -> bool {
         if self.pending.is_some() {
             return false;
         }

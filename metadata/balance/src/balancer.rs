@@ -4,7 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use kedge_metadata_state::{
-    BrokerId, Image, TimestampMs, TopicIdPartition,
+    BrokerId, Image, MonotonicTime, TopicIdPartition,
     image::{PartitionImage, topics::Placed},
     undo,
 };
@@ -19,7 +19,7 @@ const GONE_MAX_PERCENT: usize = 10;
 /// What the newest measure of traffic weighs against those before: with one a minute, some twenty minutes count.
 const NEWEST: f64 = 0.05;
 /// A report older than this is too old to even out by.
-const LOAD_AGE_MAX_MS: TimestampMs = 300_000;
+const LOAD_AGE_MAX_MS: i64 = 300_000;
 /// Topics of the cluster's own begin so. Whoever leads them pauses its clients when it changes, so they move one at a time.
 const INTERNAL: &str = "__";
 
@@ -39,9 +39,9 @@ pub struct Orders {
     /// Copies that one broker may give or take at a time.
     pub moves_per_broker: usize,
     /// How long a broker is away before it counts as lost.
-    pub lost_after_ms: TimestampMs,
+    pub lost_after_ms: i64,
     /// How long a move may make no progress before it is cancelled.
-    pub stuck_after_ms: TimestampMs,
+    pub stuck_after_ms: i64,
 }
 
 impl Orders {
@@ -70,7 +70,7 @@ struct Progress {
     to: BrokerId,
     /// The least that was left to copy so far.
     left: u64,
-    since: TimestampMs,
+    since: MonotonicTime,
 }
 
 /// What the balancer remembers during one term as active controller.
@@ -78,20 +78,20 @@ struct Progress {
 pub struct Balancer {
     load: Load,
     /// When each broker reported.
-    reported: BTreeMap<BrokerId, TimestampMs>,
+    reported: BTreeMap<BrokerId, MonotonicTime>,
     /// Since when a broker that has replicas is away.
-    away: BTreeMap<BrokerId, TimestampMs>,
+    away: BTreeMap<BrokerId, MonotonicTime>,
     /// Moves of ours.
     own: BTreeMap<TopicIdPartition, Progress>,
     /// Partitions whose move came to nothing, and until when they rest.
-    resting: BTreeMap<TopicIdPartition, TimestampMs>,
+    resting: BTreeMap<TopicIdPartition, MonotonicTime>,
     /// The plan that the last step was taken from.
     plan: Plan,
 }
 
 impl Balancer {
     /// A broker said what it holds.
-    pub fn on_load(&mut self, broker_id: BrokerId, load: BrokerLoad, now: TimestampMs) {
+    pub fn on_load(&mut self, broker_id: BrokerId, load: BrokerLoad, now: MonotonicTime) {
         self.load.brokers.insert(broker_id, load);
         self.reported.insert(broker_id, now);
     }
@@ -126,12 +126,12 @@ impl Balancer {
     }
 
     /// Goes on with what a balancer before this one had under way.
-    pub fn take_over(&mut self, under_way: impl IntoIterator<Item = (TopicIdPartition, BrokerId)>, now: TimestampMs) {
+    pub fn take_over(&mut self, under_way: impl IntoIterator<Item = (TopicIdPartition, BrokerId)>, now: MonotonicTime) {
         self.own.extend(under_way.into_iter().map(|(at, to)| (at, Progress { to, left: u64::MAX, since: now })));
     }
 
     /// Looks at the cluster and says what to do now.
-    pub fn step(&mut self, image: &Image, orders: &Orders, now: TimestampMs) -> Step {
+    pub fn step(&mut self, image: &Image, orders: &Orders, now: MonotonicTime) -> Step {
         self.forget_old_loads(image, now);
         self.watch_brokers(image, now);
         let mut step = Step { cancel: self.watch_moves(image, orders, now), ..Step::default() };
@@ -158,7 +158,7 @@ impl Balancer {
     }
 
     /// The limits of a plan for these orders.
-    pub fn limits(&self, image: &Image, orders: &Orders, now: TimestampMs) -> Limits {
+    pub fn limits(&self, image: &Image, orders: &Orders, now: MonotonicTime) -> Limits {
         Limits {
             leaving: orders.leaving.clone(),
             lost: self.lost(image, orders, now),
@@ -170,12 +170,12 @@ impl Balancer {
     }
 
     /// A move that was to begin was refused.
-    pub fn on_refused(&mut self, partition: TopicIdPartition, orders: &Orders, now: TimestampMs) {
+    pub fn on_refused(&mut self, partition: TopicIdPartition, orders: &Orders, now: MonotonicTime) {
         self.own.remove(&partition);
         self.resting.insert(partition, now + orders.stuck_after_ms);
     }
 
-    fn forget_old_loads(&mut self, image: &Image, now: TimestampMs) {
+    fn forget_old_loads(&mut self, image: &Image, now: MonotonicTime) {
         let is_known = |id: &BrokerId| image.cluster.brokers.contains_key(id);
         self.load.brokers.retain(|id, _| is_known(id));
         self.reported.retain(|id, _| is_known(id));
@@ -184,7 +184,7 @@ impl Balancer {
         }
     }
 
-    fn watch_brokers(&mut self, image: &Image, now: TimestampMs) {
+    fn watch_brokers(&mut self, image: &Image, now: MonotonicTime) {
         let away: BTreeSet<BrokerId> = partitions(image)
             .flat_map(|(_, _, partition)| &partition.replicas)
             .filter(|id| !image.cluster.is_active(**id))
@@ -195,18 +195,18 @@ impl Balancer {
     }
 
     /// Brokers that will not come back, unless so many are away that something else must be wrong.
-    fn lost(&self, image: &Image, orders: &Orders, now: TimestampMs) -> BTreeSet<BrokerId> {
+    fn lost(&self, image: &Image, orders: &Orders, now: MonotonicTime) -> BTreeSet<BrokerId> {
         let live = image.cluster.brokers.values().filter(|broker| broker.is_active()).count();
         let gone_max = ((live + self.away.len()) * GONE_MAX_PERCENT / 100).max(1);
         if !orders.spread || self.away.len() > gone_max {
             return BTreeSet::new();
         }
-        let is_lost = |since: &TimestampMs| now - since >= orders.lost_after_ms;
+        let is_lost = |since: &MonotonicTime| now - *since >= orders.lost_after_ms;
         self.away.iter().filter(|(_, since)| is_lost(since)).map(|(id, _)| *id).collect()
     }
 
     /// Follows our moves; those that are stuck are to be cancelled.
-    fn watch_moves(&mut self, image: &Image, orders: &Orders, now: TimestampMs) -> Vec<TopicIdPartition> {
+    fn watch_moves(&mut self, image: &Image, orders: &Orders, now: MonotonicTime) -> Vec<TopicIdPartition> {
         let mut stuck = Vec::new();
         let mut landed = Vec::new();
         self.own.retain(|at, progress| {
@@ -263,7 +263,7 @@ impl Balancer {
     }
 
     /// The moves of the plan that may begin now.
-    fn choose(&self, image: &Image, orders: &Orders, now: TimestampMs) -> Vec<Move> {
+    fn choose(&self, image: &Image, orders: &Orders, now: MonotonicTime) -> Vec<Move> {
         let mut busy: BTreeMap<BrokerId, usize> = BTreeMap::new();
         let mut is_internal_moving = false;
         for (_, topic, partition) in moving(image) {

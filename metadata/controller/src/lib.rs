@@ -57,7 +57,7 @@ mod partition_change;
 mod tiered_storage;
 mod topic_name;
 
-use kedge_metadata_state::{Image, TimestampMs};
+use kedge_metadata_state::{Image, MonotonicTime, TimestampMs};
 
 pub use decision::{ApiError, ApiResult, Decision, DecisionUnit, Subject};
 pub use partition_change::Election;
@@ -70,8 +70,10 @@ pub struct Context<'a> {
     pub image: &'a Image,
     /// What the controller was configured with.
     pub settings: &'a Settings,
-    /// The time, by the runtime's clock.
+    /// Wall-clock time, for the timestamps of delegation tokens.
     pub now_ms: TimestampMs,
+    /// The time for sessions and quotas.
+    pub monotonic_now: MonotonicTime,
     /// The offset that the first metadata record of this decision will get in `__cluster_metadata`; a new registration's
     /// broker epoch in KRaft. Meaningless under ZooKeeper.
     pub next_offset: i64,

@@ -5,21 +5,21 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use kedge_metadata_state::{BrokerId, Image, TimestampMs};
+use kedge_metadata_state::{BrokerId, Image, MonotonicTime};
 
 use crate::Settings;
 
 /// When each registered broker was last heard of, and how far it had followed the metadata.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Liveness {
-    session_timeout_ms: TimestampMs,
+    session_timeout_ms: i64,
     brokers: BTreeMap<BrokerId, Contact>,
     in_zookeeper: BTreeSet<BrokerId>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq)]
 struct Contact {
-    last_contact_ms: TimestampMs,
+    last_contact: MonotonicTime,
     /// Offset of the last record the broker has applied; −1 before it said.
     metadata_offset: i64,
     /// Offset of its RegisterBrokerRecord: what it must have applied to be unfenced.
@@ -33,9 +33,9 @@ struct Contact {
 impl Liveness {
     /// The state of a new active controller. `last_offset` is the last offset of the log: where a registration stands exactly is
     /// not known any more, and this is not too early.
-    pub fn activate(image: &Image, session_timeout_ms: TimestampMs, now_ms: TimestampMs, last_offset: i64) -> Liveness {
+    pub fn activate(image: &Image, session_timeout_ms: i64, now: MonotonicTime, last_offset: i64) -> Liveness {
         let fresh = Contact {
-            last_contact_ms: now_ms,
+            last_contact: now,
             metadata_offset: -1,
             register_record_offset: last_offset,
             controlled_shutdown_offset: None,
@@ -52,7 +52,7 @@ impl Liveness {
         if settings.own_incarnation_id.is_some_and(|own| registered != Some(own))
             && let Some(contact) = self.brokers.get_mut(&settings.node_id)
         {
-            contact.last_contact_ms = TimestampMs::MIN;
+            contact.last_contact = MonotonicTime::LONG_AGO;
         }
         self
     }
@@ -73,11 +73,11 @@ impl Liveness {
         broker_id: BrokerId,
         register_record_offset: i64,
         is_amendment: bool,
-        now_ms: TimestampMs,
+        now: MonotonicTime,
     ) {
         let before = self.brokers.get(&broker_id).filter(|_| is_amendment);
         let contact = Contact {
-            last_contact_ms: now_ms,
+            last_contact: now,
             metadata_offset: before.map_or(-1, |contact| contact.metadata_offset),
             register_record_offset,
             controlled_shutdown_offset: before.and_then(|contact| contact.controlled_shutdown_offset),
@@ -99,24 +99,24 @@ impl Liveness {
     }
 
     /// A broker was heard of.
-    pub(crate) fn touch(&mut self, broker_id: BrokerId, metadata_offset: i64, now_ms: TimestampMs) {
+    pub(crate) fn touch(&mut self, broker_id: BrokerId, metadata_offset: i64, now: MonotonicTime) {
         if let Some(contact) = self.brokers.get_mut(&broker_id) {
-            contact.last_contact_ms = now_ms;
+            contact.last_contact = now;
             contact.metadata_offset = metadata_offset;
         }
     }
 
     /// The controller waited for its log and heard nobody in between. If that took half a session or more, whoever had a
     /// session when it began has a third of one left now: time for the heartbeat that follows a late answer.
-    pub fn excuse_silence(&mut self, from_ms: TimestampMs, now_ms: TimestampMs) {
+    pub fn excuse_silence(&mut self, from: MonotonicTime, now: MonotonicTime) {
         let session_timeout_ms = self.session_timeout_ms;
-        if now_ms.saturating_sub(from_ms) < session_timeout_ms / 2 {
+        if now - from < session_timeout_ms / 2 {
             return;
         }
         for contact in self.brokers.values_mut() {
-            if contact.last_contact_ms.saturating_add(session_timeout_ms) >= from_ms {
-                let excused_ms = now_ms - session_timeout_ms + session_timeout_ms / 3;
-                contact.last_contact_ms = contact.last_contact_ms.max(excused_ms);
+            if contact.last_contact + session_timeout_ms >= from {
+                let excused = now - session_timeout_ms + session_timeout_ms / 3;
+                contact.last_contact = contact.last_contact.max(excused);
             }
         }
     }
@@ -145,13 +145,13 @@ impl Liveness {
     }
 
     /// An unfenced broker within its session.
-    pub fn has_valid_session(&self, image: &Image, broker_id: BrokerId, now_ms: TimestampMs) -> bool {
+    pub fn has_valid_session(&self, image: &Image, broker_id: BrokerId, now: MonotonicTime) -> bool {
         let is_unfenced = image.cluster.brokers.get(&broker_id).is_some_and(|registration| !registration.fenced);
-        is_unfenced && self.brokers.get(&broker_id).is_some_and(|contact| !self.is_expired(contact, now_ms))
+        is_unfenced && self.brokers.get(&broker_id).is_some_and(|contact| !self.is_expired(contact, now))
     }
 
-    fn is_expired(&self, contact: &Contact, now_ms: TimestampMs) -> bool {
-        contact.last_contact_ms.saturating_add(self.session_timeout_ms) < now_ms
+    fn is_expired(&self, contact: &Contact, now: MonotonicTime) -> bool {
+        contact.last_contact + self.session_timeout_ms < now
     }
 
     fn unfenced<'a>(&'a self, image: &'a Image) -> impl Iterator<Item = (BrokerId, &'a Contact)> {
@@ -165,11 +165,11 @@ impl Liveness {
     ///
     /// After a controller failover all sessions end together, and the broker that is fenced last stays in its ISRs. That should be one
     /// with complete logs.
-    pub fn stale_broker(&self, image: &Image, now_ms: TimestampMs) -> Option<BrokerId> {
+    pub fn stale_broker(&self, image: &Image, now: MonotonicTime) -> Option<BrokerId> {
         let (broker_id, contact) = self
             .unfenced(image)
-            .min_by_key(|(broker_id, contact)| (contact.last_contact_ms, contact.has_stopped_cleanly, *broker_id))?;
-        self.is_expired(contact, now_ms).then_some(broker_id)
+            .min_by_key(|(broker_id, contact)| (contact.last_contact, contact.has_stopped_cleanly, *broker_id))?;
+        self.is_expired(contact, now).then_some(broker_id)
     }
 
     /// How far the slowest active broker has followed the metadata; `i64::MAX` if none is active.

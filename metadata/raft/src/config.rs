@@ -153,9 +153,9 @@ impl RaftNodeConfig {
     }
 
     /// Whether a snapshot is due after so many bytes and milliseconds since the last one.
-    pub(crate) fn is_snapshot_due(&self, size_bytes: u64, age_ms: i64) -> bool {
+    pub(crate) fn is_snapshot_due(&self, size_bytes: u64, age: Duration) -> bool {
         size_bytes >= self.snapshot_interval_bytes
-            || (self.snapshot_interval_ms > 0 && age_ms >= self.snapshot_interval_ms)
+            || (self.snapshot_interval_ms > 0 && age.as_millis() as i64 >= self.snapshot_interval_ms)
     }
 
     pub(crate) fn check(&self) -> Result<(), StartError> {

@@ -59,8 +59,8 @@ pub(crate) struct Leadership {
     /// Held while `quorum-state` is written, so that an older content never replaces a newer one.
     pub(crate) quorum_state: Mutex<()>,
     pub(crate) shutting_down: AtomicBool,
-    /// When each voter last answered us, in milliseconds.
-    pub(crate) contacts: Arc<Mutex<BTreeMap<i32, i64>>>,
+    /// When each voter last answered us, as a timestamp and on the monotonic clock.
+    pub(crate) contacts: Arc<Mutex<BTreeMap<i32, (i64, Instant)>>>,
     /// The voters that were running Apache Kafka when they were last called.
     pub(crate) apache_voters: Arc<Mutex<BTreeSet<i32>>>,
     /// Until when this node lets others win, after a resignation.
@@ -297,7 +297,7 @@ impl Housekeeping {
         let mut seen_term = metrics.borrow().current_term;
         let mut written = None;
         let mut next_repair = Instant::now();
-        let mut last_snapshot_ms = (self.leadership.clock)();
+        let mut last_snapshot = Instant::now();
         loop {
             let (term, current_leader, leads, stopped) = {
                 let metrics = metrics.borrow_and_update();
@@ -319,7 +319,7 @@ impl Housekeeping {
                 }
                 written = Some((term, current_leader, membership_id));
             }
-            self.maybe_snapshot(&mut last_snapshot_ms).await;
+            self.maybe_snapshot(&mut last_snapshot).await;
             self.maybe_repair(&mut next_repair).await;
             if stopped {
                 return;
@@ -379,17 +379,16 @@ impl Housekeeping {
         false
     }
 
-    async fn maybe_snapshot(&self, last_snapshot_ms: &mut i64) {
-        let now_ms = (self.leadership.clock)();
+    async fn maybe_snapshot(&self, last_snapshot: &mut Instant) {
         let due = {
             let core = self.shared.core();
             let grown = core.stable.end_offset > core.latest_snapshot_id().map_or(0, |id| id.end_offset);
             grown
                 && !core.is_in_transaction()
-                && self.config.is_snapshot_due(core.bytes_since_snapshot, now_ms - *last_snapshot_ms)
+                && self.config.is_snapshot_due(core.bytes_since_snapshot, last_snapshot.elapsed())
         };
         if due {
-            *last_snapshot_ms = now_ms;
+            *last_snapshot = Instant::now();
             self.shared.core().bytes_since_snapshot = 0;
             if let Err(error) = self.raft.trigger().snapshot().await {
                 tracing::warn!(%error, "cannot start a metadata snapshot");

@@ -77,8 +77,8 @@ pub(crate) struct Network {
     pub(crate) generation: i32,
     pub(crate) transport: Arc<dyn RaftTransport>,
     pub(crate) clock: Clock,
-    /// When each voter last answered, in milliseconds.
-    pub(crate) contacts: Arc<Mutex<BTreeMap<i32, i64>>>,
+    /// When each voter last answered, as a timestamp and on the monotonic clock.
+    pub(crate) contacts: Arc<Mutex<BTreeMap<i32, (i64, Instant)>>>,
     /// Voters that did not answer when they were last called.
     pub(crate) lost: Arc<Mutex<BTreeSet<i32>>>,
     /// Voters that were running Apache Kafka when they were last called.
@@ -239,7 +239,7 @@ impl Connection {
         let answer =
             rpc::read_answer(answer).map_err(|error: CodecError| RPCError::Unreachable(Unreachable::new(&error)))?;
         let now_ms = (self.network.clock)();
-        self.network.contacts.lock().expect("no panic while locked").insert(self.node_id, now_ms);
+        self.network.contacts.lock().expect("no panic while locked").insert(self.node_id, (now_ms, Instant::now()));
         Ok(answer)
     }
 

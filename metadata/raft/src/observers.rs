@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use kedge_metadata_store::ReplicaProgress;
-use kedge_protocol::Uuid;
+use kedge_protocol::{MonotonicTime, Uuid};
 
 use crate::limits::{OBSERVER_SESSION_MS, OBSERVERS_MAX};
 
@@ -16,17 +16,25 @@ pub struct Observers {
 #[derive(Clone, Copy, Debug)]
 struct Seen {
     progress: ReplicaProgress,
+    fetched_at: MonotonicTime,
     /// Log end and time at its last fetch: reaching that end later means it was caught up then.
     last_fetch_log_end_offset: i64,
 }
 
 impl Observers {
-    /// Notes a fetch at `fetch_offset` while the log ended at `log_end_offset`.
-    pub fn on_fetch(&mut self, replica_id: i32, fetch_offset: i64, log_end_offset: i64, now_ms: i64) {
+    /// Notes a fetch at `fetch_offset` while the log ended at `log_end_offset`. `now_ms` is the timestamp that DescribeQuorum shows.
+    pub fn on_fetch(
+        &mut self,
+        replica_id: i32,
+        fetch_offset: i64,
+        log_end_offset: i64,
+        now_ms: i64,
+        now: MonotonicTime,
+    ) {
         if replica_id < 0 {
             return;
         }
-        self.expire(now_ms);
+        self.expire(now);
         if self.by_id.len() >= OBSERVERS_MAX && !self.by_id.contains_key(&replica_id) {
             return;
         }
@@ -36,8 +44,10 @@ impl Observers {
                 directory_id: Uuid::ZERO,
                 log_end_offset: -1,
                 last_fetch_timestamp_ms: -1,
+                last_fetch_age_ms: None,
                 last_caught_up_timestamp_ms: -1,
             },
+            fetched_at: now,
             last_fetch_log_end_offset: i64::MAX,
         });
         let progress = &mut seen.progress;
@@ -48,17 +58,20 @@ impl Observers {
         }
         progress.log_end_offset = fetch_offset;
         progress.last_fetch_timestamp_ms = now_ms;
+        seen.fetched_at = now;
         seen.last_fetch_log_end_offset = log_end_offset;
     }
 
-    fn expire(&mut self, now_ms: i64) {
-        self.by_id.retain(|_, seen| now_ms - seen.progress.last_fetch_timestamp_ms <= OBSERVER_SESSION_MS);
+    fn expire(&mut self, now: MonotonicTime) {
+        self.by_id.retain(|_, seen| now - seen.fetched_at <= OBSERVER_SESSION_MS);
     }
 
     /// Everyone who fetched within the session timeout.
-    pub fn list(&mut self, now_ms: i64) -> Vec<ReplicaProgress> {
-        self.expire(now_ms);
-        self.by_id.values().map(|seen| seen.progress).collect()
+    pub fn list(&mut self, now: MonotonicTime) -> Vec<ReplicaProgress> {
+        self.expire(now);
+        let with_age =
+            |seen: &Seen| ReplicaProgress { last_fetch_age_ms: Some(now - seen.fetched_at), ..seen.progress };
+        self.by_id.values().map(with_age).collect()
     }
 }
 
@@ -66,23 +79,31 @@ impl Observers {
 mod tests {
     use super::*;
 
+    fn at(elapsed_ms: i64) -> MonotonicTime {
+        MonotonicTime::from_ms(elapsed_ms)
+    }
+
     #[test]
     fn caught_up_is_the_time_of_the_fetch_whose_end_was_reached() {
         let mut observers = Observers::default();
-        observers.on_fetch(4, 0, 10, 1_000);
-        assert_eq!(observers.list(1_000)[0].last_caught_up_timestamp_ms, -1);
-        observers.on_fetch(4, 10, 20, 2_000);
-        assert_eq!(observers.list(2_000)[0].last_caught_up_timestamp_ms, 1_000, "had all there was at the first fetch");
-        observers.on_fetch(4, 20, 20, 3_000);
-        assert_eq!(observers.list(3_000)[0].last_caught_up_timestamp_ms, 3_000);
+        observers.on_fetch(4, 0, 10, 1_000, at(1_000));
+        assert_eq!(observers.list(at(1_000))[0].last_caught_up_timestamp_ms, -1);
+        observers.on_fetch(4, 10, 20, 2_000, at(2_000));
+        assert_eq!(
+            observers.list(at(2_000))[0].last_caught_up_timestamp_ms,
+            1_000,
+            "had all there was at the first fetch"
+        );
+        observers.on_fetch(4, 20, 20, 3_000, at(3_000));
+        assert_eq!(observers.list(at(3_000))[0].last_caught_up_timestamp_ms, 3_000);
     }
 
     #[test]
     fn silence_drops_an_observer_and_voters_without_id_are_not_listed() {
         let mut observers = Observers::default();
-        observers.on_fetch(-1, 0, 0, 0);
-        observers.on_fetch(4, 0, 0, 0);
-        assert_eq!(observers.list(OBSERVER_SESSION_MS).len(), 1);
-        assert!(observers.list(OBSERVER_SESSION_MS + 1).is_empty());
+        observers.on_fetch(-1, 0, 0, 0, at(0));
+        observers.on_fetch(4, 0, 0, 0, at(0));
+        assert_eq!(observers.list(at(OBSERVER_SESSION_MS)).len(), 1);
+        assert!(observers.list(at(OBSERVER_SESSION_MS + 1)).is_empty());
     }
 }

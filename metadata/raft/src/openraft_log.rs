@@ -11,7 +11,8 @@ use bytes::Bytes;
 use kedge_metadata_store::{
     FetchAsk, FetchState, FetchVerdict, LeaderAndEpoch, OffsetAndEpoch, QuorumDescription, ReplicaProgress,
 };
-use kedge_protocol::{ErrorCode, Uuid};
+use kedge_protocol::{ErrorCode, MonotonicTime, Uuid};
+use tokio::time::Instant;
 
 use crate::{
     SnapshotChunk,
@@ -30,11 +31,17 @@ pub(crate) struct OpenraftLog {
     shared: Arc<Shared>,
     leadership: Arc<Leadership>,
     observers: Mutex<Observers>,
+    /// The start of the clock for the observers' sessions.
+    started: Instant,
 }
 
 impl OpenraftLog {
     pub(crate) fn new(shared: Arc<Shared>, leadership: Arc<Leadership>) -> OpenraftLog {
-        OpenraftLog { shared, leadership, observers: Mutex::default() }
+        OpenraftLog { shared, leadership, observers: Mutex::default(), started: Instant::now() }
+    }
+
+    fn monotonic_now(&self) -> MonotonicTime {
+        MonotonicTime::after_start(self.started.elapsed())
     }
 
     pub(crate) fn high_watermark(&self) -> i64 {
@@ -179,12 +186,12 @@ impl OpenraftLog {
     pub(crate) fn on_observer_fetch(&self, replica_id: i32, fetch_offset: i64) {
         let log_end_offset = self.high_watermark();
         let mut observers = self.observers.lock().expect("no panic while locked");
-        observers.on_fetch(replica_id, fetch_offset, log_end_offset, (self.leadership.clock)());
+        observers.on_fetch(replica_id, fetch_offset, log_end_offset, (self.leadership.clock)(), self.monotonic_now());
     }
 
     /// The progress of the voters that run Apache Kafka, which fetch as observers do.
     pub(crate) fn apache_voters(&self) -> Vec<ReplicaProgress> {
-        let mut replicas = self.observers.lock().expect("no panic while locked").list((self.leadership.clock)());
+        let mut replicas = self.observers.lock().expect("no panic while locked").list(self.monotonic_now());
         let apache_voters = self.leadership.apache_voters.lock().expect("no panic while locked");
         replicas.retain(|replica| apache_voters.contains(&replica.replica_id));
         replicas
@@ -210,17 +217,19 @@ impl OpenraftLog {
                 (false, Some(log_id)) => core.end_offset_at(log_id.index),
                 (false, None) => -1,
             };
-            let contact_ms = if own { now_ms } else { contacts.get(&voter_id).copied().unwrap_or(-1) };
+            let contact = if own { Some((now_ms, Instant::now())) } else { contacts.get(&voter_id).copied() };
+            let contact_ms = contact.map_or(-1, |(timestamp_ms, _)| timestamp_ms);
             let caught_up = own || log_end_offset >= core.log.end_offset();
             ReplicaProgress {
                 replica_id: voter_id,
                 directory_id: members.get(voter_id).map_or(Uuid::ZERO, |member| member.directory_id),
                 log_end_offset,
                 last_fetch_timestamp_ms: contact_ms,
+                last_fetch_age_ms: contact.map(|(_, at)| at.elapsed().as_millis() as i64),
                 last_caught_up_timestamp_ms: if caught_up { contact_ms } else { -1 },
             }
         };
-        let mut observers = self.observers.lock().expect("no panic while locked").list(now_ms);
+        let mut observers = self.observers.lock().expect("no panic while locked").list(self.monotonic_now());
         observers.extend(members.observers().map(|observer| member(observer.id)));
         QuorumDescription {
             leader,

@@ -38,7 +38,7 @@ pub use metadata_version::MetadataVersion;
 pub use record::Record;
 pub use sidecar::SidecarRecord;
 
-pub use kedge_protocol::{ErrorCode, Uuid, split_mix};
+pub use kedge_protocol::{ErrorCode, MonotonicTime, Uuid, split_mix};
 
 /// Kafka's metadata records, for crates that have no arrow to the codec.
 pub mod records {
@@ -51,7 +51,7 @@ pub type TopicId = kedge_protocol::Uuid;
 pub type BrokerId = i32;
 /// A partition's index within its topic, from 0.
 pub type PartitionId = i32;
-/// Milliseconds since the Unix epoch.
+/// Wall-clock time, in milliseconds since the Unix epoch. Timeouts and sessions use [`MonotonicTime`] instead.
 pub type TimestampMs = i64;
 
 /// A partition, by topic id.

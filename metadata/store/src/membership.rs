@@ -17,7 +17,7 @@
 //! registered with both stores, so the controller of either can give it roles.
 
 use kedge_metadata_state::{
-    Authority, BrokerId, Dialect, Image, TimestampMs, Uuid,
+    Authority, BrokerId, Dialect, Image, MonotonicTime, Uuid,
     image::{PartitionImage, ZkMigrationState},
 };
 
@@ -62,7 +62,7 @@ pub struct Process {
     /// Every log directory was closed by a clean shutdown.
     pub was_clean: bool,
     /// A ZooKeeper controller that stays active for this long has seen that the broker is gone. Must exceed its session timeout.
-    pub controller_grace_ms: TimestampMs,
+    pub controller_grace_ms: i64,
 }
 
 /// See the module.
@@ -78,7 +78,7 @@ pub struct Membership {
     /// Apart from `first_registration`, because metadata can show a registration whose response was lost.
     has_roles: bool,
     /// The czxid of `/controller`, and when it was first seen.
-    controller_seen: Option<(i64, TimestampMs)>,
+    controller_seen: Option<(i64, MonotonicTime)>,
     /// The process cannot register until some controller changes an ISR.
     needs_controller: bool,
 }
@@ -129,12 +129,12 @@ impl Membership {
     }
 
     /// The ISRs were read. Returns a partition that the broker still has to wait for.
-    pub fn on_isrs<'a>(&mut self, isrs: &'a IsrMemberships, now_ms: TimestampMs) -> Option<&'a LeaderAndIsr> {
+    pub fn on_isrs<'a>(&mut self, isrs: &'a IsrMemberships, now: MonotonicTime) -> Option<&'a LeaderAndIsr> {
         if self.controller_seen.map(|(czxid, _)| czxid) != isrs.controller_czxid {
-            self.controller_seen = isrs.controller_czxid.map(|czxid| (czxid, now_ms));
+            self.controller_seen = isrs.controller_czxid.map(|czxid| (czxid, now));
         }
         let Process { broker_id, controller_grace_ms, .. } = self.process;
-        let is_grace_over = self.controller_seen.is_some_and(|(_, since_ms)| now_ms - since_ms >= controller_grace_ms);
+        let is_grace_over = self.controller_seen.is_some_and(|(_, since)| now - since >= controller_grace_ms);
         let is_alive = |replica: &BrokerId| *replica != broker_id && isrs.live_brokers.contains(replica);
         let pending = isrs.partitions.iter().find(|partition| {
             let awaits_election = !is_alive(&partition.leader) && partition.isr.iter().any(is_alive);

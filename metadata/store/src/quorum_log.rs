@@ -97,6 +97,8 @@ pub struct ReplicaProgress {
     pub log_end_offset: i64,
     /// When it last asked; −1 if unknown.
     pub last_fetch_timestamp_ms: TimestampMs,
+    /// How long ago that was, on the monotonic clock. Timeouts use this, and not the timestamp.
+    pub last_fetch_age_ms: Option<i64>,
     /// When it last had everything; −1 if unknown.
     pub last_caught_up_timestamp_ms: TimestampMs,
 }

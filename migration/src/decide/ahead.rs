@@ -4,7 +4,7 @@
 //! No clock says how long a freeze may last: the work grows with the cluster. It goes on for as long as ZooKeeper answers and
 //! nothing has to be begun anew again and again.
 
-use kedge_metadata_state::TimestampMs;
+use kedge_metadata_state::MonotonicTime;
 
 use super::{Driver, Fleet, Listing, Work};
 use crate::{
@@ -126,7 +126,7 @@ impl Driver {
     }
 
     /// When a way back or an end that ZooKeeper does not answer is given up.
-    pub(super) fn given_up_at(&self) -> Option<TimestampMs> {
+    pub(super) fn given_up_at(&self) -> Option<MonotonicTime> {
         let is_closing = matches!(self.state, ClosingAhead | ClosingDrain | ClosingProof);
         let silent_since = self.silent_since.filter(|_| is_closing || self.state.is_before_hand_over())?;
         Some(silent_since + SILENCE_MS_MAX)

@@ -1,12 +1,12 @@
 //! Support for the model check: one form for all drivers that differ only in clocks, counters and ticket numbers. Pure.
 
-use kedge_metadata_state::TimestampMs;
+use kedge_metadata_state::MonotonicTime;
 
 use super::{Driver, Ticket};
 
 impl Driver {
     /// When the retry timer of a canonical driver is due, if it is set.
-    pub const CANONICAL_RETRY_AT: TimestampMs = 1;
+    pub const CANONICAL_RETRY_AT: MonotonicTime = MonotonicTime::from_ms(1);
 
     /// Sets the clock back to 0, restarts every timer, and forgets how often and why the driver had to retry. Without this, each
     /// retry would be a new state and the model check would never end.
@@ -25,9 +25,9 @@ impl Driver {
                 self.log_work = Some((*ticket, purpose));
             }
         }
-        self.now = 0;
-        self.listed_at = 0;
-        self.zk_work_since = 0;
+        self.now = MonotonicTime::from_ms(0);
+        self.listed_at = MonotonicTime::from_ms(0);
+        self.zk_work_since = MonotonicTime::from_ms(0);
         self.silent_since = None;
         self.wake_at = self.wake_at.map(|_| Driver::CANONICAL_RETRY_AT);
         self.retry_ms = 0;

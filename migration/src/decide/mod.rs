@@ -35,7 +35,7 @@ mod undo;
 use std::{collections::VecDeque, sync::Arc};
 
 use kedge_metadata_state::{
-    Image, Record, SidecarRecord, TimestampMs,
+    Image, MonotonicTime, Record, SidecarRecord,
     history::Monitoring,
     image::ZkMigrationState,
     sidecar::{ForeignWrite, ForeignWrites, MigrationFacts, MigrationPhase},
@@ -81,7 +81,7 @@ pub struct Driver {
     claim: Option<Claim>,
     claiming: ClaimState,
     /// When the tree was last listed.
-    listed_at: TimestampMs,
+    listed_at: MonotonicTime,
     /// Highest controller epoch in a `state` then.
     highest_stamp: Option<i32>,
     /// The next producer ID in ZooKeeper then, if it is above the quorum's and has not been committed yet.
@@ -109,13 +109,13 @@ pub struct Driver {
     /// How far what goes before a freeze has come.
     ahead: Ahead,
     /// When the work of ZooKeeper's lane was given.
-    zk_work_since: TimestampMs,
+    zk_work_since: MonotonicTime,
     /// Since when ZooKeeper answers nothing; none while it does.
-    silent_since: Option<TimestampMs>,
+    silent_since: Option<MonotonicTime>,
     /// How often something had to be begun again since the order.
     setbacks: u32,
     retry_ms: i64,
-    wake_at: Option<TimestampMs>,
+    wake_at: Option<MonotonicTime>,
     rollback: RollbackState,
     finalize: FinalizeState,
     undo_command: Option<UndoCommand>,
@@ -123,7 +123,7 @@ pub struct Driver {
     /// ZooKeeper is known to hold the topics of this image. Only kept while Apache Kafka brokers are in migration mode.
     stored_topics: Option<Arc<Image>>,
     actions: Vec<Action>,
-    now: TimestampMs,
+    now: MonotonicTime,
 }
 
 impl Driver {
@@ -137,7 +137,7 @@ impl Driver {
             mirror: MirrorQueue::default(),
             claim: None,
             claiming: ClaimState::default(),
-            listed_at: 0,
+            listed_at: MonotonicTime::from_ms(0),
             highest_stamp: None,
             higher_producer_id: None,
             foreign_writes: Vec::new(),
@@ -154,7 +154,7 @@ impl Driver {
             hand_back: HandBack::default(),
             is_frozen: false,
             ahead: Ahead::Nothing,
-            zk_work_since: 0,
+            zk_work_since: MonotonicTime::from_ms(0),
             silent_since: None,
             setbacks: 0,
             retry_ms: 0,
@@ -165,12 +165,12 @@ impl Driver {
             pushes: Pushes::default(),
             stored_topics: None,
             actions: Vec::new(),
-            now: 0,
+            now: MonotonicTime::from_ms(0),
         }
     }
 
     /// One event; answers with what is to be done.
-    pub fn handle(&mut self, event: Event, now: TimestampMs) -> Vec<Action> {
+    pub fn handle(&mut self, event: Event, now: MonotonicTime) -> Vec<Action> {
         self.now = now;
         let is_periodic = matches!(event, Event::Fleet(_));
         match event {
@@ -196,12 +196,12 @@ impl Driver {
     }
 
     /// When to send [`Event::Tick`], if at all.
-    pub fn wake_at(&self) -> Option<TimestampMs> {
+    pub fn wake_at(&self) -> Option<MonotonicTime> {
         [self.wake_at, self.given_up_at(), self.full_diff_at()].into_iter().flatten().min()
     }
 
     /// When the tree is listed anew although nothing asks for it: somebody else may have written it.
-    fn full_diff_at(&self) -> Option<TimestampMs> {
+    fn full_diff_at(&self) -> Option<MonotonicTime> {
         let is_idle = self.zk_work.is_none() && self.wake_at.is_none() && self.foreign_writes.is_empty();
         let is_followed = self.state == DriverState::Dual && self.claim.is_some() && !self.mirror.needs_listing();
         (is_followed && is_idle).then(|| self.listed_at + self.settings.full_diff_ms)

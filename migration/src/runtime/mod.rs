@@ -25,7 +25,9 @@ use std::{
     time::Duration,
 };
 
-use kedge_metadata_state::{BrokerId, Image, TimestampMs, history::Issuer, image::Endpoint, undo::UndoFacts};
+use kedge_metadata_state::{
+    BrokerId, Image, MonotonicTime, TimestampMs, history::Issuer, image::Endpoint, undo::UndoFacts,
+};
 use kedge_metadata_store::{KRaftEpoch, LoadError, TreeControl};
 use tokio::{
     sync::{mpsc, oneshot, watch},
@@ -119,6 +121,7 @@ pub fn start(config: MigrationConfig) -> (MigrationHandle, JoinHandle<()>) {
         other_cluster_id: None,
         followers: 0,
         previewed_at: None,
+        started: Instant::now(),
         last_order: 0,
         orders: BTreeMap::new(),
     };
@@ -184,6 +187,8 @@ struct MigrationRuntime {
     followers: usize,
     /// When the tree was last read for a preview.
     previewed_at: Option<Instant>,
+    /// The start of the driver's clock.
+    started: Instant,
     last_order: u64,
     orders: BTreeMap<u64, PendingOrder>,
 }
@@ -249,8 +254,14 @@ impl MigrationRuntime {
         }
     }
 
+    /// Wall-clock time, for the timeline and the history.
     fn now(&self) -> TimestampMs {
         (self.worker.ports.clock)()
+    }
+
+    /// The time for the driver's timers and the guard rails.
+    fn monotonic_now(&self) -> MonotonicTime {
+        MonotonicTime::after_start(self.started.elapsed())
     }
 
     fn board(&self) -> MutexGuard<'_, Board> {
@@ -258,7 +269,7 @@ impl MigrationRuntime {
     }
 
     fn until_tick(&self) -> Duration {
-        let until = self.driver.wake_at().map(|wake_at| u64::try_from(wake_at - self.now()).unwrap_or(0));
+        let until = self.driver.wake_at().map(|wake_at| u64::try_from(wake_at - self.monotonic_now()).unwrap_or(0));
         until.map_or(TICK_MAX, Duration::from_millis).max(TICK_MIN)
     }
 
@@ -278,7 +289,7 @@ impl MigrationRuntime {
             None => {
                 self.worker.kraft_epoch = term.kraft_epoch;
                 let now = self.now();
-                self.board().monitor = Monitor::new(&term.image, now);
+                self.board().monitor = Monitor::new(&term.image, self.monotonic_now());
                 self.board().is_active = true;
                 self.board().note(format!("became the active controller in epoch {}", term.kraft_epoch.0), now);
                 // What this process saw of the brokers in an earlier term may be long out of date.
@@ -338,7 +349,7 @@ impl MigrationRuntime {
     /// One event: the driver's actions, and the places a test may let the process die at.
     async fn tell(&mut self, event: Event) {
         let (before, now) = (self.driver.state(), self.now());
-        let actions = self.driver.handle(event, now);
+        let actions = self.driver.handle(event, self.monotonic_now());
         let after = self.driver.state();
         self.board().follow(&self.driver, before, now);
         let freezes = matches!(actions.first(), Some(Action::Freeze));
@@ -536,7 +547,7 @@ impl MigrationRuntime {
                 self.order(order, issuer, Some(answer)).await;
             }
             Command::Preview { order, answer } => {
-                let refusal = self.heard.map(|_| orders::refusal(&self.driver, order, self.now()));
+                let refusal = self.heard.map(|_| orders::refusal(&self.driver, order, self.monotonic_now()));
                 let _ = answer.send(refusal);
             }
             Command::Findings { answer } => {

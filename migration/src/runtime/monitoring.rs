@@ -15,7 +15,7 @@ impl MigrationRuntime {
         let command = pending.map(|pending| (&pending.order, &pending.issuer));
         for record in batches.iter_mut().flatten() {
             if let Record::Sidecar(SidecarRecord::Migration(facts)) = record {
-                self.board().monitor.stamp(facts, command, self.now());
+                self.board().monitor.stamp(facts, command, self.now(), self.monotonic_now());
             }
         }
     }
@@ -24,7 +24,7 @@ impl MigrationRuntime {
     pub(super) fn check_rollback(&self) {
         let Some(term) = self.worker.term().filter(|_| self.heard.is_some()) else { return };
         let problems = self.driver.rollback_problems();
-        self.board().monitor.check_rollback(problems, &term.image, self.can_hold, self.now());
+        self.board().monitor.check_rollback(problems, &term.image, self.can_hold, self.monotonic_now());
     }
 
     /// Computes the hashes of the comparisons that were made while metadata changes were paused.
@@ -43,7 +43,7 @@ impl MigrationRuntime {
     pub(super) async fn monitor(&mut self) {
         self.follow_feed().await;
         let Some(term) = self.worker.term().filter(|_| self.heard.is_some()) else { return };
-        let now = self.now();
+        let now = self.monotonic_now();
         let addresses = fleet::addresses(&self.worker.ports, &term.image, &self.ephemerals);
         self.board().broker_addresses = addresses.into_values().collect();
         self.check_rollback();

@@ -1,5 +1,7 @@
 //! Orders from outside: what they would do, what stands in their way, and their answers.
 
+use kedge_metadata_state::MonotonicTime;
+
 use crate::{
     codes,
     decide::{Action, Answer, Driver, Event, Order},
@@ -43,7 +45,7 @@ pub(super) fn steps(order: &Order) -> Vec<String> {
 
 /// What the driver would refuse an order with: it is asked on a copy of itself. An order that is a fact already would do
 /// nothing, which a preview says too.
-pub(super) fn refusal(driver: &Driver, order: Order, now: i64) -> Vec<Problem> {
+pub(super) fn refusal(driver: &Driver, order: Order, now: MonotonicTime) -> Vec<Problem> {
     let mut driver = driver.for_preview();
     let event = Event::Order { order_number: u64::MAX, order };
     let refused = driver.handle(event, now).into_iter().find_map(|action| match action {

@@ -152,7 +152,7 @@ impl ControllerTerm {
                 },
                 said = self.gathering.next() => {
                     if let Some((broker_id, load)) = said {
-                        self.balancer.on_load(broker_id, load, self.config.clock.now_ms());
+                        self.balancer.on_load(broker_id, load, self.config.clock.monotonic_now());
                     }
                     if self.gathering.is_over() {
                         if let Ok(image) = self.image().await {
@@ -182,7 +182,7 @@ impl ControllerTerm {
             return;
         };
         if !std::mem::replace(&mut self.has_taken_over, true) {
-            self.balancer.take_over(orders::begun(&image), self.config.clock.now_ms());
+            self.balancer.take_over(orders::begun(&image), self.config.clock.monotonic_now());
         }
         let orders = orders::of(&image, &self.config.in_file);
         if orders.is_idle() && self.balancer.under_way().next().is_none() {
@@ -194,7 +194,7 @@ impl ControllerTerm {
         if !self.gathering.has_been_complete() || Instant::now() < self.next_plan {
             return;
         }
-        let (began, now) = (Instant::now(), self.config.clock.now_ms());
+        let (began, now) = (Instant::now(), self.config.clock.monotonic_now());
         self.step = may_block(|| self.balancer.step(&image, &orders, now));
         self.is_planned = true;
         let is_busy = !self.step.begin.is_empty() || self.balancer.under_way().next().is_some();
@@ -216,7 +216,7 @@ impl ControllerTerm {
         }
         for (at, problem) in self.reassign(image, changes).await {
             if !cancel.contains(&at) {
-                self.balancer.on_refused(at, orders, self.config.clock.now_ms());
+                self.balancer.on_refused(at, orders, self.config.clock.monotonic_now());
                 self.give_up(name(image, at), &problem);
             }
         }
@@ -316,7 +316,7 @@ impl ControllerTerm {
         // A drain alone is shown alone, unless the rest is on anyhow.
         orders.spread |= drain.is_empty();
         orders.leaving.extend(drain);
-        let limits = self.balancer.limits(image, &orders, self.config.clock.now_ms());
+        let limits = self.balancer.limits(image, &orders, self.config.clock.monotonic_now());
         PlanView::new(image, &may_block(|| plan(image, self.balancer.load(), &limits)))
     }
 

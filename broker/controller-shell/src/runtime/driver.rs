@@ -69,9 +69,9 @@ impl Runtime {
         if !is_frozen {
             // Nobody was fenced meanwhile, whether he was heard of or not: everybody begins a new session.
             let session_timeout_ms = self.config.settings.broker_session_timeout_ms;
-            let now_ms = self.config.clock.now_ms();
+            let now = self.config.clock.monotonic_now();
             active_term.soft.liveness =
-                Liveness::activate(&active_term.image, session_timeout_ms, now_ms, active_term.position.0);
+                Liveness::activate(&active_term.image, session_timeout_ms, now, active_term.position.0);
             // What was committed meanwhile was not looked at.
             active_term.scans.extend(catch_up_scans());
         }

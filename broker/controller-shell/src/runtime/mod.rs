@@ -230,7 +230,7 @@ impl Runtime {
             }
         };
         let session_timeout_ms = self.config.settings.broker_session_timeout_ms;
-        let liveness = Liveness::activate(&image, session_timeout_ms, self.config.clock.now_ms(), position.0)
+        let liveness = Liveness::activate(&image, session_timeout_ms, self.config.clock.monotonic_now(), position.0)
             .without_former_self(&image, &self.config.settings);
         let soft = SoftState::new(liveness);
         // A move may have arrived while nobody ruled, and an old tool may have asked for one.
@@ -303,7 +303,8 @@ impl Runtime {
                     },
                     () = std::future::ready(()), if !active_term.scans.is_empty() => {}
                     () = timers.wait(active_term.image.dialect.authority, active_term.position) => {
-                        items.extend(timers.due(&active_term.image, &active_term.soft, self.config.clock.now_ms()));
+                        let now = self.config.clock.monotonic_now();
+                        items.extend(timers.due(&active_term.image, &active_term.soft, now));
                     }
                 }
             }
@@ -404,6 +405,7 @@ impl Runtime {
                 image: view.as_ref().unwrap_or_else(|| delta.image()),
                 settings: &self.config.settings,
                 now_ms: self.config.clock.now_ms(),
+                monotonic_now: self.config.clock.monotonic_now(),
                 next_offset,
                 random: &mut *self.config.random,
             };
@@ -479,9 +481,10 @@ impl Runtime {
         let units: Vec<Unit> = stored.map(|(unit, _)| Unit { records: unit.records.clone(), at }).collect();
         let mut outcomes = Vec::new();
         if !units.is_empty() {
+            let began = self.config.clock.monotonic_now();
             let fence = Fence::ControllerTerm(&active_term.term);
             outcomes = self.config.store.commit_after(fence, active_term.observed, units).await?;
-            active_term.soft.liveness.excuse_silence(at, self.config.clock.now_ms());
+            active_term.soft.liveness.excuse_silence(began, self.config.clock.monotonic_now());
         }
         let last = outcomes.iter().rev().find_map(|outcome| match outcome {
             Outcome::Committed(position) => Some(*position),
@@ -555,6 +558,7 @@ impl Runtime {
             return;
         }
         let before = std::mem::replace(&mut active_term.image, Arc::new(image));
+        log_fencing(&before, &active_term.image, &touched);
         active_term.soft.deletions.follow(&active_term.image);
         if election::calls_for_unclean_elections(&active_term.image, &touched) {
             active_term.scans.push(item::scan(Kind::Content, |context, _| election::elect_unclean_leaders(context)));
@@ -570,6 +574,19 @@ impl Runtime {
             Origin::External => {
                 self.config.listener.observed(&before, &active_term.image, &touched, active_term.position)
             }
+        }
+    }
+}
+
+/// Logs the brokers that a change has fenced or unfenced, whatever its reason was.
+fn log_fencing(before: &Image, after: &Image, touched: &Touched) {
+    for &broker_id in &touched.brokers {
+        let is_fenced = |image: &Image| image.cluster.brokers.get(&broker_id).map(|broker| broker.fenced);
+        match (is_fenced(before), is_fenced(after)) {
+            (Some(false), Some(true)) => info!(broker_id, "[Controller] fenced a broker"),
+            (Some(true) | None, Some(false)) => info!(broker_id, "[Controller] unfenced a broker"),
+            (Some(_), None) => info!(broker_id, "[Controller] removed the registration of a broker"),
+            _ => {}
         }
     }
 }

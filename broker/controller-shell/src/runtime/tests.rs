@@ -27,6 +27,7 @@ use kedge_metadata_store::{
     CampaignError, Candidate, CommitError, CommitReply, ControllerTerm, Fence, Held, LoadError, MetadataStore,
     Observations, Observed, Outcome, Position, StoreFence, Unit,
 };
+use kedge_net::lines_for_test::LinesForTest;
 
 use super::*;
 
@@ -613,4 +614,27 @@ async fn a_partition_whose_election_conflicts_does_not_keep_its_dead_leader() {
     let down = world.handle.decide_membership(move |context, _| brokers::broker_down(context, 1, broker_epoch));
     down.await.expect("decided");
     assert_eq!(world.log.state.lock().unwrap().image.topics.get("old").unwrap().partitions[&0].leader, 2);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_step_of_the_wall_clock_neither_ends_a_session_nor_prolongs_it() {
+    const HOUR_MS: i64 = 3_600_000;
+    let lines = LinesForTest::default();
+    let _captured = lines.capture();
+    let world = world(ZkMigrationState::Migration).await;
+    let epoch = world.register(1, 1).await.expect("decided").expect("registered");
+    assert!(!world.heartbeat(1, epoch).await.expect("known").is_fenced);
+    let is_fenced = || world.log.state.lock().unwrap().image.cluster.brokers[&1].fenced;
+
+    world.clock.step_wall_clock(HOUR_MS);
+    tokio::time::sleep(Duration::from_secs(2)).await;
+    assert!(!is_fenced(), "it has just sent a heartbeat");
+
+    world.clock.step_wall_clock(-2 * HOUR_MS);
+    world.later(20_000);
+    tokio::time::sleep(Duration::from_secs(2)).await;
+    assert!(is_fenced(), "it has been silent for longer than its session");
+    for line in ["its session has timed out broker_id=1", "[Controller] fenced a broker broker_id=1"] {
+        assert_eq!(lines.text().matches(line).count(), 1, "{}", lines.text());
+    }
 }

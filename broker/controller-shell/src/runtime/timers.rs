@@ -3,10 +3,11 @@
 
 use std::time::Duration;
 
-use kedge_controller::{brokers, delegation_tokens, election, rebalance};
-use kedge_metadata_state::{Authority, Image, TimestampMs};
+use kedge_controller::{Context, Decision, brokers, delegation_tokens, election, rebalance};
+use kedge_metadata_state::{Authority, Image, MonotonicTime};
 use kedge_metadata_store::Position;
 use tokio::time::{Instant, Interval, MissedTickBehavior, interval_at, sleep_until};
+use tracing::warn;
 
 use super::{
     SoftState,
@@ -87,7 +88,7 @@ impl Timers {
     }
 
     /// What is to be done after that. Nothing that may take long is among it without a reason.
-    pub(super) fn due(&mut self, image: &Image, soft: &SoftState, now_ms: TimestampMs) -> Vec<Box<dyn Item>> {
+    pub(super) fn due(&mut self, image: &Image, soft: &SoftState, now: MonotonicTime) -> Vec<Box<dyn Item>> {
         let mut items: Vec<Box<dyn Item>> = Vec::new();
         if heartbeats_count(image.dialect.authority) {
             if self.idle.max_interval.is_some_and(|max| self.idle.since.elapsed() + EARLY_NO_OP >= max) {
@@ -95,10 +96,8 @@ impl Timers {
                 self.idle.since = Instant::now();
                 items.push(item::no_op());
             }
-            if soft.liveness.stale_broker(image, now_ms).is_some() {
-                items.push(item::scan(Kind::Membership, |context, soft| {
-                    brokers::fence_one_stale_broker(context, &mut soft.liveness).map(|fenced| fenced.is_some())
-                }));
+            if soft.liveness.stale_broker(image, now).is_some() {
+                items.push(item::scan(Kind::Membership, fence_one_stale_broker));
             }
             if Instant::now() >= self.next_unclean_election {
                 self.next_unclean_election = Instant::now() + UNCLEAN_ELECTION_INTERVAL;
@@ -108,7 +107,7 @@ impl Timers {
             if !image.sidecar.topic_deletions.is_empty() {
                 items.push(item::internal(Kind::Content, |context, soft| soft.deletions.finish(context)));
             }
-            if soft.presumed_dead.due(now_ms).is_some() {
+            if soft.presumed_dead.due(now).is_some() {
                 items.push(item::internal(Kind::Membership, |context, soft| soft.presumed_dead.recall_one(context)));
             }
         }
@@ -124,6 +123,16 @@ impl Timers {
     }
 }
 
+/// Responds whether a broker's session had expired.
+fn fence_one_stale_broker(context: &mut Context<'_>, soft: &mut SoftState) -> Decision<bool> {
+    let decision = brokers::fence_one_stale_broker(context, &mut soft.liveness);
+    if let Some(broker_id) = decision.response {
+        let session_timeout_ms = context.settings.broker_session_timeout_ms;
+        warn!(broker_id, session_timeout_ms, "[Controller] fencing a broker, because its session has timed out");
+    }
+    decision.map(|fenced| fenced.is_some())
+}
+
 #[cfg(test)]
 mod tests {
     use kedge_controller::liveness::Liveness;
@@ -134,14 +143,15 @@ mod tests {
     /// How often in a minute an idle controller wakes, and how many records it writes; each takes the disk 3 ms.
     async fn idle_minute(dialect: Dialect) -> (usize, i64) {
         let image = Image::empty(dialect);
-        let soft = SoftState::new(Liveness::activate(&image, 9_000, 0, 0));
+        let now = MonotonicTime::from_ms(0);
+        let soft = SoftState::new(Liveness::activate(&image, 9_000, now, 0));
         let mut timers = Timers::new(Duration::from_secs(300), Duration::from_millis(500), None);
         timers.next_rebalance += Duration::from_secs(300);
         let (began, mut wakes, mut position) = (Instant::now(), 0, Position(0));
         while began.elapsed() < Duration::from_secs(60) {
             timers.wait(image.dialect.authority, position).await;
             wakes += 1;
-            for item in timers.due(&image, &soft, 0) {
+            for item in timers.due(&image, &soft, now) {
                 assert!(item.is_brief());
                 tokio::time::sleep(Duration::from_millis(3)).await;
                 position.0 += 1;

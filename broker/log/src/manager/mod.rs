@@ -429,7 +429,7 @@ impl LogManager {
 
     /// Has a directory removed after the broker's `log.segment.delete.delay.ms`.
     fn delete_later(&self, path: PathBuf) {
-        let due_ms = self.clock.now_ms().saturating_add(self.defaults().file_delete_delay_ms);
+        let due_ms = self.clock.monotonic_now() + self.defaults().file_delete_delay_ms;
         self.cache.deletions.add(due_ms, Deleted::Directory(path));
     }
 

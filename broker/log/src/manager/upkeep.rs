@@ -47,7 +47,7 @@ impl LogManager {
         if !self.cache.awaits_flush.swap(false, Ordering::AcqRel) {
             return Vec::new();
         }
-        let now_ms = self.clock.now_ms();
+        let now_ms = self.clock.monotonic_now();
         // One that is not due yet, or fails, is looked at again.
         let is_due = |log: &PartitionLog| {
             log.flush_due_ms().inspect(|_| log.await_flush()).is_some_and(|due_ms| due_ms <= now_ms)
@@ -58,7 +58,7 @@ impl LogManager {
     /// Closes descriptors and frees index blocks that nobody used for `idle_file_ms`.
     /// Records are synced first, while the descriptor can still report a write-back error. Returns the failures.
     pub fn idle_pass(&self) -> Vec<(TopicPartition, LogError)> {
-        let unused_since_ms = self.clock.now_ms() - self.idle_file_ms;
+        let unused_since_ms = self.clock.monotonic_now() - self.idle_file_ms;
         let failures = self.for_each(PartitionLog::was_used, |log| log.release_if_idle(unused_since_ms));
         self.cache.close_unused_since(unused_since_ms);
         self.futures().values().for_each(|placed| placed.log.release_memory());

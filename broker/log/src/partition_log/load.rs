@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use std::sync::atomic::{AtomicBool, AtomicI64, AtomicU64};
 use std::sync::{Arc, Mutex, RwLock};
 
-use kedge_protocol::Uuid;
+use kedge_protocol::{AtomicMonotonicTime, Uuid};
 
 use super::append::write_snapshot;
 use super::roll_markers::RollMarker;
@@ -508,7 +508,7 @@ impl Loader {
     ) -> Result<(PartitionLog, LoadReport)> {
         let recovery_point =
             if self.open.clean_shutdown { log_end_offset } else { self.open.recovery_point.clamp(0, log_end_offset) };
-        let now_ms = self.open.cache.clock().now_ms();
+        let now_ms = self.open.cache.clock().monotonic_now();
         let log = PartitionLog {
             topic_partition: self.open.topic_partition,
             directory: self.directory,
@@ -525,7 +525,7 @@ impl Loader {
             high_watermark: AtomicI64::new(self.open.high_watermark.clamp(log_start_offset, log_end_offset)),
             recovery_point: AtomicI64::new(recovery_point),
             first_unstable_offset: AtomicI64::new(i64::MAX),
-            last_flush_ms: AtomicI64::new(now_ms),
+            last_flush_ms: AtomicMonotonicTime::new(now_ms),
             offline: AtomicBool::new(false),
             cut_short: AtomicBool::new(false),
             disruptions: AtomicU64::new(0),

@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use std::sync::atomic::Ordering;
 use std::sync::{Arc, PoisonError};
 
-use kedge_protocol::Uuid;
+use kedge_protocol::{MonotonicTime, Uuid};
 
 use super::{Appender, PartitionLog, transaction_marker};
 use crate::checkpoint::{
@@ -41,7 +41,7 @@ impl PartitionLog {
         }
         self.or_offline(flushed)?;
         self.recovery_point.fetch_max(log_end_offset, Ordering::AcqRel);
-        self.last_flush_ms.store(self.cache.clock().now_ms(), Ordering::Release);
+        self.last_flush_ms.store(self.cache.clock().monotonic_now(), Ordering::Release);
         Ok(())
     }
 
@@ -78,7 +78,7 @@ impl PartitionLog {
 
     /// Frees cached index blocks. If the active segment is open with unsynced writes, and was last used at or before
     /// `unused_since_ms`, this also syncs the records and closes the files.
-    pub(crate) fn release_if_idle(&self, unused_since_ms: i64) -> Result<()> {
+    pub(crate) fn release_if_idle(&self, unused_since_ms: MonotonicTime) -> Result<()> {
         // A swap, so that the writes of an append that has set the flag are seen below.
         self.was_used.swap(false, Ordering::AcqRel);
         self.release_memory();
@@ -87,23 +87,23 @@ impl PartitionLog {
         if active.is_idle_and_unsynced(unused_since_ms) {
             self.sync_records()?;
             self.release();
-        } else if active.is_idle_and_unsynced(i64::MAX) {
+        } else if active.is_idle_and_unsynced(MonotonicTime::from_ms(i64::MAX)) {
             self.was_used.store(true, Ordering::Release);
         }
         Ok(())
     }
 
     /// When it is to be flushed: at once if segments were sealed since the last time, else when `flush.ms` is over, if ever.
-    pub(crate) fn flush_due_ms(&self) -> Option<i64> {
+    pub(crate) fn flush_due_ms(&self) -> Option<MonotonicTime> {
         let recovery_point = self.recovery_point();
         if self.log_end_offset() <= recovery_point {
             return None;
         }
         if self.active_segment().base_offset > recovery_point {
-            return Some(i64::MIN);
+            return Some(MonotonicTime::LONG_AGO);
         }
         let flush_ms = self.config().ok()?.flush_ms;
-        (flush_ms < i64::MAX).then(|| self.last_flush_ms.load(Ordering::Acquire).saturating_add(flush_ms))
+        (flush_ms < i64::MAX).then(|| self.last_flush_ms.load(Ordering::Acquire) + flush_ms)
     }
 
     /// Has the next [`crate::LogManager::flush_pass`] look.
@@ -476,7 +476,7 @@ impl PartitionLog {
             let deleted = name + ".deleted";
             let renamed = self.cache.file_system().rename(&path, &self.directory.join(&deleted));
             renamed.map_err(LogError::storage("rename", &path))?;
-            let due_ms = self.cache.clock().now_ms().saturating_add(delay_ms);
+            let due_ms = self.cache.clock().monotonic_now() + delay_ms;
             self.cache.deletions.add(due_ms, Deleted::File(self.directory.clone(), deleted));
         }
         self.directory_dirty.store(true, Ordering::Release);

@@ -19,8 +19,8 @@ use std::path::PathBuf;
 use std::sync::atomic::{AtomicBool, AtomicI64, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, RwLock};
 
-use kedge_protocol::Uuid;
 use kedge_protocol::batch::{BatchHeader, BatchIter, ControlKey, ControlType, RecordIter};
+use kedge_protocol::{AtomicMonotonicTime, Uuid};
 
 pub use append::{AppendOptions, CheckedBatch, LogAppendInfo};
 pub use load::{LoadReport, OpenLog, RecoveryPointLowered};
@@ -55,7 +55,7 @@ pub struct PartitionLog {
     recovery_point: AtomicI64,
     /// `i64::MAX` when no transaction is open.
     first_unstable_offset: AtomicI64,
-    last_flush_ms: AtomicI64,
+    last_flush_ms: AtomicMonotonicTime,
     /// The segments were used since the last idle pass, or that pass left a file with unsynced writes open.
     was_used: AtomicBool,
     /// A sync failed: nobody knows what is on disk.

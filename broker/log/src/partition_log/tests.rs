@@ -434,9 +434,9 @@ fn flush_follows_its_configs() {
     bench.append(1);
     bench.clock.advance(4_999);
     let due_ms = bench.log.flush_due_ms().expect("flush.ms");
-    assert!(due_ms > bench.clock.now_ms());
+    assert!(due_ms > bench.clock.monotonic_now());
     bench.clock.advance(1);
-    assert!(due_ms <= bench.clock.now_ms());
+    assert!(due_ms <= bench.clock.monotonic_now());
     bench.log.flush().unwrap();
     assert_eq!(bench.log.recovery_point(), 11);
 }

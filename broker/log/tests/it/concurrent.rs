@@ -7,7 +7,7 @@ use kedge_log::{
     AppendOptions, AppendOrigin, Clock, DirPath, FileCache, LogConfig, LogError, LogFile, ManualClock, OpenLog,
     OsFileSystem, PartitionLog, TopicPartition,
 };
-use kedge_protocol::batch::BatchIter;
+use kedge_protocol::{MonotonicTime, batch::BatchIter};
 
 use crate::support::{FaultFileSystem, batch, interrupt_after};
 
@@ -102,6 +102,10 @@ struct JumpingClock(AtomicI64);
 impl Clock for JumpingClock {
     fn now_ms(&self) -> i64 {
         self.0.fetch_add(1, Ordering::Relaxed) * 7_919 % 10_007
+    }
+
+    fn monotonic_now(&self) -> MonotonicTime {
+        MonotonicTime::from_ms(self.now_ms())
     }
 }
 

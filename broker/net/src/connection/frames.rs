@@ -173,7 +173,7 @@ impl Connection {
             self.read_ahead = BytesMut::from(&frame[frame_bytes..]);
             frame.truncate(frame_bytes);
         }
-        self.last_request_ms.store(self.shared.clock.now_ms(), Ordering::Relaxed);
+        self.last_request_ms.store(self.shared.clock.monotonic_now(), Ordering::Relaxed);
         let frame = frame.freeze();
         Ok(match permit {
             // Its records are dropped once they are appended, and the answer may wait for the followers long after that.

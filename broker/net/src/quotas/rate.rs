@@ -2,6 +2,8 @@
 
 use std::collections::VecDeque;
 
+use kedge_protocol::MonotonicTime;
+
 /// The time over which a rate is measured: so many samples of this length.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Windows {
@@ -85,35 +87,35 @@ impl Rate {
 #[derive(Clone, Copy, Debug)]
 pub struct TokenBucket {
     tokens: f64,
-    filled_ms: i64,
+    filled_ms: MonotonicTime,
 }
 
 impl Default for TokenBucket {
     fn default() -> Self {
-        TokenBucket { tokens: f64::INFINITY, filled_ms: 0 }
+        TokenBucket { tokens: f64::INFINITY, filled_ms: MonotonicTime::LONG_AGO }
     }
 }
 
 impl TokenBucket {
     /// Takes tokens, whether they are there or not.
-    pub fn take(&mut self, windows: Windows, limit: f64, tokens: f64, now_ms: i64) {
+    pub fn take(&mut self, windows: Windows, limit: f64, tokens: f64, now_ms: MonotonicTime) {
         self.fill(windows, limit, now_ms);
         self.tokens -= tokens;
     }
 
     /// How long until nothing is overdrawn; 0 if nothing is.
-    pub fn throttle_ms(&mut self, windows: Windows, limit: f64, now_ms: i64) -> i64 {
+    pub fn throttle_ms(&mut self, windows: Windows, limit: f64, now_ms: MonotonicTime) -> i64 {
         self.fill(windows, limit, now_ms);
         (-self.tokens / limit * 1000.0).round().max(0.0) as i64
     }
 
     /// It is as full as a new one.
-    pub fn is_full(&mut self, windows: Windows, limit: f64, now_ms: i64) -> bool {
+    pub fn is_full(&mut self, windows: Windows, limit: f64, now_ms: MonotonicTime) -> bool {
         self.fill(windows, limit, now_ms);
         self.tokens >= limit * windows.span_ms() as f64 / 1000.0
     }
 
-    fn fill(&mut self, windows: Windows, limit: f64, now_ms: i64) {
+    fn fill(&mut self, windows: Windows, limit: f64, now_ms: MonotonicTime) {
         let gained = limit * (now_ms - self.filled_ms) as f64 / 1000.0;
         self.tokens = (self.tokens + gained).min(limit * windows.span_ms() as f64 / 1000.0);
         self.filled_ms = now_ms;
@@ -167,12 +169,13 @@ mod tests {
     #[test]
     fn a_bucket_may_be_overdrawn_once() {
         let (windows, mut bucket, limit) = (Windows::default(), TokenBucket::default(), 2.0);
-        assert!(bucket.is_full(windows, limit, 5));
-        bucket.take(windows, limit, 22.0, 5);
-        assert_eq!(bucket.throttle_ms(windows, limit, 5), 0, "11 s worth are saved");
-        bucket.take(windows, limit, 10.0, 5);
-        assert_eq!(bucket.throttle_ms(windows, limit, 5), 5_000);
-        assert_eq!(bucket.throttle_ms(windows, limit, 2_005), 3_000);
-        assert!(!bucket.is_full(windows, limit, 5_005) && bucket.is_full(windows, limit, 16_005));
+        let at = MonotonicTime::from_ms;
+        assert!(bucket.is_full(windows, limit, at(5)));
+        bucket.take(windows, limit, 22.0, at(5));
+        assert_eq!(bucket.throttle_ms(windows, limit, at(5)), 0, "11 s worth are saved");
+        bucket.take(windows, limit, 10.0, at(5));
+        assert_eq!(bucket.throttle_ms(windows, limit, at(5)), 5_000);
+        assert_eq!(bucket.throttle_ms(windows, limit, at(2_005)), 3_000);
+        assert!(!bucket.is_full(windows, limit, at(5_005)) && bucket.is_full(windows, limit, at(16_005)));
     }
 }

@@ -3,6 +3,10 @@
 use super::*;
 use crate::Waiters;
 
+fn at(elapsed_ms: i64) -> MonotonicTime {
+    MonotonicTime::from_ms(elapsed_ms)
+}
+
 fn request(session_id: i32, session_epoch: i32, partitions: &[i32]) -> FetchRequest {
     let partitions = partitions
         .iter()
@@ -49,7 +53,7 @@ fn run_as(
     is_privileged: bool,
     now_ms: i64,
 ) -> Result<(i32, Vec<i32>), ErrorCode> {
-    let Begun { mode, wanted, waiter } = sessions.begin(request, 12, now_ms)?;
+    let Begun { mode, wanted, waiter } = sessions.begin(request, 12, at(now_ms))?;
     let results: Vec<(Wanted, Outcome)> = wanted
         .into_iter()
         .map(|wanted| {
@@ -57,7 +61,7 @@ fn run_as(
             (wanted, outcome)
         })
         .collect();
-    let (session_id, told) = sessions.finish(mode, &waiter, is_privileged, false, &results, now_ms)?;
+    let (session_id, told) = sessions.finish(mode, &waiter, is_privileged, false, &results, at(now_ms))?;
     let told = results.iter().zip(told).filter(|(_, told)| *told).map(|((wanted, _), _)| wanted.key.partition_id);
     Ok((session_id, told.collect()))
 }
@@ -92,13 +96,13 @@ fn a_client_that_left_without_a_word_is_forgotten() {
     let mut sessions = FetchSessions::new(10, 1, 0);
     run(&mut sessions, &request(0, 0, &[0, 1]), |_| outcome(5), 0).unwrap();
     let (waiting, _) = run(&mut sessions, &request(0, 0, &[2]), |_| outcome(5), 0).unwrap();
-    let long_wait = sessions.begin(&request(waiting, 1, &[]), 12, 0).unwrap();
-    sessions.forget_idle(MIN_RESIDENCE_MS);
+    let long_wait = sessions.begin(&request(waiting, 1, &[]), 12, at(0)).unwrap();
+    sessions.forget_idle(at(MIN_RESIDENCE_MS));
     assert_eq!(sessions.size(), (2, 3));
-    sessions.forget_idle(MIN_RESIDENCE_MS + 1);
+    sessions.forget_idle(at(MIN_RESIDENCE_MS + 1));
     assert_eq!(sessions.size(), (1, 1));
     drop(long_wait);
-    sessions.forget_idle(MIN_RESIDENCE_MS + 1);
+    sessions.forget_idle(at(MIN_RESIDENCE_MS + 1));
     assert_eq!(sessions.size(), (0, 0));
 }
 
@@ -106,7 +110,7 @@ fn a_client_that_left_without_a_word_is_forgotten() {
 #[test]
 fn the_partitions_of_a_topic_share_its_name() {
     let mut sessions = FetchSessions::new(10, 1, 0);
-    let wanted = sessions.begin(&request(0, 0, &[0, 1]), 12, 0).unwrap().wanted;
+    let wanted = sessions.begin(&request(0, 0, &[0, 1]), 12, at(0)).unwrap().wanted;
     let [first, second] = [0, 1].map(|index: usize| wanted[index].key.topic_name());
     assert_eq!((first, first.as_ptr()), ("t", second.as_ptr()));
 }
@@ -115,10 +119,10 @@ fn the_partitions_of_a_topic_share_its_name() {
 fn a_request_looks_at_what_has_changed() {
     let mut sessions = FetchSessions::new(10, 1, 1_000);
     let all: Vec<i32> = (0..100).collect();
-    let opening = sessions.begin(&request(0, 0, &all), 12, 0).unwrap();
+    let opening = sessions.begin(&request(0, 0, &all), 12, at(0)).unwrap();
     let results: Vec<(Wanted, Outcome)> = opening.wanted.into_iter().map(|wanted| (wanted, outcome(5))).collect();
     let waiter = opening.waiter;
-    let (id, _) = sessions.finish(opening.mode, &waiter, true, false, &results, 0).unwrap();
+    let (id, _) = sessions.finish(opening.mode, &waiter, true, false, &results, at(0)).unwrap();
     let partitions: Vec<Waiters> = all.iter().map(|_| Waiters::default()).collect();
     for (number, waiters) in partitions.iter().enumerate() {
         waiters.register_session(&waiter, number, true);
@@ -126,7 +130,7 @@ fn a_request_looks_at_what_has_changed() {
     let mut epoch = 0;
     let mut looks = |sessions: &mut FetchSessions, named: &[i32], outcome: &dyn Fn(i32) -> Outcome, now_ms: i64| {
         epoch += 1;
-        let begun = sessions.begin(&request(id, epoch, named), 12, now_ms).unwrap();
+        let begun = sessions.begin(&request(id, epoch, named), 12, at(now_ms)).unwrap();
         let results: Vec<(Wanted, Outcome)> = begun
             .wanted
             .into_iter()
@@ -135,7 +139,7 @@ fn a_request_looks_at_what_has_changed() {
                 (wanted, outcome)
             })
             .collect();
-        sessions.finish(begun.mode, &begun.waiter, true, false, &results, now_ms).unwrap();
+        sessions.finish(begun.mode, &begun.waiter, true, false, &results, at(now_ms)).unwrap();
         results.iter().map(|(wanted, _)| wanted.key.partition_id).collect::<Vec<i32>>()
     };
     let settled = |_| outcome(5);
@@ -163,9 +167,9 @@ fn a_request_looks_at_what_has_changed() {
 fn no_request_of_a_large_session_looks_at_all_of_it() {
     let mut sessions = FetchSessions::new(10, 1, 1_000);
     let mut look = |request: FetchRequest, now_ms| {
-        let begun = sessions.begin(&request, 12, now_ms).unwrap();
+        let begun = sessions.begin(&request, 12, at(now_ms)).unwrap();
         let results: Vec<(Wanted, Outcome)> = begun.wanted.into_iter().map(|wanted| (wanted, outcome(5))).collect();
-        let (id, _) = sessions.finish(begun.mode, &begun.waiter, true, false, &results, now_ms).unwrap();
+        let (id, _) = sessions.finish(begun.mode, &begun.waiter, true, false, &results, at(now_ms)).unwrap();
         (id, results.len())
     };
     let (id, _) = look(request(0, 0, &Vec::from_iter(0..5_000)), 0);
@@ -178,13 +182,13 @@ fn idle_partitions_of_a_follower_are_marked_by_every_request_and_read_seldom() {
     let mut sessions = FetchSessions::new(10, 1, 1_000);
     let marks: Vec<IdleMark> = (0..20_000).map(|_| IdleMark::default()).collect();
     let mut look = |request: FetchRequest, now_ms| {
-        let begun = sessions.begin(&request, 12, now_ms).unwrap();
+        let begun = sessions.begin(&request, 12, at(now_ms)).unwrap();
         let idle = |wanted: Wanted| {
             let idle_mark = Some(marks[wanted.key.partition_id as usize].clone());
             (wanted, Outcome { idle_mark, ..outcome(5) })
         };
         let results: Vec<(Wanted, Outcome)> = begun.wanted.into_iter().map(idle).collect();
-        let (id, _) = sessions.finish(begun.mode, &begun.waiter, true, false, &results, now_ms).unwrap();
+        let (id, _) = sessions.finish(begun.mode, &begun.waiter, true, false, &results, at(now_ms)).unwrap();
         (id, begun.waiter, results.into_iter().map(|(wanted, _)| wanted.key.partition_id).collect::<Vec<_>>())
     };
     let (id, waiter, _) = look(request(0, 0, &Vec::from_iter(0..20_000)), 0);
@@ -193,7 +197,7 @@ fn idle_partitions_of_a_follower_are_marked_by_every_request_and_read_seldom() {
         let now_ms = i64::from(epoch) * 10_000;
         let (_, _, looked) = look(request(id, epoch, &[]), now_ms);
         assert_eq!(looked.len(), 500);
-        assert!(marks.iter().all(|mark| mark.get() == now_ms));
+        assert!(marks.iter().all(|mark| mark.get() == at(now_ms)));
         read.extend(looked);
     }
     assert_eq!(read.len(), 20_000);
@@ -201,16 +205,16 @@ fn idle_partitions_of_a_follower_are_marked_by_every_request_and_read_seldom() {
     let partition = Waiters::default();
     partition.register_session(&waiter, 7_000, true);
     partition.wake();
-    sessions.begin(&forgetting(id, 41, &[7_002]), 12, 401_000).unwrap();
-    assert_eq!(marks[7_000].get(), 400_000, "what has moved may be behind");
-    assert_eq!(marks[7_001].get(), 401_000);
-    assert_eq!(marks[7_002].get(), 400_000, "it is no longer fetched");
+    sessions.begin(&forgetting(id, 41, &[7_002]), 12, at(401_000)).unwrap();
+    assert_eq!(marks[7_000].get(), at(400_000), "what has moved may be behind");
+    assert_eq!(marks[7_001].get(), at(401_000));
+    assert_eq!(marks[7_002].get(), at(400_000), "it is no longer fetched");
 
     // The response is lost, and the follower asks again.
     let has_records = |_| Outcome { has_records: true, is_behind: true, ..outcome(5) };
     assert_eq!(run_as(&mut sessions, &request(id, 42, &[]), has_records, true, 402_000).unwrap().1, [7_000]);
     run_as(&mut sessions, &request(id, 43, &[]), has_records, true, 402_001).unwrap();
-    assert_eq!((marks[7_000].get(), marks[7_001].get()), (400_000, 402_001));
+    assert_eq!((marks[7_000].get(), marks[7_001].get()), (at(400_000), at(402_001)));
 }
 
 #[test]
@@ -221,26 +225,26 @@ fn a_session_that_an_abandoned_request_opens_does_not_stop_the_marks_of_the_live
     let (live, _) = run_as(&mut sessions, &request(0, 0, &[0]), idle, true, 20).unwrap();
     run_as(&mut sessions, &request(0, 0, &[0]), idle, true, 10).unwrap();
     run_as(&mut sessions, &request(live, 1, &[]), idle, true, 100_000).unwrap();
-    assert_eq!(mark.get(), 100_000);
-    sessions.forget_idle(200_000);
+    assert_eq!(mark.get(), at(100_000));
+    sessions.forget_idle(at(200_000));
     run_as(&mut sessions, &request(live, 2, &[]), idle, true, 200_000).unwrap();
-    assert_eq!((sessions.size(), mark.get()), ((1, 1), 200_000));
-    sessions.forget_idle(400_000);
-    assert_eq!((sessions.size(), mark.get()), ((0, 0), 200_000));
+    assert_eq!((sessions.size(), mark.get()), ((1, 1), at(200_000)));
+    sessions.forget_idle(at(400_000));
+    assert_eq!((sessions.size(), mark.get()), ((0, 0), at(200_000)));
 }
 
 #[test]
 fn idle_partitions_of_a_consumer_are_read_seldom() {
     let mut sessions = FetchSessions::new(10, 1, 1_000);
     let (id, _) = run(&mut sessions, &request(0, 0, &Vec::from_iter(0..20_000)), |_| outcome(5), 0).unwrap();
-    assert_eq!(sessions.begin(&request(id, 1, &[]), 12, 10_000).unwrap().wanted.len(), 500);
+    assert_eq!(sessions.begin(&request(id, 1, &[]), 12, at(10_000)).unwrap().wanted.len(), 500);
 }
 
 #[test]
 fn what_moves_while_a_request_waits_is_due_until_it_is_settled() {
     let mut sessions = FetchSessions::new(10, 1, 1_000);
     let (id, _) = run(&mut sessions, &request(0, 0, &[0, 1, 2]), |_| outcome(5), 0).unwrap();
-    let waiting = sessions.begin(&request(id, 1, &[]), 12, 1).unwrap();
+    let waiting = sessions.begin(&request(id, 1, &[]), 12, at(1)).unwrap();
     let Mode::Incremental { session_id, next_epoch } = waiting.mode else { panic!("{:?}", waiting.mode) };
     assert_eq!((waiting.wanted, sessions.moved(session_id, next_epoch)), (vec![], Some(vec![])));
     let partition = Waiters::default();
@@ -249,7 +253,7 @@ fn what_moves_while_a_request_waits_is_due_until_it_is_settled() {
     let moved = sessions.moved(session_id, next_epoch).unwrap();
     assert_eq!(moved.iter().map(|wanted| wanted.key.partition_id).collect::<Vec<_>>(), [2]);
     // Its connection is lost, the answer with it: the next request looks again.
-    let next = sessions.begin(&request(id, 2, &[]), 12, 2).unwrap();
+    let next = sessions.begin(&request(id, 2, &[]), 12, at(2)).unwrap();
     assert_eq!(next.wanted, moved);
     assert_eq!(sessions.moved(session_id, next_epoch), None, "overtaken");
 }
@@ -259,7 +263,7 @@ fn errors_at_the_top() {
     let mut sessions = FetchSessions::new(10, 1, 0);
     let (id, _) = run(&mut sessions, &request(0, 0, &[0]), |_| outcome(5), 0).unwrap();
     let begin = |sessions: &mut FetchSessions, id, epoch, version| {
-        sessions.begin(&request(id, epoch, &[]), version, 0).map(|begun| begun.mode)
+        sessions.begin(&request(id, epoch, &[]), version, at(0)).map(|begun| begun.mode)
     };
     assert_eq!(begin(&mut sessions, id + 1, 1, 12), Err(ErrorCode::FETCH_SESSION_ID_NOT_FOUND));
     assert_eq!(begin(&mut sessions, id, 2, 12), Err(ErrorCode::INVALID_FETCH_SESSION_EPOCH));
@@ -272,10 +276,10 @@ fn errors_at_the_top() {
 fn a_slower_answer_of_the_same_session_is_void() {
     let mut sessions = FetchSessions::new(10, 1, 0);
     let (id, _) = run(&mut sessions, &request(0, 0, &[0]), |_| outcome(5), 0).unwrap();
-    let slow = sessions.begin(&request(id, 1, &[]), 12, 0).unwrap();
+    let slow = sessions.begin(&request(id, 1, &[]), 12, at(0)).unwrap();
     run(&mut sessions, &request(id, 2, &[]), |_| outcome(6), 0).unwrap();
     assert_eq!(
-        sessions.finish(slow.mode, &slow.waiter, false, false, &[], 0),
+        sessions.finish(slow.mode, &slow.waiter, false, false, &[], at(0)),
         Err(ErrorCode::INVALID_FETCH_SESSION_EPOCH)
     );
 }
@@ -300,7 +304,7 @@ fn closing_and_emptying_ends_a_session() {
 fn old_versions_have_no_sessions() {
     let mut sessions = FetchSessions::new(10, 1, 0);
     let old = FetchRequest { session_epoch: 0, ..request(0, 0, &[0]) };
-    assert_eq!(sessions.begin(&old, 6, 0).unwrap().mode, Mode::Sessionless);
+    assert_eq!(sessions.begin(&old, 6, at(0)).unwrap().mode, Mode::Sessionless);
 }
 
 #[test]

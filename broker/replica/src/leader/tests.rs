@@ -3,7 +3,7 @@
 use super::*;
 
 const LAG_MAX_MS: i64 = 30_000;
-const START_MS: i64 = 1_000_000;
+const START_MS: MonotonicTime = MonotonicTime::from_ms(1_000_000);
 
 fn image(isr: &[BrokerId], partition_epoch: i32) -> PartitionImage {
     PartitionImage {
@@ -25,7 +25,13 @@ fn leader(isr: &[BrokerId]) -> LeaderState {
     LeaderState::new(1, &image(isr, 10), 100, START_MS)
 }
 
-fn fetch(leader: &mut LeaderState, broker_id: BrokerId, fetch_offset: i64, leader_log_end_offset: i64, now_ms: i64) {
+fn fetch(
+    leader: &mut LeaderState,
+    broker_id: BrokerId,
+    fetch_offset: i64,
+    leader_log_end_offset: i64,
+    now_ms: MonotonicTime,
+) {
     let fetch = FollowerFetch { log_start_offset: 0, fetch_offset, leader_log_end_offset, broker_epoch: 7, now_ms };
     assert!(leader.record_fetch(broker_id, &fetch));
 }
@@ -38,7 +44,7 @@ fn nobody(_: BrokerId, _: i64) -> bool {
     false
 }
 
-fn high_watermark(leader: &LeaderState, log_end_offset: i64, now_ms: i64) -> Option<i64> {
+fn high_watermark(leader: &LeaderState, log_end_offset: i64, now_ms: MonotonicTime) -> Option<i64> {
     leader.high_watermark(log_end_offset, 1, now_ms, LAG_MAX_MS, &everyone)
 }
 
@@ -64,7 +70,13 @@ fn the_high_watermark_waits_for_every_member() {
     assert_eq!(high_watermark(&leader, 120, START_MS), Some(110));
     assert!(!leader.record_fetch(
         9,
-        &FollowerFetch { log_start_offset: 0, fetch_offset: 0, leader_log_end_offset: 1, broker_epoch: 0, now_ms: 0 }
+        &FollowerFetch {
+            log_start_offset: 0,
+            fetch_offset: 0,
+            leader_log_end_offset: 1,
+            broker_epoch: 0,
+            now_ms: START_MS
+        }
     ));
 }
 

@@ -581,3 +581,19 @@ async fn what_an_old_follower_would_stop_at_is_refused_until_the_oldest_peer_ver
         }
     }
 }
+
+#[tokio::test]
+async fn a_step_of_the_wall_clock_neither_drops_a_follower_nor_keeps_one() {
+    const HOUR_MS: i64 = 3_600_000;
+    let following = Following::begin().await;
+    following.append(7).await;
+    let broker = following.broker();
+    let partition = broker.manager.find(id(7)).unwrap();
+    broker.clock.step_wall_clock(HOUR_MS);
+    partition.shrink_isr_if_lagging();
+    assert!(partition.proposal().is_none(), "the follower has just fetched");
+    broker.clock.step_wall_clock(-2 * HOUR_MS);
+    broker.clock.advance(31_000);
+    partition.shrink_isr_if_lagging();
+    assert!(partition.proposal().is_some(), "it has been behind for longer than replica.lag.time.max.ms");
+}

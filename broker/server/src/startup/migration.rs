@@ -210,8 +210,7 @@ impl QuorumPort for RaftQuorumPort {
 
 /// Who has not been heard of for long. The leader has heard of itself just now.
 fn silent(voters: &[ReplicaProgress]) -> BTreeSet<BrokerId> {
-    let now_ms = voters.iter().map(|voter| voter.last_fetch_timestamp_ms).max().unwrap_or(-1);
-    let is_silent = |voter: &&ReplicaProgress| now_ms - voter.last_fetch_timestamp_ms > VOTER_SILENCE_MS;
+    let is_silent = |voter: &&ReplicaProgress| voter.last_fetch_age_ms.is_none_or(|age_ms| age_ms > VOTER_SILENCE_MS);
     voters.iter().filter(is_silent).map(|voter| voter.replica_id).collect()
 }
 
@@ -604,14 +603,15 @@ mod tests {
     /// One that died three minutes ago was among `3 voters, all ready`.
     #[test]
     fn a_voter_that_does_not_answer_is_silent_whatever_it_registered() {
-        let voter = |replica_id, last_fetch_timestamp_ms| ReplicaProgress {
+        let voter = |replica_id, last_fetch_age_ms| ReplicaProgress {
             replica_id,
             directory_id: Uuid::ZERO,
             log_end_offset: 9,
-            last_fetch_timestamp_ms,
+            last_fetch_timestamp_ms: -1,
+            last_fetch_age_ms,
             last_caught_up_timestamp_ms: -1,
         };
-        let voters = [voter(3000, 500_000), voter(3001, 499_000), voter(3002, 320_000), voter(3003, -1)];
+        let voters = [voter(3000, Some(0)), voter(3001, Some(1_000)), voter(3002, Some(180_000)), voter(3003, None)];
         assert_eq!(silent(&voters), BTreeSet::from([3002, 3003]));
     }
 

@@ -8,7 +8,7 @@ use kedge_controller::{
 };
 use kedge_controller_shell::token_keys::IndexedTokenKey;
 use kedge_metadata_state::{
-    BrokerId, Delta, Dialect, ErrorCode, Image, MetadataVersion, Record,
+    BrokerId, Delta, Dialect, ErrorCode, Image, MetadataVersion, MonotonicTime, Record,
     diff::{DiffScope, diff},
     image::{ConfigResource, ConfigResourceType, ZkMigrationState},
     records::{AccessControlEntryRecord, MetadataRecord, RegisterBrokerRecord, UserScramCredentialRecord},
@@ -42,7 +42,14 @@ impl Cluster {
 
     fn decide<T>(&mut self, decide: impl FnOnce(&mut Context<'_>) -> Decision<T>) -> T {
         let Cluster { image, settings, random, .. } = self;
-        let decision = decide(&mut Context { image, settings, now_ms: 0, next_offset: 0, random });
+        let decision = decide(&mut Context {
+            image,
+            settings,
+            now_ms: 0,
+            monotonic_now: MonotonicTime::from_ms(0),
+            next_offset: 0,
+            random,
+        });
         let mut delta = Delta::new(image);
         delta.replay_all(decision.records()).unwrap();
         *image = delta.apply().0;

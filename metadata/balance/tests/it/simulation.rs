@@ -6,7 +6,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use kedge_balance::{Balancer, Goal, Orders, Traffic};
-use kedge_metadata_state::{BrokerId, TopicIdPartition};
+use kedge_metadata_state::{BrokerId, MonotonicTime, TopicIdPartition};
 
 use crate::common::{GB, Site, settled};
 
@@ -74,11 +74,11 @@ impl World {
         for (id, said) in load.brokers {
             // Now and then a report is lost.
             if self.copied.is_empty() || self.site.below(20) > 0 {
-                self.balancer.on_load(id, said, self.now);
+                self.balancer.on_load(id, said, MonotonicTime::from_ms(self.now));
             }
         }
         self.balancer.on_traffic(&self.site.image, &load.traffic);
-        let step = self.balancer.step(&self.site.image, &self.orders, self.now);
+        let step = self.balancer.step(&self.site.image, &self.orders, MonotonicTime::from_ms(self.now));
         if self.trace && (step.waits_for.is_some() || !step.begin.is_empty() || !step.cancel.is_empty()) {
             let moves: Vec<_> = step.begin.iter().map(|it| (it.goal, it.from, it.to, it.bytes / GB)).collect();
             eprintln!("minute {}: {:?} begin {moves:?} cancel {:?}", self.now / MINUTE_MS, step.waits_for, step.cancel);
@@ -192,7 +192,7 @@ fn live(seed: u64, brokers: i32, trace: bool) {
             }
             _ => {
                 let before = std::mem::take(&mut world.balancer);
-                world.balancer.take_over(before.under_way(), world.now);
+                world.balancer.take_over(before.under_way(), MonotonicTime::from_ms(world.now));
             }
         }
         let minutes = world.site.below(300) as i64;
@@ -237,8 +237,10 @@ fn a_controller_that_takes_over_cancels_what_the_one_before_it_began_and_nothing
     world.site.set_alive(to, false);
     let cancelled = |under_way: Vec<_>| {
         let mut next = Balancer::default();
-        next.take_over(under_way, world.now);
-        let mut step = |minutes| next.step(&world.site.image, &world.orders, world.now + minutes * MINUTE_MS);
+        next.take_over(under_way, MonotonicTime::from_ms(world.now));
+        let mut step = |minutes| {
+            next.step(&world.site.image, &world.orders, MonotonicTime::from_ms(world.now + minutes * MINUTE_MS))
+        };
         assert_eq!(step(0).cancel, []);
         step(30).cancel.contains(&at)
     };

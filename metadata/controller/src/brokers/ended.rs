@@ -2,14 +2,14 @@
 
 use std::{collections::BTreeMap, sync::Arc};
 
-use kedge_metadata_state::{Authority, BrokerId, TimestampMs, image::BrokerRegistration};
+use kedge_metadata_state::{Authority, BrokerId, MonotonicTime, image::BrokerRegistration};
 
 use super::{broker_down, broker_up, fence};
 use crate::{Context, Decision, liveness::Liveness};
 
 /// Brokers that were taken for dead while ZooKeeper still has their znodes, each with the time at which that is doubted. Soft state.
 #[derive(Clone, Debug, Default)]
-pub struct PresumedDead(BTreeMap<BrokerId, (Arc<BrokerRegistration>, TimestampMs)>);
+pub struct PresumedDead(BTreeMap<BrokerId, (Arc<BrokerRegistration>, MonotonicTime)>);
 
 impl PresumedDead {
     /// ZooKeeper has spoken about a broker; if that is about an earlier registration, it says nothing.
@@ -18,13 +18,13 @@ impl PresumedDead {
     }
 
     /// A broker whose session has outlasted the doubt: it lives.
-    pub fn due(&self, now_ms: TimestampMs) -> Option<BrokerId> {
-        self.0.iter().find(|(_, (_, until_ms))| *until_ms <= now_ms).map(|(broker_id, _)| *broker_id)
+    pub fn due(&self, now: MonotonicTime) -> Option<BrokerId> {
+        self.0.iter().find(|(_, (_, until))| *until <= now).map(|(broker_id, _)| *broker_id)
     }
 
     /// Takes one such broker back.
     pub fn recall_one(&mut self, context: &mut Context<'_>) -> Decision<()> {
-        match self.due(context.now_ms).and_then(|broker_id| self.0.remove(&broker_id)) {
+        match self.due(context.monotonic_now).and_then(|broker_id| self.0.remove(&broker_id)) {
             Some((registration, _)) => broker_up(context, &registration),
             None => Decision::unchanged(()),
         }
@@ -38,7 +38,7 @@ pub fn process_ended(
     liveness: &mut Liveness,
     presumed_dead: &mut PresumedDead,
     (broker_id, broker_epoch): (BrokerId, i64),
-    presumed_dead_ms: TimestampMs,
+    presumed_dead_ms: i64,
 ) -> Decision<bool> {
     let image = context.image;
     let known = image.cluster.brokers.get(&broker_id);
@@ -49,6 +49,6 @@ pub fn process_ended(
         liveness.fenced(broker_id);
         return Decision { units: fence(image, context.settings, known), response: true };
     }
-    presumed_dead.0.insert(broker_id, (known.clone(), context.now_ms.saturating_add(presumed_dead_ms)));
+    presumed_dead.0.insert(broker_id, (known.clone(), context.monotonic_now + presumed_dead_ms));
     broker_down(context, broker_id, broker_epoch).map(|()| true)
 }

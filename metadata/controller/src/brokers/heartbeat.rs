@@ -80,7 +80,7 @@ pub fn heartbeat(
     let present = present_state(liveness, registration);
     let next = next_state(image, liveness, request, present, is_caught_up);
     let mut units = transition(image, context.settings, registration, present, next);
-    liveness.touch(request.broker_id, request.current_metadata_offset, context.now_ms);
+    liveness.touch(request.broker_id, request.current_metadata_offset, context.monotonic_now);
     if matches!(next, BrokerState::Fenced | BrokerState::ShutdownNow) {
         liveness.fenced(request.broker_id);
     }
@@ -104,14 +104,14 @@ pub fn heartbeat(
 /// A heartbeat that waited too long in the queue (Kafka: half an interval) only proves that its sender is alive.
 pub fn late_heartbeat(context: &Context<'_>, liveness: &mut Liveness, request: &HeartbeatRequest) -> ApiResult<()> {
     registration_of_epoch(context.image, request.broker_id, request.broker_epoch)?;
-    liveness.touch(request.broker_id, request.current_metadata_offset, context.now_ms);
+    liveness.touch(request.broker_id, request.current_metadata_offset, context.monotonic_now);
     Ok(())
 }
 
 /// Fences the broker that was silent longest, if its session is over. One at a time, so that the next one is fenced on
 /// what this one left; call again at once while it returns somebody.
 pub fn fence_one_stale_broker(context: &mut Context<'_>, liveness: &mut Liveness) -> Decision<Option<BrokerId>> {
-    let Some(broker_id) = liveness.stale_broker(context.image, context.now_ms) else {
+    let Some(broker_id) = liveness.stale_broker(context.image, context.monotonic_now) else {
         return Decision::unchanged(None);
     };
     let registration = &context.image.cluster.brokers[&broker_id];

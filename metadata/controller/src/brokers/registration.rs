@@ -56,7 +56,7 @@ pub fn register_broker(
     let image = context.image;
     let existing = image.cluster.brokers.get(&request.broker_id);
     let is_amendment = existing.is_some_and(|it| it.incarnation_id == request.incarnation_id);
-    let has_session = liveness.has_valid_session(image, request.broker_id, context.now_ms);
+    let has_session = liveness.has_valid_session(image, request.broker_id, context.monotonic_now);
     let has_stopped_cleanly = request.cluster_id == context.settings.cluster_id
         && existing.is_some_and(|it| !it.fenced && it.broker_epoch == request.previous_broker_epoch);
     if has_stopped_cleanly {
@@ -64,7 +64,7 @@ pub fn register_broker(
     }
     // Expired brokers are fenced first, so that the one with complete logs is the last in-sync replica.
     let awaits_fencing = has_stopped_cleanly
-        && liveness.stale_broker(image, context.now_ms).is_some_and(|broker_id| broker_id != request.broker_id);
+        && liveness.stale_broker(image, context.monotonic_now).is_some_and(|broker_id| broker_id != request.broker_id);
     let mut features = request.features.clone();
     features.entry(METADATA_VERSION_FEATURE.to_owned()).or_insert(OLDEST_METADATA_VERSION_RANGE);
     let mut registration = BrokerRegistration {
@@ -97,7 +97,7 @@ pub fn register_broker(
     let broker_epoch = registration.broker_epoch;
     let register_record_offset = context.next_offset + offsets_taken(&units);
     units.push(registration_unit(&registration));
-    liveness.registered(request.broker_id, register_record_offset, is_amendment, context.now_ms);
+    liveness.registered(request.broker_id, register_record_offset, is_amendment, context.monotonic_now);
     Decision { units, response: Ok(broker_epoch) }
 }
 

@@ -4,7 +4,7 @@ use kedge_controller::brokers::{
     HeartbeatReply, HeartbeatRequest, fence_one_stale_broker, heartbeat, late_heartbeat, register_broker,
     unregister_broker,
 };
-use kedge_metadata_state::{ErrorCode, Uuid, image::ZkMigrationState};
+use kedge_metadata_state::{ErrorCode, MonotonicTime, Uuid, image::ZkMigrationState};
 
 use crate::cluster::{Cluster, SESSION_MS, directory, uuid};
 
@@ -297,8 +297,12 @@ fn after_a_failover_every_broker_has_a_fresh_session() {
     let mut cluster = Cluster::kraft_with([1, 2]);
     cluster.now_ms = 1_000_000;
     let last_offset = cluster.next_offset - 1;
-    cluster.liveness =
-        kedge_controller::liveness::Liveness::activate(&cluster.image, SESSION_MS, cluster.now_ms, last_offset);
+    cluster.liveness = kedge_controller::liveness::Liveness::activate(
+        &cluster.image,
+        SESSION_MS,
+        MonotonicTime::from_ms(cluster.now_ms),
+        last_offset,
+    );
     cluster.now_ms += SESSION_MS;
     assert_eq!(cluster.quietly(fence_one_stale_broker).response, None);
     cluster.now_ms += 1;
@@ -310,7 +314,8 @@ fn after_a_failover_a_cleanly_stopped_broker_stays_as_the_last_in_sync_replica()
     for clean_id in [1, 2, 3] {
         let mut cluster = Cluster::kraft_with([1, 2, 3]);
         cluster.create("orders", &[&[1, 2, 3]]);
-        cluster.liveness = kedge_controller::liveness::Liveness::activate(&cluster.image, SESSION_MS, 0, 99);
+        cluster.liveness =
+            kedge_controller::liveness::Liveness::activate(&cluster.image, SESSION_MS, MonotonicTime::from_ms(0), 99);
         // The last attempt comes after all sessions have expired, and before anybody is fenced.
         for (now_ms, broker_id) in [(0, 1), (0, 2), (0, 3), (SESSION_MS + 1, clean_id)] {
             cluster.now_ms = now_ms;
@@ -334,8 +339,9 @@ fn a_broker_that_died_with_its_controller_need_not_wait_for_its_former_session()
     let living = cluster.image.cluster.brokers[&1].incarnation_id;
     for (own, registered) in [(uuid(1, 77), Ok(())), (living, Err(ErrorCode::DUPLICATE_BROKER_REGISTRATION))] {
         cluster.settings.own_incarnation_id = Some(own);
-        cluster.liveness = kedge_controller::liveness::Liveness::activate(&cluster.image, SESSION_MS, 0, 99)
-            .without_former_self(&cluster.image, &cluster.settings);
+        cluster.liveness =
+            kedge_controller::liveness::Liveness::activate(&cluster.image, SESSION_MS, MonotonicTime::from_ms(0), 99)
+                .without_former_self(&cluster.image, &cluster.settings);
         let others = cluster.register_request(2, 77);
         let refused = cluster.quietly(|context, liveness| register_broker(context, liveness, &others)).response;
         assert_eq!(refused.unwrap_err().error_code, ErrorCode::DUPLICATE_BROKER_REGISTRATION);

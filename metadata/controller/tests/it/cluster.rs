@@ -9,7 +9,8 @@ use kedge_controller::{
     topics::{CreatableTopic, CreateTopicsRequest},
 };
 use kedge_metadata_state::{
-    BrokerId, Delta, Dialect, Image, MetadataVersion, PartitionId, Record, TopicId, TopicIdPartition, Uuid,
+    BrokerId, Delta, Dialect, Image, MetadataVersion, MonotonicTime, PartitionId, Record, TopicId, TopicIdPartition,
+    Uuid,
     image::{BrokerRegistration, Endpoint, PartitionImage},
     records::MetadataRecord,
 };
@@ -43,7 +44,7 @@ impl Cluster {
     fn of(image: Image) -> Cluster {
         let mut settings = Settings::for_cluster("cluster", 0);
         settings.broker_session_timeout_ms = SESSION_MS;
-        let liveness = Liveness::activate(&image, SESSION_MS, 0, 99);
+        let liveness = Liveness::activate(&image, SESSION_MS, MonotonicTime::from_ms(0), 99);
         let random = SplitMix64::new(1);
         Cluster { image, settings, liveness, now_ms: 0, next_offset: 100, random, transcript: String::new() }
     }
@@ -76,6 +77,7 @@ impl Cluster {
             image: &image,
             settings: &self.settings,
             now_ms: self.now_ms,
+            monotonic_now: MonotonicTime::from_ms(self.now_ms),
             next_offset: self.next_offset,
             random: &mut self.random,
         };

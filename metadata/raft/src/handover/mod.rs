@@ -81,12 +81,12 @@ impl OpenraftVoter {
 
     /// Waits for a candidate that runs Apache Kafka and has recently fetched at this offset.
     async fn successor(&self, candidates: &BTreeSet<i32>, end_offset: i64) -> i32 {
+        let silence_ms = self.config.timeouts.silence.as_millis() as i64;
         loop {
-            let since_ms = (self.leadership.clock)() - self.config.timeouts.silence.as_millis() as i64;
             let ready = self.log.apache_voters().into_iter().find(|voter| {
                 candidates.contains(&voter.replica_id)
                     && voter.log_end_offset == end_offset
-                    && voter.last_fetch_timestamp_ms >= since_ms
+                    && voter.last_fetch_age_ms.is_some_and(|age_ms| age_ms <= silence_ms)
             });
             if let Some(voter) = ready {
                 return voter.replica_id;

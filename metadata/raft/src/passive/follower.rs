@@ -4,6 +4,7 @@ use std::{io, sync::Arc};
 
 use bytes::{Bytes, BytesMut};
 use kedge_metadata_store::{FetchAsk, OffsetAndEpoch};
+use tokio::time::Instant;
 
 use super::{Committed, PassiveVoter, State};
 use crate::{
@@ -78,7 +79,7 @@ impl PassiveVoter {
         let is_current = state.election.epoch == epoch && state.election.leader_id == Some(target);
         let is_from_leader = is_current && !matches!(response.body, KafkaBody::Code(_));
         if is_from_leader {
-            state.fetched_at = Some(tokio::time::Instant::now());
+            state.fetched_at = Some(Instant::now());
         }
         Ok(is_from_leader)
     }
@@ -135,12 +136,11 @@ impl PassiveVoter {
 
     pub(super) async fn take_snapshots(self: Arc<Self>) {
         let config = &self.environment.config;
-        let clock = &self.environment.clock;
-        let mut last_snapshot_ms = clock();
+        let mut last_snapshot = Instant::now();
         loop {
-            let is_due = |size_bytes: &u64| config.is_snapshot_due(*size_bytes, clock() - last_snapshot_ms);
+            let is_due = |size_bytes: &u64| config.is_snapshot_due(*size_bytes, last_snapshot.elapsed());
             self.until(|| self.state().log.bytes_since_snapshot().filter(is_due)).await;
-            last_snapshot_ms = clock();
+            last_snapshot = Instant::now();
             let Committed { image, point } = self.committed();
             let snapshot_id = point.snapshot_id();
             let encoded = tokio::task::spawn_blocking(move || snapshot::checkpoint_bytes(&image, &point)).await;

@@ -4,7 +4,7 @@ use Authority::{KRaft, ZooKeeper};
 
 use super::*;
 
-const GRACE_MS: TimestampMs = 36_000;
+const GRACE_MS: i64 = 36_000;
 const UNCLEAN: Process =
     Process { broker_id: 1, incarnation_id: Uuid::ONE, was_clean: false, controller_grace_ms: GRACE_MS };
 
@@ -42,7 +42,7 @@ fn a_broker_never_registers_ahead_of_a_live_in_sync_replica() {
     for (leader, isr, expected) in cases {
         let mut membership = awaiting_removal();
         let may_register = [0, GRACE_MS].map(|now_ms| {
-            membership.on_isrs(&isrs(Some(7), leader, isr), now_ms);
+            membership.on_isrs(&isrs(Some(7), leader, isr), MonotonicTime::from_ms(now_ms));
             membership.step() == Step::Register(ZooKeeper)
         });
         assert_eq!(may_register, expected, "leader {leader}, ISR {isr:?}");
@@ -52,14 +52,14 @@ fn a_broker_never_registers_ahead_of_a_live_in_sync_replica() {
 #[test]
 fn the_first_broker_of_a_stopped_cluster_waits_for_no_other() {
     let all_down = IsrMemberships { live_brokers: [].into(), ..isrs(Some(7), -1, &[1, 2, 3]) };
-    assert_eq!(awaiting_removal().on_isrs(&all_down, 0), None);
+    assert_eq!(awaiting_removal().on_isrs(&all_down, MonotonicTime::from_ms(0)), None);
 }
 
 #[test]
 fn the_grace_period_needs_one_controller_throughout() {
     let mut membership = awaiting_removal();
     for (round, controller) in (0..).zip([Some(7), None, None, Some(8), Some(9)]) {
-        assert!(membership.on_isrs(&isrs(controller, 2, &[1, 2]), round * GRACE_MS).is_some());
+        assert!(membership.on_isrs(&isrs(controller, 2, &[1, 2]), MonotonicTime::from_ms(round * GRACE_MS)).is_some());
     }
 }
 

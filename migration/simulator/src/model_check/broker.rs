@@ -1,6 +1,6 @@
 //! A broker: its disk, its znode, and a process that carries out the steps of the real state machine.
 
-use kedge_metadata_state::{Authority, BrokerId, Image, TimestampMs, Uuid, image::ZkMigrationState};
+use kedge_metadata_state::{Authority, BrokerId, Image, MonotonicTime, TimestampMs, Uuid, image::ZkMigrationState};
 use kedge_metadata_store::{
     IsrMemberships, LeaderAndIsr,
     membership::{self, Membership, QuorumStep, Step},
@@ -136,7 +136,7 @@ impl Broker {
         match membership.step() {
             Step::AwaitIsrRemoval => {
                 if let Some(isrs) = isr_memberships(state, self.id) {
-                    membership.on_isrs(&isrs, 0);
+                    membership.on_isrs(&isrs, MonotonicTime::from_ms(0));
                 }
             }
             step if step == Step::Register(Authority::ZooKeeper) || membership.needs_znode() => {

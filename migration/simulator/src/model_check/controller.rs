@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeSet, VecDeque};
 
-use kedge_metadata_state::{Authority, BrokerId, Image, TimestampMs, Uuid};
+use kedge_metadata_state::{Authority, BrokerId, Image, MonotonicTime, Uuid};
 use kedge_metadata_store::{CommitReply, KRaftEpoch};
 use kedge_migration::{
     decide::{Action, BrokerStatus, Driver, Event, Fleet, Loaded, Order, Reply, Settings, Ticket, Work},
@@ -18,7 +18,9 @@ use super::{
 };
 
 /// Longer than the driver waits for a silent ZooKeeper, and shorter than the interval of its full comparison.
-const STALL_MS: TimestampMs = 10_000;
+const STALL_MS: i64 = 10_000;
+/// The time of a driver in its canonical form.
+const START: MonotonicTime = MonotonicTime::from_ms(0);
 
 /// Every election is won by another controller.
 pub(super) fn controller_id(kraft_epoch: i32) -> BrokerId {
@@ -99,7 +101,7 @@ impl Controller {
         }
     }
 
-    fn handle(&mut self, event: Event, now: TimestampMs, works: &Interner<Work>) {
+    fn handle(&mut self, event: Event, now: MonotonicTime, works: &Interner<Work>) {
         for action in self.driver.handle(event, now) {
             match action {
                 Action::Freeze => self.is_frozen = true,
@@ -126,17 +128,17 @@ impl Controller {
         };
         match input {
             Input::Fleet(fleet) => {
-                self.handle(Event::Fleet(Fleet::clone(&fleet)), 0, works);
+                self.handle(Event::Fleet(Fleet::clone(&fleet)), START, works);
                 self.fleet = fleet;
             }
             Input::Command(command) => {
                 self.unanswered.insert(command);
-                self.handle(Event::Order { order_number: command as u64, order: self.order(command) }, 0, works);
+                self.handle(Event::Order { order_number: command as u64, order: self.order(command) }, START, works);
             }
-            Input::Committed(log) => self.handle(committed(&log), 0, works),
+            Input::Committed(log) => self.handle(committed(&log), START, works),
             Input::ZooKeeperReply(reply) => {
                 let (ticket, _) = self.zookeeper_works.pop_front().expect("a reply follows a work");
-                self.handle(Event::Reply { ticket, reply: Reply::clone(&reply) }, 0, works);
+                self.handle(Event::Reply { ticket, reply: Reply::clone(&reply) }, START, works);
             }
             Input::LogReply { log, is_answered } => {
                 let (ticket, work) = self.log_works.pop_front().expect("a reply follows a work");
@@ -144,20 +146,20 @@ impl Controller {
                     Work::Reload => Reply::Loaded(is_answered.then(|| log.loaded())),
                     _ => Reply::Commit(if is_answered { CommitReply::Committed } else { CommitReply::Unknown }),
                 };
-                self.handle(committed(&log), 0, works);
-                self.handle(Event::Reply { ticket, reply }, 0, works);
+                self.handle(committed(&log), START, works);
+                self.handle(Event::Reply { ticket, reply }, START, works);
             }
             Input::Timer => {
                 if let Some(due) = self.driver.wake_at() {
                     self.handle(Event::Tick, due, works);
                 }
-                self.handle(Event::Fleet(Fleet::clone(&self.fleet)), 0, works);
+                self.handle(Event::Fleet(Fleet::clone(&self.fleet)), START, works);
             }
             Input::ZooKeeperStall => {
                 let silent = Fleet { zookeeper_silence: Some("no answer".to_owned()), ..Fleet::clone(&self.fleet) };
-                self.handle(Event::Fleet(silent), 0, works);
-                self.handle(Event::Tick, STALL_MS, works);
-                self.handle(Event::Fleet(Fleet::clone(&self.fleet)), STALL_MS, works);
+                self.handle(Event::Fleet(silent), START, works);
+                self.handle(Event::Tick, START + STALL_MS, works);
+                self.handle(Event::Fleet(Fleet::clone(&self.fleet)), START + STALL_MS, works);
             }
         }
     }
@@ -198,7 +200,7 @@ impl Model {
                 reports_no_lag: false,
             };
             let elected = Event::Elected { kraft_epoch: KRaftEpoch(log.leader_epoch), loaded: log.loaded() };
-            controller.handle(elected, 0, &self.controllers.works);
+            controller.handle(elected, START, &self.controllers.works);
             controller.receive(Input::Fleet(fleet.clone()), &self.controllers.works);
             self.intern_controller(controller)
         })

@@ -6,7 +6,7 @@ use kedge_controller::{
     liveness::Liveness,
 };
 use kedge_metadata_state::{
-    Authority, BrokerId, Delta, Dialect, Image, MetadataVersion, Record, TopicIdPartition, Uuid,
+    Authority, BrokerId, Delta, Dialect, Image, MetadataVersion, MonotonicTime, Record, TopicIdPartition, Uuid,
     image::{ConfigResourceType, PartitionImage, ZkMigrationState},
     metadata_version::METADATA_VERSION_FEATURE,
     records::{ConfigRecord, MetadataRecord, PartitionRecord, RegisterBrokerRecord, TopicRecord},
@@ -112,9 +112,16 @@ fn decide(image: &Image, request: &Request) -> Option<Vec<Record>> {
     };
     let settings = Settings { zookeeper_metadata_migration_enable: true, ..Settings::for_cluster(CLUSTER_ID, 100) };
     // A new process is refused while the old one's session lasts. That changes nothing, so every session has ended here.
-    let mut liveness = Liveness::activate(&view, 0, 0, 0);
+    let mut liveness = Liveness::activate(&view, 0, MonotonicTime::from_ms(0), 0);
     let mut random = SplitMix64::new(0);
-    let mut context = Context { image: &view, settings: &settings, now_ms: 1, next_offset: 0, random: &mut random };
+    let mut context = Context {
+        image: &view,
+        settings: &settings,
+        now_ms: 1,
+        monotonic_now: MonotonicTime::from_ms(1),
+        next_offset: 0,
+        random: &mut random,
+    };
     match *request {
         Request::SetConfig(value) => Some(vec![set_config(value)]),
         Request::Revisit(_) => Some(records(activation::revisit(&mut context))),

@@ -2,7 +2,7 @@
 
 use kedge_controller::brokers::{HeartbeatRequest, RegisterBrokerRequest, heartbeat, register_broker};
 use kedge_metadata_state::{
-    Authority, Dialect, TopicIdPartition, Uuid,
+    Authority, Dialect, MonotonicTime, TopicIdPartition, Uuid,
     image::{BrokerRegistration, Endpoint},
     metadata_version::METADATA_VERSION_FEATURE,
 };
@@ -311,7 +311,7 @@ impl World {
             membership.on_session_expired();
         }
         if membership.step() == Step::AwaitIsrRemoval && controller.kraft_controller_epoch < 0 {
-            membership.on_isrs(&self.isr_memberships(broker_id), self.now);
+            membership.on_isrs(&self.isr_memberships(broker_id), MonotonicTime::from_ms(self.now));
         }
         if is_id_free && (membership.step() == Step::Register(Authority::ZooKeeper) || membership.needs_znode()) {
             let incarnation_id = self.process(broker_id).incarnation_id;

@@ -10,7 +10,7 @@ use kedge_controller::{
     topics::{CreatableTopic, CreateTopicsRequest, create_topics},
 };
 use kedge_metadata_state::{
-    Delta, PartitionId, TopicIdPartition,
+    Delta, MonotonicTime, PartitionId, TopicIdPartition,
     image::{ConfigResource, ConfigResourceType, PartitionImage, TopicImage},
     sidecar::ReassignmentRequest,
 };
@@ -216,7 +216,14 @@ impl World {
         let Some(ruler) = self.controller_znode().controller_id.filter(can_write) else { return Ok(None) };
         let image = self.tree();
         let World { settings, random, now, .. } = self;
-        let decision = decide(&mut Context { image: &image, settings, now_ms: *now, next_offset: 0, random });
+        let decision = decide(&mut Context {
+            image: &image,
+            settings,
+            now_ms: *now,
+            monotonic_now: MonotonicTime::from_ms(*now),
+            next_offset: 0,
+            random,
+        });
         // The tree has the ephemerals instead.
         let units = decision.units.into_iter().filter(|unit| !matches!(unit.subject, Subject::Broker(_)));
         for (index, unit) in units.enumerate() {
@@ -275,7 +282,14 @@ impl World {
         }
         let World { settings, random, now, controllers, runtime, .. } = self;
         let controller = controllers.get_mut(&controller_id).expect("there are three");
-        let mut context = Context { image: &image, settings, now_ms: *now, next_offset, random };
+        let mut context = Context {
+            image: &image,
+            settings,
+            now_ms: *now,
+            monotonic_now: MonotonicTime::from_ms(*now),
+            next_offset,
+            random,
+        };
         let decision = decide(&mut context, &mut controller.liveness);
         if decision.is_empty() {
             return Ok(Some(decision.response));

@@ -1,5 +1,7 @@
 //! Controllers: processes, elections, terms, and the driver in each.
 
+use kedge_metadata_state::MonotonicTime;
+
 use super::*;
 
 /// A controller process.
@@ -58,7 +60,12 @@ impl World {
     /// What a controller that begins now knows of the brokers' heartbeats.
     fn no_contacts(&self) -> Liveness {
         let log = self.log();
-        Liveness::activate(&log.image, self.settings.broker_session_timeout_ms, self.now, log.end_offset() - 1)
+        Liveness::activate(
+            &log.image,
+            self.settings.broker_session_timeout_ms,
+            MonotonicTime::from_ms(self.now),
+            log.end_offset() - 1,
+        )
     }
 
     pub(super) fn elect(&mut self, controller_id: BrokerId) -> Checked {
@@ -124,7 +131,7 @@ impl World {
         let controller = self.controllers.get_mut(&controller_id).expect("there are three");
         self.late_requests.extend(controller.pushes.hear(&event));
         let before = controller.driver.state();
-        let actions = controller.driver.handle(event, now);
+        let actions = controller.driver.handle(event, MonotonicTime::from_ms(now));
         let after = controller.driver.state();
         if before != after {
             self.trace.push(format!("controller {controller_id}: {before:?} -> {after:?}"));

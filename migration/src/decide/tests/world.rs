@@ -23,7 +23,7 @@ const BROKERS: std::ops::RangeInclusive<BrokerId> = 1..=3;
 /// One quorum, one tree, one driver at a time.
 pub(super) struct World {
     pub(super) driver: Driver,
-    pub(super) now: TimestampMs,
+    pub(super) now: MonotonicTime,
     pub(super) raft: Image,
     pub(super) log_end: i64,
     pub(super) transaction: TransactionBuffer,
@@ -84,7 +84,7 @@ impl World {
         let tree = [topic("a", 1), partition(1, 0, 3, 5), config("a", "10")];
         let mut world = World {
             driver: Driver::new(Settings::new(100, holds_everything)),
-            now: 0,
+            now: MonotonicTime::from_ms(0),
             raft: Image::empty(Dialect::kraft(MetadataVersion::LATEST)),
             log_end: 0,
             transaction: TransactionBuffer::new(0),

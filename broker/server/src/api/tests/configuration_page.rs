@@ -16,6 +16,7 @@ use kedge_controller::{
 };
 use kedge_log::LogConfig;
 use kedge_metadata_state::{
+    MonotonicTime,
     image::{ConfigResource, ConfigResourceType},
     records::ConfigRecord,
 };
@@ -45,6 +46,7 @@ fn try_dynamic(node: &TestNode, broker: &str, name: &str) -> Outcome {
         image: &before,
         settings: &Settings::for_cluster("cluster", 1),
         now_ms: 0,
+        monotonic_now: MonotonicTime::from_ms(0),
         next_offset: 0,
         random: &mut SplitMix64::new(0),
     };

@@ -320,6 +320,7 @@ impl Quorum for OneVoter {
             directory_id: ORDERS,
             log_end_offset: 0,
             last_fetch_timestamp_ms: -1,
+            last_fetch_age_ms: None,
             last_caught_up_timestamp_ms: -1,
         };
         // The voter is a broker too, which reads the log as any other does.

@@ -119,6 +119,7 @@ impl ZooKeeperLink {
             image: &image,
             settings: &self.config.settings,
             now_ms,
+            monotonic_now: self.config.clock.monotonic_now(),
             next_offset: 0,
             random: &mut OsRandom,
         });

@@ -30,7 +30,14 @@ impl Decider for OwnWrites {
         let decision = {
             let image = self.image.load().image;
             let settings = &self.settings;
-            decide(&mut Context { image: &image, settings, now_ms, next_offset: 0, random: &mut OsRandom })
+            decide(&mut Context {
+                image: &image,
+                settings,
+                now_ms,
+                monotonic_now: self.clock.monotonic_now(),
+                next_offset: 0,
+                random: &mut OsRandom,
+            })
         };
         if !decision.is_empty() {
             let records: Vec<Record> = decision.records().cloned().collect();

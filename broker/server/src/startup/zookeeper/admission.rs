@@ -2,7 +2,7 @@
 
 use std::{sync::Arc, time::Duration};
 
-use kedge_metadata_state::Authority;
+use kedge_metadata_state::{Authority, MonotonicTime};
 use kedge_metadata_store::{
     Registration,
     membership::{Membership, Step},
@@ -86,8 +86,8 @@ impl Admission<'_> {
             let read = self.member.isr_memberships(self.registration.broker.broker_id, earlier.as_ref()).await;
             let reason = match &read {
                 Ok(Some(isrs)) => {
-                    let now_ms = started.elapsed().as_millis() as i64;
-                    let pending = self.membership.update(|membership| membership.on_isrs(isrs, now_ms));
+                    let now = MonotonicTime::after_start(started.elapsed());
+                    let pending = self.membership.update(|membership| membership.on_isrs(isrs, now));
                     let Some(pending) = pending else { return };
                     format!("it is still in the ISR of {}-{}", pending.topic_name, pending.partition_id)
                 }

@@ -46,7 +46,7 @@ impl ProducerIds {
             return Ok(producer_id);
         }
         // Under the lock: whoever else needs an id needs this very block.
-        let fetched = linked.link.allocate_producer_ids().await;
+        let fetched = link.unless_replaced(&linked, linked.link.allocate_producer_ids()).await;
         blocks.add(fetched)?;
         blocks.take().ok_or(ErrorCode::COORDINATOR_LOAD_IN_PROGRESS)
     }

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use kedge_metadata_state::{Authority, BrokerEpoch, Image};
 use tokio::sync::watch;
 
-use crate::link::ControllerLink;
+use crate::link::{ControllerLink, LinkError};
 
 /// Where metadata came from, so that what is late can be told from what is new.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -97,8 +97,47 @@ impl LinkCell {
         });
     }
 
+    /// Waits for a request that was made over `linked`, but only until a migration or a rollback replaces that link. The old link would
+    /// look for its controller until the request timed out.
+    pub async fn unless_replaced<T>(
+        &self,
+        linked: &Linked,
+        request: impl Future<Output = Result<T, LinkError>>,
+    ) -> Result<T, LinkError> {
+        let mut links = self.subscribe();
+        tokio::select! {
+            biased;
+            answer = request => answer,
+            _ = links.wait_for(|now| !Arc::ptr_eq(&now.link, &linked.link)) => {
+                Err(LinkError::Unknown("the broker's metadata source has changed".to_owned()))
+            }
+        }
+    }
+
     /// To hear of an exchange.
     pub fn subscribe(&self) -> watch::Receiver<Linked> {
         self.cell.subscribe()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::time::Duration;
+
+    use tokio::time::timeout;
+
+    use super::*;
+    use crate::link::NoLink;
+
+    #[tokio::test(start_paused = true)]
+    async fn a_request_ends_when_its_link_is_replaced_but_not_when_the_broker_registers() {
+        let linked = |authority| Linked { link: Arc::new(NoLink), broker_epoch: BrokerEpoch { authority, value: -1 } };
+        let cell = LinkCell::new(linked(Authority::ZooKeeper));
+        let old = cell.load();
+        let mut request = std::pin::pin!(cell.unless_replaced::<()>(&old, std::future::pending()));
+        cell.registered(Authority::ZooKeeper, 7);
+        assert!(timeout(Duration::from_secs(1), &mut request).await.is_err());
+        cell.store(linked(Authority::KRaft));
+        assert!(matches!(timeout(Duration::from_secs(1), request).await, Ok(Err(LinkError::Unknown(_)))));
     }
 }

@@ -138,7 +138,7 @@ pub(crate) async fn send(context: &ReplicaContext, proposals: &[(Arc<Partition>,
     if changes.is_empty() {
         return Vec::new();
     }
-    let answers = match linked.link.alter_partition(changes).await {
+    let answers = match context.link.unless_replaced(&linked, linked.link.alter_partition(changes)).await {
         Ok(replies) => replies,
         Err(error) => {
             let level = matches!(error, LinkError::Refused(_));

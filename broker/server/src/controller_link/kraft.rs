@@ -36,7 +36,10 @@ use kedge_replica::{
 };
 use tokio::sync::watch;
 
-use super::{create_topics, way::ControllerWay};
+use super::{
+    create_topics,
+    way::{ActiveController, ControllerWay},
+};
 use crate::metadata_source::{QuorumLeader, controllers::Controllers};
 
 /// Versions spoken to the controller: those that say what a broker has to say.
@@ -88,12 +91,13 @@ impl KRaftLink {
         let way = || {
             let (voters, leader) = (voters.clone(), leader.clone());
             ControllerWay::new(connector.clone(), broker_id, move || {
-                let leader_id = leader.borrow().leader_id.ok_or("the leader of the metadata quorum is not known")?;
+                let QuorumLeader { leader_id, leader_epoch } = *leader.borrow();
+                let leader_id = leader_id.ok_or("the leader of the metadata quorum is not known")?;
                 let address = voters.address_of_leader(leader_id);
                 let address = address.ok_or_else(|| {
                     format!("the quorum leader, node {leader_id}, is not in controller.quorum.voters")
                 })?;
-                Ok((leader_id, address))
+                Ok(ActiveController { node_id: leader_id, leader_epoch: Some(leader_epoch), address })
             })
         };
         KRaftLink {
@@ -103,9 +107,9 @@ impl KRaftLink {
             broker_epoch: AtomicI64::new(BrokerEpoch::UNKNOWN_VALUE),
             heartbeat_timeout: session_timeout / 2,
             request_timeout,
-            heartbeats: way(),
+            heartbeats: way().resending(),
             isr_changes: way(),
-            producer_ids: way(),
+            producer_ids: way().resending(),
             forwarding: way(),
         }
     }

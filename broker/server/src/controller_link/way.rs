@@ -1,6 +1,7 @@
 //! A connection to whichever node is the controller, one request in flight, as Kafka's NodeToControllerChannelManager.
 //!
 //! What could not be sent is tried again until the deadline, and so is what a node answered that does not rule (any more).
+//! A request stops waiting for its controller as soon as the broker knows of a new one, because the old one may hang.
 
 use std::{ops::RangeInclusive, time::Duration};
 
@@ -22,15 +23,40 @@ use super::kraft::check;
 /// Pause between two attempts to find or reach the controller.
 const RETRY_BACKOFF: Duration = Duration::from_millis(50);
 
-/// Who is the controller now and at which address, or why that is not known.
-type FindController = Box<dyn Fn() -> Result<(BrokerId, String), String> + Send + Sync>;
+/// How often a request that is waiting checks whether its controller was replaced. A `watch` channel would wake the waiting requests in a
+/// random order, and the simulator could not replay a seed.
+const REPLACEMENT_CHECK_INTERVAL: Duration = Duration::from_millis(100);
+
+/// The active controller, as far as this broker knows.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) struct ActiveController {
+    pub(super) node_id: BrokerId,
+    /// The quorum's leader epoch. It tells a node that was elected again, perhaps after a power loss, from its former self.
+    pub(super) leader_epoch: Option<i32>,
+    pub(super) address: String,
+}
+
+impl ActiveController {
+    /// Returns once `find` names a successor. While no controller is known, this one may still answer.
+    pub(super) async fn replaced(&self, find: impl Fn() -> Result<ActiveController, String>) {
+        let is_other =
+            |found: ActiveController| found.node_id != self.node_id || found.leader_epoch != self.leader_epoch;
+        while !find().is_ok_and(is_other) {
+            sleep(REPLACEMENT_CHECK_INTERVAL).await;
+        }
+    }
+}
+
+/// Returns the active controller, or why it is not known.
+type FindController = Box<dyn Fn() -> Result<ActiveController, String> + Send + Sync>;
 
 pub(super) struct ControllerWay {
     connector: SharedConnector,
     client_id: String,
     find: FindController,
-    /// To which node, at which address.
-    connected: Mutex<Option<(BrokerId, String, NodeConnection)>>,
+    /// A request that a replaced controller has not answered is sent to its successor.
+    resends: bool,
+    connected: Mutex<Option<(ActiveController, NodeConnection)>>,
 }
 
 impl std::fmt::Debug for ControllerWay {
@@ -43,9 +69,20 @@ impl ControllerWay {
     pub(super) fn new(
         connector: SharedConnector,
         own_id: BrokerId,
-        find: impl Fn() -> Result<(BrokerId, String), String> + Send + Sync + 'static,
+        find: impl Fn() -> Result<ActiveController, String> + Send + Sync + 'static,
     ) -> ControllerWay {
-        ControllerWay { connector, client_id: own_id.to_string(), find: Box::new(find), connected: Mutex::new(None) }
+        ControllerWay {
+            connector,
+            client_id: own_id.to_string(),
+            find: Box::new(find),
+            resends: false,
+            connected: Mutex::new(None),
+        }
+    }
+
+    /// For requests that may be carried out twice. Any other request ends with [`LinkError::Unknown`] if its controller is replaced.
+    pub(super) fn resending(self) -> ControllerWay {
+        ControllerWay { resends: true, ..self }
     }
 
     /// Asks the controller in the newest version of `spoken` that it serves: `request` writes it for that version, `error_code` reads
@@ -76,7 +113,7 @@ impl ControllerWay {
         }
     }
 
-    /// One attempt. [`LinkError::Unavailable`] means that nothing was sent.
+    /// One attempt. [`LinkError::Unavailable`] means that the request can be sent again.
     async fn attempt<R: Request>(
         &self,
         spoken: &RangeInclusive<i16>,
@@ -87,17 +124,42 @@ impl ControllerWay {
         let waited = timeout_at(deadline, self.connected.lock()).await;
         let mut connected = waited
             .map_err(|_| LinkError::Unavailable("timed out behind earlier requests to the controller".to_owned()))?;
-        let (controller_id, address) = (self.find)().map_err(LinkError::Unavailable)?;
+        let controller = (self.find)().map_err(LinkError::Unavailable)?;
+        let mut is_sent = false;
+        let request = |api_version| {
+            is_sent = true;
+            request(api_version)
+        };
+        tokio::select! {
+            biased;
+            answer = self.exchange(&controller, &mut connected, spoken, deadline, request) => return answer,
+            () = controller.replaced(&self.find) => {}
+        }
+        let problem = format!("controller {} was replaced before it answered {}", controller.node_id, R::NAME);
+        Err(if is_sent && !self.resends { LinkError::Unknown(problem) } else { LinkError::Unavailable(problem) })
+    }
+
+    /// Connects if necessary, sends the request and reads the response.
+    async fn exchange<R: Request>(
+        &self,
+        controller: &ActiveController,
+        connected: &mut Option<(ActiveController, NodeConnection)>,
+        spoken: &RangeInclusive<i16>,
+        deadline: Instant,
+        request: impl FnOnce(i16) -> R,
+    ) -> Result<R::Response, LinkError> {
+        let controller_id = controller.node_id;
+        let address = &controller.address;
         let unreachable = |error: ClientError| {
             LinkError::Unavailable(format!("controller {controller_id} at {address} cannot be reached: {error}"))
         };
         let left = || deadline.saturating_duration_since(Instant::now());
         // Taken out: a call that is dropped half-way leaves no connection whose next answer is another one's.
-        let known = connected.take().filter(|(id, at, _)| *id == controller_id && *at == address);
+        let known = connected.take().filter(|(to, _)| to == controller);
         let is_new = known.is_none();
         let mut connection = match known {
-            Some((.., open)) => open,
-            None => NodeConnection::connect(&self.connector, &address, &self.client_id, left())
+            Some((_, open)) => open,
+            None => NodeConnection::connect(&self.connector, address, &self.client_id, left())
                 .await
                 .map_err(unreachable)?
                 .meant_for(controller_id),
@@ -108,18 +170,18 @@ impl ControllerWay {
                 if is_new {
                     info!(controller_id, address, %error, "the controller does not support this request");
                 }
-                *connected = Some((controller_id, address, connection));
+                *connected = Some((controller.clone(), connection));
                 return Err(LinkError::Refused(ErrorCode::UNSUPPORTED_VERSION));
             }
             Err(error) => return Err(unreachable(error)),
         };
         if left().is_zero() {
-            *connected = Some((controller_id, address, connection));
+            *connected = Some((controller.clone(), connection));
             return Err(LinkError::Unavailable("timed out while connecting to the controller".to_owned()));
         }
         match connection.call(api_version, &request(api_version), left()).await {
             Ok(answer) => {
-                *connected = Some((controller_id, address, connection));
+                *connected = Some((controller.clone(), connection));
                 Ok(answer)
             }
             Err(error @ ClientError::Unreachable(_)) => Err(unreachable(error)),
@@ -151,7 +213,8 @@ mod tests {
         let limits = ConnectionLimits { idle: IDLE, ..shared.limits.clone() };
         let listener = listener::start(socket, ListenerShared { limits, ..shared }).unwrap();
         let address = listener.local_address.to_string();
-        (listener, ControllerWay::new(connector::plain(), 1, move || Ok((3000, address.clone()))))
+        let controller = ActiveController { node_id: 3000, leader_epoch: None, address };
+        (listener, ControllerWay::new(connector::plain(), 1, move || Ok(controller.clone())))
     }
 
     async fn allocate(way: &ControllerWay, spoken: RangeInclusive<i16>) -> Result<i32, LinkError> {

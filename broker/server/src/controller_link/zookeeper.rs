@@ -49,7 +49,7 @@ use self::{own_writes::OwnWrites, shown::Named};
 use super::{
     create_topics,
     kraft::{by_topic, isr_replies},
-    way::ControllerWay,
+    way::{ActiveController, ControllerWay},
 };
 use crate::metadata_source::{rpc::RpcInlet, switch::TreeView};
 
@@ -164,8 +164,8 @@ impl ZooKeeperLink {
             own_apis: config.member_apis(),
             topics: way(),
             isr_changes: way(),
-            producer_ids: way(),
-            shutdown: way(),
+            producer_ids: way().resending(),
+            shutdown: way().resending(),
             broker_epoch: AtomicI64::new(BrokerEpoch::UNKNOWN_VALUE),
             registration: Mutex::new(None),
             shutdown_tries: Mutex::default(),
@@ -361,7 +361,7 @@ fn find_controller(
     znode: &watch::Receiver<ControllerZnode>,
     image: &ImageCell,
     listener_name: &str,
-) -> Result<(BrokerId, String), String> {
+) -> Result<ActiveController, String> {
     let znode = znode.borrow().clone();
     let Some(controller_id) = znode.controller_id else {
         return Err("no broker is the active controller".to_owned());
@@ -373,7 +373,9 @@ fn find_controller(
     let registration = image.cluster.brokers.get(&controller_id);
     let endpoint = registration.and_then(|registration| registration.listener(listener_name));
     match endpoint {
-        Some(endpoint) => Ok((controller_id, endpoint.address())),
+        Some(endpoint) => {
+            Ok(ActiveController { node_id: controller_id, leader_epoch: None, address: endpoint.address() })
+        }
         None => Err(format!("controller {controller_id} is not among the live brokers yet")),
     }
 }

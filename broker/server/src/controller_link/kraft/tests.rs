@@ -6,11 +6,13 @@ use kedge_metadata_state::{Dialect, Image, MetadataVersion, Uuid};
 use kedge_net::{
     connector,
     dispatch::ApiTable,
-    listener::{self, ListenerShared},
+    listener::{self, ListenerShared, RunningListener},
 };
-use kedge_protocol::messages::{DescribeQuorumResponse, describe_quorum_response};
+use kedge_protocol::messages::{
+    AlterPartitionResponse, BrokerHeartbeatResponse, DescribeQuorumResponse, describe_quorum_response,
+};
 use kedge_replica::Published;
-use tokio::{net::TcpListener, time::timeout};
+use tokio::{net::TcpListener, sync::Semaphore, time::timeout};
 
 use super::*;
 
@@ -94,4 +96,70 @@ async fn catching_up_ends_when_the_image_has_what_was_committed() {
     assert!(timeout(second / 5, &mut catching_up).await.is_err(), "offset 41 is committed");
     image.store(at(41));
     timeout(20 * second, catching_up).await.expect("it has everything");
+}
+
+/// A controller that counts heartbeats and ISR changes in `received`. It answers them unless it hangs.
+async fn controller(hangs: bool, received: &Arc<Semaphore>) -> RunningListener {
+    let received = received.clone();
+    let receive = move || {
+        received.add_permits(1);
+        async move {
+            if hangs {
+                std::future::pending::<()>().await;
+            }
+        }
+    };
+    let mut apis = ApiTable::new();
+    let receive_heartbeat = receive.clone();
+    apis.serve(1..=1, move |_, _: BrokerHeartbeatRequest| {
+        let received = receive_heartbeat();
+        async move {
+            received.await;
+            BrokerHeartbeatResponse::default().into()
+        }
+    });
+    apis.serve(2..=3, move |_, _: AlterPartitionRequest| {
+        let received = receive();
+        async move {
+            received.await;
+            AlterPartitionResponse::default().into()
+        }
+    });
+    let socket = TcpListener::bind("127.0.0.1:0").await.unwrap();
+    listener::start(socket, ListenerShared::for_test("CONTROLLER", apis)).unwrap()
+}
+
+#[tokio::test]
+async fn no_request_waits_for_a_hung_controller_once_its_successor_is_known() {
+    const SOON: Duration = Duration::from_secs(10);
+    const NEVER: Duration = Duration::from_secs(3600);
+    let received_by_old = Arc::new(Semaphore::new(0));
+    let received_by_new = Arc::new(Semaphore::new(0));
+    let old = controller(true, &received_by_old).await;
+    let new = controller(false, &received_by_new).await;
+    let voters = BTreeMap::from([(1, old.local_address.to_string()), (2, new.local_address.to_string())]);
+    let leader = watch::Sender::new(QuorumLeader { leader_id: Some(1), leader_epoch: 1 });
+    let link = KRaftLink::start(7, "c".to_owned(), voters.into(), leader.subscribe(), connector::plain(), NEVER, NEVER);
+    let heartbeat = Heartbeat {
+        current_metadata_offset: 0,
+        want_fence: false,
+        want_shut_down: false,
+        offline_log_dirs: Vec::new(),
+    };
+    let election = async {
+        received_by_old.acquire_many(2).await.unwrap().forget();
+        leader.send_replace(QuorumLeader { leader_id: Some(2), leader_epoch: 2 });
+    };
+    let requests = async {
+        tokio::join!(
+            link.heartbeat(heartbeat.clone()),
+            link.heartbeat(heartbeat),
+            link.alter_partition(Vec::new()),
+            election
+        )
+    };
+    let (sent, queued, isr_change, ()) = timeout(SOON, requests).await.expect("none waits for its timeout");
+    assert!(sent.is_ok() && queued.is_ok(), "{sent:?} {queued:?}");
+    assert!(matches!(isr_change, Err(LinkError::Unknown(_))), "the old controller may have committed it");
+    assert_eq!(received_by_new.available_permits(), 2, "only the heartbeats are sent again");
 }

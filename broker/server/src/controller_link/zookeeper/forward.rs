@@ -19,7 +19,10 @@ use tokio::time::{Instant, sleep};
 use tracing::debug;
 
 use super::{ELECTED_TIMEOUT, ZooKeeperLink, find_controller};
-use crate::controller_link::kraft::{envelope, unwrap_envelope};
+use crate::controller_link::{
+    kraft::{envelope, unwrap_envelope},
+    way::ActiveController,
+};
 
 /// Pause between attempts while a controller is being elected.
 const RETRY_BACKOFF: Duration = Duration::from_millis(100);
@@ -52,19 +55,21 @@ impl ZooKeeperLink {
     /// One attempt, on a new connection: only clients with outdated metadata get here.
     async fn send_envelope(&self, context: &RequestContext, request: &EnvelopeRequest) -> Result<Bytes, LinkError> {
         let config = &self.config;
-        let controller = find_controller(&self.znode.subscribe(), &config.image, &config.inter_broker_listener_name);
-        let (controller_id, address) = controller.map_err(LinkError::Unavailable)?;
-        let unreachable = |error: ClientError| LinkError::Unavailable(format!("controller {controller_id}: {error}"));
-        let client_id = config.broker_id.to_string();
-        let connection = NodeConnection::connect(&config.connector, &address, &client_id, ELECTED_TIMEOUT).await;
-        let mut connection = connection.map_err(unreachable)?.meant_for(controller_id);
-        // Apache Kafka advertises Envelope but accepts it only during its own migration. An older Kedge does not advertise it.
-        let served = node_api::served(&mut connection, ELECTED_TIMEOUT).await.map_err(unreachable)?;
-        if ![NODE_API, ApiKey::ENVELOPE].iter().all(|key| served.iter().any(|api| api.api_key == key.0)) {
-            return Err(NOT_FORWARDED);
-        }
-        let response = connection.call(0, request, config.request_timeout).await;
-        let response = response.map_err(|error| LinkError::Unknown(format!("controller {controller_id}: {error}")))?;
+        let find = || find_controller(&self.znode.subscribe(), &config.image, &config.inter_broker_listener_name);
+        let controller = find().map_err(LinkError::Unavailable)?;
+        let replaced = || format!("controller {} was replaced before it answered", controller.node_id);
+        let mut connection = tokio::select! {
+            biased;
+            connection = self.connect_for_envelope(&controller) => connection?,
+            () = controller.replaced(find) => return Err(LinkError::Unavailable(replaced())),
+        };
+        let response = tokio::select! {
+            biased;
+            response = connection.call(0, request, config.request_timeout) => response,
+            () = controller.replaced(find) => return Err(LinkError::Unknown(replaced())),
+        };
+        let response =
+            response.map_err(|error| LinkError::Unknown(format!("controller {}: {error}", controller.node_id)))?;
         match ErrorCode(response.error_code) {
             ErrorCode::NONE => unwrap_envelope(context, response),
             ErrorCode::NOT_CONTROLLER => Err(LinkError::NotController),
@@ -72,5 +77,22 @@ impl ZooKeeperLink {
             ErrorCode::CLUSTER_AUTHORIZATION_FAILED => Err(NOT_FORWARDED),
             error => Err(LinkError::Refused(error)),
         }
+    }
+
+    /// Connects to the controller, and checks that it accepts an Envelope.
+    async fn connect_for_envelope(&self, controller: &ActiveController) -> Result<NodeConnection, LinkError> {
+        let config = &self.config;
+        let controller_id = controller.node_id;
+        let unreachable = |error: ClientError| LinkError::Unavailable(format!("controller {controller_id}: {error}"));
+        let client_id = config.broker_id.to_string();
+        let connection =
+            NodeConnection::connect(&config.connector, &controller.address, &client_id, ELECTED_TIMEOUT).await;
+        let mut connection = connection.map_err(unreachable)?.meant_for(controller_id);
+        // Apache Kafka advertises Envelope but accepts it only during its own migration. An older Kedge does not advertise it.
+        let served = node_api::served(&mut connection, ELECTED_TIMEOUT).await.map_err(unreachable)?;
+        if ![NODE_API, ApiKey::ENVELOPE].iter().all(|key| served.iter().any(|api| api.api_key == key.0)) {
+            return Err(NOT_FORWARDED);
+        }
+        Ok(connection)
     }
 }

@@ -62,15 +62,18 @@ impl Joiner {
     }
 
     async fn keep_registered(&self, quorum: &dyn ControllerLink) {
+        let mut last_failure = None;
         loop {
             let step = self.membership.get().quorum_step();
             let pause = match step {
                 QuorumStep::Register(source) => {
-                    self.register(quorum, source).await;
+                    let result = self.register(quorum, source).await;
+                    log_new_failure("registration", result, &mut last_failure);
                     REGISTER_BACKOFF
                 }
                 QuorumStep::Heartbeat(Authority::ZooKeeper) => {
-                    self.heartbeat(quorum).await;
+                    let result = self.heartbeat(quorum).await;
+                    log_new_failure("heartbeat", result, &mut last_failure);
                     self.heartbeat_interval
                 }
                 QuorumStep::Wait | QuorumStep::Heartbeat(Authority::KRaft) => Duration::MAX,
@@ -79,26 +82,22 @@ impl Joiner {
         }
     }
 
-    async fn register(&self, quorum: &dyn ControllerLink, source: Authority) {
+    async fn register(&self, quorum: &dyn ControllerLink, source: Authority) -> Result<(), LinkError> {
         let is_migrating = source == Authority::ZooKeeper;
         let mut registration = self.registration.clone();
         registration.broker.is_migrating_zk_broker = is_migrating;
-        match quorum.register(registration).await {
-            Ok(broker_epoch) => {
-                self.link.registered(Authority::KRaft, broker_epoch);
-                self.membership.update(|membership| membership.on_registered_with_quorum(source));
-                info!(broker_epoch, is_migrating, "[BrokerLifecycleManager] registered with the quorum");
-                crash_points::hit(match is_migrating {
-                    true => crash_points::BROKER_REGISTERED,
-                    false => crash_points::BROKER_AMENDED,
-                });
-            }
-            // The quorum is not there yet, or the log this broker has seen is ahead of its leader.
-            Err(error) => debug!(%error, is_migrating, "the quorum has not accepted this broker's registration yet"),
-        }
+        let broker_epoch = quorum.register(registration).await?;
+        self.link.registered(Authority::KRaft, broker_epoch);
+        self.membership.update(|membership| membership.on_registered_with_quorum(source));
+        info!(broker_epoch, is_migrating, "[BrokerLifecycleManager] registered with the quorum");
+        crash_points::hit(match is_migrating {
+            true => crash_points::BROKER_REGISTERED,
+            false => crash_points::BROKER_AMENDED,
+        });
+        Ok(())
     }
 
-    async fn heartbeat(&self, quorum: &dyn ControllerLink) {
+    async fn heartbeat(&self, quorum: &dyn ControllerLink) -> Result<(), LinkError> {
         let heartbeat = Heartbeat {
             current_metadata_offset: self.progress.observed_offset(),
             want_fence: false,
@@ -106,7 +105,6 @@ impl Joiner {
             offline_log_dirs: Vec::new(),
         };
         match quorum.heartbeat(heartbeat).await {
-            Ok(_) => {}
             Err(LinkError::Refused(error @ (ErrorCode::STALE_BROKER_EPOCH | ErrorCode::BROKER_ID_NOT_REGISTERED))) => {
                 warn!(
                     error = error.name(),
@@ -116,10 +114,30 @@ impl Joiner {
                 self.progress.read_anew();
                 self.membership.update(Membership::on_unknown_to_quorum);
                 sleep(REGISTER_BACKOFF).await;
+                Ok(())
             }
-            Err(error) => debug!(%error, "heartbeat to the quorum failed"),
+            result => result.map(drop),
         }
     }
+}
+
+/// Logs a failure once, however often the request is repeated. Only a refusal is a warning: it is normal that the quorum is not running
+/// yet.
+fn log_new_failure(request: &str, result: Result<(), LinkError>, last_failure: &mut Option<LinkError>) {
+    let failure = result.err();
+    match &failure {
+        None => {}
+        Some(error) if failure == *last_failure => debug!(%error, "this broker's {request} failed again"),
+        Some(LinkError::Refused(error)) => warn!(
+            error = error.name(),
+            "[BrokerLifecycleManager] the quorum refused this broker's {request}, trying again; the active \
+             controller's log may have the reason"
+        ),
+        Some(error) => {
+            info!(%error, "[BrokerLifecycleManager] the quorum has not answered this broker's {request}, trying again")
+        }
+    }
+    *last_failure = failure;
 }
 
 #[cfg(test)]
@@ -130,7 +148,7 @@ mod tests {
     use bytes::Bytes;
     use kedge_metadata_state::{BrokerEpoch, BrokerId, Uuid, image::BrokerRegistration};
     use kedge_metadata_store::membership::Process;
-    use kedge_net::context::RequestContext;
+    use kedge_net::{context::RequestContext, lines_for_test::LinesForTest};
     use kedge_replica::{
         Linked,
         link::{HeartbeatReply, IsrChange, IsrReply, NoLink, ProducerIdBlock},
@@ -139,7 +157,8 @@ mod tests {
     use super::*;
     use crate::metadata_source::MetadataSource;
 
-    /// A quorum that forgets the broker at its second heartbeat, as one does whose controllers are formatted anew.
+    /// A quorum that forgets the broker at its second heartbeat, as one does whose controllers are formatted anew. It refuses a broker
+    /// without log directories.
     #[derive(Debug, Default)]
     struct Forgetful(Mutex<Vec<String>>);
 
@@ -149,9 +168,12 @@ mod tests {
             None
         }
 
-        async fn register(&self, _registration: Registration) -> Result<i64, LinkError> {
+        async fn register(&self, registration: Registration) -> Result<i64, LinkError> {
             self.0.lock().unwrap().push("register".to_owned());
-            Ok(7)
+            match registration.broker.directories.is_empty() {
+                true => Err(LinkError::Refused(ErrorCode::INVALID_REGISTRATION)),
+                false => Ok(7),
+            }
         }
 
         async fn heartbeat(&self, heartbeat: Heartbeat) -> Result<HeartbeatReply, LinkError> {
@@ -180,19 +202,16 @@ mod tests {
         unreachable!("the joiner observes nothing")
     }
 
-    /// An offset of another log would unfence a broker that has read nothing of this one.
-    #[tokio::test(start_paused = true)]
-    async fn a_quorum_that_has_forgotten_the_broker_is_not_told_what_was_read_of_another_log() {
-        let progress = Arc::new(SwitchProgress::default());
-        progress.saw(progress.begin_reading(), 500);
+    fn joiner(
+        armed: &watch::Sender<Option<QuorumSide>>,
+        progress: Arc<SwitchProgress>,
+        directories: Vec<Uuid>,
+    ) -> Joiner {
         let broker_epoch = BrokerEpoch { authority: Authority::ZooKeeper, value: 1 };
-        let (old, new) = (Arc::new(Forgetful::default()), Arc::new(Forgetful::default()));
-        let side = |link: &Arc<Forgetful>| Some(QuorumSide { observe: Arc::new(observe), link: link.clone() });
-        let armed = watch::Sender::new(side(&old));
         let process = Process { broker_id: 1, incarnation_id: Uuid::ONE, was_clean: true, controller_grace_ms: 0 };
         let mut membership = Membership::new(process, Authority::ZooKeeper);
         membership.on_registered_in_zookeeper();
-        let joiner = Joiner {
+        Joiner {
             membership: SharedMembership::new(membership),
             link: Arc::new(LinkCell::new(Linked { link: Arc::new(NoLink), broker_epoch })),
             quorum: armed.subscribe(),
@@ -207,14 +226,37 @@ mod tests {
                     fenced: true,
                     in_controlled_shutdown: false,
                     is_migrating_zk_broker: false,
-                    directories: Vec::new(),
+                    directories,
                 },
                 jmx_port: -1,
                 previous_broker_epoch: None,
             },
             progress,
             heartbeat_interval: Duration::from_secs(2),
-        };
+        }
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_registration_that_is_always_refused_gets_one_warning() {
+        let lines = LinesForTest::default();
+        let _captured = lines.capture();
+        let quorum = Arc::new(Forgetful::default());
+        let armed = watch::Sender::new(Some(QuorumSide { observe: Arc::new(observe), link: quorum.clone() }));
+        let _ = timeout(Duration::from_secs(5), joiner(&armed, Arc::default(), Vec::new()).run()).await;
+        assert!(quorum.0.lock().unwrap().len() > 5, "it keeps trying");
+        let text = lines.text();
+        assert!(text.lines().count() == 1 && text.contains("WARN") && text.contains("INVALID_REGISTRATION"), "{text}");
+    }
+
+    /// An offset of another log would unfence a broker that has read nothing of this one.
+    #[tokio::test(start_paused = true)]
+    async fn a_quorum_that_has_forgotten_the_broker_is_not_told_what_was_read_of_another_log() {
+        let progress = Arc::new(SwitchProgress::default());
+        progress.saw(progress.begin_reading(), 500);
+        let (old, new) = (Arc::new(Forgetful::default()), Arc::new(Forgetful::default()));
+        let side = |link: &Arc<Forgetful>| Some(QuorumSide { observe: Arc::new(observe), link: link.clone() });
+        let armed = watch::Sender::new(side(&old));
+        let joiner = joiner(&armed, progress, vec![Uuid::ONE]);
         let joining = tokio::spawn(joiner.run());
         sleep(Duration::from_secs(5)).await;
         assert_eq!(old.0.lock().unwrap()[..5], ["register", "alive at 500", "alive at 500", "register", "alive at -1"]);

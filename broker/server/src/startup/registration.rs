@@ -17,7 +17,7 @@ use kedge_protocol::{
     messages::{ControllerRegistrationRequest, controller_registration_request as request},
 };
 use kedge_raft::RaftNode;
-use tracing::{debug, info};
+use tracing::{debug, info, warn};
 
 use super::voters::{Voters, own_endpoint};
 use crate::settings;
@@ -58,6 +58,7 @@ pub(super) async fn keep_registered(
     let log = raft.metadata_log().clone();
     let mut ticks = tokio::time::interval(LOOK_INTERVAL);
     ticks.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
+    let mut last_refusal = None;
     loop {
         ticks.tick().await;
         if raft.stopped().is_some() {
@@ -84,7 +85,14 @@ pub(super) async fn keep_registered(
         let Some(address) = leader.and_then(|id| voters.addresses().remove(&id)) else { continue };
         let timeout = settings::millis(config.controller_quorum_request_timeout_ms);
         match register(&connector, &address, &own, timeout).await {
-            Ok(ErrorCode::NONE) => info!(controller_id = own.controller_id, "registered with the active controller"),
+            Ok(ErrorCode::NONE) => {
+                last_refusal = None;
+                info!(controller_id = own.controller_id, "registered with the active controller");
+            }
+            Ok(error_code) if error_code != ErrorCode::NOT_CONTROLLER && last_refusal != Some(error_code) => {
+                last_refusal = Some(error_code);
+                warn!(%error_code, address, "the active controller refused this controller's registration, trying again");
+            }
             Ok(error_code) => {
                 debug!(
                     %error_code, address,

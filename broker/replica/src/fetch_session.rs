@@ -5,7 +5,7 @@
 //! registered with its partitions as a [`Waiter`]), and at those that were not settled then: it costs what has changed, not what
 //! the session holds. Where a follower is in sync and at the log end, its [`IdleMark`] follows the session's requests. A
 //! [`Sweep`] looks at a follower's other partitions in turn, because it may be able to join their ISR. A slow sweep looks at all
-//! partitions, for changes that wake nobody, such as that of an ACL.
+//! partitions, for changes that wake nobody, such as that of a topic config. After a change of the ACLs, the next request looks at all.
 //!
 //! Kafka's rules: at most `max.incremental.fetch.session.cache.slots` sessions; followers are privileged. A session idle for two
 //! minutes goes first; else a consumer's goes for a follower's, and one older than two minutes for a larger one. No room means
@@ -18,7 +18,7 @@ use std::{
     time::Duration,
 };
 
-use kedge_metadata_state::MonotonicTime;
+use kedge_metadata_state::{MonotonicTime, image::SecurityImage};
 use kedge_protocol::{
     ErrorCode, Uuid,
     messages::{
@@ -150,6 +150,8 @@ struct Session {
     is_privileged: bool,
     created_ms: MonotonicTime,
     last_request: LastRequest,
+    /// Has the ACLs under which all partitions were last authorized.
+    authorized_by: Option<SecurityImage>,
     /// When the sweep last gave any. None: the next request looks at everything.
     swept_ms: Option<MonotonicTime>,
     sweep: Sweep<usize>,
@@ -307,6 +309,19 @@ impl FetchSessions {
         self.sessions.values_mut().for_each(|session| session.swept_ms = None);
     }
 
+    /// Notes the ACLs under which a request of this session is authorized. If they have changed, the session's next
+    /// [`FetchSessions::begin`] returns all of its partitions, so that a reader of idle ones hears of a revoked permission as it would from
+    /// Kafka.
+    pub(crate) fn follow_acls(&mut self, session_id: i32, security: &SecurityImage) {
+        let Some(session) = self.sessions.get_mut(&session_id) else { return };
+        match &session.authorized_by {
+            Some(before) if before.acls.ptr_eq(&security.acls) => return,
+            Some(_) => session.swept_ms = None,
+            None => {}
+        }
+        session.authorized_by = Some(security.clone());
+    }
+
     /// Sessions there are, and partitions in them.
     pub(crate) fn size(&self) -> (usize, usize) {
         (self.sessions.len(), self.partitions_count)
@@ -435,6 +450,7 @@ impl FetchSessions {
             is_privileged,
             created_ms: now_ms,
             last_request: LastRequest::new(now_ms),
+            authorized_by: None,
             swept_ms: Some(now_ms),
             sweep: Sweep::default(),
             slow_swept_ms: now_ms,

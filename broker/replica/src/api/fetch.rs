@@ -68,14 +68,20 @@ pub async fn fetch(
     }
     let reader = reader_of(&request);
     let is_follower = matches!(reader, Reader::Follower { .. });
-    let begun = replicas.fetch_sessions().begin(&request, context.api_version, context.received_at);
+    // The authorizer gets new ACLs before they are published, so it is never behind this image.
+    let image = images.load().image;
+    let begun = {
+        let mut sessions = replicas.fetch_sessions();
+        sessions.follow_acls(request.session_id, &image.security);
+        sessions.begin(&request, context.api_version, context.received_at)
+    };
     let Begun { mode, wanted, waiter } = match begun {
         Ok(begun) => begun,
         Err(code) => return failed(code, NO_SESSION),
     };
     let targeting = Targeting {
         replicas,
-        image: images.load().image,
+        image: image.clone(),
         context: &context,
         is_follower,
         may_replicate: !is_follower || context.authorize(Operation::ClusterAction, Resource::Cluster),
@@ -141,6 +147,9 @@ pub async fn fetch(
             return failed(code, session_id);
         }
     };
+    if mode == Mode::Full {
+        replicas.fetch_sessions().follow_acls(session_id, &image.security);
+    }
     let mut response = ResponseBuilder::new(images, &context);
     for (((wanted, _), looked), is_told) in results.into_iter().zip(looked).zip(told) {
         if is_told {

@@ -1,6 +1,10 @@
 //! The handlers of Fetch, ListOffsets and OffsetForLeaderEpoch over real replicas, without a socket.
 
-use kedge_net::dispatch::Answer;
+use kedge_metadata_state::records::AccessControlEntryRecord;
+use kedge_net::{
+    context::{Authorizer, Operation, Resource},
+    dispatch::Answer,
+};
 use kedge_protocol::{
     ApiKey,
     batch::{Compression, ControlType},
@@ -596,4 +600,35 @@ async fn a_step_of_the_wall_clock_neither_drops_a_follower_nor_keeps_one() {
     broker.clock.advance(31_000);
     partition.shrink_isr_if_lagging();
     assert!(partition.proposal().is_some(), "it has been behind for longer than replica.lag.time.max.ms");
+}
+
+#[derive(Debug)]
+struct DenyAll;
+
+impl Authorizer for DenyAll {
+    fn authorize(&self, _: &RequestContext, _: Operation, _: Resource<'_>) -> bool {
+        false
+    }
+}
+
+#[tokio::test]
+async fn an_idle_consumer_hears_of_a_changed_acl_with_its_next_fetch() {
+    let fixture = fixture().await;
+    let mut at_the_end = named(TOPIC_NAME, &[0]);
+    at_the_end.partitions[0].fetch_offset = 3;
+    let opened = fixture.fetch(12, at_the_end, |request| request.session_epoch = 0).await;
+    assert_eq!(codes(&opened), [0]);
+
+    let deny = AccessControlEntryRecord { id: Uuid::ONE, ..Default::default() };
+    let image = fixture.broker.learn([MetadataRecord::AccessControlEntry(deny).into()]);
+    fixture.images.store(Published { image: Arc::new(image), ..fixture.images.load() });
+    let context = RequestContext {
+        authorizer: Arc::new(DenyAll),
+        received_at: fixture.broker.manager.context.now_ms(),
+        ..RequestContext::for_test(ApiKey::FETCH, 12)
+    };
+    let request = FetchRequest { session_id: opened.session_id, session_epoch: 1, ..Default::default() };
+    let answer = fetch::fetch(&fixture.broker.manager, &fixture.images, context, request).await;
+    let Answer::Response { body, .. } = answer else { panic!("no response") };
+    assert_eq!(codes(&body), [ErrorCode::TOPIC_AUTHORIZATION_FAILED.0]);
 }

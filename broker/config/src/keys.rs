@@ -97,6 +97,8 @@ const THROTTLE: Effect =
     NoEffect("as in Kafka, it is only a dynamic config; set it with kafka-configs.sh --alter --entity-type brokers");
 const CODEC_LEVEL: Effect = NoEffect("the broker always compresses at the codec's default level");
 const TIERED: Effect = Later("tiered storage is not supported");
+const TIERED_REFUSED: Effect =
+    Refused("tiered storage is not supported, so records in remote storage could not be read");
 const NEW_GROUPS: Effect =
     NoEffect("one coordinator serves all groups, and the feature group.version enables the consumer protocol");
 const KERBEROS: Effect = NoEffect("Kedge obtains a new ticket from the keytab after half of the ticket's lifetime");
@@ -344,13 +346,8 @@ const OTHER_KEYS: &[KeySpec] = &[
     key("kafka.csv.metrics.dir", String, None, ReadOnly, JVM_METRICS),
     key("kafka.csv.metrics.reporter.enabled", Boolean, Some("false"), ReadOnly, JVM_METRICS),
     key("telemetry.max.bytes", Int, Some("1048576"), ReadOnly, Later("client telemetry is not supported")),
-    key(
-        "remote.log.storage.system.enable",
-        Boolean,
-        Some("false"),
-        ReadOnly,
-        Refused("tiered storage is not supported, so records in remote storage could not be read"),
-    ),
+    key("remote.log.storage.system.enable", Boolean, Some("false"), ReadOnly, TIERED_REFUSED),
+    key("confluent.tier.enable", Boolean, Some("false"), ReadOnly, TIERED_REFUSED),
     key("security.providers", String, None, ReadOnly, NoEffect("Kedge cannot load Java classes")),
     key("controller.message.queue.size", Int, Some("10"), ReadOnly, NoEffect("Apache Kafka removed this key")),
     key(

@@ -54,6 +54,7 @@ mod relay;
 mod roles;
 mod sweep;
 mod throttle;
+mod tiered;
 mod transactions;
 mod waiters;
 

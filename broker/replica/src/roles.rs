@@ -17,7 +17,7 @@ use tracing::{error, info, warn};
 
 use super::{
     Hosted, Partition, ReplicaManager, dynamic_configs, oldest_peer_version::is_id_provisional, partition::EpochOrder,
-    throttle::ThrottledReplicas,
+    throttle::ThrottledReplicas, tiered,
 };
 
 /// Topic and broker config `min.insync.replicas`.
@@ -26,6 +26,9 @@ const MIN_INSYNC_REPLICAS: &str = "min.insync.replicas";
 /// What clients are told of a replica whose log could not be opened for want of file descriptors: they ask again, and
 /// [`ReplicaManager::host_again`] has opened it by then.
 const NO_DESCRIPTORS: ErrorCode = ErrorCode::NOT_LEADER_OR_FOLLOWER;
+
+/// The state of a replica of a tiered topic. A ZooKeeper-mode controller that hears this code elects another leader.
+const TIERED: ErrorCode = ErrorCode::KAFKA_STORAGE_ERROR;
 
 /// Directory id of a replica whose directory the broker is to choose (KIP-858).
 const DIRECTORY_UNASSIGNED: Uuid = Uuid::ONE;
@@ -201,7 +204,8 @@ impl ReplicaManager {
         let wanted = |id: &TopicIdPartition| {
             let (topic, state) = self.given(image, *id)?;
             let has_id = self.find(*id).is_ok_and(|partition| partition.log().topic_id().is_some());
-            if has_id || self.directory_moves.is_wanted(*id) {
+            let is_tiered = || tiered::enabling_config(image, self.config.broker_id, &topic.name).is_some();
+            if has_id || self.directory_moves.is_wanted(*id) || is_tiered() {
                 return None;
             }
             let topic_partition = TopicPartition::new(topic.name.as_str(), id.partition_id);
@@ -245,6 +249,10 @@ impl ReplicaManager {
             Some(Hosted::Offline(_)) | None => {}
         }
         let topic_partition = TopicPartition::new(topic.name.as_str(), id.partition_id);
+        if self.refuses_as_tiered(image, &topic_partition) {
+            self.hosted.write().unwrap_or_else(PoisonError::into_inner).insert(id, Hosted::Offline(TIERED));
+            return None;
+        }
         let assigned = state.directory(self.config.broker_id).filter(|directory| !is_reserved_directory(*directory));
         let directory_id = self.directory_moves.take_wanted(id).or(assigned);
         let settings = settings.entry(id.topic_id).or_insert_with(|| self.topic_settings(image, &topic.name));
@@ -277,6 +285,19 @@ impl ReplicaManager {
             Hosted::Online(partition) => Some(partition),
             Hosted::Offline(_) => None,
         }
+    }
+
+    /// Whether a replica must be offline because its topic uses tiered storage. Logs the reason.
+    fn refuses_as_tiered(&self, image: &Image, topic_partition: &TopicPartition) -> bool {
+        let config = tiered::enabling_config(image, self.config.broker_id, &topic_partition.topic);
+        if let Some(config) = config {
+            error!(
+                partition = %topic_partition,
+                "this replica is offline, because its topic has {config}=true and Kedge does not support tiered \
+                 storage. Its log is left unchanged. Run Apache Kafka on this broker, or reassign the partition"
+            );
+        }
+        config.is_some()
     }
 
     /// Whether an empty log may replace one of another topic id, as it must after the topic was deleted and created again.
@@ -532,6 +553,10 @@ impl ReplicaManager {
         let touched =
             if is_default_touched { self.online() } else { of_topics.filter_map(|id| self.find(id).ok()).collect() };
         for partition in &touched {
+            if self.refuses_as_tiered(image, partition.log().topic_partition()) {
+                self.take_offline(partition, TIERED);
+                continue;
+            }
             let compute = || self.topic_settings(image, partition.topic_name());
             let settings = settings.entry(partition.id().topic_id).or_insert_with(compute);
             partition.set_configs(settings.log_config.clone(), settings.min_insync_replicas);

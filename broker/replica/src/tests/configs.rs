@@ -75,3 +75,36 @@ async fn on_zookeeper_a_replica_that_the_assignment_drops_keeps_its_log_until_st
     broker.manager.delete_unused_log(&name).unwrap();
     assert!(broker.manager.logs().get(&name).is_none());
 }
+
+/// Resource type, resource name and key of each config that makes the topic a tiered one.
+const TIERING: [(i8, &str, &str); 3] = [
+    (2, TOPIC_NAME, "remote.storage.enable"),
+    (2, TOPIC_NAME, "confluent.tier.enable"),
+    (4, "", "confluent.tier.enable"),
+];
+
+#[tokio::test]
+async fn the_log_of_a_tiered_topic_is_neither_served_nor_changed() {
+    for (resource_type, name, key) in TIERING {
+        let broker = restarted().await;
+        broker.learn([topic(TOPIC), config(resource_type, name, key, " TRUE"), led()]);
+        assert_eq!(broker.manager.find(id(0)).err(), Some(ErrorCode::KAFKA_STORAGE_ERROR), "{key}");
+        assert_eq!(deleted_segments(&broker), 0, "{key}");
+        assert_eq!(broker.manager.logs().partitions().len(), 1, "{key}");
+    }
+}
+
+#[tokio::test]
+async fn a_replica_goes_offline_when_its_topic_becomes_tiered_and_no_new_one_gets_a_log() {
+    for (resource_type, name, key) in TIERING {
+        let broker = TestBroker::start(1).with_cluster([0; 3]);
+        broker.learn([config(resource_type, name, key, "false"), led()]);
+        assert!(broker.manager.find(id(0)).is_ok(), "{key}");
+        broker.learn([config(resource_type, name, key, "true")]);
+        broker.learn([with_replicas(&[1], state(id(1), 1, 0, &[1], 0))]);
+        for partition_id in 0..2 {
+            assert_eq!(broker.manager.find(id(partition_id)).err(), Some(ErrorCode::KAFKA_STORAGE_ERROR), "{key}");
+        }
+        assert_eq!(broker.manager.logs().partitions().len(), 1, "{key}");
+    }
+}

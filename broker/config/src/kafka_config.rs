@@ -204,6 +204,8 @@ kafka_config! {
         max_connections_per_ip: i32 = "max.connections.per.ip", "2147483647", at_least(0), ClusterWide;
         /// Produce requests of one connection that may wait for replication at once.
         kedge_max_pipelined_produce_requests: i32 = "kedge.max.pipelined.produce.requests", "64", at_least(1), ReadOnly;
+        /// Pipelines the requests of producers without idempotence too.
+        kedge_pipeline_without_idempotence_enable: bool = "kedge.pipeline.without.idempotence.enable", "false", ANY, ReadOnly;
         /// SO_SNDBUF; −1 leaves it to the system.
         socket_send_buffer_bytes: i32 = "socket.send.buffer.bytes", "102400", at_least(-1), ReadOnly;
         /// SO_RCVBUF; −1 leaves it to the system.

@@ -7,10 +7,12 @@
 use std::collections::{BTreeMap, VecDeque};
 
 use kedge_protocol::ErrorCode;
-use kedge_protocol::batch::{BatchHeader, ControlType, NO_SEQUENCE, decrement_sequence};
+use kedge_protocol::batch::{BatchHeader, ControlType, NO_SEQUENCE};
 
 /// Batches remembered per producer: the most a client keeps in flight.
 const BATCHES_PER_PRODUCER_MAX: usize = 5;
+/// For how many leader changes a producer's last batch before the change is remembered.
+const LEADER_CHANGES_MAX: usize = 5;
 const SNAPSHOT_VERSION: i16 = 1;
 const SNAPSHOT_HEADER_BYTES: usize = 10;
 const SNAPSHOT_ENTRY_BYTES: usize = 8 + 2 + 4 + 8 + 4 + 8 + 4 + 8;
@@ -110,15 +112,6 @@ pub struct ProducerBatch {
 }
 
 impl ProducerBatch {
-    fn of(header: &BatchHeader) -> ProducerBatch {
-        ProducerBatch {
-            last_sequence: header.last_sequence(),
-            last_offset: header.last_offset(),
-            offset_delta: header.last_offset_delta,
-            timestamp_ms: header.max_timestamp,
-        }
-    }
-
     /// Offset of its first record.
     pub fn base_offset(&self) -> i64 {
         self.last_offset - i64::from(self.offset_delta)
@@ -126,7 +119,7 @@ impl ProducerBatch {
 
     /// Sequence of its first record.
     pub fn base_sequence(&self) -> i32 {
-        decrement_sequence(self.last_sequence, self.offset_delta)
+        kedge_protocol::batch::decrement_sequence(self.last_sequence, self.offset_delta)
     }
 }
 
@@ -143,8 +136,11 @@ pub struct ProducerEntry {
     pub last_timestamp_ms: i64,
     /// First offset of the open transaction.
     pub current_txn_start_offset: Option<i64>,
-    /// Loaded from a snapshot, which has only the last batch: the log may have earlier ones that belong in `batches`.
-    may_lack_batches: bool,
+    /// The leader epoch of the last batch. A snapshot does not have it.
+    leader_epoch: Option<i32>,
+    /// The last batch before each of the latest leader changes, oldest first. The former leader may never have answered it. The
+    /// client can send any number of later batches to the new leader before it gives up waiting and retries that one.
+    before_leader_changes: VecDeque<ProducerBatch>,
 }
 
 impl ProducerEntry {
@@ -152,11 +148,39 @@ impl ProducerEntry {
         self.batches.back().map_or(NO_SEQUENCE, |batch| batch.last_sequence)
     }
 
-    fn push(&mut self, batch: ProducerBatch) {
+    /// The remembered batch of which `header` is a retry.
+    fn original_of(&self, header: &BatchHeader) -> Option<ProducerBatch> {
+        let is_same = |batch: &&ProducerBatch| {
+            batch.last_sequence == header.last_sequence() && batch.base_sequence() == header.base_sequence
+        };
+        let found = self.batches.iter().chain(&self.before_leader_changes).find(is_same);
+        found.copied().filter(|_| header.producer_epoch == self.producer_epoch)
+    }
+
+    fn push(&mut self, header: &BatchHeader) {
+        let leader_epoch = Some(header.partition_leader_epoch);
+        if self.leader_epoch != leader_epoch {
+            self.leader_epoch = leader_epoch;
+            if self.before_leader_changes.len() == LEADER_CHANGES_MAX {
+                self.before_leader_changes.pop_front();
+            }
+            self.before_leader_changes.extend(self.batches.back());
+        }
+        // Sequences are used again when they wrap around, or when an old client starts over. A batch that is not within half of
+        // their range behind this one could soon be mistaken for a new one.
+        self.before_leader_changes.retain(|earlier| {
+            let behind_by = header.base_sequence.wrapping_sub(earlier.last_sequence) & i32::MAX;
+            (1..=i32::MAX / 2).contains(&behind_by)
+        });
         if self.batches.len() == BATCHES_PER_PRODUCER_MAX {
             self.batches.pop_front();
         }
-        self.batches.push_back(batch);
+        self.batches.push_back(ProducerBatch {
+            last_sequence: header.last_sequence(),
+            last_offset: header.last_offset(),
+            offset_delta: header.last_offset_delta,
+            timestamp_ms: header.max_timestamp,
+        });
     }
 }
 
@@ -245,15 +269,10 @@ impl ProducerState {
             // Nothing known (expired, deleted by retention, or new): any sequence may start.
             return Ok(Admission::Append);
         };
-        if origin == AppendOrigin::Client {
-            let is_same = |batch: &&ProducerBatch| {
-                batch.last_sequence == header.last_sequence() && batch.base_sequence() == header.base_sequence
-            };
-            if header.producer_epoch == entry.producer_epoch
-                && let Some(batch) = entry.batches.iter().find(is_same)
-            {
-                return Ok(Admission::Duplicate(*batch));
-            }
+        if origin == AppendOrigin::Client
+            && let Some(batch) = entry.original_of(header)
+        {
+            return Ok(Admission::Duplicate(batch));
         }
         self.check_epoch(entry, producer_id, header.producer_epoch)?;
         if origin == AppendOrigin::Client {
@@ -263,40 +282,6 @@ impl ProducerState {
             return Err(ProducerStateError::InvalidTxnState { producer_id });
         }
         Ok(Admission::Append)
-    }
-
-    /// If `header` may be the retry of a batch that a snapshot has left out: the offset before which the log would have that batch.
-    pub(crate) fn lacks_batch_before(&self, header: &BatchHeader) -> Option<i64> {
-        let entry = self.producers.get(&header.producer_id).filter(|entry| {
-            entry.may_lack_batches
-                && entry.producer_epoch == header.producer_epoch
-                && entry.batches.len() < BATCHES_PER_PRODUCER_MAX
-        })?;
-        let oldest = entry.batches.front()?;
-        // Sequences wrap around, so "earlier" means by less than half of their range.
-        let earlier_by = oldest.base_sequence().wrapping_sub(header.base_sequence) & i32::MAX;
-        (1..=i32::MAX / 2).contains(&earlier_by).then(|| oldest.base_offset())
-    }
-
-    /// Takes note of a data batch that is in the log before those that are remembered of its producer.
-    pub(crate) fn restore_earlier(&mut self, header: &BatchHeader) {
-        let Some(entry) = self.producers.get_mut(&header.producer_id) else { return };
-        // A batch from before the producer expired can have the sequences of one that is still to come.
-        let is_adjacent =
-            entry.batches.front().is_some_and(|it| decrement_sequence(it.base_sequence(), 1) == header.last_sequence());
-        entry.may_lack_batches &= is_adjacent
-            && entry.producer_epoch == header.producer_epoch
-            && entry.batches.len() < BATCHES_PER_PRODUCER_MAX;
-        if entry.may_lack_batches {
-            entry.batches.push_front(ProducerBatch::of(header));
-        }
-    }
-
-    /// No further earlier batch of that producer can be restored.
-    pub(crate) fn stop_restoring(&mut self, producer_id: i64) {
-        if let Some(entry) = self.producers.get_mut(&producer_id) {
-            entry.may_lack_batches = false;
-        }
     }
 
     /// Decides about a transaction marker before it is appended.
@@ -338,15 +323,16 @@ impl ProducerState {
                 coordinator_epoch: -1,
                 last_timestamp_ms: header.max_timestamp,
                 current_txn_start_offset: None,
-                may_lack_batches: false,
+                leader_epoch: None,
+                before_leader_changes: VecDeque::new(),
             });
             if entry.producer_epoch != header.producer_epoch {
                 entry.producer_epoch = header.producer_epoch;
                 entry.batches.clear();
-                entry.may_lack_batches = false;
+                entry.before_leader_changes.clear();
             }
             if !header.is_control() {
-                entry.push(ProducerBatch::of(header));
+                entry.push(header);
                 entry.last_timestamp_ms = header.max_timestamp;
                 if header.is_transactional() && entry.current_txn_start_offset.is_none() {
                     entry.current_txn_start_offset = Some(header.base_offset);
@@ -442,12 +428,13 @@ impl ProducerState {
             self.ongoing.insert(start_offset, producer_id);
         }
         let entry = ProducerEntry {
-            may_lack_batches: !batches.is_empty(),
             producer_epoch: i16::from_be_bytes([bytes[8], bytes[9]]),
             batches,
             coordinator_epoch: int32(34),
             last_timestamp_ms: timestamp_ms,
             current_txn_start_offset,
+            leader_epoch: None,
+            before_leader_changes: VecDeque::new(),
         };
         self.producers.insert(producer_id, entry);
     }

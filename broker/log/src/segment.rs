@@ -3,7 +3,6 @@
 mod writer;
 
 use std::collections::VecDeque;
-use std::ops::Range;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
@@ -409,20 +408,6 @@ impl Segment {
             } else {
                 visit(&header, None);
             }
-        }
-        Ok(())
-    }
-
-    /// Visits the header of every batch whose last offset is in that range.
-    pub(crate) fn visit_headers(&self, last_offsets: Range<i64>, mut visit: impl FnMut(BatchHeader)) -> Result<()> {
-        let Some(first) = self.find(last_offsets.start)? else { return Ok(()) };
-        let path = self.log.path();
-        let file = self.log.get()?;
-        let mut scanner = BatchScanner::new(&*file, &path, first.position, self.size_bytes());
-        while let Some((_, header)) = scanner.next()?
-            && header.last_offset() < last_offsets.end
-        {
-            visit(header);
         }
         Ok(())
     }

@@ -8,9 +8,10 @@ mod log_in;
 mod pipeline;
 mod send;
 
-use std::{io, net::SocketAddr, pin::pin, sync::Arc, task::Poll};
+use std::{future::ready, io, net::SocketAddr, pin::pin, sync::Arc, task::Poll};
 
 use bytes::{BufMut, Bytes, BytesMut};
+use kedge_metadata_state::TopicIdPartition;
 use kedge_protocol::{ApiKey, AtomicMonotonicTime};
 use tokio::{
     io::AsyncWriteExt,
@@ -69,8 +70,16 @@ pub(super) enum Ended {
 }
 
 /// A request that has taken effect.
-enum Begun {
-    Done(Handled),
+struct Begun {
+    response: Response,
+    /// The partitions for which later requests wait until this one is answered.
+    partitions: Vec<TopicIdPartition>,
+    /// Where its API is counted.
+    times: Option<Arc<RequestTimes>>,
+}
+
+enum Response {
+    Ready(Handled),
     Waiting(Later<Handled>),
 }
 
@@ -182,15 +191,15 @@ impl Connection {
     /// Returns when the next request may be read, with whether the response only names another node.
     async fn serve_request(&mut self, frame: Bytes) -> Result<bool, Ended> {
         let size_bytes = frame.len();
-        let (begun, times) = self.begin(frame).await?;
-        let is_elsewhere = matches!(&begun, Begun::Done(Handled::Reply(reply)) if reply.is_elsewhere);
+        let Begun { response, partitions, times } = self.begin(frame).await?;
+        let is_elsewhere = matches!(&response, Response::Ready(Handled::Reply(reply)) if reply.is_elsewhere);
         let mut answered_at = Instant::now();
-        match begun {
-            Begun::Done(Handled::Nothing) => {}
-            Begun::Done(Handled::Close(reason)) => return Err(Ended::Refused(reason)),
-            Begun::Done(Handled::Reply(reply)) if self.pipeline.is_empty() => self.send_reply(reply, times).await?,
-            Begun::Done(reply) => self.pipeline.push(Box::pin(std::future::ready(reply)), size_bytes, times),
-            Begun::Waiting(response) => self.pipeline.push(response, size_bytes, times),
+        match response {
+            Response::Ready(Handled::Nothing) => {}
+            Response::Ready(Handled::Close(reason)) => return Err(Ended::Refused(reason)),
+            Response::Ready(Handled::Reply(reply)) if self.pipeline.is_empty() => self.send_reply(reply, times).await?,
+            Response::Ready(reply) => self.pipeline.push(Box::pin(ready(reply)), size_bytes, partitions, times),
+            Response::Waiting(later) => self.pipeline.push(later, size_bytes, partitions, times),
         }
         let rest = self.payer.take_rest();
         if !rest.is_zero() {
@@ -234,8 +243,8 @@ impl Connection {
         if heard_again_at > idle_at { Err(Ended::Idle) } else { Ok(()) }
     }
 
-    /// Lets a request take effect. Returns what has become of it, and where its API is counted.
-    async fn begin(&mut self, frame: Bytes) -> Result<(Begun, Option<Arc<RequestTimes>>), Ended> {
+    /// Lets a request take effect.
+    async fn begin(&mut self, frame: Bytes) -> Result<Begun, Ended> {
         let (header, input) = read_header(frame.clone()).map_err(Ended::Refused)?;
         if header.api_key == ApiKey::API_VERSIONS {
             self.client_software = client_software(&header, &frame);
@@ -266,6 +275,7 @@ impl Connection {
             received_at: self.shared.clock.monotonic_now(),
             authorizer: self.shared.authorizer.clone(),
             client_software: self.client_software.clone(),
+            is_from_kedge_node: header.addressee.is_some(),
             refusals: self.shared.census.refusals.clone(),
             payer: Some(self.payer.clone()),
         };
@@ -288,14 +298,24 @@ impl Connection {
             }
         };
         let shared = self.shared.clone();
-        let handled = match self.beside_pipeline(shared.apis.begin(context, input)).await? {
-            Progress::Done(handled) => handled,
-            Progress::Waiting(response) => {
-                return Ok((Begun::Waiting(Box::pin(async { count(response.await) })), times));
-            }
-            Progress::Deferred(work) => {
-                self.drain_pipeline().await?;
-                work.await
+        let mut progress = self.beside_pipeline(shared.apis.begin(context, input)).await?;
+        let mut partitions = Vec::new();
+        let handled = loop {
+            match progress {
+                Progress::Done(handled) => break handled,
+                Progress::Waiting(later) => {
+                    let response = Response::Waiting(Box::pin(async { count(later.await) }));
+                    return Ok(Begun { response, partitions, times });
+                }
+                Progress::Deferred(work) => {
+                    self.drain_pipeline().await?;
+                    break work.await;
+                }
+                Progress::Queued(written, next) => {
+                    self.wait_for_turn(&written).await?;
+                    partitions = written;
+                    progress = self.beside_pipeline(next).await?;
+                }
             }
         };
         match count(handled) {
@@ -303,7 +323,7 @@ impl Connection {
                 self.shared.requests.not_served();
                 Err(Ended::NotServed(reason))
             }
-            handled => Ok((Begun::Done(handled), times)),
+            handled => Ok(Begun { response: Response::Ready(handled), partitions, times }),
         }
     }
 }

@@ -146,6 +146,8 @@ pub struct RequestContext {
     pub authorizer: Arc<dyn Authorizer>,
     /// What the client called itself in ApiVersions, name and version.
     pub client_software: Option<Arc<str>>,
+    /// Whether the header names the receiving node, as only those of Kedge's nodes do. Any client can imitate that.
+    pub is_from_kedge_node: bool,
     /// Which clients the log has named as refused.
     pub refusals: Arc<Refusals>,
     /// Who pays; nobody for a request that a broker has forwarded.
@@ -166,6 +168,7 @@ impl RequestContext {
             received_at: MonotonicTime::from_ms(0),
             authorizer: Arc::new(AllowAll),
             client_software: None,
+            is_from_kedge_node: false,
             refusals: Arc::default(),
             payer: None,
         }

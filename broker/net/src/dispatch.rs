@@ -375,37 +375,49 @@ where
     Fut: Future<Output = Progress<Answer<ProduceResponse>>> + Send + 'static,
 {
     Box::new(move |context, input| {
-        let (request, mut bill) = match decode::<ProduceRequest>(&context, input) {
+        let (request, bill) = match decode::<ProduceRequest>(&context, input) {
             Ok(decoded) => decoded,
             Err(reason) => return closed(reason),
         };
         let api_version = context.api_version;
         let correlation_id = context.correlation_id;
-        let finish = move |answer, bill| finish::<ProduceRequest>(api_version, correlation_id, answer, bill);
-        let progress = handler(context, request);
-        Box::pin(async move {
-            match on_bill(&mut bill, pin!(progress)).await {
-                Progress::Done(answer) => Progress::Done(finish(answer, bill)),
-                Progress::Deferred(work) => Progress::Deferred(Box::pin(async move {
-                    let answer = on_bill(&mut bill, pin!(work)).await;
-                    finish(answer, bill)
-                })),
-                Progress::Waiting(answer) => {
-                    // Charged now, so that nothing more is read from a client that has exceeded its quota.
-                    let mut throttle_time_ms = 0;
-                    if let Some(bill) = bill {
-                        bill.settle(Some(&mut throttle_time_ms));
-                    }
-                    Progress::Waiting(Box::pin(async move {
-                        let mut answer = answer.await;
-                        if let Answer::Response { body, .. } = &mut answer {
-                            body.throttle_time_ms = throttle_time_ms;
-                        }
-                        finish(answer, None)
-                    }))
-                }
+        billed_produce(api_version, correlation_id, handler(context, request), bill)
+    })
+}
+
+/// Takes a Produce request one step further, and encodes its response when there is one.
+fn billed_produce(
+    api_version: i16,
+    correlation_id: i32,
+    step: impl Future<Output = Progress<Answer<ProduceResponse>>> + Send + 'static,
+    mut bill: Option<Bill>,
+) -> Later<Progress<Handled>> {
+    let finish = move |answer, bill| finish::<ProduceRequest>(api_version, correlation_id, answer, bill);
+    Box::pin(async move {
+        match on_bill(&mut bill, pin!(step)).await {
+            Progress::Done(answer) => Progress::Done(finish(answer, bill)),
+            Progress::Queued(partitions, next) => {
+                Progress::Queued(partitions, billed_produce(api_version, correlation_id, next, bill))
             }
-        })
+            Progress::Deferred(work) => Progress::Deferred(Box::pin(async move {
+                let answer = on_bill(&mut bill, pin!(work)).await;
+                finish(answer, bill)
+            })),
+            Progress::Waiting(answer) => {
+                // Charged now, so that nothing more is read from a client that has exceeded its quota.
+                let mut throttle_time_ms = 0;
+                if let Some(bill) = bill {
+                    bill.settle(Some(&mut throttle_time_ms));
+                }
+                Progress::Waiting(Box::pin(async move {
+                    let mut answer = answer.await;
+                    if let Answer::Response { body, .. } = &mut answer {
+                        body.throttle_time_ms = throttle_time_ms;
+                    }
+                    finish(answer, None)
+                }))
+            }
+        }
     })
 }
 

@@ -2,6 +2,8 @@
 
 use std::pin::Pin;
 
+use kedge_metadata_state::TopicIdPartition;
+
 /// A result that is not ready yet.
 pub type Later<T> = Pin<Box<dyn Future<Output = T> + Send>>;
 
@@ -14,14 +16,20 @@ pub enum Progress<T> {
     /// It has had no effect yet. It runs when all earlier requests of its connection are answered, and before any later
     /// one is read.
     Deferred(Later<T>),
+    /// It has had no effect yet, and will write to these partitions. It continues when the earlier requests of its
+    /// connection that named any of them are answered.
+    Queued(Vec<TopicIdPartition>, Later<Progress<T>>),
 }
 
 impl<T> Progress<T> {
     /// The result, for a caller that has no other request in progress.
-    pub async fn finished(self) -> T {
-        match self {
-            Progress::Done(result) => result,
-            Progress::Waiting(later) | Progress::Deferred(later) => later.await,
+    pub async fn finished(mut self) -> T {
+        loop {
+            match self {
+                Progress::Done(result) => return result,
+                Progress::Waiting(later) | Progress::Deferred(later) => return later.await,
+                Progress::Queued(_, next) => self = next.await,
+            }
         }
     }
 }
@@ -32,6 +40,7 @@ impl<T> std::fmt::Debug for Progress<T> {
             Progress::Done(_) => "Done",
             Progress::Waiting(_) => "Waiting",
             Progress::Deferred(_) => "Deferred",
+            Progress::Queued(..) => "Queued",
         })
     }
 }

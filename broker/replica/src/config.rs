@@ -24,6 +24,8 @@ pub struct ReplicaConfig {
     pub min_insync_replicas: usize,
     /// `transaction.partition.verification.enable`.
     pub verifies_transactions: bool,
+    /// `kedge.pipeline.without.idempotence.enable`.
+    pub pipelines_without_idempotence: bool,
     /// `replica.selector.class` sends consumers to a replica in their rack.
     pub selects_by_rack: bool,
     /// `replica.lag.time.max.ms`.
@@ -79,6 +81,7 @@ impl ReplicaConfig {
             log_defaults: config.log.clone(),
             min_insync_replicas: config.min_insync_replicas.max(1) as usize,
             verifies_transactions: config.transaction_partition_verification_enable,
+            pipelines_without_idempotence: config.kedge_pipeline_without_idempotence_enable,
             selects_by_rack: config.replica_selector_class.as_deref() == Some(RACK_AWARE_SELECTOR),
             replica_lag_time_max: ms(config.replica_lag_time_max_ms),
             replica_fetch_wait_max: ms(config.replica_fetch_wait_max_ms.into()),

@@ -15,7 +15,7 @@ use kedge_net::{clock::SharedClock, connector::SharedConnector};
 
 use super::{
     config::ReplicaConfig, isr::PartitionQueue, last_replica::Contacts, metrics::ReplicaMetrics, pauses::Pauses,
-    throttle::Throttles,
+    pipelining::KedgeFollowers, throttle::Throttles,
 };
 use crate::LinkCell;
 
@@ -41,6 +41,8 @@ pub(crate) struct ReplicaContext {
     pub(crate) sync_queue: PartitionQueue,
     /// Which leaders and followers still answer.
     pub(crate) contacts: Contacts,
+    /// Which followers run Kedge.
+    pub(crate) kedge_followers: KedgeFollowers,
     /// Ticks with the check of `contacts`.
     pub(crate) pauses: Pauses,
     /// Partitions whose log met a disk that fails.
@@ -77,6 +79,7 @@ impl ReplicaContext {
             sync_queue: PartitionQueue::default(),
             pauses: Pauses::new(contacts.check_interval()),
             contacts,
+            kedge_followers: KedgeFollowers::default(),
             failed_logs: PartitionQueue::default(),
             without_descriptors: Mutex::default(),
             throttles: Throttles::new(config.replication_quota, config.log_dirs_quota),

@@ -49,6 +49,7 @@ mod oldest_peer_version;
 mod pace;
 mod partition;
 mod pauses;
+mod pipelining;
 mod produce;
 mod relay;
 mod roles;
@@ -80,6 +81,7 @@ pub use kedge_log::{Guard, ProducerEntry};
 pub use metrics::{
     IsrGauges, PartitionGauges, PartitionTraffic, ReplicaGauges, ReplicaMetrics, ThrottledRates, TopicMetrics,
 };
+pub use pipelining::Pipelining;
 pub use produce::{Appended, Appends, ProduceFailure};
 pub use relay::RELAY_CLIENT_ID;
 pub use throttle::QuotaWindows;

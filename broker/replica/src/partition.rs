@@ -82,8 +82,26 @@ struct State {
     role: Role,
     /// Topic config `min.insync.replicas`.
     min_insync_replicas: usize,
-    /// Counts the times leadership was lost; an acknowledgement that spans one is void.
+    /// Counts the times leadership was lost. After that, the log may be truncated and written again at the same offsets.
     term: u64,
+    /// What was committed when this replica last lost the leadership.
+    last_led: Option<Committed>,
+}
+
+/// How far a leader has committed.
+#[derive(Clone, Copy, Debug)]
+struct Committed {
+    term: u64,
+    high_watermark: i64,
+    has_min_isr: bool,
+}
+
+impl Committed {
+    /// The answer to an append with acks=all, if it is committed.
+    fn answer(&self, append: &LeaderAppend) -> Option<ErrorCode> {
+        let code = if self.has_min_isr { ErrorCode::NONE } else { ErrorCode::NOT_ENOUGH_REPLICAS_AFTER_APPEND };
+        (self.term == append.term && append.info.last_offset < self.high_watermark).then_some(code)
+    }
 }
 
 /// An append that was made as leader.
@@ -171,7 +189,7 @@ impl Partition {
             retained_from: AtomicI64::new(log.log_start_offset()),
             log: RwLock::new(log),
             context,
-            state: RwLock::new(State { role: Role::Idle, min_insync_replicas, term: 0 }),
+            state: RwLock::new(State { role: Role::Idle, min_insync_replicas, term: 0, last_led: None }),
             idle_marks: Mutex::default(),
             log_end_moved: Waiters::default(),
             high_watermark_moved: Waiters::default(),
@@ -286,8 +304,7 @@ impl Partition {
     ) -> RoleChange {
         let own_id = self.context.broker_id;
         let is_added = image.adding_replicas.contains(&own_id);
-        state.role = Role::Follower { leader: image.leader, leader_epoch: image.leader_epoch, is_added };
-        state.term += 1;
+        self.end_term(state, Role::Follower { leader: image.leader, leader_epoch: image.leader_epoch, is_added });
         if image.leader == PartitionImage::NO_LEADER {
             fetchers.unfollow(self.id);
             // Apache's words: operators look for them.
@@ -307,6 +324,20 @@ impl Partition {
         RoleChange::Follower
     }
 
+    /// Takes a role other than the leader's. Requests whose records are committed can still be acknowledged.
+    fn end_term(&self, state: &mut State, role: Role) {
+        state.last_led = self.committed(state).or(state.last_led);
+        state.role = role;
+        state.term += 1;
+    }
+
+    /// None unless this replica leads.
+    fn committed(&self, state: &State) -> Option<Committed> {
+        let Role::Leader(leader) = &state.role else { return None };
+        let has_min_isr = leader.maximal_isr_len() >= leader.effective_min_isr(state.min_insync_replicas);
+        Some(Committed { term: state.term, high_watermark: self.log().high_watermark(), has_min_isr })
+    }
+
     /// A log without any leader epoch cannot be compared with the leader's; only what was committed is surely the same.
     fn forget_uncommitted_without_epochs(&self) {
         let high_watermark = self.log().high_watermark();
@@ -324,8 +355,7 @@ impl Partition {
         fetchers.unfollow(self.id);
         // Config changes no longer reach this log, so it must not go on with outdated ones.
         self.log().forget_config();
-        state.role = Role::Idle;
-        state.term += 1;
+        self.end_term(&mut state, Role::Idle);
         drop(state);
         self.wake_all();
     }
@@ -467,16 +497,11 @@ impl Partition {
     /// Whether an append is on every in-sync replica: None while it is not, else what acks=all is answered.
     pub(crate) fn check_replicated(&self, append: &LeaderAppend) -> Option<ErrorCode> {
         let state = self.read_state();
-        let Role::Leader(leader) = &state.role else { return Some(ErrorCode::NOT_LEADER_OR_FOLLOWER) };
-        if state.term != append.term {
-            return Some(ErrorCode::NOT_LEADER_OR_FOLLOWER);
+        if state.term == append.term {
+            return self.committed(&state).and_then(|committed| committed.answer(append));
         }
-        if self.log().high_watermark() <= append.info.last_offset {
-            return None;
-        }
-        let min_isr = leader.effective_min_isr(state.min_insync_replicas);
-        let is_enough = leader.maximal_isr_len() >= min_isr;
-        Some(if is_enough { ErrorCode::NONE } else { ErrorCode::NOT_ENOUGH_REPLICAS_AFTER_APPEND })
+        let answer = state.last_led.and_then(|committed| committed.answer(append));
+        Some(answer.filter(|code| *code == ErrorCode::NONE).unwrap_or(ErrorCode::NOT_LEADER_OR_FOLLOWER))
     }
 
     fn advance_high_watermark(&self, leader: &LeaderState, min_insync_replicas: usize) -> bool {

@@ -221,7 +221,7 @@ impl ReplicaManager {
 const NEWS: ErrorCode = ErrorCode::NOT_LEADER_OR_FOLLOWER;
 
 /// Whether the leader recognizes this batch if it receives it again.
-fn is_idempotent(records: &[u8]) -> bool {
+pub(crate) fn is_idempotent(records: &[u8]) -> bool {
     BatchHeader::parse(records).is_ok_and(|header| header.producer_id >= 0)
 }
 

@@ -1,6 +1,6 @@
 //! Several Produce requests of one connection wait for replication at once.
 
-use std::time::Duration;
+use std::time::{Duration, UNIX_EPOCH};
 
 use kedge_net::{
     client::{NodeConnection, PipelinedConnection},
@@ -9,7 +9,7 @@ use kedge_net::{
 use kedge_protocol::{
     batch::{BatchBuilder, BatchIter},
     messages::{
-        FetchRequest, ListOffsetsRequest, ProduceRequest,
+        FetchRequest, ListOffsetsRequest, ProduceRequest, ProduceResponse,
         fetch_request::{FetchPartition, FetchTopic},
         list_offsets_request::{ListOffsetsPartition, ListOffsetsTopic},
         produce_request::{PartitionProduceData, TopicProduceData},
@@ -29,6 +29,8 @@ use crate::common::{
 const PRODUCE_VERSION: i16 = 9;
 /// A replica ID for which ListOffsets returns the log end offset instead of the high watermark.
 const DEBUGGING_REPLICA_ID: i32 = -2;
+/// Topics of one partition.
+const COUNTED: [&str; 3] = ["counted-a", "counted-b", "counted-c"];
 const RECORDS: usize = 30_000;
 
 #[test]
@@ -41,40 +43,77 @@ fn requests_are_appended_while_a_follower_is_paused_and_survive_a_failover() {
     let configs = combined_configs(&site, &properties);
     let mut nodes = started(configs.into_iter().map(|config| Kedge::spawn(&site, config)).collect());
     let leader = nodes[0].bootstrap();
-    for topic in ["counted", "numbers"] {
+    for topic in COUNTED.into_iter().chain(["numbers"]) {
         create_on_brokers(&leader, topic, &[1, 2, 3], &[]);
         wait_for_full_isr(&leader, topic, SOON);
     }
-    five_requests_are_in_the_log_before_the_first_answer(&leader, &mut nodes[2]);
+    each_partition_has_one_unanswered_batch(&leader, &mut nodes[2]);
     a_failover_keeps_every_record_once_and_in_order(&site, &mut nodes);
+    a_late_retry_is_recognized_by_the_new_leader(&nodes[1..]);
 }
 
-fn five_requests_are_in_the_log_before_the_first_answer(leader: &str, follower: &mut Kedge) {
+/// One record of an idempotent producer, or of one without idempotence.
+fn request(topic: &str, sequence: Option<i32>) -> ProduceRequest {
+    let mut batch = sequence.map_or(BatchBuilder::new(0), |sequence| BatchBuilder::new(0).producer(7, 0, sequence));
+    // The broker forgets a producer whose last record is a day old.
+    let now_ms = UNIX_EPOCH.elapsed().unwrap().as_millis() as i64;
+    batch.append(now_ms, None, Some(b"v"), &[]);
+    let data = PartitionProduceData { index: 0, records: Some(Records::Bytes(batch.build())) };
+    let topic = TopicProduceData { name: topic.to_owned(), partition_data: vec![data] };
+    ProduceRequest { acks: -1, timeout_ms: 60_000, topic_data: vec![topic], ..Default::default() }
+}
+
+/// The error code and the offset.
+fn outcome(mut response: ProduceResponse) -> (i16, i64) {
+    let partition = response.responses.remove(0).partition_responses.remove(0);
+    (partition.error_code, partition.base_offset)
+}
+
+fn each_partition_has_one_unanswered_batch(leader: &str, follower: &mut Kedge) {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
-    let opened = runtime.block_on(NodeConnection::connect(&connector::plain(), leader, "test", SOON)).unwrap();
-    let mut connection = PipelinedConnection::new(opened, PRODUCE_VERSION);
-    eventually(SOON, "a leader that answers", || end_offset(leader, "counted", DEBUGGING_REPLICA_ID)).unwrap();
-    follower.process.pause();
-    for sequence in 0..5 {
-        let mut batch = BatchBuilder::new(0).producer(7, 0, sequence);
-        batch.append(0, None, Some(b"v"), &[]);
-        let data = PartitionProduceData { index: 0, records: Some(Records::Bytes(batch.build())) };
-        let topic = TopicProduceData { name: "counted".to_owned(), partition_data: vec![data] };
-        let request = ProduceRequest { acks: -1, timeout_ms: 60_000, topic_data: vec![topic], ..Default::default() };
-        connection.send(&request).unwrap();
+    let send = |requests: Vec<ProduceRequest>| {
+        let opened = runtime.block_on(NodeConnection::connect(&connector::plain(), leader, "test", SOON)).unwrap();
+        let mut connection = PipelinedConnection::new(opened, PRODUCE_VERSION);
+        requests.iter().for_each(|request| connection.send(request).unwrap());
+        runtime.block_on(std::future::poll_fn(|context| connection.poll_flush(context))).unwrap();
+        connection
+    };
+    let response_within = |connection: &mut PipelinedConnection, limit| {
+        runtime.block_on(async { tokio::time::timeout(limit, connection.response()).await })
+    };
+    let end_offsets = |replica_id| COUNTED.map(|topic| end_offset(leader, topic, replica_id));
+    // Both followers have fetched when these are acknowledged.
+    for topic in COUNTED {
+        eventually(SOON, "a leader that answers", || end_offset(leader, topic, DEBUGGING_REPLICA_ID)).unwrap();
+        assert_eq!(outcome(wire::call(leader, PRODUCE_VERSION, &request(topic, None), SOON).unwrap()), (0, 0));
     }
-    runtime.block_on(std::future::poll_fn(|context| connection.poll_flush(context))).unwrap();
-    let has_five = || end_offset(leader, "counted", DEBUGGING_REPLICA_ID).ok().filter(|offset| *offset == 5);
-    eventually(SOON, "five records in the leader's log", has_five).unwrap();
-    assert_eq!(end_offset(leader, "counted", -1), Ok(0), "nothing is committed");
-    let mut response_within =
-        |limit| runtime.block_on(async { tokio::time::timeout(limit, connection.response()).await });
-    assert!(response_within(Duration::from_millis(100)).is_err(), "nothing is answered");
+
+    follower.process.pause();
+    let [a, b, c] = COUNTED;
+    let mut idempotent = send((0..3).flat_map(|sequence| [a, b].map(|topic| request(topic, Some(sequence)))).collect());
+    let mut plain = send((0..3).map(|_| request(c, None)).collect());
+    let has_begun = || end_offsets(DEBUGGING_REPLICA_ID).iter().all(|end| end.as_ref().is_ok_and(|end| *end > 1));
+    eventually(SOON, "a new record in each of the leader's logs", has_begun).unwrap();
+    assert!(response_within(&mut idempotent, Duration::from_millis(200)).is_err(), "nothing is answered");
+    assert_eq!(end_offsets(DEBUGGING_REPLICA_ID), [Ok(2), Ok(2), Ok(2)], "the later requests are not appended");
+    assert_eq!(end_offsets(-1), [Ok(1), Ok(1), Ok(1)], "nothing new is committed");
 
     follower.process.resume();
-    for offset in 0..5 {
-        let partition = response_within(SOON).unwrap().unwrap().responses.remove(0).partition_responses.remove(0);
-        assert_eq!((partition.error_code, partition.base_offset), (0, offset));
+    for (connection, offsets) in [(&mut idempotent, &[1, 1, 2, 2, 3, 3][..]), (&mut plain, &[1, 2, 3])] {
+        for offset in offsets {
+            assert_eq!(outcome(response_within(connection, SOON).unwrap().unwrap()), (0, *offset));
+        }
+    }
+}
+
+/// The Java producer keeps sending to a new leader while it waits for the old one's response, and retries afterwards.
+fn a_late_retry_is_recognized_by_the_new_leader(nodes: &[Kedge]) {
+    let topic = COUNTED[0];
+    let leads = |broker: &String| end_offset(broker, topic, -1).is_ok();
+    let leader = eventually(SOON, "a new leader", || nodes.iter().map(Kedge::bootstrap).find(leads)).unwrap();
+    for sequence in (3..20).chain([2]) {
+        let response = wire::call(&leader, PRODUCE_VERSION, &request(topic, Some(sequence)), SOON).unwrap();
+        assert_eq!(outcome(response), (0, i64::from(sequence) + 1));
     }
 }
 

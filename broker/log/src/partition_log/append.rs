@@ -99,9 +99,6 @@ impl PartitionLog {
 
         let mut appender = self.appender();
         self.check_online()?;
-        if origin == AppendOrigin::Client {
-            self.restore_batches_for(&produced.header, &mut appender.producers)?;
-        }
         if let Some(marker) = &marker {
             appender.producers.admit_marker(&produced.header, marker)?;
         } else if let Admission::Duplicate(batch) = appender.producers.admit(&produced.header, origin)? {

@@ -11,7 +11,6 @@ mod maintain;
 mod read;
 mod read_committed;
 mod replace;
-mod retries;
 mod roll_markers;
 
 use std::collections::BTreeSet;

@@ -168,3 +168,56 @@ fn damaged_snapshots_are_refused() {
         assert!(ProducerState::from_snapshot(&bytes[..at], 0).is_err(), "cut at {at}");
     }
 }
+
+/// Appends a batch of producer 7 with `count` records, as the leader of that epoch would.
+fn append_in(state: &mut ProducerState, leader_epoch: i32, base_sequence: i32, count: i32) {
+    let header = batch(7, 2, base_sequence, state.end_offset(), 1);
+    state.apply(&BatchHeader { partition_leader_epoch: leader_epoch, last_offset_delta: count - 1, ..header }, None);
+}
+
+/// The offset of the batch of two records for which one with this sequence is taken.
+fn taken_for(state: &ProducerState, base_sequence: i32) -> Option<i64> {
+    match state.admit(&batch(7, 2, base_sequence, 0, 2), AppendOrigin::Client) {
+        Ok(Admission::Duplicate(batch)) => Some(batch.base_offset()),
+        _ => None,
+    }
+}
+
+#[test]
+fn the_last_batch_of_a_former_leader_is_recognized_after_any_number_of_later_ones() {
+    let mut state = ProducerState::new(100);
+    for leader_epoch in 0..7 {
+        for index in 0..50 {
+            append_in(&mut state, leader_epoch, leader_epoch * 100 + index * 2, 2);
+        }
+    }
+    let found = [98, 196, 198, 298, 398, 498, 598].map(|sequence| taken_for(&state, sequence));
+    assert_eq!(found, [None, None, Some(298), Some(398), Some(498), Some(598), Some(698)]);
+
+    let mut restarted = ProducerState::from_snapshot(&state.to_snapshot(), state.end_offset()).unwrap();
+    (0..50).for_each(|index| append_in(&mut restarted, 7, 700 + index * 2, 2));
+    assert_eq!(taken_for(&restarted, 698), Some(798));
+}
+
+#[test]
+fn a_sequence_that_is_used_again_is_not_taken_for_a_batch_of_a_former_leader() {
+    let after_leader_change = || {
+        let mut state = ProducerState::new(0);
+        append_in(&mut state, 0, 20, 2);
+        (0..10).for_each(|index| append_in(&mut state, 1, 22 + index * 2, 2));
+        assert_eq!(taken_for(&state, 20), Some(0));
+        state
+    };
+    let mut wrapped = after_leader_change();
+    let step = (i32::MAX - 41) / 3;
+    (0..3).for_each(|index| append_in(&mut wrapped, 1, 42 + index * step, step));
+    assert_eq!(taken_for(&wrapped, 20), None);
+
+    let mut started_over = after_leader_change();
+    append_in(&mut started_over, 1, 0, 20);
+    assert_eq!(taken_for(&started_over, 20), None);
+
+    let mut new_epoch = after_leader_change();
+    new_epoch.apply(&batch(7, 3, 0, 100, 20), None);
+    assert_eq!(new_epoch.admit(&batch(7, 3, 20, 0, 2), AppendOrigin::Client), Ok(Admission::Append));
+}

@@ -129,8 +129,10 @@ impl Connection {
         }
         if !self.pipeline.is_empty() {
             self.read_head(&mut frame, PRODUCE_KEY.len()).await?;
-            // Before the frame takes a share of the budget, which it must not hold while followers are waited for.
-            if !frame.starts_with(&PRODUCE_KEY) {
+            // This frame may have to wait for followers while it holds its share of the budget. Enough must be left to
+            // read their fetches.
+            let is_affordable = frame_bytes <= FREE_FRAME_BYTES || bounds.budget.can_advance(frame_bytes);
+            if !frame.starts_with(&PRODUCE_KEY) || !is_affordable {
                 self.drain_pipeline().await?;
             }
         }

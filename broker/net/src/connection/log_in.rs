@@ -16,7 +16,7 @@ use kedge_security::sasl::{
 };
 use tokio::time::{Instant, sleep, timeout};
 
-use super::{Begun, Connection, Ended, FrameBounds, FrameBudget, write_reply};
+use super::{Connection, Ended, FrameBounds, FrameBudget, Response, write_reply};
 use crate::{
     blocking::elsewhere,
     context::Principal,
@@ -181,9 +181,9 @@ impl Connection {
             let (header, mut input) = read_header(frame.clone()).map_err(Ended::Refused)?;
             match header.api_key {
                 ApiKey::API_VERSIONS => {
-                    let handled = match self.begin(frame).await?.0 {
-                        Begun::Done(handled) => handled,
-                        Begun::Waiting(response) => response.await,
+                    let handled = match self.begin(frame).await?.response {
+                        Response::Ready(handled) => handled,
+                        Response::Waiting(response) => response.await,
                     };
                     self.send(handled).await?;
                 }

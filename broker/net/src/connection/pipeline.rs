@@ -2,13 +2,14 @@
 //!
 //! Kafka reads nothing from a connection while a request waits for replication, so a producer gets one request per
 //! replication round trip. Here the next Produce requests are read and appended meanwhile, up to
-//! `kedge.max.pipelined.produce.requests` and [`PIPELINE_BYTES_MAX`]. Any other request, and a throttled client, first
-//! wait until the pipeline is empty. See `docs/decisions/0028-pipelined-produce.md`.
+//! `kedge.max.pipelined.produce.requests` and [`PIPELINE_BYTES_MAX`]. The handler says which earlier requests each one
+//! has to wait for ([`Progress`](crate::progress::Progress)). Any other request, and a throttled client, first wait until
+//! the pipeline is empty. See `docs/decisions/0028-pipelined-produce.md`.
 //!
 //! The connection's own task does all of this: wherever it waits, it also polls the pipeline.
 
 use std::{
-    collections::VecDeque,
+    collections::{BTreeSet, VecDeque},
     future::poll_fn,
     io,
     pin::{Pin, pin},
@@ -18,6 +19,7 @@ use std::{
 };
 
 use bytes::{Buf, BytesMut};
+use kedge_metadata_state::TopicIdPartition;
 use tokio::{
     io::AsyncWrite,
     time::{Sleep, sleep},
@@ -40,6 +42,8 @@ pub(crate) struct Pipeline {
     waiting: VecDeque<Waiting>,
     /// The sum of their sizes.
     waiting_bytes: usize,
+    /// The partitions that these requests have named. No two of them share one.
+    busy_partitions: BTreeSet<TopicIdPartition>,
     /// Responses that became ready together. They leave in one write.
     unsent: BytesMut,
     /// Until `unsent` is written and flushed.
@@ -52,6 +56,7 @@ struct Waiting {
     response: Later<Handled>,
     /// Of the request.
     size_bytes: usize,
+    partitions: Vec<TopicIdPartition>,
     times: Option<Arc<RequestTimes>>,
 }
 
@@ -61,10 +66,22 @@ impl Pipeline {
         self.waiting.is_empty() && !self.is_sending
     }
 
-    /// Adds a request of `size_bytes`.
-    pub(super) fn push(&mut self, response: Later<Handled>, size_bytes: usize, times: Option<Arc<RequestTimes>>) {
+    /// Adds a request of `size_bytes` that has written to `partitions`.
+    pub(super) fn push(
+        &mut self,
+        response: Later<Handled>,
+        size_bytes: usize,
+        partitions: Vec<TopicIdPartition>,
+        times: Option<Arc<RequestTimes>>,
+    ) {
         self.waiting_bytes += size_bytes;
-        self.waiting.push_back(Waiting { response, size_bytes, times });
+        self.busy_partitions.extend(&partitions);
+        self.waiting.push_back(Waiting { response, size_bytes, partitions, times });
+    }
+
+    /// Whether every response that concerns these partitions has been sent.
+    fn has_answered(&self, partitions: &[TopicIdPartition]) -> bool {
+        !self.is_sending && !partitions.iter().any(|partition| self.busy_partitions.contains(partition))
     }
 
     fn has_room(&self, requests_max: usize) -> bool {
@@ -91,6 +108,9 @@ impl Pipeline {
             let handled = ready!(first.response.as_mut().poll(context));
             let times = first.times.take();
             self.waiting_bytes -= first.size_bytes;
+            for partition in &first.partitions {
+                self.busy_partitions.remove(partition);
+            }
             self.waiting.pop_front();
             let reply = match handled {
                 Handled::Reply(reply) => reply,
@@ -150,12 +170,22 @@ impl Connection {
     /// Waits until another request may be read.
     pub(super) async fn wait_for_room_in_pipeline(&mut self) -> Result<(), Ended> {
         let requests_max = self.shared.limits.pipelined_requests_max;
+        self.send_until(|pipeline| pipeline.has_room(requests_max)).await
+    }
+
+    /// Waits until the earlier requests for these partitions are answered.
+    pub(super) async fn wait_for_turn(&mut self, partitions: &[TopicIdPartition]) -> Result<(), Ended> {
+        self.send_until(|pipeline| pipeline.has_answered(partitions)).await
+    }
+
+    /// Sends responses until the condition holds, or the pipeline is empty.
+    async fn send_until(&mut self, holds: impl Fn(&Pipeline) -> bool) -> Result<(), Ended> {
         poll_fn(|context| {
-            if self.pipeline.has_room(requests_max) {
+            if holds(&self.pipeline) {
                 return Poll::Ready(Ok(()));
             }
             let is_empty = self.poll_pipeline(context)?.is_ready();
-            if is_empty || self.pipeline.has_room(requests_max) { Poll::Ready(Ok(())) } else { Poll::Pending }
+            if is_empty || holds(&self.pipeline) { Poll::Ready(Ok(())) } else { Poll::Pending }
         })
         .await
     }

@@ -6,11 +6,12 @@ use std::{
 };
 
 use kedge_metadata_state::{
+    TopicIdPartition,
     image::{SecurityImage, security::client_quota_key},
     records::{ClientQuotaRecord, client_quota_record::EntityData},
 };
 use kedge_protocol::{
-    ApiKey, Message, Request,
+    ApiKey, Message, Request, Uuid,
     header::{self, RequestHeader},
     messages::{
         HeartbeatRequest, HeartbeatResponse, ProduceRequest, ProduceResponse,
@@ -40,6 +41,8 @@ const VERSION: i16 = 9;
 const MOMENT: Duration = Duration::from_millis(10);
 /// The handler defers a request with this timeout.
 const DEFERRED: i32 = 1;
+/// The handler queues a request with this timeout behind those for the same partitions.
+const QUEUED: i32 = 2;
 
 /// One connection, and the test as its client. Requests are known by their correlation IDs.
 struct Bench {
@@ -67,14 +70,10 @@ impl Bench {
             let log = log.clone();
             let append = move || log.lock().unwrap().push(id);
             let mut heard = heard.clone();
-            std::future::ready(if request.timeout_ms == DEFERRED {
-                Progress::Deferred(Box::pin(async move {
-                    append();
-                    ProduceResponse::default().into()
-                }))
-            } else {
+            let acks = request.acks;
+            let write = async move {
                 append();
-                match request.acks {
+                match acks {
                     0 => Progress::Done(Answer::Close("acks=0 has failed".to_owned())),
                     1 => Progress::Done(ProduceResponse::default().into()),
                     _ => Progress::Waiting(Box::pin(async move {
@@ -82,7 +81,20 @@ impl Bench {
                         ProduceResponse::default().into()
                     })),
                 }
-            })
+            };
+            let partitions = request.topic_data[0].partition_data.iter();
+            let partitions = partitions.map(|data| TopicIdPartition { topic_id: Uuid::ONE, partition_id: data.index });
+            let partitions = partitions.collect();
+            async move {
+                match request.timeout_ms {
+                    DEFERRED => Progress::Deferred(Box::pin(async { write.await.finished().await })),
+                    QUEUED => Progress::Queued(partitions, Box::pin(write)),
+                    _ => {
+                        drop(request);
+                        write.await
+                    }
+                }
+            }
         });
         let mut shared = ListenerShared::for_test("L", apis);
         shared.limits.frame_max_bytes = 100 << 20;
@@ -160,6 +172,38 @@ async fn requests_take_effect_at_once_and_are_answered_in_order() {
     assert_eq!(bench.answered().await, [3, 4]);
 }
 
+fn queued(id: i32, acks: i16, partitions: &[i32]) -> Vec<u8> {
+    let mut request = ProduceRequest { timeout_ms: QUEUED, ..request(acks, 100) };
+    let data = request.topic_data[0].partition_data.remove(0);
+    request.topic_data[0]
+        .partition_data
+        .extend(partitions.iter().map(|&index| PartitionProduceData { index, ..data.clone() }));
+    frame(id, VERSION, &request)
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_partition_has_one_unanswered_request_at_a_time() {
+    let mut bench = Bench::start(|_| {});
+    bench.send([queued(0, -1, &[0]), queued(1, -1, &[1]), queued(2, 1, &[2]), queued(3, -1, &[3, 1])]).await;
+    bench.send([queued(4, -1, &[4]), queued(5, -1, &[2]), queued(6, -1, &[3])]).await;
+    assert_eq!(bench.begun().await, [0, 1, 2]);
+    bench.replicate([1]);
+    assert_eq!(bench.begun().await, [0, 1, 2], "request 1 is committed, but the client has not been told");
+    bench.replicate([0]);
+    assert_eq!((bench.answered().await, bench.begun().await), (vec![0, 1, 2], vec![0, 1, 2, 3, 4, 5]));
+    bench.replicate([3]);
+    assert_eq!((bench.answered().await, bench.begun().await.len()), (vec![3], 7));
+}
+
+#[tokio::test(start_paused = true)]
+async fn requests_that_wait_for_their_turn_leave_memory_for_the_fetches_of_followers() {
+    let mut bench = Bench::start(|shared| shared.budget = FrameBudget::new(150));
+    bench.send([waiting(0), sized(1, 100_000)]).await;
+    assert_eq!(bench.begun().await, [0], "the second request is not read");
+    bench.replicate([0]);
+    assert_eq!(bench.begun().await, [0, 1]);
+}
+
 #[tokio::test(start_paused = true)]
 async fn the_number_of_waiting_requests_is_bounded() {
     for bound in [1, 3] {
@@ -175,7 +219,7 @@ async fn the_number_of_waiting_requests_is_bounded() {
 
 #[tokio::test(start_paused = true)]
 async fn their_size_is_bounded_and_they_hold_none_of_the_memory_budget() {
-    let mut bench = Bench::start(|shared| shared.budget = FrameBudget::new(3 * 1024));
+    let mut bench = Bench::start(|shared| shared.budget = FrameBudget::new(5 * 1024));
     bench.send((0..10).map(|id| sized(id, PIPELINE_BYTES_MAX / 4))).await;
     assert_eq!(bench.begun().await.len(), 4);
     bench.replicate([0]);
@@ -184,7 +228,7 @@ async fn their_size_is_bounded_and_they_hold_none_of_the_memory_budget() {
 
 #[tokio::test(start_paused = true)]
 async fn other_and_deferred_requests_wait_for_the_earlier_responses() {
-    let deferred = frame(2, VERSION, &ProduceRequest { timeout_ms: DEFERRED, ..request(-1, 100) });
+    let deferred = frame(2, VERSION, &ProduceRequest { timeout_ms: DEFERRED, ..request(1, 100) });
     for third in [frame(2, 4, &HeartbeatRequest::default()), deferred] {
         let mut bench = Bench::start(|_| {});
         bench.send([waiting(0), waiting(1), third, waiting(3)]).await;

@@ -92,6 +92,7 @@ pub async fn fetch(
         && targeting.image.cluster.brokers.contains_key(&broker_id)
     {
         replicas.context.contacts.heard_from(broker_id);
+        replicas.context.kedge_followers.fetched(broker_id, context.is_from_kedge_node);
     }
     let targets: Vec<FetchTarget> = wanted.iter().map(|wanted| targeting.target(wanted)).collect();
     let most = if is_follower { usize::MAX } else { context.largest_fetch() };

@@ -115,6 +115,22 @@ async fn losing_the_leadership_fails_who_waits() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn what_was_committed_before_a_leader_change_is_acknowledged() {
+    let broker = leader(&[1, 2]);
+    let partition = broker.manager.find(id(0)).unwrap();
+    let append =
+        || partition.append_as_leader(&batch(&["a"]), None, -1, kedge_log::AppendOrigin::Client, true).unwrap();
+    let appends = [append(), append()];
+    follower_fetches(&broker, 2, 12, 1).await;
+    broker.learn([MetadataRecord::Partition(state(id(0), 2, 6, &[1, 2], 11)).into()]);
+    // As a follower, it may have got other records at these offsets.
+    partition.log().set_high_watermark(2);
+    broker.learn([MetadataRecord::Partition(state(id(0), 3, 7, &[1, 3], 12)).into()]);
+    let answers = appends.map(|append| partition.check_replicated(&append));
+    assert_eq!(answers, [Some(ErrorCode::NONE), Some(ErrorCode::NOT_LEADER_OR_FOLLOWER)]);
+}
+
+#[tokio::test(start_paused = true)]
 async fn min_insync_replicas_before_and_after_the_append() {
     let broker = leader(&[1]);
     let config = ConfigRecord {

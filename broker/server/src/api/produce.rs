@@ -4,7 +4,7 @@
 //!   v9: flexible. v10: who leads instead (KIP-951). v11: knows TRANSACTION_ABORTABLE.
 //! - v0–2 carry message formats v0 and v1: a partition's messages become one batch.
 //! - The first batch of a transaction in a partition waits for its coordinator's word. Transactions are not passed on to a new leader.
-//! - A request that waits for replication does not hold up the next one of its connection, unless that is passed on.
+//! - A request that waits for replication holds up the next one of its connection only as far as [`Pipelining`] says.
 //! - acks=0 is never answered; if anything fails the connection is closed, the only sign such a client understands.
 
 use std::{ops::RangeInclusive, sync::Arc, time::Duration};
@@ -30,7 +30,7 @@ use kedge_protocol::{
     wire::Records,
 };
 use kedge_replica::{
-    AppendOrigin, Appended, Appends, ProduceFailure, RELAY_CLIENT_ID,
+    AppendOrigin, Appended, Appends, Pipelining, ProduceFailure, RELAY_CLIENT_ID,
     api::leader_hint::{self, HintedNodes},
 };
 
@@ -82,17 +82,39 @@ pub(crate) async fn handle(
         }
         topic_names.push(topic.name);
     }
-    let zstd_allowed = context.api_version >= FIRST_ZSTD_VERSION;
-    // Any client can send this id, so it only prevents a second hop and grants nothing.
-    let is_passed_on = context.client_id.as_deref() == Some(RELAY_CLIENT_ID);
+    let pipelining = broker.replicas.pipelining(&image, &entries);
+    let written: Vec<TopicIdPartition> = entries.iter().map(|(id, _)| *id).collect();
     let outline = Outline { context, acks, topic_names, partitions };
-    let mut appends = match &request.transactional_id {
+    let write = write(broker, image, outline, request.transactional_id, entries, timeout);
+    match pipelining {
+        Pipelining::Off => Progress::Deferred(Box::pin(async { write.await.finished().await })),
+        Pipelining::AcrossPartitions => Progress::Queued(written, Box::pin(write)),
+        Pipelining::Unrestricted => write.await,
+    }
+}
+
+/// Appends the entries or passes them on. `image` is the one against which they were admitted.
+async fn write(
+    broker: Arc<Broker>,
+    image: Arc<Image>,
+    outline: Outline,
+    transactional_id: Option<String>,
+    entries: Vec<(TopicIdPartition, Bytes)>,
+    timeout: Duration,
+) -> Progress<Answer<ProduceResponse>> {
+    let acks = outline.acks;
+    let zstd_allowed = outline.context.api_version >= FIRST_ZSTD_VERSION;
+    // Any client can send this id, so it only prevents a second hop and grants nothing.
+    let is_passed_on = outline.context.client_id.as_deref() == Some(RELAY_CLIENT_ID);
+    // A leader may have changed while the request waited for its turn.
+    let newest = broker.image.load().image;
+    let mut appends = match &transactional_id {
         Some(transactional_id) => {
             append_in_transaction(&broker, &outline.context, &image, transactional_id, entries, (acks, timeout)).await
         }
         None if zstd_allowed
             && !is_passed_on
-            && entries.iter().any(|entry| broker.replicas.would_pass_on(&image, entry, acks)) =>
+            && entries.iter().any(|entry| broker.replicas.would_pass_on(&newest, entry, acks)) =>
         {
             // An earlier batch may be about to fail here. This one must not reach the new leader before its retry does.
             return Progress::Deferred(Box::pin(async move {

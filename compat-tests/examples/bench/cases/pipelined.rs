@@ -65,8 +65,8 @@ fn begin(subject: Subject, round_trip: Option<Duration>, warm_up: usize) -> Turn
             )
         };
         let [one, many] = PARTITIONS.map(figure);
-        let headline = format!("One acks=all producer, {place}, requests per second");
-        vec![if round_trip.is_some() { one.headline(headline) } else { one }, many]
+        let headline = format!("One acks=all producer, ten partitions, {place}, requests per second");
+        vec![one, if round_trip.is_some() { many.headline(headline) } else { many }]
     })
 }
 

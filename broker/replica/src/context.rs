@@ -128,6 +128,18 @@ pub(crate) fn is_isr_eligible(image: &Image, broker_id: BrokerId, broker_epoch: 
     registration.is_active() && (is_unknown || fetched == registered)
 }
 
+/// Whether a fetch with `broker_epoch` was sent before the broker's current registration. Its process may have lost since then
+/// what the fetch says it has.
+pub(crate) fn is_stale_epoch(image: &Image, broker_id: BrokerId, broker_epoch: i64) -> bool {
+    let Some(registration) = image.cluster.brokers.get(&broker_id) else { return false };
+    let authority = image.dialect.authority;
+    // Such a broker may still send its czxid, and that of a standalone ZooKeeper server looks like an epoch of the quorum.
+    let is_ambiguous = authority == Authority::KRaft && registration.is_migrating_zk_broker;
+    let fetched = comparable_epoch(broker_epoch, authority);
+    let registered = comparable_epoch(registration.broker_epoch, authority);
+    !is_ambiguous && fetched != BrokerEpoch::UNKNOWN_VALUE && fetched < registered
+}
+
 /// A broker epoch from a Fetch request as epochs of `authority` are compared: −1 if it is unknown or from the other number space.
 ///
 /// A Fetch does not say whose number it carries, and during a move half the fleet has switched; but the two spaces do not overlap.

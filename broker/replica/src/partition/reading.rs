@@ -9,7 +9,7 @@ use tracing::info;
 
 use super::{Partition, Role};
 use crate::{
-    context::is_isr_eligible,
+    context::{is_isr_eligible, is_stale_epoch},
     idle_mark::IdleMark,
     leader::{FollowerFetch, LeaderState},
 };
@@ -186,7 +186,7 @@ impl Partition {
                 broker_epoch,
                 now_ms: self.context.now_ms(),
             };
-            self.record_follower_fetch(broker_id, leader_epoch, &progress);
+            self.record_follower_fetch(broker_id, leader_epoch, &progress)?;
         }
         read.slice = Some(slice);
         Ok(read)
@@ -207,15 +207,23 @@ impl Partition {
         Some(mark)
     }
 
-    fn record_follower_fetch(&self, broker_id: BrokerId, leader_epoch: i32, progress: &FollowerFetch) {
+    fn record_follower_fetch(
+        &self,
+        broker_id: BrokerId,
+        leader_epoch: i32,
+        progress: &FollowerFetch,
+    ) -> Result<(), ErrorCode> {
         let mut state = self.write_state();
         let min_insync_replicas = state.min_insync_replicas;
-        let Role::Leader(leader) = &mut state.role else { return };
+        let Role::Leader(leader) = &mut state.role else { return Ok(()) };
+        let image = self.context.image();
+        if is_stale_epoch(&image, broker_id, progress.broker_epoch) {
+            return Err(ErrorCode::NOT_LEADER_OR_FOLLOWER);
+        }
         let starts_elsewhere = leader.log_start_offset_of(broker_id) != Some(progress.log_start_offset);
         if leader.leader_epoch() != leader_epoch || !leader.record_fetch(broker_id, progress) {
-            return;
+            return Ok(());
         }
-        let image = self.context.image();
         let eligible = |broker_id, broker_epoch| is_isr_eligible(&image, broker_id, broker_epoch);
         let proposes = leader.propose_expansion(broker_id, self.log().high_watermark(), &eligible);
         let moved = self.advance_high_watermark(leader, min_insync_replicas);
@@ -227,5 +235,6 @@ impl Partition {
         if moved || starts_elsewhere {
             self.high_watermark_moved.wake();
         }
+        Ok(())
     }
 }

@@ -38,6 +38,15 @@ async fn fetch_once(
 
 /// A follower has everything below `fetch_offset`.
 async fn follower_fetches(broker: &TestBroker, broker_id: BrokerId, broker_epoch: i64, fetch_offset: i64) {
+    assert_eq!(error_of_follower_fetch(broker, broker_id, broker_epoch, fetch_offset).await, None);
+}
+
+async fn error_of_follower_fetch(
+    broker: &TestBroker,
+    broker_id: BrokerId,
+    broker_epoch: i64,
+    fetch_offset: i64,
+) -> Option<ErrorCode> {
     let reader = Reader::Follower { broker_id, broker_epoch };
     let params = FetchParams {
         reader,
@@ -53,8 +62,7 @@ async fn follower_fetches(broker: &TestBroker, broker_id: BrokerId, broker_epoch
         last_fetched_epoch: -1,
         max_bytes: 1 << 20,
     };
-    let reads = fetch_once(broker, &params, FetchTarget { number: 0, id: Ok(id(0)), fetch }).await;
-    assert!(reads.is_ok(), "{:?}", reads.err());
+    fetch_once(broker, &params, FetchTarget { number: 0, id: Ok(id(0)), fetch }).await.err()
 }
 
 fn count(counter: &std::sync::atomic::AtomicU64) -> u64 {
@@ -86,6 +94,20 @@ async fn acks_all_waits_for_every_in_sync_replica() {
     // Nobody fetches again: the time runs out, and the records stay.
     assert_eq!(append(&broker, &["d"], -1).await, Err(ErrorCode::REQUEST_TIMED_OUT));
     assert_eq!(broker.log_end_offset(), 4);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_fetch_from_before_the_followers_restart_proves_nothing() {
+    let broker = leader(&[1, 2]);
+    append(&broker, &["a"], 1).await.unwrap();
+    assert_eq!(error_of_follower_fetch(&broker, 2, 11, 1).await, Some(ErrorCode::NOT_LEADER_OR_FOLLOWER));
+    assert_eq!(broker.high_watermark(), 0);
+    // Unknown, issued by ZooKeeper, and newer than this broker's metadata.
+    for (broker_epoch, end_offset) in [(-1, 2), (3 << 32, 3), (13, 4)] {
+        append(&broker, &["a"], 1).await.unwrap();
+        follower_fetches(&broker, 2, broker_epoch, end_offset).await;
+        assert_eq!(broker.high_watermark(), end_offset);
+    }
 }
 
 /// It read "follows leader=-1", which nobody looks for.

@@ -128,12 +128,6 @@ impl Converted {
     fn read(properties: &Properties) -> Result<Converted, ConfigError> {
         let mut values: BTreeMap<String, String> =
             properties.iter().map(|(key, value)| (trim(key).to_owned(), trim(value).to_owned())).collect();
-        // The file does not say which of the two has read it, and a wrong guess deletes records.
-        if values.contains_key("log.retention.size") && !values.contains_key("log.retention.bytes") {
-            let problem =
-                "Apache Kafka ignores this key, and Kedge reads it as log.retention.bytes; remove or rename it";
-            return Err(ConfigError::new("log.retention.size", problem));
-        }
         let mut warnings = Vec::new();
         old_spellings::translate(&mut values, &mut warnings)?;
         let changes = warnings.iter().filter_map(|warning| match warning {

@@ -13,12 +13,14 @@ const RENAMED: &[(&str, &str)] = &[
     ("brokerid", "broker.id"),
     ("zk.connect", "zookeeper.connect"),
     ("log.file.size", "log.segment.bytes"),
-    ("log.retention.size", "log.retention.bytes"),
     ("log.default.flush.interval.ms", "log.flush.interval.ms"),
 ];
 
+/// The name of `log.retention.bytes` up to 0.8.0. It is not translated: a forgotten line would delete records that Apache Kafka keeps.
+const RETENTION_SIZE: &str = "log.retention.size";
+
 /// Minutes between looks at retention, up to 0.8.0.
-pub(super) const INTERVAL_MINS: &str = "log.cleanup.interval.mins";
+const INTERVAL_MINS: &str = "log.cleanup.interval.mins";
 const INTERVAL_MS: &str = "log.retention.check.interval.ms";
 
 /// The old keys for a host and a port, and the key that replaces both.
@@ -37,6 +39,10 @@ pub(super) fn translate(values: &mut BTreeMap<String, String>, warnings: &mut Ve
         if let Some(value) = values.remove(*old) {
             replace(values, warnings, &[old], new, || Ok(value))?;
         }
+    }
+    if values.remove(RETENTION_SIZE).is_some() {
+        let why = "Apache Kafka ignores this old key too; to limit the size of a partition, set log.retention.bytes";
+        warnings.push(Warning::NoEffect { key: RETENTION_SIZE.to_owned(), why, is_loss: true });
     }
     if let Some(minutes) = values.remove(INTERVAL_MINS) {
         replace(values, warnings, &[INTERVAL_MINS], INTERVAL_MS, || {

@@ -170,6 +170,14 @@ fn old_spellings_give_way_to_new_ones() {
     assert_eq!(config.advertised_listeners[0].to_string(), "PLAINTEXT://[::1]:9092");
 }
 
+#[test]
+fn an_old_key_that_apache_kafka_ignores_deletes_no_records() {
+    let (config, warnings) = read(&format!("{ZOOKEEPER}log.retention.size=20000\nlog.file.size=1000")).unwrap();
+    assert_eq!(config.log.retention_bytes, -1);
+    assert_eq!(warnings.iter().map(Warning::is_informational).collect::<Vec<_>>(), [false, false]);
+    assert!(warnings[1].to_string().ends_with("set log.retention.bytes"), "{warnings:?}");
+}
+
 /// Kafka 3.9 does not know the old keys, and takes what `listeners` says; with 0.0.0.0 alone it does not start, while 2.8 does.
 #[test]
 fn forgotten_old_keys_change_nothing() {

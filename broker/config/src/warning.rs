@@ -2,8 +2,6 @@
 
 use std::fmt;
 
-use super::old_spellings::INTERVAL_MINS;
-
 /// A remark about one key. Prints no value of a key that may be a password.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Warning {
@@ -80,8 +78,8 @@ impl Warning {
             Warning::NotUsed { .. } => true,
             Warning::NoEffect { is_loss, .. } => !is_loss,
             Warning::NotYet { is_default, .. } => *is_default,
-            // Kafka has long ignored this one: obeying it changes what the broker did before.
-            Warning::Translated { old, .. } => old != INTERVAL_MINS,
+            // Kafka has long ignored the old keys for logs, so obeying one changes what the broker did before.
+            Warning::Translated { old, .. } => !old.starts_with("log."),
             _ => false,
         }
     }

@@ -14,11 +14,10 @@ use crate::{admin_http::ROUTES, metrics::families::FAMILIES};
 mod list;
 
 /// Keys of former releases that are translated.
-const OLD_KEYS: [&str; 10] = [
+const OLD_KEYS: [&str; 9] = [
     "brokerid",
     "zk.connect",
     "log.file.size",
-    "log.retention.size",
     "log.default.flush.interval.ms",
     "log.cleanup.interval.mins",
     "host.name",

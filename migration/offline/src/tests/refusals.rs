@@ -134,13 +134,10 @@ fn a_leader_that_did_not_stop_cleanly_needs_the_operator_s_consent() {
 
 #[test]
 fn a_key_that_only_some_versions_read_is_refused() {
-    for lines in ["log.retention.size=1000", "listeners=PLAINTEXT://:9092\nadvertised.host.name=kafka1"] {
-        let world = World::new(&[1]);
-        append(&world, lines);
-        let key = lines.lines().last().unwrap().split('=').next().unwrap();
-        let error = world.plan(1, &ExportOptions::default()).unwrap_err();
-        assert!(format!("{error:?}").contains(key), "{error:?}");
-    }
+    let world = World::new(&[1]);
+    append(&world, "listeners=PLAINTEXT://:9092\nadvertised.host.name=kafka1");
+    let error = world.plan(1, &ExportOptions::default()).unwrap_err();
+    assert!(format!("{error:?}").contains("advertised.host.name"), "{error:?}");
 }
 
 #[test]

@@ -38,23 +38,33 @@ impl PortBlock {
     /// # Errors
     /// [`PartsError::Ports`] if all are taken, [`PartsError::Io`] if the lock directory cannot be used.
     pub fn take() -> Result<PortBlock, PartsError> {
+        // Processes begin their search at different blocks, so that ports just given back rest for a while.
+        let first_block = (std::process::id() % u32::from(BLOCKS)) as u16;
+        for step in 0..BLOCKS {
+            if let Some(block) = PortBlock::take_number((first_block + step) % BLOCKS)? {
+                return Ok(block);
+            }
+        }
+        Err(PartsError::Ports { limit: PORT_LIMIT })
+    }
+
+    /// Takes the block that contains `port`, for a node whose address is fixed. None while another test has it.
+    ///
+    /// # Errors
+    /// [`PartsError::Io`] if the lock directory cannot be used.
+    pub fn take_around(port: u16) -> Result<Option<PortBlock>, PartsError> {
+        PortBlock::take_number((port - FIRST_PORT) / PORT_BLOCK_SIZE)
+    }
+
+    fn take_number(block: u16) -> Result<Option<PortBlock>, PartsError> {
         let directory = Path::new(LOCK_DIR);
         std::fs::create_dir_all(directory).map_err(PartsError::io(LOCK_DIR))?;
         // Another user's tests share the machine's ports, so they share the locks. Only the owner can widen the mode.
         let _ = std::fs::set_permissions(directory, std::fs::Permissions::from_mode(0o777));
 
-        // Processes begin their search at different blocks, so that ports just given back rest for a while.
-        let first_block = (std::process::id() % u32::from(BLOCKS)) as u16;
-        for step in 0..BLOCKS {
-            let block = (first_block + step) % BLOCKS;
-            let ports = FIRST_PORT + block * PORT_BLOCK_SIZE..FIRST_PORT + (block + 1) * PORT_BLOCK_SIZE;
-            if let Some(lock) = lock_block(directory, block)?
-                && ports.clone().all(is_free)
-            {
-                return Ok(PortBlock { next_port: AtomicU16::new(ports.start), ports, _lock: lock });
-            }
-        }
-        Err(PartsError::Ports { limit: PORT_LIMIT })
+        let ports = FIRST_PORT + block * PORT_BLOCK_SIZE..FIRST_PORT + (block + 1) * PORT_BLOCK_SIZE;
+        let lock = lock_block(directory, block)?.filter(|_| ports.clone().all(is_free));
+        Ok(lock.map(|lock| PortBlock { next_port: AtomicU16::new(ports.start), ports, _lock: lock }))
     }
 
     /// The next port of the block, each one once.

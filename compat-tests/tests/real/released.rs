@@ -8,13 +8,15 @@ use std::{
 };
 
 use kedge_real_parts::{
-    KedgeProcess, ManagedProcess, Properties, Python, TestSite, ZooKeeperEnsemble, ZooKeeperVersion, eventually,
+    KedgeProcess, ManagedProcess, PortBlock, Properties, Python, TestSite, ZooKeeperEnsemble, ZooKeeperVersion,
+    eventually,
 };
 
 /// How long anything may take to come true, on a machine that has other things to do.
 const SOON: Duration = Duration::from_secs(60);
 const FORMAT_1: &str = "2aa3760";
 const FORMAT_2: &str = "45d1eda";
+const FORMAT_3: &str = "8c4999a";
 const MOVED_CLUSTER_ID: &str = "gtOHXcWlQIeukh3fpP42ug";
 
 fn released_file(release: &str, name: &str) -> PathBuf {
@@ -251,18 +253,46 @@ fn a_cluster_that_has_moved_needs_no_zookeeper_and_can_return_to_an_empty_one() 
     cluster.is_whole();
 }
 
+/// The brokers and then the controllers of the cluster in the archives of formats 2 and 3.
+const NODES: [&str; 6] = ["broker1", "broker2", "broker3", "controller1", "controller2", "controller3"];
+const PORTS: [u16; 6] = [27901, 27902, 27903, 27911, 27912, 27913];
+const ENSEMBLE: Option<(&str, u16)> = Some(("zk/data", 27900));
+
+impl Released {
+    /// Starts the nodes, and compares what clients see with the archive's `contents.json`.
+    fn has_its_contents(&mut self, nodes: &[&str]) {
+        self.start(nodes);
+        let broker = self.address(PORTS[0]);
+        crate::common::topics::all_in_sync(&broker);
+        let args = [KedgeProcess::binary().unwrap().display().to_string(), broker];
+        let found = Python::run(&self.site, &released_file(FORMAT_2, "contents.py"), args, SOON).unwrap();
+        let expected = std::fs::read_to_string(self.directory.join("contents.json")).unwrap();
+        let json = |text: &str| serde_json::from_str::<serde_json::Value>(text).unwrap();
+        assert_eq!(json(&found.success().unwrap()), json(&expected), "{}", self.directory.display());
+    }
+}
+
 #[test]
 fn transactions_groups_and_security_open_in_every_state() {
-    let nodes = ["broker1", "broker2", "broker3", "controller1", "controller2", "controller3"];
-    let tree = Some(("zk/data", 27900));
-    for (archive, tree, nodes) in [("zookeeper", tree, &nodes[..3]), ("dual", tree, &nodes), ("final", None, &nodes)] {
-        let mut cluster = Released::unpack(FORMAT_2, archive, &[27901, 27902, 27903, 27911, 27912, 27913], tree);
-        cluster.start(nodes);
-        crate::common::topics::all_in_sync(&cluster.address(27901));
-        let args = [KedgeProcess::binary().unwrap().display().to_string(), cluster.address(27901)];
-        let found = Python::run(&cluster.site, &released_file(FORMAT_2, "contents.py"), args, SOON).unwrap();
-        let expected = std::fs::read_to_string(cluster.directory.join("contents.json")).unwrap();
-        let json = |text: &str| serde_json::from_str::<serde_json::Value>(text).unwrap();
-        assert_eq!(json(&found.success().unwrap()), json(&expected), "{archive}");
+    for release in [FORMAT_2, FORMAT_3] {
+        Released::unpack(release, "zookeeper", &PORTS, ENSEMBLE).has_its_contents(&NODES[..3]);
+        Released::unpack(release, "dual", &PORTS, ENSEMBLE).has_its_contents(&NODES);
+        Released::unpack(release, "final", &PORTS, None).has_its_contents(&NODES);
     }
+}
+
+#[test]
+fn voters_on_the_brokers_open_in_a_static_and_in_a_dynamic_quorum() {
+    let is_usable = |cluster: &mut Released| {
+        cluster.has_its_contents(&NODES[..3]);
+        let broker = cluster.address(PORTS[0]);
+        crate::common::topics::create_on_brokers(&broker, "after-the-upgrade", &[1, 2, 3], &[]);
+        crate::common::topics::wait_for_full_isr(&broker, "after-the-upgrade", SOON);
+    };
+    is_usable(&mut Released::unpack(FORMAT_3, "combined", &PORTS, ENSEMBLE));
+
+    // A dynamic quorum has the voters' addresses in its log, so they must stay as they are.
+    let voter_ports = || PortBlock::take_around(PORTS[3]).unwrap();
+    let _voter_ports = eventually(10 * SOON, "the end of the test that has the voters' ports", voter_ports).unwrap();
+    is_usable(&mut Released::unpack(FORMAT_3, "dynamic", &PORTS[..3], None));
 }

@@ -38,6 +38,14 @@ pub enum LogError {
         /// What is wrong there.
         source: BatchError,
     },
+    /// A log could not be opened at the start, although the disk works. Only its replica is offline.
+    #[error("the log in {} is damaged, and stays offline until the next start: {problem}", path.display())]
+    Damaged {
+        /// Directory of the partition.
+        path: PathBuf,
+        /// What was found.
+        problem: String,
+    },
     /// A fetch or lookup outside `log_start_offset..=log_end_offset`.
     #[error("offset {requested_offset} is outside the range {log_start_offset} to {log_end_offset}")]
     OffsetOutOfRange {
@@ -145,9 +153,10 @@ impl LogError {
     /// The code a client or follower sees (Kafka's `Errors`).
     pub fn error_code(&self) -> ErrorCode {
         match self {
-            LogError::Storage { .. } | LogError::Offline { .. } | LogError::NoLogDir { .. } => {
-                ErrorCode::KAFKA_STORAGE_ERROR
-            }
+            LogError::Storage { .. }
+            | LogError::Offline { .. }
+            | LogError::NoLogDir { .. }
+            | LogError::Damaged { .. } => ErrorCode::KAFKA_STORAGE_ERROR,
             LogError::Corrupt { .. } | LogError::ReplicatedBatch(_) => ErrorCode::CORRUPT_MESSAGE,
             LogError::OffsetOutOfRange { .. } => ErrorCode::OFFSET_OUT_OF_RANGE,
             LogError::Produce(error) => error.error_code(),
@@ -167,6 +176,11 @@ impl LogError {
     /// Whether the disk is to blame, so that the whole log directory should go offline.
     pub fn is_storage(&self) -> bool {
         matches!(self, LogError::Storage { .. } | LogError::Offline { .. }) && !self.is_out_of_descriptors()
+    }
+
+    /// Whether a file has the wrong content, although the disk works.
+    pub(crate) fn is_damage(&self) -> bool {
+        matches!(self, LogError::Corrupt { .. } | LogError::InvalidFile { .. })
     }
 
     /// Whether the process, or the system, had no file descriptor left. The disk is well; try again later.

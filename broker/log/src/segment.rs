@@ -3,6 +3,7 @@
 mod writer;
 
 use std::collections::VecDeque;
+use std::ops::Range;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
@@ -183,10 +184,22 @@ impl Segment {
     }
 
     fn add_index_entries(&self, last_offset: i64, position: u64) -> Result<()> {
-        let relative_offset = self.relative(last_offset).expect("the log rolls before offsets leave 31 bits");
-        let position = u32::try_from(position).expect("a segment is smaller than 2 GiB");
-        self.offset_index.append(OffsetEntry { relative_offset, position })?;
+        self.offset_index.append(self.offset_entry(last_offset, position)?)?;
         self.add_time_entry()
+    }
+
+    /// The index entry of a batch. Only a damaged one can lie outside of what an index can hold.
+    fn offset_entry(&self, last_offset: i64, position: u64) -> Result<OffsetEntry> {
+        match (self.relative(last_offset), u32::try_from(position)) {
+            (Some(relative_offset), Ok(position)) => Ok(OffsetEntry { relative_offset, position }),
+            _ => Err(self.misplaced(last_offset, position)),
+        }
+    }
+
+    /// The error for a batch whose offset does not belong where it is. The CRC does not cover the offset.
+    pub(crate) fn misplaced(&self, record_offset: i64, position: u64) -> LogError {
+        let source = BatchError::InvalidField { field: "baseOffset", value: record_offset };
+        LogError::Corrupt { path: self.log.path(), position, source }
     }
 
     /// Notes the largest timestamp so far in the time index.
@@ -195,7 +208,7 @@ impl Segment {
         if timestamp_ms < 0 {
             return Ok(());
         }
-        let relative_offset = self.relative(record_offset).expect("an offset of this segment");
+        let relative_offset = self.relative(record_offset).ok_or_else(|| self.misplaced(record_offset, 0))?;
         self.time_index.append(TimeEntry { timestamp_ms, relative_offset })
     }
 
@@ -359,12 +372,11 @@ impl Segment {
             Some(entry) => self.base_offset + i64::from(entry.relative_offset),
             None => self.base_offset,
         };
-        let Some(first) = self.find(from)? else {
-            // Nothing at or after what the index says: only the log itself is right.
-            return self.last_batch(0).map(|last| last.map_or(self.base_offset, |batch| batch.header.next_offset()));
-        };
-        let last = self.last_batch(first.position)?;
-        Ok(last.map_or(self.base_offset, |batch| batch.header.next_offset()))
+        // If there is nothing at or after what the index says, only the log itself is right.
+        let position = self.find(from)?.map_or(0, |first| first.position);
+        let Some(last) = self.last_batch(position)? else { return Ok(self.base_offset) };
+        self.offset_entry(last.header.last_offset(), last.position)?;
+        Ok(last.header.next_offset())
     }
 
     fn last_batch(&self, position: u64) -> Result<Option<BatchPosition>> {
@@ -393,14 +405,27 @@ impl Segment {
         self.scan(first.position, |header| header.max_timestamp >= timestamp_ms && header.last_offset() >= start_offset)
     }
 
-    /// Visits every header from the first batch that ends at or after `record_offset`; `visit` gets the whole batch when it is a
-    /// control batch.
-    pub(crate) fn replay(&self, record_offset: i64, mut visit: impl FnMut(&BatchHeader, Option<&[u8]>)) -> Result<()> {
-        let Some(first) = self.find(record_offset)? else { return Ok(()) };
+    /// Visits the header of every batch whose last offset is in that range; `visit` gets the whole batch when it is a control batch.
+    pub(crate) fn replay(
+        &self,
+        last_offsets: Range<i64>,
+        mut visit: impl FnMut(&BatchHeader, Option<&[u8]>),
+    ) -> Result<()> {
+        let start = match last_offsets.start > self.base_offset {
+            true => self.find(last_offsets.start)?.map_or(self.size_bytes(), |first| first.position),
+            false => 0,
+        };
         let path = self.log.path();
         let file = self.log.get()?;
-        let mut scanner = BatchScanner::new(&*file, &path, first.position, self.size_bytes());
+        let mut scanner = BatchScanner::new(&*file, &path, start, self.size_bytes());
         while let Some((position, header)) = scanner.next()? {
+            if !last_offsets.contains(&header.last_offset()) {
+                // A damaged offset must not pass for one outside the range.
+                self.offset_entry(header.last_offset(), position)?;
+            }
+            if header.last_offset() >= last_offsets.end {
+                break;
+            }
             if header.is_control() {
                 let mut bytes = vec![0; header.size_bytes()];
                 self.log.read_at(&mut bytes, position)?;
@@ -477,16 +502,12 @@ impl Segment {
         let mut times = Vec::new();
         let mut newest: Option<TimeEntry> = None;
         while let Some((position, header)) = scanner.next()? {
-            let Some(relative_offset) = self.relative(header.last_offset()) else {
-                let source = BatchError::InvalidField { field: "baseOffset", value: header.base_offset };
-                return Err(LogError::Corrupt { path, position, source });
-            };
+            let entry = self.offset_entry(header.last_offset(), position)?;
             if header.max_timestamp > newest.map_or(-1, |entry| entry.timestamp_ms) {
-                newest = Some(TimeEntry { timestamp_ms: header.max_timestamp, relative_offset });
+                newest = Some(TimeEntry { timestamp_ms: header.max_timestamp, relative_offset: entry.relative_offset });
             }
             if builder.starts_interval(position, config) {
-                let position = u32::try_from(position).expect("a segment is smaller than 2 GiB");
-                offsets.push(OffsetEntry { relative_offset, position });
+                offsets.push(entry);
                 times.extend(newest);
             }
         }

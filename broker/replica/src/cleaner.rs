@@ -133,10 +133,7 @@ pub(super) async fn run(manager: Weak<ReplicaManager>) {
 async fn clean_one(manager: Weak<ReplicaManager>, config: CleanerConfig, throttle: Arc<Throttle>) {
     let Some(manager) = manager.upgrade() else { return };
     let cleaned = elsewhere(move || manager.clean_filthiest(&config, &throttle)).await;
-    let has_cleaned = cleaned.unwrap_or_else(|panic| {
-        error!(%panic, "the log cleaner panicked; the partition will not be cleaned until the next start");
-        false
-    });
+    let has_cleaned = cleaned.unwrap_or_else(|panic| std::panic::resume_unwind(panic.into_panic()));
     if !has_cleaned {
         tokio::time::sleep(config.backoff).await;
     }

@@ -12,6 +12,7 @@ mod combined;
 mod common;
 mod consumer_groups;
 mod controller_failover;
+mod damaged_logs;
 mod dashboard;
 mod dist;
 mod exactly_once;

@@ -78,9 +78,6 @@ impl Drop for Claim<'_> {
     fn drop(&mut self) {
         let mut state = self.cleaning.state();
         state.in_progress.remove(&self.topic_partition);
-        if std::thread::panicking() {
-            state.uncleanable.insert(self.topic_partition.clone());
-        }
         self.cleaning.changed.notify_all();
     }
 }

@@ -6,6 +6,7 @@
 use std::ops::Range;
 use std::sync::{Arc, Weak};
 
+use super::damaged::DamagedLog;
 use crate::checkpoint::{with_header, write_offset_line};
 use crate::partition_log::PartitionLog;
 
@@ -26,7 +27,11 @@ struct Line {
 
 impl HighWatermarkText {
     /// The file's content for these logs. A line is reused if its log is at the same position as last time.
-    pub(super) fn update<'a>(&mut self, logs: impl Iterator<Item = &'a Arc<PartitionLog>>) -> String {
+    pub(super) fn update<'a>(
+        &mut self,
+        logs: impl Iterator<Item = &'a Arc<PartitionLog>>,
+        damaged: &[DamagedLog],
+    ) -> String {
         let mut text = String::with_capacity(self.text.len());
         let mut count = 0;
         let logs: Vec<&Arc<PartitionLog>> = logs.collect();
@@ -52,7 +57,10 @@ impl HighWatermarkText {
             count += 1;
         }
         self.lines.truncate(count);
+        for log in damaged {
+            write_offset_line(&mut text, &log.topic_partition, log.high_watermark).expect("a String takes it");
+        }
         self.text = text;
-        with_header(count, &self.text)
+        with_header(count + damaged.len(), &self.text)
     }
 }

@@ -89,7 +89,7 @@ impl LogDir {
     }
 
     /// Recovery points, log starts and cleaned offsets that cannot be read count as 0 (a long recovery, a long cleaning); a
-    /// high-watermark file that cannot be read is an error, as in Kafka.
+    /// high-watermark file that cannot be read takes the directory offline, as in Kafka.
     pub(super) fn read_checkpoints(&self, file_system: &dyn FileSystem) -> Result<Checkpoints> {
         self.cleaned_offsets.read(file_system)?;
         Ok(Checkpoints {

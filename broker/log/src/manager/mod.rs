@@ -2,6 +2,7 @@
 
 mod bulk;
 mod cleaning;
+mod damaged;
 mod duplicates;
 mod futures;
 mod high_watermarks;
@@ -19,6 +20,7 @@ use kedge_protocol::Uuid;
 pub use self::{bulk::WantedLog, cleaning::CleanerGauges};
 use self::{
     cleaning::Cleaning,
+    damaged::DamagedLog,
     log_dir::{Checkpoints, LogDir},
     placed::{Placed, PlacedLogs},
 };
@@ -106,6 +108,8 @@ pub struct LogManager {
     logs: RwLock<PlacedLogs>,
     /// Logs of partitions that `logs` has under another topic id.
     duplicates: Mutex<Vec<Placed>>,
+    /// Found at the start, and in none of the other lists.
+    damaged: RwLock<Vec<DamagedLog>>,
     /// Serialises creation, deletion and offline handling.
     changes: Mutex<()>,
     /// Logs that are to take the place of those in `logs`, in other log directories.
@@ -119,7 +123,8 @@ impl LogManager {
     /// Opens every log directory and every partition in it, recovering those that were not stopped cleanly.
     ///
     /// `new_id` draws ids for directories without one and for the names of deleted directories. A directory that fails is offline
-    /// and reported; the call fails if none is left, if another process holds a lock, or if a directory holds what is no partition.
+    /// and reported, and a damaged log costs only its own replica. The call fails if no directory is left, if another process holds a
+    /// lock, or if a directory holds what is no partition.
     pub fn open(
         config: LogManagerConfig,
         file_system: Arc<dyn FileSystem>,
@@ -153,6 +158,7 @@ impl LogManager {
             dirs,
             defaults: RwLock::new(config.defaults),
             duplicates: Mutex::default(),
+            damaged: RwLock::default(),
             changes: Mutex::new(()),
             futures: RwLock::default(),
             cleaning: Cleaning::default(),
@@ -171,7 +177,7 @@ impl LogManager {
                     report.segments_scanned += segments_scanned;
                     report.bytes_truncated += bytes_truncated;
                 }
-                Err(error) if error.is_storage() => {
+                Err(error) if error.is_storage() || error.is_damage() => {
                     tracing::error!("log directory {} is offline: {error}", manager.dirs[dir].path.display());
                     manager.dir_failed(dir);
                     report.offline_dirs.push((manager.dirs[dir].path.clone(), error.to_string()));
@@ -245,7 +251,13 @@ impl LogManager {
                 high_watermark: of(&checkpoints.high_watermarks),
                 ..self.open_log(dir, path.clone(), &topic_partition)
             };
-            let (log, report) = PartitionLog::open_unconfigured(open)?;
+            let (log, report) = match PartitionLog::open_unconfigured(open.clone()) {
+                Err(problem) if problem.is_damage() => {
+                    self.note_damaged(dir, open, &problem);
+                    continue;
+                }
+                opened => opened?,
+            };
             log.release();
             segments_scanned += report.segments_scanned;
             bytes_truncated += report.bytes_truncated;
@@ -346,6 +358,7 @@ impl LogManager {
         directory_id: Option<Uuid>,
         config: LogConfig,
     ) -> Result<Arc<PartitionLog>> {
+        self.check_undamaged(topic_partition)?;
         let _changes = self.lock_changes();
         if let Some(topic_id) = topic_id {
             self.resolve_duplicates(topic_partition, topic_id);
@@ -548,7 +561,9 @@ impl LogManager {
                 failures.push(error);
             }
         }
-        for dir in self.dirs.iter().filter(|dir| dir.is_online()) {
+        // A damaged log may not have been recovered after a crash, and the marker would say that it needs no recovery.
+        let is_closed = |(index, dir): &(usize, &Arc<LogDir>)| dir.is_online() && self.damaged_in(*index).is_empty();
+        for (_, dir) in self.dirs.iter().enumerate().filter(is_closed) {
             let marker = dir.path.join(CLEAN_SHUTDOWN);
             failures.extend(write_clean_shutdown(self.file_system(), &marker, broker_epoch).err());
         }

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::sync::{Arc, PoisonError, atomic::Ordering};
 
-use super::{LogManager, log_dir::LogDir};
+use super::{LogManager, damaged::DamagedLog, log_dir::LogDir};
 use crate::checkpoint::HIGH_WATERMARK_CHECKPOINT;
 use crate::error::{LogError, Result};
 use crate::files::write_atomically;
@@ -92,7 +92,8 @@ impl LogManager {
     pub fn checkpoint_high_watermarks(&self) -> Vec<(PathBuf, LogError)> {
         self.in_every_dir(|index, dir| {
             let mut known = dir.high_watermarks.lock().unwrap_or_else(PoisonError::into_inner);
-            let text = self.look_in(index, |logs| known.update(logs.map(|(_, log)| log)));
+            let damaged = self.damaged_in(index);
+            let text = self.look_in(index, |logs| known.update(logs.map(|(_, log)| log), &damaged));
             write_atomically(self.file_system(), &dir.path.join(HIGH_WATERMARK_CHECKPOINT), text.as_bytes())
         })
     }
@@ -101,7 +102,7 @@ impl LogManager {
     /// directories that did not take it.
     pub fn checkpoint_recovery_points(&self) -> Vec<(PathBuf, LogError)> {
         self.in_every_dir(|index, dir| {
-            let offsets = || self.offsets_in(index, |log| Some(log.recovery_point()));
+            let offsets = || self.offsets_in(index, |log| Some(log.recovery_point()), |log| log.recovery_point);
             dir.recovery_points.write(self.file_system(), offsets)
         })
     }
@@ -114,7 +115,8 @@ impl LogManager {
             (log_start_offset > 0 && log_start_offset > log.segment_base_offsets()[0]).then_some(log_start_offset)
         };
         self.in_every_dir(|index, dir| {
-            dir.log_start_offsets.write(self.file_system(), || self.offsets_in(index, offset))
+            dir.log_start_offsets
+                .write(self.file_system(), || self.offsets_in(index, offset, |log| log.log_start_offset))
         })
     }
 
@@ -122,8 +124,16 @@ impl LogManager {
         self.in_every_dir(|_, dir| dir.write_cleaned_offsets(self.file_system()))
     }
 
-    fn offsets_in(&self, dir: usize, offset: impl Fn(&PartitionLog) -> Option<i64>) -> BTreeMap<TopicPartition, i64> {
-        self.look_in(dir, |logs| logs.filter_map(|(key, log)| Some((key.clone(), offset(log)?))).collect())
+    fn offsets_in(
+        &self,
+        dir: usize,
+        offset: impl Fn(&PartitionLog) -> Option<i64>,
+        offset_of_damaged: impl Fn(&DamagedLog) -> i64,
+    ) -> BTreeMap<TopicPartition, i64> {
+        let mut offsets: BTreeMap<TopicPartition, i64> =
+            self.look_in(dir, |logs| logs.filter_map(|(key, log)| Some((key.clone(), offset(log)?))).collect());
+        offsets.extend(self.damaged_in(dir).iter().map(|log| (log.topic_partition.clone(), offset_of_damaged(log))));
+        offsets
     }
 
     /// Shows the logs of a directory, future ones too.

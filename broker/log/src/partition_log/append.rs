@@ -123,7 +123,8 @@ impl PartitionLog {
         if produced.needs_new_timestamps() {
             patch_timestamps_of_header(&mut head, body, produced.timestamp_type, produced.max_timestamp);
         }
-        let header = BatchHeader::parse(&head).expect("a checked header with an offset of this log");
+        // Only a damaged log has an end offset that no header can hold.
+        let header = BatchHeader::parse(&head).map_err(|_| self.active_segment().misplaced(base_offset, 0))?;
         self.write_set(&mut appender, config, &[&head, body], &[header], now_ms)?;
         self.note_leader_epoch(leader_epoch, base_offset);
         appender.verifications.appended(&header);

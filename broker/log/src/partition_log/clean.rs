@@ -199,7 +199,7 @@ impl Cleaning<'_> {
             if segment.base_offset >= self.range.end_offset && aborted.are_decided_below(self.range.end_offset) {
                 break;
             }
-            segment.replay(start_offset, |header, control| {
+            segment.replay(start_offset..i64::MAX, |header, control| {
                 let control_type = control.and_then(|bytes| control_type(&view(*header, 0, bytes)));
                 aborted.note(header, control_type);
             })?;
@@ -244,14 +244,16 @@ impl Cleaning<'_> {
                     Survivor::Rewritten(mut bytes) => {
                         // Kafka 1.1 to 2.1 kept epochs for old formats: a follower that named a lower one would be told to cut.
                         if batch.header.is_legacy() {
-                            let base_offset = BatchHeader::parse(&bytes).expect("it was written just now").base_offset;
+                            let header =
+                                BatchHeader::parse(&bytes).map_err(|source| corrupt(segment, batch, source))?;
+                            let base_offset = header.base_offset;
                             patch(&mut bytes, base_offset, self.log.leader_epoch_of(base_offset).unwrap_or(0));
                         }
                         rewritten = bytes;
                         &rewritten
                     }
                 };
-                let header = BatchHeader::parse_any(bytes).expect("it was read or written just now");
+                let header = BatchHeader::parse_any(bytes).map_err(|source| corrupt(segment, batch, source))?;
                 writer.push(&header, bytes)?;
                 match (self.pace)(bytes.len()) {
                     true => Ok(true),
@@ -278,6 +280,8 @@ impl Cleaning<'_> {
         let (path, file) = (segment.log.path(), segment.log.get()?);
         let scanner = BatchScanner::new(&*file, &path, 0, segment.size_bytes());
         let mut scanner = scanner.with_window(self.memory.io_buffer_bytes);
+        let following = self.segments.partition_point(|it| it.base_offset <= segment.base_offset);
+        let mut offsets = segment.base_offset..self.segments.get(following).map_or(i64::MAX, |it| it.base_offset);
         while let Some((position, header, bytes)) = scanner.next_whole()? {
             if !(self.pace)(bytes.len()) || self.log.disruptions() != self.disruptions {
                 return Err(Interruption::Void);
@@ -285,6 +289,11 @@ impl Cleaning<'_> {
             let batch = view(header, position as usize, bytes);
             // A batch that is written again gets a CRC that is right: damage would never be found.
             batch.validate_crc().map_err(|source| corrupt(segment, &batch, source))?;
+            // A wrong offset would make an old value of a key pass for the newest.
+            if !offsets.contains(&header.base_offset) || !offsets.contains(&header.last_offset()) {
+                return Err(segment.misplaced(header.base_offset, position).into());
+            }
+            offsets.start = header.next_offset();
             if !visit(&batch)? {
                 break;
             }

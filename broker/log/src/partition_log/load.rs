@@ -8,6 +8,7 @@ use std::sync::{Arc, Mutex, RwLock};
 use kedge_protocol::{AtomicMonotonicTime, Uuid};
 
 use super::append::write_snapshot;
+use super::producers::replay_producers;
 use super::roll_markers::RollMarker;
 use super::{Appender, LeaderEpochs, PartitionLog, transaction_marker};
 use crate::checkpoint::{LEADER_EPOCH_CHECKPOINT, PARTITION_METADATA, read_leader_epochs, read_partition_metadata};
@@ -436,7 +437,7 @@ impl Loader {
     fn rebuild_epochs(&mut self, log_start_offset: i64) -> Result<()> {
         for segment in self.segments.values() {
             let epochs = &mut self.epochs;
-            segment.replay(log_start_offset, |header, _| {
+            segment.replay(log_start_offset..i64::MAX, |header, _| {
                 let leader_epoch = header.partition_leader_epoch;
                 if leader_epoch >= 0 && epochs.latest().is_none_or(|latest| leader_epoch > latest) {
                     epochs.assign(leader_epoch, header.base_offset.max(log_start_offset));
@@ -488,14 +489,7 @@ impl Loader {
             }
         }
         state.expire(now_ms, self.open.producer_expiration_ms);
-        let from = state.end_offset();
-        for segment in self.segments.range(..end_offset).map(|(_, segment)| segment) {
-            segment.replay(from, |header, control| {
-                if header.base_offset >= from {
-                    state.apply(header, control.and_then(|batch| transaction_marker(header, batch)));
-                }
-            })?;
-        }
+        replay_producers(&mut state, self.segments.values(), end_offset)?;
         Ok(state)
     }
 

@@ -7,7 +7,8 @@ use std::sync::{Arc, PoisonError};
 
 use kedge_protocol::{MonotonicTime, Uuid};
 
-use super::{Appender, PartitionLog, transaction_marker};
+use super::producers::replay_producers;
+use super::{Appender, PartitionLog};
 use crate::checkpoint::{
     LEADER_EPOCH_CHECKPOINT, PARTITION_METADATA, leader_epochs_text, read_partition_metadata, write_partition_metadata,
 };
@@ -225,12 +226,17 @@ impl PartitionLog {
             epochs.dirty |= epochs.cache.truncate_from_end(end_offset);
             return Ok(false);
         }
+        // This reads every header that the truncation will read. Damage is thus found while the log is still whole and usable.
+        let producers = match self.producers_before(&appender, end_offset) {
+            Err(problem) if problem.is_damage() => return Err(problem),
+            read => self.or_offline(read)?,
+        };
         tracing::info!("truncating {} from {} to {end_offset}", self.topic_partition, self.log_end_offset());
-        self.or_offline(self.cut(&mut appender, end_offset))?;
+        self.or_offline(self.cut(&mut appender, end_offset, producers))?;
         Ok(true)
     }
 
-    fn cut(&self, appender: &mut Appender, end_offset: i64) -> Result<()> {
+    fn cut(&self, appender: &mut Appender, end_offset: i64, producers: ProducerState) -> Result<()> {
         let segments = self.segments();
         if segments[0].base_offset > end_offset {
             return self.restart_at(appender, end_offset);
@@ -249,7 +255,7 @@ impl PartitionLog {
         epochs.dirty = true;
         drop(epochs);
         self.write_leader_epochs()?;
-        self.reload_producers(appender, end_offset)
+        self.replace_producers(appender, end_offset, producers)
     }
 
     /// A change that stopped half-way leaves memory and disk apart: no append may follow.
@@ -320,14 +326,15 @@ impl PartitionLog {
         Ok(())
     }
 
-    /// Producer state as of `end_offset`: the newest good snapshot at or below it, and the batches after that.
-    fn reload_producers(&self, appender: &mut Appender, end_offset: i64) -> Result<()> {
-        for offset in appender.snapshots.split_off(&(end_offset + 1)) {
-            self.remove_if_there(&self.directory.join(&FileKind::ProducerSnapshot.file_name(offset)))?;
-        }
-        let log_start_offset = self.log_start_offset();
-        let mut state = ProducerState::new(log_start_offset);
-        for offset in appender.snapshots.iter().rev() {
+    /// The producer state that a truncation to `end_offset` leaves. It begins with the newest good snapshot that is not inside
+    /// the segment to be cut.
+    fn producers_before(&self, appender: &Appender, end_offset: i64) -> Result<ProducerState> {
+        let segments = self.segments();
+        let mut state = ProducerState::new(self.log_start_offset().min(end_offset));
+        let Some(last_kept) = segments.iter().rfind(|segment| segment.base_offset <= end_offset) else {
+            return Ok(state);
+        };
+        for offset in appender.snapshots.range(..=last_kept.base_offset).rev() {
             let path = self.directory.join(&FileKind::ProducerSnapshot.file_name(*offset));
             let bytes = self.cache.file_system().read(&path).map_err(LogError::storage("read", &path))?;
             if let Ok(loaded) = ProducerState::from_snapshot(&bytes, *offset) {
@@ -335,16 +342,18 @@ impl PartitionLog {
                 break;
             }
         }
-        let from = state.end_offset();
-        for segment in self.segments().iter() {
-            segment.replay(from, |header, control| {
-                if header.base_offset >= from {
-                    state.apply(header, control.and_then(|batch| transaction_marker(header, batch)));
-                }
-            })?;
+        replay_producers(&mut state, segments.iter(), end_offset)?;
+        last_kept.find(end_offset)?;
+        Ok(state)
+    }
+
+    /// Ends a truncation to `end_offset`: removes the later snapshots, and puts `state` in force.
+    fn replace_producers(&self, appender: &mut Appender, end_offset: i64, mut state: ProducerState) -> Result<()> {
+        for offset in appender.snapshots.split_off(&(end_offset + 1)) {
+            self.remove_if_there(&self.directory.join(&FileKind::ProducerSnapshot.file_name(offset)))?;
         }
         state.expire(self.cache.clock().now_ms(), self.producer_expiration_ms);
-        state.truncate_from_start(log_start_offset);
+        state.truncate_from_start(self.log_start_offset());
         state.on_high_watermark(self.high_watermark());
         appender.producers = state;
         self.publish_unstable_offset(&appender.producers);

@@ -8,6 +8,7 @@ mod clean;
 mod copy;
 mod load;
 mod maintain;
+mod producers;
 mod read;
 mod read_committed;
 mod replace;

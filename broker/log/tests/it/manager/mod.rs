@@ -2,6 +2,7 @@
 
 mod bulk;
 mod cleaning;
+mod damage;
 mod descriptors;
 mod futures;
 mod old_kafka;

@@ -1,0 +1,57 @@
+//! Logs that the start could not open because of their content. Their files and their checkpoint entries stay as they are, so
+//! that the operator can repair them. No other log is created in their place, because an empty one could pass for the replica.
+
+use std::path::PathBuf;
+use std::sync::PoisonError;
+
+use super::LogManager;
+use crate::error::{LogError, Result};
+use crate::names::TopicPartition;
+use crate::partition_log::OpenLog;
+
+/// See the module.
+#[derive(Clone)]
+pub(super) struct DamagedLog {
+    pub(super) topic_partition: TopicPartition,
+    dir: usize,
+    path: PathBuf,
+    problem: String,
+    pub(super) recovery_point: i64,
+    pub(super) log_start_offset: i64,
+    pub(super) high_watermark: i64,
+}
+
+impl LogManager {
+    /// Notes that a log in the log directory `dir` could not be opened.
+    pub(super) fn note_damaged(&self, dir: usize, open: OpenLog, problem: &LogError) {
+        tracing::error!(
+            "the log of {} is damaged, so this replica stays offline: {problem}. See \"A damaged log\" in \
+             docs/troubleshooting.md",
+            open.topic_partition
+        );
+        self.damaged.write().unwrap_or_else(PoisonError::into_inner).push(DamagedLog {
+            topic_partition: open.topic_partition,
+            dir,
+            path: open.directory,
+            problem: problem.to_string(),
+            recovery_point: open.recovery_point,
+            log_start_offset: open.log_start_offset,
+            high_watermark: open.high_watermark,
+        });
+    }
+
+    /// [`LogError::Damaged`] if the partition has such a log.
+    pub(super) fn check_undamaged(&self, topic_partition: &TopicPartition) -> Result<()> {
+        let damaged = self.damaged.read().unwrap_or_else(PoisonError::into_inner);
+        match damaged.iter().find(|log| log.topic_partition == *topic_partition) {
+            Some(log) => Err(LogError::Damaged { path: log.path.clone(), problem: log.problem.clone() }),
+            None => Ok(()),
+        }
+    }
+
+    /// Those in one log directory.
+    pub(super) fn damaged_in(&self, dir: usize) -> Vec<DamagedLog> {
+        let damaged = self.damaged.read().unwrap_or_else(PoisonError::into_inner);
+        damaged.iter().filter(|log| log.dir == dir).cloned().collect()
+    }
+}

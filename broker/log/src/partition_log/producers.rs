@@ -1,0 +1,37 @@
+//! Rebuilds the producer state from a snapshot and the batches after it, at a start and for a truncation.
+
+use std::sync::Arc;
+
+use super::transaction_marker;
+use crate::error::Result;
+use crate::producer_state::ProducerState;
+use crate::segment::Segment;
+
+/// Applies the batches from the end of `state` up to `end_offset`. `segments` are in the order of their offsets.
+///
+/// Segments that the state already covers are not opened, so damage in them does not matter here.
+pub(super) fn replay_producers<'a>(
+    state: &mut ProducerState,
+    segments: impl DoubleEndedIterator<Item = &'a Arc<Segment>>,
+    end_offset: i64,
+) -> Result<()> {
+    let from = state.end_offset();
+    if from >= end_offset {
+        return Ok(());
+    }
+    let mut needed = Vec::new();
+    for segment in segments.rev().filter(|segment| segment.base_offset < end_offset) {
+        needed.push(segment);
+        if segment.base_offset <= from {
+            break;
+        }
+    }
+    for segment in needed.into_iter().rev() {
+        segment.replay(from..end_offset, |header, control| {
+            if header.base_offset >= from {
+                state.apply(header, control.and_then(|batch| transaction_marker(header, batch)));
+            }
+        })?;
+    }
+    Ok(())
+}

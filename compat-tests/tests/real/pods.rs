@@ -34,7 +34,7 @@ fn the_image_is_small_and_the_same_each_time() {
         assert!(output.status.success(), "{words:?}: {output:?}");
         String::from_utf8(output.stdout).unwrap()
     };
-    assert_eq!(run(&["/usr/bin/kedge", "--version"]), format!("kedge {}\n", env!("CARGO_PKG_VERSION")));
+    assert_eq!(run(&["/usr/bin/kedge", "--version"]), crate::common::version_line(&site));
     // What one calls in a pod by habit.
     assert!(run(&["/opt/kafka/bin/kafka-topics.sh", "--version"]).starts_with("3.9.2 "));
 }

@@ -52,12 +52,14 @@ pub use share_files::ShareFilesArgs;
 pub use start_stop::{StartNodeArgs, StopNodeArgs};
 pub use storage::StorageCommand;
 
+/// What `kedge --version` says. `build.rs` finds the commit.
+const VERSION: &str = concat!(env!("CARGO_PKG_VERSION"), " (commit ", env!("KEDGE_COMMIT"), ")");
 /// What `--version` says behind a subcommand. Scripts take the first word for the release whose flags and texts they may use.
 const TOOL_VERSION: &str = concat!("3.9.2 (Kedge ", env!("CARGO_PKG_VERSION"), ")");
 
 /// A Kafka-compatible broker and controller that runs on ZooKeeper or KRaft and migrates a live cluster between them.
 #[derive(Debug, Parser)]
-#[command(name = "kedge", version, propagate_version = true, after_help = examples::KEDGE)]
+#[command(name = "kedge", version = VERSION, propagate_version = true, after_help = examples::KEDGE)]
 struct Cli {
     #[command(subcommand)]
     command: Command,

@@ -194,6 +194,13 @@ pub fn combined_configs(site: &TestSite, extra: &Properties) -> Vec<KafkaConfig>
     configs.collect()
 }
 
+/// What `kedge --version` prints for the binary under test: the version and the commit.
+pub fn version_line(site: &TestSite) -> String {
+    let line = KedgeProcess::run(site, ["--version"], SOON).unwrap().success().unwrap();
+    assert!(line.starts_with(concat!("kedge ", env!("CARGO_PKG_VERSION"), " (commit ")), "{line}");
+    line
+}
+
 /// Bootstrap addresses of several nodes.
 pub fn bootstrap_of(nodes: &[Kedge]) -> String {
     nodes.iter().map(Kedge::bootstrap).collect::<Vec<_>>().join(",")

@@ -127,6 +127,9 @@ impl ReplicaManager {
                 }
             }
         }
+        if new.dialect.authority == Authority::KRaft {
+            self.set_unassigned_damaged_logs_aside(new, touched);
+        }
         let mut settings = SettingsByTopic::new();
         self.apply_configs(old, new, touched, &mut settings);
         let (online, others) = self.own_among(new, touched, is_switch);
@@ -432,12 +435,15 @@ impl ReplicaManager {
     /// # Errors
     /// The code for StopReplica's response.
     pub fn delete_unused_log(&self, topic_partition: &TopicPartition) -> Result<(), ErrorCode> {
-        if self.logs.get(topic_partition).is_none() {
+        let is_damaged = self.logs.damaged_partitions().contains(topic_partition);
+        if !is_damaged && self.logs.get(topic_partition).is_none() {
             return Ok(());
         }
         may_block(|| {
             let _roles = self.lock_roles();
-            self.delete_log(topic_partition).map_err(|problem| problem.error_code())
+            let removed =
+                if is_damaged { self.set_damaged_log_aside(topic_partition) } else { self.delete_log(topic_partition) };
+            removed.map_err(|problem| problem.error_code())
         })
     }
 
@@ -519,6 +525,29 @@ impl ReplicaManager {
                 }
             }
         }
+    }
+
+    /// A damaged log blocks its name, which a new topic may need once the old one is deleted.
+    fn set_unassigned_damaged_logs_aside(&self, image: &Image, touched: &Touched) {
+        for topic_partition in self.logs.damaged_partitions() {
+            let is_deleted = touched.topics_deleted.values().any(|topic| topic.name == topic_partition.topic);
+            let topic = image.topics.get(&topic_partition.topic);
+            let state = topic.and_then(|topic| topic.partitions.get(&topic_partition.partition));
+            let is_assigned = state.is_some_and(|state| state.replicas.contains(&self.config.broker_id));
+            // As for other strays, metadata without any topic proves nothing.
+            if is_deleted || (!is_assigned && !image.topics.by_id.is_empty()) {
+                // A failure has been logged, and has taken the directory offline.
+                let _ = self.set_damaged_log_aside(&topic_partition);
+            }
+        }
+    }
+
+    /// The caller holds `roles`.
+    fn set_damaged_log_aside(&self, topic_partition: &TopicPartition) -> Result<(), LogError> {
+        self.logs.set_damaged_aside(topic_partition).inspect_err(|problem| {
+            error!(partition = %topic_partition, %problem, "cannot mark a damaged log as stray");
+            self.fail_directory_of(problem);
+        })
     }
 
     fn apply_configs(&self, old: &Image, image: &Image, touched: &Touched, settings: &mut SettingsByTopic) {

@@ -252,6 +252,12 @@ impl LogManager {
                 ..self.open_log(dir, path.clone(), &topic_partition)
             };
             let (log, report) = match PartitionLog::open_unconfigured(open.clone()) {
+                // It is only a copy, and the replica does not depend on it.
+                Err(problem) if problem.is_damage() && is_future => {
+                    tracing::error!("cannot open the future log of {topic_partition}: {problem}");
+                    self.rename_to_stray(dir, &topic_partition, &path)?;
+                    continue;
+                }
                 Err(problem) if problem.is_damage() => {
                     self.note_damaged(dir, open, &problem);
                     continue;
@@ -561,8 +567,10 @@ impl LogManager {
                 failures.push(error);
             }
         }
-        // A damaged log may not have been recovered after a crash, and the marker would say that it needs no recovery.
-        let is_closed = |(index, dir): &(usize, &Arc<LogDir>)| dir.is_online() && self.damaged_in(*index).is_empty();
+        // After a crash, a damaged log still has to be recovered, and the marker would say that it does not.
+        let is_closed = |(index, dir): &(usize, &Arc<LogDir>)| {
+            dir.is_online() && (dir.clean_shutdown.is_some() || self.damaged_in(*index).is_empty())
+        };
         for (_, dir) in self.dirs.iter().enumerate().filter(is_closed) {
             let marker = dir.path.join(CLEAN_SHUTDOWN);
             failures.extend(write_clean_shutdown(self.file_system(), &marker, broker_epoch).err());

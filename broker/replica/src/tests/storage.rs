@@ -123,6 +123,31 @@ async fn a_log_that_cannot_be_created_fails_its_directory_and_the_controller_is_
     assert_eq!(assigned.iter().map(|it| (it.partition_id, it.directory_id)).collect::<Vec<_>>(), [(0, first)]);
 }
 
+#[tokio::test]
+async fn a_damaged_log_gives_up_its_name_when_its_topic_is_deleted() {
+    for dialect in [kraft(), Dialect::ZOOKEEPER] {
+        let dir = tempfile::tempdir().unwrap();
+        std::fs::create_dir(dir.path().join("orders-0")).unwrap();
+        std::fs::write(dir.path().join("orders-0/partition.metadata"), [0; 43]).unwrap();
+        let broker = TestBroker::start_in(dir, &[""], ReplicaConfig::for_test(1), dialect, Arc::new(OsFileSystem));
+        let brokers = [super::registered(1, 11, 0, false), super::topic(TOPIC), led(0, 0, 0), led(1, 0, 0)];
+        broker.learn(brokers);
+        assert_eq!(
+            (broker.append_to(0).await, broker.append_to(1).await),
+            (Err(ErrorCode::KAFKA_STORAGE_ERROR), Ok(0))
+        );
+
+        broker.learn([MetadataRecord::RemoveTopic(RemoveTopicRecord { topic_id: TOPIC }).into()]);
+        if dialect == Dialect::ZOOKEEPER {
+            assert_eq!(broker.manager.delete_unused_log(&kedge_log::TopicPartition::new("orders", 0)), Ok(()));
+        }
+        broker.learn([super::topic(TOPIC), led(0, 0, 0)]);
+        assert_eq!(broker.append_to(0).await, Ok(0));
+        let names = std::fs::read_dir(broker.dir.path()).unwrap().map(|entry| entry.unwrap().file_name());
+        assert_eq!(names.filter(|name| name.to_string_lossy().ends_with("-stray")).count(), 1);
+    }
+}
+
 /// A lone broker on ZooKeeper starts with a dead disk: its partitions still have the epochs they were created with.
 #[tokio::test]
 async fn what_a_start_does_not_find_is_not_taken_for_new() {

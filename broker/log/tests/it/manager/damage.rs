@@ -93,6 +93,7 @@ fn a_log_that_cannot_be_opened_is_kept_as_it_is_and_the_others_are_served() {
             append(&manager, 1, 4, 1, None);
             assert!(manager.shutdown_clean(-1).is_empty());
             assert!(files_in(&directory) == damaged);
+            assert!(bench.path("d1/.kafka_cleanshutdown").exists(), "the other logs need no recovery");
         }
         intact.iter().for_each(|(path, bytes)| std::fs::write(path, bytes).unwrap());
         let (manager, _) = bench.open(&["d1"]);
@@ -100,6 +101,26 @@ fn a_log_that_cannot_be_opened_is_kept_as_it_is_and_the_others_are_served() {
         let offsets = (log.log_start_offset(), log.high_watermark(), log.recovery_point(), log.log_end_offset());
         assert_eq!(offsets, (2, 36, 40, 40), "the checkpoints have kept its offsets");
     }
+}
+
+#[test]
+fn a_log_that_could_not_be_recovered_is_not_marked_as_clean() {
+    let bench = stopped_cleanly(&["d1"]);
+    std::fs::remove_file(bench.path("d1/.kafka_cleanshutdown")).unwrap();
+    zero_from(&bench.path("d1/orders-0/partition.metadata"), 0);
+    assert!(bench.open(&["d1"]).0.shutdown_clean(-1).is_empty());
+    assert!(!bench.path("d1/.kafka_cleanshutdown").exists());
+}
+
+#[test]
+fn a_damaged_future_log_does_not_cost_the_replica() {
+    let bench = stopped_cleanly(&["d1", "d2"]);
+    let future = bench.path(&format!("d2/orders-0.{}-future", "0".repeat(32)));
+    std::fs::create_dir(&future).unwrap();
+    std::fs::write(future.join("partition.metadata"), [0; 43]).unwrap();
+    let (manager, _) = bench.open(&["d1", "d2"]);
+    assert_eq!(manager.create_with_defaults(&orders(0), Some(TOPIC_ID), None).unwrap().log_end_offset(), 40);
+    assert!(!future.exists());
 }
 
 #[test]

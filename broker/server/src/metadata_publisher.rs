@@ -50,8 +50,7 @@ pub struct Publisher {
 }
 
 impl Publisher {
-    /// Follows a source until it has a final fault. The node must then stop, as Apache Kafka's does: a leader that hears of nothing
-    /// would go on acknowledging records after others have taken its place.
+    /// Follows a source until it has a fault that [stops the node](SourceFault::stops_node).
     pub async fn follow(self, mut source: Box<dyn MetadataSource>) {
         // A broker on ZooKeeper starts with what the tree holds, and no delta brings that again.
         self.quotas.follow(&self.image.load().image.security);
@@ -93,7 +92,7 @@ impl Publisher {
                     }
                     has_caught_up = true;
                 }
-                SourceEvent::Fault(fault) if fault.is_final() => {
+                SourceEvent::Fault(fault) if fault.stops_node() => {
                     self.fault.send_replace(Some(fault));
                     return;
                 }

@@ -62,6 +62,12 @@ impl SourceFault {
     pub fn is_final(&self) -> bool {
         matches!(self, SourceFault::Diverged(_) | SourceFault::Unreadable(_))
     }
+
+    /// Whether the node must exit. After a divergence it stays up and is fenced instead: a service manager would restart it, and
+    /// it would then follow the wrong log and mark its partitions as stray.
+    pub fn stops_node(&self) -> bool {
+        matches!(self, SourceFault::Unreadable(_))
+    }
 }
 
 /// Replays what a source has delivered. As in Kafka's `MetadataLoader`, a record that does not fit is named and skipped, alone.

@@ -305,7 +305,7 @@ pub async fn serve_until(node: Node, stop: impl Future<Output = ()>) -> Ending {
 
 /// Completes when the broker's metadata source has a final fault. Never completes on a node without a broker.
 async fn metadata_source_ended(mut faults: watch::Receiver<Option<SourceFault>>) -> SourceFault {
-    let ended = faults.wait_for(|fault| fault.as_ref().is_some_and(SourceFault::is_final)).await;
+    let ended = faults.wait_for(|fault| fault.as_ref().is_some_and(SourceFault::stops_node)).await;
     let fault = ended.ok().and_then(|fault| fault.clone());
     match fault {
         Some(fault) => fault,

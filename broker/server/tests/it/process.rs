@@ -638,14 +638,15 @@ fn swap_with_backup(dir: &Path) {
 
 /// The broker stayed unfenced and ready, and never heard of another change.
 #[test]
-fn a_broker_exits_if_the_restored_controller_lacks_what_it_has_applied() {
+fn a_broker_is_not_ready_if_the_restored_controller_lacks_what_it_has_applied() {
     let (mut cluster, broker) = BackedUpCluster::start();
     let broker_log = cluster.log(cluster.starts);
     // More records than the restored controller writes by itself before the broker finds it.
     create_topic(&cluster.broker_address, "lost", 30);
     cluster.restart_controller(swap_with_backup);
-    assert_eq!(broker.exit_code(), Some(1));
     wait_for_line(&broker_log, "the quorum has lost committed metadata");
+    cluster.wait_for_readiness("not following the metadata log");
+    drop(broker);
     let _broker = cluster.start_broker();
     create_topic(&cluster.broker_address, "new", 1);
     assert!(produce(&cluster.broker_address, "new", 1, 30_000));

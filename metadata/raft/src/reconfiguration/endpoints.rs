@@ -20,7 +20,7 @@ fn is_loopback(endpoint: &VoterEndpoint) -> bool {
 
 /// Whether a member's own endpoint replaces a recorded one that works. It does not if fewer hosts are likely to reach it.
 fn replaces(own: &VoterEndpoint, is_host_guessed: bool, recorded: &VoterEndpoint) -> bool {
-    !own.is_wildcard() && (is_loopback(recorded) || !(is_host_guessed || is_loopback(own)))
+    !own.is_wildcard() && !is_host_guessed && (is_loopback(recorded) || !is_loopback(own))
 }
 
 impl Reconfiguration {
@@ -78,7 +78,7 @@ mod tests {
         let at = |host: &str| VoterEndpoint { listener_name: "CONTROLLER".to_owned(), host: host.to_owned(), port: 1 };
         for (own, is_host_guessed, recorded, expected) in [
             ("new", false, "old", true),
-            ("machine", true, "localhost", true),
+            ("machine", true, "localhost", false),
             ("127.0.0.2", false, "127.0.0.1", true),
             ("machine", true, "old", false),
             ("::1", false, "old", false),

@@ -100,7 +100,9 @@ impl ControllerListener<'_> {
         let reason = format!("the TLS handshake with this voter at {host} would fail: {error}");
         // Without a truststore, Java uses that of the JVM.
         let has_trust_store = self.get("ssl.truststore.location").or(self.get("ssl.truststore.certificates")).is_some();
-        Err(if has_trust_store { Failure::Broken(reason) } else { Failure::NeedsJava(reason) })
+        // Java supports more kinds of keys, signatures and extensions than Kedge does.
+        let is_limit_of_kedge = reason.contains("supported");
+        Err(if has_trust_store && !is_limit_of_kedge { Failure::Broken(reason) } else { Failure::NeedsJava(reason) })
     }
 
     fn check_stores(&self) -> Result<(), Failure> {

@@ -208,12 +208,16 @@ pub(crate) fn fingerprint(dir: &Path) -> Result<u32, OfflineError> {
     Ok(checksum)
 }
 
-/// A checksum that changes when a node gets a metadata record or opens its partitions, but not while it waits for a leader.
+/// The directory of a Kedge voter's Raft log, inside that of the metadata log.
+const RAFT_LOG_DIR: &str = "kedge-raft";
+
+/// A checksum that changes when a node gets a metadata record or opens its partitions, but not while Apache Kafka waits for a leader.
 pub(crate) fn data_fingerprint(dir: &Path) -> Result<u32, OfflineError> {
     let mut data = files::read_optional(&dir.join(HIGH_WATERMARK_CHECKPOINT))?.unwrap_or_default();
     data.push(u8::from(owner(&dir.join(CLEAN_SHUTDOWN))?.is_some()));
     for (name, size) in metadata_log_files(dir)? {
-        if name.contains(".checkpoint") || (name.contains(".log") && size != Some(0)) {
+        // A Kedge voter acknowledges entries that are only in its Raft log, so any start of it counts.
+        if name == RAFT_LOG_DIR || name.contains(".checkpoint") || (name.contains(".log") && size != Some(0)) {
             data.extend(format!("{name} {size:?}\n").bytes());
         }
     }

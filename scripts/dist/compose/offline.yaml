@@ -1,7 +1,8 @@
 # Converts a single ZooKeeper-mode broker to Apache Kafka 4 on its existing volume (docs/offline.md).
 #
 # This file extends a project with the services "zookeeper" and "kafka" and the volume "kafka-data". Adjust those names, the user and the
-# mount point, and copy all of the broker's settings to server.properties below. scripts/image.sh builds the kedge image.
+# mount point, and copy all of the broker's settings to server.properties below. scripts/image.sh builds the kedge image. For a secured
+# broker, also give the service "convert" the broker's KAFKA_OPTS, JAAS file, keystore and truststore.
 #
 #   docker compose -f compose.yaml -f offline.yaml run --rm --no-deps convert plan --from /etc/kafka/server.properties
 #   docker compose stop kafka

@@ -22,6 +22,7 @@ const REMOVED_KEYS: [&str; 9] = [
 ];
 const REMOVED_PREFIXES: [&str; 3] = ["zookeeper.", "authorizer.zookeeper.", "password.encoder."];
 
+const IMBALANCE: &str = "leader.imbalance.per.broker.percentage";
 /// Keys whose effect ends with Apache Kafka 4, and what happens instead. It matters only if they differ from their defaults.
 const LOST_KEYS: [(&str, &str); 9] = [
     ("alter.config.policy.kraft.compatibility.enable", "the policy sees the requests as in KRaft mode"),
@@ -29,7 +30,7 @@ const LOST_KEYS: [(&str, &str); 9] = [
     ("eligible.leader.replicas.enable", "the feature eligible.leader.replicas.version replaces it"),
     ("group.coordinator.new.enable", "the new coordinator is always used"),
     ("group.share.enable", "the feature share.version replaces it"),
-    ("leader.imbalance.per.broker.percentage", "any imbalance moves leaders back to their preferred replicas"),
+    (IMBALANCE, "any imbalance moves leaders back to their preferred replicas"),
     ("offsets.commit.required.acks", "a commit waits for all in-sync replicas"),
     ("quota.consumer.default", "set a default client quota with kafka-configs instead"),
     ("quota.producer.default", "set a default client quota with kafka-configs instead"),
@@ -104,9 +105,17 @@ impl Converted {
         self.raise_sizes();
     }
 
+    /// Changes a value without showing it. A misplaced backslash can join the next line, and its password, to any value.
+    fn rewrite(&mut self, key: &str, value: String, change: &str) {
+        self.changes.push(format!("{change} {key}"));
+        self.values.insert(key.to_owned(), value);
+    }
+
     fn note_lost_settings(&mut self) {
         for (key, instead) in LOST_KEYS {
-            let is_changed = |value: &String| !is_default(key, value) && !value.eq_ignore_ascii_case("false");
+            // With these values, Apache Kafka 3 already behaves as Apache Kafka 4 does.
+            let is_off = |value: &String| value.eq_ignore_ascii_case("false") || (key == IMBALANCE && value == "0");
+            let is_changed = |value: &String| !is_default(key, value) && !is_off(value);
             if self.resolved(key).as_ref().is_some_and(is_changed) {
                 self.notes.lost_settings.push(format!("{key} ({instead})"));
             }
@@ -125,7 +134,7 @@ impl Converted {
                 }
             }
             if !value.split(',').map(trim).eq(elements.iter().map(String::as_str)) {
-                self.set(&key, elements.join(","));
+                self.rewrite(&key, elements.join(","), "removed the empty and repeated elements of");
             }
         }
     }
@@ -206,7 +215,9 @@ impl Converted {
         const AUTO_INCLUDE: &str = "auto.include.jmx.reporter";
         // The key stays, because it tells a later conversion that the reporter is left out on purpose.
         if self.is_set_to(AUTO_INCLUDE, "false") {
-            self.set(REPORTERS, self.get(REPORTERS).unwrap_or_default().to_owned());
+            if !self.values.contains_key(REPORTERS) {
+                self.set(REPORTERS, "");
+            }
             return;
         }
         self.remove(AUTO_INCLUDE);
@@ -214,7 +225,7 @@ impl Converted {
         if reporters.is_empty() {
             self.remove(REPORTERS);
         } else if !reporters.iter().any(|reporter| reporter == JMX_REPORTER) {
-            self.set(REPORTERS, format!("{},{JMX_REPORTER}", self.values[REPORTERS]));
+            self.rewrite(REPORTERS, format!("{},{JMX_REPORTER}", self.values[REPORTERS]), "added JmxReporter to");
         }
     }
 

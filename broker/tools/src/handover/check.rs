@@ -72,7 +72,7 @@ pub(super) async fn run(args: &CheckArgs, out: &mut impl Write) -> Result<u8, To
     let from = args.places.node_file().filter(|_| args.write.is_some());
     let converted = from.map(|from| kraft_properties::convert(from, &cluster)).transpose()?;
     if let Some(converted) = &converted {
-        problems.extend(kraft_properties::problems(converted)?);
+        problems.extend(kraft_properties::problems(converted));
     }
     problems.sort_by(|a, b| a.code.cmp(&b.code));
 

@@ -40,7 +40,7 @@ pub(super) async fn run(args: &ConfigArgs, out: &mut impl Write) -> Result<u8, T
         other => return Err(unexpected(&other)),
     };
     let converted = kraft_properties::convert(from, &cluster)?;
-    let mut problems = kraft_properties::problems(&converted)?;
+    let mut problems = kraft_properties::problems(&converted);
     if !problems.is_empty() {
         // The node may stay on Kedge, so none of them keeps the file from being written.
         problems.iter_mut().for_each(|problem| problem.is_blocking = false);

@@ -9,7 +9,7 @@ use kedge_config::{
 use kedge_inspect::converted_file;
 use kedge_log::{MetaProperties, OsFileSystem};
 use kedge_migration::{handover::ClusterFacts, node_api::ProblemView};
-use kedge_security::sasl::keys::jaas_sections;
+use kedge_security::sasl::keys::{JaasSections, jaas_sections};
 use serde::Serialize;
 
 use super::{jvm_options, view};
@@ -54,9 +54,12 @@ pub(crate) fn convert(from: &Path, cluster: &ClusterFacts) -> Result<Converted, 
 }
 
 /// The problems that Apache Kafka 4 would have with a converted file.
-pub(crate) fn problems(converted: &Converted) -> Result<Vec<ProblemView>, ToolError> {
-    let sections = jaas_sections(&jvm_options()).map_err(ToolError::new)?;
-    Ok(converted_file::problems(converted.review(&sections)).iter().map(ProblemView::from).collect())
+pub(crate) fn problems(converted: &Converted) -> Vec<ProblemView> {
+    let sections = jaas_sections(&jvm_options()).unwrap_or_else(|problem| {
+        eprintln!("WARNING: the login modules of the JAAS file in KAFKA_OPTS are not checked: {problem}");
+        JaasSections::new()
+    });
+    converted_file::problems(converted.review(&sections)).iter().map(ProblemView::from).collect()
 }
 
 /// Writes a converted file. An existing file is never replaced, and is accepted if it has that content.

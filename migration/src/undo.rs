@@ -66,6 +66,8 @@ pub(crate) fn other_broker(image: &Image, znodes: &BTreeMap<BrokerId, Vec<Endpoi
 pub struct KedgeNode {
     /// It can connect to ZooKeeper again.
     pub supports_undo: bool,
+    /// Its version knows an undo only after a finalization.
+    pub lacks_undo_in_dual: bool,
     /// It is a broker with `process.roles`.
     pub is_kraft_only: bool,
     /// `zookeeper.connect` in a controller's properties file.
@@ -177,7 +179,12 @@ impl UndoFindings {
     fn unfit_nodes(&self, image: &Image) -> Vec<String> {
         let brokers = self.brokers.iter().filter(|(broker_id, answer)| match answer {
             NodeAnswer::Kedge(broker) => !broker.is_kraft_only,
-            NodeAnswer::ApacheKafka => false,
+            // In migration mode, it would keep reading configs and ACLs from the former ZooKeeper, and apply its default retention
+            // to the topics that it does not find there.
+            NodeAnswer::ApacheKafka => {
+                image.cluster.brokers.get(*broker_id).is_some_and(|it| it.is_migrating_zk_broker && !it.fenced)
+                    && !is_finalized(image)
+            }
             NodeAnswer::Silent(_) => image.cluster.brokers.get(*broker_id).is_some_and(|broker| !broker.fenced),
         });
         let controllers = self.controllers.iter().map(|node| ("controller", node));
@@ -185,7 +192,9 @@ impl UndoFindings {
             let why = match answer {
                 NodeAnswer::Silent(why) => format!("does not answer: {why}"),
                 NodeAnswer::ApacheKafka => "runs Apache Kafka".to_owned(),
-                NodeAnswer::Kedge(node) if !node.supports_undo => "runs an older version of Kedge".to_owned(),
+                NodeAnswer::Kedge(node) if !node.supports_undo || (node.lacks_undo_in_dual && !is_finalized(image)) => {
+                    "runs an older version of Kedge".to_owned()
+                }
                 // Other clusters may share that ensemble, and dual-write would delete the ACLs that they have added.
                 NodeAnswer::Kedge(node) if node.files.acl_place.is_some() => "sets authorizer.zookeeper.url".to_owned(),
                 NodeAnswer::Kedge(_) => return None,
@@ -278,6 +287,27 @@ mod tests {
         assert_eq!(found(1, "production"), None);
         assert!(found(1, "rehearsal").unwrap().starts_with("broker 1 at rehearsal:9092 runs there"));
         assert!(found(2, "production").is_some());
+    }
+
+    #[test]
+    fn an_undo_in_dual_needs_upgraded_nodes_and_no_running_broker_in_migration_mode() {
+        let findings = UndoFindings {
+            destination: Destination::Empty,
+            brokers: BTreeMap::from([(1, NodeAnswer::ApacheKafka), (2, NodeAnswer::ApacheKafka)]),
+            controllers: BTreeMap::from([(100, kedge(|_| {})), (101, kedge(|node| node.lacks_undo_in_dual = true))]),
+            rejected_metadata: Vec::new(),
+            is_quorum_dynamic: false,
+        };
+        let registered = [(1, false), (2, true)].map(|(broker_id, fenced)| {
+            let record = RegisterBrokerRecord { broker_id, fenced, is_migrating_zk_broker: true, ..Default::default() };
+            MetadataRecord::RegisterBroker(record).into()
+        });
+        let mut image = image(Dialect::kraft(MetadataVersion::LATEST), &registered);
+        image.features.zk_migration_state = ZkMigrationState::Migration;
+        let unfit = ["controller 101 (runs an older version of Kedge)", "broker 1 (runs Apache Kafka)"];
+        assert_eq!(findings.unfit_nodes(&image), unfit);
+        image.features.zk_migration_state = ZkMigrationState::PostMigration;
+        assert_eq!(findings.unfit_nodes(&image), [""; 0]);
     }
 
     #[test]

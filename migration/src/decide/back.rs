@@ -140,6 +140,8 @@ impl Driver {
             facts.successor = successor;
             facts.blocked = None;
             facts.without_brokers = without;
+            // An undo in `dual` has reached its ZooKeeper by now, and nothing would end it after the rollback.
+            facts.undo.iter_mut().for_each(|undo| undo.is_in_progress = false);
         });
     }
 

@@ -134,8 +134,11 @@ fn the_active_controller_dies_between_a_commit_and_its_push() {
     killed.kill();
     killed.restart();
     let address = journey.subject.config(1).bootstrap();
-    eventually(SOON, "the new controller's push", || describe(&address, "small")).unwrap();
+    journey.subject.active_controller();
+    journey.load.wait_for_more(200, SOON);
+    assert!(journey.subject.configs.iter().all(|config| segment(config, "small", 0).is_none()), "it is still withheld");
     journey.subject.zookeeper().server_process(0).unwrap().resume();
+    eventually(SOON, "the new controller's push", || describe(&address, "small")).unwrap();
     journey.wait_for_large_record("small", false);
     journey.tool(2, "configs --alter --topic small --delete-config max.message.bytes");
     journey.wait_for_large_record("small", true);

@@ -22,6 +22,7 @@ mod raft_quorum;
 mod registration;
 mod renewal;
 mod security;
+mod settings_check;
 mod static_quorum;
 mod threads;
 mod tree_reader;
@@ -58,6 +59,7 @@ use tracing::{error, info, warn};
 
 pub use self::environment::Environment;
 pub(crate) use self::renewal::certificate_problems;
+pub(crate) use self::settings_check::check_settings;
 pub use self::threads::{ControllerThreads, Threads};
 pub(crate) use self::voters::own_endpoint;
 pub use self::zookeeper::VoterDirectoryError;
@@ -323,13 +325,6 @@ async fn unless_metadata_ends<T>(
         fault = metadata_source_ended(common.metadata_fault.subscribe()) => Err(fault.into()),
         started = start => started,
     }
-}
-
-/// Reads the settings that a start reads before it opens a directory or a port. No other host is contacted.
-pub(crate) fn check_settings(config: &KafkaConfig) -> Result<(), ConfigError> {
-    security::check(config)?;
-    RoleAuthorizer::new(config)?;
-    ZooKeeperKeys::check(config)
 }
 
 /// Starts the roles that `process.roles` names.

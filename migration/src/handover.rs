@@ -21,19 +21,8 @@ use crate::{
     node_api::{OldClient, ProblemView},
     readiness::Problem,
     state::is_created_in_kraft,
-    topic_checks::TopicFindings,
+    topic_checks::{OTHER_REMOVED_KEYS, TIMESTAMP_DIFFERENCE_KEYS, TopicFindings},
 };
-
-/// The topic config and the broker config that limit how far a record's timestamp may be from the broker's clock.
-pub const TIMESTAMP_DIFFERENCE_KEYS: [&str; 2] =
-    ["message.timestamp.difference.max.ms", "log.message.timestamp.difference.max.ms"];
-/// The other topic and broker configs that Apache Kafka 4 has removed and that can be set dynamically.
-pub const OTHER_REMOVED_KEYS: [&str; 4] = [
-    "message.format.version",
-    "message.downconversion.enable",
-    "log.message.format.version",
-    "log.message.downconversion.enable",
-];
 
 /// What the active controller knows.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

@@ -8,7 +8,6 @@ use kedge_metadata_state::{BrokerId, Image, image::ConfigResourceType};
 
 use crate::{
     codes,
-    handover::{OTHER_REMOVED_KEYS, TIMESTAMP_DIFFERENCE_KEYS},
     readiness::{Findings, Problem},
 };
 
@@ -17,6 +16,17 @@ pub const CONFLUENT_TIERING: &str = "confluent.tier.enable";
 /// The broker config without which Apache Kafka does not start if it has a tiered topic.
 pub const REMOTE_STORAGE_SYSTEM: &str = "remote.log.storage.system.enable";
 const REMOTE_STORAGE: &str = "remote.storage.enable";
+
+/// The topic config and the broker config that limit how far a record's timestamp may be from the broker's clock.
+pub const TIMESTAMP_DIFFERENCE_KEYS: [&str; 2] =
+    ["message.timestamp.difference.max.ms", "log.message.timestamp.difference.max.ms"];
+/// The other topic and broker configs that Apache Kafka 4 has removed and that can be set dynamically.
+pub const OTHER_REMOVED_KEYS: [&str; 4] = [
+    "message.format.version",
+    "message.downconversion.enable",
+    "log.message.format.version",
+    "log.message.downconversion.enable",
+];
 
 /// The topic configs of Apache Kafka 4.4. Those that Kafka 4 has removed have their own checks.
 const TOPIC_CONFIGS: [&str; 38] = [

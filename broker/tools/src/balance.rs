@@ -15,11 +15,8 @@ use serde::Serialize;
 use crate::{
     ToolError,
     logins::{LoginArgs, Logins},
-    migrate::{
-        controllers::{Heard, search, voters},
-        view,
-    },
-    servers,
+    migrate::controllers::{Heard, search, voters},
+    servers, view,
 };
 
 /// An order was refused.

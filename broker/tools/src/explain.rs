@@ -5,7 +5,7 @@ use std::io::Write;
 use clap::Args;
 use kedge_migration::codes::{self, Code, Row, Severity};
 
-use crate::{ToolError, migrate::view};
+use crate::{ToolError, view};
 
 const EXAMPLES: &str = "\
 Examples:

@@ -40,6 +40,7 @@ mod servers;
 mod topic_filter;
 pub mod topics;
 pub mod transactions;
+pub mod view;
 mod voter;
 
 use std::{future::Future, path::Path};

@@ -17,7 +17,7 @@ use kedge_net::{
     connector::{self, SharedConnector},
 };
 
-use crate::{ToolError, connector_by, migrate::view};
+use crate::{ToolError, connector_by, view};
 
 const COMMAND_CONFIG: &str = "--command-config";
 const CONTROLLER_CONFIG: &str = "--controller-config";

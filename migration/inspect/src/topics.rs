@@ -1,4 +1,4 @@
-//! Collects what the checks of topics need from the metadata in ZooKeeper. Pure.
+//! Collects what the checks of topics need from the metadata in ZooKeeper.
 
 use kedge_migration::topic_checks::TopicFindings;
 use kedge_tree_reader::Summary;

@@ -13,8 +13,8 @@ use kedge_metadata_state::{
     image::{PartitionImage, TopicImage, ZkMigrationState},
 };
 use kedge_migration::{
-    handover::{OTHER_REMOVED_KEYS, TIMESTAMP_DIFFERENCE_KEYS},
     reconcile,
+    topic_checks::{OTHER_REMOVED_KEYS, TIMESTAMP_DIFFERENCE_KEYS},
 };
 
 use crate::options::{ExportOptions, Target};

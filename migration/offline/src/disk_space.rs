@@ -1,4 +1,4 @@
-//! Checks that `adopt` will not fill a disk. Pure.
+//! Checks that `adopt` will not fill a disk.
 
 use std::{collections::BTreeMap, path::Path};
 

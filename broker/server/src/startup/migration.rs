@@ -584,6 +584,7 @@ mod tests {
     use tokio::{net::TcpListener, time::Instant};
 
     use super::*;
+    use crate::startup::node_keys::ZooKeeperKeys;
 
     fn nodes() -> Nodes {
         let config = Arc::new(KafkaConfig::for_test());

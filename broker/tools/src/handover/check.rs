@@ -19,8 +19,8 @@ use crate::{
     migrate::{
         BLOCKED, PlaceArgs, controllers,
         kraft_properties::{self, WrittenFile},
-        view,
     },
+    view,
 };
 
 /// How long a node may take to answer.

@@ -19,7 +19,8 @@ use super::{
 };
 use crate::{
     ToolError,
-    migrate::{BLOCKED, PlaceArgs, controllers, view},
+    migrate::{BLOCKED, PlaceArgs, controllers},
+    view,
 };
 
 /// How long a voter may give no sign of life while it carries out an order.

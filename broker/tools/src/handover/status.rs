@@ -11,7 +11,8 @@ use serde::Serialize;
 use super::quorum::{Quorum, Survey};
 use crate::{
     ToolError,
-    migrate::{BLOCKED, PlaceArgs, view},
+    migrate::{BLOCKED, PlaceArgs},
+    view,
 };
 
 /// Arguments of `kedge handover status`.

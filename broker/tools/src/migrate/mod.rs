@@ -9,7 +9,7 @@
 //! - [`status`] shows the state. [`verify`] compares ZooKeeper with the quorum.
 //! - [`monitor`] switches the canary and the guard rails. [`report`] writes the record of the migration.
 //! - [`offline`] converts a stopped cluster instead.
-//! - [`controllers`] finds the active controller. [`view`] formats the output.
+//! - [`controllers`] finds the active controller.
 //!
 //! `help.rs` has the examples and exit codes of each command. An invalid command line exits with 64.
 
@@ -31,7 +31,6 @@ pub mod role_orders;
 pub mod safe_to_restart;
 pub mod status;
 pub mod verify;
-pub mod view;
 pub mod wait;
 
 use std::{collections::BTreeMap, io::Write, path::PathBuf, process::ExitCode, time::Duration};
@@ -51,7 +50,7 @@ use self::controllers::Controllers;
 use super::{ToolError, servers};
 use crate::{
     logins::{LoginArgs, Logins},
-    read_properties,
+    read_properties, view,
 };
 
 /// Nobody could be asked.

@@ -19,6 +19,8 @@ const OTHERS: &[&str] = &[
     "migration/inspect/src/tree.rs",
     // And who has a session in it?
     "migration/inspect/src/sessions.rs",
+    // Checks that a listener's port is free, and accepts no connection.
+    "migration/offline/src/host.rs",
 ];
 
 pub(crate) fn check(tree: &Tree) -> Vec<Finding> {

@@ -7,7 +7,7 @@ use kedge_migration::verify::ZooKeeperClient;
 use kedge_offline::{Counts, Report, Target};
 
 use super::OfflineCommand;
-use crate::migrate::view::{self, thousands, wrapped};
+use crate::view::{self, thousands, wrapped};
 
 /// Apache Kafka brokers do not report the API versions of their clients over the Kafka protocol, so the clients cannot be named.
 /// Every command shows this, because it is not too late until a node starts.

@@ -6,7 +6,7 @@ use super::{
     routes::{Comparison, Plan},
     runbook,
 };
-use crate::migrate::view;
+use crate::view;
 
 /// With more files than this, only the runbook is named.
 const FILES_SHOWN: usize = 8;

@@ -7,7 +7,7 @@ use kedge_report::{
     summary,
 };
 
-use crate::migrate::view;
+use crate::view;
 
 const COMMANDS_SHOWN: usize = 3;
 /// Seconds in the latency chart, one column each.

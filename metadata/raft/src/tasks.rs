@@ -27,3 +27,35 @@ impl Tasks {
         }
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use std::{
+        sync::{
+            Arc,
+            atomic::{AtomicBool, Ordering},
+        },
+        time::Duration,
+    };
+
+    use tokio::sync::oneshot;
+
+    use super::*;
+
+    #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+    async fn stopping_waits_for_a_write_that_cannot_be_cancelled() {
+        let tasks = Tasks::default();
+        let (begin, has_begun) = oneshot::channel();
+        let is_written = Arc::new(AtomicBool::new(false));
+        let written = is_written.clone();
+        tasks.spawn(async move {
+            begin.send(()).unwrap();
+            tokio::task::block_in_place(|| std::thread::sleep(Duration::from_millis(200)));
+            written.store(true, Ordering::SeqCst);
+            std::future::pending::<()>().await;
+        });
+        has_begun.await.unwrap();
+        tasks.stop().await;
+        assert!(is_written.load(Ordering::SeqCst));
+    }
+}

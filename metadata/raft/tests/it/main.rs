@@ -10,7 +10,6 @@ mod foreign_log;
 mod handover;
 mod lost_disk;
 mod permissions;
-mod shutdown;
 mod sidecar_and_copies;
 mod support;
 mod voters;

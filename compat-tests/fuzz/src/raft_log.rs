@@ -111,8 +111,9 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_index_without_a_successor_is_refused() {
-        for (index, is_accepted) in [(u64::MAX - 1, true), (u64::MAX, false)] {
+    fn an_index_that_leaves_no_room_for_later_entries_is_refused() {
+        let highest = i64::MAX as u64;
+        for (index, is_accepted) in [(highest, true), (highest + 1, false), (u64::MAX, false)] {
             let blank_entry = [&[2][..], &1u64.to_be_bytes(), &index.to_be_bytes(), &[0; 5], SEPARATOR].concat();
             assert_eq!(run(&blank_entry), is_accepted);
             let json = format!(r#"{{"purged":{{"leader_id":1,"index":{index}}}}}"#);

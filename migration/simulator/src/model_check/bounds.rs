@@ -17,6 +17,8 @@ pub struct Bounds {
     /// `undo` commands. If there are any, the search begins with a finalized cluster, whose ZooKeeper may be replaced by an empty one.
     /// `undo --cancel` can follow each at any time.
     pub undos: u8,
+    /// Times that ZooKeeper loses its data in `dual`, after which the controllers restart. An `undo` can then fill an empty one.
+    pub zookeeper_losses: u8,
     /// `hold` commands. `resume` can follow each at any time.
     pub holds: u8,
     /// Acknowledged changes of a topic config.
@@ -43,6 +45,7 @@ impl Bounds {
         migrations: 1,
         has_finalize: true,
         undos: 0,
+        zookeeper_losses: 0,
         holds: 0,
         changes: 0,
         failovers: 0,
@@ -77,6 +80,7 @@ impl Bounds {
         Bounds { failovers: 1, ..Bounds::UNDO },
         Bounds { lost_replies: 1, ..Bounds::UNDO },
         Bounds { power_losses: 1, ..Bounds::UNDO },
+        Bounds { zookeeper_losses: 1, lost_replies: 1, has_finalize: false, ..Bounds::ONE_FAULT },
     ];
 
     /// The searches that `KEDGE_LONG=1` adds.

@@ -94,7 +94,7 @@ impl Controller {
             Command::Start => Order::Start { without_brokers },
             Command::Rollback => Order::Rollback(RollbackOrder { without_brokers, ..RollbackOrder::default() }),
             Command::Finalize => Order::Finalize,
-            Command::Undo => Order::Undo { zookeeper_connect: "zookeeper".to_owned() },
+            Command::Undo | Command::UndoInDual => Order::Undo { zookeeper_connect: "zookeeper".to_owned() },
             Command::CancelUndo => Order::CancelUndo,
             Command::Hold => Order::Hold { reason: "test".to_owned() },
             Command::Resume => Order::Resume,

@@ -150,7 +150,8 @@ impl Model {
     }
 
     pub(super) fn check_step(&self, before: &State, step: Step, after: &State) -> Result<(), Violation> {
-        let is_unused = !after.zookeeper.has_cluster && after.log.state() == ZkMigrationState::PostMigration;
+        let may_be_empty = after.log.state() == ZkMigrationState::PostMigration || after.used.zookeeper_losses > 0;
+        let is_unused = !after.zookeeper.has_cluster && may_be_empty;
         if after.log.is_authoritative() && !is_unused && !matches!(after.zookeeper.holder, Holder::Quorum { .. }) {
             return Err(Violation::TwoAuthorities);
         }

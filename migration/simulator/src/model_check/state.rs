@@ -33,6 +33,7 @@ pub(super) struct State {
 #[derive(Clone, Copy, Default, PartialEq, Eq, Hash)]
 pub(super) struct Used {
     pub(super) undos: u8,
+    pub(super) zookeeper_losses: u8,
     pub(super) holds: u8,
     pub(super) changes: u8,
     pub(super) failovers: u8,

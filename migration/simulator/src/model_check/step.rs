@@ -26,6 +26,8 @@ pub(super) enum Command {
     Rollback,
     Finalize,
     Undo,
+    /// An undo that replaces a ZooKeeper whose data is lost.
+    UndoInDual,
     CancelUndo,
     Hold,
     Resume,
@@ -87,6 +89,8 @@ pub(super) enum Step {
     ZooKeeperStall,
     /// The ZooKeeper of a finalized cluster gives way to an empty one.
     ReplaceZooKeeper,
+    /// ZooKeeper loses its data in `dual`, and the controllers restart.
+    LoseZooKeeper,
     Failover,
     /// The former controller crashes, or learns of the failover.
     StopFormer,
@@ -121,8 +125,8 @@ impl Step {
         }
         steps.extend([Step::UpdateIsr, Step::ChangeConfig, Step::ZooKeeperStall, Step::Failover]);
         steps.extend([Step::StopFormer, Step::LateRequest]);
-        steps.push(Step::ReplaceZooKeeper);
-        steps.extend([Start, Rollback, Finalize, Undo, CancelUndo, Hold, Resume].map(Step::Command));
+        steps.extend([Step::ReplaceZooKeeper, Step::LoseZooKeeper]);
+        steps.extend([Start, Rollback, Finalize, Undo, UndoInDual, CancelUndo, Hold, Resume].map(Step::Command));
         steps.extend([Complete, RequestLost, ReplyLost].map(Step::LogWork));
         for role in [Role::Active, Role::Former] {
             let deliveries = [Complete, Refused, RequestLost, Partial, ReplyLost, Late];
@@ -145,6 +149,7 @@ impl Step {
         match self {
             Step::Command(Command::Hold) => used.holds += 1,
             Step::Command(Command::Undo) => used.undos += 1,
+            Step::LoseZooKeeper => used.zookeeper_losses += 1,
             Step::ChangeConfig => used.changes += 1,
             Step::Failover => used.failovers += 1,
             Step::Broker(_, BrokerStep::LosePower) => used.power_losses += 1,
@@ -187,6 +192,7 @@ impl Model {
         let is_counted = used != state.used || matches!(step, Step::Command(Command::Rollback | Command::Finalize));
         used.holds <= bounds.holds
             && used.undos <= bounds.undos
+            && used.zookeeper_losses <= bounds.zookeeper_losses
             && used.changes <= bounds.changes
             && used.failovers <= bounds.failovers
             && used.power_losses <= bounds.power_losses
@@ -242,8 +248,15 @@ impl Model {
             Step::ReplaceZooKeeper => {
                 let is_unused = state.active.driver.state() == DriverState::Final && state.active.unanswered.is_empty();
                 if is_unused && state.used.undos < self.bounds.undos {
-                    state.zookeeper = ZooKeeper::empty(self.empty_image.clone());
-                    state.brokers.iter_mut().for_each(|broker| Rc::make_mut(broker).lose_zookeeper());
+                    self.empty_zookeeper(state);
+                }
+            }
+            Step::LoseZooKeeper => {
+                if Goal::Dual.is_reached(state) && state.active.unanswered.is_empty() {
+                    self.empty_zookeeper(state);
+                    state.log.leader_epoch += 1;
+                    state.active = self.elect(&state.log, &state.active.fleet);
+                    state.former = None;
                 }
             }
             Step::Failover => {
@@ -262,6 +275,11 @@ impl Model {
             }
         }
         Ok(())
+    }
+
+    fn empty_zookeeper(&self, state: &mut State) {
+        state.zookeeper = ZooKeeper::empty(self.empty_image.clone());
+        state.brokers.iter_mut().for_each(|broker| Rc::make_mut(broker).lose_zookeeper());
     }
 
     /// What follows from a step without a choice.
@@ -298,6 +316,7 @@ impl Model {
             Command::Start => Goal::ZooKeeper.is_reached(state),
             Command::Finalize => self.bounds.has_finalize,
             Command::Undo => state.active.driver.state() == DriverState::Final,
+            Command::UndoInDual => state.used.zookeeper_losses > 0 && !state.zookeeper.has_cluster,
             Command::CancelUndo => state.active.driver.state().word() == Word::Undoing,
             Command::Resume => is_held,
             Command::Rollback | Command::Hold => true,

@@ -33,6 +33,7 @@ fn action(state: &State, step: Step) -> String {
         Step::Timer(role) => format!("a timer of {} fires", controller(role)),
         Step::ZooKeeperStall => "FAULT: ZooKeeper is silent for too long".to_owned(),
         Step::ReplaceZooKeeper => "ZooKeeper is replaced by an empty one".to_owned(),
+        Step::LoseZooKeeper => "FAULT: ZooKeeper loses its data, and the controllers restart".to_owned(),
         Step::Failover => "FAULT: another controller is elected".to_owned(),
         Step::StopFormer => "the former controller stops".to_owned(),
         Step::Broker(index, step) => broker_action(&state.brokers[usize::from(index)], step),

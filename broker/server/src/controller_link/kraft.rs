@@ -42,6 +42,10 @@ use super::{
 };
 use crate::metadata_source::{QuorumLeader, controllers::Controllers};
 
+/// How long a forwarded request waits for a controller that has been replaced. A leader that is removed from the voters resigns
+/// before it answers, and only it knows the outcome.
+const FORWARDING_GRACE: Duration = Duration::from_secs(5);
+
 /// Versions spoken to the controller: those that say what a broker has to say.
 mod versions {
     use super::RangeInclusive;
@@ -110,7 +114,7 @@ impl KRaftLink {
             heartbeats: way().resending(),
             isr_changes: way(),
             producer_ids: way().resending(),
-            forwarding: way(),
+            forwarding: way().with_grace(FORWARDING_GRACE),
         }
     }
 

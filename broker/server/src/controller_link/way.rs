@@ -1,7 +1,7 @@
 //! A connection to whichever node is the controller, one request in flight, as Kafka's NodeToControllerChannelManager.
 //!
 //! What could not be sent is tried again until the deadline, and so is what a node answered that does not rule (any more).
-//! A request stops waiting for its controller as soon as the broker knows of a new one, because the old one may hang.
+//! A request stops waiting for its controller once the broker knows of a new one, because the old one may hang.
 
 use std::{ops::RangeInclusive, time::Duration};
 
@@ -56,6 +56,8 @@ pub(super) struct ControllerWay {
     find: FindController,
     /// A request that a replaced controller has not answered is sent to its successor.
     resends: bool,
+    /// How long a replaced controller may still take to answer.
+    grace: Duration,
     connected: Mutex<Option<(ActiveController, NodeConnection)>>,
 }
 
@@ -76,6 +78,7 @@ impl ControllerWay {
             client_id: own_id.to_string(),
             find: Box::new(find),
             resends: false,
+            grace: Duration::ZERO,
             connected: Mutex::new(None),
         }
     }
@@ -83,6 +86,11 @@ impl ControllerWay {
     /// For requests that may be carried out twice. Any other request ends with [`LinkError::Unknown`] if its controller is replaced.
     pub(super) fn resending(self) -> ControllerWay {
         ControllerWay { resends: true, ..self }
+    }
+
+    /// For requests whose answer can follow the election of a successor.
+    pub(super) fn with_grace(self, grace: Duration) -> ControllerWay {
+        ControllerWay { grace, ..self }
     }
 
     /// Asks the controller in the newest version of `spoken` that it serves: `request` writes it for that version, `error_code` reads
@@ -130,10 +138,16 @@ impl ControllerWay {
             is_sent = true;
             request(api_version)
         };
+        let given_up = async {
+            controller.replaced(&self.find).await;
+            if !self.grace.is_zero() {
+                sleep(self.grace).await;
+            }
+        };
         tokio::select! {
             biased;
             answer = self.exchange(&controller, &mut connected, spoken, deadline, request) => return answer,
-            () = controller.replaced(&self.find) => {}
+            () = given_up => {}
         }
         let problem = format!("controller {} was replaced before it answered {}", controller.node_id, R::NAME);
         Err(if is_sent && !self.resends { LinkError::Unknown(problem) } else { LinkError::Unavailable(problem) })

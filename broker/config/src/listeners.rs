@@ -34,6 +34,11 @@ impl SecurityProtocol {
         }
     }
 
+    /// Whether connections use TLS.
+    pub fn has_tls(self) -> bool {
+        matches!(self, SecurityProtocol::Ssl | SecurityProtocol::SaslSsl)
+    }
+
     /// Whether clients authenticate with SASL.
     pub fn has_sasl(self) -> bool {
         matches!(self, SecurityProtocol::SaslPlaintext | SecurityProtocol::SaslSsl)

@@ -87,7 +87,7 @@ impl Listener {
 
     /// Whether the listener has any use for a key.
     fn needs(&self, key: &str) -> bool {
-        let has_tls = matches!(self.protocol, SecurityProtocol::Ssl | SecurityProtocol::SaslSsl);
+        let has_tls = self.protocol.has_tls();
         let uses = |mechanism: &str| self.mechanisms.iter().any(|used| used == mechanism);
         match key {
             PRINCIPAL_BUILDER => self.accepts,

@@ -9,11 +9,15 @@ use crate::{
     znodes,
 };
 
-/// The cluster ID in this session's ZooKeeper, or none if there is no such znode. Content that cannot be decoded is returned as a
-/// description, which equals no cluster's ID.
+/// The cluster ID in the data of `/cluster/id`. Data that cannot be decoded is returned as a description, which equals no cluster's ID.
+pub(crate) fn cluster_id_in(data: &[u8]) -> String {
+    znodes::decode_cluster_id(data).unwrap_or_else(|problem| format!("({problem})"))
+}
+
+/// The cluster ID in this session's ZooKeeper, or none if there is no such znode. Invalid data equals no cluster's ID.
 pub async fn read_cluster_id(zk: &dyn Zk) -> Result<Option<String>, ZkError> {
     match zk.get(znodes::CLUSTER_ID, false).await {
-        Ok((data, _)) => Ok(Some(znodes::decode_cluster_id(&data).unwrap_or_else(|problem| format!("({problem})")))),
+        Ok((data, _)) => Ok(Some(cluster_id_in(&data))),
         Err(ZkError::NoNode) => Ok(None),
         Err(error) => Err(error),
     }

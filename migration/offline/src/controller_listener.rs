@@ -68,7 +68,7 @@ impl ControllerListener<'_> {
 
     async fn log_in(&self) -> Result<Principal, Failure> {
         let mut principal = Some(ANONYMOUS.to_owned());
-        if matches!(self.login.protocol, SecurityProtocol::Ssl | SecurityProtocol::SaslSsl) {
+        if self.login.protocol.has_tls() {
             principal = self.shake_hands().await?;
         }
         if let Some(mechanism) = &self.login.mechanism {

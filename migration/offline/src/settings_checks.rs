@@ -58,8 +58,7 @@ fn super_users(broker: &ZooKeeperBroker) -> Option<Problem> {
 /// A single broker's voter is at `localhost` by default, which is not the name in its certificate or its Kerberos principal.
 pub(crate) fn default_voter(broker: &ZooKeeperBroker) -> Option<Problem> {
     let login = &broker.controller_login;
-    let has_tls = matches!(login.protocol, SecurityProtocol::Ssl | SecurityProtocol::SaslSsl);
-    (has_tls || login.mechanism.as_deref() == Some("GSSAPI"))
+    (login.protocol.has_tls() || login.mechanism.as_deref() == Some("GSSAPI"))
         .then(|| unusable("the controller listener uses TLS or Kerberos; pass --voters with the broker's host name"))
 }
 

@@ -83,13 +83,15 @@ pub(crate) async fn handle(
         topic_names.push(topic.name);
     }
     let pipelining = broker.replicas.pipelining(&image, &entries);
-    let written: Vec<TopicIdPartition> = entries.iter().map(|(id, _)| *id).collect();
     let outline = Outline { context, acks, topic_names, partitions };
-    let write = write(broker, image, outline, request.transactional_id, entries, timeout);
+    let write = move |entries| write(broker, image, outline, request.transactional_id, entries, timeout);
     match pipelining {
-        Pipelining::Off => Progress::Deferred(Box::pin(async { write.await.finished().await })),
-        Pipelining::AcrossPartitions => Progress::Queued(written, Box::pin(write)),
-        Pipelining::Unrestricted => write.await,
+        Pipelining::Off => Progress::Deferred(Box::pin(async { write(entries).await.finished().await })),
+        Pipelining::AcrossPartitions => {
+            let written: Vec<TopicIdPartition> = entries.iter().map(|(id, _)| *id).collect();
+            Progress::Queued(written, Box::pin(write(entries)))
+        }
+        Pipelining::Unrestricted => write(entries).await,
     }
 }
 

@@ -8,6 +8,7 @@ use kedge_metadata_store::{BadContent, Claim, ClaimError, KRaftEpoch, LoadError,
 use super::{ATTEMPTS_MAX, claim_error, fences};
 use crate::{
     foreign::FormerMark,
+    identity::cluster_id_in,
     reader::Reader,
     store::now_ms,
     takeover::epoch_of,
@@ -44,9 +45,8 @@ pub(super) async fn inspect(zk: &Arc<dyn Zk>) -> Result<TreeControl, LoadError> 
     let broker = |name: &String| name.parse().map(|broker_id| (broker_id, listeners(&tree, broker_id)));
     let brokers: Result<BTreeMap<BrokerId, Vec<Endpoint>>, std::num::ParseIntError> =
         names.iter().map(broker).collect();
-    let cluster_id = tree.get(znodes::CLUSTER_ID).map(|node| znodes::decode_cluster_id(&node.data));
     Ok(TreeControl {
-        cluster_id: cluster_id.map(|decoded| decoded.unwrap_or_else(|problem| format!("({problem})"))),
+        cluster_id: tree.get(znodes::CLUSTER_ID).map(|node| cluster_id_in(&node.data)),
         controller: tree::read_controller(&tree).map_err(at(znodes::CONTROLLER))?,
         controller_epoch: controller_epoch.transpose().map_err(at(znodes::CONTROLLER_EPOCH))?,
         controller_epoch_zk_version: tree.zk_version(znodes::CONTROLLER_EPOCH),

@@ -90,10 +90,11 @@ impl Actor {
 
     /// The units at the head that go together, at least one. Those that do not apply so are tried alone.
     async fn commit_run(&mut self, key: FenceKey, units: &[Unit]) -> Result<Vec<Outcome>, UnitError> {
-        let count = count_elections(units).max(count_small_topics(&self.image, units));
-        let current = units[..count].iter().take_while(|unit| !self.unseen.conflict_with(unit)).count();
-        let units = &units[..current.max(1)];
-        let applied = match (count_elections(units), count_small_topics(&self.image, units)) {
+        let elections = count_elections(units);
+        let small_topics = count_small_topics(&self.image, units);
+        let together = &units[..elections.max(small_topics)];
+        let current = together.iter().take_while(|unit| !self.unseen.conflict_with(unit)).count();
+        let applied = match (elections.min(current), small_topics.min(current)) {
             (count @ 2.., _) => self.apply_elections(key, &units[..count]).await?,
             (_, count @ 2..) => vec![self.apply_at_once(key, &units[..count]).await?; count],
             _ => vec![false],

@@ -1,20 +1,12 @@
 //! What a finalization meets on its way.
 
-use super::*;
-
-fn migrated() -> World {
-    let mut world = World::new();
-    world.elect();
-    world.start();
-    world.answers.clear();
-    world
-}
+use super::{orders::dual, *};
 
 #[test]
 fn a_repeated_finalize_gets_the_outcome_of_the_running_one() {
     for (verdict, outcome) in [(Verdict::Equal, "finalized"), (Verdict::Different, "KM603")] {
         for state in [DriverState::ClosingAhead, DriverState::ClosingProof] {
-            let mut world = migrated();
+            let mut world = dual();
             world.verdict = verdict;
             world.order(Order::Finalize);
             while world.driver.state() != state {

@@ -12,7 +12,7 @@ fn rollback() -> Order {
 }
 
 /// A world in `dual`, without answers.
-fn dual() -> World {
+pub(super) fn dual() -> World {
     let mut world = World::new();
     world.elect();
     world.start();

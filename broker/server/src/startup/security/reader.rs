@@ -3,7 +3,7 @@
 
 use std::{sync::Arc, time::Duration};
 
-use kedge_config::{ConfigError, KafkaConfig, ListenerConfig, SecurityProtocol};
+use kedge_config::{ConfigError, KafkaConfig, ListenerConfig};
 use kedge_net::{
     clock::SharedClock,
     connection::SaslListener,
@@ -188,7 +188,7 @@ impl<'a> Reader<'a> {
         let keys = self.config.listener_keys(name);
         // Not that of controllers: as in Kafka, a single one needs to trust nobody.
         let is_between_nodes = *name == self.config.inter_broker_listener_name;
-        let tls = is_encrypted(*protocol).then(|| ServerTls::new(&keys, protocol.has_sasl(), is_between_nodes));
+        let tls = protocol.has_tls().then(|| ServerTls::new(&keys, protocol.has_sasl(), is_between_nodes));
         let tls = tls.transpose().map_err(|error| Problem::Tls(error).of(name))?;
         let sasl = protocol.has_sasl().then(|| self.sasl(name, &keys, users));
         let sasl = sasl.transpose().map_err(|problem| problem.of(name))?;
@@ -235,7 +235,7 @@ impl<'a> Reader<'a> {
     fn outgoing(&self, listener: &str, mechanism_key: &str) -> Result<Option<OutgoingSettings>, Problem> {
         let Some(protocol) = self.config.listener_security_protocol_map.get(listener) else { return Ok(None) };
         let keys = self.config.listener_keys(listener);
-        let tls = is_encrypted(*protocol).then(|| ClientTls::new(&keys)).transpose()?;
+        let tls = protocol.has_tls().then(|| ClientTls::new(&keys)).transpose()?;
         let login = protocol.has_sasl().then(|| self.login(listener, &keys, mechanism_key)).transpose()?;
         Ok(Some(OutgoingSettings { listener: listener.to_owned(), tls, keys, login }))
     }
@@ -285,8 +285,4 @@ fn no_module(missing: &str, listener: &str, mechanism: Mechanism) -> Problem {
         listener.to_lowercase(),
         mechanism.name().to_lowercase()
     ))
-}
-
-fn is_encrypted(protocol: SecurityProtocol) -> bool {
-    matches!(protocol, SecurityProtocol::Ssl | SecurityProtocol::SaslSsl)
 }

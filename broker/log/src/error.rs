@@ -38,7 +38,7 @@ pub enum LogError {
         /// What is wrong there.
         source: BatchError,
     },
-    /// A log could not be opened at the start, although the disk works. Only its replica is offline.
+    /// A log could not be opened or truncated, although the disk works. Only its replica is offline.
     #[error("the log in {} is damaged, and stays offline until the next start: {problem}", path.display())]
     Damaged {
         /// Directory of the partition.
@@ -137,6 +137,12 @@ pub enum LogError {
         /// Topic and partition.
         partition: String,
     },
+    /// Metadata names a partition that no directory can be named after.
+    #[error("{partition:?} is not a legal name for a partition")]
+    IllegalName {
+        /// The topic's name and the partition's index.
+        partition: String,
+    },
     /// A config value of the wrong form.
     #[error("invalid value {value:?} for {key}: {what}")]
     InvalidConfig {
@@ -164,6 +170,7 @@ impl LogError {
             LogError::InconsistentTopicId { .. } => ErrorCode::INCONSISTENT_TOPIC_ID,
             LogError::UnknownPartition { .. } => ErrorCode::UNKNOWN_TOPIC_OR_PARTITION,
             LogError::ConfigUnknown { .. } => ErrorCode::NOT_LEADER_OR_FOLLOWER,
+            LogError::IllegalName { .. } => ErrorCode::INVALID_TOPIC_EXCEPTION,
             LogError::InvalidConfig { .. } => ErrorCode::INVALID_CONFIG,
             LogError::UnexpectedAppendOffset { .. }
             | LogError::Locked { .. }

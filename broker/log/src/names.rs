@@ -18,9 +18,13 @@ impl TopicPartition {
     pub fn new(topic: impl Into<String>, partition: i32) -> TopicPartition {
         TopicPartition { topic: topic.into(), partition }
     }
-}
 
-impl TopicPartition {
+    /// Whether its name can be that of one directory, which the next start reads as this partition.
+    pub(crate) fn is_legal(&self) -> bool {
+        let name = self.to_string();
+        name.len() <= NAME_BYTES_MAX && !name.contains(['/', '\0']) && parse_partition(&name).as_ref() == Some(self)
+    }
+
     /// Whether its directory can have a name while the replica moves to another log directory: that one is never cut.
     pub fn may_move(&self) -> bool {
         self.to_string().len() + UNIQUE_BYTES + "-future".len() <= NAME_BYTES_MAX

@@ -44,7 +44,9 @@ impl LogManager {
         let futures = self.futures();
         let mut by_dir: Vec<Vec<(&TopicPartition, Uuid)>> = vec![Vec::new(); self.dirs.len()];
         let mut counts = self.counts();
-        for WantedLog { topic_partition, topic_id, directory_id } in wanted {
+        for WantedLog { topic_partition, topic_id, directory_id } in
+            wanted.iter().filter(|it| it.topic_partition.is_legal())
+        {
             let dir = match self.placed(topic_partition) {
                 Some(placed) => (placed.log.topic_id().is_none() && !is_linked(&placed.log)).then_some(placed.dir),
                 None if futures.contains_key(topic_partition)

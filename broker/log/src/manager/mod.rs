@@ -364,6 +364,9 @@ impl LogManager {
         directory_id: Option<Uuid>,
         config: LogConfig,
     ) -> Result<Arc<PartitionLog>> {
+        if !topic_partition.is_legal() {
+            return Err(LogError::IllegalName { partition: topic_partition.to_string() });
+        }
         self.check_undamaged(topic_partition)?;
         let _changes = self.lock_changes();
         if let Some(topic_id) = topic_id {

@@ -107,13 +107,9 @@ impl LogManager {
         })
     }
 
-    /// Writes `log-start-offset-checkpoint` of every online directory: only logs that start inside their first segment. Returns the
-    /// directories that did not take it.
+    /// Writes `log-start-offset-checkpoint` of every online directory. Returns the directories that did not take it.
     pub fn checkpoint_log_start_offsets(&self) -> Vec<(PathBuf, LogError)> {
-        let offset = |log: &PartitionLog| {
-            let log_start_offset = log.log_start_offset();
-            (log_start_offset > 0 && log_start_offset > log.segment_base_offsets()[0]).then_some(log_start_offset)
-        };
+        let offset = PartitionLog::log_start_offset_to_checkpoint;
         self.in_every_dir(|index, dir| {
             dir.log_start_offsets
                 .write(self.file_system(), || self.offsets_in(index, offset, |log| log.log_start_offset))

@@ -11,7 +11,7 @@ use kedge_protocol::batch::{
     TimestampType, patch, patch_timestamps_of_header, recompress, validate_crc, validate_produced,
 };
 
-use super::{Appender, PartitionLog, transaction_marker};
+use super::{Appender, OfflineCause, PartitionLog, transaction_marker};
 use crate::config::LogConfig;
 use crate::error::{LogError, Result};
 use crate::files::{FileSystem, write_whole};
@@ -231,7 +231,7 @@ impl PartitionLog {
         if let Err(error) = active.append(&set, config) {
             // The write may have left bytes; if they cannot be cut either, the disk is gone and a restart will cut them.
             if active.log.set_len(active.size_bytes()).is_err_and(|error| !error.is_out_of_descriptors()) {
-                self.offline.store(true, Ordering::Release);
+                self.offline.get_or_init(|| OfflineCause::Disk);
             }
             return Err(error);
         }

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 use std::sync::atomic::{AtomicBool, AtomicI64, AtomicU64};
-use std::sync::{Arc, Mutex, RwLock};
+use std::sync::{Arc, Mutex, OnceLock, RwLock};
 
 use kedge_protocol::{AtomicMonotonicTime, Uuid};
 
@@ -82,16 +82,17 @@ pub struct LoadReport {
 impl PartitionLog {
     /// Opens a partition's log, recovering it as Kafka does unless it was stopped cleanly.
     pub fn open(open: OpenLog) -> Result<(PartitionLog, LoadReport)> {
-        let file_system = open.cache.file_system();
-        if !file_system.exists(&open.directory)? {
-            file_system.create_dir_all(&open.directory).map_err(LogError::storage("create", &open.directory))?;
-        }
-        Loader::new(open).load()
+        let config = open.config.clone();
+        PartitionLog::open_unconfigured(open).inspect(|(log, _)| log.set_config(config))
     }
 
     /// Opens a log whose topic configs are not known yet. `open.config` only sets the density of indexes that recovery rebuilds.
     pub(crate) fn open_unconfigured(open: OpenLog) -> Result<(PartitionLog, LoadReport)> {
-        PartitionLog::open(open).inspect(|(log, _)| log.forget_config())
+        let file_system = open.cache.file_system();
+        if !file_system.exists(&open.directory)? {
+            file_system.create_dir_all(&open.directory).map_err(LogError::storage("create", &open.directory))?;
+        }
+        Loader::new(open).load().inspect(|(log, _)| log.forget_config())
     }
 }
 
@@ -140,8 +141,8 @@ impl Loader {
         let log_end_offset = self.recover_or_trust()?;
         let (log_start_offset, log_end_offset) = self.settle_start(log_end_offset)?;
 
-        // In this order, an empty log keeps no epoch that the next start would drop.
-        self.epochs_dirty |= self.epochs.truncate_from_start(log_start_offset);
+        // As in Kafka, the epochs are cut at the checkpoint, and not at the first segment. Those in between may be in remote storage.
+        self.epochs_dirty |= self.epochs.truncate_from_start(self.open.log_start_offset.max(0));
         self.epochs_dirty |= self.epochs.truncate_from_end(log_end_offset);
         if !epochs_known && self.epochs.entries().is_empty() && log_end_offset > log_start_offset {
             self.rebuild_epochs(log_start_offset)?;
@@ -515,13 +516,13 @@ impl Loader {
             recovery_point_lowered: self.open.recovery_point_lowered,
             segments: RwLock::new(Arc::new(self.segments.into_values().collect())),
             log_start_offset: AtomicI64::new(log_start_offset),
+            checkpointed_log_start_offset: self.open.log_start_offset,
             log_end_offset: AtomicI64::new(log_end_offset),
             high_watermark: AtomicI64::new(self.open.high_watermark.clamp(log_start_offset, log_end_offset)),
             recovery_point: AtomicI64::new(recovery_point),
             first_unstable_offset: AtomicI64::new(i64::MAX),
             last_flush_ms: AtomicMonotonicTime::new(now_ms),
-            offline: AtomicBool::new(false),
-            cut_short: AtomicBool::new(false),
+            offline: OnceLock::new(),
             disruptions: AtomicU64::new(0),
             directory_dirty: AtomicBool::new(true),
             roll_markers: Mutex::new(self.roll_markers),

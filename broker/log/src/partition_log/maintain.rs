@@ -8,7 +8,7 @@ use std::sync::{Arc, PoisonError};
 use kedge_protocol::{MonotonicTime, Uuid};
 
 use super::producers::replay_producers;
-use super::{Appender, PartitionLog};
+use super::{Appender, OfflineCause, PartitionLog};
 use crate::checkpoint::{
     LEADER_EPOCH_CHECKPOINT, PARTITION_METADATA, leader_epochs_text, read_partition_metadata, write_partition_metadata,
 };
@@ -226,7 +226,7 @@ impl PartitionLog {
             epochs.dirty |= epochs.cache.truncate_from_end(end_offset);
             return Ok(false);
         }
-        // This reads every header that the truncation will read. Damage is thus found while the log is still whole and usable.
+        // This reads the headers from the log start on. Damage there is thus found while the log is still whole and usable.
         let producers = match self.producers_before(&appender, end_offset) {
             Err(problem) if problem.is_damage() => return Err(problem),
             read => self.or_offline(read)?,
@@ -261,8 +261,11 @@ impl PartitionLog {
     /// A change that stopped half-way leaves memory and disk apart: no append may follow.
     pub(super) fn or_offline<T>(&self, result: Result<T>) -> Result<T> {
         if let Err(error) = &result {
-            self.cut_short.store(error.is_out_of_descriptors(), Ordering::Release);
-            self.offline.store(true, Ordering::Release);
+            self.offline.get_or_init(|| match error {
+                _ if error.is_out_of_descriptors() => OfflineCause::OutOfDescriptors,
+                _ if error.is_damage() => OfflineCause::Damage(error.to_string()),
+                _ => OfflineCause::Disk,
+            });
         }
         result
     }

@@ -17,7 +17,7 @@ mod roll_markers;
 use std::collections::BTreeSet;
 use std::path::PathBuf;
 use std::sync::atomic::{AtomicBool, AtomicI64, AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError, RwLock};
+use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError, RwLock};
 
 use kedge_protocol::batch::{BatchHeader, BatchIter, ControlKey, ControlType, RecordIter};
 use kedge_protocol::{AtomicMonotonicTime, Uuid};
@@ -50,6 +50,8 @@ pub struct PartitionLog {
     /// Never empty, ordered by base offset; the last one is active.
     segments: RwLock<Arc<Vec<Arc<Segment>>>>,
     log_start_offset: AtomicI64,
+    /// What the checkpoint said when the log was opened. With tiered storage, that is below the first segment.
+    checkpointed_log_start_offset: i64,
     log_end_offset: AtomicI64,
     high_watermark: AtomicI64,
     recovery_point: AtomicI64,
@@ -58,10 +60,8 @@ pub struct PartitionLog {
     last_flush_ms: AtomicMonotonicTime,
     /// The segments were used since the last idle pass, or that pass left a file with unsynced writes open.
     was_used: AtomicBool,
-    /// A sync failed: nobody knows what is on disk.
-    offline: AtomicBool,
-    /// Why it is offline: a truncation ran out of file descriptors half-way. What is on disk is good, memory does not match it.
-    cut_short: AtomicBool,
+    /// Set when a change has stopped half-way, so that memory and disk no longer match.
+    offline: OnceLock<OfflineCause>,
     /// Truncations and moves of the directory so far: a cleaning that began before one is void. Rises under the flush lock.
     disruptions: AtomicU64,
     /// Files were created, renamed or removed since the directory was synced.
@@ -92,6 +92,16 @@ struct Appender {
     outdated_snapshots: BTreeSet<i64>,
 }
 
+/// What has stopped a change half-way.
+enum OfflineCause {
+    /// A write or a sync failed, so nobody knows what is on disk.
+    Disk,
+    /// What is on disk is good, and the log can be opened again.
+    OutOfDescriptors,
+    /// A file has the wrong content. The disk and its other logs are not affected.
+    Damage(String),
+}
+
 impl PartitionLog {
     /// Topic and partition.
     pub fn topic_partition(&self) -> &TopicPartition {
@@ -118,8 +128,19 @@ impl PartitionLog {
 
     /// Puts topic configs in force. They must belong to the topic id of this log.
     pub fn set_config(&self, config: impl Into<Arc<LogConfig>>) {
+        if self.config().is_err() {
+            self.drop_epochs_without_records();
+        }
         self.replace_config(TopicConfig::Known(config.into()));
         self.await_flush();
+    }
+
+    /// The log of a tiered topic needs them for its remote segments. It never gets configs, so this waits until a log does.
+    fn drop_epochs_without_records(&self) {
+        let mut epochs = self.epochs.write().unwrap_or_else(PoisonError::into_inner);
+        // In this order, an empty log keeps no epoch that the next start would drop.
+        epochs.dirty |= epochs.cache.truncate_from_start(self.log_start_offset());
+        epochs.dirty |= epochs.cache.truncate_from_end(self.log_end_offset());
     }
 
     /// Marks the topic configs as unknown, for a log whose configs are not being kept up to date.
@@ -165,15 +186,26 @@ impl PartitionLog {
         self.recovery_point.load(Ordering::Acquire)
     }
 
-    /// Whether a sync failed; every append and flush is refused then.
+    /// The entry for `log-start-offset-checkpoint`, if the log needs one. A log without configs may be tiered, and keeps its entry.
+    pub(crate) fn log_start_offset_to_checkpoint(&self) -> Option<i64> {
+        let log_start_offset = self.log_start_offset();
+        let offset = match log_start_offset > self.segments()[0].base_offset {
+            true => log_start_offset,
+            false if self.config().is_err() => self.checkpointed_log_start_offset.min(log_start_offset),
+            false => 0,
+        };
+        (offset > 0).then_some(offset)
+    }
+
+    /// Whether a change has stopped half-way; every append and flush is refused then.
     pub fn is_offline(&self) -> bool {
-        self.offline.load(Ordering::Acquire)
+        self.offline.get().is_some()
     }
 
     /// Whether a truncation stopped half-way for want of file descriptors. Everything but reading is refused until
     /// [`crate::LogManager::create_partition`] has opened the log anew.
     pub fn is_cut_short(&self) -> bool {
-        self.cut_short.load(Ordering::Acquire)
+        matches!(self.offline.get(), Some(OfflineCause::OutOfDescriptors))
     }
 
     /// Moves the high watermark up to `high_watermark`, at most to the log end. It never moves back here (only truncation does
@@ -272,13 +304,15 @@ impl PartitionLog {
     }
 
     fn check_online(&self) -> Result<()> {
-        match self.is_offline() {
-            true if self.is_cut_short() => {
-                Err(LogError::storage("finish truncating", &self.directory())(rustix::io::Errno::MFILE.into()))
+        let Some(cause) = self.offline.get() else { return Ok(()) };
+        let path = self.directory();
+        Err(match cause {
+            OfflineCause::Disk => LogError::Offline { path },
+            OfflineCause::OutOfDescriptors => {
+                LogError::storage("finish truncating", &path)(rustix::io::Errno::MFILE.into())
             }
-            true => Err(LogError::Offline { path: self.directory() }),
-            false => Ok(()),
-        }
+            OfflineCause::Damage(problem) => LogError::Damaged { path, problem: problem.clone() },
+        })
     }
 
     fn note_leader_epoch(&self, leader_epoch: i32, start_offset: i64) {

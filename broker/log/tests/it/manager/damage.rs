@@ -185,3 +185,27 @@ fn use_in_every_way(manager: &LogManager, log: &PartitionLog) {
     check(log.apply_retention().err());
     manager.shutdown_clean(-1).into_iter().for_each(|error| check(Some(error)));
 }
+
+#[test]
+fn damage_that_a_truncation_meets_half_way_does_not_count_as_a_failed_disk() {
+    let bench = Bench::new();
+    let mut config = bench.config(&["d1"]);
+    config.defaults.segment_bytes = 1 << 20;
+    let (manager, _) = bench.try_open(config).unwrap();
+    let log = manager.create_with_defaults(&orders(0), Some(TOPIC_ID), None).unwrap();
+    // With equal timestamps, the newest record is in the first batch, and the search for a newer one begins there.
+    let options = AppendOptions { leader_epoch: 1, origin: AppendOrigin::Client, zstd_allowed: true };
+    for _ in 0..BATCHES {
+        log.append_as_leader(&batch(START_MS, 4, 20, None), options).unwrap();
+    }
+    log.set_high_watermark(40);
+    log.advance_log_start_offset(24).unwrap();
+    let path = bench.path("d1/orders-0/00000000000000000000.log");
+    let mut bytes = std::fs::read(&path).unwrap();
+    bytes[..300].fill(0);
+    std::fs::write(&path, bytes).unwrap();
+
+    let first = log.truncate_to(32).unwrap_err();
+    let second = log.truncate_to(28).unwrap_err();
+    assert!(log.is_offline() && !first.is_storage() && !second.is_storage(), "{first}; {second}");
+}

@@ -526,3 +526,41 @@ fn a_linked_partition_directory_is_loaded_with_its_checkpoints() {
     let log = manager.create_with_defaults(&orders(0), Some(TOPIC_ID), None).unwrap();
     assert_eq!((log.log_start_offset(), log.high_watermark()), (2, 3));
 }
+
+/// Apache Kafka deletes the remote segments whose epochs are missing from the checkpoint.
+#[test]
+fn a_log_whose_older_segments_are_in_remote_storage_keeps_its_epochs_and_its_start() {
+    let bench = Bench::new();
+    let (manager, _) = bench.open(&["d1"]);
+    let log = manager.create_with_defaults(&orders(0), Some(TOPIC_ID), None).unwrap();
+    (0..10).for_each(|leader_epoch| append(&manager, 0, 4, leader_epoch, None));
+    log.set_high_watermark(40);
+    log.advance_log_start_offset(2).unwrap();
+    assert!(manager.shutdown_clean(-1).is_empty());
+    drop(manager);
+    for extension in ["log", "index", "timeindex"] {
+        std::fs::remove_file(bench.path(&format!("d1/orders-0/00000000000000000000.{extension}"))).unwrap();
+    }
+    let checkpoints = || {
+        let read = |name| std::fs::read_to_string(bench.path(name)).unwrap();
+        ["d1/orders-0/leader-epoch-checkpoint", "d1/log-start-offset-checkpoint"].map(read)
+    };
+    let before = checkpoints();
+
+    // The log of a tiered topic never gets its configs.
+    let (manager, _) = bench.try_open(bench.config(&["d1"])).unwrap();
+    assert!(manager.shutdown_clean(-1).is_empty());
+    assert_eq!(checkpoints(), before);
+}
+
+#[test]
+fn a_name_that_cannot_be_a_partitions_directory_is_refused() {
+    let bench = Bench::new();
+    let (manager, _) = bench.open(&["d1"]);
+    let before = bench.names("d1");
+    for (topic, partition) in [("a/b", 0), ("../outside", 0), ("", 0), ("a\0b", 0), (&"t".repeat(254), 0), ("t", -1)] {
+        let created = manager.create_with_defaults(&TopicPartition::new(topic, partition), Some(TOPIC_ID), None);
+        assert!(created.is_err_and(|error| !error.is_storage()), "{topic:?}");
+    }
+    assert_eq!((bench.names("d1"), bench.names("")), (before, vec!["d1".to_owned()]));
+}

@@ -372,6 +372,9 @@ pub fn evening(raft: &Image, uneven: &[(TopicId, PartitionId)]) -> Vec<Vec<Recor
     ];
     for (topic_id, partition_id) in uneven {
         let partition = raft.topics.partition(topic_id, *partition_id).expect("uneven partitions are in the image");
+        if !partition.can_change() {
+            continue;
+        }
         let bump = PartitionChangeRecord {
             topic_id: *topic_id,
             partition_id: *partition_id,

@@ -6,7 +6,7 @@ use std::{
     time::Duration,
 };
 
-use kedge_metadata_state::{Authority, Image, TopicIdPartition};
+use kedge_metadata_state::{Authority, Image, TopicIdPartition, image::topics::DIRECTORY_LOST};
 use kedge_net::blocking::may_block;
 use kedge_protocol::ErrorCode;
 use tracing::{debug, info};
@@ -60,10 +60,10 @@ impl ReplicaManager {
         (known != directory_id).then_some(assignment)
     }
 
-    /// Replicas that failed before the controller learned their directory. It takes a replica out of the ISR only if that is assigned
-    /// to a failed directory. Any failed one will do: the assignment is corrected once the replica is online again.
+    /// Offline replicas that the controller takes for online. It takes a replica out of the ISR only if that is assigned to a failed
+    /// directory, or to LOST. Any failed one will do: the assignment is corrected once the replica is online again.
     fn failed_unnoticed(&self, image: &Image) -> Vec<DirectoryAssignment> {
-        let Some(&directory_id) = self.offline_directories().first() else { return Vec::new() };
+        let directory_id = self.offline_directories().first().copied().unwrap_or(DIRECTORY_LOST);
         let online = self.logs.online_directories();
         let hosted = self.hosted.read().unwrap_or_else(PoisonError::into_inner);
         let failed =
@@ -71,7 +71,8 @@ impl ReplicaManager {
         let assignments = failed.filter_map(|(id, _)| {
             let known = image.topics.partition(&id.topic_id, id.partition_id)?.directory(self.config.broker_id)?;
             let assignment = DirectoryAssignment { directory_id, topic_id: id.topic_id, partition_id: id.partition_id };
-            (is_reserved_directory(known) || online.contains(&known)).then_some(assignment)
+            let seems_online = online.contains(&known) || (is_reserved_directory(known) && known != DIRECTORY_LOST);
+            seems_online.then_some(assignment)
         });
         assignments.collect()
     }
@@ -80,8 +81,10 @@ impl ReplicaManager {
     pub(super) async fn assign_directories(&self, progress: &mut Progress) -> bool {
         let image = self.context.image();
         let linked = self.context.link.load();
-        let is_looked_at =
-            progress.complete_for.as_ref().is_some_and(|seen| seen.topics.by_id.ptr_eq(&image.topics.by_id));
+        // A config can take a replica offline, by making its topic a tiered one.
+        let is_looked_at = progress.complete_for.as_ref().is_some_and(|seen| {
+            seen.topics.by_id.ptr_eq(&image.topics.by_id) && seen.configs.by_resource.ptr_eq(&image.configs.by_resource)
+        });
         if is_looked_at || image.dialect.authority != Authority::KRaft {
             return true;
         }

@@ -27,7 +27,7 @@ const MIN_INSYNC_REPLICAS: &str = "min.insync.replicas";
 /// [`ReplicaManager::host_again`] has opened it by then.
 const NO_DESCRIPTORS: ErrorCode = ErrorCode::NOT_LEADER_OR_FOLLOWER;
 
-/// The state of a replica of a tiered topic. A ZooKeeper-mode controller that hears this code elects another leader.
+/// The state of a replica of a tiered topic. The controller is told of replicas with this code, and elects another leader.
 const TIERED: ErrorCode = ErrorCode::KAFKA_STORAGE_ERROR;
 
 /// Directory id of a replica whose directory the broker is to choose (KIP-858).
@@ -277,7 +277,6 @@ impl ReplicaManager {
                     self.context.without_descriptors().insert(id);
                     Hosted::Offline(NO_DESCRIPTORS)
                 } else {
-                    // A quorum hears only of failed directories, not of failed replicas.
                     self.fail_directory_of(&problem);
                     Hosted::Offline(problem.error_code())
                 }

@@ -15,7 +15,7 @@ use kedge_real_parts::{KafkaConfig, TestSite, eventually};
 
 use crate::common::{
     Kedge, SOON,
-    topics::{alter_topic_config, create_on_brokers, wait_for_full_isr},
+    topics::{alter_topic_config, create_on_brokers, wait_for_full_isr, wait_for_partitions},
     wire,
 };
 
@@ -47,6 +47,9 @@ fn damage_costs_at_most_its_own_replica() {
     node.restart();
     assert_eq!(produce(&broker, "zeroed-segment"), Ok(RECORDS));
     assert_eq!(produce(&broker, "zeroed-topic-id"), Err(ErrorCode::KAFKA_STORAGE_ERROR));
+    wait_for_partitions(&broker, "zeroed-topic-id", "the damaged replica to stop leading", SOON, |it| {
+        it.leader.is_none()
+    });
     alter_topic_config(&site, &broker, "flipped-offset", "cleanup.policy=compact");
     node.process.wait_for_log_line(&["cannot clean this log", "flipped-offset-0"], SOON).unwrap();
     assert_eq!(produce(&broker, "flipped-offset"), Ok(RECORDS));

@@ -10,7 +10,7 @@ use crate::{ApiError, ApiResult, DecisionUnit};
 pub(crate) mod directory_id {
     use kedge_metadata_state::Uuid;
 
-    pub(crate) use kedge_metadata_state::image::topics::DIRECTORY_MIGRATING as MIGRATING;
+    pub(crate) use kedge_metadata_state::image::topics::{DIRECTORY_LOST as LOST, DIRECTORY_MIGRATING as MIGRATING};
 
     /// To be chosen by the broker.
     pub(crate) const UNASSIGNED: Uuid = Uuid::ONE;
@@ -22,9 +22,9 @@ pub(crate) mod directory_id {
 }
 
 /// A replica in this directory can be served. Only a failed directory (absent from the registration) cannot; a broker
-/// that lists no directories is given the benefit of the doubt.
+/// that lists no directories is given the benefit of the doubt, unless it has reported the replica as lost.
 pub(crate) fn is_directory_online(registration: &BrokerRegistration, directory: &Uuid) -> bool {
-    registration.directories.is_empty()
+    (registration.directories.is_empty() && *directory != directory_id::LOST)
         || *directory == directory_id::MIGRATING
         || *directory == directory_id::UNASSIGNED
         || registration.directories.contains(directory)

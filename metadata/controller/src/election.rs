@@ -155,7 +155,7 @@ pub fn replicas_offline(context: &mut Context<'_>, broker_id: BrokerId, replicas
 pub fn raise_leader_epochs(context: &mut Context<'_>, partitions: &[TopicIdPartition]) -> Decision<()> {
     let units = partitions.iter().filter_map(|at| {
         // A leader in the record raises the epoch, even if it is the same one.
-        let leader = context.image.topics.partition(&at.topic_id, at.partition_id)?.leader;
+        let leader = context.image.topics.partition(&at.topic_id, at.partition_id).filter(|it| it.can_change())?.leader;
         let record = PartitionChangeRecord {
             topic_id: at.topic_id,
             partition_id: at.partition_id,

@@ -148,7 +148,7 @@ impl<'a> PartitionChange<'a> {
         self
     }
 
-    /// The record, or none if nothing changes.
+    /// The record, or none if nothing changes or can change.
     pub(crate) fn build(mut self) -> Option<PartitionChangeRecord> {
         let unchanged = PartitionChangeRecord {
             topic_id: self.at.topic_id,
@@ -179,7 +179,7 @@ impl<'a> PartitionChange<'a> {
         record.directories = changed(self.target.directories, &self.partition.directories);
         record.removing_replicas = changed(self.target.removing_replicas, &self.partition.removing_replicas);
         record.adding_replicas = changed(self.target.adding_replicas, &self.partition.adding_replicas);
-        (record != unchanged).then_some(record)
+        (record != unchanged && self.partition.can_change()).then_some(record)
     }
 
     /// The leader, and whether it was elected from outside the ISR.

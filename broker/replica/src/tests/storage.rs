@@ -148,6 +148,33 @@ async fn a_damaged_log_gives_up_its_name_when_its_topic_is_deleted() {
     }
 }
 
+#[tokio::test]
+async fn the_quorum_is_told_once_of_a_damaged_or_tiered_replica() {
+    let lost = kedge_protocol::Uuid::from_u128(2);
+    let dir = tempfile::tempdir().unwrap();
+    std::fs::create_dir(dir.path().join("orders-0")).unwrap();
+    std::fs::write(dir.path().join("orders-0/partition.metadata"), [0; 43]).unwrap();
+    let broker = TestBroker::start_in(dir, &[""], ReplicaConfig::for_test(1), kraft(), Arc::new(OsFileSystem));
+    let online = broker.manager.logs().online_directories()[0];
+    let placed = |partition_id, directory| {
+        let mut record = state(id(partition_id), 1, 0, &[1], 0);
+        record.directories = vec![directory];
+        with_replicas(&[1], record)
+    };
+    let mut progress = Default::default();
+    let mut reported = async || {
+        broker.manager.assign_directories(&mut progress).await;
+        let assigned = std::mem::take(&mut *broker.link.assigned.lock().unwrap());
+        assigned.iter().map(|it| (it.partition_id, it.directory_id)).collect::<Vec<_>>()
+    };
+    broker.learn([super::registered(1, 11, 0, false), super::topic(TOPIC), placed(0, online), placed(1, online)]);
+    assert_eq!(reported().await, [(0, lost)]);
+    broker.learn([placed(0, lost)]);
+    assert_eq!(reported().await, []);
+    broker.learn([super::config(2, super::TOPIC_NAME, "remote.storage.enable", "true")]);
+    assert_eq!(reported().await, [(1, lost)]);
+}
+
 /// A lone broker on ZooKeeper starts with a dead disk: its partitions still have the epochs they were created with.
 #[tokio::test]
 async fn what_a_start_does_not_find_is_not_taken_for_new() {

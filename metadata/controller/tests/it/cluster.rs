@@ -13,6 +13,7 @@ use kedge_metadata_state::{
     Uuid,
     image::{BrokerRegistration, Endpoint, PartitionImage},
     records::MetadataRecord,
+    sidecar::{MigrationFacts, MigrationPhase},
 };
 
 /// The session timeout of every test cluster.
@@ -305,4 +306,23 @@ fn render(record: &Record, before: &Image, after: &Image) -> String {
 /// A number below a bound, for the seeded tests.
 pub(crate) fn below(random: &mut SplitMix64, bound: usize) -> usize {
     (random.next_u64() % bound as u64) as usize
+}
+
+pub(crate) fn migration_facts(phase: MigrationPhase) -> MigrationFacts {
+    MigrationFacts {
+        generation: 1,
+        phase,
+        migration_zk_version: None,
+        successor: None,
+        holding: None,
+        blocked: None,
+        without_brokers: Vec::new(),
+        foreign_writes: Default::default(),
+        has_copied: true,
+        highest_zk_controller_epoch: None,
+        undo: None,
+        stored_topics_digest: None,
+        monitoring: Default::default(),
+        history: None,
+    }
 }

@@ -8,7 +8,11 @@ use kedge_controller::{
     limits,
     rebalance::rebalance_leaders,
 };
-use kedge_metadata_state::image::{ConfigResource, ConfigResourceType};
+use kedge_metadata_state::{
+    Delta,
+    image::{ConfigResource, ConfigResourceType},
+    records::{MetadataRecord, PartitionRecord},
+};
 
 use crate::cluster::{Cluster, SESSION_MS};
 
@@ -160,4 +164,19 @@ fn a_raised_leader_epoch_keeps_the_leader_and_the_isr() {
     cluster.quietly(|context, _| kedge_controller::election::raise_leader_epochs(context, &partitions));
     let partition = cluster.partition("t", 0);
     assert_eq!((partition.leader, partition.leader_epoch, partition.isr.as_slice()), (2, 1, &[2, 1][..]));
+}
+
+#[test]
+fn a_partition_whose_epoch_cannot_rise_is_left_as_it_is() {
+    for (leader_epoch, partition_epoch) in [(i32::MAX, 0), (0, i32::MAX)] {
+        let mut cluster = Cluster::kraft_with([1, 2]);
+        let topic_id = cluster.create("t", &[&[1, 2], &[1, 2]]);
+        let record =
+            PartitionRecord { leader_epoch, partition_epoch, ..cluster.partition("t", 0).to_record(topic_id, 0) };
+        let mut delta = Delta::new(&cluster.image);
+        delta.replay(&MetadataRecord::Partition(record).into()).unwrap();
+        cluster.image = delta.apply().0;
+        lose(&mut cluster, 1);
+        assert_eq!([0, 1].map(|partition_id| cluster.partition("t", partition_id).leader), [1, 2]);
+    }
 }

@@ -11,10 +11,10 @@ use kedge_controller::{
 use kedge_metadata_state::{
     Dialect, ErrorCode, Image, MetadataVersion, Uuid,
     image::{ControllerRegistration, ZkMigrationState},
-    sidecar::{MigrationFacts, MigrationPhase},
+    sidecar::MigrationPhase,
 };
 
-use crate::cluster::{Cluster, endpoint, uuid};
+use crate::cluster::{Cluster, endpoint, migration_facts, uuid};
 use crate::voters::static_quorum;
 
 #[test]
@@ -57,6 +57,19 @@ fn replicas_are_assigned_to_directories() {
     let decision = cluster.quietly(|context, _| assign_replicas_to_dirs(context, &many));
     assert_eq!(decision.response.unwrap_err().error_code, E::INVALID_REQUEST);
     insta::assert_snapshot!(cluster.transcript);
+}
+
+#[test]
+fn a_lost_replica_stops_leading_and_leads_again_when_it_is_repaired() {
+    let mut cluster = Cluster::kraft_with([1]);
+    let topic_id = cluster.create("t", &[&[1]]);
+    let broker_epoch = cluster.broker_epoch(1);
+    let online = cluster.image.cluster.brokers[&1].directories[0];
+    for (directory, leader) in [(Uuid::from_u128(2), -1), (online, 1)] {
+        let request = AssignReplicasRequest { broker_id: 1, broker_epoch, assignments: vec![(directory, topic_id, 0)] };
+        cluster.quietly(|context, _| assign_replicas_to_dirs(context, &request));
+        assert_eq!(cluster.partition("t", 0).leader, leader);
+    }
 }
 
 #[test]
@@ -116,22 +129,7 @@ fn only_a_finalized_migration_gets_its_state_back_from_the_sidecar() {
         [(MigrationPhase::Final, ZkMigrationState::PostMigration), (MigrationPhase::Dual, ZkMigrationState::None)]
     {
         let mut cluster = Cluster::kraft_with([1]);
-        cluster.image.sidecar.migration = Some(MigrationFacts {
-            generation: 1,
-            phase,
-            migration_zk_version: None,
-            successor: None,
-            holding: None,
-            blocked: None,
-            without_brokers: Vec::new(),
-            foreign_writes: Default::default(),
-            has_copied: true,
-            highest_zk_controller_epoch: None,
-            undo: None,
-            stored_topics_digest: None,
-            monitoring: Default::default(),
-            history: None,
-        });
+        cluster.image.sidecar.migration = Some(migration_facts(phase));
         cluster.quietly(|context, _| activate(context, LogState::default()));
         assert_eq!(cluster.image.features.zk_migration_state, expected);
     }

@@ -12,6 +12,8 @@ use crate::{BrokerId, PartitionId, ReplayError, TopicId, TopicIdPartition};
 
 /// Directory id of a replica whose directory is not known (KIP-858's MIGRATING): ZooKeeper keeps none.
 pub const DIRECTORY_MIGRATING: Uuid = Uuid::ZERO;
+/// Directory id of a replica that is offline, although no directory is known to have failed (KIP-858's LOST).
+pub const DIRECTORY_LOST: Uuid = Uuid::from_u128(2);
 /// The value of PartitionChangeRecord's Leader that leaves the leader, and its epoch, alone.
 pub const NO_LEADER_CHANGE: BrokerId = -2;
 
@@ -237,6 +239,11 @@ impl PartitionImage {
             eligible_leader_replicas: unless_empty(&self.elr),
             last_known_elr: unless_empty(&self.last_known_elr),
         }
+    }
+
+    /// Whether both epochs can still rise. Only damaged metadata gets that far, and no change could be replayed then.
+    pub fn can_change(&self) -> bool {
+        self.leader_epoch < i32::MAX && self.partition_epoch < i32::MAX
     }
 
     /// It has been told to move to other replicas, and has not arrived.

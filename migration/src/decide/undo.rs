@@ -103,14 +103,16 @@ impl Driver {
         let highest_epoch = self.highest_zk_controller_epoch().max(findings.highest_zk_controller_epoch());
         self.claim = None;
         self.mirror.forget();
+        self.stored_topics = None;
         self.blocked.clear();
         let undo = UndoFacts { zookeeper_connect, replaced: findings.replaced_addresses(), is_in_progress: true };
         self.claiming = ClaimState::default();
         self.given_up = None;
         self.commit_and_go(next, None, |facts| {
             facts.undo = Some(Box::new(undo));
-            // That dataVersion may belong to another ZooKeeper.
+            // These two may describe another ZooKeeper.
             facts.migration_zk_version = None;
+            facts.stored_topics_digest = None;
             if !is_dual {
                 facts.without_brokers.clear();
             }
@@ -125,17 +127,23 @@ impl Driver {
         matches!(self.state, DriverState::Undoing | DriverState::Dual) && undo::is_in_progress(self.latest())
     }
 
+    /// The dataVersion of `/migration`, if ZooKeeper has been written in full under the present claim.
+    fn migration_zk_version_once_written(&self) -> Option<i32> {
+        let is_written = self.mirror.lag().is_some() && self.zk_work.is_none() && !self.has_untold_foreign_writes();
+        self.claim.as_ref().filter(|_| is_written).map(|claim| claim.migration_zk_version)
+    }
+
     /// Dual-write, and the replacement of its ZooKeeper.
     pub(super) fn pump_dual(&mut self) {
         if self.undo_command.is_some() {
             return self.pump_undo_checks();
         }
-        let claimed = self.claim.as_ref().map(|claim| claim.migration_zk_version);
+        let written = self.migration_zk_version_once_written();
         // From here on, an empty ZooKeeper is a new loss, and is not filled without another command.
-        if claimed.is_some() && self.is_filling_named_zookeeper() && self.log_work.is_none() {
+        if written.is_some() && self.is_filling_named_zookeeper() && self.log_work.is_none() {
             let epoch = self.highest_zk_controller_epoch();
             self.commit_facts(None, |facts| {
-                facts.migration_zk_version = claimed;
+                facts.migration_zk_version = written;
                 facts.highest_zk_controller_epoch = epoch;
                 facts.undo.iter_mut().for_each(|undo| undo.is_in_progress = false);
             });
@@ -179,13 +187,11 @@ impl Driver {
 
     /// Returns to `dual` once ZooKeeper has been written in full. From there on, dual-write catches up as usual.
     pub(super) fn pump_undoing(&mut self) {
-        let is_written = self.mirror.lag().is_some() && self.zk_work.is_none() && !self.has_untold_foreign_writes();
-        let Some(claim) = self.claim.as_ref().filter(|_| is_written) else { return self.pump_mirror() };
+        let Some(migration_zk_version) = self.migration_zk_version_once_written() else { return self.pump_mirror() };
         // A feature may have been enabled between the checks and the commit that forbids it.
         if let Some(feature) = enabled_features(self.latest()).places.pop() {
             return self.block(codes::UNDO_FEATURES_ENABLED, feature);
         }
-        let migration_zk_version = claim.migration_zk_version;
         let epoch = self.highest_zk_controller_epoch();
         self.commit_and_go(DriverState::Reopening, Some(ZkMigrationState::Migration), |facts| {
             facts.phase = MigrationPhase::Dual;

@@ -27,7 +27,7 @@ pub struct Target {
     pub gone_back: Option<Word>,
     /// A new ZooKeeper controller must be known to work.
     pub awaits_controller: bool,
-    /// The brokers must have registered in ZooKeeper again.
+    /// ZooKeeper must have all metadata, and the brokers must have registered there again.
     pub awaits_znodes: bool,
 }
 
@@ -76,6 +76,10 @@ impl Target {
     fn missing_znodes(&self, status: &MigrationStatus) -> Option<String> {
         if !self.awaits_znodes || status.state_without_hold() != self.arrived {
             return None;
+        }
+        // The replacement of a lost ZooKeeper never leaves `dual`, so the state does not show its end.
+        if status.mirror_lag.is_none() {
+            return Some("the metadata is being written to ZooKeeper".to_owned());
         }
         if status.brokers.is_empty() {
             return Some("the brokers are not known yet".to_owned());

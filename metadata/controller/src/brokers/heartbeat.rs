@@ -14,6 +14,7 @@ use kedge_metadata_state::{
     BrokerId, Image, Uuid,
     image::{BrokerRegistration, ZkMigrationState},
     records::BrokerRegistrationChangeRecord,
+    undo,
 };
 
 use super::{ENTER_CONTROLLED_SHUTDOWN, UNFENCE, fence, registration_change, registration_change_unit};
@@ -139,7 +140,7 @@ fn next_state(
     match present {
         BrokerState::Fenced if request.want_shut_down => BrokerState::ShutdownNow,
         BrokerState::Fenced if needs_pushes_after_finalize(image, request.broker_id) => BrokerState::Fenced,
-        BrokerState::Fenced if reads_former_zookeeper(image, liveness, request.broker_id) => BrokerState::Fenced,
+        BrokerState::Fenced if reads_outdated_zookeeper(image, liveness, request.broker_id) => BrokerState::Fenced,
         BrokerState::Fenced if !request.want_fence && is_caught_up => BrokerState::Unfenced,
         BrokerState::Unfenced if request.want_fence && request.want_shut_down => BrokerState::ShutdownNow,
         BrokerState::Unfenced if request.want_fence => BrokerState::Fenced,
@@ -171,12 +172,12 @@ fn needs_pushes_after_finalize(image: &Image, broker_id: BrokerId) -> bool {
 }
 
 /// An Apache Kafka broker in migration mode reads configs and ACLs from its own `zookeeper.connect`. After an undo, that may be a
-/// ZooKeeper which has this cluster's ID but is no longer updated.
-fn reads_former_zookeeper(image: &Image, liveness: &Liveness, broker_id: BrokerId) -> bool {
-    kedge_metadata_state::undo::zookeeper_connect(image).is_some()
+/// ZooKeeper which has this cluster's ID but is no longer updated, or one that is still being filled.
+fn reads_outdated_zookeeper(image: &Image, liveness: &Liveness, broker_id: BrokerId) -> bool {
+    undo::zookeeper_connect(image).is_some()
         && image.features.zk_migration_state == ZkMigrationState::Migration
         && image.cluster.brokers.get(&broker_id).is_some_and(|broker| broker.is_apache_in_migration_mode())
-        && !liveness.is_in_zookeeper(broker_id)
+        && (undo::is_in_progress(image) || !liveness.is_in_zookeeper(broker_id))
 }
 
 fn transition(

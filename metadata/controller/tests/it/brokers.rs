@@ -4,9 +4,13 @@ use kedge_controller::brokers::{
     HeartbeatReply, HeartbeatRequest, fence_one_stale_broker, heartbeat, late_heartbeat, register_broker,
     unregister_broker,
 };
-use kedge_metadata_state::{ErrorCode, MonotonicTime, Uuid, image::ZkMigrationState};
+use kedge_metadata_state::{
+    ErrorCode, MonotonicTime, Uuid,
+    image::ZkMigrationState,
+    sidecar::{MigrationFacts, MigrationPhase, UndoFacts},
+};
 
-use crate::cluster::{Cluster, SESSION_MS, directory, uuid};
+use crate::cluster::{Cluster, SESSION_MS, directory, migration_facts, uuid};
 
 fn beat(cluster: &mut Cluster, title: &str, request: &HeartbeatRequest) -> HeartbeatReply {
     cluster.run(title, |context, liveness| heartbeat(context, liveness, request)).response.expect("the epoch is right")
@@ -162,12 +166,15 @@ fn with_apache_broker_in_migration_mode() -> Cluster {
 }
 
 #[test]
-fn after_an_undo_an_apache_broker_stays_fenced_until_it_is_in_the_right_zookeeper() {
+fn after_an_undo_an_apache_broker_stays_fenced_until_it_is_in_the_right_zookeeper_and_that_is_complete() {
     let mut cluster = with_apache_broker_in_migration_mode();
     let mut delta = kedge_metadata_state::Delta::new(&cluster.image);
     delta.replay(&kedge_metadata_state::undo::zookeeper_connect_record(Some("new:2181".to_owned()))).unwrap();
     cluster.image = delta.apply().0;
-    for (in_zookeeper, is_fenced) in [(2, true), (1, false)] {
+    for (in_zookeeper, is_in_progress, is_fenced) in [(2, false, true), (1, true, true), (1, false, false)] {
+        let undo = UndoFacts { zookeeper_connect: "new:2181".to_owned(), replaced: [].into(), is_in_progress };
+        cluster.image.sidecar.migration =
+            Some(MigrationFacts { undo: Some(Box::new(undo)), ..migration_facts(MigrationPhase::Dual) });
         cluster.liveness.set_in_zookeeper([in_zookeeper].into());
         let ready = cluster.heartbeat_request(1);
         assert_eq!(beat(&mut cluster, "heartbeat", &ready).is_fenced, is_fenced);

@@ -236,6 +236,17 @@ fn a_zookeeper_that_is_lost_in_dual_is_replaced_whenever_the_controller_crashes(
 }
 
 #[test]
+fn the_replacement_of_zookeeper_is_in_progress_until_every_topic_is_written() {
+    let mut world = dual_without_zookeeper_data();
+    assert!(!world.raft.topics.by_id.is_empty());
+    order_undo(&mut world);
+    while undo_facts::facts(&world.raft).is_none_or(|undo| undo.is_in_progress) {
+        world.work();
+    }
+    assert_eq!(world.tree.topics.by_id.len(), world.raft.topics.by_id.len(), "{}", world.transcript);
+}
+
+#[test]
 fn a_second_loss_of_zookeeper_needs_a_second_command() {
     let mut world = dual_without_zookeeper_data();
     order_undo(&mut world);

@@ -33,6 +33,11 @@ impl Actor {
         if !self.loaded && (!self.streams.is_empty() || self.reload(false).await.is_err()) {
             return Err(CommitError::Unavailable("the metadata has not been loaded from ZooKeeper yet".to_owned()));
         }
+        if self.unseen.include_reload() {
+            return Err(CommitError::Unavailable(
+                "the metadata was loaded again after the change was decided".to_owned(),
+            ));
+        }
         let mut outcomes = Vec::with_capacity(units.len());
         while outcomes.len() < units.len() {
             let committed = self.commit_run(key, &units[outcomes.len()..]).await;

@@ -606,10 +606,8 @@ impl Actor {
     }
 
     fn tell(&mut self, event: Observed) {
-        if let Observed::Batch { at, records, own: false } = &event
-            && self.term.is_some()
-        {
-            self.unseen.add(records, *at);
+        if self.term.is_some() {
+            self.unseen.add(&event);
         }
         self.streams.retain(|stream| stream.send(event.clone()).is_ok());
     }

@@ -170,7 +170,7 @@ impl Session {
         let Connector { broker_id, ensemble, .. } = &self.connector;
         ensemble.witness.tell(format_args!("broker {broker_id}: {failure:?} in {operation} of {path}"));
         match failure {
-            Failure::Throttled => return Err(ZkError::Refused("throttled".to_owned()).into()),
+            Failure::Throttled => return Err(ZkError::NotConnected.into()),
             Failure::ResponseLost => drop(request.await),
             Failure::RequestLost => {}
         }

@@ -80,12 +80,14 @@ pub(super) fn advertised_controller_listener(
         host.eq_ignore_ascii_case("localhost") || host.parse::<IpAddr>().is_ok_and(|address| address.is_loopback())
     };
     let is_voter_routable = !is_loopback(&as_voter.host) && !is_wildcard(&as_voter.host);
+    // Like a missing host, a wildcard stands for the machine's name.
+    let host = if is_wildcard(&listener.host) { String::new() } else { listener.host.clone() };
     let takes_listener = match advertised {
-        _ if is_wildcard(&listener.host) || listener.port == 0 => false,
-        Some(_) => !is_voter_routable || !(listener.host.is_empty() || is_loopback(&listener.host)),
-        None => !is_voter_routable && !is_loopback(&listener.host),
+        _ if listener.port == 0 => false,
+        Some(_) => !is_voter_routable || !(host.is_empty() || is_loopback(&host)),
+        None => !is_voter_routable && !is_loopback(&host),
     };
-    Some(if takes_listener { listener.clone() } else { as_voter })
+    Some(if takes_listener { ListenerConfig { host, ..listener.clone() } } else { as_voter })
 }
 
 impl fmt::Display for ListenerConfig {

@@ -11,7 +11,7 @@ mod updates;
 
 use std::{collections::BTreeMap, path::PathBuf, sync::Arc};
 
-use kedge_security::ListenerKeys;
+use kedge_security::{ListenerKeys, sasl::keys::JaasSections};
 
 pub use self::{
     new_quorum::{ControllerLogin, Role, ZooKeeperBroker, is_security_key},
@@ -111,6 +111,13 @@ impl NodeFile {
         file.update_old_keys(&self.listeners, node.is_apache_kafka);
         Ok(file)
     }
+
+    /// What a conversion will leave to the operator. That does not depend on the node's role or quorum.
+    pub fn review(&self, jaas_sections: &JaasSections) -> Review {
+        let mut file = self.file.clone();
+        file.update_old_keys(&self.listeners, true);
+        file.review(jaas_sections)
+    }
 }
 
 /// The key in `listener.name.LISTENER.KEY`, or the whole key if it has no such prefix.
@@ -208,7 +215,7 @@ impl Converted {
         if !self.is_migrating_to(node.voters) {
             self.set_voters(node.voters);
         }
-        if self.get("controller.listener.names").is_some() {
+        if !list(self.get("controller.listener.names").unwrap_or_default()).is_empty() {
             return Ok(());
         }
         // Without that key, the broker reaches the quorum by plaintext.
@@ -355,6 +362,8 @@ mod tests {
             ("principal.builder.class", old_builder, Some(BUILDER)),
             ("listener.name.a.principal.builder.class", "", Some(BUILDER)),
             ("remote.log.manager.copier.thread.pool.size", "-1", None),
+            ("security.inter.broker.protocol", "plaintext", Some("PLAINTEXT")),
+            ("controller.listener.names", ",", Some("CONTROLLER")),
         ] {
             let file = converted(format!("{key}={old}").as_bytes()).unwrap();
             assert_eq!(file.values.get(key).map(String::as_str), new, "{key}={old}");

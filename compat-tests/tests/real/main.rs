@@ -36,6 +36,8 @@ mod long_changing_voters;
 #[cfg(feature = "long")]
 mod long_chaos;
 #[cfg(feature = "long")]
+mod long_converted_files;
+#[cfg(feature = "long")]
 mod long_deleted_topics;
 #[cfg(feature = "long")]
 mod long_figures;

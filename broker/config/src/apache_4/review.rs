@@ -86,11 +86,20 @@ impl Converted {
             review.add_setting(key, key, value);
             review.rejected_values.extend(why_rejected(key, value).map(|why| format!("{key} ({why})")));
         }
+        review.rejected_values.extend(self.idle_limit_below_authentication_delay());
         for (section, modules) in jaas_sections.iter().filter(|(section, _)| section.ends_with("KafkaServer")) {
             let place = format!("the section {section} of the JAAS file");
             modules.iter().for_each(|module| review.add_class(&module.class, &place));
         }
         review
+    }
+
+    /// Kafka has had the delay, and this rule, since 2.1.
+    fn idle_limit_below_authentication_delay(&self) -> Option<String> {
+        const IDLE: &str = "connections.max.idle.ms";
+        const DELAY: &str = "connection.failed.authentication.delay.ms";
+        let number = |key| self.resolved(key).as_deref().or(key_spec(key)?.default)?.parse::<i64>().ok();
+        (0..=number(DELAY)?).contains(&number(IDLE)?).then(|| format!("{IDLE} (it must be greater than {DELAY})"))
     }
 }
 
@@ -130,8 +139,13 @@ impl Review {
 
 /// Why Apache Kafka 4 does not start with a value. The reason does not show the value.
 fn why_rejected(key: &str, value: &str) -> Option<String> {
-    // Java also reads numbers such as `0.5d`.
-    let kind = key_spec(key).map(|spec| spec.kind).filter(|kind| *kind != Kind::Double);
+    let kind = match key_spec(key).map(|spec| spec.kind) {
+        // Java also reads numbers such as `0.5d`.
+        Some(Kind::Double) => None,
+        // Kafka narrows it only when it creates a topic.
+        Some(Kind::Short) if key == "default.replication.factor" => Some(Kind::Int),
+        kind => kind,
+    };
     if let Some(kind) = kind.filter(|kind| check_kind(*kind, value).is_err()) {
         return Some(format!("it must be of the type {}", format!("{kind:?}").to_lowercase()));
     }
@@ -168,6 +182,18 @@ mod tests {
             principal.builder.class=org.apache.kafka.common.security.auth.DefaultPrincipalBuilder\n\
             leader.imbalance.per.broker.percentage=10\ngroup.consumer.assignors=uniform\n";
         assert_eq!(review(file), Review::default());
+    }
+
+    #[test]
+    fn the_idle_limit_must_exceed_the_delay_after_a_failed_authentication() {
+        for (file, is_rejected) in [
+            ("connections.max.idle.ms=100", true),
+            ("connections.max.idle.ms=101", false),
+            ("connections.max.idle.ms=-1", false),
+            ("connections.max.idle.ms=20\nconnection.failed.authentication.delay.ms=0", false),
+        ] {
+            assert_eq!(!review(file).rejected_values.is_empty(), is_rejected, "{file}");
+        }
     }
 
     #[test]

@@ -5,16 +5,18 @@ use super::{
     listener_prefix, without_listener,
 };
 use crate::{
-    Kind, ListenerConfig, check::AUTHORIZERS, key_spec, key_spec::list, properties::trim, verdict::is_default,
+    Kind, ListenerConfig, check::AUTHORIZERS, key_spec, key_spec::list, listeners::security_protocol, properties::trim,
+    verdict::is_default,
 };
 
 /// Keys that Apache Kafka 4 has removed and that nothing replaces.
-const REMOVED_KEYS: [&str; 9] = [
+const REMOVED_KEYS: [&str; 10] = [
     "broker.id.generation.enable",
     "control.plane.listener.name",
     "controlled.shutdown.max.retries",
     "controlled.shutdown.retry.backoff.ms",
     "inter.broker.protocol.version",
+    IMBALANCE,
     "log.message.downconversion.enable",
     "log.message.format.version",
     "offsets.commit.required.acks",
@@ -96,6 +98,7 @@ impl Converted {
         self.replace_renamed_classes();
         self.remove_empty_values();
         self.replace_renamed_keys();
+        self.write_protocol_in_upper_case();
         for listener in listeners.iter().filter(|listener| listener.security_protocol.has_sasl()) {
             self.keep_token_validation(&listener_prefix(&listener.name), is_apache_kafka);
         }
@@ -175,6 +178,15 @@ impl Converted {
         }
     }
 
+    /// Old Kafka versions and Kedge accept any case.
+    fn write_protocol_in_upper_case(&mut self) {
+        const PROTOCOL: &str = "security.inter.broker.protocol";
+        let upper_case = self.get(PROTOCOL).map(str::to_ascii_uppercase);
+        if let Some(protocol) = upper_case.filter(|name| security_protocol(name).is_some()) {
+            self.set(PROTOCOL, protocol);
+        }
+    }
+
     /// Kedge always verifies OAUTHBEARER tokens. Apache Kafka accepts unsigned ones, unless the listener's own key names the validator.
     /// The operator's own callback handler decides who can log in, so it stays.
     fn keep_token_validation(&mut self, prefix: &str, is_apache_kafka: bool) {
@@ -216,7 +228,11 @@ impl Converted {
         // The key stays, because it tells a later conversion that the reporter is left out on purpose.
         if self.is_set_to(AUTO_INCLUDE, "false") {
             if !self.values.contains_key(REPORTERS) {
-                self.set(REPORTERS, "");
+                self.rewrite(
+                    REPORTERS,
+                    String::new(),
+                    &format!("kept the effect of {AUTO_INCLUDE}=false with an empty"),
+                );
             }
             return;
         }

@@ -18,6 +18,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::{
     codes::{self, Code},
+    dynamic_configs,
     node_api::{OldClient, ProblemView},
     readiness::Problem,
     state::is_created_in_kraft,
@@ -39,6 +40,9 @@ pub struct ClusterFacts {
     pub controller_listener_name: String,
     /// `controller.quorum.voters`.
     pub voters: BTreeMap<BrokerId, String>,
+    /// For each broker, the dynamic configs that its properties file must repeat. A controller before 0.2.0 sends none.
+    #[serde(default)]
+    pub startup_configs: BTreeMap<BrokerId, BTreeMap<String, String>>,
 }
 
 /// A broker, according to its registration.
@@ -89,11 +93,15 @@ impl ClusterFacts {
         let mut problems = all_problems(image);
         problems.retain(|problem| !(awaits_restarts && problem.code == codes::HANDOVER_NOT_FINALIZED));
         let problems = problems.into_iter().chain(combined_nodes(image, &voters));
+        let unregistered_brokers: BTreeSet<BrokerId> =
+            replicas.filter(|id| !image.cluster.brokers.contains_key(id)).collect();
+        let broker_ids = image.cluster.brokers.keys().chain(&unregistered_brokers);
         ClusterFacts {
+            startup_configs: broker_ids.map(|id| (*id, dynamic_configs::needed_at_startup(image, *id))).collect(),
             cluster_id,
             problems: problems.map(|problem| ProblemView::from(&problem)).collect(),
             brokers: brokers.collect(),
-            unregistered_brokers: replicas.filter(|id| !image.cluster.brokers.contains_key(id)).collect(),
+            unregistered_brokers,
             controller_listener_name,
             voters,
         }
@@ -309,6 +317,24 @@ mod tests {
         }
         let facts = ClusterFacts::of(&delta.apply().0, String::new(), String::new(), BTreeMap::new());
         assert_eq!(facts.unregistered_brokers, [7].into());
+    }
+
+    #[test]
+    fn a_broker_learns_the_dynamic_retention_that_applies_to_it_and_no_secret() {
+        let mut image = finalized();
+        for broker_id in [1, 2] {
+            let record = RegisterBrokerRecord { broker_id, ..Default::default() };
+            image.cluster.brokers.insert(broker_id, BrokerRegistration::from_record(&record).into());
+        }
+        for (name, retention) in [("", "1000"), ("2", "2000")] {
+            let resource = ConfigResource { resource_type: ConfigResourceType::Broker, resource_name: name.to_owned() };
+            let values = [("log.retention.ms", retention), ("listener.name.a.ssl.key.password", "hunter2")];
+            let values = values.into_iter().map(|(key, value)| (key.to_owned(), value.to_owned())).collect();
+            image.configs.by_resource.insert(resource, Arc::new(values));
+        }
+        let facts = ClusterFacts::of(&image, String::new(), String::new(), BTreeMap::new());
+        let retention = |value: &str| BTreeMap::from([("log.retention.ms".to_owned(), value.to_owned())]);
+        assert_eq!(facts.startup_configs, [(1, retention("1000")), (2, retention("2000"))].into());
     }
 
     #[test]

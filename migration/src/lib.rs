@@ -18,6 +18,7 @@
 //! - [`canary`] and [`guard_rails`]: the rules of `kedge migrate monitor`. `monitor` applies them, and keeps the history.
 //! - [`switch`]: which metadata source a broker starts with, and whether it can safely switch to the other.
 //! - [`handover`]: the checks of `kedge handover check`, before Apache Kafka 4 replaces Kedge.
+//! - [`dynamic_configs`]: the dynamic broker configs that a converted properties file must repeat.
 //! - [`node_api`]: the requests that Kedge's nodes and tools send each other.
 
 pub mod apache_brokers;
@@ -25,6 +26,7 @@ pub mod canary;
 pub mod codes;
 pub mod controller_role;
 pub mod decide;
+pub mod dynamic_configs;
 pub mod files;
 mod fleet;
 pub mod guard_rails;

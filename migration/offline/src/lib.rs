@@ -8,7 +8,7 @@
 //!
 //! - No I/O: `conversion` (the metadata that the cluster starts with), `verification` (its comparison with the second reader's
 //!   result), `bundle`, `lock` (the rules for the lock in ZooKeeper), `cluster_checks`, `node_checks`, `settings_checks`,
-//!   `dynamic_configs`, `disk_space` and `report`.
+//!   `dynamic_security`, `disk_space` and `report`.
 //! - I/O: `zookeeper`, `log_dirs` (reads a node's directories), `install` (changes and restores them), `journal`, `files`,
 //!   `controller_listener` (tries the new listener's security settings) and `host`.
 
@@ -18,7 +18,7 @@ mod commands;
 mod controller_listener;
 mod conversion;
 mod disk_space;
-mod dynamic_configs;
+mod dynamic_security;
 mod error;
 mod files;
 mod host;

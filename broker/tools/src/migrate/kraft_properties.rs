@@ -40,26 +40,34 @@ pub(crate) fn convert(from: &Path, cluster: &ClusterFacts) -> Result<Converted, 
     let file = NodeFile::read(&properties).map_err(in_file(from))?;
     let node_id = node_id(&file, &cluster.cluster_id).map_err(in_file(from))?;
     // Only `kedge migrate prepare` gives a ZooKeeper-mode broker a quorum whose voters are brokers.
-    if !file.is_kraft && cluster.voters.keys().any(|id| cluster.brokers.contains_key(id)) {
-        let broker = ZooKeeperBroker::read(&properties).map_err(in_file(from))?;
-        return broker.convert_prepared(node_id, &cluster.voters).map_err(in_file(from));
-    }
-    let node = Node {
-        node_id,
-        is_apache_kafka: cluster.brokers.get(&node_id).is_some_and(|broker| broker.is_apache_kafka),
-        voters: &cluster.voters,
-        controller_listener_name: &cluster.controller_listener_name,
+    let converted = if !file.is_kraft && cluster.voters.keys().any(|id| cluster.brokers.contains_key(id)) {
+        ZooKeeperBroker::read(&properties).and_then(|broker| broker.convert_prepared(node_id, &cluster.voters))
+    } else {
+        file.convert(Node {
+            node_id,
+            is_apache_kafka: cluster.brokers.get(&node_id).is_some_and(|broker| broker.is_apache_kafka),
+            voters: &cluster.voters,
+            controller_listener_name: &cluster.controller_listener_name,
+        })
     };
-    file.convert(node).map_err(in_file(from))
+    let mut converted = converted.map_err(in_file(from))?;
+    for (key, value) in cluster.startup_configs.get(&node_id).into_iter().flatten() {
+        converted.set(key, value);
+    }
+    Ok(converted)
 }
 
 /// The problems that Apache Kafka 4 would have with a converted file.
 pub(crate) fn problems(converted: &Converted) -> Vec<ProblemView> {
-    let sections = jaas_sections(&jvm_options()).unwrap_or_else(|problem| {
+    converted_file::problems(converted.review(&own_jaas_sections())).iter().map(ProblemView::from).collect()
+}
+
+/// The sections of the JAAS file that `KAFKA_OPTS` names.
+pub(super) fn own_jaas_sections() -> JaasSections {
+    jaas_sections(&jvm_options()).unwrap_or_else(|problem| {
         eprintln!("WARNING: the login modules of the JAAS file in KAFKA_OPTS are not checked: {problem}");
         JaasSections::new()
-    });
-    converted_file::problems(converted.review(&sections)).iter().map(ProblemView::from).collect()
+    })
 }
 
 /// Writes a converted file. An existing file is never replaced, and is accepted if it has that content.
@@ -103,6 +111,7 @@ mod tests {
 
     fn cluster_with(voters: &[i32]) -> ClusterFacts {
         ClusterFacts {
+            startup_configs: Default::default(),
             cluster_id: "ours".to_owned(),
             problems: Vec::new(),
             brokers: BTreeMap::new(),
@@ -180,5 +189,17 @@ mod tests {
         std::fs::write(&to, "edited").unwrap();
         assert!(refusal("ours").contains("exists and has other content"));
         assert_eq!(std::fs::read_to_string(&to).unwrap(), "edited");
+    }
+
+    #[test]
+    fn a_dynamic_retention_is_written_into_the_file_of_its_broker() {
+        let dir = tempfile::tempdir().unwrap();
+        let from = dir.path().join("server.properties");
+        std::fs::write(&from, format!("broker.id=1\nlog.dirs={}\nlog.retention.hours=1", dir.path().display()))
+            .unwrap();
+        let retention = |value: &str| [("log.retention.ms".to_owned(), value.to_owned())].into();
+        let startup_configs = [(1, retention("-1")), (2, retention("5"))].into();
+        let converted = convert(&from, &ClusterFacts { startup_configs, ..cluster_with(&[3001]) }).unwrap();
+        assert!(converted.text().contains("\nlog.retention.ms=-1\n"), "{}", converted.text());
     }
 }

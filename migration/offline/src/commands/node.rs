@@ -8,7 +8,7 @@ use kedge_config::{
 };
 use kedge_inspect::converted_file;
 use kedge_metadata_state::BrokerId;
-use kedge_migration::readiness::Problem;
+use kedge_migration::{dynamic_configs, readiness::Problem};
 
 use super::{Halt, Offline, export::Converted, refuse};
 use crate::{
@@ -16,7 +16,7 @@ use crate::{
     bundle::{Bundle, Manifest},
     controller_listener::ControllerListener,
     disk_space::{self, Writes},
-    dynamic_configs,
+    dynamic_security,
     log_dirs::LogDir,
     node_checks::{self, MissingTopicIds},
     settings_checks,
@@ -115,11 +115,13 @@ impl Offline<'_> {
         let mut configs = BTreeMap::new();
         if node.role == Role::Broker {
             configs = dynamic_configs::of_broker(&converted.image, node_id);
-            report.add([dynamic_configs::listener_security(&configs, &self.broker)]);
+            report.add([dynamic_security::differences(&configs, &self.broker)]);
         }
         if manifest.options.target == Target::ApacheKafka {
-            let copied = configs.iter().filter(|(key, _)| dynamic_configs::is_copied(key));
-            copied.for_each(|(key, value)| file.set(key, value));
+            if node.role == Role::Broker {
+                let needed = dynamic_configs::needed_at_startup(&converted.image, node_id);
+                needed.iter().for_each(|(key, value)| file.set(key, value));
+            }
             let mut review = file.review(&self.jaas_sections);
             configs.iter().for_each(|(key, value)| review.add_dynamic_config(key, value));
             report.add(converted_file::problems(review));

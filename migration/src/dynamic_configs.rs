@@ -4,9 +4,7 @@
 
 use std::collections::BTreeMap;
 
-use kedge_config::apache_4::{ZooKeeperBroker, listener_prefix};
 use kedge_metadata_state::{BrokerId, Image, image::ConfigResourceType};
-use kedge_migration::{codes, readiness::Problem};
 
 /// The defaults that decide which records are deleted. Retention can run before a broker with many partitions has applied them.
 const CLEANUP_KEYS: [&str; 5] = [
@@ -27,25 +25,15 @@ const THREAD_KEYS: [&str; 6] = [
 ];
 
 /// The broker's dynamic configs. Its own replace the cluster's defaults.
-pub(crate) fn of_broker(image: &Image, broker_id: BrokerId) -> BTreeMap<&str, &str> {
+pub fn of_broker(image: &Image, broker_id: BrokerId) -> BTreeMap<&str, &str> {
     let names = [String::new(), broker_id.to_string()];
     let configs = names.iter().filter_map(|name| image.configs.get(ConfigResourceType::Broker, name));
     configs.flat_map(|config| config.iter()).map(|(key, value)| (key.as_str(), value.as_str())).collect()
 }
 
-/// Whether the config is copied into the properties file for Apache Kafka. None of these is a secret.
-pub(crate) fn is_copied(key: &str) -> bool {
-    CLEANUP_KEYS.contains(&key) || THREAD_KEYS.contains(&key)
-}
-
-/// The security settings of the broker's listeners that its file has otherwise, or lacks. The values are not shown.
-pub(crate) fn listener_security(configs: &BTreeMap<&str, &str>, broker: &ZooKeeperBroker) -> Problem {
-    let prefixes: Vec<String> = broker.listeners.iter().map(|it| listener_prefix(&it.name)).collect();
-    let differing = configs.iter().filter(|(key, value)| {
-        let setting = prefixes.iter().find_map(|prefix| key.strip_prefix(prefix.as_str())).unwrap_or(key);
-        let is_security = setting.starts_with("ssl.") || setting.contains("sasl.");
-        let in_file = broker.get(key).or_else(|| broker.get(setting));
-        is_security && !setting.starts_with("listener.name.") && in_file.unwrap_or_default() != value.trim()
-    });
-    Problem::new(codes::OFFLINE_DYNAMIC_SECURITY, differing.map(|(key, _)| (*key).to_owned()))
+/// Those of them that are copied into the broker's properties file for Apache Kafka. None of these is a secret.
+pub fn needed_at_startup(image: &Image, broker_id: BrokerId) -> BTreeMap<String, String> {
+    let configs = of_broker(image, broker_id).into_iter();
+    let needed = configs.filter(|(key, _)| CLEANUP_KEYS.contains(key) || THREAD_KEYS.contains(key));
+    needed.map(|(key, value)| (key.to_owned(), value.to_owned())).collect()
 }

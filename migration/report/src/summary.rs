@@ -57,7 +57,7 @@ pub fn next_step(status: &MigrationStatus) -> NextStep {
             NextStep { advice: format!("Fix the problem {code}."), command: format!("kedge explain {code}") }
         }
         (Word::Holding(_), ..) => step("Release the hold when its reason is gone.", "resume"),
-        (Word::Prepared, Some(id), _) => restart_step(id, "in migration mode"),
+        (Word::Prepared, Some(id), _) => restart_step(id, "as Kedge, or as Apache Kafka 3.7 to 3.9 in migration mode"),
         (Word::Prepared, ..) => step("Preview the migration.", "start --zookeeper $ZOOKEEPER"),
         (Word::Dual, _, Some((id, how))) => restart_step(id, how),
         (Word::Dual, ..) if switched < brokers => wait(),

@@ -25,7 +25,8 @@ use std::{
 };
 
 use clap::Args;
-use kedge_config::{Properties, quorum_voters};
+use kedge_config::{Properties, apache_4::NodeFile, quorum_voters};
+use kedge_inspect::converted_file;
 use kedge_metadata_state::BrokerId;
 use kedge_net::random::random_bytes;
 use kedge_security::{Secret, sasl::jaas::jvm_property};
@@ -36,7 +37,7 @@ use self::{
     layout::{Layout, Paths},
     routes::{Plan, Route},
 };
-use super::{ZooKeeperArgs, jvm_options};
+use super::{ZooKeeperArgs, jvm_options, kraft_properties::own_jaas_sections};
 use crate::{ToolError, in_file, read_properties};
 
 const DEFAULT_BROKER_FILE: &str = "/etc/kafka/server.properties";
@@ -84,6 +85,10 @@ pub(super) async fn run(args: &PlanArgs, out: &mut impl Write) -> Result<u8, Too
     let broker_file = from.map(read_properties).transpose()?;
     if let Some((path, properties)) = from.zip(broker_file.as_ref()) {
         cluster.refusals.extend(refusals::of_file(&path.display().to_string(), properties));
+        // If the file cannot be read here, the refusal above says why.
+        if let Ok(file) = NodeFile::read(properties) {
+            cluster.problems.extend(converted_file::problems(file.review(&own_jaas_sections())));
+        }
     }
     let mut plan = Plan::new(&cluster, args.route);
     if let Some(directory) = args.out.as_deref().filter(|_| !plan.is_blocked()) {

@@ -116,8 +116,9 @@ impl Plan {
         let is_possible = |route: Route| routes.iter().any(|it| it.route == route && it.obstacles.is_empty());
         let (recommended, reason) = recommend(cluster, is_possible);
         let route = chosen.unwrap_or(recommended);
-        let mut problems: Vec<ProblemView> = problems_of(cluster, route).iter().map(problem_view).collect();
-        problems.extend(dynamic_security(cluster).filter(|_| route == Route::Offline));
+        let mut problems: Vec<ProblemView> =
+            problems_of(cluster, route).iter().map(|it| problem_view(it, route)).collect();
+        problems.extend(dynamic_security(cluster));
         let exit_code = match problems.iter().any(|problem| problem.is_blocking) || !is_possible(route) {
             true => BLOCKED,
             false if problems.is_empty() => 0,
@@ -168,7 +169,7 @@ fn problems_of(cluster: &Cluster, route: Route) -> Vec<Problem> {
     problems
 }
 
-/// Only a warning here: the values are compared with each broker's file on its own host.
+/// Only a warning here, because each broker's file is on its own host.
 fn dynamic_security(cluster: &Cluster) -> Option<ProblemView> {
     let places = cluster.brokers.iter().filter_map(|(id, broker)| {
         let is_security = |key: &&str| key.starts_with("ssl.") || key.contains(".ssl.") || key.contains("sasl.");
@@ -178,17 +179,22 @@ fn dynamic_security(cluster: &Cluster) -> Option<ProblemView> {
     let problem = Problem::new(codes::OFFLINE_DYNAMIC_SECURITY, places);
     (problem.count > 0).then(|| ProblemView {
         title: "dynamic TLS or SASL settings that may differ from the properties file".to_owned(),
-        fix: "Put the current values of these keys into the broker's properties file before you begin. Otherwise \
-              the conversion of that broker is refused."
+        fix: "Put the current values of these keys into the broker's original properties file before you begin. \
+              In KRaft mode, Apache Kafka opens its listeners with the values in that file. This command shows them, \
+              except passwords: kedge configs --describe --entity-type brokers --entity-name ID"
             .to_owned(),
         is_blocking: false,
         ..ProblemView::from(&problem)
     })
 }
 
-/// The usual fix for these two names `--without-broker`, but a runbook waits for all replicas after each restart.
-fn problem_view(problem: &Problem) -> ProblemView {
+fn problem_view(problem: &Problem, route: Route) -> ProblemView {
     let mut view = ProblemView::from(problem);
+    // On these routes, the operator may stay on Kedge.
+    if problem.code == codes::FILE_REJECTED_VALUES && matches!(route, Route::Combined | Route::Kedge) {
+        view.is_blocking = false;
+    }
+    // The usual fix for these two names `--without-broker`, but a runbook waits for all replicas after each restart.
     if [codes::DEAD_BROKER, codes::UNDER_REPLICATED].contains(&problem.code) {
         view.fix =
             "Wait until all replicas are in sync. If a broker is permanently down, reassign its replicas.".to_owned();
@@ -269,7 +275,9 @@ fn obstacles(cluster: &Cluster, route: Route) -> Vec<String> {
         match cluster.brokers.values().filter_map(|broker| broker.apache_release).min() {
             None => return vec!["no broker runs Apache Kafka".to_owned()],
             Some(oldest) if oldest < OLDEST_RELEASE => {
-                return vec![format!("a broker runs Apache Kafka {oldest}; upgrade to 3.7, 3.8 or 3.9 first")];
+                return vec![format!(
+                    "a broker runs Apache Kafka {oldest}; upgrade to 3.7, 3.8 or 3.9 first (docs/apache-brokers.md)"
+                )];
             }
             Some(_) => {}
         }

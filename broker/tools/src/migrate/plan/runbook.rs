@@ -112,6 +112,13 @@ impl Runbook<'_> {
         if !files.to_do.is_empty() {
             self.say(&files.to_do.iter().map(|to_do| format!("- {to_do}")).collect::<Vec<_>>().join("\n"));
         }
+        if layout.cluster.brokers.keys().any(|id| layout.needs_additions(*id)) {
+            self.say(
+                "The steps append lines to a copy of each broker's file. A line that repeats a key replaces the earlier \
+                 one, and Kedge logs a warning about it that you can ignore.",
+            );
+        }
+        self.repeat_warnings(plan);
         self.say("Set these variables in every shell, and correct the first three for your hosts, as far as the steps use them:");
         let brokers: Vec<&str> =
             layout.cluster.brokers.values().take(BOOTSTRAP_SERVERS).map(|it| it.address.as_str()).collect();
@@ -129,6 +136,17 @@ impl Runbook<'_> {
         let lines = variables.map(|(name, value)| format!("{name}={}", quoted(&value)));
         self.block("shell", &lines.join("\n"));
         self.export_jvm_options();
+    }
+
+    /// Without the places, which are names that users have chosen and could be read as Markdown.
+    fn repeat_warnings(&mut self, plan: &Plan) {
+        let warnings = plan.problems.iter().map(|it| format!("\n- **{}**, {}. {}", it.code, it.title, it.fix));
+        let warnings: String = warnings.collect();
+        if !warnings.is_empty() {
+            self.say(&format!(
+                "`kedge migrate plan` has printed these warnings, and what each one concerns:\n{warnings}"
+            ));
+        }
     }
 
     fn explain_security(&mut self) {

@@ -257,6 +257,7 @@ fn the_offline_route_converts_the_copy_with_the_additions_and_goes_back_to_the_o
     for part in [
         "export KAFKA_OPTS=\"${KAFKA_OPTS?",
         "offline plan --from /etc/kafka/server-migration.properties",
+        "**Back up every directory in `log.dirs` on every broker now**",
         "offline adopt --from /etc/kafka/server-migration.properties",
         "\"$KAFKA_HOME/bin/kafka-server-start.sh\" -daemon /etc/kafka/server.properties",
     ] {
@@ -313,12 +314,27 @@ fn a_login_plugin_is_an_obstacle_where_kedge_would_have_to_load_it() {
 }
 
 #[test]
-fn the_offline_route_warns_of_a_dynamic_keystore() {
+fn a_value_that_apache_kafka_4_rejects_blocks_only_the_routes_that_cannot_end_on_kedge() {
+    let file = Properties::parse("num.replica.fetchers=0\nmetric.reporters=com.example.Reporter").unwrap();
+    let mut cluster = cluster(3, 3, 9);
+    cluster.problems.extend(converted_file::problems(NodeFile::read(&file).unwrap().review(&Default::default())));
+    for (route, exit_code) in [(Route::ApacheBrokers, 3), (Route::Combined, 2), (Route::Kedge, 2), (Route::Offline, 3)]
+    {
+        let plan = Plan::new(&cluster, Some(route));
+        let codes: Vec<&str> = plan.problems.iter().map(|problem| problem.code.as_str()).collect();
+        assert_eq!((plan.exit_code, codes), (exit_code, vec!["KM930", "KM933"]), "{route:?}");
+    }
+}
+
+#[test]
+fn a_dynamic_keystore_is_a_warning() {
     let mut cluster = cluster(3, 2, 8);
     let dynamic = ["listener.name.client.ssl.keystore.location", "num.replica.fetchers"];
     cluster.brokers.get_mut(&2).unwrap().settings.dynamic = dynamic.map(str::to_owned).into();
     let plan = Plan::new(&cluster, Some(Route::Offline));
     assert_eq!((plan.exit_code, plan.problems[0].code.as_str()), (2, "KM921"));
+    let layout = layout(&cluster, Route::Offline, "1@kafka1:9094").unwrap();
+    assert!(runbook::runbook(&layout, &plan, &Files::default()).contains("- **KM921**, dynamic TLS"));
     assert_eq!(plan.problems[0].places, ["broker 2 (listener.name.client.ssl.keystore.location)"]);
-    assert_eq!(Plan::new(&cluster, Some(Route::Combined)).exit_code, 0);
+    assert_eq!(Plan::new(&cluster, Some(Route::Combined)).exit_code, 2);
 }

@@ -8,6 +8,10 @@ use kedge_metadata_state::BrokerId;
 use super::{CONTROLLERS, EXECUTE, FAULT_TOLERANT_VOTERS, Program, Runbook, live::HOW_TO_RESTART, quoted};
 use crate::migrate::plan::{files::controller_file_name, routes::Route};
 
+const HOW_TO_REPLACE_A_VOTER: &str = "After the stop, wait until the process has exited. Kedge must shut down cleanly: after a \
+    crash or `kill -9`, start and stop it once more. Where a step lists under-replicated partitions, repeat that command \
+    until it prints nothing.";
+
 impl Runbook<'_> {
     pub(super) fn hand_over(&mut self) {
         let layout = self.layout;
@@ -71,10 +75,7 @@ impl Runbook<'_> {
 
     fn replace_only_voter(&mut self, node_id: BrokerId) {
         self.step("Replace the voter");
-        self.say(
-            "Metadata cannot change until Apache Kafka has started. Kedge must stop with a clean shutdown. After a crash \
-             or a kill, start and stop it once more.",
-        );
+        self.say(&format!("Metadata cannot change until Apache Kafka has started. {HOW_TO_REPLACE_A_VOTER}"));
         self.replace(node_id);
         self.wait_for_voter(node_id, "leader");
     }
@@ -87,6 +88,7 @@ impl Runbook<'_> {
              one releases voter {}. Until the next step, metadata changes may stop if another voter fails.",
             candidates[0], candidates[1]
         ));
+        self.say(HOW_TO_REPLACE_A_VOTER);
         let release = |id: &BrokerId| {
             self.command_with_controllers(&format!("handover release {CONTROLLERS} --voter {id} {EXECUTE}"))
         };
@@ -109,6 +111,7 @@ impl Runbook<'_> {
             "Skip the voter that was released. **Until a second voter runs Apache Kafka, no other voter can take over if \
              the leader fails.**",
         );
+        self.say(HOW_TO_REPLACE_A_VOTER);
         for &node_id in voters {
             self.condition = format!("unless-released={node_id} ");
             self.replace(node_id);

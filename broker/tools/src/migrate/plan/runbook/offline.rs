@@ -52,6 +52,10 @@ impl Runbook<'_> {
             self.on(broker_id);
             self.stop(broker_id, self.original_program(broker_id));
         }
+        self.say(
+            "**Back up every directory in `log.dirs` on every broker now**, for example with a snapshot of its volume, \
+             and keep ZooKeeper's data. Once Apache Kafka 4 has started, this backup is the only way back.",
+        );
         self.on(first);
         self.run("", &format!("kedge migrate offline export {} {voters} \\\n    {BUNDLE} {EXECUTE}", from(first)));
 
@@ -90,6 +94,10 @@ impl Runbook<'_> {
              `cluster.bundle`.",
         );
         self.wait_until_in_sync();
+        self.say(
+            "The cluster has the `metadata.version` of Kafka 3.9. `docs/offline.md` shows how to enable the features \
+             of Kafka 4.",
+        );
     }
 
     fn cancel(&mut self, nodes: &[Node]) {

@@ -249,9 +249,6 @@ impl MigrationRuntime {
         }
         self.zookeeper_controller = control.controller.broker_id().zip(control.controller_epoch);
         self.ephemerals = control.brokers;
-        if self.undo.is_some() {
-            self.worker.ports.quorum.set_in_zookeeper(self.ephemerals.keys().copied().collect());
-        }
     }
 
     /// Wall-clock time, for the timeline and the history.
@@ -509,6 +506,11 @@ impl MigrationRuntime {
         fleet.zookeeper_silence = self.zookeeper_silence.clone().filter(|_| self.driver.state().word() != Word::Final);
         fleet.zookeeper_controller = self.zookeeper_controller;
         fleet.other_cluster_id.clone_from(&self.other_cluster_id);
+        // A rollback is judged by this view, so a broker is not unfenced before the view has its znode.
+        if self.undo.is_some() {
+            let in_zookeeper = fleet.brokers.iter().filter(|(_, broker)| broker.has_ephemeral);
+            self.worker.ports.quorum.set_in_zookeeper(in_zookeeper.map(|(broker_id, _)| *broker_id).collect());
+        }
         let followers = fleet.brokers.values().filter(|broker| broker.follows_log).count();
         self.board().fleet(&fleet);
         if followers != self.followers && self.driver.state() == DriverState::Dual {

@@ -61,6 +61,13 @@ pub struct Ensemble {
     pub access: Access,
 }
 
+/// Why a round through the ensemble's hosts gave no connection.
+enum RoundError {
+    /// Another round would end the same way.
+    Final(ZkError),
+    Retriable(ZkError),
+}
+
 #[async_trait]
 impl ZkConnector for Ensemble {
     async fn connect(&self) -> Result<(Arc<dyn Zk>, ZkEvents), ZkError> {
@@ -124,23 +131,28 @@ impl Ensemble {
         if self.access.tls.is_some() { None } else { server_version(self.hosts()).await }
     }
 
-    /// A connector of the library's that logs in as this node.
-    pub(crate) fn connector(&self) -> Connector {
-        self.access.secure(Client::connector().with_session_timeout(self.session_timeout))
-    }
-
-    /// The hosts as the library wants them.
-    pub(crate) fn servers(&self) -> String {
-        self.hosts().split(',').map(|host| self.access.server(host)).collect::<Vec<_>>().join(",")
-    }
-
-    pub(crate) fn hosts(&self) -> &str {
+    fn hosts(&self) -> &str {
         self.connect.split('/').next().unwrap_or_default()
     }
 
     fn chroot(&self) -> Option<&str> {
         let start = self.connect.find('/')?;
         Some(&self.connect[start..]).filter(|chroot| *chroot != "/")
+    }
+
+    /// A connector of the library's that authenticates as this node.
+    fn connector(&self) -> Connector {
+        self.access.secure(Client::connector().with_session_timeout(self.session_timeout))
+    }
+
+    fn longest_host_timeout(&self) -> Duration {
+        (self.session_timeout / 3).max(HOST_TIMEOUT)
+    }
+
+    /// A new session that ends with its first connection. Each host is tried once.
+    pub(crate) async fn connect_once(&self) -> Result<(Client, Connection), ZkError> {
+        let round = self.try_each_host(&self.connector(), self.longest_host_timeout()).await;
+        round.map_err(|(RoundError::Final(error) | RoundError::Retriable(error))| error)
     }
 
     /// Connects to any host, in this session or in a new one. Goes round until one answers, the session turns out to be over, or it
@@ -158,31 +170,45 @@ impl Ensemble {
         if let Some(session) = session {
             connector = connector.with_session(session.clone());
         }
-        let mut hosts: Vec<&str> = self.hosts().split(',').collect();
-        let random = RandomState::new();
-        hosts.sort_by_cached_key(|host| random.hash_one(host));
         let mut time_limit = HOST_TIMEOUT;
         loop {
-            let mut failure = ZkError::NotConnected;
-            for host in &hosts {
-                match timeout(time_limit, Connection::open(connector.clone(), host, &self.access)).await {
-                    Ok(Ok((client, connection))) => return Ok((self.enter_chroot(client)?, connection)),
-                    Ok(Err(error @ (Error::SessionExpired | Error::AuthFailed | Error::BadArguments(_)))) => {
-                        return Err(classify(error));
-                    }
-                    Ok(Err(error)) => failure = classify(error),
-                    Err(_) => {}
-                }
-            }
-            if until.is_some_and(|until| Instant::now() >= until) {
-                return Err(failure);
+            match self.try_each_host(&connector, time_limit).await {
+                Ok(opened) => return Ok(opened),
+                Err(RoundError::Retriable(_)) if until.is_none_or(|until| Instant::now() < until) => {}
+                Err(RoundError::Final(error) | RoundError::Retriable(error)) => return Err(error),
             }
             sleep(ROUND_PAUSE).await;
-            time_limit = (time_limit * 2).min(self.session_timeout / 3).max(HOST_TIMEOUT);
+            time_limit = (time_limit * 2).min(self.longest_host_timeout());
         }
     }
 
-    pub(crate) fn enter_chroot(&self, client: Client) -> Result<Client, ZkError> {
+    /// Tries the hosts in random order, each for at most `time_limit`.
+    async fn try_each_host(
+        &self,
+        connector: &Connector,
+        time_limit: Duration,
+    ) -> Result<(Client, Connection), RoundError> {
+        let mut hosts: Vec<&str> = self.hosts().split(',').collect();
+        let random = RandomState::new();
+        hosts.sort_by_cached_key(|host| random.hash_one(host));
+        let mut failure = ZkError::NotConnected;
+        for host in hosts {
+            match timeout(time_limit, Connection::open(connector.clone(), host, &self.access)).await {
+                Ok(Ok((client, connection))) => {
+                    let client = self.enter_chroot(client).map_err(RoundError::Final)?;
+                    return Ok((client, connection));
+                }
+                Ok(Err(error @ (Error::SessionExpired | Error::AuthFailed | Error::BadArguments(_)))) => {
+                    return Err(RoundError::Final(classify(error)));
+                }
+                Ok(Err(error)) => failure = classify(error),
+                Err(_) => {}
+            }
+        }
+        Err(RoundError::Retriable(failure))
+    }
+
+    fn enter_chroot(&self, client: Client) -> Result<Client, ZkError> {
         let Some(chroot) = self.chroot() else { return Ok(client) };
         client.chroot(chroot.to_owned()).map_err(|_| ZkError::Refused(format!("{chroot} is not a valid chroot path")))
     }

@@ -74,11 +74,16 @@ fn is_followed(path: &str) -> bool {
 #[async_trait]
 impl Follow for Ensemble {
     async fn follow(&self) -> Option<Box<dyn Changes>> {
-        let connector = self.connector().with_fail_eagerly();
-        let client = self.enter_chroot(connector.connect(&self.servers()).await.ok()?).ok()?;
-        let watcher = client.watch("/", AddWatchMode::PersistentRecursive).await.ok()?;
+        let (client, mut connection) = self.connect_once().await.ok()?;
+        let watcher = connection.until(client.watch("/", AddWatchMode::PersistentRecursive)).await?.ok()?;
         let (ask, asked) = mpsc::channel(1);
-        tokio::spawn(listen(client, watcher, asked));
+        tokio::spawn(async move {
+            // In one task, so that the watcher cannot be polled after its connection was dropped: the library would panic.
+            if connection.until(listen(client, watcher, asked)).await.is_some() {
+                // The client was dropped, so the library now closes the session.
+                connection.ended().await;
+            }
+        });
         Some(Box::new(Listener { ask }))
     }
 }

@@ -41,7 +41,7 @@ impl Server {
 }
 
 /// What moves a client's requests and answers. Nothing does while it is not polled.
-pub(super) struct Connection {
+pub(crate) struct Connection {
     task: Pin<Box<dyn Future<Output = ()> + Send>>,
     states: StateWatcher,
     pub(super) server: Arc<Server>,
@@ -49,6 +49,7 @@ pub(super) struct Connection {
 
 impl Connection {
     /// Connects to one host; an error ends the attempt.
+    #[expect(clippy::disallowed_methods, reason = "the library's task is captured here")]
     pub(super) async fn open(connector: Connector, host: &str, access: &Access) -> Result<(Client, Connection), Error> {
         let caught = Caught::default();
         let address = access.server(host);
@@ -67,7 +68,7 @@ impl Connection {
     }
 
     /// Runs the connection to its end: lost, or over with its session. It must be dropped then: the next poll would reconnect.
-    pub(super) async fn ended(&mut self) -> SessionState {
+    pub(crate) async fn ended(&mut self) -> SessionState {
         poll_fn(|context| {
             let is_done = self.task.as_mut().poll(context).is_ready();
             match self.states.peek_state() {
@@ -79,7 +80,7 @@ impl Connection {
     }
 
     /// Runs the connection until something that was asked through it is answered; none if it ended first.
-    pub(super) async fn until<T>(&mut self, answered: impl Future<Output = T>) -> Option<T> {
+    pub(crate) async fn until<T>(&mut self, answered: impl Future<Output = T>) -> Option<T> {
         tokio::select! {
             answer = answered => Some(answer),
             _ = self.ended() => None,

@@ -2,7 +2,11 @@
 //! break: connections and watches of a large tree, a session over an outage, a chroot. Here ZooKeeper 3.4.14 and 3.9.5, every other version
 //! in `long_real_ensemble.rs`.
 
-use std::time::Duration;
+use std::{
+    collections::BTreeSet,
+    sync::atomic::{AtomicUsize, Ordering},
+    time::Duration,
+};
 
 use kedge_metadata_store::{
     contract_suite,
@@ -11,8 +15,10 @@ use kedge_metadata_store::{
 use kedge_real_parts::{TestSite, ZooKeeperEnsemble, ZooKeeperVersion};
 use kedge_zookeeper::{
     Ensemble,
+    follow::Follow as _,
     zk::{CreateKind, Found, Op, Read, ZkConnector, ZkError, ZkEvent},
 };
+use tokio::runtime::Builder;
 
 use crate::harness::{Real, n_connections, write_outside};
 
@@ -156,4 +162,38 @@ async fn a_session_outlives_an_ensemble_that_was_away() {
     let (other, _events) = ensemble.connect().await.expect("connected");
     assert_eq!(other.exists(&path, false).await, Ok(None));
     assert_eq!(zk.get(&path, false).await, Err(ZkError::SessionOver));
+}
+
+/// A runtime that stops drops its tasks in any order, while its other threads still run some. The library panics if a watcher is
+/// polled after its connection was dropped, and a panic aborts the release build.
+#[test]
+fn a_node_that_stops_while_it_follows_a_tree_does_not_panic() {
+    const THREAD_NAME: &str = "stopping-node";
+    static N_PANICS: AtomicUsize = AtomicUsize::new(0);
+    let previous_hook = std::panic::take_hook();
+    std::panic::set_hook(Box::new(move |panic| {
+        if std::thread::current().name() == Some(THREAD_NAME) {
+            N_PANICS.fetch_add(1, Ordering::Relaxed);
+        }
+        previous_hook(panic);
+    }));
+
+    let site = TestSite::new("zookeeper-followed").expect("a site");
+    let server = ZooKeeperEnsemble::start(&site, 1, ZooKeeperVersion::ALL[V3_9_5]).expect("a server");
+    let ensemble = Ensemble {
+        connect: server.connect_string(""),
+        session_timeout: Duration::from_secs(6),
+        access: Default::default(),
+    };
+    for _ in 0..40 {
+        let runtime = Builder::new_multi_thread().worker_threads(4).thread_name(THREAD_NAME).enable_all().build();
+        let runtime = runtime.expect("a runtime");
+        for _ in 0..10 {
+            let mut changes = runtime.block_on(ensemble.follow()).expect("this version reports changes");
+            assert_eq!(runtime.block_on(changes.take()), Some(BTreeSet::new()));
+            runtime.spawn(async move { while changes.take().await.is_some() {} });
+        }
+        drop(runtime);
+    }
+    assert_eq!(N_PANICS.load(Ordering::Relaxed), 0);
 }

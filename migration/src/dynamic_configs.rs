@@ -32,8 +32,7 @@ pub fn of_broker(image: &Image, broker_id: BrokerId) -> BTreeMap<&str, &str> {
 }
 
 /// Those of them that are copied into the broker's properties file for Apache Kafka. None of these is a secret.
-pub fn needed_at_startup(image: &Image, broker_id: BrokerId) -> BTreeMap<String, String> {
-    let configs = of_broker(image, broker_id).into_iter();
-    let needed = configs.filter(|(key, _)| CLEANUP_KEYS.contains(key) || THREAD_KEYS.contains(key));
-    needed.map(|(key, value)| (key.to_owned(), value.to_owned())).collect()
+pub fn needed_at_startup(configs: &BTreeMap<&str, &str>) -> BTreeMap<String, String> {
+    let needed = configs.iter().filter(|(key, _)| CLEANUP_KEYS.contains(key) || THREAD_KEYS.contains(key));
+    needed.map(|(&key, &value)| (key.to_owned(), value.to_owned())).collect()
 }

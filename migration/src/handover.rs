@@ -96,8 +96,9 @@ impl ClusterFacts {
         let unregistered_brokers: BTreeSet<BrokerId> =
             replicas.filter(|id| !image.cluster.brokers.contains_key(id)).collect();
         let broker_ids = image.cluster.brokers.keys().chain(&unregistered_brokers);
+        let startup_configs = |id| dynamic_configs::needed_at_startup(&dynamic_configs::of_broker(image, id));
         ClusterFacts {
-            startup_configs: broker_ids.map(|id| (*id, dynamic_configs::needed_at_startup(image, *id))).collect(),
+            startup_configs: broker_ids.map(|id| (*id, startup_configs(*id))).collect(),
             cluster_id,
             problems: problems.map(|problem| ProblemView::from(&problem)).collect(),
             brokers: brokers.collect(),

@@ -12,8 +12,7 @@ use kedge_metadata_state::{
     diff::{DiffScope, diff_holdable, is_same_but_local},
     image::{LeaderRecoveryState, PartitionImage, TopicImage, ZkMigrationState, topics::DIRECTORY_MIGRATING},
     records::{
-        BeginTransactionRecord, EndTransactionRecord, MetadataRecord, PartitionChangeRecord, ProducerIdsRecord,
-        ZkMigrationStateRecord,
+        BeginTransactionRecord, EndTransactionRecord, MetadataRecord, ProducerIdsRecord, ZkMigrationStateRecord,
     },
     sidecar::{MigrationFacts, SidecarImage},
     undo,
@@ -372,17 +371,8 @@ pub fn evening(raft: &Image, uneven: &[(TopicId, PartitionId)]) -> Vec<Vec<Recor
     ];
     for (topic_id, partition_id) in uneven {
         let partition = raft.topics.partition(topic_id, *partition_id).expect("uneven partitions are in the image");
-        if !partition.can_change() {
-            continue;
-        }
-        let bump = PartitionChangeRecord {
-            topic_id: *topic_id,
-            partition_id: *partition_id,
-            // A leader in the record bumps its epoch, even if it is the same one.
-            leader: partition.leader,
-            ..Default::default()
-        };
-        records.push(MetadataRecord::PartitionChange(bump).into());
+        let bump = partition.leader_epoch_bump(*topic_id, *partition_id);
+        records.extend(bump.map(|bump| MetadataRecord::PartitionChange(bump).into()));
     }
     records.chunks(BATCH_RECORDS_MAX).map(<[Record]>::to_vec).collect()
 }

@@ -6,12 +6,15 @@ use std::{
     time::Duration,
 };
 
-use kedge_metadata_state::{Authority, Image, TopicIdPartition, image::topics::DIRECTORY_LOST};
+use kedge_metadata_state::{
+    Authority, Image, TopicIdPartition,
+    image::topics::{DIRECTORY_LOST, is_reserved_directory},
+};
 use kedge_net::blocking::may_block;
 use kedge_protocol::ErrorCode;
 use tracing::{debug, info};
 
-use super::{Hosted, Partition, ReplicaManager, roles::is_reserved_directory};
+use super::{Hosted, Partition, ReplicaManager};
 use crate::link::DirectoryAssignment;
 
 /// Pause between two looks. Nothing waits for it: until a directory fails nobody needs to know where a replica is.

@@ -9,7 +9,7 @@ use std::{
 use kedge_log::{LogConfig, LogError, PartitionLog, TopicPartition, WantedLog};
 use kedge_metadata_state::{
     Authority, Image, TopicId, TopicIdPartition, Touched,
-    image::{ConfigResourceType, PartitionImage, TopicImage},
+    image::{ConfigResourceType, PartitionImage, TopicImage, topics::is_reserved_directory},
 };
 use kedge_net::blocking::may_block;
 use kedge_protocol::{ErrorCode, Uuid};
@@ -32,13 +32,6 @@ const TIERED: ErrorCode = ErrorCode::KAFKA_STORAGE_ERROR;
 
 /// Directory id of a replica whose directory the broker is to choose (KIP-858).
 const DIRECTORY_UNASSIGNED: Uuid = Uuid::ONE;
-
-/// Directory ids below 100 are reserved (KIP-858): UNASSIGNED, LOST, MIGRATING say nothing about where a replica is.
-const RESERVED_DIRECTORY_IDS: u128 = 100;
-
-pub(super) fn is_reserved_directory(directory_id: Uuid) -> bool {
-    u128::from_be_bytes(*directory_id.as_bytes()) < RESERVED_DIRECTORY_IDS
-}
 
 /// What the configs of one image mean for the replicas of a topic.
 struct TopicSettings {

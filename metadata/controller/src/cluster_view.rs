@@ -2,40 +2,31 @@
 
 use std::sync::Arc;
 
-use kedge_metadata_state::{BrokerId, Delta, ErrorCode, Image, TopicId, Uuid, image::BrokerRegistration};
+use kedge_metadata_state::{
+    BrokerId, Delta, ErrorCode, Image, TopicId, Uuid,
+    image::{
+        BrokerRegistration,
+        topics::{DIRECTORY_LOST, DIRECTORY_MIGRATING, DIRECTORY_UNASSIGNED},
+    },
+};
 
 use crate::{ApiError, ApiResult, DecisionUnit};
-
-/// Reserved directory ids (KIP-858).
-pub(crate) mod directory_id {
-    use kedge_metadata_state::Uuid;
-
-    pub(crate) use kedge_metadata_state::image::topics::{DIRECTORY_LOST as LOST, DIRECTORY_MIGRATING as MIGRATING};
-
-    /// To be chosen by the broker.
-    pub(crate) const UNASSIGNED: Uuid = Uuid::ONE;
-    /// One of the first hundred ids, which no directory may use.
-    pub(crate) fn is_reserved(directory: &Uuid) -> bool {
-        let bytes = directory.as_bytes();
-        bytes[..15].iter().all(|byte| *byte == 0) && bytes[15] < 100
-    }
-}
 
 /// A replica in this directory can be served. Only a failed directory (absent from the registration) cannot; a broker
 /// that lists no directories is given the benefit of the doubt, unless it has reported the replica as lost.
 pub(crate) fn is_directory_online(registration: &BrokerRegistration, directory: &Uuid) -> bool {
-    (registration.directories.is_empty() && *directory != directory_id::LOST)
-        || *directory == directory_id::MIGRATING
-        || *directory == directory_id::UNASSIGNED
+    (registration.directories.is_empty() && *directory != DIRECTORY_LOST)
+        || *directory == DIRECTORY_MIGRATING
+        || *directory == DIRECTORY_UNASSIGNED
         || registration.directories.contains(directory)
 }
 
 /// Where a new replica on this broker goes, as far as the controller can say.
 pub(crate) fn default_directory(image: &Image, broker_id: BrokerId) -> Uuid {
     match image.cluster.brokers.get(&broker_id).map(|registration| registration.directories.as_slice()) {
-        None | Some([]) => directory_id::MIGRATING,
+        None | Some([]) => DIRECTORY_MIGRATING,
         Some([only]) => *only,
-        Some(_) => directory_id::UNASSIGNED,
+        Some(_) => DIRECTORY_UNASSIGNED,
     }
 }
 

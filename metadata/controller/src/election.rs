@@ -154,15 +154,8 @@ pub fn replicas_offline(context: &mut Context<'_>, broker_id: BrokerId, replicas
 /// Gives these partitions a new leader epoch under the same leader. Only then does a follower on Apache Kafka start its fetcher.
 pub fn raise_leader_epochs(context: &mut Context<'_>, partitions: &[TopicIdPartition]) -> Decision<()> {
     let units = partitions.iter().filter_map(|at| {
-        // A leader in the record raises the epoch, even if it is the same one.
-        let leader = context.image.topics.partition(&at.topic_id, at.partition_id).filter(|it| it.can_change())?.leader;
-        let record = PartitionChangeRecord {
-            topic_id: at.topic_id,
-            partition_id: at.partition_id,
-            leader,
-            ..Default::default()
-        };
-        Some(partition_unit(*at, record))
+        let partition = context.image.topics.partition(&at.topic_id, at.partition_id)?;
+        Some(partition_unit(*at, partition.leader_epoch_bump(at.topic_id, at.partition_id)?))
     });
     Decision { units: units.collect(), response: () }
 }

@@ -92,7 +92,7 @@ impl PartitionLog {
         if !file_system.exists(&open.directory)? {
             file_system.create_dir_all(&open.directory).map_err(LogError::storage("create", &open.directory))?;
         }
-        Loader::new(open).load().inspect(|(log, _)| log.forget_config())
+        Loader::new(open).load()
     }
 }
 
@@ -508,9 +508,9 @@ impl Loader {
             topic_partition: self.open.topic_partition,
             directory: self.directory,
             cache: self.open.cache,
-            is_compacted: AtomicBool::new(self.open.config.cleanup_compact),
+            is_compacted: AtomicBool::new(false),
             was_used: AtomicBool::new(true),
-            config: RwLock::new(TopicConfig::Known(Arc::new(self.open.config))),
+            config: RwLock::new(TopicConfig::Unknown),
             topic_id: RwLock::new(topic_id),
             producer_expiration_ms: self.open.producer_expiration_ms,
             recovery_point_lowered: self.open.recovery_point_lowered,

@@ -126,9 +126,13 @@ impl PartitionLog {
         }
     }
 
+    fn has_config(&self) -> bool {
+        matches!(*self.config.read().unwrap_or_else(PoisonError::into_inner), TopicConfig::Known(_))
+    }
+
     /// Puts topic configs in force. They must belong to the topic id of this log.
     pub fn set_config(&self, config: impl Into<Arc<LogConfig>>) {
-        if self.config().is_err() {
+        if !self.has_config() {
             self.drop_epochs_without_records();
         }
         self.replace_config(TopicConfig::Known(config.into()));
@@ -191,7 +195,7 @@ impl PartitionLog {
         let log_start_offset = self.log_start_offset();
         let offset = match log_start_offset > self.segments()[0].base_offset {
             true => log_start_offset,
-            false if self.config().is_err() => self.checkpointed_log_start_offset.min(log_start_offset),
+            false if !self.has_config() => self.checkpointed_log_start_offset.min(log_start_offset),
             false => 0,
         };
         (offset > 0).then_some(offset)

@@ -46,6 +46,8 @@ enum Failure {
     ResponseLost,
     /// By a server under load (ZooKeeper 3.7 and later). The connection stays.
     Throttled,
+    /// For example because of an ACL or a quota. The connection stays.
+    Refused,
 }
 
 impl Connector {
@@ -60,7 +62,8 @@ impl Connector {
     fn draw_failure(&self) -> Option<Failure> {
         let mut state = self.ensemble.state.lock().unwrap();
         let fails = state.failing.contains(&self.broker_id) && state.random.one_in(3);
-        fails.then(|| state.random.one_of(&[Failure::RequestLost, Failure::ResponseLost, Failure::Throttled]))
+        let failures = [Failure::RequestLost, Failure::ResponseLost, Failure::Throttled, Failure::Refused];
+        fails.then(|| state.random.one_of(&failures))
     }
 
     /// Passes the model's events on while there is a connection, and connects again after each loss.
@@ -171,6 +174,7 @@ impl Session {
         ensemble.witness.tell(format_args!("broker {broker_id}: {failure:?} in {operation} of {path}"));
         match failure {
             Failure::Throttled => return Err(ZkError::NotConnected.into()),
+            Failure::Refused => return Err(ZkError::Refused("not authorized".to_owned()).into()),
             Failure::ResponseLost => drop(request.await),
             Failure::RequestLost => {}
         }

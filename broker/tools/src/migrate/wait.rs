@@ -70,10 +70,11 @@ impl Target {
         status.state_without_hold() == self.arrived
             && (!self.awaits_controller || status.rollback_pending.is_empty())
             && self.follows_quorum.is_none_or(|follows| live.all(|broker| broker.follows_quorum() == follows))
-            && self.missing_znodes(status).is_none()
+            && self.zookeeper_not_ready(status).is_none()
     }
 
-    fn missing_znodes(&self, status: &MigrationStatus) -> Option<String> {
+    /// Why ZooKeeper is not ready for a rollback yet, if this target waits for that.
+    fn zookeeper_not_ready(&self, status: &MigrationStatus) -> Option<String> {
         if !self.awaits_znodes || status.state_without_hold() != self.arrived {
             return None;
         }
@@ -108,7 +109,7 @@ pub async fn follow(
     loop {
         let status = controllers.find_active().await?.status;
         let mut line = progress_line(&status);
-        line.extend(target.missing_znodes(&status).map(|missing| format!(" · waiting: {missing}")));
+        line.extend(target.zookeeper_not_ready(&status).map(|reason| format!(" · waiting: {reason}")));
         if line != last_line {
             write!(out, "{}", view::wrapped(&format!("{}  ", view::time_of_day(SystemClock.now_ms())), &line))?;
             out.flush()?;
@@ -169,4 +170,25 @@ pub fn progress_line(status: &MigrationStatus) -> String {
         line.push_str(&format!(" · waiting: {}", status.rollback_pending.join("; ")));
     }
     line
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::migrate::tests::status;
+
+    #[test]
+    fn an_undo_ends_when_zookeeper_has_the_metadata_and_the_brokers() {
+        let mut status = status("dual");
+        status.mirror_lag = None;
+        assert!(!Target::UNDO.is_reached(&status));
+        assert_eq!(Target::UNDO.zookeeper_not_ready(&status).unwrap(), "the metadata is being written to ZooKeeper");
+
+        status.mirror_lag = Some(0);
+        assert!(Target::UNDO.is_reached(&status));
+
+        status.brokers.get_mut(&2).unwrap().has_ephemeral = false;
+        assert!(!Target::UNDO.is_reached(&status));
+        assert_eq!(Target::UNDO.zookeeper_not_ready(&status).unwrap(), "not yet registered in ZooKeeper: broker 2");
+    }
 }

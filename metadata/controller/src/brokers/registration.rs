@@ -4,14 +4,14 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use kedge_metadata_state::{
     BrokerId, ErrorCode, Image, Uuid,
+    image::topics::is_reserved_directory,
     image::{BrokerRegistration, Endpoint, ZkMigrationState},
     metadata_version::{KRAFT_VERSION_FEATURE, METADATA_VERSION_FEATURE},
 };
 
 use super::{registration_unit, unregister};
 use crate::{
-    ApiError, ApiResult, Context, Decision, Settings, cluster_view::directory_id, decision::offsets_taken,
-    election::leave_isrs, liveness::Liveness,
+    ApiError, ApiResult, Context, Decision, Settings, decision::offsets_taken, election::leave_isrs, liveness::Liveness,
 };
 
 /// What brokers that list no metadata.version range are taken for.
@@ -142,7 +142,7 @@ fn validate_directories(image: &Image, request: &RegisterBrokerRequest) -> ApiRe
     }
     let mut seen = BTreeSet::new();
     for directory in &request.directories {
-        if directory_id::is_reserved(directory) {
+        if is_reserved_directory(*directory) {
             return refuse(format!("log directory ID {directory} is reserved"));
         }
         if !seen.insert(directory) {

@@ -12,10 +12,17 @@ use crate::{BrokerId, PartitionId, ReplayError, TopicId, TopicIdPartition};
 
 /// Directory id of a replica whose directory is not known (KIP-858's MIGRATING): ZooKeeper keeps none.
 pub const DIRECTORY_MIGRATING: Uuid = Uuid::ZERO;
+/// Directory id of a replica whose broker has yet to choose a directory (KIP-858's UNASSIGNED).
+pub const DIRECTORY_UNASSIGNED: Uuid = Uuid::ONE;
 /// Directory id of a replica that is offline, although no directory is known to have failed (KIP-858's LOST).
 pub const DIRECTORY_LOST: Uuid = Uuid::from_u128(2);
 /// The value of PartitionChangeRecord's Leader that leaves the leader, and its epoch, alone.
 pub const NO_LEADER_CHANGE: BrokerId = -2;
+
+/// Whether this is one of the first hundred ids, which no directory may have. They do not say where a replica is.
+pub fn is_reserved_directory(directory_id: Uuid) -> bool {
+    u128::from_be_bytes(*directory_id.as_bytes()) < 100
+}
 
 /// Every topic, by id and by name.
 #[derive(Clone, Debug, Default)]
@@ -244,6 +251,13 @@ impl PartitionImage {
     /// Whether both epochs can still rise. Only damaged metadata gets that far, and no change could be replayed then.
     pub fn can_change(&self) -> bool {
         self.leader_epoch < i32::MAX && self.partition_epoch < i32::MAX
+    }
+
+    /// The change that raises the leader epoch and keeps the leader. None if the epochs cannot rise.
+    pub fn leader_epoch_bump(&self, topic_id: TopicId, partition_id: PartitionId) -> Option<PartitionChangeRecord> {
+        // A leader in the record raises the epoch, even if it is the same one.
+        let record = PartitionChangeRecord { topic_id, partition_id, leader: self.leader, ..Default::default() };
+        self.can_change().then_some(record)
     }
 
     /// It has been told to move to other replicas, and has not arrived.

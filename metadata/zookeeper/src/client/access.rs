@@ -265,12 +265,14 @@ mod tests {
             let address = access.server(&listener.local_addr().unwrap().to_string());
             let connector = access.secure(zookeeper_client::Client::connector());
             let connector = connector.with_session_timeout(std::time::Duration::from_secs(600));
+            #[expect(clippy::disallowed_methods, reason = "no session comes of it")]
+            let connecting = connector.connect(&address);
             tokio::select! {
                 biased;
                 accepted = async { server.accept(listener.accept().await?.0).await } => {
                     assert_eq!(accepted.is_ok(), connects, "{offer}");
                 }
-                _ = connector.connect(&address) => panic!("the client gave up before the handshake"),
+                _ = connecting => panic!("the client gave up before the handshake"),
             }
         }
     }

@@ -118,10 +118,7 @@ impl Offline<'_> {
             report.add([dynamic_security::differences(&configs, &self.broker)]);
         }
         if manifest.options.target == Target::ApacheKafka {
-            if node.role == Role::Broker {
-                let needed = dynamic_configs::needed_at_startup(&converted.image, node_id);
-                needed.iter().for_each(|(key, value)| file.set(key, value));
-            }
+            dynamic_configs::needed_at_startup(&configs).iter().for_each(|(key, value)| file.set(key, value));
             let mut review = file.review(&self.jaas_sections);
             configs.iter().for_each(|(key, value)| review.add_dynamic_config(key, value));
             report.add(converted_file::problems(review));

@@ -2,7 +2,6 @@
 
 use kedge_config::host_and_port;
 use kedge_metadata_state::oldest_peer_version::Release;
-use kedge_migration::apache_brokers::OLDEST_RELEASE;
 
 use super::{CONTROLLERS, EXECUTE, Program, Runbook, quoted};
 use crate::migrate::plan::{cluster::Broker, files::controller_file_name, routes::Route};
@@ -160,7 +159,7 @@ impl Runbook<'_> {
         self.say("Write the report. To sign it, add `--sign` with an SSH key.");
         self.kedge_with_controllers("", &format!("migrate report {CONTROLLERS} --out \"$PLAN/report\""));
         self.say("You can now stop ZooKeeper, and delete the topic `__kedge_canary`.");
-        let is_recorded = |broker: &Broker| broker.apache_release.is_some_and(|release| release < OLDEST_RELEASE);
+        let is_recorded = |broker: &Broker| broker.apache_release.is_some_and(|release| release < Release::CURRENT);
         if self.layout.cluster.brokers.values().any(is_recorded) {
             self.say(
                 "The dynamic broker config `kedge.apache.release` has no effect from now on. You can delete it from each \

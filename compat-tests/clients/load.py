@@ -13,7 +13,9 @@ CLIENT_SETTINGS in the environment has more settings of the library, as a JSON o
 
 import json
 import os
+import shutil
 import signal
+import subprocess
 import sys
 import threading
 import time
@@ -153,6 +155,13 @@ def consume_member(bootstrap, topics, group, number):
     consumer.close()
 
 
+def print_native_stacks() -> None:
+    """Shows where the threads of librdkafka wait, if gdb is installed."""
+    if shutil.which("gdb"):
+        command = ["gdb", "-batch", "-p", str(os.getpid()), "-ex", "thread apply all backtrace 12"]
+        subprocess.run(command, stdout=sys.stderr, check=False)
+
+
 def consume(bootstrap, topics, group, n_members):
     members = [
         threading.Thread(target=consume_member, args=(bootstrap, topics, group, number)) for number in range(n_members)
@@ -165,8 +174,9 @@ def consume(bootstrap, topics, group, n_members):
     for member in members:
         member.join(30)
         if member.is_alive():
-            # Statistics come whatever a broker does: without them the library itself hangs (confluentinc/librdkafka#2508).
+            # Statistics come whatever a broker does: without them the library itself hangs (confluentinc/librdkafka#5476).
             print("a member does not close; seconds without statistics at SIGTERM:", silent_s, file=sys.stderr, flush=True)
+            print_native_stacks()
             member.join()
 
 

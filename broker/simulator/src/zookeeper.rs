@@ -19,7 +19,10 @@ use std::{
 use kedge_controller::SplitMix64;
 use kedge_metadata_state::{BrokerId, Image};
 use kedge_raft::WriteThread;
-use kedge_server::startup::{self, ControllerThreads, Ending, Environment};
+use kedge_server::{
+    node::{ControllerThreads, Ending, Environment},
+    startup,
+};
 use kedge_simulator::random::Random;
 use kedge_zookeeper::{
     model_client::ModelCluster,

@@ -10,7 +10,10 @@ use super::{
     canonical_host_name,
     server_args::{in_file_or_override, read_node_properties},
 };
-use crate::{settings, startup};
+use crate::{
+    security::{renewal, settings_check::check_settings},
+    settings,
+};
 
 /// How much is shown of what is in force.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, clap::ValueEnum)]
@@ -78,7 +81,7 @@ fn report(
     let mut lines = judge_lines(properties, overrides);
     let loaded = KafkaConfig::from_properties(properties, overrides);
     let loaded = loaded.and_then(|(config, warnings)| {
-        startup::check_settings(&config)?;
+        check_settings(&config)?;
         Ok((certificate_problems(&config)?, config, warnings))
     });
     if let Err(error) = &loaded {
@@ -150,7 +153,7 @@ fn certificate_problems(config: &KafkaConfig) -> Result<Vec<String>, ConfigError
         let is_between_nodes = listener.name == config.inter_broker_listener_name;
         let tls = ServerTls::new(&keys, is_sasl, is_between_nodes)
             .map_err(|error| ConfigError::new(error.key, error.problem))?;
-        problems.extend(startup::certificate_problems(config, &listener.name, &tls));
+        problems.extend(renewal::certificate_problems(config, &listener.name, &tls));
     }
     Ok(problems)
 }

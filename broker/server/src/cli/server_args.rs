@@ -32,7 +32,9 @@ use super::{
 use crate::{
     descriptors::raise_limit,
     logging::{self, LogFile, LogFormat},
-    startup::{self, Ending},
+    node::Ending,
+    node::{ControllerThreads, Threads},
+    startup,
 };
 
 const DEFAULT_LOG_LEVEL: &str = "info";
@@ -235,7 +237,7 @@ pub(super) fn run(mut args: ServerArgs) -> ExitCode {
 }
 
 fn serve(config: KafkaConfig, log_file: Option<Arc<LogFile>>) -> Result<Ending, ToolError> {
-    let threads = startup::Threads::start()?;
+    let threads = Threads::start()?;
     let ended = threads.serving.block_on(async {
         // Installed before anything is started, so that a signal in between is not lost.
         let stop = StopSignals::install(log_file)?;
@@ -250,7 +252,7 @@ fn serve(config: KafkaConfig, log_file: Option<Arc<LogFile>>) -> Result<Ending, 
 /// Runs a node until `stop` is done. A node that has not started by then is abandoned: it holds no leadership to hand over.
 async fn run_until(
     config: KafkaConfig,
-    threads: &startup::ControllerThreads,
+    threads: &ControllerThreads,
     stop: impl Future<Output = ()>,
 ) -> Result<Ending, ToolError> {
     let has_started = AtomicBool::new(false);

@@ -3,13 +3,27 @@
 use tracing::level_filters::LevelFilter;
 use tracing_subscriber::{EnvFilter, filter::ParseError};
 
-/// Logger names of released versions, and the names that these loggers have now.
-const RENAMED_LOGGERS: [(&str, &str); 5] = [
+/// Logger names of released versions, and the names that these loggers have now. A name includes the loggers below it.
+const RENAMED_LOGGERS: &[(&str, &str)] = &[
     ("kedge_controller_shell::lookout", "kedge_controller_shell::crash_detector"),
     ("kedge_log::manager::rivals", "kedge_log::manager::duplicates"),
     ("kedge_log::manager::together", "kedge_log::manager::bulk"),
     ("kedge_replica::floor", "kedge_replica::oldest_peer_version"),
-    ("kedge_server::startup::lookouts", "kedge_server::startup::crash_detectors"),
+    ("kedge_server::startup::announcements", "kedge_server::migration::announcements"),
+    ("kedge_server::startup::authorizer", "kedge_server::security::authorizer"),
+    ("kedge_server::startup::broker", "kedge_server::roles::broker"),
+    ("kedge_server::startup::controller", "kedge_server::roles::controller"),
+    ("kedge_server::startup::crash_detectors", "kedge_server::roles::crash_detectors"),
+    ("kedge_server::startup::log_dirs", "kedge_server::node::log_dirs"),
+    ("kedge_server::startup::lookouts", "kedge_server::roles::crash_detectors"),
+    ("kedge_server::startup::migration", "kedge_server::migration"),
+    ("kedge_server::startup::new_metadata_log", "kedge_server::quorum::new_metadata_log"),
+    ("kedge_server::startup::raft_quorum", "kedge_server::quorum::raft_quorum"),
+    ("kedge_server::startup::registration", "kedge_server::quorum::registration"),
+    ("kedge_server::startup::renewal", "kedge_server::security::renewal"),
+    ("kedge_server::startup::threads", "kedge_server::node::threads"),
+    ("kedge_server::startup::voters", "kedge_server::quorum::voters"),
+    ("kedge_server::startup::zookeeper", "kedge_server::zookeeper_mode"),
 ];
 
 /// The loggers whose name is one plain word. A logger without a level logs everything.
@@ -58,6 +72,7 @@ fn with_quiet_raft(filter: &str) -> String {
 
 pub(super) fn parse(filter: &str) -> Result<EnvFilter, LogFilterError> {
     let mut directives = Vec::new();
+    let mut inherited = Vec::new();
     for directive in filter.split(',').map(str::trim).filter(|directive| !directive.is_empty()) {
         // The library would take a mistyped level for the only logger to enable, and nothing would be logged.
         let is_word = directive.bytes().all(|byte| byte.is_ascii_alphabetic());
@@ -67,13 +82,33 @@ pub(super) fn parse(filter: &str) -> Result<EnvFilter, LogFilterError> {
         // Kafka's logger names have dots. The others are module paths, which the log prints with dots too.
         let (logger, rest) = directive.split_at(directive.find(['=', '[']).unwrap_or(directive.len()));
         let module = logger.replace('.', "::");
-        let module = RENAMED_LOGGERS.iter().find(|(old, _)| *old == module).map_or(module.as_str(), |(_, new)| new);
+        inherited.extend(moved_out_of(&module).map(|new| format!("{new}{rest}")));
+        let module = present_name(module);
         directives.push(directive.to_owned());
         if module != logger {
             directives.push(format!("{module}{rest}"));
         }
     }
-    Ok(EnvFilter::try_new(directives.join(","))?)
+    // Of two directives for one logger the later wins, so a level that is only inherited comes first.
+    Ok(EnvFilter::try_new([inherited, directives].concat().join(","))?)
+}
+
+/// The rest of `module` after `parent`, if it is that logger or one below it.
+fn below<'a>(module: &'a str, parent: &str) -> Option<&'a str> {
+    module.strip_prefix(parent).filter(|rest| rest.is_empty() || rest.starts_with("::"))
+}
+
+fn present_name(module: String) -> String {
+    let renamed = RENAMED_LOGGERS.iter().find_map(|(old, new)| Some(format!("{new}{}", below(&module, old)?)));
+    renamed.unwrap_or(module)
+}
+
+/// The present names of the loggers that were below `module` in a released version, and no longer are.
+fn moved_out_of(module: &str) -> impl Iterator<Item = &'static str> {
+    let has_left = move |(old, new): &&(&str, &str)| {
+        below(old, module).is_some_and(|rest| !rest.is_empty()) && below(new, module).is_none()
+    };
+    RENAMED_LOGGERS.iter().filter(has_left).map(|(_, new)| *new)
 }
 
 #[cfg(test)]
@@ -109,6 +144,20 @@ mod tests {
     fn the_logger_names_of_released_versions_still_work() {
         assert_eq!(logged("info,kedge_log::manager::together=debug"), ["bulk"]);
         assert_eq!(logged("debug,kedge_log.manager.together=off"), ["listener", "authorizer"]);
+    }
+
+    #[test]
+    fn a_logger_that_has_moved_follows_the_levels_of_its_former_parents() {
+        let is_on = |filter: &str| {
+            let subscriber = tracing_subscriber::fmt().with_env_filter(parse(filter).unwrap()).finish();
+            let is_enabled = || tracing::enabled!(target: "kedge_server::zookeeper_mode::boot", tracing::Level::DEBUG);
+            tracing::subscriber::with_default(subscriber, is_enabled)
+        };
+        assert!(is_on("info,kedge_server.startup=debug"));
+        assert!(is_on("info,kedge_server.startup.zookeeper=debug"));
+        assert!(is_on("info,kedge_server.startup.zookeeper.boot=debug"));
+        assert!(!is_on("info,kedge_server.startup.zookeeper.session=debug"));
+        assert!(!is_on("kedge_server.startup.zookeeper=warn,kedge_server.startup=debug"));
     }
 
     #[test]

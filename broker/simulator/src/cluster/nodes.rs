@@ -4,7 +4,10 @@ use std::{cell::OnceCell, rc::Rc, sync::Arc, time::Duration};
 
 use kedge_config::{FirstStart, KafkaConfig, Properties};
 use kedge_metadata_state::BrokerId;
-use kedge_server::startup::{self, ControllerThreads, Node};
+use kedge_server::{
+    node::ControllerThreads,
+    startup::{self, Node},
+};
 
 use super::VOTERS;
 use crate::{

@@ -162,6 +162,20 @@ const PURE_TEST_BLOCKS: &[&str] = &["insta", "proptest", "tempfile"];
 /// Crates that the server's source names only where it is put together.
 const COMPOSED: &[&str] = &[ZOOKEEPER, RAFT, TREE_READER, MIGRATION, INSPECT];
 
+/// The modules of the server that put a node together, and so may name those crates.
+const COMPOSING_MODULES: &[&str] = &[
+    "cli",
+    "migration",
+    "monitoring",
+    "node",
+    "quorum",
+    "roles",
+    "security",
+    "startup.rs",
+    "startup_error.rs",
+    "zookeeper_mode",
+];
+
 /// The crates of the repository as `cargo metadata` tells them.
 pub(crate) struct Workspace {
     pub(crate) crates: Vec<Crate>,
@@ -348,13 +362,14 @@ fn check_composition(tree: &Tree, server: &Crate) -> Vec<Finding> {
     }
     let mut findings = Vec::new();
     for (path, file) in tree.rust.iter().filter(|(path, _)| path.starts_with(&source)) {
-        if path.starts_with(source.join("startup")) || path.starts_with(source.join("cli")) {
+        if COMPOSING_MODULES.iter().any(|module| path.starts_with(source.join(module))) {
             continue;
         }
         for token in &file.tokens {
             if let Some(package) = names.get(&token.text) {
-                let what =
-                    format!("{package} is named outside startup/ and cli/: take a trait and let startup/ pass it in");
+                let what = format!(
+                    "{package} is named outside the modules that assemble a node: take a trait, and let them pass it in"
+                );
                 findings.push(Finding::new(path, token.line, "composition", what));
             }
         }

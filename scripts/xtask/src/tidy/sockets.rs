@@ -15,7 +15,7 @@ const OTHERS: &[&str] = &[
     // Browsers and Prometheus.
     "broker/server/src/admin_http.rs",
     // A ZooKeeper server: is it there?
-    "broker/server/src/startup/zookeeper/boot.rs",
+    "broker/server/src/zookeeper_mode/boot.rs",
     "migration/inspect/src/tree.rs",
     // And who has a session in it?
     "migration/inspect/src/sessions.rs",

@@ -8,7 +8,7 @@ use kedge_metadata_state::{
 };
 use kedge_tools::ToolError;
 
-use crate::startup::own_endpoint;
+use crate::quorum::voters::own_endpoint;
 
 /// Kafka reserves the directory IDs below this one.
 const FIRST_DIRECTORY_ID: Uuid = Uuid::from_u128(100);

@@ -1,0 +1,96 @@
+//! The second reader of a controller: it reads ZooKeeper for preflight and for verification.
+
+use std::{collections::BTreeMap, sync::Arc, time::Duration};
+
+use async_trait::async_trait;
+use kedge_inspect::tree::{self, FollowedTree, Place};
+use kedge_metadata_state::BrokerId;
+use kedge_migration::{
+    node_api::NodeDescription,
+    readiness::{Findings, QuorumFindings},
+    runtime::ports::SecondReader,
+    verify::{TreeSummary, ZooKeeperClient},
+};
+use kedge_security::password_encoder::{PasswordEncoder, is_encoded};
+use tokio::sync::Mutex;
+
+use super::{Nodes, current_ensemble::KeySource};
+
+/// How long the second reader begins anew after a pass that failed.
+const TREE_TIMEOUT: Duration = Duration::from_secs(20);
+
+/// The second reader on the same ensemble, with a client and code of its own.
+pub(crate) struct TreeReader {
+    nodes: Arc<Nodes>,
+    keys: KeySource,
+    /// The second reader finds passwords as they stand in the tree.
+    encoder: Arc<PasswordEncoder>,
+    followed: Mutex<FollowedTree>,
+}
+
+impl TreeReader {
+    pub(crate) fn new(nodes: Arc<Nodes>, keys: KeySource) -> TreeReader {
+        let encoder = nodes.zookeeper.configured.encoder.clone();
+        TreeReader { nodes, keys, encoder, followed: Mutex::default() }
+    }
+
+    fn place(&self) -> Result<Place, String> {
+        Ok((self.keys)()?.place)
+    }
+
+    fn agreed_place(&self) -> Result<Place, String> {
+        self.nodes.agreed_place(self.place()?)
+    }
+
+    fn decoded(&self, mut summary: TreeSummary) -> TreeSummary {
+        let values = summary.broker_configs.values_mut().flat_map(BTreeMap::values_mut);
+        for value in values.filter(|value| is_encoded(value)) {
+            // One that cannot be decoded is a difference, and is shown as that.
+            if let Ok(password) = self.encoder.decode(value) {
+                *value = password.reveal().to_owned();
+            }
+        }
+        summary
+    }
+}
+
+#[async_trait]
+impl SecondReader for TreeReader {
+    async fn findings(
+        &self,
+        brokers: BTreeMap<BrokerId, Option<NodeDescription>>,
+        quorum: QuorumFindings,
+    ) -> Result<Findings, String> {
+        let summary = self.followed.lock().await.inspect(&self.place()?, TREE_TIMEOUT).await;
+        let summary = summary.map_err(|error| error.to_string())?;
+        let mut findings = tree::findings(&summary, &brokers, Some(quorum));
+        let of_brokers = summary.configs.iter().filter(|(entity, _)| entity.starts_with("brokers/"));
+        let encoded = of_brokers.flat_map(|(_, config)| config.values()).filter(|value| is_encoded(value));
+        findings.uncarried.encoded_configs = encoded.filter(|value| self.encoder.decode(value).is_err()).count();
+        Ok(findings)
+    }
+
+    async fn tree_summary(&self) -> Result<TreeSummary, String> {
+        let summary = tree::read_tree(&self.agreed_place()?, TREE_TIMEOUT).await;
+        Ok(self.decoded(tree::tree_summary(&summary.map_err(|error| error.to_string())?)))
+    }
+
+    async fn followed_summary(&self) -> Result<TreeSummary, String> {
+        let summary = self.followed.lock().await.for_proof(&self.agreed_place()?, TREE_TIMEOUT).await;
+        Ok(self.decoded(summary.map_err(|error| error.to_string())?))
+    }
+
+    fn client(&self) -> Option<ZooKeeperClient> {
+        // `kedge_inspect::tree` reads a secured ensemble with the store's library.
+        let Place { tree, acls } = &self.place().ok()?;
+        let is_secured = acls.iter().chain([tree]).any(|ensemble| ensemble.access.is_secured());
+        Some(if is_secured { ZooKeeperClient::Shared } else { ZooKeeperClient::Independent })
+    }
+
+    fn forget(&self) {
+        // One that is being read is forgotten after the next attempt.
+        if let Ok(mut followed) = self.followed.try_lock() {
+            *followed = FollowedTree::default();
+        }
+    }
+}

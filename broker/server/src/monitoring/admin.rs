@@ -1,0 +1,283 @@
+//! The admin port of a node: what `/metrics`, `/healthz` and `/ui` show.
+
+use std::sync::{
+    Arc,
+    atomic::{AtomicBool, Ordering},
+};
+
+use kedge_config::KafkaConfig;
+use kedge_controller_shell::runtime::ControllerHandle;
+use kedge_metadata_state::{BrokerId, Image};
+use kedge_raft::RaftNode;
+use kedge_report::dashboard::Dashboard;
+use tokio::runtime::Handle;
+
+use super::dashboard;
+use crate::{
+    admin_http::{self, Admin, Health, RunningAdmin},
+    lifecycle::BrokerState,
+    metrics::{self, IdleThreads, Registry, VoterView, families},
+    node::Common,
+    quorum::voters::KnownControllers,
+    roles::{
+        broker::RunningBroker,
+        controller::{ControllerParts, CurrentController, current},
+    },
+    startup_error::StartupError,
+    zookeeper_mode::ZooKeeperParts,
+};
+
+/// Kafka's BrokerState UNKNOWN.
+const NO_BROKER_STATE: u8 = 127;
+
+/// `/metrics`, `/healthz` and the probes of `kedge.admin.listen`.
+pub(crate) async fn start(
+    config: &KafkaConfig,
+    cluster_id: &str,
+    common: &Common,
+    broker: Option<&RunningBroker>,
+    zookeeper: Option<&ZooKeeperParts>,
+    controller: &CurrentController,
+) -> Result<Option<RunningAdmin>, StartupError> {
+    let Some(listen) = config.admin_listen else { return Ok(None) };
+    let is_secured = |name: &String| {
+        let protocol = config.listener_security_protocol_map.get(name);
+        protocol.is_some_and(|protocol| *protocol != kedge_config::SecurityProtocol::Plaintext)
+    };
+    // Without `controller.listener.names`, `kedge migrate prepare` secures the listener like the inter-broker listener.
+    let controller_listener = config.controller_listener_names.first().unwrap_or(&config.inter_broker_listener_name);
+    let dashboard = Dashboard {
+        are_brokers_secured: is_secured(&config.inter_broker_listener_name),
+        are_controllers_secured: is_secured(controller_listener),
+        node_id: config.node_id,
+        cluster_id: cluster_id.to_owned(),
+        shows_names: config.kedge_dashboard_show_names,
+        ..Dashboard::default()
+    };
+    let known = known_controllers(config, common, zookeeper);
+    let dashboard = dashboard::start(dashboard, controller.clone(), known, common.clock.clone());
+    let registry = Registry::new();
+    let (node_id, cluster_id) = (config.node_id, cluster_id.to_owned());
+    registry.add(move |page| metrics::collect_info(&cluster_id, node_id, page));
+    registry.add(metrics::collect_process);
+    let threads = IdleThreads::new(Handle::current().metrics());
+    registry.add(move |page| threads.collect(page));
+    let (certificates, clock) = (common.certificates.clone(), common.clock.clone());
+    registry.add(move |page| certificates.collect(clock.now_ms(), page));
+    let requests = common.requests.clone();
+    registry.add(move |page| metrics::collect_requests(&requests, page));
+    // A broker in ZooKeeper mode may be the controller there, and a voter of the quorum too.
+    let in_tree = zookeeper.map(|parts| parts.controller.clone());
+    let in_quorum = controller.clone();
+    let own_controllers = move || -> Vec<ControllerHandle> {
+        in_tree.iter().cloned().chain(current(&in_quorum).map(|controller| controller.handle)).collect()
+    };
+    let counted = own_controllers.clone();
+    registry.add(move |page| {
+        if let Some(count) = counted().iter().map(ControllerHandle::unclean_elections).reduce(u64::saturating_add) {
+            page.count(&families::UNCLEAN_ELECTIONS, &[], count);
+        }
+    });
+    let is_active = move || own_controllers().iter().any(|handle| handle.active_epoch().is_some());
+    let health: Box<dyn Fn() -> Health + Send + Sync> = match (broker, current(controller)) {
+        (Some(broker), _) => {
+            let (services, lifecycle) = (broker.services.clone(), broker.lifecycle.clone());
+            registry.add(move |page| {
+                metrics::collect_cluster(&services.image.load().image, is_active(), page);
+                metrics::collect_broker_state(*lifecycle.state.borrow() as u8, page);
+                metrics::collect_replicas(&services.replicas, page);
+                let groups = services.groups.list().groups;
+                metrics::collect_groups(groups.iter().map(|group| group.state), page);
+                metrics::collect_cleaner(&services.replicas.logs().cleaner_gauges(), services.clock.now_ms(), page);
+            });
+            let lifecycle = broker.lifecycle.clone();
+            Box::new(move || {
+                let state = *lifecycle.state.borrow();
+                Health {
+                    broker_state: state as u8,
+                    is_ready: state == BrokerState::Running,
+                    reason: format!("{state:?}").to_lowercase(),
+                }
+            })
+        }
+        (None, Some(ControllerParts { raft, .. })) => {
+            let log = raft.metadata_log().clone();
+            registry.add(move |page| metrics::collect_cluster(&log.image(), is_active(), page));
+            Box::new(move || controller_health(raft.stopped(), raft.metadata_log().leader_and_epoch().leader_id))
+        }
+        (None, None) => return Ok(None),
+    };
+    let measured = controller.clone();
+    registry.add(move |page| {
+        if let Some(controller) = current(&measured) {
+            metrics::collect_migration(&controller.answering.metrics(), page);
+            metrics::collect_quorum(&voter(&controller.raft), page);
+        }
+    });
+    let asked = controller.clone();
+    let shows_names = config.kedge_dashboard_show_names;
+    let migration = Box::new(move || current(&asked).map(|controller| controller.answering.status_json(shows_names)));
+    let serving = serving(broker, controller.clone(), common);
+    let admin = Arc::new(Admin { registry: Arc::new(registry), health, serving, migration, dashboard });
+    admin_http::start(listen, admin).await.map_err(|source| StartupError::Bind {
+        listener: "kedge.admin.listen".to_owned(),
+        address: listen.address.to_string(),
+        source,
+    })
+}
+
+fn known_controllers(config: &KafkaConfig, common: &Common, zookeeper: Option<&ZooKeeperParts>) -> KnownControllers {
+    if let Some(zookeeper) = zookeeper {
+        return zookeeper.known_controllers();
+    }
+    let voters = config.controller_quorum_voters.values();
+    let addresses: Vec<String> = voters.chain(&config.controller_quorum_bootstrap_servers).cloned().collect();
+    let connector = common.security.to_controllers.clone();
+    Arc::new(move || (addresses.clone(), connector.clone()))
+}
+
+/// Whether every role that the node has does its part, so that another node may be stopped.
+fn serving(
+    broker: Option<&RunningBroker>,
+    controller: CurrentController,
+    common: &Common,
+) -> Box<dyn Fn() -> Health + Send + Sync> {
+    let metadata_fault = common.metadata_fault.subscribe();
+    let broker = broker.map(|broker| (broker.services.clone(), broker.lifecycle.clone(), AtomicBool::new(false)));
+    Box::new(move || {
+        let of_broker = broker.as_ref().map(|(services, lifecycle, has_been_in_sync)| {
+            let state = *lifecycle.state.borrow();
+            if let Some(fault) = metadata_fault.borrow().as_ref() {
+                let reason = format!("not following the metadata log: {fault}");
+                return Health { broker_state: state as u8, is_ready: false, reason };
+            }
+            broker_serves(state, &services.image.load().image, services.broker_id, has_been_in_sync)
+        });
+        let of_controller = current(&controller).map(|ControllerParts { raft, .. }| {
+            let leader_id = raft.metadata_log().leader_and_epoch().leader_id;
+            let health = controller_health(raft.stopped(), leader_id);
+            Health { is_ready: health.is_ready && leader_id.is_some(), ..health }
+        });
+        let roles = of_broker.into_iter().chain(of_controller);
+        roles.min_by_key(|role| role.is_ready).expect("a node has a role")
+    })
+}
+
+/// Clients find the broker, and each of its replicas was in sync once since the start. One that lags later does not take it away from
+/// them: all brokers would be gone at the first slow disk.
+fn broker_serves(state: BrokerState, image: &Image, broker_id: BrokerId, has_been_in_sync: &AtomicBool) -> Health {
+    let is_fenced = image.cluster.brokers.get(&broker_id).is_none_or(|broker| broker.fenced);
+    let partitions = || image.topics.by_id.values().flat_map(|topic| topic.partitions.values());
+    let behind = match has_been_in_sync.load(Ordering::Relaxed) || is_fenced {
+        true => 0,
+        // Nobody can be in sync with a leader that is not there, and a replica that is still being moved here may take hours.
+        false => partitions()
+            .filter(|partition| partition.leader >= 0 && partition.replicas.contains(&broker_id))
+            .filter(|partition| !partition.isr.contains(&broker_id) && !partition.adding_replicas.contains(&broker_id))
+            .count(),
+    };
+    let is_ready = state == BrokerState::Running && !is_fenced && behind == 0;
+    has_been_in_sync.fetch_or(is_ready, Ordering::Relaxed);
+    let reason = match behind {
+        _ if is_fenced => format!("{state:?}, fenced").to_lowercase(),
+        0 => format!("{state:?}").to_lowercase(),
+        _ => format!("{state:?}, {behind} replicas are not in sync yet").to_lowercase(),
+    };
+    Health { broker_state: state as u8, is_ready, reason }
+}
+
+fn voter(raft: &RaftNode) -> VoterView {
+    let (state, epoch, voted_for) = raft.vote();
+    let log = raft.metadata_log();
+    let leader_id = log.leader_and_epoch().leader_id;
+    VoterView { state, leader_id, voted_for, epoch, log_end_offset: log.high_watermark() }
+}
+
+/// A voter that waits for the others is as it should be: whoever starts nodes one after the other asks it before the next is started.
+fn controller_health(stopped: Option<String>, leader_id: Option<BrokerId>) -> Health {
+    let reason = match (&stopped, leader_id) {
+        (Some(problem), _) => format!("controller, its metadata log has failed: {problem}"),
+        (None, Some(leader_id)) => format!("controller, the quorum leader is node {leader_id}"),
+        (None, None) => "controller, the quorum has no leader".to_owned(),
+    };
+    Health { broker_state: NO_BROKER_STATE, is_ready: stopped.is_none(), reason }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::collections::BTreeMap;
+
+    use kedge_metadata_state::{
+        Dialect,
+        image::{BrokerRegistration, LeaderRecoveryState, PartitionImage, TopicImage},
+    };
+    use kedge_protocol::Uuid;
+
+    use super::*;
+
+    /// One partition on brokers 1 and 2, led by 2.
+    fn image(fenced: bool, isr: &[BrokerId], adding: &[BrokerId]) -> Image {
+        let mut image = Image::empty(Dialect::ZOOKEEPER);
+        let broker = BrokerRegistration {
+            broker_id: 1,
+            broker_epoch: 1,
+            incarnation_id: Uuid::ZERO,
+            listeners: Vec::new(),
+            features: BTreeMap::new(),
+            rack: None,
+            fenced,
+            in_controlled_shutdown: false,
+            is_migrating_zk_broker: false,
+            directories: Vec::new(),
+        };
+        image.cluster.brokers.insert(1, Arc::new(broker));
+        let partition = PartitionImage {
+            replicas: vec![1, 2],
+            directories: Vec::new(),
+            isr: isr.to_vec(),
+            removing_replicas: Vec::new(),
+            adding_replicas: adding.to_vec(),
+            elr: Vec::new(),
+            last_known_elr: Vec::new(),
+            leader: 2,
+            leader_recovery_state: LeaderRecoveryState::Recovered,
+            leader_epoch: 0,
+            partition_epoch: 0,
+        };
+        let partitions = BTreeMap::from([(0, Arc::new(partition))]);
+        let topic = TopicImage { name: "t".to_owned(), topic_id: Uuid::ONE, partitions };
+        image.topics.by_id.insert(Uuid::ONE, Arc::new(topic));
+        image
+    }
+
+    /// A rolling update went on while the broker before was still copying: partitions went offline.
+    #[test]
+    fn a_broker_serves_once_its_replicas_were_in_sync() {
+        let latch = AtomicBool::new(false);
+        let serves = |image: &Image| {
+            let health = broker_serves(BrokerState::Running, image, 1, &latch);
+            (health.is_ready, health.reason)
+        };
+        assert_eq!(serves(&image(false, &[2], &[])), (false, "running, 1 replicas are not in sync yet".to_owned()));
+        assert_eq!(serves(&image(true, &[1, 2], &[])), (false, "running, fenced".to_owned()));
+        assert_eq!(serves(&image(false, &[1, 2], &[])), (true, "running".to_owned()));
+        assert!(serves(&image(false, &[2], &[])).0, "it lags later");
+        assert!(!serves(&image(true, &[2], &[])).0);
+        let moved_here = broker_serves(BrokerState::Running, &image(false, &[2], &[1]), 1, &AtomicBool::new(false));
+        assert!(moved_here.is_ready);
+        let recovering = broker_serves(BrokerState::Recovery, &image(false, &[1, 2], &[]), 1, &AtomicBool::new(false));
+        assert!(!recovering.is_ready);
+    }
+
+    #[test]
+    fn a_controller_is_ready_as_long_as_its_log_works() {
+        let health = |stopped: Option<&str>, leader_id| {
+            let health = controller_health(stopped.map(str::to_owned), leader_id);
+            (health.is_ready, health.reason)
+        };
+        assert_eq!(health(None, Some(3)), (true, "controller, the quorum leader is node 3".to_owned()));
+        assert_eq!(health(None, None), (true, "controller, the quorum has no leader".to_owned()));
+        let (is_ready, reason) = health(Some("no space left"), Some(3));
+        assert!(!is_ready && reason.ends_with("no space left"), "{reason}");
+    }
+}

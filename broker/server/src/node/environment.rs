@@ -1,0 +1,68 @@
+//! What a node takes from the machine that it runs on. The data-path simulator replaces it to start real brokers and controllers.
+
+use std::{net::IpAddr, sync::Arc};
+
+use kedge_controller_shell::random::{BoxedRandom, OsRandom};
+use kedge_log::{FileSystem, OsFileSystem};
+use kedge_migration::runtime::ports::SecondReader;
+use kedge_net::{
+    clock::{SharedClock, SystemClock},
+    connector::memory::MemoryNetwork,
+    random::random_uuid,
+};
+use kedge_protocol::Uuid;
+use kedge_raft::WriteThread;
+use kedge_zookeeper::{follow::FollowedConnector, zk::ZkConnector};
+
+/// See the module.
+#[derive(Clone)]
+pub struct Environment {
+    /// The time of day.
+    pub clock: SharedClock,
+    /// Holds the logs.
+    pub file_system: Arc<dyn FileSystem>,
+    /// Draws the ids of the process, its directories and its group members.
+    pub new_id: fn() -> Uuid,
+    /// Creates the random source of a controller. A process may start several controllers, and no two may draw the same numbers.
+    pub new_random: Arc<dyn Fn() -> BoxedRandom + Send + Sync>,
+    /// Replaces sockets between nodes and clients: a network in memory, and this node's address in it.
+    pub network: Option<(MemoryNetwork, IpAddr)>,
+    /// Replaces the ensemble of `zookeeper.connect` for the broker's and the controller's sessions.
+    pub zookeeper: Option<Arc<dyn FollowedConnector>>,
+    /// Replaces the migration's second reader, which has a ZooKeeper client of its own.
+    pub second_reader: Option<Arc<dyn SecondReader>>,
+    /// Which thread writes the Raft log.
+    pub raft_write_thread: WriteThread,
+}
+
+impl Environment {
+    /// The real machine.
+    pub fn of_process() -> Environment {
+        Environment {
+            clock: Arc::new(SystemClock),
+            file_system: Arc::new(OsFileSystem),
+            new_id: random_uuid,
+            new_random: Arc::new(|| Box::new(OsRandom)),
+            network: None,
+            zookeeper: None,
+            second_reader: None,
+            raft_write_thread: WriteThread::Dedicated,
+        }
+    }
+
+    /// The way to ZooKeeper: `configured`, unless it is replaced.
+    pub(crate) fn zookeeper_or(&self, configured: impl ZkConnector + 'static) -> Arc<dyn ZkConnector> {
+        match &self.zookeeper {
+            Some(replacement) => replacement.clone(),
+            None => Arc::new(configured),
+        }
+    }
+
+    /// The same for those who also follow the changes of the tree.
+    pub(crate) fn followed_zookeeper_or(
+        &self,
+        configured: impl FollowedConnector + 'static,
+    ) -> Arc<dyn FollowedConnector> {
+        self.zookeeper.clone().unwrap_or_else(|| Arc::new(configured))
+    }
+}

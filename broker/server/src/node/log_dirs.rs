@@ -1,0 +1,147 @@
+//! Reads the identity of the node and its cluster from `meta.properties`, and formats the log directories of a new node.
+
+use std::path::{Path, PathBuf};
+
+use kedge_config::KafkaConfig;
+use kedge_log::{MetaProperties, OsFileSystem};
+use kedge_net::random::random_uuid;
+use kedge_protocol::Uuid;
+use tracing::{info, warn};
+
+use crate::{settings, startup_error::StartupError};
+
+/// Formats the directories of a node that holds no partition yet, for `wanted` or for a cluster of its own. One that is formatted stays
+/// as it is, and has to be of that cluster.
+pub(crate) fn format_if_new(config: &KafkaConfig, wanted: Option<&str>) -> Result<(), StartupError> {
+    let dirs = settings::all_dirs(config);
+    let mut stored = None;
+    for dir in &dirs {
+        // One that cannot be read was there before, too.
+        let Ok(properties) = MetaProperties::read(&OsFileSystem, dir) else { return Ok(()) };
+        let found = properties.and_then(|properties| properties.cluster_id);
+        if let (Some(found), Some(wanted)) = (&found, wanted)
+            && found != wanted
+        {
+            let (dir, found, wanted) = (dir.display().to_string(), found.clone(), wanted.to_owned());
+            return Err(StartupError::OtherCluster { dir, found, wanted });
+        }
+        stored = stored.or(found);
+    }
+    if dirs.iter().any(|dir| holds_logs(dir)) {
+        return Ok(());
+    }
+    let cluster_id = wanted.map(str::to_owned).or(stored).unwrap_or_else(|| random_uuid().to_string());
+    for dir in dirs {
+        if matches!(MetaProperties::read(&OsFileSystem, &dir), Ok(Some(_))) {
+            continue;
+        }
+        std::fs::create_dir_all(&dir)
+            .map_err(|source| StartupError::Directory { dir: dir.display().to_string(), source })?;
+        let properties = MetaProperties {
+            format_version: 1,
+            cluster_id: Some(cluster_id.clone()),
+            node_id: Some(config.node_id),
+            directory_id: Some(random_uuid()),
+        };
+        properties.write(&OsFileSystem, &dir)?;
+        info!(cluster_id, "[Storage] formatted {}", dir.display());
+    }
+    Ok(())
+}
+
+/// Partitions lie in a log directory, whatever else is missing there.
+pub(crate) fn holds_logs(dir: &Path) -> bool {
+    let is_partition = |entry: std::fs::DirEntry| {
+        let name = entry.file_name();
+        let number = name.to_str().and_then(|name| name.rsplit_once('-')).map(|(_, number)| number.parse::<u32>());
+        matches!(number, Some(Ok(_))) && entry.path().is_dir()
+    };
+    std::fs::read_dir(dir).is_ok_and(|entries| entries.flatten().any(is_partition))
+}
+
+/// What log directories say of their node; nothing if they are new. One that cannot be read is named and left out: it will be offline.
+pub(crate) fn meta_properties(dirs: &[PathBuf]) -> Vec<(PathBuf, Option<MetaProperties>)> {
+    let read = |dir: &PathBuf| match MetaProperties::read(&OsFileSystem, dir) {
+        Ok(properties) => Some((dir.clone(), properties)),
+        Err(problem) => {
+            warn!(%problem, "continuing without a log directory whose meta.properties cannot be read");
+            None
+        }
+    };
+    dirs.iter().filter_map(read).collect()
+}
+
+/// The cluster id all log directories agree on; unformatted ones are refused, as Apache does in KRaft mode.
+pub(crate) fn cluster_id(config: &KafkaConfig) -> Result<String, StartupError> {
+    // Nothing goes on without the metadata log.
+    MetaProperties::read(&OsFileSystem, &config.metadata_log_dir)?;
+    let dirs = meta_properties(&settings::all_dirs(config));
+    let stored = dirs.iter().find_map(|(_, properties)| properties.as_ref()?.cluster_id.clone());
+    let (found, new): (Vec<_>, Vec<_>) = dirs.into_iter().partition(|(_, properties)| properties.is_some());
+    let in_use = new.iter().find(|(dir, _)| holds_logs(dir));
+    if let Some((dir, _)) = in_use.or(new.first()) {
+        return Err(not_formatted(dir, stored.as_deref()));
+    }
+    let found: Vec<_> = found.into_iter().filter_map(|(dir, properties)| Some((dir, properties?))).collect();
+    kedge_log::verify_meta_properties(&found, None, Some(config.node_id))?;
+    stored.ok_or_else(|| StartupError::NotFormatted(config.metadata_log_dir.display().to_string()))
+}
+
+/// Formatting is right for a new node. One that has been in use misses a disk, or a file, and another cluster id would part it from its
+/// records.
+fn not_formatted(dir: &Path, stored: Option<&str>) -> StartupError {
+    let name = dir.display().to_string();
+    let what = match stored {
+        _ if holds_logs(dir) => {
+            "the directory contains partitions. Restore the file: it identifies the node and the cluster that they \
+             belong to"
+                .to_owned()
+        }
+        Some(stored) => format!(
+            "other directories of this node belong to cluster {stored}. Check that the disk is mounted. To format a \
+             new disk, run: kedge storage format --ignore-formatted --cluster-id {stored}"
+        ),
+        None => return StartupError::NotFormatted(name),
+    };
+    StartupError::LostProperties { dir: name, what }
+}
+
+pub(crate) fn directory_id(config: &KafkaConfig) -> Result<Uuid, StartupError> {
+    let properties = MetaProperties::read(&OsFileSystem, &config.metadata_log_dir)?;
+    Ok(properties.and_then(|properties| properties.directory_id).unwrap_or(Uuid::ZERO))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// A node without a file whose directories have lost their `meta.properties`, became a new cluster over the old records.
+    #[test]
+    fn only_new_directories_are_formatted_without_being_asked() {
+        let root = tempfile::tempdir().unwrap();
+        let log_dirs = ["a", "b"].map(|name| root.path().join(name));
+        let metadata_log_dir = log_dirs[0].clone();
+        let config =
+            KafkaConfig { node_id: 1, log_dirs: log_dirs.to_vec(), metadata_log_dir, ..KafkaConfig::for_test() };
+        std::fs::create_dir_all(log_dirs[1].join("orders-0")).unwrap();
+        format_if_new(&config, None).unwrap();
+        assert!(!log_dirs[0].exists());
+        let refused = |config| cluster_id(config).unwrap_err().to_string();
+        assert!(refused(&config).contains("Restore the file"), "{}", refused(&config));
+        std::fs::remove_dir(log_dirs[1].join("orders-0")).unwrap();
+        assert!(refused(&config).contains("is not formatted: run kedge storage format"), "{}", refused(&config));
+        std::fs::create_dir_all(log_dirs[1].join("lost+found")).unwrap();
+        format_if_new(&config, None).unwrap();
+        let formatted = cluster_id(&config).unwrap();
+
+        // A container's volume that another cluster has left.
+        let told = format_if_new(&config, Some("ours")).unwrap_err().to_string();
+        assert!(told.contains(&formatted) && told.contains("CLUSTER_ID is ours"), "{told}");
+        format_if_new(&config, Some(&formatted)).unwrap();
+
+        // A disk that is not mounted, and one whose file is lost.
+        std::fs::remove_file(log_dirs[1].join("meta.properties")).unwrap();
+        let told = refused(&config);
+        assert!(told.contains("Check that the disk is mounted") && told.contains(&formatted), "{told}");
+    }
+}

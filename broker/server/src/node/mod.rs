@@ -1,0 +1,93 @@
+//! What every node has, whatever its roles: its [`Environment`], its [`Threads`], its log directories and its listeners.
+//! `Common` hands them to the roles.
+
+mod environment;
+pub(crate) mod listeners;
+pub(crate) mod log_dirs;
+pub(crate) mod threads;
+
+use std::sync::Arc;
+
+use kedge_config::KafkaConfig;
+use kedge_controller_shell::push::PushConfig;
+use kedge_metadata_state::{BrokerId, MetadataVersion, TimestampMs};
+use kedge_migration::node_api::{NodeDescription, OldClient};
+use kedge_net::{
+    clock::SharedClock, connection::FrameBudget, listener::Census, node_api::KEDGE_VERSION, quotas::Quotas,
+    request_metrics::RequestMetrics,
+};
+use kedge_protocol::Uuid;
+use tokio::sync::watch;
+
+pub use self::{
+    environment::Environment,
+    threads::{ControllerThreads, Ending, Threads},
+};
+use crate::{
+    metadata_source::SourceFault,
+    security::{Security, authorizer::RoleAuthorizer, node_keys::ZooKeeperKeys, renewal::Certificates},
+    settings,
+};
+
+/// What both roles of a node share.
+#[derive(Clone)]
+pub(crate) struct Common {
+    pub(crate) environment: Environment,
+    pub(crate) clock: SharedClock,
+    pub(crate) security: Security,
+    pub(crate) certificates: Arc<Certificates>,
+    pub(crate) budget: FrameBudget,
+    pub(crate) requests: Arc<RequestMetrics>,
+    /// Connections of the broker's listeners, and of the controller's: clients must not use up what voters need.
+    pub(crate) broker_census: Arc<Census>,
+    pub(crate) controller_census: Arc<Census>,
+    /// Who decides on the listeners of either role: each follows the ACLs where its role reads metadata.
+    pub(crate) broker_authorizer: RoleAuthorizer,
+    pub(crate) controller_authorizer: RoleAuthorizer,
+    /// What clients may take of the broker.
+    pub(crate) quotas: Arc<Quotas>,
+    /// What this process registers its broker as.
+    pub(crate) incarnation_id: Uuid,
+    /// Set while the broker does not follow the metadata log.
+    pub(crate) metadata_fault: watch::Sender<Option<SourceFault>>,
+    pub(crate) zookeeper: ZooKeeperKeys,
+    pub(crate) controller_threads: ControllerThreads,
+}
+
+impl Common {
+    /// How this node sends metadata to brokers in ZooKeeper mode while it is the active controller.
+    pub(crate) fn push_config(&self, config: &KafkaConfig) -> PushConfig {
+        PushConfig {
+            controller_id: config.node_id,
+            inter_broker_listener_name: settings::push_listener_name(config),
+            connector: self.security.to_brokers.clone(),
+            request_timeout: settings::millis(config.controller_socket_timeout_ms),
+        }
+    }
+}
+
+/// What every kind of node says of itself in the same way; the caller adds what differs.
+pub(crate) fn description(node_id: BrokerId, cluster_id: &str, started_ms: TimestampMs) -> NodeDescription {
+    NodeDescription {
+        node_id,
+        kedge_version: KEDGE_VERSION.to_owned(),
+        cluster_id: cluster_id.to_owned(),
+        pid: std::process::id(),
+        started_ms,
+        metadata_versions: MetadataVersion::supported_levels(),
+        supports_undo: true,
+        ..Default::default()
+    }
+}
+
+/// The clients that have used an API version which Apache Kafka 4 has removed.
+pub(crate) fn list_old_clients(census: &Census) -> Vec<OldClient> {
+    let clients = census.old_clients.list().into_iter().map(|((client_id, address), heard)| OldClient {
+        client_id,
+        address: address.to_string(),
+        software: heard.software,
+        lowest_versions: heard.lowest.into_iter().map(|(key, version)| (key.name().to_owned(), version)).collect(),
+        last_seen_ms: heard.last_ms,
+    });
+    clients.collect()
+}

@@ -1,0 +1,158 @@
+//! The threads of a node: those that serve, and a controller's own.
+//!
+//! A controller reads, decides and announces in steps as large as the cluster, and a thread that is at one looks at no socket. So on a
+//! broker it runs apart, and costs a producer no more than another program on the machine would. On a node that is nothing but a
+//! controller the move does, and the quorum's heartbeats go on while it decodes and compares a whole tree.
+
+use std::{future::poll_fn, io, num::NonZero, pin::pin, time::Duration};
+
+use kedge_metadata_state::BrokerId;
+use tokio::runtime::{Builder, Handle, Runtime};
+use tracing::info;
+
+/// How long the threads of a stopped node may take to end. They have nothing left to do but what they are at.
+const GRACE: Duration = Duration::from_secs(10);
+/// A controller decides in one task; the other threads replicate and send what it has decided.
+const CONTROLLER_THREADS_MAX: usize = 4;
+
+/// How a node that had started came to its end.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Ending {
+    /// It was told to stop, and did so in order. [`Threads::end`] says so.
+    Stopped(BrokerId),
+    /// It was told to stop before it served.
+    Abandoned,
+    /// Its metadata log, its metadata source or its last log directory has failed; the log says which. The process must end now, as
+    /// Apache's does: a node that lives on without them looks alive and does nothing.
+    Failed,
+}
+
+/// The tokio runtimes of a node.
+#[derive(Debug)]
+pub struct Threads {
+    /// Where everything else runs.
+    pub serving: Runtime,
+    controller: Runtime,
+}
+
+impl Threads {
+    /// Starts them.
+    pub fn start() -> io::Result<Threads> {
+        let serving = Builder::new_multi_thread().enable_all().build()?;
+        Ok(Threads { serving, controller: controller_runtime("controller")? })
+    }
+
+    /// A controller's own.
+    pub fn of_controller(&self) -> ControllerThreads {
+        ControllerThreads(self.controller.handle().clone())
+    }
+
+    /// Ends them, and says last of all that an orderly stop is complete: scripts wait for that line, and then take the directories away.
+    /// Nothing of the node runs any more by then.
+    pub fn end(self, ending: Ending) {
+        let runtimes = [self.serving, self.controller].into_iter();
+        match ending {
+            Ending::Stopped(node_id) => {
+                runtimes.for_each(|runtime| runtime.shutdown_timeout(GRACE));
+                info!("[KafkaServer id={node_id}] shut down completed");
+            }
+            // A thread that hangs on a failed disk must not keep the process.
+            Ending::Failed | Ending::Abandoned => runtimes.for_each(Runtime::shutdown_background),
+        }
+    }
+}
+
+fn controller_runtime(thread_name: &str) -> io::Result<Runtime> {
+    let workers = std::thread::available_parallelism().map_or(1, NonZero::get).min(CONTROLLER_THREADS_MAX);
+    Builder::new_multi_thread().worker_threads(workers).thread_name(thread_name).enable_all().build()
+}
+
+/// Threads for a controller that may end before its process does. Dropping them ends all of their tasks.
+#[derive(Debug)]
+pub(crate) struct OwnThreads(Option<Runtime>);
+
+impl OwnThreads {
+    pub(crate) fn start(thread_name: &str) -> io::Result<OwnThreads> {
+        Ok(OwnThreads(Some(controller_runtime(thread_name)?)))
+    }
+
+    pub(crate) fn handle(&self) -> ControllerThreads {
+        ControllerThreads(self.0.as_ref().expect("only drop takes it").handle().clone())
+    }
+}
+
+impl Drop for OwnThreads {
+    fn drop(&mut self) {
+        // Dropping a runtime waits for its threads, which a task must not do.
+        if let Some(runtime) = self.0.take() {
+            runtime.shutdown_background();
+        }
+    }
+}
+
+/// See [`Threads::of_controller`].
+#[derive(Clone, Debug)]
+pub struct ControllerThreads(Handle);
+
+impl ControllerThreads {
+    /// The caller's own runtime, for a node that has only one.
+    pub fn current() -> ControllerThreads {
+        ControllerThreads(Handle::current())
+    }
+
+    /// Runs `start` here. The tasks, sockets and timers that it makes are the controller's.
+    pub(crate) async fn adopt<T>(&self, start: impl Future<Output = T>) -> T {
+        let mut start = pin!(start);
+        poll_fn(|context| {
+            let _entered = self.0.enter();
+            start.as_mut().poll(context)
+        })
+        .await
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::sync::{Arc, mpsc};
+
+    use kedge_net::lines_for_test::LinesForTest;
+
+    use super::*;
+
+    /// In a third of all stops a task of the node wrote another line, or still held a file.
+    #[test]
+    fn nothing_of_the_node_runs_once_its_end_is_told() {
+        let lines = LinesForTest::default();
+        let _captured = lines.capture();
+        let (threads, work) = (Threads::start().unwrap(), Arc::new(()));
+        for runtime in [&threads.serving, &threads.controller].repeat(4) {
+            let work = work.clone();
+            runtime.spawn(async move {
+                let _held = work;
+                loop {
+                    tokio::task::yield_now().await;
+                }
+            });
+        }
+        threads.end(Ending::Stopped(7));
+        assert!(lines.text().contains("[KafkaServer id=7] shut down completed"), "{}", lines.text());
+        assert_eq!(Arc::strong_count(&work), 1, "a task is left");
+    }
+
+    #[test]
+    fn a_controller_that_holds_all_its_threads_holds_up_no_client() {
+        let threads = Threads::start().unwrap();
+        let held = threads.serving.metrics().num_workers() * 2;
+        let (releases, holds): (Vec<_>, Vec<_>) = (0..held).map(|_| mpsc::channel::<()>()).unzip();
+        let start = async {
+            tokio::task::yield_now().await;
+            holds.into_iter().for_each(|hold| drop(tokio::spawn(async move { hold.recv() })));
+        };
+        threads.serving.block_on(threads.of_controller().adopt(start));
+        let (served, heard) = mpsc::channel();
+        threads.serving.spawn(async move { served.send(()) });
+        let heard = heard.recv_timeout(GRACE);
+        drop(releases);
+        heard.expect("served meanwhile");
+    }
+}

@@ -1,0 +1,13 @@
+//! Connects the Raft node of `kedge_raft` to the rest of a controller.
+//!
+//! - [`voters`] knows who the voters are, and [`raft_connections`] carries the requests between them.
+//! - [`raft_quorum`] is the Raft node as the controller's request handlers see it.
+//! - [`registration`] registers a controller with the active controller (KIP-919).
+//! - [`new_metadata_log`] and [`static_quorum`] refuse a start or an upgrade that would endanger existing data.
+
+pub(crate) mod new_metadata_log;
+pub(crate) mod raft_connections;
+pub(crate) mod raft_quorum;
+pub(crate) mod registration;
+pub(crate) mod static_quorum;
+pub(crate) mod voters;

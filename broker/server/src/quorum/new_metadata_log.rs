@@ -1,0 +1,254 @@
+//! A node never starts a new metadata log beside existing partitions, and a ZooKeeper-mode broker never joins one without a migration.
+//!
+//! An empty log knows none of their topics, so the broker would set them all aside as strays. The one exception is a voter that lost
+//! its metadata log and gets it back from the other voters.
+
+use std::{
+    io,
+    path::{Path, PathBuf},
+    time::Duration,
+};
+
+use kedge_config::KafkaConfig;
+use kedge_log::{FileSystem, LogError, LogManager, OsFileSystem};
+use kedge_metadata_state::{BrokerId, Image, image::ZkMigrationState};
+use kedge_net::{
+    client::{ClientError, NodeConnection},
+    connector::SharedConnector,
+    node_api::KEDGE_VERSION,
+};
+use kedge_protocol::messages::ApiVersionsRequest;
+use kedge_replica::link::LinkError;
+use tokio::time::{sleep, timeout};
+use tracing::{debug, warn};
+
+use super::voters;
+use crate::{lifecycle::Lifecycle, node::log_dirs::meta_properties, settings, startup_error::StartupError};
+
+const METADATA_LOG: &str = "__cluster_metadata-0";
+/// The directory of a Kedge voter's Raft log, inside [`METADATA_LOG`].
+const RAFT_LOG: &str = "kedge-raft";
+/// The file that a passive voter has in place of it.
+const PASSIVE_VOTER_FILE: &str = "kedge-passive";
+const FIRST_VERSION_WITH_FEATURES: i16 = 3;
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(5);
+const RETRY_INTERVAL: Duration = Duration::from_millis(500);
+
+/// What a node with the controller role was before.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Origin {
+    /// A ZooKeeper-mode broker and voter that has seen its migration finalized.
+    Migrated,
+    /// Anything else, or nothing.
+    Other,
+}
+
+/// Refuses to start a controller that would begin an empty cluster beside partitions. Writes nothing.
+pub(crate) async fn check(
+    config: &KafkaConfig,
+    origin: Origin,
+    to_controllers: &SharedConnector,
+) -> Result<(), StartupError> {
+    let metadata_log = config.metadata_log_dir.join(METADATA_LOG);
+    if OsFileSystem.exists(&metadata_log.join(RAFT_LOG))?
+        || OsFileSystem.exists(&metadata_log.join(PASSIVE_VOTER_FILE))?
+    {
+        return Ok(());
+    }
+    let dirs = settings::all_dirs(config);
+    let Some(partition) = first_partition(&dirs)? else { return Ok(()) };
+    let partition = partition.display().to_string();
+    let mut identities = meta_properties(&dirs).into_iter().filter_map(|(_, properties)| properties);
+    if origin != Origin::Migrated && identities.any(|properties| properties.format_version == 0) {
+        return Err(StartupError::PartitionsOfZooKeeper { partition });
+    }
+    if has_records(&metadata_log)? {
+        // Apache Kafka wrote it, and it is taken over.
+        return Ok(());
+    }
+    let is_standalone = voters::initial(config)?.is_some_and(|voters| voters.iter().len() == 1);
+    if config.other_controller_addresses().next().is_some() && !is_standalone {
+        warn!("[Storage] {partition} exists but the metadata log does not: waiting for a voter that has the log");
+        let limit = settings::millis(config.initial_broker_registration_timeout_ms);
+        if timeout(limit, wait_for_voter_with_metadata(config, to_controllers)).await.is_ok() {
+            return Ok(());
+        }
+    }
+    Err(StartupError::PartitionsWithoutMetadata { partition, metadata_log: metadata_log.display().to_string() })
+}
+
+/// Refuses to register a broker whose partitions were written under ZooKeeper with a quorum that never had their metadata.
+pub(crate) async fn check_broker(broker_id: BrokerId, lifecycle: &Lifecycle) -> Result<(), StartupError> {
+    let logs = lifecycle.replicas.logs();
+    let mut identities = logs.dirs().into_iter().filter_map(|dir| dir.meta_properties);
+    if !identities.any(|properties| properties.format_version == 0) {
+        return Ok(());
+    }
+    let Some((_, first_log)) = logs.partitions().into_iter().next() else { return Ok(()) };
+    let read_log = || async {
+        let mut published = lifecycle.image.subscribe();
+        let caught_up = timeout(REQUEST_TIMEOUT, published.wait_for(|it| it.stamp.metadata_offset >= 0)).await;
+        let image = caught_up.ok().and_then(Result::ok).map(|it| it.image.clone());
+        image.ok_or_else(|| LinkError::Unavailable("the quorum's metadata log has not been read yet".to_owned()))
+    };
+    let image = lifecycle.retry_registration(read_log).await?;
+    if is_unrelated(&image, broker_id, logs) {
+        return Err(StartupError::QuorumWithoutMigration { partition: first_log.directory().display().to_string() });
+    }
+    Ok(())
+}
+
+/// Whether a quorum was created without a migration, and knows neither this broker nor any of its topics.
+fn is_unrelated(image: &Image, broker_id: BrokerId, logs: &LogManager) -> bool {
+    let mut topic_ids = logs.partitions().into_iter().filter_map(|(_, log)| log.topic_id());
+    // A new cluster may have used the same broker id with other directories. Old metadata versions register none.
+    let own_directories = logs.online_directories();
+    let is_registered = image.cluster.brokers.get(&broker_id).is_some_and(|broker| {
+        broker.directories.is_empty() || broker.directories.iter().any(|id| own_directories.contains(id))
+    });
+    matches!(image.features.zk_migration_state, ZkMigrationState::None | ZkMigrationState::Zk)
+        && !is_registered
+        && !topic_ids.any(|topic_id| image.topics.by_id.contains_key(&topic_id))
+}
+
+/// The names in a directory and whether each is a directory; none if there is no such directory.
+fn entries(dir: &Path) -> Result<Vec<(String, bool)>, LogError> {
+    match OsFileSystem.list(dir) {
+        Err(error) if matches!(error.kind(), io::ErrorKind::NotFound | io::ErrorKind::NotADirectory) => Ok(Vec::new()),
+        listed => listed.map_err(|source| LogError::Storage { operation: "list", path: dir.to_owned(), source }),
+    }
+}
+
+fn first_partition(dirs: &[PathBuf]) -> Result<Option<PathBuf>, LogError> {
+    let is_partition = |(name, is_directory): &(String, bool)| {
+        let is_numbered = name.rsplit_once('-').is_some_and(|(_, number)| number.parse::<u32>().is_ok());
+        *is_directory && is_numbered && name != METADATA_LOG
+    };
+    for dir in dirs {
+        if let Some((name, _)) = entries(dir)?.into_iter().find(is_partition) {
+            return Ok(Some(dir.join(name)));
+        }
+    }
+    Ok(None)
+}
+
+/// Whether a metadata log has a segment or a snapshot with records. The snapshot at offset 0 is written by formatting.
+fn has_records(metadata_log: &Path) -> Result<bool, LogError> {
+    for (name, _) in entries(metadata_log)? {
+        if name.ends_with(".log") || (name.ends_with(".checkpoint") && !name.starts_with("00000000000000000000-")) {
+            let path = metadata_log.join(name);
+            let (size_bytes, _) =
+                OsFileSystem.stat(&path).map_err(|source| LogError::Storage { operation: "stat", path, source })?;
+            if size_bytes > 0 {
+                return Ok(true);
+            }
+        }
+    }
+    Ok(false)
+}
+
+async fn wait_for_voter_with_metadata(config: &KafkaConfig, connector: &SharedConnector) {
+    loop {
+        for address in config.other_controller_addresses() {
+            match has_metadata(connector, address).await {
+                Ok(true) => return,
+                Ok(false) => debug!(address, "the voter has no metadata"),
+                Err(error) => debug!(address, %error, "the voter does not answer"),
+            }
+        }
+        sleep(RETRY_INTERVAL).await;
+    }
+}
+
+/// A voter reports finalized features once its log has committed records.
+async fn has_metadata(connector: &SharedConnector, address: &str) -> Result<bool, ClientError> {
+    let mut connection = NodeConnection::connect(connector, address, "kedge", REQUEST_TIMEOUT).await?;
+    let request = ApiVersionsRequest {
+        client_software_name: "kedge".to_owned(),
+        client_software_version: KEDGE_VERSION.to_owned(),
+    };
+    let response = connection.call(FIRST_VERSION_WITH_FEATURES, &request, REQUEST_TIMEOUT).await?;
+    Ok(!response.finalized_features.is_empty())
+}
+
+#[cfg(test)]
+mod tests {
+    use kedge_log::MetaProperties;
+    use kedge_net::{
+        connector::{self, memory::MemoryNetwork},
+        dispatch::ApiTable,
+        listener::{self, ListenerShared},
+    };
+
+    use super::*;
+
+    /// The only voter, with one partition.
+    fn node(dir: &Path, is_of_zookeeper: bool) -> KafkaConfig {
+        let properties = MetaProperties {
+            format_version: if is_of_zookeeper { 0 } else { 1 },
+            cluster_id: Some("cluster".to_owned()),
+            node_id: Some(1),
+            directory_id: None,
+        };
+        properties.write(&OsFileSystem, dir).unwrap();
+        std::fs::create_dir(dir.join("orders-0")).unwrap();
+        KafkaConfig {
+            node_id: 1,
+            log_dirs: vec![dir.to_owned()],
+            metadata_log_dir: dir.to_owned(),
+            controller_quorum_voters: [(1, "127.0.0.1:9093".to_owned())].into(),
+            ..KafkaConfig::for_test()
+        }
+    }
+
+    #[tokio::test]
+    async fn the_partitions_of_a_zookeeper_broker_are_refused() {
+        let dir = tempfile::tempdir().unwrap();
+        let config = node(dir.path(), true);
+        let refusal = check(&config, Origin::Other, &connector::plain()).await.unwrap_err();
+        assert!(matches!(refusal, StartupError::PartitionsOfZooKeeper { .. }), "{refusal}");
+        assert!(refusal.to_string().contains("kedge migrate"));
+        std::fs::remove_dir(dir.path().join("orders-0")).unwrap();
+        check(&config, Origin::Other, &connector::plain()).await.unwrap();
+    }
+
+    #[tokio::test]
+    async fn a_single_voter_with_partitions_needs_its_metadata_log() {
+        let dir = tempfile::tempdir().unwrap();
+        let config = node(dir.path(), false);
+        let connector = connector::plain();
+        assert!(matches!(
+            check(&config, Origin::Other, &connector).await,
+            Err(StartupError::PartitionsWithoutMetadata { .. })
+        ));
+        let log = dir.path().join(METADATA_LOG);
+        std::fs::create_dir(&log).unwrap();
+        for (content, may_start) in [("records", true), ("", false)] {
+            std::fs::write(log.join("00000000000000000000.log"), content).unwrap();
+            assert_eq!(check(&config, Origin::Other, &connector).await.is_ok(), may_start);
+        }
+        std::fs::create_dir(log.join(RAFT_LOG)).unwrap();
+        check(&config, Origin::Other, &connector).await.unwrap();
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_voter_with_partitions_joins_a_quorum_but_does_not_form_one() {
+        for is_formed in [false, true] {
+            let dir = tempfile::tempdir().unwrap();
+            let mut config = node(dir.path(), false);
+            let other = "127.0.0.2:9093";
+            config.controller_quorum_voters.insert(2, other.to_owned());
+            let mut apis = ApiTable::new();
+            apis.report_features(Box::new(move |response| {
+                response.finalized_features = vec![Default::default(); usize::from(is_formed)]
+            }));
+            let network = MemoryNetwork::new(|| Duration::ZERO);
+            let socket = network.listen(other.parse().unwrap()).unwrap();
+            let _voter = listener::start(socket, ListenerShared::for_test("CONTROLLER", apis)).unwrap();
+            assert_eq!(
+                check(&config, Origin::Other, &network.connector([127, 0, 0, 1].into())).await.is_ok(),
+                is_formed
+            );
+        }
+    }
+}

@@ -1,0 +1,175 @@
+//! The connections between voters: Kedge's RPCs under a private API key, and Kafka's Raft protocol during a handover.
+
+mod kafka_requests;
+
+use std::{collections::BTreeMap, sync::Mutex, time::Duration};
+
+use async_trait::async_trait;
+use bytes::{BufMut, Bytes, BytesMut};
+use kedge_metadata_state::BrokerId;
+use kedge_net::{
+    client::{ClientError, NodeConnection},
+    connector::SharedConnector,
+    rights::RAFT_RPC_API,
+};
+use kedge_raft::{KafkaRequest, KafkaResponse, Peer, RaftNode, RaftRpc, RaftTransport, TransportError};
+
+use self::kafka_requests::Sender;
+
+/// A body is one byte that says which RPC, then the RPC.
+pub(crate) async fn handle_raft_rpc(node: RaftNode, body: Bytes) -> Result<Bytes, String> {
+    let rpc = match body.first() {
+        Some(0) => RaftRpc::Append,
+        Some(1) => RaftRpc::Vote,
+        Some(2) => RaftRpc::Snapshot,
+        Some(3) => RaftRpc::Handover,
+        Some(4) => RaftRpc::Reconfiguration,
+        kind => return Err(format!("Raft RPC of unknown kind {kind:?}")),
+    };
+    Ok(node.handle_rpc(rpc, body.slice(1..)).await)
+}
+
+/// What a connection is used for.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+enum Purpose {
+    Kedge(RaftRpc),
+    Kafka,
+}
+
+/// One connection per voter and purpose, so that a heartbeat never waits behind a snapshot.
+pub(crate) struct RaftConnections {
+    connector: SharedConnector,
+    sender: Sender,
+    voters: BTreeMap<BrokerId, String>,
+    /// A call takes its connection out. One that is dropped half-way then leaves no connection whose next response is another call's,
+    /// and no call waits for one that hangs.
+    idle: Mutex<BTreeMap<(Peer, Purpose), NodeConnection>>,
+}
+
+fn failed(target: BrokerId, timeout: Duration) -> impl Fn(ClientError) -> TransportError {
+    move |error| match error {
+        ClientError::TimedOut(_) => TransportError::TimedOut { target, timeout },
+        error => TransportError::Unreachable { target, problem: error.to_string() },
+    }
+}
+
+impl RaftConnections {
+    pub(crate) fn new(
+        connector: SharedConnector,
+        node_id: BrokerId,
+        cluster_id: &str,
+        voters: &BTreeMap<BrokerId, String>,
+    ) -> RaftConnections {
+        let sender = Sender { node_id, cluster_id: cluster_id.to_owned() };
+        RaftConnections { connector, sender, voters: voters.clone(), idle: Mutex::default() }
+    }
+
+    async fn take(&self, peer: &Peer, purpose: Purpose, timeout: Duration) -> Result<NodeConnection, TransportError> {
+        let kept = self.idle.lock().expect("no panic while locked").remove(&(peer.clone(), purpose));
+        if let Some(connection) = kept {
+            return Ok(connection);
+        }
+        let unreachable = |problem: String| TransportError::Unreachable { target: peer.node_id, problem };
+        let address = peer.address.as_ref().or_else(|| self.voters.get(&peer.node_id));
+        let address = address.ok_or_else(|| unreachable("not in controller.quorum.voters".to_owned()))?;
+        let client_id = format!("raft-{}", self.sender.node_id);
+        NodeConnection::connect(&self.connector, address, &client_id, timeout)
+            .await
+            .map_err(|error| unreachable(error.to_string()))
+    }
+
+    fn keep(&self, peer: &Peer, purpose: Purpose, connection: NodeConnection) {
+        self.idle.lock().expect("no panic while locked").insert((peer.clone(), purpose), connection);
+    }
+}
+
+#[async_trait]
+impl RaftTransport for RaftConnections {
+    async fn call(
+        &self,
+        peer: &Peer,
+        rpc: RaftRpc,
+        request: Bytes,
+        timeout: Duration,
+    ) -> Result<Bytes, TransportError> {
+        let target = peer.node_id;
+        let purpose = Purpose::Kedge(rpc);
+        let mut connection = self.take(peer, purpose, timeout).await?;
+        if connection.is_apache_voter(timeout).await.map_err(failed(target, timeout))? {
+            self.keep(peer, purpose, connection);
+            return Err(TransportError::ApacheKafka { target });
+        }
+        let mut body = BytesMut::with_capacity(1 + request.len());
+        body.put_u8(match rpc {
+            RaftRpc::Append | RaftRpc::Pulse => 0,
+            RaftRpc::Vote => 1,
+            RaftRpc::Snapshot => 2,
+            RaftRpc::Handover => 3,
+            RaftRpc::Reconfiguration => 4,
+        });
+        body.extend_from_slice(&request);
+        let mut answer =
+            connection.exchange(RAFT_RPC_API, 0, body.freeze(), timeout).await.map_err(failed(target, timeout))?;
+        self.keep(peer, purpose, connection);
+        Ok(answer.take_rest())
+    }
+
+    async fn call_kafka(
+        &self,
+        target: i32,
+        request: KafkaRequest,
+        timeout: Duration,
+    ) -> Result<KafkaResponse, TransportError> {
+        let peer = Peer::static_voter(target);
+        let mut connection = self.take(&peer, Purpose::Kafka, timeout).await?;
+        let response = self.sender.send(&mut connection, request, timeout).await.map_err(failed(target, timeout))?;
+        self.keep(&peer, Purpose::Kafka, connection);
+        Ok(response)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use kedge_net::{
+        connector::memory::MemoryNetwork,
+        context::Operation,
+        dispatch::ApiTable,
+        listener::{self, ListenerShared, RunningListener},
+    };
+    use kedge_protocol::messages::{VoteRequest, VoteResponse};
+
+    use super::*;
+
+    const TIMEOUT: Duration = Duration::from_secs(5);
+
+    /// Apache Kafka lists Vote. Kedge lists its private API, and lists Vote only in newer versions.
+    fn start_voter(network: &MemoryNetwork, lists_vote: bool, is_kedge: bool) -> RunningListener {
+        let mut apis = ApiTable::new();
+        if lists_vote {
+            apis.serve(0..=2, |_, _: VoteRequest| async { VoteResponse::default().into() });
+        }
+        if is_kedge {
+            apis.serve_private(RAFT_RPC_API, Operation::ClusterAction, |_, _| async { Ok(Bytes::from_static(b"yes")) });
+        }
+        let incoming = network.listen(([10, 0, 0, 2], 9093).into()).unwrap();
+        listener::start(incoming, ListenerShared::for_test("CONTROLLER", apis)).unwrap()
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_voter_that_was_restarted_or_replaced_is_recognized_by_the_first_request() {
+        let network = MemoryNetwork::new(|| Duration::from_millis(1));
+        let voters = BTreeMap::from([(2, "10.0.0.2:9093".to_owned())]);
+        let transport = RaftConnections::new(network.connector([10, 0, 0, 1].into()), 1, "cluster", &voters);
+        for (lists_vote, is_kedge) in [(false, true), (true, true), (true, true), (true, false), (true, true)] {
+            let voter = start_voter(&network, lists_vote, is_kedge);
+            let answer =
+                transport.call(&Peer::static_voter(2), RaftRpc::Vote, Bytes::from_static(b"ask"), TIMEOUT).await;
+            let expected =
+                if is_kedge { Ok(Bytes::from_static(b"yes")) } else { Err(TransportError::ApacheKafka { target: 2 }) };
+            assert_eq!(answer, expected);
+            voter.stop(TIMEOUT).await;
+            // Let the closed connection reach this side.
+            tokio::time::sleep(Duration::from_millis(20)).await;
+        }
+    }
+}

@@ -1,0 +1,112 @@
+//! The Raft node as the controller's request handlers see it.
+
+use std::time::Duration;
+
+use async_trait::async_trait;
+use bytes::Bytes;
+use kedge_controller_shell::api::quorum::Quorum;
+use kedge_metadata_state::{BrokerId, metadata_version::DYNAMIC_KRAFT_VERSION};
+use kedge_metadata_store::{
+    FetchAsk, FetchState, FetchVerdict, OffsetAndEpoch, QuorumDescription,
+    handover::{VoterRequest, VoterResponse},
+    voter_change::{VoterChange, VoterChangeError},
+};
+use kedge_net::blocking::may_block;
+use kedge_protocol::{ErrorCode, Uuid};
+use kedge_raft::{MetadataLog, RaftNode};
+use tracing::warn;
+
+use super::voters::Voters;
+
+pub(crate) struct RaftQuorum {
+    pub(crate) raft: RaftNode,
+    pub(crate) log: MetadataLog,
+    pub(crate) cluster_id: String,
+    pub(crate) voters: Voters,
+    pub(crate) own: (BrokerId, Uuid),
+}
+
+impl std::fmt::Debug for RaftQuorum {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.debug_struct("RaftQuorum").field("voters", &self.voters.addresses()).finish_non_exhaustive()
+    }
+}
+
+#[async_trait]
+impl Quorum for RaftQuorum {
+    fn fetch(&self, replica_id: BrokerId, ask: FetchAsk, max_bytes: usize) -> (FetchVerdict, Bytes, FetchState) {
+        let (verdict, state) = self.log.fetch_verdict(ask);
+        if verdict != FetchVerdict::Records {
+            return (verdict, Bytes::new(), state);
+        }
+        if replica_id >= 0 {
+            self.log.on_observer_fetch(replica_id, ask.fetch_offset);
+        }
+        match self.log.read(ask.fetch_offset, max_bytes) {
+            Ok(records) => (verdict, records, state),
+            Err(error) => {
+                warn!(%error, ask.fetch_offset, "the metadata log cannot be read");
+                (FetchVerdict::Error(ErrorCode::UNKNOWN_SERVER_ERROR), Bytes::new(), state)
+            }
+        }
+    }
+
+    async fn wait_beyond(&self, offset: i64, time_limit: Duration) {
+        self.log.wait_for_growth(offset, time_limit).await;
+    }
+
+    fn read_snapshot(
+        &self,
+        current_leader_epoch: i32,
+        snapshot_id: OffsetAndEpoch,
+        position: i64,
+        max_bytes: usize,
+    ) -> (Result<(u64, Bytes), ErrorCode>, FetchState) {
+        // The first chunk reads the whole snapshot, to check it.
+        match may_block(|| self.log.read_snapshot(current_leader_epoch, snapshot_id, position, max_bytes)) {
+            Ok((piece, state)) => (piece.map(|chunk| (chunk.size_bytes, chunk.bytes)), state),
+            Err(error) => {
+                warn!(%error, ?snapshot_id, "a metadata snapshot cannot be read");
+                (Err(ErrorCode::SNAPSHOT_NOT_FOUND), self.log.fetch_state())
+            }
+        }
+    }
+
+    async fn answer_voter(&self, request: VoterRequest) -> VoterResponse {
+        self.raft.answer_voter(request).await
+    }
+
+    fn describe(&self) -> QuorumDescription {
+        let mut described = self.log.describe_quorum();
+        let (own_id, own_directory) = self.own;
+        let own = described.voters.iter_mut().chain(&mut described.observers).filter(|it| it.replica_id == own_id);
+        own.for_each(|replica| replica.directory_id = own_directory);
+        described
+    }
+
+    fn endpoint(&self, node_id: BrokerId) -> Option<(String, String, u16)> {
+        let endpoint = self.voters.endpoints().remove(&node_id)?;
+        Some((endpoint.listener_name, endpoint.host, endpoint.port))
+    }
+
+    fn voters(&self) -> Vec<BrokerId> {
+        self.voters.endpoints().into_keys().collect()
+    }
+
+    fn cluster_id(&self) -> &str {
+        &self.cluster_id
+    }
+
+    fn kraft_version(&self) -> i16 {
+        self.log.recorded_voters().map_or(0, |_| DYNAMIC_KRAFT_VERSION)
+    }
+
+    async fn upgrade_kraft_version(&self, validate_only: bool, timeout: Duration) -> Result<(), VoterChangeError> {
+        let _upgrade = self.voters.upgrades.begin(|| self.log.image())?;
+        self.raft.upgrade_kraft_version(self.voters.endpoints(), validate_only, timeout).await
+    }
+
+    async fn change_voters(&self, change: VoterChange, timeout: Duration) -> Result<(), VoterChangeError> {
+        self.raft.change_voters(change, timeout).await
+    }
+}

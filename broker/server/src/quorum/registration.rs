@@ -1,0 +1,133 @@
+//! KIP-919: a controller makes itself known to the active one, until the metadata says so; again whenever they do not agree.
+
+use std::{sync::Arc, time::Duration};
+
+use kedge_config::{KafkaConfig, ListenerConfig};
+use kedge_metadata_state::{
+    image::{ControllerRegistration, Endpoint},
+    metadata_version::{KRAFT_VERSION_FEATURE, supported_features},
+};
+use kedge_metadata_store::handover::VoterMode;
+use kedge_net::{
+    client::{ClientError, NodeConnection},
+    connector::SharedConnector,
+};
+use kedge_protocol::{
+    ErrorCode, Uuid,
+    messages::{ControllerRegistrationRequest, controller_registration_request as request},
+};
+use kedge_raft::RaftNode;
+use tracing::{debug, info, warn};
+
+use super::voters::{Voters, own_endpoint};
+use crate::settings;
+
+/// Pause between two looks at the metadata.
+const LOOK_INTERVAL: Duration = Duration::from_millis(500);
+/// The same once the controller is known.
+const KNOWN_INTERVAL: Duration = Duration::from_secs(10);
+
+/// This process as a controller. The address is the one that it advertises.
+pub(crate) fn own(config: &KafkaConfig, listener: &ListenerConfig, incarnation_id: Uuid) -> ControllerRegistration {
+    let (host, port) = match own_endpoint(config) {
+        Some(endpoint) => (endpoint.host, endpoint.port),
+        None => (listener.host.clone(), listener.port),
+    };
+    ControllerRegistration {
+        controller_id: config.node_id,
+        incarnation_id,
+        zk_migration_ready: config.zookeeper_metadata_migration_enable,
+        listeners: vec![Endpoint {
+            listener_name: listener.name.clone(),
+            host,
+            port,
+            security_protocol: listener.security_protocol as i16,
+        }],
+        features: supported_features(),
+    }
+}
+
+/// Runs for the life of the node.
+pub(crate) async fn keep_registered(
+    config: Arc<KafkaConfig>,
+    connector: SharedConnector,
+    raft: RaftNode,
+    voters: Voters,
+    own: ControllerRegistration,
+) {
+    let log = raft.metadata_log().clone();
+    let mut ticks = tokio::time::interval(LOOK_INTERVAL);
+    ticks.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
+    let mut last_refusal = None;
+    loop {
+        ticks.tick().await;
+        if raft.stopped().is_some() {
+            return;
+        }
+        // The registration of a removed voter is the active controller's to keep.
+        if !raft.is_voter() {
+            continue;
+        }
+        let mut own = own.clone();
+        // Apache Kafka 3.9 would otherwise finalize kraft.version 1 in a static quorum, and a passive voter cannot follow that.
+        if matches!(raft.status().mode, VoterMode::Passive { .. }) {
+            own.features.remove(KRAFT_VERSION_FEATURE);
+        }
+        let image = log.image();
+        let is_known = image.cluster.controllers.get(&own.controller_id).is_some_and(|known| **known == own);
+        if is_known {
+            ticks.reset_after(KNOWN_INTERVAL);
+        }
+        if is_known || image.features.metadata_version.is_none() {
+            continue;
+        }
+        let leader = log.leader_and_epoch().leader_id;
+        let Some(address) = leader.and_then(|id| voters.addresses().remove(&id)) else { continue };
+        let timeout = settings::millis(config.controller_quorum_request_timeout_ms);
+        match register(&connector, &address, &own, timeout).await {
+            Ok(ErrorCode::NONE) => {
+                last_refusal = None;
+                info!(controller_id = own.controller_id, "registered with the active controller");
+            }
+            Ok(error_code) if error_code != ErrorCode::NOT_CONTROLLER && last_refusal != Some(error_code) => {
+                last_refusal = Some(error_code);
+                warn!(%error_code, address, "the active controller refused this controller's registration, trying again");
+            }
+            Ok(error_code) => {
+                debug!(
+                    %error_code, address,
+                    "the active controller has not accepted this controller's registration yet"
+                )
+            }
+            Err(error) => debug!(%error, address, "the active controller cannot be reached"),
+        }
+    }
+}
+
+async fn register(
+    connector: &SharedConnector,
+    address: &str,
+    own: &ControllerRegistration,
+    timeout: Duration,
+) -> Result<ErrorCode, ClientError> {
+    let listener = |listener: &Endpoint| request::Listener {
+        name: listener.listener_name.clone(),
+        host: listener.host.clone(),
+        port: listener.port,
+        security_protocol: listener.security_protocol,
+    };
+    let feature = |(name, (lowest, highest)): (&String, &(i16, i16))| request::Feature {
+        name: name.clone(),
+        min_supported_version: *lowest,
+        max_supported_version: *highest,
+    };
+    let asked = ControllerRegistrationRequest {
+        controller_id: own.controller_id,
+        incarnation_id: own.incarnation_id,
+        zk_migration_ready: own.zk_migration_ready,
+        listeners: own.listeners.iter().map(listener).collect(),
+        features: own.features.iter().map(feature).collect(),
+    };
+    let mut connection = NodeConnection::connect(connector, address, "controller-registration", timeout).await?;
+    Ok(ErrorCode(connection.call(0, &asked, timeout).await?.error_code))
+}

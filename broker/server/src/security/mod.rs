@@ -1,0 +1,113 @@
+//! How this node's connections are secured: what each listener asks of whoever connects, and as whom the node connects to others.
+
+pub(crate) mod authorizer;
+pub(crate) mod node_keys;
+mod reader;
+pub(crate) mod renewal;
+pub(crate) mod settings_check;
+
+use std::{collections::BTreeMap, sync::Arc};
+
+use kedge_config::{ConfigError, KafkaConfig, ListenerConfig};
+use kedge_net::{
+    clock::SharedClock,
+    connection::SaslListener,
+    connector::{self, SharedConnector},
+};
+use kedge_security::{
+    TokenKey,
+    tls::{ClientTls, ServerTls},
+};
+
+use self::reader::{OutgoingSettings, Reader, Refusal};
+use crate::{scram_users::ImageUsers, startup_error::StartupError};
+
+/// What one listener asks of whoever connects.
+#[derive(Clone, Default)]
+pub(crate) struct ListenerSecurity {
+    pub(crate) tls: Option<ServerTls>,
+    pub(crate) sasl: Option<Arc<SaslListener>>,
+}
+
+/// How a node is secured.
+#[derive(Clone)]
+pub(crate) struct Security {
+    /// By listener name.
+    pub(crate) listeners: BTreeMap<String, ListenerSecurity>,
+    pub(crate) to_brokers: SharedConnector,
+    pub(crate) to_controllers: SharedConnector,
+    /// The stores that these connect with, by listener name.
+    pub(crate) clients: Vec<(String, ClientTls)>,
+    /// Who logs in by SCRAM at the listeners of either role.
+    pub(crate) broker_users: Arc<ImageUsers>,
+    pub(crate) controller_users: Arc<ImageUsers>,
+}
+
+/// Reads everything that secures the node, before it does anything: what is missing must stop it.
+pub(crate) async fn read(config: &KafkaConfig, clock: &SharedClock) -> Result<Security, StartupError> {
+    let broker_users = new_users(config);
+    let controller_users = new_users(config);
+    let settings = Reader::new(config).node(&broker_users, &controller_users)?;
+    let mut listeners = BTreeMap::new();
+    for listener in settings.listeners {
+        listeners.insert(listener.name.clone(), listener.fetch_token_keys().await?);
+    }
+    let outgoing = [&settings.to_brokers, &settings.to_controllers].into_iter().flatten();
+    let clients = outgoing.filter_map(|it| Some((it.listener.clone(), it.tls.clone()?))).collect();
+    Ok(Security {
+        listeners,
+        to_brokers: log_in(settings.to_brokers, clock).await?,
+        to_controllers: log_in(settings.to_controllers, clock).await?,
+        clients,
+        broker_users,
+        controller_users,
+    })
+}
+
+/// The part of [`read`] that contacts neither a KDC nor an identity provider.
+pub(crate) fn check(config: &KafkaConfig) -> Result<(), ConfigError> {
+    let users = new_users(config);
+    Reader::new(config).node(&users, &users).map(drop).map_err(|refusal| refusal.with_key(config))
+}
+
+async fn log_in(outgoing: Option<OutgoingSettings>, clock: &SharedClock) -> Result<SharedConnector, Refusal> {
+    match outgoing {
+        Some(outgoing) => outgoing.log_in(clock).await,
+        None => Ok(connector::plain()),
+    }
+}
+
+fn new_users(config: &KafkaConfig) -> Arc<ImageUsers> {
+    let all = config.listener_keys("");
+    let token_key = all.secret("delegation.token.secret.key").or_else(|| all.secret("delegation.token.master.key"));
+    Arc::new(ImageUsers::new(token_key.filter(|key| !key.reveal().is_empty()).map(TokenKey::new)))
+}
+
+impl Security {
+    /// Connects to voters that run on ZooKeeper-mode brokers.
+    pub(crate) fn to_voters_on_brokers(&self, config: &KafkaConfig) -> &SharedConnector {
+        if config.shares_inter_broker_security() { &self.to_brokers } else { &self.to_controllers }
+    }
+
+    /// For a controller that is added to the broker with this `config`, and has this listener.
+    pub(crate) async fn of_added_controller(
+        &self,
+        config: &KafkaConfig,
+        listener: &ListenerConfig,
+    ) -> Result<Security, StartupError> {
+        let controller_users = new_users(config);
+        let secured = match config.shares_inter_broker_security() {
+            // A renewed certificate then applies to both listeners.
+            true => self.listeners[&config.inter_broker_listener_name].clone(),
+            false => Reader::new(config).listener(listener, &controller_users)?.fetch_token_keys().await?,
+        };
+        Ok(Security {
+            listeners: BTreeMap::from([(listener.name.clone(), secured)]),
+            to_brokers: self.to_brokers.clone(),
+            to_controllers: self.to_voters_on_brokers(config).clone(),
+            clients: Vec::new(),
+            broker_users: self.broker_users.clone(),
+            controller_users,
+        })
+    }
+}

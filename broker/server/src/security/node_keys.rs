@@ -1,0 +1,203 @@
+//! What this node's file says of its security beside its listeners: who it is to ZooKeeper, the secret of dynamic passwords, and what
+//! the files of all nodes have to say alike.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+};
+
+use kedge_config::{ConfigError, KafkaConfig, zookeeper_connect};
+use kedge_inspect::tree::Place;
+use kedge_migration::files::{FileSecurity, SHARED_SECRETS};
+use kedge_security::{
+    ListenerKeys,
+    password_encoder::{PasswordEncoder, PasswordEncoderConfig},
+    sasl::{
+        Mechanism,
+        keys::{JaasSections, jaas_sections, plain_module, server_modules},
+    },
+};
+use kedge_zookeeper::{Access, AccessError, Ensemble, ExistingTree, sealed::Sealed};
+
+use crate::{settings, startup_error::StartupError};
+
+/// The longest address of ZooKeeper that an undo accepts. It has to fit into a config record.
+const CONNECT_BYTES_MAX: usize = 4096;
+
+/// The options that a JVM would have been started with.
+fn jvm_options() -> String {
+    std::env::var("KAFKA_OPTS").unwrap_or_default()
+}
+
+/// The keys that are no listener's.
+fn node_keys(config: &KafkaConfig) -> ListenerKeys {
+    config.listener_keys("")
+}
+
+/// The TLS and SASL settings for ZooKeeper. With Kerberos, this authenticates with the KDC.
+pub(crate) fn zookeeper_access(config: &KafkaConfig) -> Result<Access, String> {
+    Access::read(&node_keys(config), &jvm_options()).map_err(|error| error.to_string())
+}
+
+/// This node before ZooKeeper.
+#[derive(Clone, Debug)]
+pub(crate) struct ZooKeeperKeys {
+    /// Its tree and its ACLs. Passwords are not decoded by it alone.
+    pub(crate) place: Place,
+    pub(crate) encoder: Arc<PasswordEncoder>,
+}
+
+impl ZooKeeperKeys {
+    /// Read before the node does anything: what is missing must stop it.
+    pub(crate) fn read(config: &KafkaConfig) -> Result<ZooKeeperKeys, StartupError> {
+        let keys = node_keys(config);
+        let ensemble = |access| Ensemble {
+            connect: config.zookeeper_connect.clone().unwrap_or_default(),
+            session_timeout: settings::millis(config.zookeeper_session_timeout_ms),
+            access,
+        };
+        let options = jvm_options();
+        // A node that never talks to ZooKeeper may still have what once logged it in there.
+        let place = match config.zookeeper_connect {
+            Some(_) => Access::read(&keys, &options)
+                .map_err(Into::into)
+                .and_then(|access| Place::read(ensemble(access), &keys, &options)),
+            None => Ok(ensemble(Access::default()).into()),
+        };
+        let place = place.map_err(|error| StartupError::Unsupported(error.to_string()))?;
+        let encoder = PasswordEncoderConfig::read(&keys).map_err(StartupError::Unsupported)?;
+        Ok(ZooKeeperKeys { place, encoder: Arc::new(PasswordEncoder::new(encoder)) })
+    }
+
+    /// Runs [`Self::read`] for its errors. With Kerberos, only the TLS settings are read, so that no KDC is contacted.
+    pub(crate) fn check(config: &KafkaConfig) -> Result<(), ConfigError> {
+        let options = jvm_options();
+        let uses_zookeeper = config.zookeeper_connect.is_some();
+        if uses_zookeeper {
+            Access::check_tls(&node_keys(config), &options).map_err(|error| match error {
+                AccessError::Tls { key, problem } => ConfigError::new(key, problem),
+                error => ConfigError::new("zookeeper.ssl.client.enable", error),
+            })?;
+        }
+        PasswordEncoderConfig::read(&node_keys(config)).map_err(|error| ConfigError::new("password encoder", error))?;
+        if uses_zookeeper && !Access::contacts_kdc(&options) {
+            ZooKeeperKeys::read(config).map_err(|error| ConfigError::new("ZooKeeper", error))?;
+        }
+        Ok(())
+    }
+
+    /// The same keys for the ZooKeeper that an undo names.
+    pub(crate) fn at(&self, connect: &str, access: Access) -> Result<ZooKeeperKeys, String> {
+        if connect.len() > CONNECT_BYTES_MAX {
+            return Err(format!("the address has {} bytes, and the limit is {CONNECT_BYTES_MAX}", connect.len()));
+        }
+        let connect = zookeeper_connect(connect).map_err(|error| error.problem)?;
+        let tree = Ensemble { connect, access, session_timeout: self.place.tree.session_timeout };
+        Ok(ZooKeeperKeys { place: Place { tree, acls: self.place.acls.clone() }, encoder: self.encoder.clone() })
+    }
+
+    /// Its tree, passwords decoded.
+    pub(crate) fn tree(&self) -> Sealed<Ensemble> {
+        Sealed { connector: self.place.tree.clone(), encoder: self.encoder.clone() }
+    }
+
+    /// The same, where a chroot that is missing stays missing.
+    pub(crate) fn existing_tree(&self) -> Sealed<ExistingTree> {
+        Sealed { connector: ExistingTree(self.place.tree.clone()), encoder: self.encoder.clone() }
+    }
+}
+
+/// What the files of all nodes are compared by before a move. What cannot be read has stopped the node at its start.
+pub(crate) fn files(config: &KafkaConfig, zookeeper: &ZooKeeperKeys) -> FileSecurity {
+    let keys = node_keys(config);
+    let sections = jaas_sections(&jvm_options()).unwrap_or_default();
+    let secret = |names: &[&str]| {
+        let secret = names.iter().find_map(|name| keys.secret(name)).filter(|secret| !secret.reveal().is_empty())?;
+        Some((names[0].to_owned(), secret.fingerprint(names[0])))
+    };
+    let super_users = keys.get("super.users").unwrap_or_default().split(';').map(str::trim);
+    FileSecurity {
+        has_authorizer: keys.get("authorizer.class.name").is_some_and(|class| !class.is_empty()),
+        allows_without_acl: keys
+            .get("allow.everyone.if.no.acl.found")
+            .is_some_and(|value| value.eq_ignore_ascii_case("true")),
+        super_users: super_users.filter(|user| !user.is_empty()).map(str::to_owned).collect::<BTreeSet<_>>(),
+        acl_place: zookeeper.place.acl_place(),
+        // A node without `zookeeper.connect` has not read this key yet, but would after an undo.
+        owns_znodes: zookeeper.place.tree.access.owns_znodes
+            || keys.get("zookeeper.set.acl").is_some_and(|value| value.eq_ignore_ascii_case("true")),
+        secrets: SHARED_SECRETS.into_iter().filter_map(secret).collect(),
+        users: plain_users(config, &sections),
+        controller_settings: controller_settings(config),
+    }
+}
+
+/// The settings that the active controller takes from its own file: a broker's before a migration, a voter's after it.
+fn controller_settings(config: &KafkaConfig) -> BTreeMap<String, String> {
+    const UNCLEAN_ELECTION: &str = "unclean.leader.election.enable";
+    let is_unclean =
+        config.static_configs.get(UNCLEAN_ELECTION).is_some_and(|value| value.trim().eq_ignore_ascii_case("true"));
+    let values = [
+        (UNCLEAN_ELECTION, is_unclean.to_string()),
+        ("num.partitions", config.num_partitions.to_string()),
+        ("default.replication.factor", config.default_replication_factor.to_string()),
+        ("delete.topic.enable", config.delete_topic_enable.to_string()),
+        ("auto.leader.rebalance.enable", config.auto_leader_rebalance_enable.to_string()),
+        ("leader.imbalance.check.interval.seconds", config.leader_imbalance_check_interval_seconds.to_string()),
+        ("leader.imbalance.per.broker.percentage", config.leader_imbalance_per_broker_percentage.to_string()),
+        ("delegation.token.max.lifetime.ms", config.delegation_token_max_lifetime_ms.to_string()),
+        ("delegation.token.expiry.time.ms", config.delegation_token_expiry_time_ms.to_string()),
+        ("delegation.token.expiry.check.interval.ms", config.delegation_token_expiry_check_interval_ms.to_string()),
+        ("controller.quota.window.num", config.controller_quota_window_num.to_string()),
+        ("controller.quota.window.size.seconds", config.controller_quota_window_size_seconds.to_string()),
+        ("kedge.fast.failover.enable", config.kedge_fast_failover_enable.to_string()),
+        ("kedge.balance.enable", config.kedge_balance_enable.to_string()),
+        ("kedge.balance.margin.percent", config.kedge_balance_margin_percent.to_string()),
+        ("kedge.balance.disk.max.percent", config.kedge_balance_disk_max_percent.to_string()),
+        ("kedge.balance.moves.per.broker", config.kedge_balance_moves_per_broker.to_string()),
+        ("kedge.balance.lost.after.ms", config.kedge_balance_lost_after_ms.to_string()),
+        ("kedge.balance.stuck.after.ms", config.kedge_balance_stuck_after_ms.to_string()),
+    ];
+    values.into_iter().map(|(key, value)| (key.to_owned(), value)).collect()
+}
+
+/// Users of PLAIN, which only files name, each with a digest of its password.
+fn plain_users(config: &KafkaConfig, sections: &JaasSections) -> BTreeMap<String, String> {
+    let modules = config.listeners.iter().flat_map(|listener| {
+        let keys = config.listener_keys(&listener.name);
+        server_modules(&keys, &listener.name, Mechanism::Plain, sections).unwrap_or_default()
+    });
+    let mut users = BTreeMap::new();
+    for module in modules.collect::<Vec<_>>() {
+        let plain = plain_module(std::slice::from_ref(&module)).into_iter().flat_map(|module| &module.options);
+        for (user, password) in plain.filter_map(|(name, password)| Some((name.strip_prefix("user_")?, password))) {
+            users.insert(user.to_owned(), password.fingerprint(user));
+        }
+    }
+    users
+}
+
+#[cfg(test)]
+mod tests {
+    use kedge_config::Properties;
+
+    use super::*;
+
+    #[test]
+    fn each_controller_setting_is_reported_under_its_own_key() {
+        let file = Properties::parse("broker.id=1\nlog.dirs=/data\nzookeeper.connect=zk:2181\n").unwrap();
+        let reported = |overrides: &[(String, String)]| {
+            controller_settings(&KafkaConfig::from_properties(&file, overrides).unwrap().0)
+        };
+        let defaults = reported(&[]);
+        for (key, default) in &defaults {
+            let other = match default.parse::<bool>() {
+                Ok(flag) => (!flag).to_string(),
+                Err(_) => (default.parse::<i64>().unwrap() + 1).to_string(),
+            };
+            let mut expected = defaults.clone();
+            expected.insert(key.clone(), other.clone());
+            assert_eq!(reported(&[(key.clone(), other)]), expected);
+        }
+    }
+}

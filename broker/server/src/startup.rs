@@ -1,0 +1,294 @@
+//! Assembles a node from its roles, and stops it in order. Start at [`start_in`].
+
+use std::{future::Future, sync::Arc, time::Duration};
+
+use kedge_config::{FirstStart, KafkaConfig};
+use kedge_metadata_store::LeaderAndEpoch;
+use kedge_net::connection::FrameBudget;
+use tokio::{sync::watch, task::JoinSet, time::timeout};
+use tracing::{error, info, warn};
+
+use crate::{
+    admin_http::RunningAdmin,
+    descriptors::Descriptors,
+    lifecycle::BrokerState,
+    metadata_source::SourceFault,
+    monitoring::{admin, canary},
+    node::{
+        Common, ControllerThreads, Ending, Environment,
+        listeners::LISTENER_GRACE,
+        log_dirs::{cluster_id, directory_id, format_if_new},
+    },
+    quorum::new_metadata_log::{self, Origin},
+    roles::{
+        broker::{self, RunningBroker},
+        controller::{self, CurrentController, RunningController, VoterIdentity},
+    },
+    security::{self, authorizer::RoleAuthorizer, node_keys::ZooKeeperKeys, renewal::Certificates},
+    services::Broker,
+    settings,
+    startup_error::StartupError,
+    zookeeper_mode::{self, ZooKeeperParts},
+};
+
+/// How long a node may take to stop after it has lost its disks or its metadata source.
+const FAILURE_GRACE: Duration = Duration::from_secs(10);
+
+/// A running node.
+pub struct Node {
+    config: Arc<KafkaConfig>,
+    broker: Option<RunningBroker>,
+    /// What the broker has in addition if the node has no `process.roles`.
+    zookeeper: Option<ZooKeeperParts>,
+    /// The controller of `process.roles`. One that was added to a ZooKeeper-mode broker belongs to that broker.
+    controller: Option<RunningController>,
+    /// Either of the two.
+    current_controller: CurrentController,
+    metadata_fault: watch::Receiver<Option<SourceFault>>,
+    /// Kept while the node runs; the port closes with it.
+    _admin: Option<RunningAdmin>,
+    /// The canary's task, which ends when this is dropped.
+    _canary: JoinSet<()>,
+}
+
+/// Starts a node, serves until `stop` is done or its disks have failed, then stops it in order.
+pub async fn run(
+    config: KafkaConfig,
+    threads: &ControllerThreads,
+    stop: impl Future<Output = ()>,
+) -> Result<Ending, StartupError> {
+    Ok(serve_until(start(config, threads).await?, stop).await)
+}
+
+/// Serves until `stop` is done or the node's disks have failed, then stops it in order.
+pub async fn serve_until(node: Node, stop: impl Future<Output = ()>) -> Ending {
+    let node_id = node.config.node_id;
+    let ready_to_stop = async {
+        stop.await;
+        info!("[KafkaServer id={node_id}] shutting down");
+        node.prepare_shutdown().await
+    };
+    tokio::select! {
+        biased;
+        is_controlled = ready_to_stop => {
+            node.stop_roles(is_controlled).await;
+            Ending::Stopped(node_id)
+        }
+        problem = controller::metadata_log_failed(node.current_controller.clone()) => {
+            error!("[ControllerServer id={node_id}] Encountered fatal fault: the metadata log has failed: {problem}");
+            Ending::Failed
+        }
+        fault = metadata_source_ended(node.metadata_fault.clone()) => {
+            error!("[KafkaServer id={node_id}] Encountered fatal fault: {fault}");
+            // A controlled shutdown would wait for metadata that this broker no longer gets.
+            if timeout(FAILURE_GRACE, node.stop_roles(false)).await.is_err() {
+                warn!("[KafkaServer id={node_id}] the shutdown timed out; exiting without completing it");
+            }
+            Ending::Failed
+        }
+        () = node.storage_lost() => {
+            error!("[KafkaServer id={node_id}] shutting down: all log directories are offline");
+            // An orderly stop still hands the leaderships over at once, if it can be had in time.
+            if timeout(FAILURE_GRACE, node.shut_down()).await.is_err() {
+                warn!("[KafkaServer id={node_id}] the shutdown timed out; exiting without completing it");
+            }
+            Ending::Failed
+        }
+    }
+}
+
+/// Completes when the broker's metadata source has a final fault. Never completes on a node without a broker.
+async fn metadata_source_ended(mut faults: watch::Receiver<Option<SourceFault>>) -> SourceFault {
+    let ended = faults.wait_for(|fault| fault.as_ref().is_some_and(SourceFault::stops_node)).await;
+    let fault = ended.ok().and_then(|fault| fault.clone());
+    match fault {
+        Some(fault) => fault,
+        None => std::future::pending().await,
+    }
+}
+
+/// A broker's start waits for metadata, so it would never complete once the source has ended.
+async fn unless_metadata_ends<T>(
+    common: &Common,
+    start: impl Future<Output = Result<T, StartupError>>,
+) -> Result<T, StartupError> {
+    tokio::select! {
+        biased;
+        fault = metadata_source_ended(common.metadata_fault.subscribe()) => Err(fault.into()),
+        started = start => started,
+    }
+}
+
+/// Starts the roles that `process.roles` names.
+pub async fn start(config: KafkaConfig, threads: &ControllerThreads) -> Result<Node, StartupError> {
+    start_in(Environment::of_process(), config, threads).await
+}
+
+/// The same in any environment.
+pub async fn start_in(
+    environment: Environment,
+    mut config: KafkaConfig,
+    threads: &ControllerThreads,
+) -> Result<Node, StartupError> {
+    if config.node_id == KafkaConfig::NO_NODE_ID {
+        config.node_id = zookeeper_mode::broker_id(&config).await?;
+    }
+    let config = Arc::new(config);
+    let descriptors = Descriptors::of_process();
+    info!(
+        "the open file limit (ulimit -n) is {}: up to {} for log files and {} for connections",
+        descriptors.limit, descriptors.log_files, descriptors.connections
+    );
+    let clock = environment.clock.clone();
+    let mut security = security::read(&config, &clock).await?;
+    if let Some((network, own)) = &environment.network {
+        security.to_brokers = network.connector(*own);
+        security.to_controllers = network.connector(*own);
+    }
+    let common = Common {
+        certificates: Arc::new(Certificates::new(config.clone(), &security)),
+        security,
+        clock,
+        budget: FrameBudget::new(settings::frame_budget_kib(&config)),
+        requests: Arc::default(),
+        broker_census: Arc::default(),
+        controller_census: Arc::default(),
+        broker_authorizer: RoleAuthorizer::new(&config)?,
+        controller_authorizer: RoleAuthorizer::new(&config)?,
+        quotas: settings::quotas(&config),
+        incarnation_id: (environment.new_id)(),
+        metadata_fault: watch::Sender::new(None),
+        zookeeper: ZooKeeperKeys::read(&config)?,
+        controller_threads: threads.clone(),
+        environment,
+    };
+    let roles = config.process_roles;
+    let metadata_fault = common.metadata_fault.subscribe();
+    if !config.is_kraft() {
+        let (broker, zookeeper, current_controller) =
+            unless_metadata_ends(&common, Box::pin(zookeeper_mode::start(&config, &common))).await?;
+        tokio::spawn(common.certificates.clone().keep(Some(broker.services.image.clone())));
+        let cluster_id = broker.services.cluster_id.clone();
+        let admin =
+            admin::start(&config, &cluster_id, &common, Some(&broker), Some(&zookeeper), &current_controller).await?;
+        info!("[KafkaServer id={}] Kafka Server started", config.node_id);
+        let _canary = start_canary(&common, &current_controller);
+        return Ok(Node {
+            config,
+            broker: Some(broker),
+            zookeeper: Some(zookeeper),
+            controller: None,
+            current_controller,
+            metadata_fault,
+            _admin: admin,
+            _canary,
+        });
+    }
+    match &config.first_start {
+        FirstStart::Formatted => {}
+        FirstStart::OwnCluster => format_if_new(&config, None)?,
+        FirstStart::Cluster(cluster_id) => format_if_new(&config, Some(cluster_id))?,
+    }
+    let cluster_id = cluster_id(&config)?;
+    let controller = match roles.controller {
+        true => Some(start_controller(&config, &cluster_id, &common).await?),
+        false => None,
+    };
+    let (_, current_controller) = watch::channel(controller.as_ref().map(|controller| controller.parts.clone()));
+    let broker = match roles.broker {
+        true => Some(unless_metadata_ends(&common, Box::pin(broker::start(&config, &cluster_id, &common))).await?),
+        false => None,
+    };
+    tokio::spawn(common.certificates.clone().keep(broker.as_ref().map(|broker| broker.services.image.clone())));
+    let admin = admin::start(&config, &cluster_id, &common, broker.as_ref(), None, &current_controller).await?;
+    // Wrapper scripts and ducktape wait for `Kafka\s*Server.*started`.
+    info!("[KafkaServer id={}] Kafka Server started", config.node_id);
+    let _canary = start_canary(&common, &current_controller);
+    Ok(Node { config, broker, zookeeper: None, controller, current_controller, metadata_fault, _admin: admin, _canary })
+}
+
+fn start_canary(common: &Common, controller: &CurrentController) -> JoinSet<()> {
+    let mut task = JoinSet::new();
+    task.spawn(canary::run_when_wanted(controller.clone(), common.security.to_brokers.clone(), common.clock.clone()));
+    task
+}
+
+/// Starts the controller of `process.roles`.
+async fn start_controller(
+    config: &Arc<KafkaConfig>,
+    cluster_id: &str,
+    common: &Common,
+) -> Result<RunningController, StartupError> {
+    let origin = zookeeper_mode::adopt_added_controller(config, cluster_id)?;
+    new_metadata_log::check(config, origin, &common.security.to_controllers).await?;
+    let identity = VoterIdentity { directory_id: directory_id(config)?, may_form_quorum: origin != Origin::Migrated };
+    let start = controller::start(config, cluster_id, identity, common);
+    match config.process_roles.broker {
+        true => common.controller_threads.adopt(start).await,
+        false => start.await,
+    }
+}
+
+impl Node {
+    /// What the handlers of the broker role are given.
+    pub fn broker(&self) -> Option<&Arc<Broker>> {
+        self.broker.as_ref().map(|broker| &broker.services)
+    }
+
+    /// The quorum leader that the controller role names in its Fetch responses.
+    pub fn quorum_leader(&self) -> Option<LeaderAndEpoch> {
+        let controller = controller::current(&self.current_controller)?;
+        Some(controller.raft.metadata_log().leader_and_epoch())
+    }
+
+    /// Done when the broker role's last log directory has failed.
+    async fn storage_lost(&self) {
+        match &self.broker {
+            Some(broker) => broker.services.replicas.storage_lost().await,
+            None => std::future::pending().await,
+        }
+    }
+
+    /// Brokers first hand leaderships over, then stop serving; the controller goes last.
+    pub async fn shut_down(self) {
+        let is_controlled = self.config.controlled_shutdown_enable;
+        self.stop_roles(is_controlled).await;
+    }
+
+    /// Returns whether to ask for a controlled shutdown. The node still serves meanwhile.
+    async fn prepare_shutdown(&self) -> bool {
+        let Some(broker) = self.broker.as_ref().filter(|_| self.config.controlled_shutdown_enable) else {
+            return false;
+        };
+        let is_safe = broker.await_isr_peers().await;
+        if !is_safe {
+            warn!("skipping controlled shutdown, because it could make an unreachable broker the leader");
+        }
+        is_safe
+    }
+
+    async fn stop_roles(self, is_controlled: bool) {
+        if let Some(broker) = self.broker {
+            // Nobody listening means the heartbeats have ended already.
+            let _ = broker.stop.send(true);
+            let _ = broker.heartbeats.await;
+            if is_controlled {
+                broker.lifecycle.shut_down(settings::controlled_shutdown_timeout(&self.config)).await;
+            }
+            for listener in broker.listeners {
+                listener.stop(LISTENER_GRACE).await;
+            }
+            broker.publisher.abort();
+            broker.services.transactions.shutdown();
+            broker.services.groups.shutdown();
+            broker.services.replicas.shutdown().await;
+            if let Some(zookeeper) = self.zookeeper {
+                zookeeper.stop().await;
+            }
+            broker.lifecycle.state.send_replace(BrokerState::NotRunning);
+        }
+        if let Some(controller) = self.controller {
+            controller.stop().await;
+        }
+    }
+}

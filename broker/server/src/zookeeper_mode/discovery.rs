@@ -1,0 +1,62 @@
+//! How a starting broker finds a quorum that runs on the other brokers: it is new, or has lost its disks during dual-write.
+//!
+//! `/controller` names the active controller. If a broker with that ID is registered, it knows the voters.
+
+use std::{sync::Arc, time::Duration};
+
+use kedge_inspect::brokers::describe;
+use kedge_log::LogManager;
+use kedge_metadata_store::Member;
+use kedge_migration::controller_role::Addresses;
+use kedge_zookeeper::{read_as_it_is, zk::ZkConnector, znodes};
+use tokio::{sync::watch, time::timeout};
+use tracing::info;
+
+use super::{added_controller::AddedController, arming::Arming, write_meta_properties};
+use crate::{
+    metadata_source::switch::{LogWitness, QuorumSide},
+    startup_error::StartupError,
+};
+
+/// How long one attempt may take.
+const ATTEMPT_TIMEOUT: Duration = Duration::from_secs(10);
+
+/// See the module.
+pub(super) struct Discovery<'a> {
+    pub(super) ensemble: Arc<dyn ZkConnector>,
+    pub(super) member: &'a dyn Member,
+    pub(super) logs: &'a LogManager,
+    pub(super) arming: &'a Arming,
+    pub(super) controller: &'a AddedController,
+    /// Receives the quorum.
+    pub(super) quorum: &'a watch::Sender<Option<QuorumSide>>,
+}
+
+impl Discovery<'_> {
+    /// Makes one attempt. If this broker is one of the voters, its controller starts, and never forms a new quorum.
+    pub(super) async fn find_quorum(&self) -> Result<Option<LogWitness>, StartupError> {
+        let Ok(Some(voters)) = timeout(ATTEMPT_TIMEOUT, self.ask_active_controller()).await else { return Ok(None) };
+        info!(?voters, "the quorum runs on the brokers; this broker has learned its voters");
+        let Arming { config, cluster_id, files, .. } = self.arming;
+        if voters.contains_key(&config.node_id) {
+            self.controller.check(&voters).await?;
+        }
+        write_meta_properties(self.logs, config.node_id, cluster_id, true)?;
+        files.remember_voters(cluster_id, voters.clone(), true);
+        self.controller.start_if_voter(cluster_id).await?;
+        let quorum = self.arming.quorum_side(voters);
+        self.quorum.send_replace(Some(quorum.clone()));
+        Ok(Some(LogWitness::new(quorum)))
+    }
+
+    async fn ask_active_controller(&self) -> Option<Addresses> {
+        let broker_id = self.member.controller().await.ok()?.controller_id?;
+        let path = format!("{}/{broker_id}", znodes::BROKER_IDS);
+        let tree = read_as_it_is(&*self.ensemble, std::slice::from_ref(&path), false).await.ok()?;
+        let znode = tree.get(&path)?;
+        let registration = znodes::decode_broker(broker_id, znode.stat.czxid, &znode.data).ok()?;
+        let address = registration.broker.listener(&self.arming.config.inter_broker_listener_name)?.address();
+        let node = describe(&self.arming.security.to_brokers, broker_id, &address, ATTEMPT_TIMEOUT).await.ok()?;
+        (node.is_controller && node.cluster_id == self.arming.cluster_id).then_some(node.voters_on_brokers)
+    }
+}

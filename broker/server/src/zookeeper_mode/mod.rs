@@ -1,0 +1,683 @@
+//! A node without `process.roles`: a broker on ZooKeeper, which may be armed to follow a quorum, or has moved to one already.
+
+mod added_controller;
+mod address;
+mod admission;
+mod arming;
+mod boot;
+mod cluster;
+mod discovery;
+mod finalized_log;
+mod former;
+mod node;
+mod role_orders;
+mod session;
+mod source_file;
+mod tree;
+mod voter_directory;
+
+use std::{
+    collections::BTreeMap,
+    sync::{Arc, Mutex},
+    time::Duration,
+};
+
+use async_trait::async_trait;
+use kedge_config::KafkaConfig;
+use kedge_controller_shell::{
+    api as controller_api,
+    push::{BrokerPush, DeletionFeedback},
+    runtime::{self as controller_runtime, ControllerConfig, ControllerHandle},
+};
+use kedge_log::{LogManager, MetaProperties, OsFileSystem};
+use kedge_metadata_state::{
+    Authority, BrokerEpoch, BrokerId, Dialect, Image, MetadataVersion,
+    image::{ConfigResource, SecurityImage},
+};
+use kedge_metadata_store::{
+    EntityConfigs, Member, MemberError, Registration,
+    membership::{Membership, Process},
+    planted::{PlantedBug, has_bug},
+};
+use kedge_migration::switch;
+use kedge_protocol::Uuid;
+use kedge_replica::{
+    ImageCell, LinkCell, Linked, Published, SourceStamp,
+    link::{ControllerLink, NoLink},
+};
+use kedge_zookeeper::{Ensemble, ZooKeeperMember, ZooKeeperStore};
+use tokio::{sync::watch, task::JoinHandle, time::timeout};
+use tracing::warn;
+
+pub(crate) use self::added_controller::adopt_added_controller;
+use self::{
+    added_controller::AddedController,
+    address::ZooKeeperAddress,
+    admission::{Admission, create_znode_when_needed},
+    arming::Arming,
+    boot::ZooKeeperWitness,
+    cluster::OnDisk,
+    discovery::Discovery,
+    former::NotedSessions,
+    node::NodeServices,
+    session::{CandidateStore, Sessions},
+    source_file::SourceFiles,
+    tree::Tree,
+};
+use crate::{
+    api::{
+        self,
+        zookeeper_mode::{SERVED_FIRST, serve_zookeeper_apis},
+    },
+    controller_link::zookeeper::{ZooKeeperLink, ZooKeeperLinkConfig},
+    membership::SharedMembership,
+    metadata_source::{
+        MetadataSource,
+        join::Joiner,
+        rpc::{HostedReplicas, RpcInlet, RpcSource, TopicsInTree},
+        switch::{LogWitness, QuorumSide, SwitchParts, SwitchProgress, SwitchRules, SwitchingSource, TreeSide as _},
+    },
+    migration::{
+        announcements::Announcer,
+        current_ensemble::{CurrentEnsemble, MissingChroot},
+    },
+    node::{
+        Common,
+        listeners::{bind, serve},
+    },
+    peers::{Peers, Predecessor},
+    quorum::voters::KnownControllers,
+    roles::{
+        balance,
+        broker::{RunningBroker, follow, lifecycle, open_logs, registration, services, stay_alive, when_listed},
+        controller::CurrentController,
+        crash_detectors,
+    },
+    security::node_keys,
+    services::Broker,
+    settings,
+    startup_error::StartupError,
+};
+
+/// Pause before what needs ZooKeeper is tried again in the background.
+const TREE_BACKOFF: Duration = Duration::from_secs(1);
+/// How long a start may take without a word.
+const SILENCE: Duration = Duration::from_secs(15);
+
+/// Topics, as a member reads them.
+struct MemberTopics(Arc<dyn Member>);
+
+#[async_trait]
+impl TopicsInTree for MemberTopics {
+    async fn configs(&self, resources: Vec<ConfigResource>) -> Result<Vec<EntityConfigs>, MemberError> {
+        self.0.configs(resources).await
+    }
+
+    async fn ids(&self, topic_names: Vec<String>) -> Result<BTreeMap<String, Uuid>, MemberError> {
+        self.0.topic_ids(topic_names).await
+    }
+
+    async fn original_ids(&self, topic_names: Vec<String>) -> Result<BTreeMap<String, Uuid>, MemberError> {
+        self.0.original_topic_ids(topic_names).await
+    }
+}
+
+/// The rules of `migration`, for the switching source.
+struct Rules {
+    broker_id: BrokerId,
+}
+
+impl SwitchRules for Rules {
+    fn problems(&self, before: &Image, copied: Option<&Image>, after: &Image) -> Vec<String> {
+        switch::problems(self.broker_id, before, copied, after).iter().map(ToString::to_string).collect()
+    }
+}
+
+/// What only this kind of node has.
+pub(crate) struct ZooKeeperParts {
+    /// This broker as the tree's controller, ruling or not.
+    pub(crate) controller: ControllerHandle,
+    added_controller: Arc<AddedController>,
+    arming: Arc<Arming>,
+    sessions: Arc<Sessions>,
+    tasks: Vec<JoinHandle<()>>,
+}
+
+impl ZooKeeperParts {
+    /// The voters of the broker's migration settings, which can arrive while it runs.
+    pub(crate) fn known_controllers(&self) -> KnownControllers {
+        let arming = self.arming.clone();
+        Arc::new(move || (boot::voters(&arming.config, &arming.files).into_values().collect(), arming.connector()))
+    }
+
+    /// Ends the sessions: the ephemeral goes now and not a session timeout later. The broker's voter stops last.
+    pub(crate) async fn stop(self) {
+        self.tasks.iter().for_each(JoinHandle::abort);
+        self.sessions.close().await;
+        self.added_controller.shut_down().await;
+    }
+}
+
+/// What a start found, and the cells that everything else hangs on.
+struct Found {
+    sessions: Arc<Sessions>,
+    address: Arc<ZooKeeperAddress>,
+    member: Arc<ZooKeeperMember>,
+    files: Arc<SourceFiles>,
+    cluster_id: String,
+    logs: Arc<LogManager>,
+    predecessor: Option<Predecessor>,
+    arming: Arc<Arming>,
+    added_controller: Arc<AddedController>,
+    quorum: watch::Sender<Option<QuorumSide>>,
+    /// The metadata source at boot.
+    authority: Authority,
+    membership: SharedMembership,
+    /// The log that the node boots from, read to its end.
+    log: Option<LogWitness>,
+    link: Arc<LinkCell>,
+    image: Arc<ImageCell>,
+}
+
+/// This broker as the tree's controller, and its way to whoever is.
+struct EmbeddedController {
+    controller: ControllerHandle,
+    store: Arc<CandidateStore>,
+    link: Arc<ZooKeeperLink>,
+}
+
+/// The running source.
+struct Following {
+    inlet: RpcInlet,
+    progress: Arc<SwitchProgress>,
+    publisher: JoinHandle<()>,
+    peers: JoinHandle<()>,
+    /// The first image is there, and the oldest peer version is known.
+    loaded: watch::Receiver<bool>,
+}
+
+impl Found {
+    async fn gather(config: &Arc<KafkaConfig>, common: &Common) -> Result<Found, StartupError> {
+        let connect = config.zookeeper_connect.clone().expect("checked when the configuration was read");
+        let disk = OnDisk::read(config)?;
+        let files = Arc::new(SourceFiles::read(&config.log_dirs, disk.cluster_id()));
+        let address = Arc::new(ZooKeeperAddress::new(connect, files.clone()));
+        let added_controller = Arc::new(AddedController::new(config.clone(), common.clone(), files.clone()));
+        if let Some(cluster_id) = disk.cluster_id() {
+            // Before the quorum is asked, or a cluster that was stopped as a whole would wait for itself.
+            added_controller.start_if_voter(cluster_id).await?;
+        }
+        let voters = boot::voters(config, &files);
+        let followed_log = files.present().is_some_and(|remembered| remembered.follows_log);
+        let arm = |cluster_id: &str, directory_id| {
+            let arming = Arc::new(Arming {
+                config: config.clone(),
+                security: common.security.clone(),
+                cluster_id: cluster_id.to_owned(),
+                directory_id,
+                files: files.clone(),
+            });
+            let quorum = (!voters.is_empty()).then(|| arming.quorum_side(voters.clone()));
+            (arming, quorum)
+        };
+        let known =
+            disk.cluster_id().zip(disk.directory_id()).map(|(cluster_id, directory_id)| arm(cluster_id, directory_id));
+        let mut log = known.as_ref().and_then(|(_, quorum)| quorum.clone()).map(LogWitness::new);
+        let is_final = match &mut log {
+            Some(log) => boot::is_final(log, followed_log).await,
+            None => false,
+        };
+
+        let keys = &common.zookeeper;
+        let founding = || common.environment.zookeeper_or(keys.tree());
+        let founding = disk.may_begin_a_cluster().then(founding);
+        let ensemble = common.environment.zookeeper_or(current_ensemble(common, &address));
+        let sessions = Arc::new(Sessions::new(ensemble.clone(), founding));
+        if is_final {
+            sessions.close().await;
+        }
+        let noted = Arc::new(NotedSessions::read(&config.log_dirs, sessions.clone()));
+        // The member alone reads and writes ACLs: no election waits for the ensemble that has them.
+        let with_acls = Arc::new(keys.place.sessions(noted.clone()));
+        let member =
+            Arc::new(ZooKeeperMember::open_after(with_acls, noted.former(), disk.cluster_id().map(str::to_owned)));
+        let cluster_id = match disk.cluster_id() {
+            Some(stored) if is_final || followed_log => stored.to_owned(),
+            _ => {
+                let connect = address.get();
+                let root = Ensemble { connect: cluster::hosts_of(&connect).to_owned(), ..keys.place.tree.clone() };
+                cluster::cluster_id(config, &connect, &*member, &disk, &root).await?
+            }
+        };
+        let logs = Arc::new(open_logs(config, common).await?);
+        let predecessor = Predecessor::find(&logs);
+        write_meta_properties(&logs, config.node_id, &cluster_id, !voters.is_empty())?;
+        noted.own();
+        let (arming, quorum) =
+            known.unwrap_or_else(|| arm(&cluster_id, logs.online_directories().first().copied().unwrap_or(Uuid::ZERO)));
+        if log.is_none() {
+            log = quorum.clone().map(LogWitness::new);
+        }
+        let quorum = watch::Sender::new(quorum);
+        let discovery = Discovery {
+            ensemble,
+            member: &*member,
+            logs: &logs,
+            arming: &arming,
+            controller: &added_controller,
+            quorum: &quorum,
+        };
+        let zookeeper = ZooKeeperWitness { member: &*member, sessions: &sessions, address: &address };
+        let authority = match is_final {
+            true => Authority::KRaft,
+            false => boot::decide(config, &cluster_id, &zookeeper, &disk, followed_log, &mut log, &discovery).await?,
+        };
+        boot::check_not_finalized(authority, &files)?;
+        if followed_log != (authority == Authority::KRaft) {
+            // The source changed while this broker was down. The next start may have only one of the two stores to ask.
+            files.remember_authority(&cluster_id, authority);
+        }
+        sessions.belong_to(&cluster_id, !followed_log).await;
+        let (link, image) = first_link_and_image(config, authority, &quorum, &*member).await;
+        let process = Process {
+            broker_id: config.node_id,
+            incarnation_id: common.incarnation_id,
+            was_clean: logs.dirs().iter().all(|dir| dir.clean_shutdown),
+            controller_grace_ms: 2 * i64::from(config.zookeeper_session_timeout_ms),
+        };
+        Ok(Found {
+            sessions,
+            address,
+            member,
+            files,
+            cluster_id,
+            logs,
+            predecessor,
+            arming,
+            added_controller,
+            quorum,
+            authority,
+            membership: SharedMembership::new(Membership::new(process, authority)),
+            log,
+            link,
+            image,
+        })
+    }
+
+    /// Starts the controller that this broker is while it rules the tree.
+    fn rule(&self, config: &Arc<KafkaConfig>, common: &Common) -> EmbeddedController {
+        let feedback = Arc::new(DeletionFeedback::default());
+        let push = BrokerPush::new(common.push_config(config), feedback.events());
+        let image = self.image.clone();
+        let known_ids = move |name: &str| image.load().image.topics.by_name.get(name).copied();
+        let store = ZooKeeperStore::open_knowing(self.sessions.clone(), Arc::new(known_ids));
+        let store = Arc::new(CandidateStore::new(store, self.image.clone(), self.membership.clone()));
+        let controller_settings = settings::controller_settings(config, &self.cluster_id);
+        let controller = controller_runtime::start(ControllerConfig {
+            store: store.clone(),
+            node_id: config.node_id,
+            settings: controller_settings.clone(),
+            rebalance_interval: Duration::from_secs(config.leader_imbalance_check_interval_seconds.unsigned_abs()),
+            max_idle_interval: settings::millis(config.metadata_max_idle_interval_ms),
+            clock: common.clock.clone(),
+            random: (common.environment.new_random)(),
+            listener: Arc::new(push),
+        });
+        feedback.attach(controller.clone());
+        let link = Arc::new(ZooKeeperLink::new(ZooKeeperLinkConfig {
+            broker_id: config.node_id,
+            member: self.member.clone(),
+            image: self.image.clone(),
+            inter_broker_listener_name: config.inter_broker_listener_name.clone(),
+            connector: common.security.to_brokers.clone(),
+            controller_apis: Arc::new(controller_api::zookeeper_admin_apis(&controller)),
+            controller: controller.clone(),
+            settings: controller_settings,
+            request_timeout: settings::millis(config.request_timeout_ms),
+            shutdown_tries_max: config.controlled_shutdown_max_retries.unsigned_abs(),
+            shutdown_backoff: settings::controlled_shutdown_backoff(config),
+            clock: common.clock.clone(),
+        }));
+        store.follow_tree(link.tree());
+        if self.authority == Authority::ZooKeeper {
+            let broker_epoch = self.link.load().broker_epoch;
+            self.link.store(Linked { link: link.clone(), broker_epoch });
+        }
+        EmbeddedController { controller, store, link }
+    }
+
+    /// Starts to follow whoever is the authority now, and to watch for a change.
+    async fn follow(&mut self, services: &Arc<Broker>, embedded: &EmbeddedController, common: &Common) -> Following {
+        let (broker_id, authorizer) = (services.broker_id, &common.broker_authorizer);
+        let topics: Arc<dyn TopicsInTree> = Arc::new(MemberTopics(self.member.clone()));
+        let base = self.image.load().image;
+        if self.authority == Authority::ZooKeeper {
+            // The controller's first push is judged, too.
+            authorizer.begin_with(&base);
+        }
+        let (pushes, inlet) = RpcSource::start(broker_id, &base, self.link.clone(), Some(topics));
+        let tree = Arc::new(Tree {
+            link: embedded.link.clone(),
+            member: self.member.clone(),
+            cell: self.link.clone(),
+            inlet: inlet.clone(),
+            sessions: self.sessions.clone(),
+            address: self.address.clone(),
+            membership: self.membership.clone(),
+            following: Mutex::default(),
+            files: self.files.clone(),
+            cluster_id: self.cluster_id.clone(),
+        });
+        let progress = Arc::new(SwitchProgress::default());
+        let (files, cluster_id) = (self.files.clone(), self.cluster_id.clone());
+        let (is_loaded, loaded) = watch::channel(false);
+        let parts = SwitchParts {
+            membership: self.membership.clone(),
+            image: self.image.clone(),
+            link: self.link.clone(),
+            inlet: inlet.clone(),
+            tree: tree.clone(),
+            quorum: self.quorum.subscribe(),
+            rules: Arc::new(Rules { broker_id }),
+            remember: Arc::new(move |authority| files.remember_authority(&cluster_id, authority)),
+            progress: progress.clone(),
+        };
+        let source = match self.authority {
+            Authority::ZooKeeper => SwitchingSource::on_zookeeper(parts, pushes),
+            Authority::KRaft => {
+                let _ = Box::new(pushes).stop().await;
+                SwitchingSource::on_log(parts, self.log.take().expect("a node boots from a log that it has read"))
+            }
+        };
+        self.log = None;
+        let publisher = follow(services, common, Box::new(source), self.membership.clone(), is_loaded);
+        tree.follow_again().await;
+        let peers = Peers {
+            broker_id,
+            predecessor: self.predecessor.take(),
+            image: self.image.clone(),
+            member: self.member.clone(),
+            inlet: inlet.clone(),
+            connector: common.security.to_brokers.clone(),
+            listener_name: services.config.inter_broker_listener_name.clone(),
+            clock: common.clock.clone(),
+        };
+        let (is_ready, ready) = watch::channel(false);
+        let peers = tokio::spawn(peers.run(loaded, is_ready));
+        Following { inlet, progress, publisher, peers, loaded: ready }
+    }
+
+    /// Starts the tasks that keep both stores informed of this process. Each acts when the state machine allows it.
+    fn stay_registered(
+        &self,
+        embedded: &EmbeddedController,
+        registration: &Registration,
+        progress: Arc<SwitchProgress>,
+        heartbeat_interval: Duration,
+    ) -> Vec<JoinHandle<()>> {
+        let znode = {
+            let membership = self.membership.clone();
+            let zookeeper = embedded.link.clone();
+            let link = self.link.clone();
+            let registration = registration.clone();
+            move || create_znode_when_needed(membership.clone(), zookeeper.clone(), link.clone(), registration.clone())
+        };
+        let joiner = Joiner {
+            membership: self.membership.clone(),
+            link: self.link.clone(),
+            quorum: self.quorum.subscribe(),
+            registration: registration.clone(),
+            progress,
+            heartbeat_interval,
+        };
+        let announcer = Announcer {
+            cluster_id: self.cluster_id.clone(),
+            registration: registration.clone(),
+            connector: self.arming.connector(),
+            voters: boot::voters(&self.arming.config, &self.files),
+        };
+        vec![
+            tokio::spawn(self.sessions.clone().whenever_open(znode)),
+            tokio::spawn(joiner.run()),
+            tokio::spawn(announcer.run(self.membership.clone())),
+        ]
+    }
+}
+
+/// The broker's link and image until its metadata source provides the first ones.
+async fn first_link_and_image(
+    config: &KafkaConfig,
+    authority: Authority,
+    quorum: &watch::Sender<Option<QuorumSide>>,
+    member: &dyn Member,
+) -> (Arc<LinkCell>, Arc<ImageCell>) {
+    let (dialect, link): (Dialect, Arc<dyn ControllerLink>) = match (authority, quorum.borrow().as_ref()) {
+        (Authority::KRaft, Some(quorum)) => {
+            warn!(
+                node_id = config.node_id,
+                "this broker has migrated to KRaft, but its properties still set zookeeper.connect, not process.roles"
+            );
+            (Dialect::kraft(MetadataVersion::LATEST), quorum.link.clone())
+        }
+        _ => (Dialect::ZOOKEEPER, Arc::new(NoLink)),
+    };
+    let broker_epoch = BrokerEpoch { authority, value: BrokerEpoch::UNKNOWN_VALUE };
+    let stamp = SourceStamp { authority, controller_epoch: -1, metadata_offset: -1 };
+    let mut first = Image::empty(dialect);
+    if authority == Authority::ZooKeeper {
+        first.security = (*security(member).await).clone();
+    }
+    let image = ImageCell::new(Published { image: Arc::new(first), stamp });
+    (Arc::new(LinkCell::new(Linked { link, broker_epoch })), Arc::new(image))
+}
+
+/// Connects to whichever ZooKeeper `address` names at that moment.
+fn current_ensemble(common: &Common, address: &Arc<ZooKeeperAddress>) -> CurrentEnsemble {
+    let keys = common.zookeeper.clone();
+    let address = address.clone();
+    CurrentEnsemble::new(
+        MissingChroot::Leave,
+        Arc::new(move || keys.at(&address.get(), keys.place.tree.access.clone())),
+    )
+}
+
+/// Who may do what, before anybody asks: the controller's first push is judged by it. A broker that cannot read it does not go on.
+async fn security(member: &dyn Member) -> Arc<SecurityImage> {
+    let mut told = None;
+    loop {
+        match member.security().await {
+            Ok(security) => return security,
+            Err(error) if told.as_ref() == Some(&error) => {}
+            Err(error) => {
+                warn!(%error, "ACLs and users cannot be read from ZooKeeper yet, trying again");
+                told = Some(error);
+            }
+        }
+        tokio::time::sleep(TREE_BACKOFF).await;
+    }
+}
+
+/// The id of a node whose file has none.
+pub(crate) async fn broker_id(config: &KafkaConfig) -> Result<BrokerId, StartupError> {
+    boot::broker_id(config).await
+}
+
+/// Starts the node.
+pub(crate) async fn start(
+    config: &Arc<KafkaConfig>,
+    common: &Common,
+) -> Result<(RunningBroker, ZooKeeperParts, CurrentController), StartupError> {
+    let mut found = Found::gather(config, common).await?;
+    let embedded = common.controller_threads.adopt(async { found.rule(config, common) }).await;
+    let mut sockets = Vec::new();
+    for listener in settings::broker_listeners(config) {
+        sockets.push((listener, bind(listener, config, common).await?));
+    }
+    let declared = registration(config, common, &sockets, &found.logs);
+    let (logs, image, link) = (found.logs.clone(), found.image.clone(), found.link.clone());
+    let services = services(config, &found.cluster_id, common, logs, image, link);
+    let Following { inlet, progress, publisher, peers, mut loaded } = found.follow(&services, &embedded, common).await;
+    // A killed process of this broker keeps its znode for a session.
+    let registration_timeout = settings::millis(config.initial_broker_registration_timeout_ms)
+        .max(settings::millis(config.zookeeper_session_timeout_ms) * 2);
+    let lifecycle = lifecycle(config, &services, registration_timeout);
+    let node = Arc::new(NodeServices {
+        config: config.clone(),
+        cluster_id: found.cluster_id.clone(),
+        started_ms: common.clock.now_ms(),
+        incarnation_id: common.incarnation_id,
+        link: found.link.clone(),
+        zookeeper_link: embedded.link.clone(),
+        inlet: inlet.clone(),
+        progress: progress.clone(),
+        logs: found.logs.clone(),
+        files: found.files.clone(),
+        security: node_keys::files(config, &common.zookeeper),
+        arming: found.arming.clone(),
+        controller: found.added_controller.clone(),
+        member: found.member.clone(),
+        address: found.address.clone(),
+        quorum: found.quorum.clone(),
+        store: embedded.store.clone(),
+        ensemble: common.environment.followed_zookeeper_or(current_ensemble(common, &found.address)),
+        tree: embedded.link.tree(),
+        image: found.image.clone(),
+        balance: balance::start(config, &embedded.controller, common),
+        replicas: services.replicas.clone(),
+        census: common.broker_census.clone(),
+    });
+    let admission = Admission {
+        membership: &found.membership,
+        lifecycle: &lifecycle,
+        member: &found.member,
+        zookeeper: &embedded.link,
+        quorum: found.quorum.subscribe(),
+        registration: &declared,
+    };
+    if has_bug(PlantedBug::ListenersWaitForRegistration) && found.authority == Authority::KRaft {
+        admission.run().await?;
+    }
+    // Before the registration: a controller's first requests follow it at once, and a rollback may need this broker to take over.
+    let mut listeners = Vec::new();
+    let is_listed = when_listed(&services, loaded.clone());
+    for (listener, socket) in sockets {
+        let mut table = api::broker_apis(&services);
+        let hosted: Arc<dyn HostedReplicas> = services.replicas.clone();
+        serve_zookeeper_apis(&mut table, &inlet, &hosted, &embedded.controller);
+        if listener.name == config.inter_broker_listener_name {
+            controller_api::serve_forwarded_zookeeper_apis(
+                &mut table,
+                &embedded.controller,
+                embedded.link.member_apis(),
+            );
+        }
+        node.serve(&mut table, &listener.name);
+        table.hold_until(is_listed.clone(), SERVED_FIRST);
+        listeners.push(serve(socket, listener, table, config, common)?);
+    }
+    let mut tasks = found.stay_registered(&embedded, &declared, progress, lifecycle.heartbeat_interval);
+    tasks.push(peers);
+    admission.run().await?;
+    let addresses: Vec<String> = declared.listeners().iter().map(|endpoint| endpoint.address()).collect();
+    let first_metadata = async { drop(loaded.wait_for(|loaded| *loaded).await) };
+    complain_until(first_metadata, || match found.membership.get().source() {
+        Authority::ZooKeeper => {
+            warn!(
+                "no metadata received yet: the active controller must be able to reach this broker at {}",
+                addresses.join(", ")
+            );
+        }
+        Authority::KRaft => warn!("the metadata log does not contain this broker's registration yet"),
+    })
+    .await;
+    services.replicas.start_background();
+    lifecycle.unfence().await;
+
+    tasks.extend(crash_detectors::of_member(config, common, found.image, found.member, embedded.controller.clone()));
+    let (stop, heartbeats) = stay_alive(&lifecycle);
+    let controller = embedded.controller.clone();
+    let added_controller = found.added_controller;
+    let current_controller = added_controller.subscribe();
+    let zookeeper =
+        ZooKeeperParts { controller, added_controller, arming: found.arming, sessions: found.sessions, tasks };
+    let connector = common.security.to_brokers.clone();
+    let broker = RunningBroker { services, lifecycle, connector, listeners, stop, heartbeats, publisher };
+    Ok((broker, zookeeper, current_controller))
+}
+
+/// Says what it waits for as long as it does: a pod whose name leads nowhere would be silent for ever.
+async fn complain_until(done: impl Future<Output = ()>, complain: impl Fn()) {
+    tokio::pin!(done);
+    while timeout(SILENCE, done.as_mut()).await.is_err() {
+        complain();
+    }
+}
+
+/// `meta.properties` stays at version 0 for good: the way back, and a swap back to Apache Kafka, need it. Directory ids stand in it
+/// once the broker may follow a quorum.
+fn write_meta_properties(
+    logs: &LogManager,
+    broker_id: BrokerId,
+    cluster_id: &str,
+    is_armed: bool,
+) -> Result<(), StartupError> {
+    let mut has_directory_ids = is_armed;
+    for dir in logs.dirs().iter().filter(|dir| dir.online) {
+        let present = MetaProperties::read(&OsFileSystem, &dir.path)?;
+        has_directory_ids |= present.is_some_and(|present| present.directory_id.is_some());
+    }
+    let properties = MetaProperties {
+        format_version: 0,
+        cluster_id: Some(cluster_id.to_owned()),
+        node_id: Some(broker_id),
+        directory_id: None,
+    };
+    Ok(logs.write_meta_properties(&properties, has_directory_ids)?)
+}
+
+#[cfg(test)]
+mod tests {
+    use std::sync::Arc;
+
+    use kedge_log::LogManagerConfig;
+
+    use super::*;
+
+    #[tokio::test(start_paused = true)]
+    async fn who_waits_for_metadata_says_so() {
+        let complaints = std::cell::Cell::new(0);
+        complain_until(tokio::time::sleep(SILENCE * 7 / 2), || complaints.set(complaints.get() + 1)).await;
+        assert_eq!(complaints.get(), 3);
+    }
+
+    /// Brokers before Apache Kafka 3.7 refuse a file of version 1, and a directory id they have not written (KAFKA-15904).
+    #[test]
+    fn meta_properties_has_no_directory_id_before_arming_and_stays_version_0_for_good() {
+        let root = tempfile::tempdir().unwrap();
+        let dirs = ["a", "b"].map(|name| root.path().join(name));
+        let clock = Arc::new(kedge_log::SystemClock);
+        let config = LogManagerConfig::new(dirs.to_vec());
+        let (logs, _) =
+            LogManager::open(config, Arc::new(OsFileSystem), clock, Box::new(kedge_net::random::random_uuid)).unwrap();
+        let written = |is_armed| {
+            write_meta_properties(&logs, 3, "the-cluster", is_armed).unwrap();
+            dirs.each_ref().map(|dir| {
+                let text = std::fs::read_to_string(dir.join("meta.properties")).unwrap();
+                let mut lines: Vec<_> = text.lines().filter(|line| !line.starts_with('#')).map(str::to_owned).collect();
+                lines.sort();
+                lines
+            })
+        };
+        let zookeeper_mode = ["broker.id=3", "cluster.id=the-cluster", "version=0"].map(str::to_owned);
+        assert_eq!(written(false), [zookeeper_mode.to_vec(), zookeeper_mode.to_vec()]);
+        let armed = written(true);
+        for (lines, dir) in armed.iter().zip(logs.dirs()) {
+            let mut expected = zookeeper_mode.to_vec();
+            expected.insert(2, format!("directory.id={}", dir.directory_id));
+            assert_eq!(*lines, expected);
+        }
+        assert_ne!(armed[0], armed[1]);
+        // Back on ZooKeeper and started without voters: nothing is taken out again.
+        assert_eq!(written(false), armed);
+    }
+}

@@ -1,0 +1,274 @@
+//! What a broker answers to Kedge's tools and controllers: who it is, arming, taking the tree over.
+
+use std::sync::Arc;
+
+use kedge_balance::report::Ask;
+use kedge_config::KafkaConfig;
+use kedge_controller_shell::balance::BalanceHandle;
+use kedge_inspect::ways;
+use kedge_log::{LogManager, MetaProperties, OsFileSystem};
+use kedge_metadata_state::{Authority, BrokerEpoch, BrokerId, TimestampMs, Uuid, image::Endpoint};
+use kedge_migration::{
+    codes::{self, Code},
+    controller_role::{self, Addresses, OTHER_QUORUM},
+    files::FileSecurity,
+    node_api::{
+        ARMED_ALREADY, ArmOrder, MetadataAuthority, NodeDescription, NodeReply, NodeRequest, ProblemView, Ways,
+    },
+    readiness::Problem,
+};
+use kedge_net::{dispatch::ApiTable, listener::Census};
+use kedge_replica::{ImageCell, LinkCell, ReplicaManager};
+use kedge_zookeeper::{ZooKeeperMember, follow::Follow};
+use tokio::sync::watch;
+use tracing::{info, warn};
+
+use super::{
+    Arming, added_controller::AddedController, address::ZooKeeperAddress, boot, session::CandidateStore,
+    source_file::SourceFiles, write_meta_properties,
+};
+use crate::{
+    controller_link::zookeeper::ZooKeeperLink,
+    metadata_source::{
+        rpc::RpcInlet,
+        switch::{QuorumSide, SwitchProgress, TreeView},
+    },
+    migration::handover,
+    node::{description, list_old_clients},
+    roles::balance,
+    security::authorizer::serve_node_api,
+};
+
+pub(super) struct NodeServices {
+    pub(super) config: Arc<KafkaConfig>,
+    pub(super) cluster_id: String,
+    pub(super) started_ms: TimestampMs,
+    pub(super) incarnation_id: Uuid,
+    pub(super) link: Arc<LinkCell>,
+    pub(super) zookeeper_link: Arc<ZooKeeperLink>,
+    pub(super) inlet: RpcInlet,
+    pub(super) progress: Arc<SwitchProgress>,
+    pub(super) logs: Arc<LogManager>,
+    pub(super) files: Arc<SourceFiles>,
+    pub(super) security: FileSecurity,
+    pub(super) arming: Arc<Arming>,
+    pub(super) controller: Arc<AddedController>,
+    pub(super) member: Arc<ZooKeeperMember>,
+    pub(super) address: Arc<ZooKeeperAddress>,
+    pub(super) quorum: watch::Sender<Option<QuorumSide>>,
+    pub(super) store: Arc<CandidateStore>,
+    pub(super) ensemble: Arc<dyn Follow>,
+    pub(super) tree: watch::Receiver<TreeView>,
+    pub(super) image: Arc<ImageCell>,
+    pub(super) balance: BalanceHandle,
+    pub(super) replicas: Arc<ReplicaManager>,
+    pub(super) census: Arc<Census>,
+}
+
+/// A refusal, with what is wrong here.
+fn refused(code: Code, place: String) -> NodeReply {
+    NodeReply::refused(&Problem::new(code, [place]))
+}
+
+impl NodeServices {
+    /// Adds the private API to a listener's table.
+    pub(super) fn serve(self: &Arc<Self>, table: &mut ApiTable, listener_name: &str) {
+        let (node, listener_name) = (self.clone(), listener_name.to_owned());
+        serve_node_api(table, move |request, _| {
+            let (node, listener_name) = (node.clone(), listener_name.clone());
+            async move { node.answer(request, &listener_name).await }
+        });
+    }
+
+    async fn answer(self: Arc<Self>, request: NodeRequest, listener_name: &str) -> NodeReply {
+        match request {
+            NodeRequest::Describe => NodeReply::Described(Box::new(self.describe())),
+            NodeRequest::Census => NodeReply::Census { clients: list_old_clients(&self.census) },
+            NodeRequest::HandoverBroker => {
+                handover::broker_facts(&self.config, &self.image.load().image, &self.logs, &self.census)
+            }
+            NodeRequest::Try(asked) => self.try_ways(&asked).await,
+            NodeRequest::Arm(order) => self.arm(order),
+            NodeRequest::ControllerRole(order) => self.change_role(order).await,
+            NodeRequest::ReadAhead => {
+                self.store.read_ahead(self.ensemble.clone()).await;
+                NodeReply::Done { text: "read".to_owned() }
+            }
+            NodeRequest::TakeOver { cluster_id, highest_stamp, controller_epoch_zk_version } => {
+                self.take_over(&cluster_id, highest_stamp, controller_epoch_zk_version).await
+            }
+            NodeRequest::Balance(Ask::Traffic) => NodeReply::Balance(balance::traffic(&self.replicas)),
+            NodeRequest::Balance(ask) => match self.balance.ask(ask).await {
+                Some(told) => NodeReply::Balance(told),
+                None => NodeReply::NotActive { leader: self.ruling_broker(listener_name) },
+            },
+            NodeRequest::Status
+            | NodeRequest::Order { .. }
+            | NodeRequest::Verify
+            | NodeRequest::Announce { .. }
+            | NodeRequest::HandoverVoter
+            | NodeRequest::HandoverOrder { .. }
+            | NodeRequest::HandoverCluster => NodeReply::NotActive { leader: None },
+        }
+    }
+
+    async fn try_ways(&self, asked: &Ways) -> NodeReply {
+        let voters = asked.controllers_among(&self.config.controller_quorum_voters);
+        let on_brokers = self.voters_on_brokers(&voters);
+        let security = &self.arming.security;
+        let closed = match on_brokers.is_empty() {
+            true => ways::closed(&security.to_controllers, "controller", &voters).await,
+            false => ways::closed(security.to_voters_on_brokers(&self.config), "controller", &on_brokers).await,
+        };
+        NodeReply::Tried { closed }
+    }
+
+    fn voters_on_brokers(&self, voters: &Addresses) -> Addresses {
+        controller_role::voters_on_brokers(&self.image.load().image, &self.config.inter_broker_listener_name, voters)
+    }
+
+    pub(super) fn check_voters_are_brokers(&self, voters: &Addresses) -> Result<(), String> {
+        let on_brokers = self.voters_on_brokers(voters);
+        match voters.iter().find(|(id, _)| !on_brokers.contains_key(id)) {
+            Some((id, address)) => Err(format!("it knows no running broker {id} on the host of {address}")),
+            None => Ok(()),
+        }
+    }
+
+    /// The broker that rules the tree, and where it listens; nobody while a quorum does.
+    fn ruling_broker(&self, listener_name: &str) -> Option<(BrokerId, String)> {
+        let tree = self.tree.borrow().clone();
+        let id = tree.controller.controller_id.filter(|_| tree.is_ruled_by_broker())?;
+        let listeners = self.image.load().image.cluster.brokers.get(&id)?.listeners.clone();
+        Some((id, Endpoint::for_nodes(&listeners, listener_name)?.address()))
+    }
+
+    fn describe(&self) -> NodeDescription {
+        let authority = self.link.load().broker_epoch.authority;
+        let is_version_1 = |dir: &&kedge_log::LogDirInfo| {
+            let properties = MetaProperties::read(&OsFileSystem, &dir.path).ok().flatten();
+            properties.is_none_or(|properties| properties.format_version != 0)
+        };
+        let blocked = self.progress.blocked().into_iter().map(|problem| {
+            // As the switch's rules print it: a code, then what is the case.
+            let (code, title) = problem.split_once(' ').unwrap_or((&problem, ""));
+            ProblemView {
+                code: code.to_owned(),
+                title: title.to_owned(),
+                fix: codes::find(code).map_or("", |row| row.fix).to_owned(),
+                is_blocking: true,
+                count: 1,
+                places: Vec::new(),
+            }
+        });
+        let mut advertised = self.config.advertised_listeners.iter();
+        let inter_broker = advertised.find(|listener| listener.name == self.config.inter_broker_listener_name);
+        NodeDescription {
+            is_broker: true,
+            is_controller: self.controller.is_voter(),
+            inter_broker_host: inter_broker.map(|listener| listener.host.clone()),
+            voters_on_brokers: self.files.voters_on_brokers(),
+            authority: Some(match authority {
+                Authority::ZooKeeper => MetadataAuthority::ZooKeeper,
+                Authority::KRaft => MetadataAuthority::KRaft,
+            }),
+            is_armed: self.quorum.borrow().is_some(),
+            meta_properties_v1: self.logs.dirs().iter().filter(|dir| dir.online).filter(is_version_1).count(),
+            reserved_broker_max_id: self.config.reserved_broker_max_id(),
+            old_listener_lines: self.config.old_listener_lines.clone(),
+            files: self.security.clone(),
+            incarnation_id: Some(self.incarnation_id.to_string()),
+            lacks_zookeeper_registration: self.zookeeper_link.broker_epoch() == BrokerEpoch::UNKNOWN_VALUE,
+            zk_controller_epoch: Some(self.inlet.controller_epoch()),
+            source_switches: self.progress.switches(),
+            metadata_offset: self.progress.observed_offset(),
+            blocked: blocked.collect(),
+            ..description(self.config.node_id, &self.cluster_id, self.started_ms)
+        }
+    }
+
+    /// Learns the voters. Told twice the same, or told what the properties say, it changes nothing; told others while a broker
+    /// rules the tree, it leaves the quorum that it knew.
+    fn arm(&self, order: ArmOrder) -> NodeReply {
+        if order.cluster_id != self.cluster_id {
+            let place = format!("this broker belongs to cluster {}, not {}", self.cluster_id, order.cluster_id);
+            return refused(codes::ARM_REFUSED, place);
+        }
+        let done = |text: &str| NodeReply::Done { text: text.to_owned() };
+        let known = boot::voters(&self.config, &self.files);
+        if self.controller.is_voter() {
+            return match order.is_on_brokers && known.keys().eq(order.voters.keys()) {
+                true => done(ARMED_ALREADY),
+                false => refused(codes::ARM_REFUSED, OTHER_QUORUM.to_owned()),
+            };
+        }
+        if order.voters.is_empty() || order.voters.contains_key(&self.config.node_id) {
+            let place = match order.is_on_brokers {
+                true => "this broker is one of the voters, but has lost that role; run kedge migrate prepare again",
+                false => "the list of voters must not be empty or contain this broker's ID",
+            };
+            return refused(codes::ARM_REFUSED, place.to_owned());
+        }
+        if self.config.zookeeper_metadata_migration_enable {
+            // The file may name the same voters by other addresses.
+            return match known.keys().eq(order.voters.keys()) {
+                true => done(ARMED_ALREADY),
+                false => refused(
+                    codes::ARM_REFUSED,
+                    format!("the broker's properties file lists different voters: {known:?}"),
+                ),
+            };
+        }
+        if self.quorum.borrow().is_some() {
+            if known == order.voters {
+                return done(ARMED_ALREADY);
+            }
+            let follows_log = self.link.load().broker_epoch.authority == Authority::KRaft;
+            if follows_log || !self.tree.borrow().is_ruled_by_broker() {
+                let place = format!(
+                    "this broker has migration settings with different voters, which can be replaced only while a \
+                     ZooKeeper-mode broker is the active controller: {known:?}"
+                );
+                return refused(codes::ARM_REFUSED, place);
+            }
+        }
+        if order.is_on_brokers
+            && let Err(why) = self.check_voters_are_brokers(&order.voters)
+        {
+            return refused(codes::ARM_REFUSED, why);
+        }
+        // Directory ids before anything is registered: they are what the quorum will know the disks by.
+        if let Err(problem) = write_meta_properties(&self.logs, self.config.node_id, &self.cluster_id, true) {
+            return refused(codes::ARM_REFUSED, format!("meta.properties cannot be written: {problem}"));
+        }
+        self.files.remember_voters(&self.cluster_id, order.voters.clone(), order.is_on_brokers);
+        self.quorum.send_replace(Some(self.arming.quorum_side(order.voters)));
+        info!(
+            "received the migration settings; this broker will register with the quorum and take part in the migration"
+        );
+        done("armed")
+    }
+
+    /// Back5.
+    async fn take_over(
+        &self,
+        cluster_id: &str,
+        highest_stamp: Option<i32>,
+        controller_epoch_zk_version: Option<i32>,
+    ) -> NodeReply {
+        if cluster_id != self.cluster_id {
+            let place = format!("this broker belongs to cluster {}, not {cluster_id}", self.cluster_id);
+            return refused(codes::TAKE_OVER_FAILED, place);
+        }
+        match self.store.take_over(self.config.node_id, highest_stamp, controller_epoch_zk_version).await {
+            Ok(()) => {
+                info!("this broker has taken over the controller role in ZooKeeper from the quorum");
+                NodeReply::Done { text: "taken over".to_owned() }
+            }
+            Err(error) => {
+                warn!(%error, "failed to take over the controller role in ZooKeeper");
+                refused(codes::TAKE_OVER_FAILED, error.to_string())
+            }
+        }
+    }
+}

@@ -7,8 +7,10 @@ use std::collections::BTreeMap;
 use kedge_metadata_state::{BrokerId, Image, image::ConfigResourceType};
 
 /// The defaults that decide which records are deleted. Retention can run before a broker with many partitions has applied them.
-const CLEANUP_KEYS: [&str; 5] = [
+const CLEANUP_KEYS: [&str; 6] = [
     "log.cleaner.delete.retention.ms",
+    // Apache Kafka does not start if the minimum is above the maximum, so they are copied together.
+    "log.cleaner.max.compaction.lag.ms",
     "log.cleaner.min.compaction.lag.ms",
     "log.cleanup.policy",
     "log.retention.bytes",

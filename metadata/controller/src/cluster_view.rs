@@ -15,7 +15,11 @@ use crate::{ApiError, ApiResult, DecisionUnit};
 /// A replica in this directory can be served. Only a failed directory (absent from the registration) cannot; a broker
 /// that lists no directories is given the benefit of the doubt, unless it has reported the replica as lost.
 pub(crate) fn is_directory_online(registration: &BrokerRegistration, directory: &Uuid) -> bool {
-    (registration.directories.is_empty() && *directory != DIRECTORY_LOST)
+    if *directory == DIRECTORY_LOST {
+        // Such a broker never assigns directories, so it could not correct what a Kedge broker has reported before it.
+        return registration.is_apache_in_migration_mode();
+    }
+    registration.directories.is_empty()
         || *directory == DIRECTORY_MIGRATING
         || *directory == DIRECTORY_UNASSIGNED
         || registration.directories.contains(directory)
@@ -66,4 +70,28 @@ pub(crate) fn after(image: &Image, units: &[DecisionUnit]) -> Image {
         delta.replay(record).expect("the controller's own records replay");
     }
     delta.apply().0
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_lost_replica_is_online_again_on_apache_kafka_in_migration_mode() {
+        let with_levels = |levels| BrokerRegistration {
+            broker_id: 1,
+            broker_epoch: 1,
+            incarnation_id: Uuid::ZERO,
+            listeners: Vec::new(),
+            features: [("metadata.version".to_owned(), levels)].into(),
+            rack: None,
+            fenced: false,
+            in_controlled_shutdown: false,
+            is_migrating_zk_broker: true,
+            directories: vec![Uuid::from_u128(500)],
+        };
+        let (apache_kafka, kedge) = (with_levels((21, 21)), with_levels((8, 21)));
+        assert!(is_directory_online(&apache_kafka, &DIRECTORY_LOST));
+        assert!(!is_directory_online(&kedge, &DIRECTORY_LOST));
+    }
 }

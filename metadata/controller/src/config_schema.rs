@@ -356,6 +356,10 @@ pub(crate) fn validate_broker_config(name: &str, value: &str, is_of_all: bool) -
         let problem = "Cannot update these configs at default cluster level, broker id must be specified";
         return Err(format!("{problem}: {name}"));
     }
+    // A topic may have a retention of 0, but no broker starts with it.
+    if name == "log.retention.ms" && value.trim().parse() == Ok(0_i64) {
+        return Err("log.retention.ms must be unlimited (-1) or, greater than or equal to 1".to_owned());
+    }
     match key {
         Some(key) => validate(name, key, value),
         None if kafka_definitions::is_defined(name) => {
@@ -510,6 +514,7 @@ mod tests {
         for (name, value, expected) in [
             ("log.retention.ms", "1000", true),
             ("log.retention.ms", "-7", false),
+            ("log.retention.ms", "0", false),
             ("log.retention.hours", "1", false),
             ("log.message.format.version", "3.0", false),
             ("unclean.leader.election.enable", "true", true),

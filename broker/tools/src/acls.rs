@@ -7,6 +7,10 @@ mod words;
 use std::io::{BufRead, Write};
 
 use clap::Args;
+use kedge_client::{
+    admin::{ANY_VERSION, AdminClient, Target, is_not_controller},
+    java_class,
+};
 use kedge_metadata_state::acl::{CLUSTER_NAME, Operation, PatternType, Permission, ResourceType, WILDCARD};
 use kedge_protocol::{
     ErrorCode,
@@ -20,11 +24,7 @@ use kedge_protocol::{
 
 pub(crate) use self::words::principal_parts;
 use self::words::{Entry, Pattern, operation, operations_text, principal, supported_operations};
-use super::{
-    ANY_VERSION, Connection, ToolError,
-    admin::{AdminClient, Target, is_not_controller, java_class},
-    block_on, first_conflict, usage,
-};
+use super::{Connection, ToolError, block_on, first_conflict, usage};
 
 const TOOL: &str = "acls";
 /// In requests: every value of a field.

@@ -5,9 +5,10 @@
 use std::{collections::BTreeMap, io::Write, time::Duration};
 
 use clap::Args;
+use kedge_client::peer::Peer;
 use kedge_protocol::{ApiInfo, ApiKey, api::API_INFO};
 
-use super::{Connection, Peer, ToolError, block_on, usage};
+use super::{Connection, ToolError, block_on, usage};
 
 const TOOL: &str = "broker-api-versions";
 const CLIENT_ID: &str = "kedge-broker-api-versions";

@@ -3,13 +3,15 @@
 use std::{io::Write, path::PathBuf};
 
 use clap::{Args, Subcommand};
-use kedge_protocol::{ErrorCode, messages::UnregisterBrokerRequest};
-
-use super::{ANY_VERSION, Peer, REQUEST_DEADLINE, ToolError, block_on, connector_by, peer::PeerError, refusal};
-use crate::{
-    metadata_quorum::{BROKERS, CONTROLLERS, first_answer, reach},
+use kedge_client::{
+    admin::{ANY_VERSION, BROKERS, CONTROLLERS},
+    peer::{Peer, PeerError, REQUEST_DEADLINE},
     servers,
 };
+use kedge_protocol::{ErrorCode, messages::UnregisterBrokerRequest};
+
+use super::{ToolError, block_on, connector_by, refusal};
+use crate::metadata_quorum::{first_answer, reach};
 
 /// Commands of `kedge cluster`.
 #[derive(Debug, Subcommand)]

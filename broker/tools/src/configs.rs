@@ -10,6 +10,7 @@ mod zookeeper;
 use std::{io::Write, path::PathBuf};
 
 use clap::Args;
+use kedge_client::admin::{ANY_VERSION, AdminClient, Target, is_not_controller};
 use kedge_config::is_sensitive;
 use kedge_protocol::{
     ErrorCode,
@@ -26,14 +27,9 @@ use self::{
     entities::EntityNames,
     zookeeper::InTree,
 };
-use super::{
-    Connection, ToolError,
-    admin::{ANY_VERSION, AdminClient, Target, is_not_controller, refusal},
-    block_on, first_conflict,
-    groups::list::listed,
-    key_values::KeyValues,
-    usage,
-};
+use super::{Connection, ToolError, block_on, first_conflict, groups::list::listed, usage};
+use crate::client_properties;
+use crate::refusal;
 
 const TOOL: &str = "configs";
 /// A topic among config resources.
@@ -386,7 +382,7 @@ impl ConfigsArgs {
                 return Err(ToolError::new("Only one of --add-config or --add-config-file must be specified"));
             }
             (Some(text), None) => parse_added(text)?,
-            (None, Some(file)) => KeyValues::read(file)?.into_pairs(),
+            (None, Some(file)) => client_properties::read(Some(file), &[])?.into_pairs(),
             (None, None) if self.delete_config.is_empty() => {
                 let text = "At least one of --add-config, --add-config-file, or --delete-config must be specified with --alter";
                 return Err(ToolError::new(text));

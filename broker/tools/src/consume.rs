@@ -6,22 +6,23 @@
 use std::{io::Write, path::PathBuf, process::ExitCode, time::Duration};
 
 use clap::Args;
+use kedge_client::{
+    consumer::{
+        Consumer, Ended,
+        settings::{Begin, GroupSettings, Order, PARTITION_MAX_BYTES, Subscription, is_read_committed},
+    },
+    key_values::KeyValues,
+    topic_filter::TopicFilter,
+};
 use kedge_net::random::random_seed;
 
-use super::{ToolError, key_values::KeyValues, topic_filter::TopicFilter, usage};
-use consumer::{Consumer, Ended};
+use super::{ToolError, usage};
+use crate::client_properties;
 use format::Formatter;
 use printer::Printer;
-use settings::{Begin, GroupSettings, Order, PARTITION_MAX_BYTES, Subscription, is_read_committed};
 
-mod assignor;
-pub(crate) mod consumer;
-pub(crate) mod fetched;
 mod format;
-mod membership;
-mod positions;
 mod printer;
-pub(crate) mod settings;
 
 const TOOL: &str = "consume";
 
@@ -112,7 +113,7 @@ pub fn main(args: &ConsumeArgs) -> ExitCode {
         let mut consumer = Consumer::new(order, &mut printer)?;
         let ended = consumer.run().await;
         consumer.close().await;
-        ended
+        Ok(ended?)
     });
     eprintln!("Processed a total of {} messages", printer.count());
     if args.enable_systest_events {
@@ -136,13 +137,13 @@ impl ConsumeArgs {
         let Some(servers) = &self.bootstrap_server else {
             return Err(usage(TOOL, "Missing required argument \"[bootstrap-server]\""));
         };
-        let consumer = KeyValues::of(self.consumer_config.as_deref(), &self.consumer_property)?;
+        let consumer = client_properties::read(self.consumer_config.as_deref(), &self.consumer_property)?;
         let group = self.group_settings(&consumer)?;
         let begin = self.begin(&consumer, &subscription)?;
         let read_committed = is_read_committed(self.isolation_level.as_deref().or(consumer.get("isolation.level")))?;
         let order = Order {
             servers: servers.clone(),
-            connector: consumer.connector()?,
+            connector: client_properties::connector(&consumer)?,
             client_id: consumer.get("client.id").unwrap_or("console-consumer").to_owned(),
             subscription,
             begin,
@@ -227,7 +228,7 @@ impl ConsumeArgs {
         let invented = || format!("console-consumer-{}", random_seed() % 100_000);
         let name = names.first().map_or_else(invented, |name| (*name).to_owned());
         // A group that nobody named is not used again: its offsets are not kept.
-        GroupSettings::of(name, consumer, !names.is_empty())
+        Ok(GroupSettings::of(name, consumer, !names.is_empty())?)
     }
 
     fn formatter(&self) -> Result<Formatter, ToolError> {
@@ -243,7 +244,7 @@ impl ConsumeArgs {
                 flags.insert(0, format!("{key}={class}"));
             }
         }
-        Formatter::configured(&KeyValues::of(self.formatter_config.as_deref(), &flags)?)
+        Formatter::configured(&client_properties::read(self.formatter_config.as_deref(), &flags)?)
     }
 }
 

@@ -7,6 +7,10 @@ use std::io::Write;
 use base64::{Engine, engine::general_purpose::STANDARD as BASE64};
 use chrono::{DateTime, Local};
 use clap::Args;
+use kedge_client::{
+    admin::{ANY_VERSION, AdminClient, Target, is_not_controller},
+    java_class,
+};
 use kedge_protocol::{
     ErrorCode,
     messages::{
@@ -16,12 +20,7 @@ use kedge_protocol::{
     },
 };
 
-use super::{
-    ANY_VERSION, Connection, ToolError,
-    acls::principal_parts,
-    admin::{AdminClient, Target, is_not_controller, java_class},
-    block_on, first_conflict, usage,
-};
+use super::{Connection, ToolError, acls::principal_parts, block_on, first_conflict, usage};
 
 const TOOL: &str = "delegation-tokens";
 

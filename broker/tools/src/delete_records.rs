@@ -3,6 +3,7 @@
 use std::{collections::BTreeMap, io::Write, path::PathBuf};
 
 use clap::Args;
+use kedge_client::admin::{ANY_VERSION, AdminClient, Target};
 use kedge_protocol::{
     ErrorCode,
     messages::{
@@ -13,11 +14,8 @@ use kedge_protocol::{
 use serde::Deserialize;
 use serde_json::json;
 
-use super::{
-    ANY_VERSION, Connection, ToolError,
-    admin::{AdminClient, Target, exception},
-    block_on, in_file, json_file, read_text, usage,
-};
+use super::{Connection, ToolError, block_on, in_file, json_file, read_text, usage};
+use crate::exception;
 
 /// How long a leader may wait for its followers: less than a request may take.
 const TIMEOUT_MS: i32 = 20_000;

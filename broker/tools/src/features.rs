@@ -3,6 +3,7 @@
 use std::io::Write;
 
 use clap::{Args, Subcommand};
+use kedge_client::admin::{ANY_VERSION, AdminClient, Target, is_not_controller};
 use kedge_metadata_state::{MetadataVersion, metadata_version::METADATA_VERSION_FEATURE};
 use kedge_protocol::{
     ErrorCode,
@@ -12,11 +13,8 @@ use kedge_protocol::{
     },
 };
 
-use super::{
-    ANY_VERSION, Connection, ToolError,
-    admin::{AdminClient, Target, is_not_controller, refusal},
-    block_on, usage,
-};
+use super::{Connection, ToolError, block_on, usage};
+use crate::refusal;
 
 /// UpdateFeatures' `UpgradeType`.
 const UPGRADE: i8 = 1;

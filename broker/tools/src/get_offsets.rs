@@ -5,11 +5,11 @@
 use std::{io::Write, ops::Range};
 
 use clap::Args;
+use kedge_client::topic_filter::{TopicFilter, is_internal};
 
 use super::{
     Connection, ToolError, block_on,
     groups::{TopicPartition, log_offsets},
-    topic_filter::{TopicFilter, is_internal},
 };
 
 /// Every partition.

@@ -8,6 +8,7 @@
 use std::{collections::BTreeMap, io::Write, time::Duration};
 
 use clap::Args;
+use kedge_client::admin::{ANY_VERSION, AdminClient, Target};
 use kedge_net::clock::{Clock as _, SystemClock};
 use kedge_protocol::{
     ErrorCode,
@@ -18,11 +19,8 @@ use kedge_protocol::{
     },
 };
 
-use super::{
-    Connection, ToolError,
-    admin::{ANY_VERSION, AdminClient, Target, refusal},
-    block_on, first_conflict, usage,
-};
+use super::{Connection, ToolError, block_on, first_conflict, usage};
+use crate::refusal;
 use describe::{GroupView, MemberView};
 use list::{Columns, listed};
 pub(crate) use list_offsets::log_offsets;

@@ -3,6 +3,10 @@
 use std::{collections::BTreeMap, io::Write, path::PathBuf};
 
 use clap::{Args, ValueEnum};
+use kedge_client::{
+    admin::{ANY_VERSION, AdminClient, Target, is_not_controller},
+    java_class,
+};
 use kedge_protocol::{
     ErrorCode,
     messages::{ElectLeadersRequest, ElectLeadersResponse, elect_leaders_request::TopicPartitions},
@@ -10,11 +14,8 @@ use kedge_protocol::{
 use serde::Deserialize;
 use serde_json::json;
 
-use super::{
-    ANY_VERSION, ToolError,
-    admin::{AdminClient, Target, is_not_controller, java_class, refusal},
-    block_on, connector_by, in_file, json_file, read_text,
-};
+use super::{ToolError, block_on, connector_by, in_file, json_file, read_text};
+use crate::refusal;
 
 const TIMEOUT_MS: i32 = 30_000;
 
@@ -77,7 +78,7 @@ pub fn run(args: &LeaderElectionArgs, out: &mut impl Write) -> Result<(), ToolEr
         timeout_ms: TIMEOUT_MS,
     };
     let is_stale = |answer: &ElectLeadersResponse| is_not_controller(answer.error_code);
-    let answer = block_on(client.call(Target::Controller, ANY_VERSION, make, is_stale))?;
+    let answer = block_on(async { Ok(client.call(Target::Controller, ANY_VERSION, make, is_stale).await?) })?;
     if answer.error_code != ErrorCode::NONE.0 {
         return Err(refusal(answer.error_code, None));
     }

@@ -1,58 +1,43 @@
-//! The command-line tools in the `kedge` binary. Each public module is one command; most have a clap `Args` struct and a `run` function.
+//! Replacements for Apache Kafka's command-line tools. Each public module is one command; most have a clap `Args` struct and a `run`
+//! function.
 //!
-//! Most commands replace one of Kafka's scripts, and have the flags, output and exit codes of Apache Kafka 3.9. They work with both Kedge
-//! and Apache Kafka brokers. Deliberate differences are described at the top of each module. One applies to all tools: `--help` prints to
-//! standard output and exits with 0, whereas six of Apache's tools exit with 1. [`migrate`], [`handover`], [`explain`] and
-//! [`balance`] are Kedge's own.
+//! The commands have the flags, output and exit codes of Apache Kafka 3.9, and work with both Kedge and Apache Kafka brokers. Deliberate
+//! differences are described at the top of each module. One applies to all tools: `--help` prints to standard output and exits with 0,
+//! whereas six of Apache's tools exit with 1.
 //!
-//! Start with [`delete_records`], a short and typical tool, and then read `admin.rs`, the client that the tools share. The `cli` module of
+//! Start with [`delete_records`], a short and typical tool. The tools reach a cluster through `kedge_client`. The `cli` module of
 //! `kedge-server` combines the commands into one parser, and generates `docs/cli.md` from their help texts.
 
 pub mod acls;
-mod admin;
-pub mod balance;
 pub mod broker_api_versions;
+mod client_properties;
 pub mod cluster;
 pub mod configs;
 pub mod consume;
 pub mod delegation_tokens;
 pub mod delete_records;
 pub mod dump_log;
-pub mod explain;
 pub mod features;
 pub mod get_offsets;
 pub mod groups;
-pub mod handover;
-mod interrupt;
 mod json_file;
-mod key_values;
 pub mod leader_election;
 pub mod log_dirs;
-mod logins;
 pub mod metadata_quorum;
-pub mod migrate;
-mod peer;
 pub mod perf;
 pub mod produce;
 pub mod reassign;
 mod schema_json;
-mod servers;
-mod topic_filter;
 pub mod topics;
 pub mod transactions;
-pub mod view;
-mod voter;
 
 use std::{future::Future, path::Path};
 
 use clap::Args;
-use kedge_config::{Properties, client_keys};
-use kedge_net::connector::{self, SharedConnector};
-
-use admin::AdminClient;
-pub(crate) use admin::{ANY_VERSION, refusal};
-use key_values::KeyValues;
-pub(crate) use peer::{Peer, REQUEST_DEADLINE};
+use kedge_client::{admin::AdminClient, java_class, key_values::KeyValues, peer::PeerError};
+use kedge_config::Properties;
+use kedge_net::connector::SharedConnector;
+use kedge_protocol::ErrorCode;
 
 /// Why a tool ends with exit code 1: a text for standard error.
 #[derive(Debug, thiserror::Error)]
@@ -70,6 +55,29 @@ impl From<std::io::Error> for ToolError {
     fn from(error: std::io::Error) -> ToolError {
         ToolError::new(error)
     }
+}
+
+impl From<kedge_client::Error> for ToolError {
+    fn from(error: kedge_client::Error) -> ToolError {
+        ToolError::new(error)
+    }
+}
+
+impl From<PeerError> for ToolError {
+    fn from(error: PeerError) -> ToolError {
+        ToolError::new(error)
+    }
+}
+
+/// An error that a node answered with, in its own words or in those of the code.
+pub fn refusal(error_code: i16, message: Option<String>) -> ToolError {
+    kedge_client::Error::refused(error_code, message).into()
+}
+
+/// The same as Apache's tools print it when a future of their client fails: the exception's class and its text.
+fn exception(error_code: i16, message: Option<String>) -> ToolError {
+    let code = ErrorCode(error_code);
+    ToolError(format!("{}: {}", java_class(code), message.as_deref().unwrap_or_else(|| code.message())))
 }
 
 /// Puts the name of a file before what is wrong with it.
@@ -102,7 +110,7 @@ impl Connection {
     /// As [`Self::client`], where an older flag may name the servers.
     fn client_or(&self, broker_list: Option<&str>, client_id: &str) -> Result<Option<AdminClient>, ToolError> {
         let file = self.command_config.as_deref();
-        let values = KeyValues::of(file, &[])?;
+        let values = client_properties::read(file, &[])?;
         let connector = connector_of(&values, file)?;
         let servers = self.bootstrap_server.as_deref().or(broker_list);
         let Some(servers) = servers else { return Ok(None) };
@@ -115,20 +123,20 @@ impl Connection {
 }
 
 /// The way to nodes that a client's properties file says, or that to plaintext listeners.
-pub(crate) fn connector_by(file: Option<&Path>) -> Result<SharedConnector, ToolError> {
-    connector_of(&KeyValues::of(file, &[])?, file)
+pub fn connector_by(file: Option<&Path>) -> Result<SharedConnector, ToolError> {
+    connector_of(&client_properties::read(file, &[])?, file)
 }
 
 /// The same for a file that was read already.
 fn connector_of(values: &KeyValues, file: Option<&Path>) -> Result<SharedConnector, ToolError> {
-    values.connector().map_err(|error| match file {
+    client_properties::connector(values).map_err(|error| match file {
         Some(file) => in_file(file)(error),
         None => error,
     })
 }
 
 /// Runs a tool's requests on this thread.
-fn block_on<T>(work: impl Future<Output = Result<T, ToolError>>) -> Result<T, ToolError> {
+pub fn block_on<T>(work: impl Future<Output = Result<T, ToolError>>) -> Result<T, ToolError> {
     tokio::runtime::Builder::new_current_thread().enable_all().build()?.block_on(work)
 }
 
@@ -151,26 +159,6 @@ fn first_conflict(rows: &[(&str, bool, &[Given])]) -> Option<String> {
 
 fn read_text(file: &Path) -> Result<String, ToolError> {
     kedge_config::read_text(file).map_err(in_file(file))
-}
-
-impl KeyValues {
-    /// Reads a properties file.
-    fn read(file: &Path) -> Result<KeyValues, ToolError> {
-        Ok(read_properties(file)?.iter().collect())
-    }
-
-    /// The way to nodes that these properties of a client say.
-    fn connector(&self) -> Result<SharedConnector, ToolError> {
-        let keys = client_keys(self.pairs()).map_err(ToolError::new)?;
-        connector::of_client(&keys, &std::env::var("KAFKA_OPTS").unwrap_or_default()).map_err(ToolError)
-    }
-
-    /// A file, if one is given, and over it `KEY=VALUE` flags; a flag without `=` is an empty value.
-    fn of(file: Option<&Path>, flags: &[String]) -> Result<KeyValues, ToolError> {
-        let mut values = file.map(KeyValues::read).transpose()?.unwrap_or_default();
-        values.extend(flags.iter().map(|flag| flag.split_once('=').unwrap_or((flag, ""))));
-        Ok(values)
-    }
 }
 
 /// The flags of a tool as a test's line gives them.

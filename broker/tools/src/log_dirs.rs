@@ -3,17 +3,18 @@
 use std::{collections::BTreeSet, io::Write};
 
 use clap::Args;
+use kedge_client::{
+    admin::{ANY_VERSION, Target},
+    java_class,
+};
 use kedge_protocol::{
     ErrorCode,
     messages::{DescribeLogDirsRequest, describe_log_dirs_response::DescribeLogDirsResult},
 };
 use serde_json::{Value, json};
 
-use super::{
-    ANY_VERSION, Connection, ToolError,
-    admin::{Target, java_class, refusal},
-    block_on, usage,
-};
+use super::{Connection, ToolError, block_on, usage};
+use crate::refusal;
 
 const TOOL: &str = "log-dirs";
 

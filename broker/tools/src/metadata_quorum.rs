@@ -5,6 +5,12 @@ mod voters;
 use std::{io::Write, path::PathBuf};
 
 use clap::{Args, Subcommand};
+use kedge_client::{
+    admin::ANY_VERSION,
+    admin::{BROKERS, CONTROLLERS},
+    peer::{Peer, REQUEST_DEADLINE},
+    servers,
+};
 use kedge_net::{
     clock::{Clock as _, SystemClock},
     connector::SharedConnector,
@@ -16,12 +22,9 @@ use kedge_protocol::{
 use serde_json::Value;
 
 use self::voters::{AddArgs, RemoveArgs};
-use super::{ToolError, servers};
-use crate::{ANY_VERSION, Peer, REQUEST_DEADLINE, connector_by, refusal};
+use super::ToolError;
+use crate::{connector_by, refusal};
 
-/// DescribeCluster's EndpointType.
-pub(crate) const BROKERS: i8 = 1;
-pub(crate) const CONTROLLERS: i8 = 2;
 /// How this tool names itself.
 const CLIENT_ID: &str = "kedge-metadata-quorum";
 
@@ -144,7 +147,7 @@ pub(crate) async fn reach(
     let leader =
         cluster.brokers.iter().find(|node| endpoint_type == CONTROLLERS && node.broker_id == cluster.controller_id);
     if let Some(leader) = leader {
-        node = Peer::connect(connector, &crate::servers::address(&leader.host, leader.port), client_id).await?;
+        node = Peer::connect(connector, &kedge_client::servers::address(&leader.host, leader.port), client_id).await?;
     }
     Ok((cluster.cluster_id, node))
 }
@@ -215,7 +218,7 @@ impl Quorum {
             .iter()
             .flat_map(|node| &node.listeners)
             .map(|listener| {
-                let address = crate::servers::address(&listener.host, listener.port);
+                let address = kedge_client::servers::address(&listener.host, listener.port);
                 Value::from(format!("{}://{address}", listener.name)).to_string()
             })
             .collect();

@@ -4,13 +4,10 @@
 //! logs a record that fails and goes on, they stop with exit code 1. `--print-metrics` prints only a few of the Java
 //! client's metrics.
 
-mod accumulator;
 pub mod consumer_test;
 mod date_format;
 pub mod end_to_end;
 mod payloads;
-mod producer;
-mod producer_settings;
 pub mod producer_test;
 mod statistics;
 

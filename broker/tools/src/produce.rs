@@ -12,21 +12,16 @@ use std::{
 };
 
 use clap::Args;
+use kedge_client::admin::AdminClient;
 use kedge_net::connector::SharedConnector;
 use tokio::sync::mpsc;
 
-use super::{
-    ToolError,
-    admin::AdminClient,
-    block_on,
-    key_values::{KeyValues, invalid_value},
-    usage,
-};
+use super::{ToolError, block_on, usage};
+use crate::client_properties;
 use line_reader::{LineReader, Record};
 use sender::{Sender, SenderConfig};
 
 mod line_reader;
-mod partitioner;
 mod sender;
 
 const TOOL: &str = "produce";
@@ -152,8 +147,8 @@ impl ProduceArgs {
         if let Some(class) = self.line_reader.as_deref().filter(|class| !class.ends_with("LineMessageReader")) {
             return Err(ToolError(format!("--line-reader {class} is a Java class, which this tool cannot load")));
         }
-        let reader = LineReader::configured(&KeyValues::of(self.reader_config.as_deref(), &self.property)?)?;
-        let producer = KeyValues::of(self.producer_config.as_deref(), &self.producer_property)?;
+        let reader = LineReader::configured(&client_properties::read(self.reader_config.as_deref(), &self.property)?)?;
+        let producer = client_properties::read(self.producer_config.as_deref(), &self.producer_property)?;
         let millis = |flag: Option<u64>, key: &str, default: u64| {
             Ok::<_, ToolError>(Duration::from_millis(flag.or(producer.number(key)?).unwrap_or(default)))
         };
@@ -161,7 +156,11 @@ impl ProduceArgs {
         let needs_all = match acks {
             "-1" | "all" => true,
             "0" | "1" => false,
-            other => return Err(invalid_value("acks", other, "String must be one of: all, -1, 0, 1")),
+            other => {
+                return Err(
+                    kedge_client::Error::invalid_value("acks", other, "String must be one of: all, -1, 0, 1").into()
+                );
+            }
         };
         let batch_bytes = self.max_partition_memory_bytes.or(self.batch_size).or(producer.number("batch.size")?);
         let sender = SenderConfig {
@@ -175,7 +174,13 @@ impl ProduceArgs {
             delivery_timeout: millis(None, "delivery.timeout.ms", 120_000)?,
         };
         let client_id = producer.get("client.id").unwrap_or("console-producer").to_owned();
-        Ok(Order { servers: servers.clone(), connector: producer.connector()?, client_id, reader, sender })
+        Ok(Order {
+            servers: servers.clone(),
+            connector: client_properties::connector(&producer)?,
+            client_id,
+            reader,
+            sender,
+        })
     }
 }
 

@@ -12,17 +12,15 @@ use std::{
 };
 
 use clap::Args;
+use kedge_client::admin::{AdminClient, Target};
 use kedge_net::random::random_seed;
 use kedge_protocol::{
     ErrorCode,
     messages::{MetadataResponse, metadata_response::MetadataResponseTopic},
 };
 
-use super::{
-    Connection, ToolError,
-    admin::{AdminClient, Target, exception},
-    block_on, configs, usage,
-};
+use super::{Connection, ToolError, block_on, configs, usage};
+use crate::exception;
 use plan::{Assignment, Plan, joined, names};
 
 mod cluster;
@@ -122,6 +120,12 @@ enum Failure {
 impl Failure {
     fn error(text: impl Into<String>) -> Failure {
         Failure::Error(ToolError(text.into()))
+    }
+}
+
+impl From<kedge_client::Error> for Failure {
+    fn from(error: kedge_client::Error) -> Failure {
+        Failure::Error(error.into())
     }
 }
 

@@ -10,6 +10,10 @@ use std::{
 };
 
 use clap::Args;
+use kedge_client::{
+    admin::{ANY_VERSION, AdminClient, Target, is_not_controller},
+    topic_filter::{TopicFilter, is_internal},
+};
 use kedge_protocol::{
     ErrorCode,
     messages::{
@@ -26,15 +30,13 @@ use kedge_protocol::{
 };
 
 use super::{
-    Connection, ToolError,
-    admin::{ANY_VERSION, AdminClient, Target, is_not_controller, refusal},
-    block_on,
+    Connection, ToolError, block_on,
     configs::TOPIC_RESOURCE,
     first_conflict,
     reassign::{self, Reassignments},
-    topic_filter::{TopicFilter, is_internal},
     usage,
 };
+use crate::refusal;
 use describe::{Description, View};
 
 mod describe;

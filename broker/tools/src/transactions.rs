@@ -6,6 +6,7 @@ use std::{
 };
 
 use clap::{Args, Subcommand};
+use kedge_client::admin::{ANY_VERSION, AdminClient, Target};
 use kedge_net::clock::{Clock as _, SystemClock};
 use kedge_protocol::{
     ErrorCode,
@@ -19,11 +20,8 @@ use kedge_protocol::{
     },
 };
 
-use super::{
-    ANY_VERSION, Connection, ToolError,
-    admin::{AdminClient, Target, exception},
-    block_on, usage,
-};
+use super::{Connection, ToolError, block_on, usage};
+use crate::exception;
 
 const MINUTE_MS: i64 = 60_000;
 

@@ -4,7 +4,7 @@
 //! - [`dashboard`]: the page that every node serves at `/ui`.
 //! - [`document`]: what `kedge migrate report` writes.
 //! - [`summary`]: the sentences that both share with `kedge migrate status`.
-//! - [`format`]: numbers and times.
+//! - [`format`]: numbers and times. [`view`]: problems and wrapped text for a terminal.
 //!
 //! All HTML comes from `maud` templates, which escape every value.
 
@@ -16,6 +16,7 @@ pub mod summary;
 mod tables;
 #[cfg(test)]
 mod tests;
+pub mod view;
 
 /// The style sheet of the dashboard and the report.
 const STYLE: &str = include_str!("style.css");

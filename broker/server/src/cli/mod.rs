@@ -15,10 +15,15 @@ use std::io::{BufWriter, StdoutLock, Write};
 use std::process::ExitCode;
 
 use clap::{CommandFactory as _, Parser, Subcommand, error::ErrorKind};
+use kedge_migration_cli::{
+    balance::{self, BalanceCommand},
+    explain::{self, ExplainArgs},
+    handover::{self, HandoverCommand},
+    migrate::{self, MigrateCommand},
+};
 use kedge_tools::{
     ToolError,
     acls::{self, AclsArgs},
-    balance::{self, BalanceCommand},
     broker_api_versions::{self, BrokerApiVersionsArgs},
     cluster::{self, ClusterCommand},
     configs::{self, ConfigsArgs},
@@ -26,15 +31,12 @@ use kedge_tools::{
     delegation_tokens::{self, DelegationTokensArgs},
     delete_records::{self, DeleteRecordsArgs},
     dump_log::{self, DumpLogArgs},
-    explain::{self, ExplainArgs},
     features::{self, FeaturesArgs},
     get_offsets::{self, GetOffsetsArgs},
     groups::{self, GroupsArgs},
-    handover::{self, HandoverCommand},
     leader_election::{self, LeaderElectionArgs},
     log_dirs::{self, LogDirsArgs},
     metadata_quorum::{self, MetadataQuorumArgs},
-    migrate::{self, MigrateCommand},
     perf::{
         consumer_test::{self, ConsumerPerfTestArgs},
         end_to_end::{self, EndToEndLatencyArgs},

@@ -2,6 +2,10 @@
 
 use std::num::NonZeroU32;
 
+use kedge_client::{
+    admin::{ANY_VERSION, AdminClient, Target, is_not_controller},
+    java_class,
+};
 use kedge_net::random::random_bytes;
 use kedge_protocol::{
     ErrorCode,
@@ -18,10 +22,7 @@ use kedge_protocol::{
 use kedge_security::{Secret, sasl::ScramHash};
 
 use super::Changes;
-use crate::{
-    ANY_VERSION, ToolError,
-    admin::{AdminClient, Target, is_not_controller, java_class, refusal},
-};
+use crate::{ToolError, refusal};
 
 /// Iterations of a password for which none are asked.
 const ITERATIONS: u32 = 4096;

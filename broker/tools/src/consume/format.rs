@@ -1,8 +1,9 @@
 //! How a record is printed (Kafka's `DefaultMessageFormatter`). Pure.
 
+use kedge_client::key_values::KeyValues;
 use kedge_protocol::batch::{RecordView, TimestampType};
 
-use super::super::{ToolError, key_values::KeyValues};
+use super::super::ToolError;
 
 /// How the bytes of a field are shown.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

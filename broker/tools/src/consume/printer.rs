@@ -2,9 +2,10 @@
 
 use std::io::Write;
 
+use kedge_client::consumer::Sink;
 use kedge_protocol::batch::{RecordView, TimestampType};
 
-use super::{consumer::Sink, format::Formatter};
+use super::format::Formatter;
 
 pub(super) struct Printer<W> {
     formatter: Formatter,

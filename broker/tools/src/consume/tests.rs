@@ -3,6 +3,7 @@
 use kedge_protocol::batch::{BatchBuilder, BatchIter, TimestampType};
 
 use super::{super::parsed, *};
+use crate::client_properties;
 
 fn order(line: &str) -> Result<Order, ToolError> {
     parsed::<ConsumeArgs>("consume", &format!("--bootstrap-server h:1 {line}")).order().map(|(order, _)| order)
@@ -63,7 +64,7 @@ fn records_are_printed_as_kafka_prints_them() {
     let batch = builder.build();
     let printed = |properties: &[&str]| {
         let flags: Vec<String> = properties.iter().map(|flag| (*flag).to_owned()).collect();
-        let formatter = Formatter::configured(&KeyValues::of(None, &flags).unwrap()).unwrap();
+        let formatter = Formatter::configured(&client_properties::read(None, &flags).unwrap()).unwrap();
         let mut out = Vec::new();
         for record in BatchIter::new(&batch).next().unwrap().unwrap().records().unwrap() {
             formatter.write(3, &record.unwrap(), TimestampType::CreateTime, &mut out);

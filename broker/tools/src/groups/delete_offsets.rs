@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use kedge_client::admin::{ANY_VERSION, AdminClient, Target};
 use kedge_protocol::{
     ErrorCode,
     messages::{
@@ -10,13 +11,8 @@ use kedge_protocol::{
     },
 };
 
-use super::{
-    super::{
-        ToolError,
-        admin::{ANY_VERSION, AdminClient, Target, refusal},
-    },
-    GroupsArgs, NamedTopic, TopicPartition, is_coordinator_elsewhere, partitions_of,
-};
+use super::{super::ToolError, GroupsArgs, NamedTopic, TopicPartition, is_coordinator_elsewhere, partitions_of};
+use crate::refusal;
 
 /// Stands for the partitions of a topic that does not exist.
 const NOT_PROVIDED: i32 = -1;

@@ -2,15 +2,14 @@
 
 use std::collections::BTreeMap;
 
+use kedge_client::admin::{ANY_VERSION, AdminClient, Target};
 use kedge_protocol::{
     ErrorCode,
     messages::{ListGroupsRequest, ListGroupsResponse},
 };
 
-use super::super::{
-    ToolError,
-    admin::{ANY_VERSION, AdminClient, Target, refusal},
-};
+use super::super::ToolError;
+use crate::refusal;
 
 /// Types and states that Kafka knows, in its order.
 const TYPES: [&str; 2] = ["Consumer", "Classic"];

@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use kedge_client::admin::{ANY_VERSION, AdminClient, RETRY_PAUSE, Target};
 use kedge_protocol::{
     ErrorCode,
     messages::{
@@ -12,10 +13,7 @@ use kedge_protocol::{
 use tokio::time::{Instant, sleep};
 
 use super::{Offsets, TopicPartition};
-use crate::{
-    ToolError,
-    admin::{ANY_VERSION, AdminClient, RETRY_PAUSE, Target},
-};
+use crate::ToolError;
 
 /// What a broker answers shortly after a topic was created or its leader changed.
 const RETRIABLE: [ErrorCode; 5] = [

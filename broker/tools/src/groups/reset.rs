@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use kedge_client::admin::{ANY_VERSION, AdminClient, Target};
 use kedge_protocol::{
     ErrorCode,
     messages::{
@@ -12,14 +13,11 @@ use kedge_protocol::{
 };
 
 use super::{
-    super::{
-        ToolError,
-        admin::{ANY_VERSION, AdminClient, Target, refusal},
-        read_text,
-    },
+    super::{ToolError, read_text},
     EARLIEST, GroupsArgs, LATEST, Offsets, TopicPartition, committed, described, is_coordinator_elsewhere, log_offsets,
     named_topic, partitions_of,
 };
+use crate::refusal;
 
 /// Where offsets are to go.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

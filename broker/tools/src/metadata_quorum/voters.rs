@@ -3,6 +3,7 @@
 use std::{io::Write, path::Path, time::Duration};
 
 use clap::Args;
+use kedge_client::{admin::ANY_VERSION, servers};
 use kedge_config::KafkaConfig;
 use kedge_log::{MetaProperties, OsFileSystem};
 use kedge_net::connector::SharedConnector;
@@ -12,7 +13,7 @@ use kedge_protocol::{
 };
 
 use super::{CLIENT_ID, check, first_answer, reach};
-use crate::{ANY_VERSION, ToolError, in_file, read_properties, servers};
+use crate::{ToolError, in_file, read_properties};
 
 /// The default `request.timeout.ms` of Kafka's tool.
 const CHANGE_TIMEOUT: Duration = Duration::from_secs(30);

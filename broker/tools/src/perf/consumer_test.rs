@@ -9,20 +9,17 @@ use std::{
 
 use chrono::{DateTime, Local};
 use clap::Args;
+use kedge_client::consumer::{
+    Consumer, Ended, Sink,
+    settings::{Begin, GroupSettings, Order, PARTITION_MAX_BYTES, Subscription, is_read_committed},
+};
 use kedge_net::random::random_seed;
 use kedge_protocol::batch::{RecordView, TimestampType};
 use tokio::time::Instant;
 
 use super::{date_format, print_metrics, statistics::MB};
-use crate::{
-    ToolError, block_on,
-    consume::{
-        consumer::{Consumer, Ended, Sink},
-        settings::{Begin, GroupSettings, Order, PARTITION_MAX_BYTES, Subscription, is_read_committed},
-    },
-    key_values::KeyValues,
-    usage,
-};
+use crate::client_properties;
+use crate::{ToolError, block_on, usage};
 
 const TOOL: &str = "consumer-perf-test";
 const COLUMNS: &str = "data.consumed.in.MB, MB.sec, data.consumed.in.nMsg, nMsg.sec, rebalance.time.ms, fetch.time.ms, \
@@ -136,11 +133,11 @@ impl ConsumerPerfTestArgs {
         let Some(servers) = self.bootstrap_server.as_ref().or(self.broker_list.as_ref()) else {
             return Err(usage(TOOL, "Missing required option(s) [bootstrap-server]"));
         };
-        let consumer = KeyValues::of(self.consumer_config.as_deref(), &[])?;
+        let consumer = client_properties::read(self.consumer_config.as_deref(), &[])?;
         let group = self.group.clone().unwrap_or_else(|| format!("perf-consumer-{}", random_seed() % 100_000));
         Ok(Order {
             servers: servers.clone(),
-            connector: consumer.connector()?,
+            connector: client_properties::connector(&consumer)?,
             client_id: consumer.get("client.id").unwrap_or("perf-consumer-client").to_owned(),
             subscription: Subscription::Topic(self.topic.clone()),
             begin: if self.from_latest { Begin::Latest } else { Begin::Earliest },

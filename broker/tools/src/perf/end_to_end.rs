@@ -6,6 +6,11 @@
 use std::{io::Write, path::PathBuf, time::Duration};
 
 use clap::Args;
+use kedge_client::{
+    admin::{ANY_VERSION, AdminClient, Target, is_not_controller},
+    consumer::{FETCH_FROM_LEADER, fetched::visit_records, settings::PARTITION_MAX_BYTES},
+    producer::{Producer, settings::ProducerSettings},
+};
 use kedge_protocol::{
     ErrorCode,
     messages::{
@@ -17,14 +22,9 @@ use kedge_protocol::{
     wire::Records,
 };
 
-use super::{payloads::Payloads, producer::Producer, producer_settings::ProducerSettings, statistics::Histogram};
-use crate::{
-    ToolError,
-    admin::{ANY_VERSION, AdminClient, Target, is_not_controller, refusal},
-    block_on,
-    consume::{consumer::FETCH_FROM_LEADER, fetched::visit_records, settings::PARTITION_MAX_BYTES},
-    key_values::KeyValues,
-};
+use super::{payloads::Payloads, statistics::Histogram};
+use crate::client_properties;
+use crate::{ToolError, block_on, refusal};
 
 const CLIENT_ID: &str = "e2e-latency";
 /// The leader answers a fetch as soon as the record is committed.
@@ -54,11 +54,11 @@ pub struct EndToEndLatencyArgs {
 pub fn run(args: &EndToEndLatencyArgs, out: &mut impl Write) -> Result<(), ToolError> {
     // Scripts pass an empty word for no file.
     let file = args.properties_file.as_deref().filter(|file| !file.trim().is_empty()).map(PathBuf::from);
-    let values = KeyValues::of(file.as_deref(), &[format!("acks={}", args.producer_acks)])?;
+    let values = client_properties::read(file.as_deref(), &[format!("acks={}", args.producer_acks)])?;
     let settings = ProducerSettings::of(&values, None)?;
     settings.check_record_size(args.message_size_bytes)?;
     let client_id = values.get("client.id").unwrap_or(CLIENT_ID);
-    let connector = values.connector()?;
+    let connector = client_properties::connector(&values)?;
     let new_client = || AdminClient::new(&args.broker_list, client_id).map(|client| client.by(connector.clone()));
     block_on(async {
         let mut consumer = new_client()?;

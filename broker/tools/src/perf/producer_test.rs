@@ -3,16 +3,23 @@
 use std::{io::Write, path::PathBuf, time::Duration};
 
 use clap::{ArgGroup, Args};
+use kedge_client::{
+    admin::AdminClient,
+    key_values::KeyValues,
+    producer::{
+        Counts, Producer,
+        accumulator::Batch,
+        settings::{ProducerSettings, ignored_keys},
+    },
+};
 
 use super::{
-    accumulator::Batch,
     payloads::{self, Payloads},
     print_metrics,
-    producer::{Counts, Producer},
-    producer_settings::{ProducerSettings, ignored_keys},
     statistics::Statistics,
 };
-use crate::{ToolError, admin::AdminClient, block_on, key_values::KeyValues, read_text, usage};
+use crate::client_properties;
+use crate::{ToolError, block_on, read_text, usage};
 
 const TOOL: &str = "producer-perf-test";
 /// After making this many records, or bytes, the tool attends to its connections.
@@ -73,7 +80,7 @@ pub fn run(args: &ProducerPerfTestArgs, out: &mut impl Write) -> Result<(), Tool
     }
     let client_id = values.get("client.id").unwrap_or("perf-producer-client");
     let servers = values.get("bootstrap.servers").unwrap_or_default();
-    let client = AdminClient::new(servers, client_id)?.by(values.connector()?);
+    let client = AdminClient::new(servers, client_id)?.by(client_properties::connector(&values)?);
     let counts = block_on(async {
         let mut producer = Producer::start(client, client_id, &args.topic, settings).await?;
         args.send_all(&mut producer, &mut payloads, out).await?;
@@ -97,7 +104,7 @@ impl ProducerPerfTestArgs {
         if self.throughput == 0.0 || !self.throughput.is_finite() {
             return Err(usage(TOOL, "--throughput must be greater than 0, or -1 for no limit."));
         }
-        let values = KeyValues::of(self.producer_config.as_deref(), &self.producer_props)?;
+        let values = client_properties::read(self.producer_config.as_deref(), &self.producer_props)?;
         if values.get("bootstrap.servers").is_none() {
             return Err(usage(TOOL, "The producer property bootstrap.servers is missing."));
         }

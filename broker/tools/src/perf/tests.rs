@@ -2,25 +2,31 @@
 
 use std::{collections::VecDeque, time::Duration};
 
+use kedge_client::{
+    key_values::KeyValues,
+    producer::{
+        accumulator::{Accumulator, Batch},
+        settings::{ProducerSettings, ignored_keys},
+    },
+};
 use kedge_protocol::batch::{BatchHeader, Compression};
 
 use super::{
-    accumulator::{Accumulator, Batch},
     consumer_test::Progress,
     date_format::to_strftime,
     payloads::{Payloads, split},
-    producer_settings::{ProducerSettings, ignored_keys},
     producer_test::ProducerPerfTestArgs,
     statistics::Statistics,
 };
-use crate::{answers, key_values::KeyValues, parsed};
+use crate::client_properties;
+use crate::{answers, parsed};
 
 fn ms(count: u64) -> Duration {
     Duration::from_millis(count)
 }
 
 fn values(properties: &str) -> KeyValues {
-    KeyValues::of(None, &properties.split_whitespace().map(str::to_owned).collect::<Vec<_>>()).unwrap()
+    client_properties::read(None, &properties.split_whitespace().map(str::to_owned).collect::<Vec<_>>()).unwrap()
 }
 
 fn accumulator(properties: &str, partitions: usize) -> Accumulator {

@@ -1,6 +1,8 @@
 //! Lines as records (Kafka's `LineMessageReader`). Pure.
 
-use super::super::{ToolError, key_values::KeyValues};
+use kedge_client::key_values::KeyValues;
+
+use super::super::ToolError;
 
 /// A header: its key, and its value or null.
 pub(super) type Header = (String, Option<Vec<u8>>);

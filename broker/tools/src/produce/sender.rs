@@ -3,6 +3,10 @@
 use std::{collections::BTreeMap, time::Duration};
 
 use bytes::Bytes;
+use kedge_client::{
+    admin::{ANY_VERSION, AdminClient, Target},
+    producer::partitioner::partition_of,
+};
 use kedge_net::{
     clock::{Clock as _, SystemClock},
     random::random_seed,
@@ -19,14 +23,8 @@ use kedge_protocol::{
 };
 use tokio::time::{Instant, sleep};
 
-use super::{
-    super::{
-        ToolError,
-        admin::{ANY_VERSION, AdminClient, Target, refusal},
-    },
-    line_reader::Record,
-    partitioner::partition_of,
-};
+use super::{super::ToolError, line_reader::Record};
+use crate::refusal;
 
 const RETRY_PAUSE: Duration = Duration::from_millis(100);
 /// Unsent bytes after which reading waits for sending.

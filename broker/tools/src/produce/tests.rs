@@ -1,6 +1,7 @@
 //! Flags, and lines as records.
 
 use super::{super::parsed, *};
+use crate::client_properties;
 
 fn order(line: &str) -> Result<Order, ToolError> {
     parsed::<ProduceArgs>("produce", line).order()
@@ -41,7 +42,8 @@ fn wrong_flags_are_refused() {
 fn lines_become_records() {
     let read = |properties: &[&str], line: &str| {
         let flags: Vec<String> = properties.iter().map(|flag| (*flag).to_owned()).collect();
-        let record = LineReader::configured(&KeyValues::of(None, &flags).unwrap()).unwrap().record(line.as_bytes(), 7);
+        let record =
+            LineReader::configured(&client_properties::read(None, &flags).unwrap()).unwrap().record(line.as_bytes(), 7);
         let text = |field: Option<Vec<u8>>| field.map_or("null".to_owned(), |bytes| String::from_utf8(bytes).unwrap());
         match record {
             Ok(record) => {

@@ -5,6 +5,10 @@ use std::{
     time::Duration,
 };
 
+use kedge_client::{
+    admin::{ANY_VERSION, AdminClient, Target, is_not_controller},
+    java_class,
+};
 use kedge_protocol::{
     ErrorCode,
     messages::{
@@ -22,10 +26,7 @@ use super::{
     Failure,
     plan::{Partition, Replica, joined, replica_name},
 };
-use crate::{
-    ANY_VERSION, ToolError,
-    admin::{AdminClient, Target, exception, is_not_controller, java_class},
-};
+use crate::{ToolError, exception};
 
 /// How long a controller may take, milliseconds.
 const TIMEOUT_MS: i32 = 60_000;

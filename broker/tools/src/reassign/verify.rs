@@ -11,7 +11,7 @@ use super::{
     plan::{Assignment, Replica, joined, names, replica_name},
     replicas,
 };
-use crate::admin::exception;
+use crate::exception;
 
 /// A broker may hear of the end of a move a little later than the controller tells it: how often it is asked again, and when.
 const LOOKS: usize = 10;

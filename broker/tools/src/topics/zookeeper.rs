@@ -8,9 +8,10 @@ use std::time::Duration;
 use kedge_protocol::messages::metadata_response::MetadataResponsePartition;
 
 use super::{
-    super::{ToolError, admin::AdminClient, block_on, configs::TOPIC_CONFIG_SOURCE},
+    super::{ToolError, block_on, configs::TOPIC_CONFIG_SOURCE},
     describe::{Description, View, joined},
 };
+use kedge_client::admin::AdminClient;
 use kedge_inspect::tree;
 use kedge_security::ListenerKeys;
 
@@ -29,7 +30,7 @@ pub(super) fn client(connect: &str, client_id: &str) -> Result<AdminClient, Tool
         )));
     }
     eprintln!("WARN --zookeeper is only used to look up the brokers; use --bootstrap-server {servers} instead");
-    AdminClient::new(&servers, client_id)
+    Ok(AdminClient::new(&servers, client_id)?)
 }
 
 pub(super) fn created(topic: &str) -> String {

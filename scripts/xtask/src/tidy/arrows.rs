@@ -31,6 +31,9 @@ const REPORT: &str = "kedge-report";
 const REPLICA: &str = "kedge-replica";
 const COORDINATOR: &str = "kedge-coordinator";
 const SHELL: &str = "kedge-controller-shell";
+const CLIENT: &str = "kedge-client";
+const PLAN: &str = "kedge-plan";
+const MIGRATION_CLI: &str = "kedge-migration-cli";
 const TOOLS: &str = "kedge-tools";
 pub(crate) const SERVER: &str = "kedge-server";
 const SIMULATOR: &str = "kedge-simulator";
@@ -58,6 +61,7 @@ const SERVER_ARROWS: &[&str] = &[
     COORDINATOR,
     SHELL,
     TOOLS,
+    MIGRATION_CLI,
 ];
 
 /// Every crate of ours and the crates of ours it may depend on. `kedge-real-parts` may besides be anyone's
@@ -72,10 +76,14 @@ const ARROWS: &[(&str, &[&str])] = &[
     (REPLICA, &[CONFIG, NET, PROTOCOL, LOG, STATE, STORE, CONTROLLER]),
     (COORDINATOR, &[CONFIG, NET, PROTOCOL, LOG, STATE, STORE, REPLICA]),
     (SHELL, &[AUTHORIZER, BALANCE, CONTROLLER, SECURITY, NET, PROTOCOL, LOG, STATE, STORE]),
+    (CLIENT, &[CONFIG, SECURITY, NET, PROTOCOL]),
+    (TOOLS, &[CLIENT, CONFIG, SECURITY, NET, PROTOCOL, LOG, STATE, INSPECT, ZOOKEEPER, SCHEMA]),
+    (PLAN, &[CONFIG, SECURITY, STATE, MIGRATION, INSPECT, REPORT]),
     (
-        TOOLS,
+        MIGRATION_CLI,
         &[
             BALANCE,
+            CLIENT,
             CONFIG,
             SECURITY,
             NET,
@@ -86,11 +94,12 @@ const ARROWS: &[(&str, &[&str])] = &[
             MIGRATION,
             INSPECT,
             OFFLINE,
+            PLAN,
             REHEARSAL,
             REPORT,
+            TOOLS,
             TREE_READER,
             ZOOKEEPER,
-            SCHEMA,
         ],
     ),
     (STATE, &[PROTOCOL]),

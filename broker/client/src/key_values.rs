@@ -1,0 +1,56 @@
+//! `key=value` pairs, as flags and properties files have them. Pure.
+
+use std::{collections::BTreeMap, time::Duration};
+
+use crate::Error;
+
+/// Keys and values; the last word on a key wins.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct KeyValues(BTreeMap<String, String>);
+
+impl KeyValues {
+    /// The pairs, in the order of their keys.
+    pub fn into_pairs(self) -> Vec<(String, String)> {
+        self.0.into_iter().collect()
+    }
+
+    /// The same, borrowed.
+    pub fn pairs(&self) -> impl Iterator<Item = (&str, &str)> {
+        self.0.iter().map(|(key, value)| (key.as_str(), value.as_str()))
+    }
+
+    /// The value of a key.
+    pub fn get(&self, key: &str) -> Option<&str> {
+        self.0.get(key).map(String::as_str)
+    }
+
+    /// Whether a key says `true`, in any case; another word is no.
+    pub fn flag(&self, key: &str) -> Option<bool> {
+        self.get(key).map(|value| value.trim().eq_ignore_ascii_case("true"))
+    }
+
+    /// A number.
+    pub fn number<N: std::str::FromStr>(&self, key: &str) -> Result<Option<N>, Error> {
+        let parse = |value: &str| value.trim().parse().map_err(|_| Error::invalid_value(key, value, "not a number"));
+        self.get(key).map(parse).transpose()
+    }
+
+    /// A number of milliseconds.
+    pub fn millis(&self, key: &str, default_ms: u64) -> Result<Duration, Error> {
+        Ok(Duration::from_millis(self.number(key)?.unwrap_or(default_ms)))
+    }
+}
+
+impl<'a> Extend<(&'a str, &'a str)> for KeyValues {
+    fn extend<I: IntoIterator<Item = (&'a str, &'a str)>>(&mut self, pairs: I) {
+        self.0.extend(pairs.into_iter().map(|(key, value)| (key.to_owned(), value.to_owned())));
+    }
+}
+
+impl<'a> FromIterator<(&'a str, &'a str)> for KeyValues {
+    fn from_iter<I: IntoIterator<Item = (&'a str, &'a str)>>(pairs: I) -> KeyValues {
+        let mut values = KeyValues::default();
+        values.extend(pairs);
+        values
+    }
+}

@@ -1,0 +1,16 @@
+//! The Kafka client of Kedge's command-line tools. It works with Kedge and with Apache Kafka, on one thread, and prints its warnings to
+//! standard error. Brokers and controllers do not use it: they connect to each other through `kedge_net`.
+//!
+//! Start with [`peer`], a connection to one node. [`admin`] builds on it: it finds the right node for a request, and retries.
+//! [`producer`] and [`consumer`] use both. [`key_values`] holds the client's properties.
+
+pub mod admin;
+pub mod consumer;
+mod error;
+pub mod key_values;
+pub mod peer;
+pub mod producer;
+pub mod servers;
+pub mod topic_filter;
+
+pub use error::{Error, java_class};

@@ -1,0 +1,388 @@
+//! The producer of the load tools: it keeps several requests in flight to each leader of one topic.
+//!
+//! After a failure that may pass, it sends nothing until all requests in flight have ended. It then refreshes the
+//! metadata and sends the failed batches again, in their original order.
+
+pub mod accumulator;
+pub mod partitioner;
+pub mod settings;
+mod transactions;
+
+use std::{
+    collections::{BTreeMap, BTreeSet, VecDeque},
+    future::poll_fn,
+    task::{Context, Poll},
+    time::Duration,
+};
+
+use kedge_net::{
+    client::{ClientError, PipelinedConnection},
+    clock::{Clock as _, SystemClock},
+};
+use kedge_protocol::{
+    ErrorCode,
+    messages::{
+        ProduceRequest, ProduceResponse,
+        produce_request::{PartitionProduceData, TopicProduceData},
+    },
+    wire::Records,
+};
+use tokio::time::{Instant, sleep, timeout_at};
+
+use self::{
+    accumulator::{Accumulator, Batch},
+    settings::ProducerSettings,
+    transactions::{Transaction, init_producer_id},
+};
+use crate::Error;
+use crate::{
+    admin::{AdminClient, RETRY_PAUSE},
+    peer::{Peer, PeerError},
+};
+
+/// From version 12 on, a Produce request adds its partitions to the transaction (KIP-890).
+const PRODUCE_VERSION_MAX: i16 = 11;
+/// A response may come this long after the broker's own timeout.
+const RESPONSE_GRACE: Duration = Duration::from_secs(1);
+
+/// Is told of each acknowledged batch, with its base offset (−1 with `acks=0`) and the time.
+pub type OnAcknowledged<'a> = &'a mut dyn FnMut(&Batch, i64, Duration);
+
+/// For `--print-metrics`.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct Counts {
+    pub requests: u64,
+    pub batches: u64,
+    pub batch_bytes: u64,
+    pub records: u64,
+    pub retried_records: u64,
+}
+
+/// A broker that leads some of the partitions.
+struct Leader {
+    connection: PipelinedConnection,
+    partitions: VecDeque<usize>,
+    /// Requests, oldest first, each with its deadline.
+    in_flight: VecDeque<(Instant, Vec<Batch>)>,
+    /// Until then it reads no request, because a quota was exceeded.
+    throttled_until: Instant,
+}
+
+impl Leader {
+    fn throttle(&mut self, throttle_time_ms: i32) {
+        let Ok(throttle_time_ms @ 1..) = u64::try_from(throttle_time_ms) else { return };
+        let throttle_time = Duration::from_millis(throttle_time_ms);
+        self.throttled_until = Instant::now() + throttle_time;
+        self.in_flight.iter_mut().for_each(|(deadline, _)| *deadline += throttle_time);
+    }
+}
+
+/// A response, or without one the end of the write of an `acks=0` request.
+type Outcome = Result<Option<ProduceResponse>, ClientError>;
+
+pub struct Producer {
+    client: AdminClient,
+    client_id: String,
+    topic: String,
+    settings: ProducerSettings,
+    began: Instant,
+    accumulator: Accumulator,
+    transaction: Option<Transaction>,
+    leaders: Vec<Leader>,
+    /// Batches to send again, and why the last one failed.
+    failed: Vec<Batch>,
+    failure: String,
+    /// The connections have to be replaced.
+    is_stale: bool,
+    counts: Counts,
+}
+
+impl Producer {
+    /// Waits for the topic for at most `max.block.ms`, and connects to its leaders.
+    pub async fn start(
+        client: AdminClient,
+        client_id: &str,
+        topic: &str,
+        settings: ProducerSettings,
+    ) -> Result<Producer, Error> {
+        let mut client = client.with_timeout(settings.max_block);
+        let (leaders, partitions) = connect(&mut client, client_id, topic, None).await?;
+        let id = if settings.is_idempotent { Some(init_producer_id(&mut client, &settings).await?) } else { None };
+        let transaction = settings.transactional_id.clone().zip(id).map(|(name, id)| Transaction::new(name, id));
+        Ok(Producer {
+            client,
+            client_id: client_id.to_owned(),
+            topic: topic.to_owned(),
+            began: Instant::now(),
+            accumulator: Accumulator::new(settings.clone(), id, partitions),
+            settings,
+            transaction,
+            leaders,
+            failed: Vec::new(),
+            failure: String::new(),
+            is_stale: false,
+            counts: Counts::default(),
+        })
+    }
+
+    /// The time since the start.
+    pub fn now(&self) -> Duration {
+        self.began.elapsed()
+    }
+
+    pub fn counts(&self) -> Counts {
+        self.counts
+    }
+
+    pub fn has_room(&self) -> bool {
+        self.accumulator.has_room()
+    }
+
+    pub fn append(&mut self, value: &[u8], now: Duration) {
+        let partition = self.accumulator.append(value, now, SystemClock.now_ms());
+        if let Some(transaction) = &mut self.transaction {
+            transaction.writes_to(partition as i32);
+        }
+    }
+
+    /// Waits until every record is acknowledged, and commits the transaction if there is one.
+    pub async fn flush(&mut self, on_acknowledged: OnAcknowledged<'_>) -> Result<(), Error> {
+        self.accumulator.close_all();
+        while !self.accumulator.is_empty() {
+            self.step(None, on_acknowledged).await?;
+        }
+        match &mut self.transaction {
+            Some(transaction) => transaction.commit(&mut self.client).await,
+            None => Ok(()),
+        }
+    }
+
+    /// Sends what is due, and takes the responses. Returns after some have come, and at `until` at the latest.
+    pub async fn step(&mut self, until: Option<Duration>, on_acknowledged: OnAcknowledged<'_>) -> Result<(), Error> {
+        self.is_stale |= self.leaders.iter().any(|leader| leader.connection.is_session_over());
+        if self.is_stale && self.leaders.iter().all(|leader| leader.in_flight.is_empty()) {
+            self.recover().await?;
+        }
+        let mut wake_at = until;
+        if !self.is_stale {
+            if let Some(transaction) = &mut self.transaction {
+                transaction.add_partitions(&mut self.client, &self.topic).await?;
+            }
+            wake_at = wake_at.into_iter().chain(self.send_due()?).min();
+        }
+        let deadlines = self.leaders.iter().filter_map(|leader| leader.in_flight.front()).map(|(at, _)| *at);
+        let Some(wake_at) = deadlines.chain(wake_at.map(|at| self.began + at)).min() else { return Ok(()) };
+        let mut outcomes = Vec::new();
+        if wake_at > Instant::now() {
+            // After a timeout there are no outcomes.
+            let _ = timeout_at(wake_at, poll_fn(|context| self.poll_outcomes(context, &mut outcomes))).await;
+        } else {
+            // Lets the runtime look at the sockets. A timer would wait for its next millisecond.
+            tokio::task::yield_now().await;
+            poll_fn(|context| Poll::Ready(self.poll_outcomes(context, &mut outcomes).is_ready())).await;
+        }
+        for (batches, outcome) in outcomes {
+            self.settle(batches, outcome, on_acknowledged)?;
+        }
+        Ok(())
+    }
+
+    /// Queues the requests that are due. Returns when the next one will be.
+    fn send_due(&mut self) -> Result<Option<Duration>, Error> {
+        let now = self.now();
+        let mut next_at: Option<Duration> = None;
+        for leader in &mut self.leaders {
+            while leader.in_flight.len() < self.settings.in_flight_max
+                && let Some(ready_at) = self.accumulator.ready_at(&leader.partitions)
+            {
+                let ready_at = ready_at.max(leader.throttled_until - self.began);
+                if ready_at > now {
+                    next_at = Some(next_at.map_or(ready_at, |at| at.min(ready_at)));
+                    break;
+                }
+                let batches = self.accumulator.drain(&mut leader.partitions);
+                leader.connection.send(&request(&self.settings, &self.topic, &batches)).map_err(PeerError::from)?;
+                self.counts.requests += 1;
+                let deadline = Instant::now() + self.settings.request_timeout + RESPONSE_GRACE;
+                leader.in_flight.push_back((deadline, batches));
+            }
+        }
+        Ok(next_at)
+    }
+
+    /// Collects the requests that have ended. A leader whose connection fails is dropped.
+    fn poll_outcomes(&mut self, context: &mut Context<'_>, outcomes: &mut Vec<(Vec<Batch>, Outcome)>) -> Poll<()> {
+        let settings = &self.settings;
+        self.leaders.retain_mut(|leader| {
+            while let Some((deadline, _)) = leader.in_flight.front() {
+                let polled = match settings.acks {
+                    0 => leader.connection.poll_flush(context).map_ok(|()| None),
+                    _ => leader.connection.poll_response(context).map_ok(Some),
+                };
+                let error = match polled {
+                    Poll::Ready(Ok(response)) => {
+                        leader.throttle(response.as_ref().map_or(0, |response| response.throttle_time_ms));
+                        outcomes.extend(leader.in_flight.pop_front().map(|(_, batches)| (batches, Ok(response))));
+                        continue;
+                    }
+                    Poll::Pending if Instant::now() < *deadline => break,
+                    Poll::Pending => ClientError::TimedOut(settings.request_timeout),
+                    Poll::Ready(Err(error)) => error,
+                };
+                outcomes.push((leader.in_flight.drain(..).flat_map(|(_, batches)| batches).collect(), Err(error)));
+                return false;
+            }
+            true
+        });
+        if outcomes.is_empty() { Poll::Pending } else { Poll::Ready(()) }
+    }
+
+    fn settle(
+        &mut self,
+        batches: Vec<Batch>,
+        outcome: Outcome,
+        on_acknowledged: OnAcknowledged<'_>,
+    ) -> Result<(), Error> {
+        let now = self.now();
+        let response = match outcome {
+            Ok(response) => response,
+            Err(error) => return batches.into_iter().try_for_each(|batch| self.fail(batch, error.to_string())),
+        };
+        let partitions = response.into_iter().flat_map(|it| it.responses).flat_map(|it| it.partition_responses);
+        let mut partitions: BTreeMap<i32, _> = partitions.map(|partition| (partition.index, partition)).collect();
+        for batch in batches {
+            let partition = partitions.remove(&(batch.partition as i32));
+            let (code, base_offset, message) = match partition {
+                Some(it) => (ErrorCode(it.error_code), it.base_offset, it.error_message),
+                None if self.settings.acks == 0 => (ErrorCode::NONE, -1, None),
+                None => return Err(Error::Produce(format!("The response lacks {}-{}.", self.topic, batch.partition))),
+            };
+            let follows_failure = code == ErrorCode::OUT_OF_ORDER_SEQUENCE_NUMBER
+                && self.failed.iter().any(|failed| failed.partition == batch.partition);
+            if matches!(code, ErrorCode::NONE | ErrorCode::DUPLICATE_SEQUENCE_NUMBER) {
+                self.accumulator.acknowledged(&batch);
+                self.counts.batches += 1;
+                self.counts.batch_bytes += batch.bytes.len() as u64;
+                self.counts.records += batch.records.len() as u64;
+                on_acknowledged(&batch, base_offset, now);
+            } else if follows_failure {
+                self.failed.push(batch);
+            } else if code.is_retriable() {
+                self.fail(batch, Error::refused(code.0, message).to_string())?;
+            } else {
+                return Err(self.gave_up(&batch, &Error::refused(code.0, message).to_string()));
+            }
+        }
+        Ok(())
+    }
+
+    /// Keeps a batch for another try, if it has one left.
+    fn fail(&mut self, mut batch: Batch, failure: String) -> Result<(), Error> {
+        batch.failures += 1;
+        if batch.failures > self.settings.retries || self.now() >= batch.records[0].at + self.settings.delivery_timeout
+        {
+            return Err(self.gave_up(&batch, &failure));
+        }
+        if failure != self.failure {
+            eprintln!("WARN Retrying a batch for {}-{}: {failure}", self.topic, batch.partition);
+            self.failure = failure;
+        }
+        self.failed.push(batch);
+        self.is_stale = true;
+        Ok(())
+    }
+
+    fn gave_up(&self, batch: &Batch, failure: &str) -> Error {
+        Error::Produce(format!("Failed to send records to {}-{}: {failure}", self.topic, batch.partition))
+    }
+
+    async fn recover(&mut self) -> Result<(), Error> {
+        if !self.failed.is_empty() {
+            sleep(self.settings.retry_backoff).await;
+        }
+        self.counts.retried_records += self.failed.iter().map(|batch| batch.records.len() as u64).sum::<u64>();
+        self.accumulator.retry(std::mem::take(&mut self.failed));
+        let partitions = Some(self.accumulator.partitions());
+        self.leaders = connect(&mut self.client, &self.client_id, &self.topic, partitions).await?.0;
+        self.is_stale = false;
+        Ok(())
+    }
+}
+
+fn request(settings: &ProducerSettings, topic: &str, batches: &[Batch]) -> ProduceRequest {
+    let data = |batch: &Batch| PartitionProduceData {
+        index: batch.partition as i32,
+        records: Some(Records::Bytes(batch.bytes.clone())),
+    };
+    ProduceRequest {
+        transactional_id: settings.transactional_id.clone(),
+        acks: settings.acks,
+        timeout_ms: i32::try_from(settings.request_timeout.as_millis()).unwrap_or(i32::MAX),
+        topic_data: vec![TopicProduceData {
+            name: topic.to_owned(),
+            partition_data: batches.iter().map(data).collect(),
+        }],
+    }
+}
+
+/// Connects to the leaders of the topic's partitions, or of its first `partitions`, and returns them with the number of
+/// partitions. It tries until all of them can be reached, for as long as the client's timeout.
+async fn connect(
+    client: &mut AdminClient,
+    client_id: &str,
+    topic: &str,
+    partitions: Option<usize>,
+) -> Result<(Vec<Leader>, usize), Error> {
+    let give_up_at = Instant::now() + client.timeout;
+    let mut told = BTreeSet::new();
+    loop {
+        let metadata = client.metadata_that_may_create(Some(&[topic.to_owned()]), true).await?;
+        let found = metadata.topics.into_iter().next().unwrap_or_default();
+        let code = ErrorCode(found.error_code);
+        if code != ErrorCode::NONE && !code.is_retriable() {
+            return Err(Error::Produce(format!("{}: {topic}", code.name())));
+        }
+        let count = partitions.unwrap_or(found.partitions.len());
+        let mut by_leader: BTreeMap<i32, VecDeque<usize>> = BTreeMap::new();
+        for partition in found.partitions.iter().filter(|partition| (partition.partition_index as usize) < count) {
+            by_leader.entry(partition.leader_id).or_default().push_back(partition.partition_index as usize);
+        }
+        let problem = if found.partitions.len() < count.max(1) {
+            format!("Topic {topic} not present in metadata")
+        } else {
+            match connect_to_each(client, client_id, by_leader).await? {
+                Ok(leaders) => return Ok((leaders, count)),
+                Err(problem) => problem,
+            }
+        };
+        if Instant::now() >= give_up_at {
+            return Err(Error::Produce(format!("{problem} after {} ms.", client.timeout.as_millis())));
+        }
+        if told.insert(problem.clone()) {
+            eprintln!("WARN {problem}; retrying");
+        }
+        sleep(RETRY_PAUSE).await;
+    }
+}
+
+/// The inner error is a problem that may pass.
+async fn connect_to_each(
+    client: &AdminClient,
+    client_id: &str,
+    by_leader: BTreeMap<i32, VecDeque<usize>>,
+) -> Result<Result<Vec<Leader>, String>, Error> {
+    let mut leaders = Vec::new();
+    for (leader_id, partitions) in by_leader {
+        let Some(address) = client.brokers().get(&leader_id) else {
+            return Ok(Err(format!("Partition {} has no leader", partitions[0])));
+        };
+        let connection = match Peer::connect(&client.connector, address, client_id).await {
+            Err(PeerError::Connection(error)) if !error.is_refusal() => {
+                return Ok(Err(format!("Node {leader_id} ({address}) cannot be reached ({error})")));
+            }
+            peer => peer?.into_pipelined(PRODUCE_VERSION_MAX)?,
+        };
+        leaders.push(Leader { connection, partitions, in_flight: VecDeque::new(), throttled_until: Instant::now() });
+    }
+    Ok(Ok(leaders))
+}

@@ -1,0 +1,54 @@
+//! `bootstrap.servers` as Java's clients take it, for every flag that names brokers or controllers.
+
+use std::net::ToSocketAddrs;
+
+pub use kedge_config::address;
+use kedge_config::host_and_port;
+
+use crate::Error;
+
+/// Reads a comma-separated list, and leaves out, with a warning, what has no address. What is left is `HOST:PORT`, with brackets around
+/// an IPv6 address.
+pub fn resolve(servers: &str) -> Result<Vec<String>, Error> {
+    let mut found = Vec::new();
+    for word in servers.split(',').map(str::trim).filter(|word| !word.is_empty()) {
+        let invalid = || Error::InvalidConfig(format!("Invalid url in bootstrap.servers: {word}"));
+        let (host, port) = host_and_port(word).filter(|(_, port)| *port != 0).ok_or_else(invalid)?;
+        // As Java's clients have it.
+        let host = if host.is_empty() { "localhost" } else { &host };
+        match (host, port).to_socket_addrs().ok().and_then(|mut addresses| addresses.next()) {
+            // The system's own text, since only it knows the number of a scope.
+            Some(address) if host.contains(':') => found.push(address.to_string()),
+            // A name stays one: its host may move while the tool runs.
+            Some(_) => found.push(format!("{host}:{port}")),
+            None => eprintln!(
+                "WARN Couldn't resolve server {word} from bootstrap.servers as DNS resolution failed for {host}"
+            ),
+        }
+    }
+    if found.is_empty() {
+        return Err(Error::InvalidConfig("No resolvable bootstrap urls given in bootstrap.servers".to_owned()));
+    }
+    Ok(found)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_server_without_an_address_is_left_out_and_one_must_be_left() {
+        // No name ends in a dot after an empty label: nobody is asked for it.
+        let servers = resolve(" PLAINTEXT://127.0.0.1:9092 , nobody..:9092,[::1]:9093,").unwrap();
+        assert_eq!(servers, ["127.0.0.1:9092", "[::1]:9093"]);
+        let problem = |servers: &str| resolve(servers).unwrap_err().to_string();
+        assert!(
+            problem("nobody..:9092").starts_with("No resolvable bootstrap urls") && problem(" ,").starts_with("No ")
+        );
+        for server in ["b", "127.0.0.1:0", "http://127.0.0.1:9092/", "${HOST}:9092"] {
+            let problem = problem(&format!("127.0.0.1:9092,{server}"));
+            assert_eq!(problem, format!("Invalid url in bootstrap.servers: {server}"));
+        }
+        assert_eq!(resolve(":9092").unwrap(), ["localhost:9092"]);
+    }
+}

@@ -1,0 +1,310 @@
+//! `kedge balance …`: how the cluster spreads its partitions by itself, as its operator sees and steers it.
+//!
+//! Any node may be named: a broker on ZooKeeper points at the one that rules, a broker on a quorum knows the voters. Exit codes: 0, 3 if an
+//! order was refused, 4 if no active controller answered.
+
+use std::{cell::RefCell, collections::BTreeSet, io::Write, process::ExitCode, time::Duration};
+
+use clap::{Args, Subcommand};
+use kedge_balance::report::{Activity, Ask, MoveView, MovingView, PlanView, Status, Told};
+use kedge_client::servers;
+use kedge_metadata_state::BrokerId;
+use kedge_migration::node_api::{NodeReply, NodeRequest};
+use kedge_net::node_api::call;
+use kedge_report::view;
+use kedge_tools::ToolError;
+use serde::Serialize;
+
+use crate::{
+    logins::{LoginArgs, Logins},
+    migrate::controllers::{Heard, search, voters},
+};
+
+/// An order was refused.
+const REFUSED: u8 = 3;
+/// Nobody could be asked.
+const NOBODY: u8 = 4;
+/// How long one node may take: a plan may need the brokers' load first.
+const CALL_TIMEOUT: Duration = Duration::from_secs(20);
+/// How long the active controller is looked for: an election takes a few seconds.
+const SEARCH_TIMEOUT: Duration = Duration::from_secs(15);
+/// Moves on a screen.
+const SHOWN_MAX: usize = 20;
+
+/// Commands of `kedge balance`.
+#[derive(Debug, Subcommand)]
+pub enum BalanceCommand {
+    /// Shows which partitions would be reassigned, and why. Changes nothing.
+    Plan(PlanArgs),
+    /// Enables automatic rebalancing. With --drain, drains the given brokers instead.
+    Start(StartArgs),
+    /// Shows what the balancer is doing and what it is waiting for.
+    Status(ShowArgs),
+    /// Stops the balancer from starting reassignments, including those of a drain. With --drain, cancels the drain of
+    /// the given brokers instead.
+    Stop(StopArgs),
+}
+
+/// Which cluster.
+#[derive(Clone, Debug, Args)]
+#[command(group(clap::ArgGroup::new("way").required(true)))]
+pub struct WayArgs {
+    /// Bootstrap servers to connect to: HOST:PORT pairs, separated by commas.
+    #[arg(long, group = "way", value_name = "SERVERS")]
+    bootstrap_server: Option<String>,
+    /// Controllers to connect to: HOST:PORT pairs, separated by commas.
+    #[arg(long, group = "way", value_name = "SERVERS")]
+    bootstrap_controller: Option<String>,
+    #[command(flatten)]
+    logins: LoginArgs,
+}
+
+/// Arguments of `kedge balance status`.
+#[derive(Clone, Debug, Args)]
+pub struct ShowArgs {
+    #[command(flatten)]
+    way: WayArgs,
+    /// Prints the result as JSON.
+    #[arg(long)]
+    json: bool,
+}
+
+/// Arguments of `kedge balance plan`.
+#[derive(Clone, Debug, Args)]
+pub struct PlanArgs {
+    #[command(flatten)]
+    show: ShowArgs,
+    /// Plans as if these brokers were being drained: broker IDs, separated by commas.
+    #[arg(long, value_delimiter = ',', value_name = "IDS")]
+    drain: Vec<BrokerId>,
+}
+
+/// Arguments of `kedge balance start`.
+#[derive(Clone, Debug, Args)]
+pub struct StartArgs {
+    #[command(flatten)]
+    way: WayArgs,
+    /// Brokers to drain: IDs, separated by commas. They receive no new partitions, and their replicas are reassigned to
+    /// other brokers.
+    #[arg(long, value_delimiter = ',', value_name = "IDS")]
+    drain: Vec<BrokerId>,
+}
+
+/// Arguments of `kedge balance stop`.
+#[derive(Clone, Debug, Args)]
+pub struct StopArgs {
+    #[command(flatten)]
+    way: WayArgs,
+    /// Brokers whose drain is cancelled: IDs, separated by commas.
+    #[arg(long, value_delimiter = ',', value_name = "IDS")]
+    drain: Vec<BrokerId>,
+    /// Also cancels the balancer's reassignments that are in progress.
+    #[arg(long)]
+    cancel: bool,
+}
+
+/// Runs a command; its exit code is that of the process.
+pub fn main(command: &BalanceCommand) -> ExitCode {
+    let mut out = std::io::stdout().lock();
+    let done = kedge_tools::block_on(run(command, &mut out));
+    match (done, out.flush()) {
+        (Ok(code), Ok(())) => ExitCode::from(code),
+        (Ok(_), Err(_)) => ExitCode::FAILURE,
+        (Err(error), _) => {
+            eprintln!("{error}");
+            ExitCode::from(NOBODY)
+        }
+    }
+}
+
+async fn run(command: &BalanceCommand, out: &mut impl Write) -> Result<u8, ToolError> {
+    let (way, ask, is_json) = match command {
+        BalanceCommand::Plan(PlanArgs { show, drain }) => (&show.way, Ask::Plan { drain: drain.clone() }, show.json),
+        BalanceCommand::Status(show) => (&show.way, Ask::Status, show.json),
+        BalanceCommand::Start(StartArgs { way, drain }) => (way, Ask::Start { drain: drain.clone() }, false),
+        BalanceCommand::Stop(StopArgs { way, drain, cancel }) => {
+            (way, Ask::Stop { drain: drain.clone(), cancel: *cancel }, false)
+        }
+    };
+    let named = way.bootstrap_server.as_deref().or(way.bootstrap_controller.as_deref()).unwrap_or_default();
+    let logins = way.logins.resolve()?;
+    let told = find_and_ask(&logins, &servers::resolve(named)?, way.bootstrap_server.is_some(), &ask).await?;
+    match told {
+        Told::Status(status) if is_json => json(out, &status)?,
+        Told::Plan(plan) if is_json => json(out, &plan)?,
+        Told::Status(status) => write!(out, "{}", status_screen(&status))?,
+        Told::Plan(plan) => write!(out, "{}", plan_screen(&plan))?,
+        Told::Done(text) => write!(out, "{}", view::wrapped("", &text))?,
+        Told::Traffic(_) => return Err(ToolError::new("unexpected response: the node sent traffic counters")),
+        Told::Refused(why) => {
+            write!(out, "{}", view::wrapped("refused: ", &why))?;
+            return Ok(REFUSED);
+        }
+    }
+    Ok(0)
+}
+
+fn json(out: &mut impl Write, document: &impl Serialize) -> Result<(), ToolError> {
+    Ok(writeln!(out, "{}", serde_json::to_string_pretty(document).map_err(ToolError::new)?)?)
+}
+
+/// Asks the active controller, found from any node.
+async fn find_and_ask(logins: &Logins, named: &[String], are_brokers: bool, ask: &Ask) -> Result<Told, ToolError> {
+    let request = NodeRequest::Balance(ask.clone());
+    // A node points at another one of its own kind, except that a broker lists the voters.
+    let controllers = RefCell::new(BTreeSet::new());
+    let look = async |address: String| {
+        let is_controller = !are_brokers || controllers.borrow().contains(&address);
+        let connector = if is_controller { &logins.controllers } else { &logins.brokers };
+        match call(connector, &address, &request, CALL_TIMEOUT).await {
+            Ok(NodeReply::Balance(told)) => Heard::Answer(told),
+            Ok(NodeReply::NotActive { leader: Some((_, leader)) }) => {
+                controllers.borrow_mut().extend(is_controller.then(|| leader.clone()));
+                Heard::Ask(vec![leader])
+            }
+            // A broker that follows a quorum.
+            Ok(_) => match voters(connector, &address).await {
+                Ok(voters) => {
+                    controllers.borrow_mut().extend(voters.values().cloned());
+                    Heard::Ask(voters.into_values().collect())
+                }
+                Err(problem) => Heard::Problem(problem.to_string()),
+            },
+            Err(problem) => Heard::Problem(problem.to_string()),
+        }
+    };
+    search(logins, named, SEARCH_TIMEOUT, look).await
+}
+
+fn status_screen(status: &Status) -> String {
+    let about = match status.activity {
+        Activity::Off => "off: run kedge balance start to enable automatic rebalancing",
+        Activity::Stopped => "stopped: run kedge balance start to resume",
+        Activity::Waiting => "waiting",
+        Activity::Moving => "reassigning partitions",
+        Activity::Resting if status.ahead.refusals.is_empty() => "idle: nothing to reassign",
+        Activity::Resting => "idle: the remaining reassignments are not possible",
+    };
+    let mut text = format!("state    {about}\n");
+    if let Some(wait) = &status.waits_for {
+        text.push_str(&view::wrapped("waiting  ", &wait.to_string()));
+    }
+    if !status.leaving.is_empty() {
+        let leaving: Vec<String> = status.leaving.iter().map(BrokerId::to_string).collect();
+        text.push_str(&view::wrapped("draining ", &leaving.join(", ")));
+    }
+    text.push_str("broker   replicas   leaders        size\n");
+    for (id, broker) in &status.brokers {
+        let size = broker.bytes.map_or("?".to_owned(), bytes);
+        let note = match () {
+            () if !broker.is_alive => "   offline",
+            () if status.leaving.contains(id) && broker.replicas == 0 => "   empty: safe to remove",
+            () if status.leaving.contains(id) => "   draining",
+            () => "",
+        };
+        text.push_str(&format!("{id:<9}{:>8}{:>10}{size:>12}{note}\n", broker.replicas, broker.leaders));
+    }
+    for MovingView { partition, adding, removing, bytes: all, copied } in status.moving.iter().take(SHOWN_MAX) {
+        let how_far = format!("{partition}: {removing:?} to {adding:?}, {} of {} copied", bytes(*copied), bytes(*all));
+        text.push_str(&view::wrapped("running  ", &how_far));
+    }
+    status.given_up.iter().for_each(|given_up| text.push_str(&view::wrapped("aborted  ", given_up)));
+    if status.ahead.count > 0 || !status.ahead.refusals.is_empty() {
+        text.push_str(&plan_screen(&status.ahead));
+    }
+    text
+}
+
+fn plan_screen(plan: &PlanView) -> String {
+    let mut text = match plan.count {
+        0 => "plan     nothing to reassign\n".to_owned(),
+        count => {
+            let size = format!(
+                "{} reassignment{}, {} to copy (theoretical minimum: {})",
+                view::thousands(count),
+                if count == 1 { "" } else { "s" },
+                bytes(plan.bytes),
+                bytes(plan.least_bytes)
+            );
+            view::wrapped("plan     ", &size)
+        }
+    };
+    for MoveView { partition, goal, from, to, bytes: size, .. } in plan.moves.iter().take(SHOWN_MAX) {
+        let size = if *size > 0 { format!(", {}", bytes(*size)) } else { String::new() };
+        text.push_str(&view::wrapped("  move   ", &format!("{partition} from {from} to {to}{size}: {goal}")));
+    }
+    if plan.count > SHOWN_MAX {
+        text.push_str(&format!("  … and {} more (--json lists them)\n", view::thousands(plan.count - SHOWN_MAX)));
+    }
+    for refusal in &plan.refusals {
+        let what = refusal.first.as_ref().map_or(String::new(), |first| match refusal.count {
+            1 => format!("{first}, "),
+            count => format!("{first} and {} more, ", view::thousands(count - 1)),
+        });
+        let why = format!("broker {}: {what}{}: {}", refusal.broker, refusal.goal, refusal.why);
+        text.push_str(&view::wrapped("blocked  ", &why));
+    }
+    text
+}
+
+/// `1.5 GB`, with powers of 1024 as `du -h` has them.
+fn bytes(count: u64) -> String {
+    let units = ["B", "KB", "MB", "GB", "TB", "PB"];
+    let (mut size, mut unit) = (count as f64, 0);
+    while size >= 1024.0 && unit + 1 < units.len() {
+        (size, unit) = (size / 1024.0, unit + 1);
+    }
+    if unit == 0 { format!("{count} B") } else { format!("{size:.1} {}", units[unit]) }
+}
+
+#[cfg(test)]
+mod tests {
+    use kedge_balance::{
+        Goal, Why,
+        report::{BrokerView, Named, RefusalView, Wait},
+    };
+
+    use super::*;
+
+    fn named(partition: i32) -> Named {
+        Named { topic: "orders".to_owned(), partition }
+    }
+
+    /// Everything that a screen may show.
+    #[test]
+    fn screens() {
+        let step =
+            MoveView { partition: named(3), goal: Goal::Leave, from: 4, to: 1, replicas: vec![1, 2], bytes: 3 << 30 };
+        let refusal = RefusalView { goal: Goal::Leave, why: Why::NoRoom, broker: 4, first: Some(named(5)), count: 7 };
+        let ahead =
+            PlanView { count: 1, bytes: 3 << 30, least_bytes: 3 << 30, moves: vec![step], refusals: vec![refusal] };
+        let broker =
+            |replicas, is_alive| BrokerView { is_alive, replicas, leaders: replicas / 2, bytes: Some(1 << 33) };
+        let moving =
+            MovingView { partition: named(1), adding: vec![1], removing: vec![4], bytes: 1 << 30, copied: 1 << 29 };
+        let status = Status {
+            controller_id: 3000,
+            activity: Activity::Waiting,
+            waits_for: Some(Wait::OutOfSync { first: named(0), replicas: vec![2], count: 3 }),
+            is_enabled: true,
+            leaving: vec![4],
+            moving: vec![moving],
+            ahead,
+            brokers: [(1, broker(12, true)), (2, broker(11, false)), (4, broker(9, true))].into(),
+            given_up: vec!["orders-9: cancelled: the copy made no progress".to_owned()],
+        };
+        let screen = status_screen(&status);
+        let lines = [
+            "state    waiting",
+            "waiting  partitions are out of sync: orders-0 on 2, and 2 more",
+            "draining 4",
+            "4               9         4      8.0 GB   draining",
+            "running  orders-1: [4] to [1], 512.0 MB of 1.0 GB copied",
+            "aborted  orders-9: cancelled: the copy made no progress",
+            "plan     1 reassignment, 3.0 GB to copy (theoretical minimum: 3.0 GB)",
+            "  move   orders-3 from 4 to 1, 3.0 GB: its broker is being drained",
+        ];
+        lines.iter().for_each(|line| assert!(screen.lines().any(|it| it == *line), "{line}\n{screen}"));
+        assert!(screen.lines().all(|line| line.chars().count() <= view::WIDTH), "{screen}");
+    }
+}

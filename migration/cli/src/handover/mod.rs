@@ -1,0 +1,98 @@
+//! `kedge handover`: replacing Kedge with Apache Kafka 4.
+//!
+//! - `check` reports what would break, and writes a node's properties for Apache Kafka 4.
+//! - `order` has `release`, `start` and `take`, which hand the quorum over and take it back. `status` shows the voters.
+//! - `quorum` asks the voters for those four commands.
+//!
+//! The commands print problems and exit as those of [`crate::migrate`] do.
+
+mod check;
+mod order;
+mod quorum;
+mod status;
+
+use std::process::ExitCode;
+
+use clap::Subcommand;
+use kedge_migration::handover::voters::Voters;
+
+use crate::migrate::COULD_NOT_LOOK;
+
+const CHECK_HELP: &str = r"Examples:
+  kedge handover check --bootstrap-controller ctl1:9093
+  kedge handover check --bootstrap-controller ctl1:9093 \
+      --from server.properties --write apache-4.properties
+
+Exit codes: 0 no problems, 2 warnings only, 3 blocked, 4 no answer or the file could not be written.";
+
+const RELEASE_HELP: &str = "Example:
+  kedge handover release --bootstrap-controller ctl1:9093 --voter 3 --execute --cluster CLUSTER_ID
+
+Then stop Kedge on that voter and start Apache Kafka. To undo the release, restart Kedge there.
+
+Exit codes: 0 done or possible, 3 refused, 4 no answer or unknown outcome (safe to repeat).";
+
+const START_HELP: &str = "Example:
+  kedge handover start --bootstrap-controller ctl1:9093 --execute --cluster CLUSTER_ID
+
+Exit codes: 0 done or possible, 3 refused or no leader was elected, 4 no answer or unknown outcome (safe to repeat).";
+
+const STATUS_HELP: &str = "Example:
+  kedge handover status --bootstrap-controller ctl1:9093
+
+Exit codes: 0 the quorum has a leader, 3 it has none, 4 no answer.";
+
+const TAKE_HELP: &str = "Example:
+  kedge handover take --bootstrap-controller ctl1:9093 --execute --cluster CLUSTER_ID
+
+Kedge must already run on a majority of the voters.
+
+Exit codes: 0 done or possible, 3 refused or no leader was elected, 4 no answer or unknown outcome (safe to repeat).";
+
+/// Arguments of `kedge handover`.
+#[derive(Debug, Subcommand)]
+pub enum HandoverCommand {
+    /// Lists what would break under Apache Kafka 4, and converts a node's properties file. Changes nothing in the cluster.
+    #[command(after_help = CHECK_HELP)]
+    Check(check::CheckArgs),
+    /// Releases one follower of the quorum, so that Apache Kafka 4 can start on its directory. Without --execute, only shows the steps.
+    #[command(after_help = RELEASE_HELP)]
+    Release(order::ReleaseArgs),
+    /// Makes the Apache Kafka 4 voter the leader of the quorum. Without --execute, only shows the steps.
+    #[command(after_help = START_HELP)]
+    Start(order::OrderArgs),
+    /// Shows what runs on each voter, which one leads, and the next step.
+    #[command(after_help = STATUS_HELP)]
+    Status(status::StatusArgs),
+    /// Makes Kedge the leader of a quorum that Apache Kafka 4 leads. Without --execute, only shows the steps.
+    #[command(after_help = TAKE_HELP)]
+    Take(order::OrderArgs),
+}
+
+/// Runs a command; its exit code is that of the process.
+pub fn main(command: &HandoverCommand) -> ExitCode {
+    if let HandoverCommand::Release(order::ReleaseArgs { order, .. })
+    | HandoverCommand::Start(order)
+    | HandoverCommand::Take(order) = command
+        && order.execute
+    {
+        crate::interrupt::explain_on_interrupt("kedge handover status");
+    }
+    let out = &mut std::io::stdout().lock();
+    let run = async {
+        match command {
+            HandoverCommand::Check(args) => check::run(args, out).await,
+            HandoverCommand::Release(args) => order::run(&args.order, |voters| voters.release(args.voter), out).await,
+            HandoverCommand::Start(args) => order::run(args, Voters::start, out).await,
+            HandoverCommand::Status(args) => status::run(args, out).await,
+            HandoverCommand::Take(args) => order::run(args, Voters::take, out).await,
+        }
+    };
+    match kedge_tools::block_on(run) {
+        Ok(code) => ExitCode::from(code),
+        Err(error) => {
+            eprintln!("{error}");
+            ExitCode::from(COULD_NOT_LOOK)
+        }
+    }
+}

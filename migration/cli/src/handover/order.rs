@@ -1,0 +1,171 @@
+//! `kedge handover release`, `start` and `take`: the commands that change the quorum.
+
+use std::{io::Write, time::Duration};
+
+use clap::Args;
+use futures_util::future::join_all;
+use kedge_metadata_state::BrokerId;
+use kedge_migration::{
+    handover::voters::{Leader, Plan, VoterOrder, Voters},
+    node_api::{NodeReply, NodeRequest, ProblemView},
+    readiness::Problem,
+};
+use kedge_net::node_api;
+use kedge_report::view;
+use kedge_tools::ToolError;
+use tokio::time::Instant;
+
+use super::{
+    quorum::{Quorum, Survey},
+    status,
+};
+use crate::migrate::{BLOCKED, PlaceArgs, controllers};
+
+/// How long a voter may give no sign of life while it carries out an order.
+const SILENCE_MAX: Duration = Duration::from_secs(30);
+/// How long the command waits for the new leader. An election takes a few seconds at most.
+const ELECTION_TIMEOUT: Duration = Duration::from_secs(60);
+const POLL_INTERVAL: Duration = Duration::from_millis(200);
+
+/// Arguments of `kedge handover start` and `kedge handover take`.
+#[derive(Clone, Debug, Args)]
+pub struct OrderArgs {
+    #[command(flatten)]
+    places: PlaceArgs,
+    /// Runs the command. Without this option, it only shows what it would do.
+    #[arg(long, requires = "cluster")]
+    pub(super) execute: bool,
+    /// The cluster ID, as a safety check. If it does not match, nothing is changed.
+    #[arg(long, value_name = "ID", allow_hyphen_values = true)]
+    cluster: Option<String>,
+}
+
+/// Arguments of `kedge handover release`.
+#[derive(Clone, Debug, Args)]
+pub struct ReleaseArgs {
+    #[command(flatten)]
+    pub(super) order: OrderArgs,
+    /// The node ID of the follower that Apache Kafka will replace.
+    #[arg(long, value_name = "ID")]
+    pub(super) voter: BrokerId,
+}
+
+fn steps(order: VoterOrder, to: &[BrokerId]) -> Vec<String> {
+    let ids = to.iter().map(BrokerId::to_string).collect::<Vec<_>>().join(", ");
+    match order {
+        VoterOrder::Release => vec![
+            format!("Controller {ids} stops counting towards Kedge's majority."),
+            "Its directory becomes one that Apache Kafka can start on.".to_owned(),
+        ],
+        VoterOrder::Start => vec![
+            format!("Controller {ids} pauses metadata changes until an Apache Kafka voter has the whole log."),
+            "It seals the log, and the Kedge voters become passive.".to_owned(),
+            "They elect the Apache Kafka voter, and metadata changes continue.".to_owned(),
+        ],
+        VoterOrder::Take { .. } => vec![
+            format!("Controllers {ids} stop following Apache Kafka, which pauses metadata changes."),
+            "They elect a leader among themselves, and metadata changes continue.".to_owned(),
+            "The Apache Kafka voters follow that leader, but no longer count towards the majority.".to_owned(),
+        ],
+    }
+}
+
+fn refused(problems: &[ProblemView], out: &mut impl Write) -> Result<u8, ToolError> {
+    write!(out, "{}", view::problems(problems))?;
+    writeln!(out, "exit {BLOCKED}  refused")?;
+    Ok(BLOCKED)
+}
+
+/// Shows or carries out what `plan` makes of the voters' current state.
+pub(super) async fn run(
+    args: &OrderArgs,
+    plan: impl Fn(&Voters) -> Result<Plan, Problem>,
+    out: &mut impl Write,
+) -> Result<u8, ToolError> {
+    let places = args.places.resolve()?;
+    let quorum = Quorum::find(&places).await?;
+    let cluster_id = view::printable(&quorum.cluster_id);
+    if let Some(meant) = args.cluster.as_ref().filter(|meant| **meant != quorum.cluster_id) {
+        writeln!(out, "refused: this is cluster {cluster_id}, not {meant}; nothing was done")?;
+        return Ok(BLOCKED);
+    }
+    let survey = quorum.survey().await;
+    let (order, to) = match plan(&survey.voters) {
+        Ok(Plan::Send { order, to }) => (order, to),
+        Ok(Plan::Nothing(text)) => {
+            writeln!(out, "Nothing to do: {text}.")?;
+            return Ok(0);
+        }
+        Err(problem) => {
+            places.logins.check()?;
+            return refused(&[ProblemView::from(&problem)], out);
+        }
+    };
+    let mut blocking = to.iter().filter_map(|id| survey.facts.get(id)).map(|facts| &facts.blocking_problems);
+    if let Some(problems) = blocking.find(|problems| !problems.is_empty() && !matches!(order, VoterOrder::Take { .. }))
+    {
+        return refused(problems, out);
+    }
+    if !args.execute {
+        for (number, step) in (1..).zip(steps(order, &to)) {
+            writeln!(out, "{number}. {step}")?;
+        }
+        writeln!(out, "Nothing was changed. To run it, add: --execute --cluster {cluster_id}")?;
+        return Ok(0);
+    }
+    let problems = send(&quorum, order, &to, out).await?;
+    if !problems.is_empty() {
+        return refused(&problems, out);
+    }
+    let (survey, is_complete) = wait_for_leader(&quorum, order).await;
+    write!(out, "\n{}", status::screen(&quorum, &survey))?;
+    if !is_complete {
+        writeln!(out, "exit {BLOCKED}  the new leader was not elected within {ELECTION_TIMEOUT:?}")?;
+        return Ok(BLOCKED);
+    }
+    Ok(0)
+}
+
+/// Sends the order to all its voters at once, and returns their refusals.
+async fn send(
+    quorum: &Quorum,
+    order: VoterOrder,
+    to: &[BrokerId],
+    out: &mut impl Write,
+) -> Result<Vec<ProblemView>, ToolError> {
+    let request = NodeRequest::HandoverOrder { cluster_id: quorum.cluster_id.clone(), order };
+    let calls =
+        to.iter().map(|id| node_api::call_while_alive(&quorum.connector, &quorum.addresses[id], &request, SILENCE_MAX));
+    let unknown = |why: &dyn std::fmt::Display| {
+        ToolError(format!(
+            "{why}\nThe outcome of the command is unknown. Check kedge handover status. It is safe to run the command again."
+        ))
+    };
+    let mut refusals = Vec::new();
+    for reply in join_all(calls).await {
+        match reply.map_err(|error| unknown(&error))? {
+            NodeReply::Done { text } => writeln!(out, "{}", view::printable(&text))?,
+            NodeReply::Refused { problems } => refusals.extend(problems),
+            NodeReply::Unknown { text } => return Err(unknown(&text)),
+            other => return Err(controllers::unexpected(&other)),
+        }
+    }
+    Ok(refusals)
+}
+
+/// Returns the last state of the voters, and whether the right program leads.
+async fn wait_for_leader(quorum: &Quorum, order: VoterOrder) -> (Survey, bool) {
+    let deadline = Instant::now() + ELECTION_TIMEOUT;
+    loop {
+        let survey = quorum.survey().await;
+        let is_complete = match order {
+            VoterOrder::Release => true,
+            VoterOrder::Start => matches!(survey.voters.leader(), Some(Leader::ApacheKafka(_))),
+            VoterOrder::Take { .. } => matches!(survey.voters.leader(), Some(Leader::Kedge(_))),
+        };
+        if is_complete || Instant::now() >= deadline {
+            return (survey, is_complete);
+        }
+        tokio::time::sleep(POLL_INTERVAL).await;
+    }
+}

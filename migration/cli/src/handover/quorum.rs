@@ -1,0 +1,143 @@
+//! Asks each voter what runs on it. Unlike the other commands, this needs no active controller, and works with Apache Kafka voters too.
+
+use std::collections::BTreeMap;
+
+use futures_util::future::join_all;
+use kedge_client::{admin::ANY_VERSION, peer::Peer, servers};
+use kedge_metadata_state::BrokerId;
+use kedge_migration::handover::voters::{Leader, Voter, VoterFacts, Voters};
+use kedge_net::connector::SharedConnector;
+use kedge_protocol::{ErrorCode, messages::DescribeClusterRequest};
+use kedge_tools::ToolError;
+
+use crate::{
+    migrate::Places,
+    voter::{Answer, VOTER_TIMEOUT, identify},
+};
+
+/// DescribeCluster's EndpointType for controllers.
+const ENDPOINT_TYPE_CONTROLLERS: i8 = 2;
+
+/// Asks one controller. The error says why it cannot take part in a handover.
+pub(super) async fn ask(connector: &SharedConnector, address: &str) -> Result<Answer, String> {
+    let answer = identify(connector, address).await?;
+    answer.ok_or_else(|| format!("{address} is not a controller, or runs an older version of Kedge"))
+}
+
+/// The quorum, and how to reach its voters.
+pub(super) struct Quorum {
+    pub(super) connector: SharedConnector,
+    pub(super) cluster_id: String,
+    pub(super) addresses: BTreeMap<BrokerId, String>,
+}
+
+/// What the voters said at one time.
+pub(super) struct Survey {
+    pub(super) voters: Voters,
+    pub(super) log_end_offsets: BTreeMap<BrokerId, i64>,
+    /// What each Kedge voter said.
+    pub(super) facts: BTreeMap<BrokerId, VoterFacts>,
+}
+
+impl Quorum {
+    /// Learns the cluster and its voters from the first controller that answers.
+    pub(super) async fn find(places: &Places) -> Result<Quorum, ToolError> {
+        places.find_controllers()?;
+        let connector = places.to_controllers();
+        let mut reasons = Vec::new();
+        for address in &places.controllers {
+            let found = match ask(&connector, address).await {
+                Ok(Answer::Kedge(facts)) => Ok((facts.cluster_id, facts.voters)),
+                Ok(Answer::ApacheKafka { .. }) => registered_controllers(&connector, address).await,
+                Err(reason) => Err(ToolError(reason)),
+            };
+            match found {
+                Ok((cluster_id, addresses)) => return Ok(Quorum { connector, cluster_id, addresses }),
+                Err(reason) => reasons.push(reason.to_string()),
+            }
+        }
+        places.logins.check()?;
+        Err(ToolError(format!("no controller answers: {}", reasons.join("; "))))
+    }
+
+    /// Asks all voters at once.
+    pub(super) async fn survey(&self) -> Survey {
+        let asked = self.addresses.iter().map(async |(id, address)| (*id, ask(&self.connector, address).await));
+        let mut voters = BTreeMap::new();
+        let mut log_end_offsets = BTreeMap::new();
+        let mut all_facts = BTreeMap::new();
+        let mut seen_by_apache_leader = BTreeMap::new();
+        for (id, answer) in join_all(asked).await {
+            let voter = match answer {
+                Ok(Answer::Kedge(facts)) if facts.node_id != id || facts.cluster_id != self.cluster_id => {
+                    Voter::Silent(format!(
+                        "its address is that of node {} of cluster {}",
+                        facts.node_id, facts.cluster_id
+                    ))
+                }
+                Ok(Answer::Kedge(facts)) if !facts.voters.keys().eq(self.addresses.keys()) => {
+                    Voter::Silent(format!("it lists the voters {:?}", facts.voters.keys()))
+                }
+                Ok(Answer::Kedge(facts)) => {
+                    log_end_offsets.insert(id, facts.status.log_end_offset);
+                    Voter::Kedge(all_facts.entry(id).or_insert(facts).status)
+                }
+                Ok(Answer::ApacheKafka { is_version_4, as_leader }) => {
+                    let offsets = as_leader.filter(|(leader_id, _)| *leader_id == id).map(|(_, offsets)| offsets);
+                    let is_leader = offsets.is_some();
+                    seen_by_apache_leader.extend(offsets.unwrap_or_default());
+                    Voter::ApacheKafka { is_version_4, is_leader }
+                }
+                Err(reason) => Voter::Silent(reason),
+            };
+            voters.insert(id, voter);
+        }
+        let mut survey = Survey { voters: Voters(voters), log_end_offsets, facts: all_facts };
+        let seen = match survey.voters.leader() {
+            Some(Leader::Kedge(id)) => self.offsets_on_leader(id).await,
+            _ => seen_by_apache_leader,
+        };
+        for (id, offset) in seen.into_iter().filter(|(_, offset)| *offset >= 0) {
+            survey.log_end_offsets.entry(id).or_insert(offset);
+        }
+        survey
+    }
+
+    /// How far the Apache Kafka voters have fetched from a Kedge leader. It is only displayed, so a failure leaves it out.
+    async fn offsets_on_leader(&self, leader_id: BrokerId) -> BTreeMap<BrokerId, i64> {
+        let ask = async {
+            let mut peer = Peer::connect(&self.connector, &self.addresses[&leader_id], "kedge-handover").await.ok()?;
+            peer.describe_quorum().await.ok()
+        };
+        let described = tokio::time::timeout(VOTER_TIMEOUT, ask).await.ok().flatten().unwrap_or_default();
+        let voters = described.topics.into_iter().flat_map(|topic| topic.partitions).flat_map(|it| it.current_voters);
+        voters.map(|voter| (voter.replica_id, voter.log_end_offset)).collect()
+    }
+}
+
+/// The cluster ID and the controllers, according to an Apache Kafka controller.
+async fn registered_controllers(
+    connector: &SharedConnector,
+    address: &str,
+) -> Result<(String, BTreeMap<BrokerId, String>), ToolError> {
+    let mut peer = Peer::connect(connector, address, "kedge-handover").await?;
+    let request = |_| DescribeClusterRequest { endpoint_type: ENDPOINT_TYPE_CONTROLLERS, ..Default::default() };
+    let described = peer.call(ANY_VERSION, request, VOTER_TIMEOUT).await?;
+    if described.error_code != ErrorCode::NONE.0 {
+        return Err(ToolError(format!("{address}: {}", ErrorCode(described.error_code).name())));
+    }
+    let addresses = described.brokers.iter().map(|node| (node.broker_id, servers::address(&node.host, node.port)));
+    let addresses: BTreeMap<BrokerId, String> = addresses.collect();
+    // A Kedge voter knows the configured voters, which the registrations need not match.
+    for address in addresses.values() {
+        if let Ok(Answer::Kedge(facts)) = ask(connector, address).await
+            && facts.cluster_id == described.cluster_id
+        {
+            return Ok((facts.cluster_id, facts.voters));
+        }
+    }
+    if addresses.is_empty() {
+        return Err(ToolError(format!("{address} knows no controllers yet")));
+    }
+    Ok((described.cluster_id, addresses))
+}

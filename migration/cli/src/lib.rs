@@ -1,0 +1,15 @@
+//! The commands that Kedge has in addition to Apache Kafka's tools: [`migrate`], [`handover`], [`explain`] and [`balance`].
+//!
+//! A command asks the nodes and prints the answer. The decisions are made elsewhere: by the active controller (`kedge_migration`), or in
+//! `kedge_plan`, `kedge_offline` and `kedge_rehearsal`.
+//!
+//! Start with `migrate/mod.rs`, which lists the subcommands, and then read `migrate/controllers.rs`, which finds the active controller.
+//! `logins` has the credentials of a command. The `cli` module of `kedge-server` combines all commands into one parser.
+
+pub mod balance;
+pub mod explain;
+pub mod handover;
+mod interrupt;
+mod logins;
+pub mod migrate;
+mod voter;

@@ -1,0 +1,63 @@
+//! `kedge migrate config`: a node's properties for KRaft mode, once the migration is finalized.
+
+use std::{io::Write, path::PathBuf};
+
+use clap::Args;
+use kedge_migration::{
+    codes,
+    node_api::{NodeReply, NodeRequest, ProblemView},
+    readiness::Problem,
+    state::Word,
+};
+use kedge_report::view;
+use kedge_tools::ToolError;
+
+use super::{BLOCKED, PlaceArgs, controllers::unexpected, kraft_properties};
+
+/// Arguments of `kedge migrate config`.
+#[derive(Clone, Debug, Args)]
+#[command(mut_arg("from", |arg| arg.required(true).help("The node's current properties file")))]
+pub struct ConfigArgs {
+    #[command(flatten)]
+    places: PlaceArgs,
+    /// Writes the properties to this new file, which only its owner can read, and lists the changes. Required if they
+    /// contain passwords.
+    #[arg(long, value_name = "FILE")]
+    write: Option<PathBuf>,
+}
+
+/// Refusals go to standard error, because standard output may be redirected to the new file.
+pub(super) async fn run(args: &ConfigArgs, out: &mut impl Write) -> Result<u8, ToolError> {
+    let from = args.places.node_file().expect("--from is required");
+    let controllers = args.places.controllers()?;
+    let status = controllers.find_active().await?.status;
+    if status.state != Word::Final && !status.is_created_in_kraft {
+        let place = format!("the state is {}; run kedge migrate finalize first", status.state);
+        eprint!("{}", view::problems(&[ProblemView::from(&Problem::new(codes::WRONG_STATE, [place]))]));
+        return Ok(BLOCKED);
+    }
+    let cluster = match controllers.ask(&NodeRequest::HandoverCluster).await? {
+        NodeReply::HandoverCluster(cluster) => cluster,
+        other => return Err(unexpected(&other)),
+    };
+    let converted = kraft_properties::convert(from, &cluster)?;
+    let mut problems = kraft_properties::problems(&converted);
+    if !problems.is_empty() {
+        // The node may stay on Kedge, so none of them keeps the file from being written.
+        problems.iter_mut().for_each(|problem| problem.is_blocking = false);
+        eprint!("If you start Apache Kafka 4 with the new file:\n{}", view::own_problems(&problems));
+    }
+    if let Some(to) = &args.write {
+        write!(out, "{}", kraft_properties::write(converted, to)?.screen())?;
+        return Ok(0);
+    }
+    if let Some(key) = converted.secret_keys().next() {
+        eprintln!(
+            "The properties contain secrets, such as {}, which are not printed. Pass --write FILE.",
+            view::printable(key)
+        );
+        return Ok(BLOCKED);
+    }
+    write!(out, "{}", converted.text())?;
+    Ok(0)
+}

@@ -1,0 +1,243 @@
+//! Who answers: the active controller, found from any controller.
+
+use std::{
+    collections::{BTreeMap, BTreeSet, VecDeque},
+    time::Duration,
+};
+
+use kedge_client::{peer::Peer, servers};
+use kedge_metadata_state::{BrokerId, metadata_version::METADATA_VERSION_FEATURE};
+use kedge_migration::node_api::{MigrationStatus, NodeReply, NodeRequest};
+use kedge_net::{
+    client::NodeConnection,
+    connector::SharedConnector,
+    node_api::{self, NodeCallError, call, call_while_alive},
+};
+use kedge_protocol::ErrorCode;
+use kedge_report::view;
+use kedge_tools::ToolError;
+use tokio::time::Instant;
+
+use crate::logins::Logins;
+
+/// One question about who is active, or how things stand.
+const ASK_TIMEOUT: Duration = Duration::from_secs(5);
+/// How long a controller may give no sign of life while it reads the tree for a question or an order.
+const SILENCE_MAX: Duration = Duration::from_secs(30);
+/// Between two rounds over all controllers.
+const ROUND_PAUSE: Duration = Duration::from_millis(300);
+
+/// Controllers that may be asked.
+#[derive(Clone, Debug)]
+pub struct Controllers {
+    logins: Logins,
+    addresses: Vec<String>,
+    timeout: Duration,
+}
+
+/// The active controller.
+#[derive(Clone, Debug)]
+pub struct Active {
+    /// Where it answered.
+    pub address: String,
+    /// What it said of the move.
+    pub status: MigrationStatus,
+}
+
+impl Controllers {
+    /// Controllers by address; the search for the active one is given up after `timeout`.
+    pub(crate) fn new(logins: Logins, addresses: Vec<String>, timeout: Duration) -> Controllers {
+        Controllers { logins, addresses, timeout }
+    }
+
+    /// Finds the active controller, waiting out an election.
+    ///
+    /// # Errors
+    /// None answered as active in time: what each said.
+    pub async fn find_active(&self) -> Result<Active, ToolError> {
+        let look = async |address: String| {
+            let leader = match call(&self.logins.controllers, &address, &NodeRequest::Status, ASK_TIMEOUT).await {
+                Ok(NodeReply::Status(status)) if status.is_active => {
+                    return Heard::Answer(Ok(Active { address, status: *status }));
+                }
+                Ok(NodeReply::Refused { problems }) => {
+                    let why = view::problems(&problems);
+                    return Heard::Answer(Err(ToolError(format!(
+                        "{address} refused the request:\n{}",
+                        why.trim_end()
+                    ))));
+                }
+                Ok(NodeReply::Status(status)) => status.leader,
+                Ok(NodeReply::NotActive { leader }) => leader,
+                Ok(other) => return Heard::Problem(format!("{address}: unexpected response ({})", name_of(&other))),
+                Err(error) => return Heard::Problem(error.to_string()),
+            };
+            match leader {
+                Some((_, leader)) => Heard::Ask(vec![leader]),
+                None => Heard::Problem(format!("{address}: does not know the active controller")),
+            }
+        };
+        search(&self.logins, &self.addresses, self.timeout, look).await?
+    }
+
+    /// Asks the active controller something that takes a while and changes nothing; asks anew if it has just been deposed.
+    ///
+    /// # Errors
+    /// As [`Self::find_active`], or the question failed.
+    pub async fn ask(&self, request: &NodeRequest) -> Result<NodeReply, ToolError> {
+        let deadline = Instant::now() + self.timeout;
+        loop {
+            let active = self.find_active().await?;
+            match call_while_alive(&self.logins.controllers, &active.address, request, SILENCE_MAX).await {
+                Ok(NodeReply::NotActive { .. }) | Err(NodeCallError::Client { .. }) if Instant::now() < deadline => {}
+                Ok(NodeReply::NotActive { .. }) => {
+                    return Err(ToolError::new("the active controller keeps changing; try again later"));
+                }
+                Ok(reply) => return Ok(reply),
+                Err(error) => return Err(ToolError::new(error)),
+            }
+            tokio::time::sleep(ROUND_PAUSE).await;
+        }
+    }
+
+    /// Gives an order, which is answered once it is a committed fact. It is never sent a second time unless it was certainly
+    /// not carried out.
+    ///
+    /// # Errors
+    /// As [`Self::find_active`], or the outcome is not known: the order may then be given again.
+    pub async fn order(&self, request: &NodeRequest) -> Result<NodeReply, ToolError> {
+        let deadline = Instant::now() + self.timeout;
+        loop {
+            let active = self.find_active().await?;
+            match call_while_alive(&self.logins.controllers, &active.address, request, SILENCE_MAX).await {
+                Ok(NodeReply::NotActive { .. }) if Instant::now() < deadline => {}
+                Ok(NodeReply::NotActive { .. }) => {
+                    return Err(ToolError::new("the active controller keeps changing; nothing was changed"));
+                }
+                Ok(NodeReply::Unknown { text }) => return Err(ToolError(outcome_unknown(&text))),
+                Ok(reply) => return Ok(reply),
+                Err(error) => return Err(ToolError(outcome_unknown(&error.to_string()))),
+            }
+            tokio::time::sleep(ROUND_PAUSE).await;
+        }
+    }
+}
+
+/// What a node said that was asked for the active controller.
+pub(crate) enum Heard<T> {
+    /// It is the one, and this is its answer.
+    Answer(T),
+    /// These are nearer to it.
+    Ask(Vec<String>),
+    /// It does not know.
+    Problem(String),
+}
+
+/// Asks nodes, and first whomever they point at, until the active controller has answered. Waits out an election.
+///
+/// # Errors
+/// None answered as active in time: what each said. A rejected login ends the search at once, unless other nodes accept the login and may
+/// still elect one of themselves.
+pub(crate) async fn search<T>(
+    logins: &Logins,
+    named: &[String],
+    timeout: Duration,
+    look: impl AsyncFn(String) -> Heard<T>,
+) -> Result<T, ToolError> {
+    let deadline = Instant::now() + timeout;
+    loop {
+        let (mut asked, mut problems) = (BTreeSet::new(), Vec::new());
+        let mut queue: VecDeque<String> = named.iter().cloned().collect();
+        while let Some(address) = queue.pop_front() {
+            if !asked.insert(address.clone()) {
+                continue;
+            }
+            match look(address).await {
+                Heard::Answer(answer) => return Ok(answer),
+                Heard::Ask(nearer) => nearer.into_iter().rev().for_each(|address| queue.push_front(address)),
+                Heard::Problem(problem) => problems.push(problem),
+            }
+        }
+        let is_last_round = Instant::now() + ROUND_PAUSE >= deadline;
+        let has_other_problems = problems.len() > logins.rejections(&asked).len();
+        if is_last_round || !has_other_problems || !logins.is_accepted_at_any(&asked) {
+            logins.check_at(&asked)?;
+        }
+        if problems.is_empty() {
+            problems.push("an election is in progress".to_owned());
+        }
+        if is_last_round {
+            return Err(ToolError(format!("no active controller answers: {}", problems.join("; "))));
+        }
+        tokio::time::sleep(ROUND_PAUSE).await;
+    }
+}
+
+/// Every order may be given again: one that is a fact already does nothing the second time.
+fn outcome_unknown(why: &str) -> String {
+    format!(
+        "{why}\nThe outcome of the command is unknown. Check kedge migrate status. It is safe to run the command again."
+    )
+}
+
+fn name_of(reply: &NodeReply) -> &'static str {
+    match reply {
+        NodeReply::Described(_) => "a node description",
+        NodeReply::Tried { .. } => "connection test results",
+        NodeReply::ControllerRole(_) => "the state of a broker's controller role",
+        NodeReply::Status(_) => "a migration status",
+        NodeReply::Done { .. } => "a confirmation",
+        NodeReply::Preview { .. } => "a preview",
+        NodeReply::Verified { .. } => "a verification result",
+        NodeReply::Balance(_) => "a rebalancing status",
+        NodeReply::Census { .. } => "a list of old clients",
+        NodeReply::HandoverCluster(_) | NodeReply::HandoverBroker(_) | NodeReply::HandoverVoter(_) => {
+            "the result of a handover check"
+        }
+        NodeReply::NotActive { .. } => "not the active controller",
+        NodeReply::Unknown { .. } => "an unknown outcome",
+        NodeReply::Refused { .. } => "a refusal",
+    }
+}
+
+/// A reply that does not fit its request.
+pub fn unexpected(reply: &NodeReply) -> ToolError {
+    ToolError(format!(
+        "unexpected response from the active controller ({}); check that it runs this version of Kedge",
+        name_of(reply)
+    ))
+}
+
+/// The voters with their addresses, as the active controller describes the quorum.
+///
+/// # Errors
+/// It could not be asked, or does not know every address.
+pub async fn voters(
+    connector: &SharedConnector,
+    active_address: &str,
+) -> Result<BTreeMap<BrokerId, String>, ToolError> {
+    let failed = |problem: &dyn std::fmt::Display| ToolError(format!("{active_address}: {problem}"));
+    let mut node = Peer::connect(connector, active_address, "kedge-migrate").await.map_err(|error| failed(&error))?;
+    let described = node.describe_quorum().await.map_err(|error| failed(&error))?;
+    let partition = described.topics.iter().flat_map(|topic| &topic.partitions).next();
+    let partition = partition.filter(|partition| ErrorCode(partition.error_code) == ErrorCode::NONE);
+    let partition = partition.ok_or_else(|| failed(&"the controller did not describe the quorum"))?;
+    let mut voters = BTreeMap::new();
+    for voter in &partition.current_voters {
+        let node = described.nodes.iter().find(|node| node.node_id == voter.replica_id);
+        let listener = node.and_then(|node| node.listeners.first());
+        let listener = listener.ok_or_else(|| {
+            failed(&format!("the controller does not know the address of voter {}", voter.replica_id))
+        })?;
+        voters.insert(voter.replica_id, servers::address(&listener.host, listener.port));
+    }
+    Ok(voters)
+}
+
+/// The finalized metadata.version, if the active controller tells it.
+pub async fn metadata_version(connector: &SharedConnector, active_address: &str) -> Option<i16> {
+    let mut node = NodeConnection::connect(connector, active_address, "kedge-migrate", ASK_TIMEOUT).await.ok()?;
+    let served = node.call(3, &node_api::own_identity(), ASK_TIMEOUT).await.ok()?;
+    let level = served.finalized_features.iter().find(|feature| feature.name == METADATA_VERSION_FEATURE);
+    level.map(|feature| feature.max_version_level)
+}

@@ -1,0 +1,391 @@
+//! `kedge migrate …`: the commands that run and monitor a migration from ZooKeeper to KRaft.
+//!
+//! - [`plan`] recommends a route, and writes its runbook. [`rehearse`] migrates a copy of the znodes.
+//! - [`preflight`] checks whether a cluster can be migrated. [`census`] lists old clients.
+//! - [`safe_to_restart`] says whether a node can be restarted now.
+//! - [`prepare`] makes running brokers the voters, and `dismiss` undoes that. Both use [`role_orders`].
+//! - [`config`] converts a properties file after the migration.
+//! - [`order`] has start, rollback, finalize, undo, hold, resume and acknowledge. [`wait`] implements their `--wait`.
+//! - [`status`] shows the state. [`verify`] compares ZooKeeper with the quorum.
+//! - [`monitor`] switches the canary and the guard rails. [`report`] writes the record of the migration.
+//! - [`offline`] converts a stopped cluster instead.
+//! - [`controllers`] finds the active controller.
+//!
+//! `help.rs` has the examples and exit codes of each command. An invalid command line exits with 64.
+
+pub mod census;
+pub mod config;
+pub mod controllers;
+mod dismiss;
+mod help;
+pub(crate) mod kraft_properties;
+pub mod monitor;
+pub mod offline;
+pub mod order;
+pub mod plan;
+pub mod preflight;
+pub mod prepare;
+pub mod rehearse;
+pub mod report;
+pub mod role_orders;
+pub mod safe_to_restart;
+pub mod status;
+pub mod verify;
+pub mod wait;
+
+use std::{collections::BTreeMap, io::Write, path::PathBuf, process::ExitCode, time::Duration};
+
+use clap::{Args, Subcommand};
+use kedge_client::servers;
+use kedge_config::{client_keys, quorum_voters};
+use kedge_inspect::{
+    brokers::{self, AskedBroker, Connectors},
+    tree,
+};
+use kedge_metadata_state::BrokerId;
+use kedge_net::connector::{self, SharedConnector};
+use kedge_security::{ListenerKeys, Secret};
+use kedge_tools::{ToolError, read_properties};
+use kedge_tree_reader::{EndpointSummary, Summary};
+
+use self::controllers::Controllers;
+use crate::logins::{LoginArgs, Logins};
+
+/// Nobody could be asked.
+pub(crate) const COULD_NOT_LOOK: u8 = 4;
+/// The command line is wrong: sysexits' EX_USAGE, since 1 to 4 are answers, and 4 says that it may be tried again.
+pub const USAGE: u8 = 64;
+/// Something blocks, or an order was refused.
+pub(crate) const BLOCKED: u8 = 3;
+/// How long the active controller is looked for: an election takes a few seconds.
+const SEARCH_TIMEOUT: Duration = Duration::from_secs(15);
+
+/// Arguments of `kedge migrate`.
+#[derive(Debug, Subcommand)]
+pub enum MigrateCommand {
+    /// Recommends a route from ZooKeeper to KRaft, and writes a runbook for this cluster. Changes nothing.
+    #[command(after_help = help::PLAN)]
+    Plan(plan::PlanArgs),
+    /// Runs a migration, a rollback and a finalization on a copy of the cluster's znodes. Changes nothing.
+    #[command(after_help = help::REHEARSE)]
+    Rehearse(rehearse::RehearseArgs),
+    /// Checks whether the cluster can be migrated. Changes nothing.
+    #[command(after_help = help::PREFLIGHT)]
+    Preflight(preflight::PreflightArgs),
+    /// Lists clients that use API versions removed in Apache Kafka 4, and clients of ZooKeeper. Changes nothing.
+    #[command(after_help = help::CENSUS)]
+    Census(census::CensusArgs),
+    /// Checks that restarting a broker or a controller keeps all partitions writable and the quorum's majority.
+    /// Changes nothing.
+    #[command(after_help = help::SAFE_TO_RESTART)]
+    SafeToRestart(safe_to_restart::SafeToRestartArgs),
+    /// Makes running Kedge brokers the voters of a new quorum, without a restart. Without --execute, only shows the
+    /// voters.
+    #[command(after_help = help::PREPARE)]
+    Prepare(prepare::PrepareArgs),
+    /// Takes the controller role away from the brokers, and deletes the quorum's metadata log. The cluster must be
+    /// running on ZooKeeper. Without --execute, only shows the steps.
+    #[command(after_help = help::DISMISS)]
+    Dismiss(role_orders::RoleArgs),
+    /// Turns the canary and the guard rails on or off. Without such an option, shows their settings.
+    #[command(after_help = help::MONITOR)]
+    Monitor(monitor::MonitorArgs),
+    /// Starts the migration from ZooKeeper to the KRaft quorum. Without --execute, only shows the steps.
+    #[command(after_help = help::START)]
+    Start(order::StartArgs),
+    /// Shows the state of the migration and what it is waiting for.
+    #[command(after_help = help::STATUS)]
+    Status(status::StatusArgs),
+    /// Compares the metadata in ZooKeeper with the quorum's metadata. Changes nothing.
+    #[command(after_help = help::VERIFY)]
+    Verify(verify::VerifyArgs),
+    /// Rolls the cluster back to ZooKeeper. Without --execute, only shows the steps.
+    #[command(after_help = help::ROLLBACK)]
+    Rollback(order::RollbackArgs),
+    /// Ends the migration and stops writing to ZooKeeper. Afterwards, a rollback needs an undo first.
+    /// Without --execute, only shows the steps.
+    #[command(after_help = help::FINALIZE)]
+    Finalize(order::FinalizeArgs),
+    /// Writes the migration's commands, comparisons and canary figures as HTML and JSON. Changes nothing in the cluster.
+    #[command(after_help = help::REPORT)]
+    Report(report::ReportArgs),
+    /// Prints a node's properties for KRaft mode, once the migration is finalized. Changes nothing in the cluster.
+    #[command(after_help = help::CONFIG)]
+    Config(config::ConfigArgs),
+    /// Returns a finalized cluster to dual-write, from where it can be rolled back. During dual-write, replaces a
+    /// ZooKeeper whose data is lost. Without --execute, only shows the steps.
+    #[command(after_help = help::UNDO)]
+    Undo(order::UndoArgs),
+    /// Puts the migration on hold: the copy does not begin, and finalize is refused. A rollback remains possible.
+    #[command(after_help = help::HOLD)]
+    Hold(order::HoldArgs),
+    /// Releases a hold.
+    #[command(after_help = help::RESUME)]
+    Resume(order::ResumeArgs),
+    /// Clears the warning about external writes to ZooKeeper (KM508).
+    #[command(after_help = help::ACKNOWLEDGE)]
+    Acknowledge(order::AcknowledgeArgs),
+    /// Converts a stopped cluster to KRaft in place, for Apache Kafka 4 or Kedge.
+    #[command(subcommand, after_help = offline::HELP)]
+    Offline(offline::OfflineCommand),
+}
+
+/// Where to look for the quorum and the tree.
+#[derive(Clone, Debug, Default, Args)]
+pub struct PlaceArgs {
+    /// KRaft controllers to connect to, separated by commas. Any one of them is enough to find the active controller.
+    #[arg(long, value_delimiter = ',', value_name = "HOST:PORT")]
+    bootstrap_controller: Vec<String>,
+    /// A node's properties file to read controller.quorum.voters and zookeeper.connect from. Options take precedence.
+    #[arg(long, value_name = "FILE")]
+    from: Option<PathBuf>,
+    #[command(flatten)]
+    logins: LoginArgs,
+}
+
+/// The options of a command that reads a cluster through ZooKeeper, and needs no controller.
+#[derive(Clone, Debug, Args)]
+pub struct ZooKeeperArgs {
+    /// The cluster's zookeeper.connect, including the chroot.
+    #[arg(long, value_name = "CONNECT", required_unless_present = "from")]
+    zookeeper: Option<String>,
+    /// A broker's properties file, with the cluster's ZooKeeper and security settings. Options take precedence.
+    #[arg(long, value_name = "FILE")]
+    from: Option<PathBuf>,
+    /// A client properties file with security.protocol, ssl.*, sasl.* and zookeeper.* settings, as for Kafka's tools.
+    #[arg(long, value_name = "FILE")]
+    command_config: Option<PathBuf>,
+    /// A client properties file for connections to a controller listener. This command makes no such connection, and
+    /// does not read the file.
+    #[arg(long, value_name = "FILE")]
+    pub controller_config: Option<PathBuf>,
+}
+
+impl ZooKeeperArgs {
+    /// What the files say, and the ZooKeeper to read.
+    fn resolve(&self) -> Result<(Places, String), ToolError> {
+        let ZooKeeperArgs { zookeeper, from, command_config, .. } = self.clone();
+        let logins = LoginArgs { command_config, controller_config: None };
+        let places = PlaceArgs { bootstrap_controller: Vec::new(), from, logins }.resolve()?;
+        let connect = places.zookeeper_or(zookeeper)?;
+        Ok((places, connect))
+    }
+}
+
+/// What [`PlaceArgs`] and its file say.
+#[derive(Clone, Debug)]
+pub struct Places {
+    /// Addresses of controllers.
+    pub controllers: Vec<String>,
+    /// `controller.quorum.voters` of the file.
+    pub voters: BTreeMap<BrokerId, String>,
+    /// `zookeeper.connect` of the file.
+    pub zookeeper: Option<String>,
+    pub(crate) logins: Logins,
+    /// What `--command-config` says.
+    client: ListenerKeys,
+    /// What ZooKeeper is reached with: the node's file, or without one the client's.
+    keys: ListenerKeys,
+}
+
+impl PlaceArgs {
+    /// The file that `--from` names.
+    pub(crate) fn node_file(&self) -> Option<&std::path::Path> {
+        self.from.as_deref()
+    }
+
+    /// Reads the file, if one is named.
+    ///
+    /// # Errors
+    /// No option names a server that can be asked, the file cannot be read, or its voters are not of the form `id@host:port`.
+    pub fn resolve(&self) -> Result<Places, ToolError> {
+        let mut places = Places {
+            controllers: Vec::new(),
+            voters: BTreeMap::new(),
+            zookeeper: None,
+            logins: self.logins.resolve()?,
+            client: ListenerKeys::default(),
+            keys: ListenerKeys::default(),
+        };
+        if let Some(file) = &self.logins.command_config {
+            places.client = client_keys(read_properties(file)?.iter()).map_err(kedge_tools::in_file(file))?;
+            places.keys = places.client.clone();
+        }
+        if !self.bootstrap_controller.is_empty() {
+            places.controllers = servers::resolve(&self.bootstrap_controller.join(","))?;
+        }
+        let Some(file) = &self.from else { return Ok(places) };
+        let in_file = |problem: &dyn std::fmt::Display| ToolError(format!("{}: {problem}", file.display()));
+        let properties = read_properties(file)?;
+        let value = |key: &str| properties.get(key).map(str::trim).filter(|text| !text.is_empty());
+        let voters = value("controller.quorum.voters").unwrap_or_default();
+        places.voters = quorum_voters(voters).map_err(|problem| in_file(&problem))?;
+        if places.controllers.is_empty() {
+            places.controllers = places.voters.values().cloned().collect();
+        }
+        places.zookeeper = value("zookeeper.connect").map(str::to_owned);
+        places.keys = client_keys(properties.iter()).map_err(|problem| in_file(&problem))?;
+        Ok(places)
+    }
+
+    /// The controllers to ask; there must be one.
+    ///
+    /// # Errors
+    /// As [`Self::resolve`], and if no controller is named.
+    pub fn controllers(&self) -> Result<Controllers, ToolError> {
+        self.resolve()?.find_controllers()
+    }
+}
+
+impl Places {
+    /// The value of `--zookeeper`, or else `zookeeper.connect` of the file.
+    fn zookeeper_or(&self, option: Option<String>) -> Result<String, ToolError> {
+        option.or_else(|| self.zookeeper.clone()).ok_or_else(|| {
+            ToolError::new(
+                "no ZooKeeper specified: pass --zookeeper CONNECT, or --from FILE with zookeeper.connect. \
+                 A cluster that was created in KRaft mode needs no migration.",
+            )
+        })
+    }
+
+    /// The ensemble at `connect`, as the node reaches it whose file was named.
+    ///
+    /// # Errors
+    /// What its keys lack.
+    pub fn ensemble(&self, connect: &str) -> Result<tree::Ensemble, ToolError> {
+        tree::ensemble(connect, &self.keys, &jvm_options()).map_err(ToolError::new)
+    }
+
+    /// The ways to brokers, which need not have a listener of the protocol in `--command-config`. None of the further ones shows a password
+    /// without TLS.
+    pub fn to_brokers(&self) -> Connectors {
+        const PROTOCOL: &str = "security.protocol";
+        let has = |key| self.client.get(key).is_some();
+        let has_certificate = has("ssl.keystore.location") || has("ssl.keystore.key");
+        let further = [("SASL_SSL", has("sasl.mechanism")), ("SSL", has_certificate), ("PLAINTEXT", true)];
+        let further = further.into_iter().filter(|(_, has_keys)| *has_keys).filter_map(|(protocol, _)| {
+            let keys = self.client.changed([(PROTOCOL.to_owned(), Secret::new(protocol))]);
+            let connector = connector::of_client(&keys, &jvm_options()).ok()?;
+            Some((protocol.to_owned(), self.logins.also_to_brokers(connector)))
+        });
+        let named = self.client.get(PROTOCOL).unwrap_or("PLAINTEXT").to_uppercase();
+        [(named, self.logins.brokers.clone())].into_iter().chain(further).collect()
+    }
+
+    /// Asks every registered broker who it is.
+    ///
+    /// # Errors
+    /// A broker that is not in `excluded` has rejected the login.
+    pub(crate) async fn ask_brokers(
+        &self,
+        summary: &Summary,
+        excluded: &[BrokerId],
+    ) -> Result<BTreeMap<BrokerId, AskedBroker>, ToolError> {
+        let asked = brokers::ask_brokers(&self.to_brokers(), summary).await;
+        let needed = summary.brokers.iter().filter(|(id, _)| !excluded.contains(id));
+        self.logins
+            .check_brokers(needed.map(|(_, broker)| broker.endpoints.iter().map(EndpointSummary::address).collect()))?;
+        Ok(asked)
+    }
+
+    /// The way to the controllers.
+    pub fn to_controllers(&self) -> SharedConnector {
+        self.logins.controllers.clone()
+    }
+
+    /// The controllers to ask; there must be one.
+    ///
+    /// # Errors
+    /// No controller is named.
+    pub fn find_controllers(&self) -> Result<Controllers, ToolError> {
+        match self.controllers.is_empty() {
+            false => Ok(Controllers::new(self.logins.clone(), self.controllers.clone(), SEARCH_TIMEOUT)),
+            true => Err(ToolError::new(
+                "no controller specified: pass --bootstrap-controller HOST:PORT, \
+                 or --from FILE with controller.quorum.voters",
+            )),
+        }
+    }
+}
+
+fn jvm_options() -> String {
+    std::env::var("KAFKA_OPTS").unwrap_or_default()
+}
+
+impl MigrateCommand {
+    /// Whether it gives a running cluster an order that takes time.
+    fn starts_operation(&self) -> bool {
+        match self {
+            MigrateCommand::Prepare(args) => args.role.execute,
+            MigrateCommand::Dismiss(args) => args.execute,
+            MigrateCommand::Start(args) => args.act.execute,
+            MigrateCommand::Rollback(args) => args.act.execute,
+            MigrateCommand::Finalize(args) => args.act.execute,
+            MigrateCommand::Undo(args) => args.act.execute,
+            _ => false,
+        }
+    }
+}
+
+/// Runs a command; its exit code is that of the process. Tests can end the process in `crash_point`.
+pub fn main(command: &MigrateCommand, crash_point: fn(&str)) -> ExitCode {
+    if command.starts_operation() {
+        crate::interrupt::explain_on_interrupt("kedge migrate status");
+    }
+    let mut out = std::io::stdout().lock();
+    let mut builder = match command {
+        // It runs a controller and a Raft log, which block their threads at times.
+        MigrateCommand::Rehearse(_) => tokio::runtime::Builder::new_multi_thread(),
+        _ => tokio::runtime::Builder::new_current_thread(),
+    };
+    let runtime = match builder.enable_all().build() {
+        Ok(runtime) => runtime,
+        Err(error) => {
+            eprintln!("{error}");
+            return ExitCode::FAILURE;
+        }
+    };
+    let done = runtime.block_on(run(command, crash_point, &mut out));
+    match (done, out.flush()) {
+        (Ok(code), Ok(())) => ExitCode::from(code),
+        (Ok(_), Err(_)) => ExitCode::FAILURE,
+        (Err(error), _) => {
+            eprintln!("{error}");
+            // Verify has a code of its own for "could not be compared".
+            ExitCode::from(if matches!(command, MigrateCommand::Verify(_)) { 2 } else { COULD_NOT_LOOK })
+        }
+    }
+}
+
+/// Runs a command and returns its exit code; an error means that nobody could be asked.
+async fn run(command: &MigrateCommand, crash_point: fn(&str), out: &mut impl Write) -> Result<u8, ToolError> {
+    match command {
+        MigrateCommand::Plan(args) => plan::run(args, out).await,
+        MigrateCommand::Rehearse(args) => rehearse::run(args, out).await,
+        MigrateCommand::SafeToRestart(args) => safe_to_restart::run(args, out).await,
+        MigrateCommand::Monitor(args) => monitor::run(args, out).await,
+        MigrateCommand::Report(args) => report::run(args, out).await,
+        MigrateCommand::Preflight(args) => preflight::run(args, out).await,
+        MigrateCommand::Census(args) => census::run(args, out).await,
+        MigrateCommand::Prepare(args) => prepare::run(args, out).await,
+        MigrateCommand::Dismiss(args) => dismiss::run(args, out).await,
+        MigrateCommand::Config(args) => config::run(args, out).await,
+        MigrateCommand::Start(args) => order::start(args, out).await,
+        MigrateCommand::Status(args) => status::run(args, out).await,
+        MigrateCommand::Verify(args) => verify::run(args, out).await,
+        MigrateCommand::Rollback(args) => order::rollback(args, out).await,
+        MigrateCommand::Finalize(args) => order::finalize(args, out).await,
+        MigrateCommand::Undo(args) => order::undo(args, out).await,
+        MigrateCommand::Hold(args) => order::hold(args, out).await,
+        MigrateCommand::Resume(args) => order::resume(args, out).await,
+        MigrateCommand::Acknowledge(args) => order::acknowledge(args, out).await,
+        MigrateCommand::Offline(command) => offline::run(command, crash_point, out).await,
+    }
+}
+
+#[cfg(test)]
+mod login_tests;
+#[cfg(test)]
+mod promises;
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,435 @@
+//! `kedge migrate start | rollback | finalize | undo | hold | resume | acknowledge`: what an order would do, and the order itself.
+
+use std::{collections::BTreeMap, io::Write, time::Duration};
+
+use clap::Args;
+use kedge_config::zookeeper_connect;
+use kedge_inspect::{
+    brokers::{self, AskedBroker},
+    tree,
+};
+use kedge_metadata_state::BrokerId;
+use kedge_migration::{
+    codes,
+    decide::Order,
+    node_api::{ArmOrder, MigrationStatus, NodeReply, NodeRequest, ProblemView},
+    readiness::Problem,
+    rollback::RollbackOrder,
+    state::Word,
+};
+use kedge_report::view;
+use kedge_tools::ToolError;
+
+use super::{
+    BLOCKED, PlaceArgs,
+    controllers::{self, Active, Controllers, unexpected},
+    preflight,
+    wait::{Target, follow},
+};
+
+/// How long the tree may take to be read.
+const TREE_TIMEOUT: Duration = Duration::from_secs(60);
+
+/// To act, or only to show.
+#[derive(Clone, Debug, Args)]
+pub struct ActArgs {
+    #[command(flatten)]
+    places: PlaceArgs,
+    /// Runs the command. Without this option, it only shows what it would do.
+    #[arg(long, requires = "cluster")]
+    pub(super) execute: bool,
+    /// The cluster ID, as a safety check. If it does not match, nothing is changed.
+    #[arg(long, value_name = "ID", allow_hyphen_values = true)]
+    cluster: Option<String>,
+    /// Shows progress and waits until the operation is complete.
+    #[arg(long, requires = "execute")]
+    wait: bool,
+    /// How long to wait. After the timeout, the command exits with 3 and the operation continues.
+    #[arg(long, value_name = "SECONDS", default_value_t = 600, requires = "wait")]
+    wait_timeout: u64,
+}
+
+/// Arguments of `kedge migrate start`.
+#[derive(Clone, Debug, Args)]
+pub struct StartArgs {
+    #[command(flatten)]
+    pub(super) act: ActArgs,
+    /// The cluster's zookeeper.connect, including the chroot. The brokers registered there receive the migration
+    /// settings. Without it, every broker must already have those settings.
+    #[arg(long, value_name = "CONNECT")]
+    zookeeper: Option<String>,
+    /// Proceeds without this broker, which is down. Can be repeated.
+    #[arg(long, value_name = "ID")]
+    without_broker: Vec<BrokerId>,
+}
+
+/// Arguments of `kedge migrate rollback`.
+#[derive(Clone, Debug, Args)]
+pub struct RollbackArgs {
+    #[command(flatten)]
+    pub(super) act: ActArgs,
+    /// Proceeds without this broker, which is down. Can be repeated.
+    #[arg(long, value_name = "ID")]
+    without_broker: Vec<BrokerId>,
+    /// Accepts the loss of metadata that ZooKeeper cannot store. Run without this option first to list that metadata.
+    #[arg(long)]
+    accept_loss: bool,
+    /// The Kedge broker that becomes the ZooKeeper controller. By default, the active controller chooses one. If all
+    /// brokers run Apache Kafka, they elect one.
+    #[arg(long, value_name = "ID")]
+    successor: Option<BrokerId>,
+}
+
+/// Arguments of `kedge migrate finalize`.
+#[derive(Clone, Debug, Args)]
+pub struct FinalizeArgs {
+    #[command(flatten)]
+    pub(super) act: ActArgs,
+}
+
+/// Arguments of `kedge migrate undo`.
+#[derive(Clone, Debug, Args)]
+pub struct UndoArgs {
+    #[command(flatten)]
+    pub(super) act: ActArgs,
+    /// The ZooKeeper to write to, including the chroot: the cluster's former one, or an empty one.
+    #[arg(long, value_name = "CONNECT", required_unless_present = "cancel", value_parser = zookeeper_connect)]
+    zookeeper: Option<String>,
+    /// Cancels an undo that is in progress. The migration stays finalized.
+    #[arg(long, conflicts_with = "zookeeper")]
+    cancel: bool,
+}
+
+/// Arguments of `kedge migrate hold`.
+#[derive(Clone, Debug, Args)]
+pub struct HoldArgs {
+    #[command(flatten)]
+    places: PlaceArgs,
+    /// The reason for the hold, which status shows.
+    #[arg(value_parser = clap::builder::NonEmptyStringValueParser::new())]
+    reason: String,
+}
+
+/// Arguments of `kedge migrate resume`.
+#[derive(Clone, Debug, Args)]
+pub struct ResumeArgs {
+    #[command(flatten)]
+    places: PlaceArgs,
+}
+
+/// Arguments of `kedge migrate acknowledge`.
+#[derive(Clone, Debug, Args)]
+pub struct AcknowledgeArgs {
+    #[command(flatten)]
+    places: PlaceArgs,
+}
+
+/// Forward: arms the brokers, then orders the move.
+pub(super) async fn start(args: &StartArgs, out: &mut impl Write) -> Result<u8, ToolError> {
+    let places = args.act.places.resolve()?;
+    let controllers = places.find_controllers()?;
+    let active = preflight::settled(&controllers).await?;
+    if let Some(code) = refuse_wrong_cluster(&args.act, &active, out)? {
+        return Ok(code);
+    }
+    let brokers = match args.zookeeper.clone().or(places.zookeeper.clone()) {
+        Some(connect) => {
+            let ensemble = places.ensemble(&connect)?;
+            let summary = tree::read_brokers(&ensemble, TREE_TIMEOUT).await.map_err(ToolError::new)?;
+            if let Some(other) = summary.cluster_id.as_ref().filter(|id| **id != active.status.cluster_id) {
+                writeln!(out, "refused: ZooKeeper at {connect} belongs to cluster {other}; nothing was done")?;
+                return Ok(BLOCKED);
+            }
+            places.ask_brokers(&summary, &args.without_broker).await?
+        }
+        None => BTreeMap::new(),
+    };
+    let order = Order::Start { without_brokers: args.without_broker.iter().copied().collect() };
+    let will_arm = !brokers.is_empty() && brokers.values().all(|asked| asked.is_ours() || asked.is_migrating_apache());
+    let unreached = unreached_brokers(&brokers, &active.status, &args.without_broker);
+    if !args.act.execute {
+        let own_part = OwnPart { steps: arm_steps(&brokers), problem: unreached, will_arm };
+        return preview(&controllers, &active, order, own_part, out).await;
+    }
+    // The quorum would find it too, but only once the brokers are armed and the order is a fact.
+    let (_, mut problems) = ask_preview(&controllers, &active, order.clone(), will_arm).await?;
+    // Not everybody runs preflight first, and nothing later would show this.
+    let warnings =
+        [codes::SETTINGS_DIFFER, codes::NODES_UNCHECKED, codes::SETTINGS_UNCOMPARED].map(|code| code.to_string());
+    for warning in problems.iter().filter(|problem| warnings.contains(&problem.code)) {
+        write!(out, "{}", view::problems(std::slice::from_ref(warning)))?;
+    }
+    // Whether it fits the state the order itself is answered: one that was given before is no fault.
+    problems.retain(|problem| problem.is_blocking && problem.code != codes::WRONG_STATE.to_string());
+    problems.extend(unreached);
+    if !problems.is_empty() {
+        return refused(&problems, out);
+    }
+    if brokers.values().any(AskedBroker::is_ours) {
+        let voters = controllers::voters(&places.to_controllers(), &active.address).await?;
+        let is_on_brokers = active.status.is_on_brokers;
+        let arm_order = ArmOrder { cluster_id: active.status.cluster_id.clone(), voters, is_on_brokers };
+        match brokers::arm_brokers(&brokers, &arm_order).await {
+            Ok(armed) if armed.is_empty() => {}
+            Ok(armed) => write!(out, "{}", view::wrapped("settings  ", &format!("sent to {}", broker_list(&armed))))?,
+            Err(problems) => {
+                for problem in problems {
+                    write!(out, "{}", view::wrapped("refused   ", &problem))?;
+                }
+                writeln!(out, "The migration was not started.")?;
+                return Ok(BLOCKED);
+            }
+        }
+    }
+    execute(&controllers, &args.act, &active, order, Target::START, out).await
+}
+
+/// The brokers that need the migration settings, and to which this command cannot send them.
+pub(super) fn unreached_brokers(
+    brokers: &BTreeMap<BrokerId, AskedBroker>,
+    status: &MigrationStatus,
+    excluded: &[BrokerId],
+) -> Option<ProblemView> {
+    let has_settings = |id: &BrokerId| status.brokers.get(id).is_some_and(|it| it.is_armed || it.is_registered);
+    let needy =
+        brokers.iter().filter(|(id, asked)| asked.apache.is_none() && !excluded.contains(id) && !has_settings(id));
+    let places = needy.filter_map(|(id, asked)| Some(format!("broker {id} ({})", asked.answer.as_ref().err()?)));
+    let problem = Problem::new(codes::BROKERS_NOT_REACHED, places);
+    (problem.count > 0).then(|| ProblemView::from(&problem))
+}
+
+/// Back, from every state before `final`.
+pub(super) async fn rollback(args: &RollbackArgs, out: &mut impl Write) -> Result<u8, ToolError> {
+    let order = Order::Rollback(RollbackOrder {
+        without_brokers: args.without_broker.iter().copied().collect(),
+        accept_loss: args.accept_loss,
+        successor: args.successor,
+    });
+    show_or_act(&args.act, order, Target::ROLLBACK, out).await
+}
+
+/// The end.
+pub(super) async fn finalize(args: &FinalizeArgs, out: &mut impl Write) -> Result<u8, ToolError> {
+    show_or_act(&args.act, Order::Finalize, Target::FINALIZE, out).await
+}
+
+/// From `final` back to `dual`.
+pub(super) async fn undo(args: &UndoArgs, out: &mut impl Write) -> Result<u8, ToolError> {
+    match args.zookeeper.clone().filter(|_| !args.cancel) {
+        Some(zookeeper_connect) => show_or_act(&args.act, Order::Undo { zookeeper_connect }, Target::UNDO, out).await,
+        None => show_or_act(&args.act, Order::CancelUndo, Target::FINALIZE, out).await,
+    }
+}
+
+/// A hold acts at once: it changes nothing but what may come next.
+pub(super) async fn hold(args: &HoldArgs, out: &mut impl Write) -> Result<u8, ToolError> {
+    act_at_once(&args.places.controllers()?, Order::Hold { reason: args.reason.clone() }, out).await
+}
+
+/// As [`hold`].
+pub(super) async fn resume(args: &ResumeArgs, out: &mut impl Write) -> Result<u8, ToolError> {
+    act_at_once(&args.places.controllers()?, Order::Resume, out).await
+}
+
+/// As [`hold`].
+pub(super) async fn acknowledge(args: &AcknowledgeArgs, out: &mut impl Write) -> Result<u8, ToolError> {
+    act_at_once(&args.places.controllers()?, Order::Acknowledge, out).await
+}
+
+/// Gives an order that needs no `--execute`.
+pub(super) async fn act_at_once(
+    controllers: &Controllers,
+    order: Order,
+    out: &mut impl Write,
+) -> Result<u8, ToolError> {
+    let status = controllers.find_active().await?.status;
+    if let Some(problem) = no_migration(&status) {
+        return refused(&[problem], out);
+    }
+    let cluster_id = status.cluster_id;
+    let request = NodeRequest::Order { cluster_id, execute: true, order };
+    match controllers.order(&request).await? {
+        NodeReply::Done { text } => {
+            writeln!(out, "{text}")?;
+            Ok(0)
+        }
+        NodeReply::Refused { problems } => refused(&problems, out),
+        reply => Err(unexpected(&reply)),
+    }
+}
+
+async fn show_or_act(act: &ActArgs, order: Order, target: Target, out: &mut impl Write) -> Result<u8, ToolError> {
+    let controllers = act.places.controllers()?;
+    let active = controllers.find_active().await?;
+    if let Some(code) = refuse_wrong_cluster(act, &active, out)? {
+        return Ok(code);
+    }
+    match act.execute {
+        true => execute(&controllers, act, &active, order, target, out).await,
+        false => preview(&controllers, &active, order, OwnPart::default(), out).await,
+    }
+}
+
+fn refuse_wrong_cluster(act: &ActArgs, active: &Active, out: &mut impl Write) -> Result<Option<u8>, ToolError> {
+    let actual = &active.status.cluster_id;
+    match &act.cluster {
+        Some(meant) if meant != actual => {
+            writeln!(out, "refused: this is cluster {actual}, not {meant}; nothing was done")?;
+            Ok(Some(BLOCKED))
+        }
+        _ => no_migration(&active.status).map(|problem| refused(&[problem], out)).transpose(),
+    }
+}
+
+/// Why no command applies to a cluster that was created in KRaft mode. Its controller would answer KM702, whose fix does not help.
+pub(super) fn no_migration(status: &MigrationStatus) -> Option<ProblemView> {
+    let problem = Problem::new(codes::QUORUM_STATE_NONE, [format!("cluster {}", status.cluster_id)]);
+    status.is_created_in_kraft.then(|| ProblemView::from(&problem))
+}
+
+/// Asks the quorum what an order would do, and what stands in its way.
+pub(super) async fn ask_preview(
+    controllers: &Controllers,
+    active: &Active,
+    order: Order,
+    will_arm: bool,
+) -> Result<(Vec<String>, Vec<ProblemView>), ToolError> {
+    let request = NodeRequest::Order { cluster_id: active.status.cluster_id.clone(), execute: false, order };
+    let (steps, mut problems) = match controllers.ask(&request).await? {
+        NodeReply::Preview { steps, problems } => (steps, problems),
+        NodeReply::Refused { problems } => (Vec::new(), problems),
+        reply => return Err(unexpected(&reply)),
+    };
+    if will_arm {
+        // Every broker said here that it can follow the quorum; the quorum can only ask those that it knows already.
+        let is_seen_to =
+            |code: &str| [codes::BROKER_NOT_ARMED, codes::BROKER_NOT_KEDGE].iter().any(|c| c.to_string() == code);
+        problems.retain(|problem| !is_seen_to(&problem.code));
+    }
+    Ok((steps, problems))
+}
+
+/// What the command does itself, before it gives the order.
+#[derive(Default)]
+struct OwnPart {
+    steps: Vec<String>,
+    problem: Option<ProblemView>,
+    /// Every broker has the migration settings, or can be sent them.
+    will_arm: bool,
+}
+
+/// Shows what an order would do, and what stands in its way. Exit code 0, or 3 if something does.
+async fn preview(
+    controllers: &Controllers,
+    active: &Active,
+    order: Order,
+    own_part: OwnPart,
+    out: &mut impl Write,
+) -> Result<u8, ToolError> {
+    let cluster_id = active.status.cluster_id.clone();
+    let name = order_name(&order);
+    // What an undo cannot bring back matters more than its steps.
+    let lists_problems_first = matches!(order, Order::Undo { .. });
+    let (steps, mut problems) = ask_preview(controllers, active, order, own_part.will_arm).await?;
+    problems.extend(own_part.problem);
+    writeln!(
+        out,
+        "cluster  {cluster_id}   STATE {}   controller {}",
+        view::printable(&active.status.state),
+        active.address
+    )?;
+    if lists_problems_first {
+        write!(out, "{}", view::problems(&problems))?;
+    }
+    writeln!(out, "{name} would")?;
+    for (index, step) in own_part.steps.iter().chain(&steps).enumerate() {
+        write!(out, "{}", view::wrapped(&format!("  {:>2}  ", index + 1), step))?;
+    }
+    if !lists_problems_first {
+        write!(out, "{}", view::problems(&problems))?;
+    }
+    let is_blocked = problems.iter().any(|problem| problem.is_blocking);
+    if is_blocked {
+        writeln!(out, "{name} is blocked by the problems above. Nothing was done.")?;
+        return Ok(BLOCKED);
+    }
+    writeln!(out, "Nothing was done. To proceed, add: --execute --cluster {cluster_id}")?;
+    Ok(0)
+}
+
+fn order_name(order: &Order) -> &'static str {
+    match order {
+        Order::Start { .. } => "start",
+        Order::Rollback(_) => "rollback",
+        Order::Finalize => "finalize",
+        Order::Undo { .. } => "undo",
+        Order::CancelUndo => "cancel",
+        Order::Hold { .. } => "hold",
+        Order::Resume => "resume",
+        Order::Acknowledge => "acknowledge",
+        Order::Monitor(_) => "monitor",
+    }
+}
+
+async fn execute(
+    controllers: &Controllers,
+    act: &ActArgs,
+    active: &Active,
+    order: Order,
+    target: Target,
+    out: &mut impl Write,
+) -> Result<u8, ToolError> {
+    let name = order_name(&order);
+    let request = NodeRequest::Order { cluster_id: active.status.cluster_id.clone(), execute: true, order };
+    match controllers.order(&request).await? {
+        NodeReply::Done { text } => write!(out, "{}", view::wrapped(&format!("{name:<10}"), &text))?,
+        NodeReply::Refused { problems } => return refused(&problems, out),
+        reply => return Err(unexpected(&reply)),
+    }
+    // Before the claim a rollback replaces no controller, and the brokers may never have been reachable from the quorum.
+    let was_claimed = active.status.zk_controller_epoch.is_some()
+        || matches!(active.status.state_without_hold(), Word::Copying | Word::Dual | Word::RollingBack);
+    let target = Target { awaits_controller: target.awaits_controller && was_claimed, ..target };
+    match act.wait {
+        true => follow(controllers, target, Duration::from_secs(act.wait_timeout), out).await,
+        false => Ok(0),
+    }
+}
+
+pub(super) fn refused(problems: &[ProblemView], out: &mut impl Write) -> Result<u8, ToolError> {
+    writeln!(out, "refused, nothing was done:")?;
+    write!(out, "{}", view::problems(problems))?;
+    Ok(BLOCKED)
+}
+
+fn arm_steps(brokers: &BTreeMap<BrokerId, AskedBroker>) -> Vec<String> {
+    let with_arms = |is_armed: bool| -> Vec<BrokerId> {
+        let has = |asked: &AskedBroker| asked.answer.as_ref().is_ok_and(|node| node.is_armed == is_armed);
+        brokers.iter().filter(|(_, asked)| has(asked)).map(|(broker_id, _)| *broker_id).collect()
+    };
+    let (unarmed, armed) = (with_arms(false), with_arms(true));
+    let mut steps = Vec::new();
+    if !unarmed.is_empty() {
+        let already =
+            if armed.is_empty() { String::new() } else { format!(" (already sent to {})", broker_list(&armed)) };
+        steps.push(format!(
+            "send the migration settings, including the quorum's voters, to {}{already}",
+            broker_list(&unarmed)
+        ));
+    }
+    for (broker_id, asked) in brokers.iter().filter(|(_, asked)| asked.apache.is_none()) {
+        if let Err(why) = &asked.answer {
+            steps.push(format!("not send the migration settings to broker {broker_id}: {why}"));
+        }
+    }
+    steps
+}
+
+pub(super) fn broker_list(brokers: &[BrokerId]) -> String {
+    let ids: Vec<String> = brokers.iter().map(BrokerId::to_string).collect();
+    match ids.as_slice() {
+        [] => "no broker".to_owned(),
+        [one] => format!("broker {one}"),
+        _ => format!("brokers {}", ids.join(", ")),
+    }
+}

@@ -1,0 +1,178 @@
+//! `kedge migrate plan`: recommends a route from ZooKeeper to KRaft, and writes a runbook and files for one cluster.
+//!
+//! `survey` reads the cluster, and `kedge_plan` decides the rest.
+
+mod survey;
+
+use std::{
+    collections::BTreeMap,
+    fs::OpenOptions,
+    io::Write,
+    os::unix::fs::OpenOptionsExt as _,
+    path::{Path, PathBuf},
+};
+
+use clap::Args;
+use kedge_config::{Properties, apache_4::NodeFile, quorum_voters};
+use kedge_inspect::converted_file;
+use kedge_metadata_state::BrokerId;
+use kedge_net::random::random_bytes;
+use kedge_plan::{
+    cluster::Cluster,
+    files,
+    files::{Inputs, Login},
+    layout,
+    layout::{Layout, Paths},
+    refusals,
+    routes::{Plan, Route},
+    runbook, screen,
+};
+use kedge_security::{Secret, sasl::jaas::jvm_property};
+use kedge_tools::{ToolError, in_file, read_properties};
+
+use super::{ZooKeeperArgs, jvm_options, kraft_properties::own_jaas_sections};
+
+const DEFAULT_BROKER_FILE: &str = "/etc/kafka/server.properties";
+const OWNER_ONLY: u32 = 0o600;
+/// The system properties that the runbook exports. None of them is a secret, whereas other options may be.
+const LOGIN_PROPERTIES: [&str; 5] = [
+    "java.security.auth.login.config",
+    "java.security.krb5.conf",
+    "zookeeper.sasl.clientconfig",
+    "zookeeper.sasl.client.username",
+    "zookeeper.server.principal",
+];
+
+/// Arguments of `kedge migrate plan`.
+#[derive(Clone, Debug, Args)]
+pub struct PlanArgs {
+    #[command(flatten)]
+    cluster: ZooKeeperArgs,
+    /// Plans this route instead of the recommended one.
+    #[arg(long, value_name = "ROUTE")]
+    route: Option<Route>,
+    /// Writes runbook.md and the nodes' files into this directory, which must be new or empty.
+    #[arg(long, value_name = "DIR")]
+    out: Option<PathBuf>,
+    /// The future controllers, as in controller.quorum.voters. Required for the routes with separate controllers. For
+    /// the others, the default is up to three of the brokers.
+    #[arg(long, value_name = "ID@HOST:PORT,...", value_parser = quorum_voters, requires = "out")]
+    voters: Option<BTreeMap<BrokerId, String>>,
+    /// Where each broker has its properties file. {id} stands for the broker ID. The default is the path of --from, or
+    /// else /etc/kafka/server.properties.
+    #[arg(long, value_name = "PATH", requires = "out")]
+    broker_file: Option<PathBuf>,
+    /// Where separate controllers keep their metadata logs, each in a subdirectory.
+    #[arg(long, value_name = "DIR", default_value = "/var/lib/kedge", requires = "out")]
+    controller_dir: PathBuf,
+    /// Prints the result as JSON.
+    #[arg(long)]
+    json: bool,
+}
+
+pub(super) async fn run(args: &PlanArgs, out: &mut impl Write) -> Result<u8, ToolError> {
+    let (places, connect) = args.cluster.resolve()?;
+    let mut cluster = survey::survey(&places, &connect).await?;
+    let from = args.cluster.from.as_deref();
+    let broker_file = from.map(read_properties).transpose()?;
+    if let Some((path, properties)) = from.zip(broker_file.as_ref()) {
+        cluster.refusals.extend(refusals::of_file(&path.display().to_string(), properties));
+        // If the file cannot be read here, the refusal above says why.
+        if let Ok(file) = NodeFile::read(properties) {
+            cluster.problems.extend(converted_file::problems(file.review(&own_jaas_sections())));
+        }
+    }
+    let mut plan = Plan::new(&cluster, args.route);
+    if let Some(directory) = args.out.as_deref().filter(|_| !plan.is_blocked()) {
+        write_files(args, directory, &cluster, broker_file.as_ref(), &mut plan)?;
+    }
+    match args.json {
+        true => writeln!(out, "{}", serde_json::to_string_pretty(&plan).expect("string keys only"))?,
+        false => write!(out, "{}", screen::screen(&plan))?,
+    }
+    Ok(plan.exit_code)
+}
+
+fn write_files(
+    args: &PlanArgs,
+    directory: &Path,
+    cluster: &Cluster,
+    broker_file: Option<&Properties>,
+    plan: &mut Plan,
+) -> Result<(), ToolError> {
+    let from = args.cluster.from.as_deref();
+    let paths = Paths {
+        plan: absolute(directory)?,
+        broker_file: absolute(args.broker_file.as_deref().or(from).unwrap_or(Path::new(DEFAULT_BROKER_FILE)))?,
+        controller_dir: absolute(&args.controller_dir)?,
+        from: from.map(absolute).transpose()?,
+        command_config: args.cluster.command_config.as_deref().map(absolute).transpose()?,
+        login_options: login_options(&jvm_options())?,
+    };
+    let layout = Layout::new(cluster, plan.route, args.voters.clone(), paths).map_err(ToolError::new)?;
+    for comparison in plan.routes.iter_mut().filter(|it| it.route == layout.route) {
+        comparison.set_separate_controllers(layout.separate_controllers().len());
+    }
+    let client_file = args.cluster.command_config.as_deref().map(read_properties).transpose()?;
+    let inputs = Inputs { broker_file, client_file: client_file.as_ref(), login: random_login() };
+    let mut files = files::files(&layout, &inputs).map_err(ToolError::new)?;
+    let runbook = runbook::runbook(&layout, plan, &files);
+    files.texts.insert(runbook::FILE_NAME.to_owned(), runbook);
+
+    std::fs::create_dir_all(directory)
+        .map_err(|error| in_file(directory)(format!("cannot create the directory: {error}")))?;
+    // The files of two plans must not mix, and nodes may be running with the earlier ones.
+    if std::fs::read_dir(directory).map_err(in_file(directory))?.next().is_some() {
+        return Err(in_file(directory)("the directory is not empty; nothing was written"));
+    }
+    for (name, text) in files.texts {
+        let path = directory.join(name);
+        std::fs::write(&path, text).map_err(in_file(&path))?;
+        plan.written.push(path.display().to_string());
+    }
+    if let Some(secret) = files.secret {
+        let path = directory.join(files::SECRET_FILE_NAME);
+        let file = OpenOptions::new().write(true).create_new(true).mode(OWNER_ONLY).open(&path);
+        file.and_then(|mut file| file.write_all(secret.reveal().as_bytes())).map_err(in_file(&path))?;
+        plan.written.push(path.display().to_string());
+    }
+    plan.to_do = files.to_do;
+    Ok(())
+}
+
+/// The user becomes a super user, so its name must not be that of an existing one.
+fn random_login() -> Login {
+    let hex = |bytes: &[u8]| bytes.iter().map(|byte| format!("{byte:02x}")).collect::<Vec<_>>().concat();
+    Login { user: format!("kraft-{}", hex(&random_bytes::<4>())), password: Secret::new(hex(&random_bytes::<24>())) }
+}
+
+/// The [`LOGIN_PROPERTIES`] among the options of a JVM, with absolute paths.
+fn login_options(jvm_options: &str) -> Result<Vec<String>, ToolError> {
+    let set = LOGIN_PROPERTIES.into_iter().filter_map(|name| Some((name, jvm_property(jvm_options, name)?)));
+    let options = set.map(|(name, value)| {
+        // Java also takes a URL, a reference to another property, and a second equals sign.
+        let is_path = name.starts_with("java.") && !value.is_empty() && !value.contains([':', '$', '=']);
+        Ok(format!("-D{name}={}", if is_path { absolute(Path::new(&value))? } else { value }))
+    });
+    options.collect()
+}
+
+/// A path as the runbook names it. It must fit into a line of Markdown, and into a reference to a config provider.
+fn absolute(path: &Path) -> Result<String, ToolError> {
+    let text = std::path::absolute(path).map_err(in_file(path))?.into_os_string().into_string().ok();
+    let is_plain =
+        |text: &String| !text.replace(layout::ID, "").contains(|c: char| c.is_control() || "`:{}".contains(c));
+    text.filter(is_plain).ok_or_else(|| in_file(path)("use a UTF-8 path without control characters, ` : { and }"))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_runbook_gets_no_secret_among_the_jvm_options() {
+        let jaas = "-Djava.security.auth.login.config=/etc/kafka/jaas.conf";
+        let options = login_options(&format!("{jaas} -Dzookeeper.ssl.keyStore.password=hunter2")).unwrap();
+        assert_eq!(options, [jaas]);
+    }
+}

@@ -1,0 +1,189 @@
+//! What scripts rely on, taken from the code; `compat-tests/released/promises.txt` has it, and only grows.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use kedge_metadata_state::{
+    history::{HistoryEntry, Issuer, Verification},
+    sidecar::{ForeignWrite, MigrationPhase, TreeChange},
+};
+use kedge_migration::{
+    codes,
+    controller_role::{RoleChange, RoleOrder},
+    decide::{MonitoringChange, Order},
+    node_api::{
+        ArmOrder, CopyView, MigrationStatus, NodeDescription, NodeReply, NodeRequest, ProblemView, ProgressView,
+    },
+    readiness::Problem,
+    rollback::RollbackOrder,
+    state::Word,
+    verify::{ClassProof, ObjectDifference, Proof, Verdict},
+};
+use kedge_plan::{example_clusters, routes::Plan};
+use kedge_report::document::Report;
+use serde::Serialize;
+use serde_json::{Value, json};
+
+use super::{census, offline, preflight, rehearse, safe_to_restart, tests};
+
+#[path = "../../../../compat-tests/src/promises.rs"]
+#[allow(unreachable_pub, reason = "another crate's module")]
+mod list;
+
+#[test]
+fn every_promise_is_kept() {
+    let mut found = BTreeSet::new();
+    exit_codes(&mut found);
+    for (name, document) in documents() {
+        found.extend(list::fields(&format!("field {name}"), &document));
+    }
+    list::hold(&["exit", "field"], &found);
+}
+
+fn exit_codes(found: &mut BTreeSet<String>) {
+    let words = [
+        "zk",
+        "prepared",
+        "joining",
+        "copying",
+        "dual",
+        "final",
+        "holding(x)",
+        "blocked(x)",
+        "rolling-back",
+        "undoing",
+    ];
+    for word in words.map(|word| word.parse::<Word>().expect("a state")) {
+        found.insert(format!("exit migrate status --exit-code {} {}", word.name(), word.exit_code()));
+    }
+    for verdict in [Verdict::Equal, Verdict::Different, Verdict::NotComparable] {
+        found.insert(format!("exit migrate verify {verdict} {}", verdict.exit_code()));
+    }
+}
+
+/// One of each document that tools print or nodes send each other, with nothing left out.
+fn documents() -> Vec<(&'static str, Value)> {
+    let problem = ProblemView {
+        code: String::new(),
+        title: String::new(),
+        fix: String::new(),
+        is_blocking: true,
+        count: 0,
+        places: Vec::new(),
+    };
+    let problems = vec![problem];
+    let mut status = tests::status("dual");
+    status.blocked = problems.clone();
+    status.foreign_writes.add(&[ForeignWrite { path: String::new(), change: TreeChange::Created, mzxid: None, at: 0 }]);
+    status.undo_zookeeper = Some(String::new());
+    status.is_on_brokers = true;
+    status.copy = Some(CopyView::default());
+    status.progress = Some(ProgressView { what: String::new(), done: 0, total: 0, per_second: None, eta_ms: None });
+    add_history(&mut status);
+    let class =
+        ClassProof { zookeeper_count: 0, kraft_count: 0, zookeeper_hash: String::new(), kraft_hash: String::new() };
+    let difference =
+        ObjectDifference { class: String::new(), name: String::new(), zookeeper: Value::Null, kraft: Value::Null };
+    let proof = Proof {
+        schema_version: 1,
+        verdict: Verdict::Equal,
+        zookeeper_client: None,
+        reasons: Vec::new(),
+        classes: BTreeMap::from([("topics".to_owned(), class)]),
+        difference_count: 0,
+        differences: vec![difference],
+    };
+    let description = NodeDescription { blocked: problems.clone(), ..Default::default() };
+    let (cluster_id, text) = (String::new(), String::new());
+    let order = |order| NodeRequest::Order { cluster_id: String::new(), execute: true, order };
+    let role_order =
+        |change| NodeRequest::ControllerRole(RoleOrder { cluster_id: String::new(), execute: true, change });
+    let requests = [
+        NodeRequest::Describe,
+        NodeRequest::Try(Default::default()),
+        NodeRequest::Arm(ArmOrder { cluster_id: String::new(), voters: BTreeMap::new(), is_on_brokers: true }),
+        role_order(RoleChange::Add { voters: BTreeMap::new(), may_form_quorum: true }),
+        role_order(RoleChange::Remove { has_lost_majority: true }),
+        NodeRequest::ReadAhead,
+        NodeRequest::TakeOver { cluster_id, highest_stamp: Some(1), controller_epoch_zk_version: Some(1) },
+        NodeRequest::Status,
+        NodeRequest::Census,
+        NodeRequest::Verify,
+        order(Order::Start { without_brokers: BTreeSet::new() }),
+        order(Order::Rollback(RollbackOrder::default())),
+        order(Order::Finalize),
+        order(Order::Undo { zookeeper_connect: String::new() }),
+        order(Order::CancelUndo),
+        order(Order::Hold { reason: String::new() }),
+        order(Order::Resume),
+        order(Order::Acknowledge),
+        order(Order::Monitor(MonitoringChange::default())),
+    ];
+    let replies = [
+        NodeReply::Described(Box::new(description)),
+        NodeReply::ControllerRole(Default::default()),
+        NodeReply::Status(Box::new(status.clone())),
+        NodeReply::Done { text: text.clone() },
+        NodeReply::Preview { steps: Vec::new(), problems: problems.clone() },
+        NodeReply::Verified { proof: Box::new(proof.clone()) },
+        NodeReply::Tried { closed: vec![Default::default()] },
+        NodeReply::NotActive { leader: None },
+        NodeReply::Unknown { text },
+        NodeReply::Refused { problems },
+    ];
+    let mut documents = vec![
+        ("status", document(&status)),
+        ("verify", document(&proof)),
+        ("preflight", preflight::tests::document()),
+        ("offline", offline::tests::document()),
+        ("census", document(&census::tests::report())),
+        ("plan", plan_document()),
+        ("rehearse", document(&rehearse::Document::new(&rehearse::tests::outcome()))),
+        ("safe-to-restart", document(&safe_to_restart::verdict::tests::broker_1(&[1], &[1], 1).verdict(false))),
+        ("report", document(&Report::new(&status, "", 0))),
+    ];
+    documents.extend(requests.iter().map(|request| ("node-request", tagged(document(request)))));
+    documents.extend(replies.iter().map(|reply| ("node-reply", document(reply))));
+    documents
+}
+
+fn add_history(status: &mut MigrationStatus) {
+    let command = Some(String::new());
+    let issuer = Some(Issuer::default());
+    let state = MigrationPhase::Dual;
+    status.history.entries.push(HistoryEntry { at_ms: 0, generation: 0, state, command, issuer, problem: None });
+    status.history.verifications.push(Verification {
+        at_ms: 0,
+        command: String::new(),
+        verdict: String::new(),
+        difference_count: 0,
+        classes: BTreeMap::new(),
+    });
+    status.history.canary.insert(state, Default::default());
+    status.canary = Some(Default::default());
+    status.partitions = Some(Default::default());
+}
+
+fn document(value: &impl Serialize) -> Value {
+    serde_json::to_value(value).expect("string keys only")
+}
+
+/// A request without content is its name alone, and an order says in a field which one it is: both are part of the path.
+fn tagged(request: Value) -> Value {
+    match request {
+        Value::String(name) => json!({ name: null }),
+        Value::Object(mut fields) => {
+            if let Some(order) = fields.get_mut("order").and_then(|request| request.get_mut("order")) {
+                let name = order["order"].as_str().expect("its name").to_owned();
+                *order = json!({ name: order.clone() });
+            }
+            Value::Object(fields)
+        }
+        other => other,
+    }
+}
+
+fn plan_document() -> Value {
+    let mut cluster = example_clusters::cluster(3, 2, 0);
+    cluster.problems.push(Problem::new(codes::DEAD_BROKER, ["broker 4".to_owned()]));
+    serde_json::to_value(Plan::new(&cluster, None)).unwrap()
+}

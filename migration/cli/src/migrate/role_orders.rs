@@ -1,0 +1,140 @@
+//! What `kedge migrate prepare` and `kedge migrate dismiss` share: finding the brokers, and asking them to change their role.
+
+use std::{collections::BTreeMap, io::Write, path::PathBuf, time::Duration};
+
+use clap::Args;
+use kedge_inspect::{brokers::AskedBroker, tree};
+use kedge_metadata_state::BrokerId;
+use kedge_migration::{
+    controller_role::{RoleChange, RoleFacts, RoleOrder},
+    node_api::{NodeDescription, NodeReply, NodeRequest, ProblemView},
+};
+use kedge_net::node_api::call;
+use kedge_report::view;
+use kedge_tools::ToolError;
+
+use super::{BLOCKED, PlaceArgs, Places};
+use crate::logins::LoginArgs;
+
+/// How long ZooKeeper may take to list the brokers.
+const TREE_TIMEOUT: Duration = Duration::from_secs(60);
+/// How long a broker may take to start or stop its controller.
+pub(super) const ORDER_TIMEOUT: Duration = Duration::from_secs(60);
+
+pub(super) const REFUSED: &str = "Refused. Nothing was done.";
+pub(super) const INCOMPLETE: &str = "Not completed. Fix the problems above, and run the command again.";
+
+/// What the brokers have accepted, or why they refuse.
+type Answer<T> = Result<T, Vec<ProblemView>>;
+
+/// Arguments of `kedge migrate dismiss`, which `kedge migrate prepare` has too.
+#[derive(Clone, Debug, Args)]
+pub struct RoleArgs {
+    /// The cluster's zookeeper.connect, including the chroot.
+    #[arg(long, value_name = "CONNECT", required_unless_present = "from")]
+    zookeeper: Option<String>,
+    /// A broker's properties file to read zookeeper.connect and zookeeper.ssl.* from.
+    #[arg(long, value_name = "FILE")]
+    from: Option<PathBuf>,
+    #[command(flatten)]
+    logins: LoginArgs,
+    /// Runs the command. Without this option, it only shows what it would do.
+    #[arg(long, requires = "cluster")]
+    pub(super) execute: bool,
+    /// The cluster ID, as a safety check. If it does not match, nothing is changed.
+    #[arg(long, value_name = "ID", allow_hyphen_values = true)]
+    cluster: Option<String>,
+}
+
+/// The brokers that are registered in ZooKeeper.
+pub(super) struct Cluster {
+    pub(super) places: Places,
+    pub(super) cluster_id: String,
+    pub(super) brokers: BTreeMap<BrokerId, AskedBroker>,
+}
+
+impl Cluster {
+    /// None if it is not the cluster of `--cluster`, which is then printed.
+    pub(super) async fn read(args: &RoleArgs, out: &mut impl Write) -> Result<Option<Cluster>, ToolError> {
+        let files = PlaceArgs { from: args.from.clone(), logins: args.logins.clone(), ..PlaceArgs::default() };
+        let places = files.resolve()?;
+        let connect = args.zookeeper.clone().or_else(|| places.zookeeper.clone()).ok_or_else(|| {
+            ToolError::new("no ZooKeeper specified: pass --zookeeper CONNECT, or --from FILE with zookeeper.connect")
+        })?;
+        let summary = tree::read_brokers(&places.ensemble(&connect)?, TREE_TIMEOUT).await.map_err(ToolError::new)?;
+        let cluster_id = summary
+            .cluster_id
+            .clone()
+            .ok_or_else(|| ToolError(format!("ZooKeeper at {connect} has no /cluster/id; check the chroot")))?;
+        let shown = view::printable(&cluster_id);
+        if let Some(meant) = args.cluster.as_ref().filter(|meant| **meant != cluster_id) {
+            writeln!(out, "refused: this is cluster {shown}, not {meant}; nothing was done")?;
+            return Ok(None);
+        }
+        writeln!(out, "cluster  {shown}")?;
+        let brokers = places.ask_brokers(&summary, &[]).await?;
+        Ok(Some(Cluster { places, cluster_id, brokers }))
+    }
+
+    /// Returns the broker's answer, or its reasons for a refusal.
+    pub(super) async fn order(
+        &self,
+        id: BrokerId,
+        change: &RoleChange,
+        execute: bool,
+    ) -> Result<Answer<RoleFacts>, ToolError> {
+        let (connector, address) = self.brokers[&id].way.as_ref().expect("only brokers that have answered are asked");
+        let order = RoleOrder { cluster_id: self.cluster_id.clone(), execute, change: change.clone() };
+        let why = match call(connector, address, &NodeRequest::ControllerRole(order), ORDER_TIMEOUT).await {
+            Ok(NodeReply::ControllerRole(facts)) => return Ok(Ok(facts)),
+            Ok(NodeReply::Refused { problems }) => return Ok(Err(problems)),
+            Ok(NodeReply::Unknown { text }) => text,
+            Ok(_) => "unexpected response".to_owned(),
+            Err(error) => error.to_string(),
+        };
+        Err(ToolError(format!("broker {id}: {why}\nIt is safe to run the command again.")))
+    }
+
+    /// What the brokers that have answered say about themselves.
+    pub(super) fn nodes(&self) -> impl Iterator<Item = &NodeDescription> {
+        self.brokers.values().flat_map(|asked| asked.answer.as_deref())
+    }
+
+    /// Asks each broker to check its change, and returns their answers or all of their refusals.
+    pub(super) async fn check(
+        &self,
+        changes: &BTreeMap<BrokerId, RoleChange>,
+    ) -> Result<Answer<BTreeMap<BrokerId, RoleFacts>>, ToolError> {
+        let mut accepted = BTreeMap::new();
+        let mut refusals: Vec<ProblemView> = Vec::new();
+        for (id, change) in changes {
+            match self.order(*id, change, false).await? {
+                Ok(facts) => drop(accepted.insert(*id, facts)),
+                Err(problems) => problems.into_iter().for_each(|problem| merge(&mut refusals, problem)),
+            }
+        }
+        Ok(if refusals.is_empty() { Ok(accepted) } else { Err(refusals) })
+    }
+}
+
+/// Shows each code once, with the places of all brokers.
+pub(super) fn merge(problems: &mut Vec<ProblemView>, problem: ProblemView) {
+    match problems.iter_mut().find(|known| known.code == problem.code) {
+        Some(known) => {
+            known.count += problem.count;
+            known.places.extend(problem.places);
+        }
+        None => problems.push(problem),
+    }
+}
+
+pub(super) fn blocked(problems: &[ProblemView], outcome: &str, out: &mut impl Write) -> Result<u8, ToolError> {
+    write!(out, "{}", view::problems(problems))?;
+    writeln!(out, "{outcome}")?;
+    Ok(BLOCKED)
+}
+
+pub(super) fn previewed(cluster: &Cluster, out: &mut impl Write) -> Result<u8, ToolError> {
+    writeln!(out, "Nothing was done. To proceed, add: --execute --cluster {}", view::printable(&cluster.cluster_id))?;
+    Ok(0)
+}

@@ -1,0 +1,472 @@
+//! The commands against nodes that answer what a test tells them to.
+
+use std::{
+    collections::{BTreeMap, VecDeque},
+    future::ready,
+    sync::{Arc, Mutex},
+};
+
+use clap::{CommandFactory, Parser};
+use kedge_migration::{
+    codes,
+    decide::{BrokerStatus, Order},
+    node_api::{MigrationStatus, NodeReply, NodeRequest, ProblemView, TimelineEntry},
+    rollback::RollbackOrder,
+    state::Word,
+    verify,
+};
+use kedge_net::{
+    dispatch::ApiTable,
+    listener::{self, ListenerShared, RunningListener},
+    node_api,
+};
+use kedge_report::view;
+use tokio::net::TcpListener;
+
+use super::*;
+
+#[derive(Debug, Parser)]
+#[command(name = "kedge migrate")]
+pub(super) struct Cli {
+    #[command(subcommand)]
+    pub(super) command: MigrateCommand,
+}
+
+/// The status of a cluster of three brokers and three controllers, said by its active controller.
+pub(crate) fn status(state: &str) -> MigrationStatus {
+    let state: Word = state.parse().expect("a state");
+    let broker = BrokerStatus {
+        is_registered: true,
+        is_armed: true,
+        is_alive: true,
+        has_ephemeral: true,
+        ..BrokerStatus::default()
+    };
+    MigrationStatus {
+        schema_version: 1,
+        cluster_id: "MkU3OEVBNTcwNTJENDM2Qg".to_owned(),
+        node_id: 3000,
+        leader: Some((3000, "10.0.0.1:9093".to_owned())),
+        is_active: true,
+        exit_code: state.exit_code(),
+        state: state.clone(),
+        is_created_in_kraft: false,
+        since_ms: 1_763_719_331_000,
+        generation: 0,
+        waiting: None,
+        blocked: Vec::new(),
+        foreign_writes: Default::default(),
+        mirror_lag: None,
+        zookeeper_silence: None,
+        undo_zookeeper: None,
+        zk_controller_epoch: None,
+        kraft_epoch: 12,
+        log_end_offset: 88_412,
+        brokers: (1..=3).map(|broker_id| (broker_id, broker.clone())).collect(),
+        controllers: (3000..3003).map(|node_id| (node_id, true)).collect(),
+        is_on_brokers: false,
+        silent_controllers: Default::default(),
+        unregistered_controllers: Default::default(),
+        given_up: None,
+        rollback_pending: Vec::new(),
+        left_behind: Default::default(),
+        copy: None,
+        progress: None,
+        faults: Default::default(),
+        history: Default::default(),
+        monitoring: Default::default(),
+        canary: None,
+        partitions: None,
+        rollback_problems: None,
+        timeline: vec![
+            TimelineEntry { at_ms: 1_763_719_300_000, state: Word::Zk, text: "elected".to_owned() },
+            TimelineEntry {
+                at_ms: 1_763_719_331_000,
+                state,
+                text: "a text that is long enough to be wrapped once it meets the eightieth column".to_owned(),
+            },
+        ],
+    }
+}
+
+/// A node that gives these answers, the last one again and again, and remembers what it was asked.
+struct FakeNode {
+    address: String,
+    asked: Arc<Mutex<Vec<NodeRequest>>>,
+    _listener: RunningListener,
+}
+
+impl FakeNode {
+    async fn start(answer: impl Fn(&NodeRequest) -> NodeReply + Send + Sync + 'static) -> FakeNode {
+        let asked: Arc<Mutex<Vec<NodeRequest>>> = Arc::default();
+        let mut apis = ApiTable::new();
+        let heard = asked.clone();
+        node_api::serve(&mut apis, move |_, request| {
+            let reply = answer(&request);
+            heard.lock().expect("no panic").push(request);
+            ready(reply)
+        });
+        let socket = TcpListener::bind("127.0.0.1:0").await.expect("a port");
+        let shared = ListenerShared::for_test("CONTROLLER", apis);
+        let listener = listener::start(socket, shared).expect("bound");
+        FakeNode { address: listener.local_address.to_string(), asked, _listener: listener }
+    }
+
+    /// An active controller in one state after another; orders and verify are answered with `reply`. Nothing stands in the way of
+    /// an order that is done.
+    async fn active(states: &[&str], reply: NodeReply) -> FakeNode {
+        let states: Mutex<VecDeque<String>> = Mutex::new(states.iter().map(|state| (*state).to_owned()).collect());
+        FakeNode::start(move |request| match request {
+            NodeRequest::Status => {
+                let mut states = states.lock().expect("no panic");
+                let state = if states.len() > 1 { states.pop_front() } else { states.front().cloned() };
+                let mut status = status(&state.expect("there is one"));
+                // The last one switches a moment later.
+                let switched = states.front().filter(|_| states.len() == 1 && status.state == Word::Dual).is_some();
+                status.brokers.values_mut().for_each(|broker| broker.follows_log = switched);
+                NodeReply::Status(Box::new(status))
+            }
+            NodeRequest::Order { execute: false, .. } if matches!(reply, NodeReply::Done { .. }) => {
+                steps(&[], Vec::new())
+            }
+            _ => reply.clone(),
+        })
+        .await
+    }
+
+    fn orders(&self) -> Vec<(bool, Order)> {
+        let asked = self.asked.lock().expect("no panic");
+        let order = |request: &NodeRequest| match request {
+            NodeRequest::Order { execute, order, .. } => Some((*execute, order.clone())),
+            _ => None,
+        };
+        asked.iter().filter_map(order).collect()
+    }
+}
+
+/// Exit code and screen; the node's port is replaced.
+async fn kedge_migrate(node: &FakeNode, words: &str) -> (u8, String) {
+    let words = format!("kedge {words} --bootstrap-controller {}", node.address);
+    let cli = Cli::try_parse_from(words.split(' ')).unwrap_or_else(|error| panic!("{error}"));
+    let mut out = Vec::new();
+    let code = match run(&cli.command, |_| (), &mut out).await {
+        Ok(code) => code,
+        Err(error) => panic!("{error}"),
+    };
+    let text = String::from_utf8(out).expect("text").replace(&node.address, "NODE");
+    let is_screen = !text.starts_with('{');
+    let fits = |line: &str| line.chars().count() <= view::WIDTH;
+    assert!(!is_screen || text.lines().all(fits), "{text}");
+    (code, text)
+}
+
+fn problem(code: codes::Code, place: &str) -> ProblemView {
+    ProblemView::from(&kedge_migration::readiness::Problem::new(code, [place.to_owned()]))
+}
+fn steps(steps: &[&str], problems: Vec<ProblemView>) -> NodeReply {
+    NodeReply::Preview { steps: steps.iter().map(|step| (*step).to_owned()).collect(), problems }
+}
+
+const CLUSTER: &str = "MkU3OEVBNTcwNTJENDM2Qg";
+
+#[test]
+fn the_command_line_is_consistent() {
+    Cli::command().debug_assert();
+    let refused = |words: &str| Cli::try_parse_from(words.split(' ')).is_err();
+    assert!(refused("kedge start --execute"), "an order needs the cluster's id");
+    assert!(refused("kedge start --wait"), "there is nothing to follow");
+    assert!(refused("kedge hold") && refused("kedge hold "), "a hold has a reason");
+}
+
+#[test]
+fn the_help_texts_are_true() {
+    let mut text = Cli::command().render_long_help().to_string();
+    for command in Cli::command().get_subcommands_mut() {
+        let name = command.get_name().to_owned();
+        text.push_str(&format!("\n----- {name}\n{}", command.render_long_help()));
+    }
+    insta::assert_snapshot!("help", text);
+}
+
+#[test]
+fn every_help_has_a_valid_example_and_finalize_warns() {
+    for command in Cli::command().get_subcommands() {
+        let help = command.get_after_help().expect("an example").to_string();
+        assert!(help.starts_with("Example:") || help.starts_with("Examples:"), "{help}");
+        let help = help.replace("\\\n", "").replace("\"testing until Friday\"", "reason");
+        for example in help.lines().filter_map(|line| line.strip_prefix("  kedge ")) {
+            Cli::try_parse_from(example.split_whitespace()).unwrap_or_else(|error| panic!("{example}: {error}"));
+        }
+    }
+    let finalize = Cli::command().find_subcommand_mut("finalize").expect("a command").render_help().to_string();
+    assert!(finalize.contains("a rollback needs an undo first"), "{finalize}");
+}
+
+#[tokio::test]
+async fn a_cluster_created_in_kraft_mode_says_so_and_takes_no_command() {
+    let kraft = MigrationStatus { is_created_in_kraft: true, ..status("zk") };
+    let node = FakeNode::start(move |_| NodeReply::Status(Box::new(kraft.clone()))).await;
+    for words in ["status", "status --exit-code", "status --watch"] {
+        let (code, text) = kedge_migrate(&node, words).await;
+        assert!(code == 0 && text.contains("created in KRaft mode and has no migration"), "{text}");
+        assert!(text.contains("STATE none") && !text.contains("since"), "{text}");
+    }
+    let start = format!("start --execute --wait --cluster {CLUSTER}");
+    for (words, expected) in [("start", 3), (&start, 3), ("rollback", 3), ("finalize", 3), ("hold x", 3), ("verify", 2)]
+    {
+        let (code, text) = kedge_migrate(&node, words).await;
+        assert!(code == expected && text.contains("KM301"), "{words}: {text}");
+    }
+    assert_eq!(node.orders(), []);
+}
+
+#[tokio::test]
+async fn verify_names_the_client_that_read_zookeeper() {
+    use verify::ZooKeeperClient::{Independent, Shared};
+    let image = kedge_metadata_state::Image::empty(kedge_metadata_state::Dialect::ZOOKEEPER);
+    for (zookeeper_client, name) in
+        [(Some(Independent), Some("independent")), (Some(Shared), Some("shared")), (None, None)]
+    {
+        let proof = verify::Proof { zookeeper_client, ..verify::compare(&Default::default(), &image, false) };
+        let node = FakeNode::active(&["dual"], NodeReply::Verified { proof: Box::new(proof) }).await;
+        let (_, text) = kedge_migrate(&node, "verify").await;
+        assert!(text.contains(&format!("client   {}:", name.unwrap_or("unknown"))), "{text}");
+        let (_, text) = kedge_migrate(&node, "verify --json").await;
+        let document: serde_json::Value = serde_json::from_str(&text).expect("JSON");
+        assert_eq!(document["zookeeper_client"].as_str(), name);
+    }
+}
+
+#[tokio::test]
+async fn an_order_is_only_shown_without_execute() {
+    let reply = steps(&["claim /controller in ZooKeeper", "copy 200 topics with 1,000 partitions"], Vec::new());
+    let node = FakeNode::active(&["prepared"], reply).await;
+    let (code, text) = kedge_migrate(&node, "start").await;
+    assert_eq!(code, 0);
+    insta::assert_snapshot!("start_preview", text);
+    assert_eq!(node.orders(), [(false, Order::Start { without_brokers: Default::default() })]);
+}
+
+#[tokio::test]
+async fn what_stands_in_the_way_is_shown_and_blocks() {
+    let problems = vec![problem(codes::Code(601), "broker 2"), problem(codes::Code(105), "stamp 9")];
+    let node = FakeNode::active(&["dual"], steps(&["pause metadata changes"], problems)).await;
+    let (code, text) = kedge_migrate(&node, "rollback --successor 3 --without-broker 2 --accept-loss").await;
+    assert_eq!(code, 3);
+    insta::assert_snapshot!("rollback_blocked", text);
+    let (_, order) = node.orders().remove(0);
+    let wanted = RollbackOrder { without_brokers: [2].into(), accept_loss: true, successor: Some(3) };
+    assert_eq!(order, Order::Rollback(wanted));
+}
+
+#[tokio::test]
+async fn an_order_for_another_cluster_does_nothing() {
+    let node = FakeNode::active(&["dual"], NodeReply::Done { text: "done".to_owned() }).await;
+    for order in ["start", "rollback", "finalize"] {
+        let (code, text) = kedge_migrate(&node, &format!("{order} --execute --cluster other")).await;
+        assert_eq!(code, 3);
+        assert!(text.contains("refused: this is cluster MkU3OEVBNTcwNTJENDM2Qg, not other"), "{text}");
+    }
+    assert_eq!(node.orders(), []);
+}
+
+#[tokio::test]
+async fn an_order_is_followed_until_it_is_through() {
+    let states = ["prepared", "prepared", "prepared", "joining", "copying", "dual", "dual"];
+    let node = FakeNode::active(&states, NodeReply::Done { text: "the migration has begun".to_owned() }).await;
+    let (code, text) = kedge_migrate(&node, &format!("start --execute --wait --cluster {CLUSTER}")).await;
+    let without_times: Vec<&str> =
+        text.lines().map(|line| line.split_once("  ").map_or(line, |(_, rest)| rest)).collect();
+    insta::assert_snapshot!("start_followed", without_times.join("\n"));
+    assert_eq!(code, 0);
+    let start = Order::Start { without_brokers: Default::default() };
+    assert_eq!(node.orders(), [(false, start.clone()), (true, start)]);
+
+    let states = ["prepared", "joining", "blocked(KM202)"];
+    let node = FakeNode::active(&states, NodeReply::Done { text: "the migration has begun".to_owned() }).await;
+    let (code, text) = kedge_migrate(&node, &format!("start --execute --wait --cluster {CLUSTER}")).await;
+    assert!(
+        code == 3 && text.contains("blocked(KM202): fix the problems below; the operation then continues"),
+        "{text}"
+    );
+
+    let states = ["dual", "dual", "rolling-back", "dual"];
+    let node = FakeNode::active(&states, NodeReply::Done { text: "going back".to_owned() }).await;
+    let (code, text) = kedge_migrate(&node, &format!("rollback --execute --wait --cluster {CLUSTER}")).await;
+    assert!(code == 3 && text.contains("abandoned. The state is dual again."), "{text}");
+}
+
+/// Brokers are armed only for a move that can begin.
+#[tokio::test]
+async fn a_start_that_is_not_possible_is_not_ordered() {
+    let reply = steps(&[], vec![problem(codes::Code(406), "50 found")]);
+    let node = FakeNode::active(&["prepared"], reply).await;
+    let (code, text) = kedge_migrate(&node, &format!("start --execute --cluster {CLUSTER}")).await;
+    assert!(code == 3 && text.starts_with("refused, nothing was done:") && text.contains("KM406"), "{text}");
+    assert_eq!(node.orders().iter().map(|(execute, _)| *execute).collect::<Vec<_>>(), [false]);
+
+    // One that is a fact already is no fault: the order itself answers that.
+    let node = FakeNode::start(|request| match request {
+        NodeRequest::Status => NodeReply::Status(Box::new(status("joining"))),
+        NodeRequest::Order { execute: true, .. } => NodeReply::Done { text: "started already".to_owned() },
+        _ => steps(&[], vec![problem(codes::WRONG_STATE, "started already")]),
+    })
+    .await;
+    let (code, text) = kedge_migrate(&node, &format!("start --execute --cluster {CLUSTER}")).await;
+    assert_eq!((code, text.as_str()), (0, "start     started already\n"));
+}
+
+#[tokio::test]
+async fn a_refusal_is_shown() {
+    let reply = NodeReply::Refused { problems: vec![problem(codes::Code(606), "broker 2")] };
+    let node = FakeNode::active(&["dual"], reply).await;
+    let (code, text) = kedge_migrate(&node, &format!("finalize --execute --cluster {CLUSTER}")).await;
+    assert_eq!(code, 3);
+    insta::assert_snapshot!("finalize_refused", text);
+}
+
+#[tokio::test]
+async fn hold_and_resume_act_at_once() {
+    let node = FakeNode::active(&["joining"], NodeReply::Done { text: "held".to_owned() }).await;
+    assert_eq!(kedge_migrate(&node, "hold lunch").await, (0, "held\n".to_owned()));
+    assert_eq!(kedge_migrate(&node, "resume").await.0, 0);
+    assert_eq!(kedge_migrate(&node, "acknowledge").await.0, 0);
+    let wanted = [Order::Hold { reason: "lunch".to_owned() }, Order::Resume, Order::Acknowledge];
+    assert_eq!(node.orders(), wanted.map(|order| (true, order)));
+}
+
+/// It is neither done nor refused; it is sent once, and whoever ordered decides.
+#[tokio::test]
+async fn an_unknown_outcome_is_an_error_that_says_that_the_order_may_be_given_again() {
+    let reply = NodeReply::Unknown { text: "the active controller changed while it was committed".to_owned() };
+    let node = FakeNode::active(&["dual"], reply).await;
+    let words = format!("kedge rollback --execute --cluster {CLUSTER} --bootstrap-controller {}", node.address);
+    let cli = Cli::try_parse_from(words.split(' ')).expect("words");
+    let error = run(&cli.command, |_| (), &mut Vec::new()).await.expect_err("nobody knows");
+    assert!(
+        error.to_string().contains("is unknown") && error.to_string().contains("safe to run the command again"),
+        "{error}"
+    );
+    assert_eq!(node.orders().len(), 1);
+}
+
+#[tokio::test]
+async fn the_active_controller_is_found_from_any_other() {
+    let active = FakeNode::active(&["final"], NodeReply::Done { text: String::new() }).await;
+    let address = active.address.clone();
+    let other = FakeNode::start(move |request| match request {
+        NodeRequest::Status => {
+            let mut status = status("zk");
+            (status.is_active, status.leader) = (false, Some((3000, address.clone())));
+            NodeReply::Status(Box::new(status))
+        }
+        _ => NodeReply::NotActive { leader: Some((3000, address.clone())) },
+    })
+    .await;
+    let (code, text) = kedge_migrate(&other, "status --exit-code").await;
+    assert!(code == 20 && text.contains("STATE final"), "{text}");
+    let (code, text) = kedge_migrate(&other, "status --json").await;
+    let document: MigrationStatus = serde_json::from_str(&text).expect("the document");
+    assert_eq!((code, document.state), (0, Word::Final));
+}
+
+#[tokio::test(start_paused = true)]
+async fn nobody_to_ask_is_an_error_that_says_so() {
+    let cli = Cli::try_parse_from(["kedge", "status", "--bootstrap-controller", "127.0.0.1:1"]).expect("words");
+    let error = run(&cli.command, |_| (), &mut Vec::new()).await.expect_err("nobody listens");
+    assert!(error.to_string().starts_with("no active controller answers: 127.0.0.1:1: "), "{error}");
+    let cli = Cli::try_parse_from(["kedge", "status"]).expect("words");
+    let error = run(&cli.command, |_| (), &mut Vec::new()).await.expect_err("where?");
+    assert!(error.to_string().contains("--bootstrap-controller"), "{error}");
+}
+
+#[tokio::test]
+async fn verify_shows_the_proof_and_ends_with_its_verdict() {
+    let partition =
+        verify::PartitionSummary { replicas: vec![1, 2, 3], isr: vec![1, 2], leader: 1, ..Default::default() };
+    let topic = |partition: &verify::PartitionSummary| verify::TopicSummary {
+        topic_id: "AAAAAAAAAAAAAAAAAAAAAQ".to_owned(),
+        partitions: BTreeMap::from([(0, partition.clone())]),
+    };
+    let tree = verify::TreeSummary {
+        topics: BTreeMap::from([("orders".to_owned(), topic(&partition)), ("old".to_owned(), topic(&partition))]),
+        ..Default::default()
+    };
+    let image = kedge_metadata_state::Image::empty(kedge_metadata_state::Dialect::ZOOKEEPER);
+    let proof =
+        |tree: &verify::TreeSummary| NodeReply::Verified { proof: Box::new(verify::compare(tree, &image, false)) };
+    let node = FakeNode::active(&["dual"], proof(&tree)).await;
+    let (code, text) = kedge_migrate(&node, "verify").await;
+    assert_eq!(code, 1);
+    insta::assert_snapshot!("verify_different", text);
+
+    let node = FakeNode::active(&["dual"], proof(&verify::TreeSummary::default())).await;
+    assert_eq!(kedge_migrate(&node, "verify").await.0, 0);
+    let (code, text) = kedge_migrate(&node, "verify --json").await;
+    let document: serde_json::Value = serde_json::from_str(&text).expect("JSON");
+    assert_eq!((code, &document["verdict"]), (0, &serde_json::json!("equal")));
+    let directory = tempfile::tempdir().expect("a directory");
+    let file = directory.path().join("proof.json");
+    let words = format!("verify --json {}", file.display());
+    let cli = format!("kedge {words} --bootstrap-controller {}", node.address);
+    let cli = Cli::try_parse_from(cli.split(' ')).expect("words");
+    assert_eq!(run(&cli.command, |_| (), &mut Vec::new()).await.expect("asked"), 0);
+    assert!(std::fs::read_to_string(file).expect("written").contains("\"verdict\": \"equal\""));
+
+    let reply = NodeReply::Refused { problems: vec![problem(codes::NOT_COMPARABLE, "ZooKeeper does not answer")] };
+    let node = FakeNode::active(&["dual"], reply).await;
+    assert_eq!(kedge_migrate(&node, "verify").await.0, 2);
+}
+
+#[tokio::test]
+async fn an_unsigned_report_says_that_it_removes_the_earlier_signatures() {
+    let node = FakeNode::active(&["final"], NodeReply::Done { text: String::new() }).await;
+    let directory = tempfile::tempdir().expect("a directory");
+    let name = directory.path().join("report").display().to_string();
+    std::fs::write(format!("{name}.json.sig"), "old").expect("written");
+    let cli = Cli::try_parse_from(["kedge", "report", "--out", &name, "--bootstrap-controller", &node.address]);
+    let mut out = Vec::new();
+    assert_eq!(run(&cli.expect("words").command, |_| (), &mut out).await.expect("asked"), 0);
+    let text = String::from_utf8(out).expect("text");
+    assert!(text.contains(&format!("removed  {name}.json.sig: ")) && !text.contains(".html.sig"), "{text}");
+}
+
+#[test]
+fn a_properties_file_stands_in_for_options() {
+    let directory = tempfile::tempdir().expect("a directory");
+    let file = directory.path().join("server.properties");
+    let text = "zookeeper.connect = zk1:2181/kafka\ncontroller.quorum.voters=3000@a:1, 3001@[::1]:2\nunknown.key=1\n";
+    std::fs::write(&file, text).expect("written");
+    let args = PlaceArgs { from: Some(file.clone()), ..Default::default() };
+    let places = args.resolve().expect("read");
+    assert_eq!(places.controllers, ["a:1", "[::1]:2"]);
+    assert_eq!(places.zookeeper.as_deref(), Some("zk1:2181/kafka"));
+    let args = PlaceArgs {
+        bootstrap_controller: vec![" CONTROLLER://127.0.0.1:1".to_owned()],
+        from: Some(file.clone()),
+        ..Default::default()
+    };
+    assert_eq!(args.resolve().expect("read").controllers, ["127.0.0.1:1"]);
+    std::fs::write(&file, "controller.quorum.voters=a:1\n").expect("written");
+    let error = args.resolve().expect_err("malformed").to_string();
+    assert!(error.contains("\"a:1\" is not of the form id@host:port"), "{error}");
+}
+
+#[tokio::test]
+async fn a_rollback_without_a_working_controller_does_not_exit_with_zero() {
+    for (pending, expected) in [(vec!["no controller".to_owned()], 3), (Vec::new(), 0)] {
+        let current = Mutex::new(status("dual"));
+        let node = FakeNode::start(move |request| {
+            let mut current = current.lock().expect("no panic");
+            if matches!(request, NodeRequest::Status) {
+                return NodeReply::Status(Box::new(current.clone()));
+            }
+            *current = MigrationStatus { rollback_pending: pending.clone(), ..status("prepared") };
+            NodeReply::Done { text: "rolling back".to_owned() }
+        })
+        .await;
+        let command = format!("rollback --execute --wait --wait-timeout 0 --cluster {CLUSTER}");
+        let (code, text) = kedge_migrate(&node, &command).await;
+        assert_eq!((code, text.contains("waiting: no controller")), (expected, expected == 3), "{text}");
+    }
+}

@@ -1,0 +1,195 @@
+//! Follows an order until the move has arrived, or has gone back.
+
+use std::{io::Write, time::Duration};
+
+use kedge_migration::{codes, node_api::MigrationStatus, state::Word};
+use kedge_net::clock::{Clock as _, SystemClock};
+use kedge_report::view;
+use kedge_tools::ToolError;
+use tokio::time::Instant;
+
+use super::{BLOCKED, controllers::Controllers, status};
+
+/// Between two looks.
+const LOOK_PAUSE: Duration = Duration::from_millis(if cfg!(test) { 1 } else { 500 });
+
+/// So many looks in a row at the state that the order should have left, and it has come back there unseen; so many at a move that
+/// is blocked, and it does not clear by itself.
+const LOOKS_MAX: u32 = 20;
+
+/// Where an order leads.
+#[derive(Clone, Debug)]
+pub struct Target {
+    /// The word of its success.
+    pub arrived: Word,
+    /// Whether every live broker must follow the quorum by then, or none; none if that does not matter.
+    pub follows_quorum: Option<bool>,
+    /// The word that, seen after another one, says that it was given up.
+    pub gone_back: Option<Word>,
+    /// A new ZooKeeper controller must be known to work.
+    pub awaits_controller: bool,
+    /// ZooKeeper must have all metadata, and the brokers must have registered there again.
+    pub awaits_znodes: bool,
+}
+
+impl Target {
+    /// Start: the quorum rules, and every live broker follows it.
+    pub const START: Target = Target {
+        arrived: Word::Dual,
+        follows_quorum: Some(true),
+        gone_back: Some(Word::Prepared),
+        awaits_controller: false,
+        awaits_znodes: false,
+    };
+    /// Rollback: a broker rules again, and every live broker hears it.
+    pub const ROLLBACK: Target = Target {
+        arrived: Word::Prepared,
+        follows_quorum: Some(false),
+        gone_back: Some(Word::Dual),
+        awaits_controller: true,
+        awaits_znodes: false,
+    };
+    /// Finalize: the mirror is closed.
+    pub const FINALIZE: Target = Target {
+        arrived: Word::Final,
+        follows_quorum: None,
+        gone_back: None,
+        awaits_controller: false,
+        awaits_znodes: false,
+    };
+    /// Undo: the quorum writes to ZooKeeper, and the brokers are ready for a rollback.
+    pub const UNDO: Target = Target {
+        arrived: Word::Dual,
+        follows_quorum: None,
+        gone_back: Some(Word::Final),
+        awaits_controller: false,
+        awaits_znodes: true,
+    };
+
+    fn is_reached(&self, status: &MigrationStatus) -> bool {
+        let mut live = status.brokers.values().filter(|broker| broker.is_alive);
+        status.state_without_hold() == self.arrived
+            && (!self.awaits_controller || status.rollback_pending.is_empty())
+            && self.follows_quorum.is_none_or(|follows| live.all(|broker| broker.follows_quorum() == follows))
+            && self.zookeeper_not_ready(status).is_none()
+    }
+
+    /// Why ZooKeeper is not ready for a rollback yet, if this target waits for that.
+    fn zookeeper_not_ready(&self, status: &MigrationStatus) -> Option<String> {
+        if !self.awaits_znodes || status.state_without_hold() != self.arrived {
+            return None;
+        }
+        // The replacement of a lost ZooKeeper never leaves `dual`, so the state does not show its end.
+        if status.mirror_lag.is_none() {
+            return Some("the metadata is being written to ZooKeeper".to_owned());
+        }
+        if status.brokers.is_empty() {
+            return Some("the brokers are not known yet".to_owned());
+        }
+        let missing = status.brokers.iter().filter(|(_, broker)| {
+            broker.is_alive && !broker.is_kraft_only && (!broker.has_ephemeral || broker.lacks_zookeeper_registration)
+        });
+        let ids: Vec<String> = missing.map(|(broker_id, _)| format!("broker {broker_id}")).collect();
+        (!ids.is_empty()).then(|| format!("not yet registered in ZooKeeper: {}", ids.join(", ")))
+    }
+}
+
+/// Prints a line whenever something changes, until the target is reached. Exit code 0, or 3 if it was not.
+///
+/// # Errors
+/// Nobody answered.
+pub async fn follow(
+    controllers: &Controllers,
+    target: Target,
+    timeout: Duration,
+    out: &mut impl Write,
+) -> Result<u8, ToolError> {
+    let deadline = Instant::now() + timeout;
+    let mut last_line = String::new();
+    let (mut has_left, mut looks_at_home, mut looks_at_blocked) = (false, 0, 0);
+    loop {
+        let status = controllers.find_active().await?.status;
+        let mut line = progress_line(&status);
+        line.extend(target.zookeeper_not_ready(&status).map(|reason| format!(" · waiting: {reason}")));
+        if line != last_line {
+            write!(out, "{}", view::wrapped(&format!("{}  ", view::time_of_day(SystemClock.now_ms())), &line))?;
+            out.flush()?;
+            last_line = line;
+        }
+        if target.is_reached(&status) {
+            return Ok(0);
+        }
+        let is_back = target.gone_back.as_ref() == Some(&status.state_without_hold());
+        looks_at_home = if is_back { looks_at_home + 1 } else { 0 };
+        if is_back && (has_left || looks_at_home > LOOKS_MAX) {
+            writeln!(out, "The operation was abandoned. The state is {} again.", status.state)?;
+            let problems: Vec<_> = status.given_up.iter().chain(&status.blocked).cloned().collect();
+            out.write_all(view::problems(&problems).as_bytes())?;
+            return Ok(BLOCKED);
+        }
+        has_left |= !is_back;
+        looks_at_blocked = if matches!(status.state, Word::Blocked(_)) { looks_at_blocked + 1 } else { 0 };
+        if looks_at_blocked > LOOKS_MAX {
+            let has_ended = status.state == Word::Blocked(codes::CHANGED_SINCE_STAGING.to_string());
+            let next = if has_ended { "then run start again" } else { "the operation then continues" };
+            writeln!(out, "{}: fix the problems below; {next}", status.state)?;
+            out.write_all(view::problems(&status.blocked).as_bytes())?;
+            return Ok(BLOCKED);
+        }
+        if Instant::now() >= deadline {
+            if status.state_without_hold() == target.arrived {
+                writeln!(out, "Timed out after {timeout:?}: not all brokers have switched. See the line above.")?;
+            } else {
+                writeln!(
+                    out,
+                    "Timed out after {timeout:?} waiting for state {}. The operation continues.",
+                    target.arrived
+                )?;
+            }
+            out.write_all(view::problems(&status.blocked).as_bytes())?;
+            return Ok(BLOCKED);
+        }
+        tokio::time::sleep(LOOK_PAUSE).await;
+    }
+}
+
+/// State, what it waits for, and how far it is.
+pub fn progress_line(status: &MigrationStatus) -> String {
+    let (switched, all) = status.brokers_on_the_log();
+    let mut line = format!("{} · {switched}/{all} brokers use the metadata log", status.state);
+    line.extend(status::pushed_brokers(status).map(|text| format!(" · {text}")));
+    match status.mirror_lag {
+        Some(lag) if status.state == Word::Dual || lag > 0 => {
+            line.push_str(&format!(" · mirror lag {}", view::thousands(lag)));
+        }
+        _ => {}
+    }
+    if let Some(waiting) = &status.waiting {
+        line.push_str(&format!(" · waiting: {waiting}"));
+    }
+    if !status.rollback_pending.is_empty() {
+        line.push_str(&format!(" · waiting: {}", status.rollback_pending.join("; ")));
+    }
+    line
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::migrate::tests::status;
+
+    #[test]
+    fn an_undo_ends_when_zookeeper_has_the_metadata_and_the_brokers() {
+        let mut status = status("dual");
+        status.mirror_lag = None;
+        assert!(!Target::UNDO.is_reached(&status));
+        assert_eq!(Target::UNDO.zookeeper_not_ready(&status).unwrap(), "the metadata is being written to ZooKeeper");
+
+        status.mirror_lag = Some(0);
+        assert!(Target::UNDO.is_reached(&status));
+
+        status.brokers.get_mut(&2).unwrap().has_ephemeral = false;
+        assert!(!Target::UNDO.is_reached(&status));
+        assert_eq!(Target::UNDO.zookeeper_not_ready(&status).unwrap(), "not yet registered in ZooKeeper: broker 2");
+    }
+}

@@ -1,0 +1,64 @@
+//! Asks one voter whether it runs Kedge or Apache Kafka, and what its part in the quorum is.
+
+use std::{collections::BTreeMap, time::Duration};
+
+use kedge_client::{admin::ANY_VERSION, peer::Peer};
+use kedge_metadata_state::BrokerId;
+use kedge_migration::{
+    handover::voters::VoterFacts,
+    node_api::{NodeReply, NodeRequest},
+};
+use kedge_net::{connector::SharedConnector, node_api};
+use kedge_protocol::{ErrorCode, messages::VoteRequest};
+use kedge_tools::ToolError;
+
+/// How long a voter may take to answer.
+pub(crate) const VOTER_TIMEOUT: Duration = Duration::from_secs(5);
+/// The version of Vote that has the pre-vote.
+const PRE_VOTE_VERSION: i16 = 2;
+
+/// What answers at a controller's address.
+pub(crate) enum Answer {
+    Kedge(VoterFacts),
+    ApacheKafka {
+        is_version_4: bool,
+        /// Its ID and the voters' log end offsets, if it is the leader.
+        as_leader: Option<(BrokerId, BTreeMap<BrokerId, i64>)>,
+    },
+}
+
+/// Asks one controller. The error says why it could not be asked. None stands for
+/// a node that does not serve Kafka's Raft protocol, such as a voter that runs an older version of Kedge.
+pub(crate) async fn identify(connector: &SharedConnector, address: &str) -> Result<Option<Answer>, String> {
+    match node_api::call(connector, address, &NodeRequest::HandoverVoter, VOTER_TIMEOUT).await {
+        Ok(NodeReply::HandoverVoter(facts)) => Ok(Some(Answer::Kedge(facts))),
+        Ok(NodeReply::Refused { problems }) => {
+            let reasons = problems.iter().map(|problem| format!("{} {}", problem.code, problem.places.join(", ")));
+            Err(reasons.collect::<Vec<_>>().join("; "))
+        }
+        Ok(_) => Err(format!("{address} is not a controller")),
+        Err(error) if error.is_foreign() => tokio::time::timeout(VOTER_TIMEOUT, ask_apache_kafka(connector, address))
+            .await
+            .map_err(|_| format!("{address}: no answer within {VOTER_TIMEOUT:?}"))?
+            .map_err(|error| error.to_string()),
+        Err(error) => Err(error.to_string()),
+    }
+}
+
+async fn ask_apache_kafka(connector: &SharedConnector, address: &str) -> Result<Option<Answer>, ToolError> {
+    let mut peer = Peer::connect(connector, address, "kedge-handover").await?;
+    let Some(vote_version) = peer.version::<VoteRequest>(ANY_VERSION) else {
+        return Ok(None);
+    };
+    let described = peer.describe_quorum().await?;
+    if described.error_code != ErrorCode::NONE.0 {
+        return Err(ToolError(format!("{address}: {}", ErrorCode(described.error_code).name())));
+    }
+    // Only the leader describes the quorum without an error.
+    let mut partitions = described.topics.iter().flat_map(|topic| &topic.partitions);
+    let as_leader = partitions.find(|partition| partition.error_code == ErrorCode::NONE.0).map(|partition| {
+        let offsets = partition.current_voters.iter().map(|voter| (voter.replica_id, voter.log_end_offset));
+        (partition.leader_id, offsets.collect())
+    });
+    Ok(Some(Answer::ApacheKafka { is_version_4: vote_version >= PRE_VOTE_VERSION, as_leader }))
+}

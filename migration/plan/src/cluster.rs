@@ -1,0 +1,60 @@
+//! What a plan knows about a cluster. Pure.
+
+use std::collections::BTreeMap;
+
+use kedge_metadata_state::{BrokerId, oldest_peer_version::Release};
+use kedge_migration::{apache_brokers::ApacheSettings, readiness::Problem};
+
+#[derive(Clone, Debug)]
+pub struct Cluster {
+    pub id: String,
+    pub zookeeper: String,
+    /// The running brokers. There is at least one.
+    pub brokers: BTreeMap<BrokerId, Broker>,
+    /// Those that have replicas, and are not registered.
+    pub down_brokers: Vec<BrokerId>,
+    pub topics: usize,
+    pub partitions: usize,
+    /// Partitions that cannot be written while one of their replicas restarts.
+    pub partitions_without_spare_replica: usize,
+    /// ZooKeeper has passwords or tokens, which the controllers can use only with the brokers' secrets.
+    pub has_secrets: bool,
+    /// What preflight would report now.
+    pub problems: Vec<Problem>,
+    /// The settings with which Kedge would not start.
+    pub refusals: Vec<Refusal>,
+}
+
+#[derive(Clone, Debug)]
+pub struct Refusal {
+    pub text: String,
+    /// Separate controllers would get this setting too.
+    pub concerns_controllers: bool,
+}
+
+#[derive(Clone, Debug)]
+pub struct Broker {
+    /// None for Kedge.
+    pub apache_release: Option<Release>,
+    /// Where this command has reached it.
+    pub address: String,
+    pub endpoints: Vec<Endpoint>,
+    pub settings: ApacheSettings,
+}
+
+/// An advertised listener.
+#[derive(Clone, Debug)]
+pub struct Endpoint {
+    pub listener_name: String,
+    pub host: String,
+    pub port: u16,
+    pub security_protocol: String,
+}
+
+impl Broker {
+    pub fn inter_broker_endpoint(&self) -> Option<&Endpoint> {
+        let named = self.settings.get("inter.broker.listener.name");
+        let name = named.or(self.settings.get("security.inter.broker.protocol")).unwrap_or("PLAINTEXT");
+        self.endpoints.iter().find(|endpoint| endpoint.listener_name.eq_ignore_ascii_case(name))
+    }
+}

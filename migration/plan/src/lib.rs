@@ -1,0 +1,19 @@
+//! Plans the migration of one cluster from ZooKeeper to KRaft. `kedge migrate plan` reads the cluster and writes the files; this crate
+//! decides what they contain.
+//!
+//! Start with [`cluster`], the input, and [`routes`], which compares the routes and recommends one. [`refusals`] finds settings that Kedge
+//! cannot run, [`layout`] places the voters, and `controller_listener` secures them. [`files`] and [`runbook`] produce what `--out`
+//! writes, and [`screen`] what is printed.
+
+pub mod cluster;
+pub mod controller_listener;
+#[cfg(any(test, feature = "test-util"))]
+pub mod example_clusters;
+pub mod files;
+pub mod layout;
+pub mod refusals;
+pub mod routes;
+pub mod runbook;
+pub mod screen;
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,298 @@
+//! Compares the routes from ZooKeeper to KRaft for one cluster, and recommends one. Pure.
+
+use std::collections::BTreeMap;
+
+use clap::ValueEnum;
+use kedge_metadata_state::BrokerId;
+use kedge_migration::{
+    apache_brokers::OLDEST_RELEASE,
+    codes::{self, Code},
+    node_api::ProblemView,
+    readiness::Problem,
+};
+use kedge_report::format::thousands;
+use serde::Serialize;
+
+use super::{cluster::Cluster, controller_listener::ControllerListener};
+
+/// Up to this many brokers, three more machines for the controllers are out of proportion.
+const SMALL_CLUSTER: usize = 5;
+const WARNINGS_ONLY: u8 = 2;
+const BLOCKED: u8 = 3;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, ValueEnum)]
+#[serde(rename_all = "kebab-case")]
+pub enum Route {
+    /// Keep the Apache Kafka brokers, with separate Kedge controllers.
+    ApacheBrokers,
+    /// Replace the brokers with Kedge, and run the controllers on them.
+    Combined,
+    /// Replace the brokers with Kedge, with separate controllers.
+    Kedge,
+    /// Stop the cluster, and convert it for Apache Kafka 4.
+    Offline,
+}
+
+impl Route {
+    pub fn name(self) -> String {
+        self.to_possible_value().expect("none is skipped").get_name().to_owned()
+    }
+
+    pub fn has_separate_controllers(self) -> bool {
+        matches!(self, Route::ApacheBrokers | Route::Kedge)
+    }
+
+    /// Whether a problem that preflight reports before the first step still matters on this route.
+    fn is_affected_by(self, code: Code) -> bool {
+        match code {
+            codes::TOPIC_WITHOUT_ID | codes::BROKER_NOT_ARMED | codes::BROKER_NOT_KEDGE => false,
+            codes::APACHE_BROKER_UNFIT | codes::SETTINGS_UNCOMPARED => self == Route::ApacheBrokers,
+            codes::BROKER_ID_INVALID | codes::UNSUPPORTED_SETTINGS => self != Route::Offline,
+            codes::TIERED_STORAGE_ON_KEDGE => matches!(self, Route::Combined | Route::Kedge),
+            codes::TIERED_TOPICS => matches!(self, Route::ApacheBrokers | Route::Offline),
+            _ => true,
+        }
+    }
+}
+
+/// A route, as it applies to this cluster.
+#[derive(Clone, Debug, Serialize)]
+pub struct Comparison {
+    pub route: Route,
+    pub summary: &'static str,
+    /// Of all brokers together, until the cluster runs in KRaft mode.
+    pub restarts: usize,
+    /// The further restarts that replace the remaining Kedge nodes with Apache Kafka 4.
+    pub handover_broker_restarts: usize,
+    pub handover_controller_restarts: usize,
+    pub new_machines: usize,
+    pub downtime: String,
+    pub way_back: &'static str,
+    /// Why this route is not possible now, whereas another one may be.
+    pub obstacles: Vec<String>,
+}
+
+impl Comparison {
+    /// Sets the number of controllers that are not brokers.
+    pub fn set_separate_controllers(&mut self, count: usize) {
+        self.new_machines = count;
+        self.handover_controller_restarts = if self.route.has_separate_controllers() { count } else { 0 };
+    }
+
+    /// The restarts of the handover in words. None if the route ends on Apache Kafka 4 without one.
+    pub fn handover_restarts(&self) -> Option<String> {
+        let counts = [(self.handover_broker_restarts, "broker"), (self.handover_controller_restarts, "controller")];
+        let needed = counts.into_iter().filter(|(count, _)| *count > 0);
+        let parts: Vec<String> = needed.map(|(count, role)| format!("{count} {role} restarts")).collect();
+        (!parts.is_empty()).then(|| parts.join(" and "))
+    }
+}
+
+/// The result, as `--json` prints it.
+#[derive(Clone, Debug, Serialize)]
+pub struct Plan {
+    schema_version: u32,
+    pub exit_code: u8,
+    pub cluster_id: String,
+    pub zookeeper: String,
+    /// Each broker's program, or `down`.
+    pub brokers: BTreeMap<BrokerId, String>,
+    pub topics: usize,
+    pub partitions: usize,
+    pub recommended: Route,
+    pub reason: String,
+    /// The one that the problems and the files are for.
+    pub route: Route,
+    pub routes: Vec<Comparison>,
+    pub problems: Vec<ProblemView>,
+    pub written: Vec<String>,
+    /// What the operator must add to the written files.
+    pub to_do: Vec<String>,
+}
+
+impl Plan {
+    pub fn new(cluster: &Cluster, chosen: Option<Route>) -> Plan {
+        let routes: Vec<Comparison> = Route::value_variants().iter().map(|route| compare(cluster, *route)).collect();
+        let is_possible = |route: Route| routes.iter().any(|it| it.route == route && it.obstacles.is_empty());
+        let (recommended, reason) = recommend(cluster, is_possible);
+        let route = chosen.unwrap_or(recommended);
+        let mut problems: Vec<ProblemView> =
+            problems_of(cluster, route).iter().map(|it| problem_view(it, route)).collect();
+        problems.extend(dynamic_security(cluster));
+        let exit_code = match problems.iter().any(|problem| problem.is_blocking) || !is_possible(route) {
+            true => BLOCKED,
+            false if problems.is_empty() => 0,
+            false => WARNINGS_ONLY,
+        };
+        let program =
+            |release: Option<_>| release.map_or_else(|| "Kedge".to_owned(), |it| format!("Apache Kafka {it}"));
+        let running = cluster.brokers.iter().map(|(id, broker)| (*id, program(broker.apache_release)));
+        Plan {
+            schema_version: 1,
+            exit_code,
+            cluster_id: cluster.id.clone(),
+            zookeeper: cluster.zookeeper.clone(),
+            brokers: running.chain(cluster.down_brokers.iter().map(|id| (*id, "down".to_owned()))).collect(),
+            topics: cluster.topics,
+            partitions: cluster.partitions,
+            recommended,
+            reason: reason.to_owned(),
+            route,
+            routes,
+            problems,
+            written: Vec::new(),
+            to_do: Vec::new(),
+        }
+    }
+
+    pub fn is_blocked(&self) -> bool {
+        self.exit_code == BLOCKED
+    }
+
+    pub fn comparison(&self) -> &Comparison {
+        self.routes.iter().find(|it| it.route == self.route).expect("all routes are compared")
+    }
+}
+
+/// The problems that matter on a route.
+fn problems_of(cluster: &Cluster, route: Route) -> Vec<Problem> {
+    let mut problems = cluster.problems.clone();
+    problems.retain(|problem| route.is_affected_by(problem.code));
+    if route != Route::ApacheBrokers {
+        // Only Apache Kafka brokers need the controller to use this listener. Kedge brokers run and migrate with the key.
+        for problem in problems.iter_mut().filter(|problem| problem.code == codes::UNSUPPORTED_SETTINGS) {
+            problem.places.retain(|place| !place.contains("(control.plane.listener.name="));
+            problem.count = problem.places.len();
+        }
+    }
+    problems.retain(|problem| problem.count > 0);
+    problems
+}
+
+/// Only a warning here, because each broker's file is on its own host.
+fn dynamic_security(cluster: &Cluster) -> Option<ProblemView> {
+    let places = cluster.brokers.iter().filter_map(|(id, broker)| {
+        let is_security = |key: &&str| key.starts_with("ssl.") || key.contains(".ssl.") || key.contains("sasl.");
+        let keys: Vec<&str> = broker.settings.dynamic.iter().map(String::as_str).filter(is_security).collect();
+        (!keys.is_empty()).then(|| format!("broker {id} ({})", keys.join(", ")))
+    });
+    let problem = Problem::new(codes::OFFLINE_DYNAMIC_SECURITY, places);
+    (problem.count > 0).then(|| ProblemView {
+        title: "dynamic TLS or SASL settings that may differ from the properties file".to_owned(),
+        fix: "Put the current values of these keys into the broker's original properties file before you begin. \
+              In KRaft mode, Apache Kafka opens its listeners with the values in that file. This command shows them, \
+              except passwords: kedge configs --describe --entity-type brokers --entity-name ID"
+            .to_owned(),
+        is_blocking: false,
+        ..ProblemView::from(&problem)
+    })
+}
+
+fn problem_view(problem: &Problem, route: Route) -> ProblemView {
+    let mut view = ProblemView::from(problem);
+    // On these routes, the operator may stay on Kedge.
+    if problem.code == codes::FILE_REJECTED_VALUES && matches!(route, Route::Combined | Route::Kedge) {
+        view.is_blocking = false;
+    }
+    // The usual fix for these two names `--without-broker`, but a runbook waits for all replicas after each restart.
+    if [codes::DEAD_BROKER, codes::UNDER_REPLICATED].contains(&problem.code) {
+        view.fix =
+            "Wait until all replicas are in sync. If a broker is permanently down, reassign its replicas.".to_owned();
+    }
+    view
+}
+
+fn recommend(cluster: &Cluster, is_possible: impl Fn(Route) -> bool) -> (Route, &'static str) {
+    let is_apache = cluster.brokers.values().all(|broker| broker.apache_release.is_some());
+    let size = cluster.brokers.len() + cluster.down_brokers.len();
+    if is_apache && size == 1 {
+        (Route::Offline, "A single broker is unavailable during any restart, and this route needs only one.")
+    } else if is_possible(Route::ApacheBrokers) {
+        (Route::ApacheBrokers, "It can be rolled back, and your records never leave Apache Kafka.")
+    } else if size <= SMALL_CLUSTER && is_possible(Route::Combined) {
+        (Route::Combined, "It can be rolled back, and a cluster of this size needs no separate controllers.")
+    } else if is_possible(Route::Kedge) {
+        (Route::Kedge, "It can be rolled back, and a cluster of this size should have separate controllers.")
+    } else {
+        (Route::Offline, "The live routes are not possible until their obstacles are removed.")
+    }
+}
+
+fn compare(cluster: &Cluster, route: Route) -> Comparison {
+    let apache = cluster.brokers.values().filter(|broker| broker.apache_release.is_some()).count();
+    let listener = ControllerListener::new(cluster, route);
+    let restarted = cluster.brokers.values().filter(|broker| listener.restarts_first(broker, route)).count();
+    let (summary, restarts, way_back) = match route {
+        Route::ApacheBrokers => (
+            "Keep the Apache Kafka brokers. Kedge runs only the controllers. The second restart of each broker can go \
+             to Apache Kafka 4.",
+            restarted + apache,
+            "kedge migrate rollback, until you finalize. A broker that has restarted twice must restart again first.",
+        ),
+        Route::Combined | Route::Kedge => (
+            match route {
+                Route::Combined => "Replace the brokers with Kedge, and make up to three of them the controllers.",
+                _ => "Replace the brokers with Kedge, and add separate controllers.",
+            },
+            restarted,
+            "kedge migrate rollback, without a restart. After you finalize, kedge migrate undo comes first.",
+        ),
+        Route::Offline => (
+            "Stop all brokers, convert the metadata, and start Apache Kafka 4 on the same log directories.",
+            cluster.brokers.len(),
+            "kedge migrate offline cancel, until the first node starts. After that, only a backup.",
+        ),
+    };
+    let downtime = match (route, cluster.partitions_without_spare_replica) {
+        (Route::Offline, _) => "the whole cluster, from the stop of the brokers to their start".to_owned(),
+        (_, count) if count == 0 || restarts == 0 => "none".to_owned(),
+        (_, count) => format!(
+            "{} partitions with no more replicas than min.insync.replicas, while one of their brokers restarts",
+            thousands(count)
+        ),
+    };
+    let new_machines = if route.has_separate_controllers() { 3 } else { 0 };
+    let handover_broker_restarts = match route {
+        Route::ApacheBrokers => cluster.brokers.len() - apache,
+        Route::Combined | Route::Kedge => cluster.brokers.len(),
+        Route::Offline => 0,
+    };
+    Comparison {
+        route,
+        summary,
+        restarts,
+        handover_broker_restarts,
+        handover_controller_restarts: new_machines,
+        new_machines,
+        downtime,
+        way_back,
+        obstacles: obstacles(cluster, route),
+    }
+}
+
+fn obstacles(cluster: &Cluster, route: Route) -> Vec<String> {
+    if route == Route::ApacheBrokers {
+        match cluster.brokers.values().filter_map(|broker| broker.apache_release).min() {
+            None => return vec!["no broker runs Apache Kafka".to_owned()],
+            Some(oldest) if oldest < OLDEST_RELEASE => {
+                return vec![format!(
+                    "a broker runs Apache Kafka {oldest}; upgrade to 3.7, 3.8 or 3.9 first (docs/apache-brokers.md)"
+                )];
+            }
+            Some(_) => {}
+        }
+        let has_kedge_broker = cluster.brokers.values().any(|broker| broker.apache_release.is_none());
+        if has_kedge_broker && cluster.problems.iter().any(|problem| problem.code == codes::TIERED_STORAGE_ON_KEDGE) {
+            return vec!["the cluster has tiered storage, so every broker must run Apache Kafka".to_owned()];
+        }
+    }
+    // What blocks the offline route blocks all of them, and does not help to choose.
+    let is_own = |problem: &Problem| problem.is_blocking() && !Route::Offline.is_affected_by(problem.code);
+    let problems = problems_of(cluster, route).into_iter().filter(is_own).map(|problem| problem.to_string());
+    let refusals = cluster.refusals.iter().filter(|refusal| match route {
+        Route::ApacheBrokers => refusal.concerns_controllers,
+        Route::Combined | Route::Kedge => true,
+        Route::Offline => false,
+    });
+    problems.chain(refusals.map(|refusal| refusal.text.clone())).collect()
+}

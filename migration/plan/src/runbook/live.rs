@@ -1,0 +1,192 @@
+//! The steps of the three routes without downtime. Pure.
+
+use kedge_config::host_and_port;
+use kedge_metadata_state::oldest_peer_version::Release;
+
+use super::{CONTROLLERS, EXECUTE, Program, Runbook, quoted};
+use crate::{cluster::Broker, files::controller_file_name, routes::Route};
+
+pub(super) const HOW_TO_RESTART: &str = "Restart one broker at a time. After the stop, wait until the process has exited. After the start, \
+    repeat the last command until it prints nothing.";
+
+impl Runbook<'_> {
+    pub(super) fn live(&mut self) {
+        let route = self.layout.route;
+        self.step("Rehearse");
+        self.say(
+            "This migrates a copy of the metadata, and tells how long the real migration will take. It changes \
+             nothing.",
+        );
+        self.kedge("exit=0,2", &format!("migrate rehearse {}", self.zookeeper()));
+        if route == Route::ApacheBrokers {
+            self.start_controllers();
+        }
+        self.restart_brokers();
+        match route {
+            Route::Kedge => self.start_controllers(),
+            Route::Combined => self.make_brokers_voters(),
+            Route::ApacheBrokers | Route::Offline => {}
+        }
+        self.migrate();
+        self.phase = "finish";
+        if route == Route::ApacheBrokers {
+            self.restart_in_kraft_mode();
+        }
+        self.finalize();
+        self.hand_over();
+        self.roll_back();
+    }
+
+    fn start_controllers(&mut self) {
+        let layout = self.layout;
+        self.step("Start the controllers");
+        self.say(
+            "Without an authorizer, anyone who reaches a controller's port can change all metadata. Restrict that \
+             port first.",
+        );
+        let oldest = layout.cluster.brokers.values().filter_map(|broker| broker.apache_release).min();
+        let is_limited = layout.route == Route::ApacheBrokers && oldest.is_some_and(|release| release < Release(3, 9));
+        let release = if is_limited { " --release-version 3.7" } else { "" };
+        for node_id in layout.separate_controllers() {
+            let file = format!("\"$PLAN/{}\"", controller_file_name(node_id));
+            self.on(node_id);
+            self.run("", &format!("kedge server --check-config {file}"));
+            self.run("", &format!("kedge storage format --cluster-id=\"$CLUSTER\" -c {file}{release}"));
+            self.start(node_id, Program::Kedge, &file);
+        }
+    }
+
+    fn make_brokers_voters(&mut self) {
+        self.step("Make the brokers the voters");
+        self.say(
+            "No broker restarts. Without an authorizer, anyone who reaches a voter's port can change all metadata, so restrict \
+             that port first.",
+        );
+        let port = |address: &str| host_and_port(address).map_or(0, |(_, port)| port);
+        let voters: Vec<String> =
+            self.layout.voters.iter().map(|(id, address)| format!("{id}:{}", port(address))).collect();
+        self.kedge_with_controllers(
+            "",
+            &format!("migrate prepare {} --on-brokers {} \\\n    {EXECUTE}", self.zookeeper(), voters.join(",")),
+        );
+    }
+
+    fn restart_brokers(&mut self) {
+        let layout = self.layout;
+        let brokers: Vec<_> =
+            layout.cluster.brokers.iter().filter(|(_, it)| layout.listener.restarts_first(it, layout.route)).collect();
+        if brokers.is_empty() {
+            return;
+        }
+        match layout.route {
+            Route::ApacheBrokers => self.step("Restart the brokers in migration mode"),
+            _ => {
+                self.step("Replace the brokers with Kedge");
+                self.say(
+                    "Read `docs/legacy.md` and `docs/limits.md` first. Let the first broker run for a while before \
+                     you go on.",
+                );
+            }
+        }
+        self.say(HOW_TO_RESTART);
+        if layout.cluster.partitions_without_spare_replica > 0 {
+            self.say(
+                "**Some partitions have no spare replica, and cannot be written during these restarts.** `--accept-downtime` \
+                 accepts that. Run `safe-to-restart` without it to list them.",
+            );
+        }
+        for (&broker_id, _) in brokers {
+            let file = quoted(&layout.migration_file(broker_id));
+            let program =
+                if layout.route == Route::ApacheBrokers { self.original_program(broker_id) } else { Program::Kedge };
+            self.on(broker_id);
+            self.append_additions(broker_id);
+            if matches!(program, Program::Kedge) {
+                self.run("", &format!("kedge server --check-config {file}"));
+            }
+            self.restart(broker_id, self.original_program(broker_id), program, &file);
+        }
+    }
+
+    fn migrate(&mut self) {
+        self.phase = "migrate";
+        self.step("Migrate");
+        self.say("Check the cluster and the quorum. If a node has just started, repeat the command.");
+        self.kedge_with_controllers("again exit=0,2", &format!("migrate preflight {} {CONTROLLERS}", self.zookeeper()));
+        self.say(
+            "Turn on the canary, which writes test records to the topic `__kedge_canary`, and the guard rails. Then open the \
+             dashboard, by default at http://127.0.0.1:9404/ui on the host of any Kedge node.",
+        );
+        self.kedge_with_controllers("", &format!("migrate monitor {CONTROLLERS} --canary on --guard-rails on"));
+        self.say("Migrate, and compare ZooKeeper with the quorum. The verdict must be `equal`.");
+        self.kedge_with_controllers(
+            "",
+            &format!("migrate start {} {CONTROLLERS} \\\n    {EXECUTE} --wait", self.zookeeper()),
+        );
+        self.kedge_with_controllers("again", &format!("migrate verify {CONTROLLERS}"));
+        self.say(
+            "Stay in this state until you trust the new controllers. Keep ZooKeeper running, so that you can [roll \
+             back](#roll-back).",
+        );
+    }
+
+    fn restart_in_kraft_mode(&mut self) {
+        let layout = self.layout;
+        self.step("Restart the brokers in KRaft mode");
+        self.say(
+            "This step starts Apache Kafka 4, which rejects clients older than Kafka 2.1. To stay on your version, set \
+             `KAFKA_4_HOME=$KAFKA_HOME`. Keep the earlier files, and do not format any directory.",
+        );
+        self.say(HOW_TO_RESTART);
+        for (&broker_id, _) in layout.cluster.brokers.iter().filter(|(_, broker)| broker.apache_release.is_some()) {
+            let file = quoted(&layout.sibling_file(broker_id, "kraft"));
+            let files = format!("--from {} --write {file}", quoted(&layout.migration_file(broker_id)));
+            self.on(broker_id);
+            self.kedge_with_controllers("exit=0,2", &format!("handover check {CONTROLLERS} \\\n    {files}"));
+            self.restart(broker_id, Program::Apache, Program::Apache4, &file);
+        }
+    }
+
+    fn finalize(&mut self) {
+        self.step("Finalize");
+        self.say("**After this step, you cannot return to an Apache Kafka version older than 3.7.** Preview it first:");
+        self.kedge_with_controllers("again", &format!("migrate finalize {CONTROLLERS}"));
+        self.say(
+            "KM607 means that the migration is on hold, for example because a partition was offline during a restart. When the \
+             reason is gone, release the hold with `kedge migrate resume`. If nothing blocks, finalize:",
+        );
+        self.kedge_with_controllers("", &format!("migrate finalize {CONTROLLERS} {EXECUTE} --wait"));
+        self.say("Write the report. To sign it, add `--sign` with an SSH key.");
+        self.kedge_with_controllers("", &format!("migrate report {CONTROLLERS} --out \"$PLAN/report\""));
+        self.say("You can now stop ZooKeeper, and delete the topic `__kedge_canary`.");
+        let is_recorded = |broker: &Broker| broker.apache_release.is_some_and(|release| release < Release::CURRENT);
+        if self.layout.cluster.brokers.values().any(is_recorded) {
+            self.say(
+                "The dynamic broker config `kedge.apache.release` has no effect from now on. You can delete it from each \
+                 broker with `kedge configs --alter --broker ID --delete-config kedge.apache.release`.",
+            );
+        }
+    }
+
+    fn roll_back(&mut self) {
+        self.phase = "back";
+        self.heading("Roll back");
+        self.say("Until you finalize, this command makes a ZooKeeper-mode broker the controller again:");
+        self.kedge_with_controllers("", &format!("migrate rollback {CONTROLLERS} {EXECUTE} --wait"));
+        self.say(match self.layout.route {
+            Route::ApacheBrokers => {
+                "If brokers already run in KRaft mode, first restart them one at a time on your old version, with their \
+                 `-migration.properties` files. Afterwards you can migrate again, or restart the brokers with their original files."
+            }
+            Route::Combined => {
+                "Afterwards you can migrate again. To return to Apache Kafka, first remove the voters with the next command, \
+                 and then restart one broker at a time with its original file."
+            }
+            _ => "Afterwards you can migrate again, or restart one broker at a time on Apache Kafka, with its original file.",
+        });
+        if self.layout.route == Route::Combined {
+            self.phase = "dismiss";
+            self.kedge_with_controllers("", &format!("migrate dismiss {} \\\n    {EXECUTE}", self.zookeeper()));
+        }
+    }
+}

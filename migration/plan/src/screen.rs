@@ -1,0 +1,69 @@
+//! What `kedge migrate plan` prints. Pure.
+
+use std::collections::BTreeMap;
+
+use kedge_report::view;
+
+use super::{
+    routes::{Comparison, Plan},
+    runbook,
+};
+
+/// With more files than this, only the runbook is named.
+const FILES_SHOWN: usize = 8;
+
+pub fn screen(plan: &Plan) -> String {
+    let mut programs: BTreeMap<&str, usize> = BTreeMap::new();
+    plan.brokers.values().for_each(|program| *programs.entry(program).or_default() += 1);
+    let programs: Vec<String> = programs.iter().map(|(program, count)| format!("{program} ×{count}")).collect();
+    let size = view::counts(&[(plan.topics, "topics"), (plan.partitions, "partitions")]);
+    let mut text = view::wrapped("cluster  ", &format!("{} · zookeeper {}", plan.cluster_id, plan.zookeeper));
+    text.push_str(&view::wrapped("brokers  ", &format!("{} ({}) · {size}", plan.brokers.len(), programs.join(", "))));
+    let mut routes: Vec<&Comparison> = plan.routes.iter().collect();
+    routes.sort_by_key(|it| (it.route != plan.route, it.route != plan.recommended, !it.obstacles.is_empty()));
+    text.extend(routes.into_iter().map(|comparison| route(plan, comparison)));
+    text.push('\n');
+    text.push_str(&view::own_problems(&plan.problems));
+    if !plan.problems.is_empty() {
+        text.push_str(view::EXPLAIN_HINT);
+    }
+    let is_shown = |path: &&String| plan.written.len() <= FILES_SHOWN || path.ends_with(runbook::FILE_NAME);
+    text.extend(plan.written.iter().filter(is_shown).map(|path| format!("wrote    {}\n", view::printable(path))));
+    text.extend(plan.to_do.iter().map(|to_do| view::wrapped("to do    ", &to_do.replace('`', ""))));
+    let next = match plan.written.is_empty() {
+        _ if plan.is_blocked() => "Fix the obstacles and the blocking problems, and run this command again.",
+        false => "Read runbook.md, and follow it.",
+        true if plan.route.has_separate_controllers() => {
+            "For a runbook, add --out DIR, and --voters ID@HOST:PORT,... with three new controllers."
+        }
+        true => "For a runbook, add --out DIR.",
+    };
+    text.push_str(&view::wrapped("next     ", next));
+    text + &format!("exit {}  (0 possible · 2 warnings only · 3 blocked · 4 could not check)\n", plan.exit_code)
+}
+
+fn route(plan: &Plan, it: &Comparison) -> String {
+    let role = match it.route {
+        _ if !it.obstacles.is_empty() => "not possible now",
+        route if route == plan.recommended => "recommended",
+        route if route == plan.route => "chosen",
+        _ => "alternative",
+    };
+    let mut text = format!("\n{} ({role})\n{}", it.route.name(), view::wrapped("  ", it.summary));
+    if !it.obstacles.is_empty() {
+        text.extend(it.obstacles.iter().map(|obstacle| view::wrapped("  obstacle  ", obstacle)));
+        return text;
+    }
+    if it.route == plan.recommended {
+        text.push_str(&view::wrapped("  why       ", &plan.reason));
+    }
+    let machines = match it.new_machines {
+        0 => "no new machines".to_owned(),
+        count => format!("{count} new machines or containers"),
+    };
+    text.push_str(&view::wrapped("  needs     ", &format!("{} broker restarts · {machines}", it.restarts)));
+    if let Some(restarts) = it.handover_restarts() {
+        text.push_str(&view::wrapped("  handover  ", &format!("another {restarts} to end on Apache Kafka 4")));
+    }
+    text + &view::wrapped("  downtime  ", &it.downtime) + &view::wrapped("  way back  ", it.way_back)
+}

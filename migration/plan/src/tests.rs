@@ -1,0 +1,294 @@
+//! Plans for made-up clusters. `compat-tests` follows the runbooks on real ones.
+
+use kedge_config::{KafkaConfig, Properties, apache_4::NodeFile, quorum_voters};
+use kedge_inspect::converted_file;
+use kedge_metadata_state::oldest_peer_version::Release;
+use kedge_migration::{codes, readiness::Problem};
+
+use kedge_security::Secret;
+
+use crate::{
+    cluster::Cluster,
+    example_clusters::{cluster, cluster_of},
+    files::{self, Files, Inputs, Login, NeedsBrokerFile},
+    layout::{Layout, Paths},
+    refusals,
+    routes::{Plan, Route},
+    runbook, screen,
+};
+
+const VOTERS: &str = "3001@ctl1:9093,3002@ctl2:9093,3003@ctl3:9093";
+const SECURED: &str = r#"
+    broker.id=1
+    listeners=NODES://:9092
+    inter.broker.listener.name=NODES
+    sasl.mechanism.inter.broker.protocol=PLAIN
+    listener.name.nodes.plain.sasl.jaas.config=Plain required username="node" password="hunter2";
+    listener.name.nodes.max.connections=50
+    listener.name.clients.ssl.key.password=hunter2
+    ssl.keystore.location=/etc/kafka/kafka1.p12
+    ssl.keystore.password=hunter2
+    ssl.truststore.password=${vault:/run/secrets:truststore}
+    zookeeper.ssl.keystore.password=hunter2${vault:/run/secrets:suffix}
+    config.providers=vault
+    config.providers.vault.class=org.apache.kafka.common.config.provider.FileConfigProvider
+    config.providers.vault.param.token=hunter2
+    authorizer.api.key=hunter2
+    password.encoder.secret=hunter2
+    authorizer.class.name=kafka.security.authorizer.AclAuthorizer
+    super.users=User:node
+    log.retention.hours=5
+"#;
+
+const WITH_SCRAM: &str = "
+    sasl.enabled.mechanisms=SCRAM-SHA-512
+    sasl.mechanism.inter.broker.protocol=SCRAM-SHA-512
+    listener.name.nodes.ssl.keystore.location=/etc/kafka/nodes.jks
+    ssl.keystore.location=/etc/kafka/clients.jks
+    ssl.keystore.password=hunter2
+    ssl.truststore.location=/etc/kafka/trust.jks
+    authorizer.class.name=kafka.security.authorizer.AclAuthorizer
+    super.users=User:broker;User:admin
+";
+
+fn layout<'a>(cluster: &'a Cluster, route: Route, voters: &str) -> Result<Layout<'a>, String> {
+    let paths = Paths {
+        plan: "/home/ops/my plan".to_owned(),
+        broker_file: "/etc/kafka/server.properties".to_owned(),
+        controller_dir: "/var/lib/kedge".to_owned(),
+        from: None,
+        command_config: None,
+        login_options: Vec::new(),
+    };
+    Layout::new(cluster, route, Some(quorum_voters(voters).unwrap()), paths).map_err(|error| error.to_string())
+}
+
+fn files_of(layout: &Layout<'_>, broker_file: Option<&str>) -> Result<Files, NeedsBrokerFile> {
+    let broker_file = broker_file.map(|text| Properties::parse(text).unwrap());
+    let login = Login { user: "kraft-1".to_owned(), password: Secret::new("generated-hunter2") };
+    files::files(layout, &Inputs { broker_file: broker_file.as_ref(), client_file: None, login })
+}
+
+fn set_everywhere(cluster: &mut Cluster, key: &str, value: &str) {
+    for broker in cluster.brokers.values_mut() {
+        broker.settings.values.insert(key.to_owned(), value.to_owned());
+    }
+}
+
+fn scram_cluster(apache_release: Option<Release>) -> Cluster {
+    let mut cluster = cluster_of(3, apache_release, ("NODES", "SASL_SSL"));
+    set_everywhere(&mut cluster, "sasl.mechanism.inter.broker.protocol", "SCRAM-SHA-512");
+    cluster
+}
+
+fn obstacles(cluster: &Cluster, route: Route) -> String {
+    Plan::new(cluster, Some(route)).comparison().obstacles.join("; ")
+}
+
+fn all_texts(files: &Files) -> String {
+    files
+        .texts
+        .iter()
+        .map(|(name, text)| format!("--- {name}\n{text}"))
+        .chain(files.to_do.iter().map(|it| format!("to do: {it}\n")))
+        .collect()
+}
+
+#[test]
+fn only_the_routes_that_keep_apache_kafka_are_possible_with_tiered_storage() {
+    let mut tiered = cluster(3, 3, 9);
+    tiered.problems.push(Problem::new(codes::TIERED_STORAGE_ON_KEDGE, ["topic archive".to_owned()]));
+    let routes = [Route::ApacheBrokers, Route::Offline, Route::Combined, Route::Kedge];
+    assert_eq!(routes.map(|route| Plan::new(&tiered, Some(route)).is_blocked()), [false, false, true, true]);
+    tiered.brokers.get_mut(&1).unwrap().apache_release = None;
+    assert!(Plan::new(&tiered, Some(Route::ApacheBrokers)).is_blocked());
+}
+
+#[test]
+fn the_recommendation_follows_the_release_the_size_and_the_obstacles() {
+    let recommended = |cluster: &Cluster| Plan::new(cluster, None).recommended;
+    assert_eq!(recommended(&cluster(1, 3, 9)), Route::Offline);
+    assert_eq!(recommended(&cluster(3, 3, 7)), Route::ApacheBrokers);
+    assert_eq!(recommended(&cluster(5, 3, 6)), Route::Combined);
+    assert_eq!(recommended(&cluster(6, 0, 11)), Route::Kedge);
+    assert_eq!(recommended(&cluster_of(1, None, ("PLAINTEXT", "PLAINTEXT"))), Route::Combined);
+
+    let mut with_plugin = cluster(3, 3, 9);
+    with_plugin.problems.push(Problem::new(codes::UNSUPPORTED_SETTINGS, ["broker 1".to_owned()]));
+    let exit_codes = [None, Some(Route::Kedge)].map(|route| Plan::new(&with_plugin, route).exit_code);
+    assert_eq!((recommended(&with_plugin), exit_codes), (Route::Offline, [0, 3]));
+
+    let mut with_dead_broker = Cluster { down_brokers: vec![4], ..cluster(1, 3, 9) };
+    with_dead_broker.problems.push(Problem::new(codes::DEAD_BROKER, ["broker 4".to_owned()]));
+    let plan = Plan::new(&with_dead_broker, None);
+    assert_eq!((plan.recommended, plan.exit_code), (Route::ApacheBrokers, 3));
+}
+
+#[test]
+fn the_screen_compares_all_routes() {
+    let mut cluster = cluster(3, 2, 0);
+    cluster.partitions_without_spare_replica = 12;
+    insta::assert_snapshot!("plan", screen::screen(&Plan::new(&cluster, None)));
+}
+
+#[test]
+fn the_default_voters_are_in_different_racks_on_free_ports() {
+    let voters = |size| layout(&cluster(size, 2, 0), Route::Combined, "").unwrap().voters_text();
+    assert_eq!(voters(5), "1@kafka1:9093,2@kafka2:9094,4@kafka4:9093");
+    assert_eq!(voters(2), "1@kafka1:9093");
+}
+
+#[test]
+fn voters_that_do_not_fit_the_route_and_text_for_a_shell_are_refused() {
+    let mut cluster = cluster(3, 3, 9);
+    let refusal = |cluster: &Cluster, route, voters| layout(cluster, route, voters).unwrap_err();
+    assert!(refusal(&cluster, Route::Kedge, "").contains("pass --voters"));
+    assert!(refusal(&cluster, Route::Kedge, "1@ctl1:9093").contains("ID of a broker"));
+    assert!(refusal(&cluster, Route::Combined, "1@other:9093").contains("must be a running broker"));
+    assert!(refusal(&cluster, Route::Kedge, "3001@ctl:9093,3002@ctl:9093").contains("already in use"));
+    assert!(refusal(&cluster, Route::Kedge, "3001@kafka1:9092").contains("already in use"));
+    cluster.brokers.get_mut(&2).unwrap().endpoints[0].host = "kafka1".to_owned();
+    assert!(refusal(&cluster, Route::Kedge, VOTERS).contains("{id}"));
+    cluster.brokers.get_mut(&2).unwrap().endpoints[0].host = "a\n```sh\nrm".to_owned();
+    assert!(refusal(&cluster, Route::Kedge, VOTERS).contains("cannot be written"));
+}
+
+#[test]
+fn the_runbook_has_the_hosts_and_ids_of_the_cluster() {
+    let cluster = cluster(2, 3, 7);
+    let layout = layout(&cluster, Route::ApacheBrokers, "3001@ctl1:9093").unwrap();
+    let files = files_of(&layout, None).unwrap();
+    let controller = Properties::parse(&files.texts["controller-3001.properties"]).unwrap();
+    assert_eq!(KafkaConfig::from_properties(&controller, &[]).unwrap().0.node_id, 3001);
+    insta::assert_snapshot!("plan_files", all_texts(&files));
+    insta::assert_snapshot!("plan_runbook", runbook::runbook(&layout, &Plan::new(&cluster, None), &files));
+}
+
+#[test]
+fn the_stop_script_is_not_used_on_a_host_with_several_nodes() {
+    let cluster = cluster(2, 3, 9);
+    let layout = layout(&cluster, Route::Kedge, "3001@kafka2:9095").unwrap();
+    let runbook = runbook::runbook(&layout, &Plan::new(&cluster, Some(Route::Kedge)), &Files::default());
+    assert!(
+        runbook.contains("stop=1\n\"$KAFKA_HOME/bin/kafka-server-stop.sh") && runbook.contains("${BROKER_2_PID:?"),
+        "{runbook}"
+    );
+}
+
+#[test]
+fn secrets_are_referred_to_and_never_copied() {
+    let cluster = cluster_of(1, Some(Release(2, 8)), ("NODES", "SASL_SSL"));
+    let layout = layout(&cluster, Route::Kedge, "3001@ctl1:9093").unwrap();
+    assert!(files_of(&layout, None).is_err());
+    let files = files_of(&layout, Some(SECURED)).unwrap();
+    let runbook = runbook::runbook(&layout, &Plan::new(&cluster, Some(Route::Kedge)), &files);
+    assert!(!(all_texts(&files) + &runbook).contains("hunter2"));
+    insta::assert_snapshot!("plan_secured_files", all_texts(&files));
+}
+
+#[test]
+fn scram_brokers_get_a_complete_controller_listener_with_a_generated_password() {
+    let cluster = scram_cluster(Some(Release(2, 8)));
+    let mut layout = layout(&cluster, Route::Combined, "").unwrap();
+    layout.paths.command_config = Some("/etc/kafka/admin.properties".to_owned());
+    layout.paths.login_options = vec!["-Djava.security.auth.login.config=/etc/kafka/jaas.conf".to_owned()];
+    assert!(files_of(&layout, None).is_err());
+    let mut files = files_of(&layout, Some(WITH_SCRAM)).unwrap();
+    let runbook = runbook::runbook(&layout, &Plan::new(&cluster, None), &files);
+    assert!(!(all_texts(&files) + &runbook).contains("hunter2"));
+    assert!(files.secret.as_ref().unwrap().reveal().ends_with("\npassword=generated-hunter2\n"));
+    files.texts.retain(|name, _| !name.starts_with("broker-") || name.starts_with("broker-1"));
+    insta::assert_snapshot!("plan_scram_files", all_texts(&files));
+    insta::assert_snapshot!("plan_scram_runbook", runbook);
+}
+
+#[test]
+fn the_offline_route_converts_the_copy_with_the_additions_and_goes_back_to_the_original() {
+    let cluster = scram_cluster(Some(Release(3, 9)));
+    let layout = layout(&cluster, Route::Offline, "").unwrap();
+    let files = files_of(&layout, Some(WITH_SCRAM)).unwrap();
+    let runbook = runbook::runbook(&layout, &Plan::new(&cluster, Some(Route::Offline)), &files);
+    for part in [
+        "export KAFKA_OPTS=\"${KAFKA_OPTS?",
+        "offline plan --from /etc/kafka/server-migration.properties",
+        "**Back up every directory in `log.dirs` on every broker now**",
+        "offline adopt --from /etc/kafka/server-migration.properties",
+        "\"$KAFKA_HOME/bin/kafka-server-start.sh\" -daemon /etc/kafka/server.properties",
+    ] {
+        assert!(runbook.contains(part), "{part}: {runbook}");
+    }
+}
+
+#[test]
+fn kedge_brokers_restart_only_if_their_files_lack_the_controller_listener() {
+    let restarts = |cluster: &Cluster| Plan::new(cluster, Some(Route::Combined)).comparison().restarts;
+    let mut cluster = scram_cluster(None);
+    assert_eq!(restarts(&cluster), 3);
+    set_everywhere(&mut cluster, "controller.listener.names", "VOTERS");
+    set_everywhere(&mut cluster, "listener.security.protocol.map", "NODES:SASL_SSL,VOTERS:SSL");
+    assert_eq!(restarts(&cluster), 0);
+    let files = files_of(&layout(&cluster, Route::Combined, "").unwrap(), Some(WITH_SCRAM)).unwrap();
+    assert!(files.secret.is_none() && files.texts.len() == 1, "{files:?}");
+    assert!(files.texts[files::CLIENT_FILE_NAME].contains("\nsecurity.protocol=SSL\n"), "{files:?}");
+}
+
+#[test]
+fn a_control_plane_listener_is_an_obstacle_only_for_apache_brokers() {
+    let mut cluster = cluster(3, 3, 9);
+    set_everywhere(&mut cluster, "listeners", "PLAINTEXT://:9092,CONTROLLER://:9090");
+    let place = "broker 1 (control.plane.listener.name=CONTROLLER)";
+    cluster.problems.push(Problem::new(codes::UNSUPPORTED_SETTINGS, [place.to_owned()]));
+    assert!(obstacles(&cluster, Route::ApacheBrokers).contains(place));
+    let plan = Plan::new(&cluster, None);
+    assert_eq!((plan.recommended, plan.exit_code), (Route::Combined, 0));
+    let files = files_of(&layout(&cluster, Route::Combined, "").unwrap(), None).unwrap();
+    assert!(files.texts["broker-2-additions.properties"].contains("\ncontroller.listener.names=QUORUM\n"), "{files:?}");
+}
+
+#[test]
+fn a_login_plugin_is_an_obstacle_where_kedge_would_have_to_load_it() {
+    let file = |listener: &str| {
+        format!(
+            "zookeeper.connect=zk:2181\nlisteners=NODES://:1,APPS://:2\ninter.broker.listener.name=NODES\n\
+             listener.security.protocol.map=NODES:SASL_PLAINTEXT,APPS:SASL_PLAINTEXT\nsasl.enabled.mechanisms=PLAIN\n\
+             listener.name.{listener}.plain.sasl.server.callback.handler.class=com.example.Directory"
+        )
+    };
+    let blocked = |refusals| {
+        let cluster = Cluster { refusals, ..cluster(3, 3, 9) };
+        let routes = [Route::ApacheBrokers, Route::Combined, Route::Kedge, Route::Offline];
+        routes.map(|route| obstacles(&cluster, route).contains("callback.handler.class"))
+    };
+    let of_file = |listener| refusals::of_file("server.properties", &Properties::parse(&file(listener)).unwrap());
+    assert_eq!(blocked(of_file("apps")), [false, true, true, false]);
+    assert_eq!(blocked(of_file("nodes")), [true, true, true, false]);
+    let mut shown = cluster_of(1, Some(Release(3, 9)), ("NODES", "SASL_PLAINTEXT"));
+    Properties::parse(&file("nodes")).unwrap().iter().for_each(|(key, value)| set_everywhere(&mut shown, key, value));
+    assert_eq!(blocked(refusals::of_broker(1, &shown.brokers[&1])), [true, true, true, false]);
+}
+
+#[test]
+fn a_value_that_apache_kafka_4_rejects_blocks_only_the_routes_that_cannot_end_on_kedge() {
+    let file = Properties::parse("num.replica.fetchers=0\nmetric.reporters=com.example.Reporter").unwrap();
+    let mut cluster = cluster(3, 3, 9);
+    cluster.problems.extend(converted_file::problems(NodeFile::read(&file).unwrap().review(&Default::default())));
+    for (route, exit_code) in [(Route::ApacheBrokers, 3), (Route::Combined, 2), (Route::Kedge, 2), (Route::Offline, 3)]
+    {
+        let plan = Plan::new(&cluster, Some(route));
+        let codes: Vec<&str> = plan.problems.iter().map(|problem| problem.code.as_str()).collect();
+        assert_eq!((plan.exit_code, codes), (exit_code, vec!["KM930", "KM933"]), "{route:?}");
+    }
+}
+
+#[test]
+fn a_dynamic_keystore_is_a_warning() {
+    let mut cluster = cluster(3, 2, 8);
+    let dynamic = ["listener.name.client.ssl.keystore.location", "num.replica.fetchers"];
+    cluster.brokers.get_mut(&2).unwrap().settings.dynamic = dynamic.map(str::to_owned).into();
+    let plan = Plan::new(&cluster, Some(Route::Offline));
+    assert_eq!((plan.exit_code, plan.problems[0].code.as_str()), (2, "KM921"));
+    let layout = layout(&cluster, Route::Offline, "1@kafka1:9094").unwrap();
+    assert!(runbook::runbook(&layout, &plan, &Files::default()).contains("- **KM921**, dynamic TLS"));
+    assert_eq!(plan.problems[0].places, ["broker 2 (listener.name.client.ssl.keystore.location)"]);
+    assert_eq!(Plan::new(&cluster, Some(Route::Combined)).exit_code, 2);
+}

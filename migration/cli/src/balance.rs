@@ -11,7 +11,10 @@ use kedge_client::servers;
 use kedge_metadata_state::BrokerId;
 use kedge_migration::node_api::{NodeReply, NodeRequest};
 use kedge_net::node_api::call;
-use kedge_report::view;
+use kedge_report::{
+    exit_code::{BLOCKED, NO_ANSWER},
+    view,
+};
 use kedge_tools::ToolError;
 use serde::Serialize;
 
@@ -20,10 +23,6 @@ use crate::{
     migrate::controllers::{Heard, search, voters},
 };
 
-/// An order was refused.
-const REFUSED: u8 = 3;
-/// Nobody could be asked.
-const NOBODY: u8 = 4;
 /// How long one node may take: a plan may need the brokers' load first.
 const CALL_TIMEOUT: Duration = Duration::from_secs(20);
 /// How long the active controller is looked for: an election takes a few seconds.
@@ -112,7 +111,7 @@ pub fn main(command: &BalanceCommand) -> ExitCode {
         (Ok(_), Err(_)) => ExitCode::FAILURE,
         (Err(error), _) => {
             eprintln!("{error}");
-            ExitCode::from(NOBODY)
+            ExitCode::from(NO_ANSWER)
         }
     }
 }
@@ -138,7 +137,7 @@ async fn run(command: &BalanceCommand, out: &mut impl Write) -> Result<u8, ToolE
         Told::Traffic(_) => return Err(ToolError::new("unexpected response: the node sent traffic counters")),
         Told::Refused(why) => {
             write!(out, "{}", view::wrapped("refused: ", &why))?;
-            return Ok(REFUSED);
+            return Ok(BLOCKED);
         }
     }
     Ok(0)

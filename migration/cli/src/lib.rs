@@ -4,12 +4,16 @@
 //! `kedge_plan`, `kedge_offline` and `kedge_rehearsal`.
 //!
 //! Start with `migrate/mod.rs`, which lists the subcommands, and then read `migrate/controllers.rs`, which finds the active controller.
-//! `logins` has the credentials of a command. The `cli` module of `kedge-server` combines all commands into one parser.
+//! `logins`, `variables`, `execute` and `output` have the options that the commands share. The `cli` module of `kedge-server` combines
+//! all commands into one parser.
 
 pub mod balance;
+mod execute;
 pub mod explain;
 pub mod handover;
 mod interrupt;
 mod logins;
 pub mod migrate;
+mod output;
+mod variables;
 mod voter;

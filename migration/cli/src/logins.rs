@@ -19,6 +19,8 @@ use kedge_net::{
 use kedge_report::view;
 use kedge_tools::{ToolError, connector_by};
 
+use crate::variables;
+
 const COMMAND_CONFIG: &str = "--command-config";
 const CONTROLLER_CONFIG: &str = "--controller-config";
 const BROKER: &str = "broker";
@@ -38,6 +40,16 @@ pub(crate) struct LoginArgs {
 }
 
 impl LoginArgs {
+    /// The file of `--command-config`, or else of its environment variable.
+    pub(crate) fn command_config(&self) -> Option<PathBuf> {
+        self.command_config.clone().or_else(|| variables::get(variables::COMMAND_CONFIG).map(PathBuf::from))
+    }
+
+    /// The same for `--controller-config`.
+    fn controller_config(&self) -> Option<PathBuf> {
+        self.controller_config.clone().or_else(|| variables::get(variables::CONTROLLER_CONFIG).map(PathBuf::from))
+    }
+
     /// The options as they were given, for a command that the operator can paste into a shell.
     pub(crate) fn options(&self) -> Vec<String> {
         let given = [(COMMAND_CONFIG, &self.command_config), (CONTROLLER_CONFIG, &self.controller_config)];
@@ -47,9 +59,10 @@ impl LoginArgs {
 
     /// Reads the files.
     pub(crate) fn resolve(&self) -> Result<Logins, ToolError> {
-        let for_brokers = connector_by(self.command_config.as_deref())?;
-        let brokers_option = describe_option(COMMAND_CONFIG, self.command_config.as_deref());
-        let (for_controllers, controllers_option) = match (&self.controller_config, &self.command_config) {
+        let command_config = self.command_config();
+        let for_brokers = connector_by(command_config.as_deref())?;
+        let brokers_option = describe_option(COMMAND_CONFIG, command_config.as_deref());
+        let (for_controllers, controllers_option) = match (&self.controller_config(), &command_config) {
             (Some(file), _) => (connector_by(Some(file))?, describe_option(CONTROLLER_CONFIG, Some(file))),
             (None, Some(_)) => (for_brokers.clone(), format!("{brokers_option} and without {CONTROLLER_CONFIG}")),
             (None, None) => (for_brokers.clone(), format!("without {COMMAND_CONFIG} or {CONTROLLER_CONFIG}")),

@@ -10,15 +10,16 @@ use kedge_migration::{
     node_api::ProblemView,
     readiness::Problem,
 };
-use kedge_report::format::thousands;
+use kedge_report::{
+    exit_code::{BLOCKED, WARNINGS_ONLY},
+    format::thousands,
+};
 use serde::Serialize;
 
 use super::{cluster::Cluster, controller_listener::ControllerListener};
 
 /// Up to this many brokers, three more machines for the controllers are out of proportion.
 const SMALL_CLUSTER: usize = 5;
-const WARNINGS_ONLY: u8 = 2;
-const BLOCKED: u8 = 3;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, ValueEnum)]
 #[serde(rename_all = "kebab-case")]

@@ -5,12 +5,14 @@
 //! - [`document`]: what `kedge migrate report` writes.
 //! - [`summary`]: the sentences that both share with `kedge migrate status`.
 //! - [`format`]: numbers and times. [`view`]: problems and wrapped text for a terminal.
+//! - [`exit_code`]: what the commands exit with.
 //!
 //! All HTML comes from `maud` templates, which escape every value.
 
 mod chart;
 pub mod dashboard;
 pub mod document;
+pub mod exit_code;
 pub mod format;
 pub mod summary;
 mod tables;

@@ -1,9 +1,9 @@
 //! The examples at the end of each command's `--help`. The tests in `reference.rs` parse them and copy them to `docs/cli.md`.
 
 pub(super) const KEDGE: &str = r"Examples:
+  kedge migrate plan --zookeeper zk1:2181/kafka
   kedge server config/server.properties
-  kedge topics --bootstrap-server localhost:9092 --list
-  kedge migrate status --bootstrap-controller localhost:9093";
+  kedge topics --bootstrap-server localhost:9092 --list";
 
 pub(super) const SERVER: &str = r"Examples:
   # Start a single node for testing, on localhost:9092
@@ -152,9 +152,21 @@ pub(super) const HANDOVER: &str = r"Examples:
   kedge handover status --bootstrap-controller ctl1:9093";
 
 pub(super) const MIGRATE: &str = r"Examples:
+  # Compare the routes, and write a runbook for this cluster
+  kedge migrate plan --from server.properties --out plan
   # Check whether the cluster can be migrated
   kedge migrate preflight --zookeeper zk1:2181/kafka --bootstrap-controller ctl1:9093
   # Show the steps of the migration without starting it
   kedge migrate start --zookeeper zk1:2181/kafka --bootstrap-controller ctl1:9093
   # Show the state of the migration
-  kedge migrate status --bootstrap-controller ctl1:9093";
+  kedge migrate status --bootstrap-controller ctl1:9093
+
+The variables KEDGE_BOOTSTRAP_CONTROLLER, KEDGE_ZOOKEEPER, KEDGE_COMMAND_CONFIG and KEDGE_CONTROLLER_CONFIG stand in for the options
+of the same names.";
+
+pub(super) const SAFE_TO_RESTART: &str = r"Example:
+  kedge safe-to-restart 2 --bootstrap-server kafka1:9092,kafka2:9092 --wait
+
+This is the same command as kedge migrate safe-to-restart. It also serves rolling restarts and upgrades.
+
+Exit codes: 0 safe, 3 not safe, 4 could not check.";

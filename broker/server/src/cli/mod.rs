@@ -1,8 +1,9 @@
-//! The command line of `kedge`. Exit code 0 or 1, as Kafka's own tools have it; `migrate` and `handover` have more.
+//! The command line of `kedge`. Exit code 0 or 1, as Kafka's own tools have it; Kedge's own commands have more.
 
 mod check_config;
 mod environment;
 mod examples;
+mod help;
 mod host_name;
 mod jvm_options;
 mod sd_notify;
@@ -14,12 +15,12 @@ mod storage;
 use std::io::{BufWriter, StdoutLock, Write};
 use std::process::ExitCode;
 
-use clap::{CommandFactory as _, Parser, Subcommand, error::ErrorKind};
+use clap::{CommandFactory as _, FromArgMatches as _, Parser, Subcommand, error::ErrorKind};
 use kedge_migration_cli::{
     balance::{self, BalanceCommand},
     explain::{self, ExplainArgs},
     handover::{self, HandoverCommand},
-    migrate::{self, MigrateCommand},
+    migrate::{self, MigrateCommand, safe_to_restart::SafeToRestartArgs},
 };
 use kedge_tools::{
     ToolError,
@@ -78,7 +79,7 @@ enum Command {
     /// Prints the contents of log segments, indexes and snapshots.
     #[command(after_help = examples::DUMP_LOG)]
     DumpLog(DumpLogArgs),
-    /// Shows the state of the KRaft metadata quorum.
+    /// Shows the state of the KRaft metadata quorum, and adds or removes voters.
     #[command(after_help = examples::METADATA_QUORUM)]
     MetadataQuorum(MetadataQuorumArgs),
     /// Creates, lists, describes, alters and deletes topics.
@@ -117,7 +118,7 @@ enum Command {
     /// Deletes the records of partitions that are before a given offset.
     #[command(after_help = examples::DELETE_RECORDS)]
     DeleteRecords(DeleteRecordsArgs),
-    /// Describes and changes the feature levels of a KRaft cluster: metadata.version and group.version.
+    /// Describes and changes the feature levels of a KRaft cluster: metadata.version, group.version and kraft.version.
     #[command(after_help = examples::FEATURES)]
     Features(FeaturesArgs),
     /// Shows the API versions that each broker supports. Fails if no broker responds.
@@ -147,6 +148,9 @@ enum Command {
     /// Replaces Kedge with Apache Kafka 4, and takes the quorum back.
     #[command(subcommand, after_help = examples::HANDOVER)]
     Handover(HandoverCommand),
+    /// Checks that restarting a broker or a controller keeps all partitions writable and the quorum's majority.
+    #[command(after_help = examples::SAFE_TO_RESTART)]
+    SafeToRestart(SafeToRestartArgs),
     /// Prints the cause and fix of a migration problem code, such as KM102.
     Explain(ExplainArgs),
     /// Implements kafka-server-start.sh: runs `server`, and writes a PID file for kafka-server-stop.sh.
@@ -163,7 +167,8 @@ enum Command {
 /// Runs the command line of this process.
 pub fn main() -> ExitCode {
     let is_flag_first = std::env::args().nth(1).is_some_and(|word| word.starts_with('-'));
-    let cli = match Cli::try_parse() {
+    let matches = help::laid_out(Cli::command()).try_get_matches();
+    let cli = match matches.and_then(|matches| Cli::from_arg_matches(&matches)) {
         Ok(cli) => cli,
         Err(error) if error.kind() == ErrorKind::DisplayVersion && !is_flag_first => {
             return tool(|out| Ok(writeln!(out, "{TOOL_VERSION}")?));
@@ -173,8 +178,9 @@ pub fn main() -> ExitCode {
             let is_error = error.use_stderr();
             // Nobody reads it: nothing is left to do.
             let _ = error.print();
-            let has_own_codes = matches!(std::env::args().nth(1).as_deref(), Some("migrate" | "handover"));
-            let usage = if has_own_codes { migrate::USAGE } else { 1 };
+            let has_own_codes =
+                matches!(std::env::args().nth(1).as_deref(), Some("migrate" | "handover" | "safe-to-restart"));
+            let usage = if has_own_codes { kedge_report::exit_code::USAGE } else { 1 };
             return if is_error { ExitCode::from(usage) } else { ExitCode::SUCCESS };
         }
     };
@@ -205,6 +211,7 @@ pub fn main() -> ExitCode {
         Command::Reassign(args) => tool(|out| reassign::run(&args, out)),
         Command::Balance(command) => balance::main(&command),
         Command::Migrate(command) => migrate::main(&command, kedge_controller_shell::crash_points::hit),
+        Command::SafeToRestart(args) => migrate::main(&MigrateCommand::SafeToRestart(args), |_| ()),
         Command::Handover(command) => handover::main(&command),
         Command::Explain(args) => tool(|out| explain::run(&args, out)),
         Command::StartNode(args) => tool(|out| start_stop::start(&args, out)),

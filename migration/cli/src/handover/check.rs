@@ -11,19 +11,21 @@ use kedge_migration::{
     node_api::{NodeReply, NodeRequest, ProblemView},
 };
 use kedge_net::{connector::SharedConnector, node_api};
-use kedge_report::view;
+use kedge_report::{
+    exit_code::{BLOCKED, WARNINGS_ONLY},
+    view,
+};
 use kedge_tools::ToolError;
 use serde::Serialize;
 
 use super::quorum;
 use crate::migrate::{
-    BLOCKED, PlaceArgs, controllers,
+    PlaceArgs, controllers,
     kraft_properties::{self, WrittenFile},
 };
 
 /// How long a node may take to answer.
 const NODE_TIMEOUT: Duration = Duration::from_secs(10);
-const WARNINGS_ONLY: u8 = 2;
 
 /// Arguments of `kedge handover check`.
 #[derive(Clone, Debug, Args)]

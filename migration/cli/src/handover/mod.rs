@@ -11,12 +11,14 @@ mod order;
 mod quorum;
 mod status;
 
-use std::process::ExitCode;
+use std::{process::ExitCode, time::Duration};
 
 use clap::Subcommand;
 use kedge_migration::handover::voters::Voters;
+use kedge_report::exit_code::NO_ANSWER;
+use kedge_tools::ToolError;
 
-use crate::migrate::COULD_NOT_LOOK;
+use crate::output::Output;
 
 const CHECK_HELP: &str = r"Examples:
   kedge handover check --bootstrap-controller ctl1:9093
@@ -60,39 +62,46 @@ pub enum HandoverCommand {
     Release(order::ReleaseArgs),
     /// Makes the Apache Kafka 4 voter the leader of the quorum. Without --execute, only shows the steps.
     #[command(after_help = START_HELP)]
-    Start(order::OrderArgs),
+    Start(order::ElectionArgs),
     /// Shows what runs on each voter, which one leads, and the next step.
     #[command(after_help = STATUS_HELP)]
     Status(status::StatusArgs),
     /// Makes Kedge the leader of a quorum that Apache Kafka 4 leads. Without --execute, only shows the steps.
     #[command(after_help = TAKE_HELP)]
-    Take(order::OrderArgs),
+    Take(order::ElectionArgs),
 }
 
 /// Runs a command; its exit code is that of the process.
 pub fn main(command: &HandoverCommand) -> ExitCode {
-    if let HandoverCommand::Release(order::ReleaseArgs { order, .. })
-    | HandoverCommand::Start(order)
-    | HandoverCommand::Take(order) = command
-        && order.execute
-    {
+    let order = match command {
+        HandoverCommand::Release(args) => Some(&args.order),
+        HandoverCommand::Start(args) | HandoverCommand::Take(args) => Some(&args.order),
+        HandoverCommand::Check(_) | HandoverCommand::Status(_) => None,
+    };
+    let executes = order.is_some_and(|order| order.confirmation.execute);
+    if executes {
         crate::interrupt::explain_on_interrupt("kedge handover status");
     }
-    let out = &mut std::io::stdout().lock();
-    let run = async {
-        match command {
-            HandoverCommand::Check(args) => check::run(args, out).await,
-            HandoverCommand::Release(args) => order::run(&args.order, |voters| voters.release(args.voter), out).await,
-            HandoverCommand::Start(args) => order::run(args, Voters::start, out).await,
-            HandoverCommand::Status(args) => status::run(args, out).await,
-            HandoverCommand::Take(args) => order::run(args, Voters::take, out).await,
-        }
-    };
-    match kedge_tools::block_on(run) {
+    let output = order.map(|order| order.output).unwrap_or_default();
+    let stdout = &mut std::io::stdout().lock();
+    match kedge_tools::block_on(output.run(!executes, stdout, async |out| dispatch(command, out).await)) {
         Ok(code) => ExitCode::from(code),
         Err(error) => {
             eprintln!("{error}");
-            ExitCode::from(COULD_NOT_LOOK)
+            ExitCode::from(NO_ANSWER)
         }
+    }
+}
+
+async fn dispatch(command: &HandoverCommand, out: &mut Output<'_>) -> Result<u8, ToolError> {
+    match command {
+        HandoverCommand::Check(args) => check::run(args, out).await,
+        // A release needs no election.
+        HandoverCommand::Release(args) => {
+            order::run(&args.order, Duration::ZERO, |voters| voters.release(args.voter), out).await
+        }
+        HandoverCommand::Start(args) => order::run(&args.order, args.wait_timeout(), Voters::start, out).await,
+        HandoverCommand::Status(args) => status::run(args, out).await,
+        HandoverCommand::Take(args) => order::run(&args.order, args.wait_timeout(), Voters::take, out).await,
     }
 }

@@ -1,6 +1,6 @@
 //! `kedge handover release`, `start` and `take`: the commands that change the quorum.
 
-use std::{io::Write, time::Duration};
+use std::{io::Write as _, time::Duration};
 
 use clap::Args;
 use futures_util::future::join_all;
@@ -11,7 +11,7 @@ use kedge_migration::{
     readiness::Problem,
 };
 use kedge_net::node_api;
-use kedge_report::view;
+use kedge_report::{exit_code::BLOCKED, view};
 use kedge_tools::ToolError;
 use tokio::time::Instant;
 
@@ -19,25 +19,41 @@ use super::{
     quorum::{Quorum, Survey},
     status,
 };
-use crate::migrate::{BLOCKED, PlaceArgs, controllers};
+use crate::{
+    execute::ExecuteArgs,
+    migrate::{PlaceArgs, controllers},
+    output::{Output, OutputArgs},
+};
 
 /// How long a voter may give no sign of life while it carries out an order.
 const SILENCE_MAX: Duration = Duration::from_secs(30);
-/// How long the command waits for the new leader. An election takes a few seconds at most.
-const ELECTION_TIMEOUT: Duration = Duration::from_secs(60);
 const POLL_INTERVAL: Duration = Duration::from_millis(200);
+
+/// The arguments that `release`, `start` and `take` share.
+#[derive(Clone, Debug, Args)]
+pub(super) struct OrderArgs {
+    #[command(flatten)]
+    places: PlaceArgs,
+    #[command(flatten)]
+    pub(super) confirmation: ExecuteArgs,
+    #[command(flatten)]
+    pub(super) output: OutputArgs,
+}
 
 /// Arguments of `kedge handover start` and `kedge handover take`.
 #[derive(Clone, Debug, Args)]
-pub struct OrderArgs {
+pub struct ElectionArgs {
     #[command(flatten)]
-    places: PlaceArgs,
-    /// Runs the command. Without this option, it only shows what it would do.
-    #[arg(long, requires = "cluster")]
-    pub(super) execute: bool,
-    /// The cluster ID, as a safety check. If it does not match, nothing is changed.
-    #[arg(long, value_name = "ID", allow_hyphen_values = true)]
-    cluster: Option<String>,
+    pub(super) order: OrderArgs,
+    /// How long to wait for the new leader. After the timeout, the command exits with 3 and the election continues.
+    #[arg(long, value_name = "SECONDS", default_value_t = 60)]
+    wait_timeout: u32,
+}
+
+impl ElectionArgs {
+    pub(super) fn wait_timeout(&self) -> Duration {
+        Duration::from_secs(self.wait_timeout.into())
+    }
 }
 
 /// Arguments of `kedge handover release`.
@@ -70,8 +86,8 @@ fn steps(order: VoterOrder, to: &[BrokerId]) -> Vec<String> {
     }
 }
 
-fn refused(problems: &[ProblemView], out: &mut impl Write) -> Result<u8, ToolError> {
-    write!(out, "{}", view::problems(problems))?;
+fn refused(problems: &[ProblemView], out: &mut Output<'_>) -> Result<u8, ToolError> {
+    out.problems(problems)?;
     writeln!(out, "exit {BLOCKED}  refused")?;
     Ok(BLOCKED)
 }
@@ -79,14 +95,13 @@ fn refused(problems: &[ProblemView], out: &mut impl Write) -> Result<u8, ToolErr
 /// Shows or carries out what `plan` makes of the voters' current state.
 pub(super) async fn run(
     args: &OrderArgs,
+    election_timeout: Duration,
     plan: impl Fn(&Voters) -> Result<Plan, Problem>,
-    out: &mut impl Write,
+    out: &mut Output<'_>,
 ) -> Result<u8, ToolError> {
     let places = args.places.resolve()?;
     let quorum = Quorum::find(&places).await?;
-    let cluster_id = view::printable(&quorum.cluster_id);
-    if let Some(meant) = args.cluster.as_ref().filter(|meant| **meant != quorum.cluster_id) {
-        writeln!(out, "refused: this is cluster {cluster_id}, not {meant}; nothing was done")?;
+    if !args.confirmation.allows(&quorum.cluster_id, out)? {
         return Ok(BLOCKED);
     }
     let survey = quorum.survey().await;
@@ -106,10 +121,12 @@ pub(super) async fn run(
     {
         return refused(problems, out);
     }
-    if !args.execute {
+    if !args.confirmation.execute {
         for (number, step) in (1..).zip(steps(order, &to)) {
             writeln!(out, "{number}. {step}")?;
+            out.record_step(step);
         }
+        let cluster_id = view::printable(&quorum.cluster_id);
         writeln!(out, "Nothing was changed. To run it, add: --execute --cluster {cluster_id}")?;
         return Ok(0);
     }
@@ -117,10 +134,11 @@ pub(super) async fn run(
     if !problems.is_empty() {
         return refused(&problems, out);
     }
-    let (survey, is_complete) = wait_for_leader(&quorum, order).await;
+    let (survey, is_complete) = wait_for_leader(&quorum, order, election_timeout).await;
     write!(out, "\n{}", status::screen(&quorum, &survey))?;
     if !is_complete {
-        writeln!(out, "exit {BLOCKED}  the new leader was not elected within {ELECTION_TIMEOUT:?}")?;
+        write!(out, "exit {BLOCKED}  ")?;
+        out.failure(format!("the new leader was not elected within {election_timeout:?}"))?;
         return Ok(BLOCKED);
     }
     Ok(0)
@@ -131,7 +149,7 @@ async fn send(
     quorum: &Quorum,
     order: VoterOrder,
     to: &[BrokerId],
-    out: &mut impl Write,
+    out: &mut Output<'_>,
 ) -> Result<Vec<ProblemView>, ToolError> {
     let request = NodeRequest::HandoverOrder { cluster_id: quorum.cluster_id.clone(), order };
     let calls =
@@ -154,8 +172,8 @@ async fn send(
 }
 
 /// Returns the last state of the voters, and whether the right program leads.
-async fn wait_for_leader(quorum: &Quorum, order: VoterOrder) -> (Survey, bool) {
-    let deadline = Instant::now() + ELECTION_TIMEOUT;
+async fn wait_for_leader(quorum: &Quorum, order: VoterOrder, timeout: Duration) -> (Survey, bool) {
+    let deadline = Instant::now() + timeout;
     loop {
         let survey = quorum.survey().await;
         let is_complete = match order {

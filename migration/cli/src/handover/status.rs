@@ -6,12 +6,12 @@ use clap::Args;
 use kedge_metadata_state::BrokerId;
 use kedge_metadata_store::handover::VoterMode;
 use kedge_migration::handover::voters::{Leader, Voter};
-use kedge_report::view;
+use kedge_report::{exit_code::BLOCKED, view};
 use kedge_tools::ToolError;
 use serde::Serialize;
 
 use super::quorum::{Quorum, Survey};
-use crate::migrate::{BLOCKED, PlaceArgs};
+use crate::migrate::PlaceArgs;
 
 /// Arguments of `kedge handover status`.
 #[derive(Clone, Debug, Args)]

@@ -94,7 +94,7 @@ pub(super) async fn run(args: &CensusArgs, out: &mut impl Write) -> Result<u8, T
     }
     places.logins.check_at(brokers.values())?;
     report.clients = merged(heard);
-    if let Some(connect) = &args.zookeeper {
+    if let Some(connect) = args.zookeeper.as_ref().or(places.zookeeper.as_ref()) {
         report.zookeeper = Some(zookeeper_users(&places, connect).await?);
     }
     match args.json {

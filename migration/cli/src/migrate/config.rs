@@ -9,10 +9,10 @@ use kedge_migration::{
     readiness::Problem,
     state::Word,
 };
-use kedge_report::view;
+use kedge_report::{exit_code::BLOCKED, view};
 use kedge_tools::ToolError;
 
-use super::{BLOCKED, PlaceArgs, controllers::unexpected, kraft_properties};
+use super::{PlaceArgs, controllers::unexpected, kraft_properties};
 
 /// Arguments of `kedge migrate config`.
 #[derive(Clone, Debug, Args)]

@@ -1,21 +1,19 @@
 //! `kedge migrate dismiss`: takes the controller role away from the brokers.
 
-use std::{collections::BTreeMap, io::Write};
+use std::{collections::BTreeMap, io::Write as _};
 
 use kedge_metadata_state::BrokerId;
 use kedge_migration::{
     controller_role::{self, RoleChange},
     node_api::NodeDescription,
 };
-use kedge_report::view;
+use kedge_report::{exit_code::BLOCKED, view};
 use kedge_tools::ToolError;
 
-use super::{
-    BLOCKED,
-    role_orders::{Cluster, INCOMPLETE, REFUSED, RoleArgs, blocked, previewed},
-};
+use super::role_orders::{Cluster, INCOMPLETE, REFUSED, RoleArgs, blocked, previewed};
+use crate::output::Output;
 
-pub(super) async fn run(args: &RoleArgs, out: &mut impl Write) -> Result<u8, ToolError> {
+pub(super) async fn run(args: &RoleArgs, out: &mut Output<'_>) -> Result<u8, ToolError> {
     let Some(cluster) = Cluster::read(args, out).await? else { return Ok(BLOCKED) };
     let removal = |node: &NodeDescription| {
         let has_lost_majority = controller_role::has_lost_its_majority(&node.voters_on_brokers, cluster.nodes());
@@ -40,6 +38,7 @@ pub(super) async fn run(args: &RoleArgs, out: &mut impl Write) -> Result<u8, Too
             false => format!("broker {id} forgets the quorum"),
         };
         write!(out, "{}", view::wrapped("dismiss  ", &change))?;
+        out.record_step(change);
     }
     for (id, why) in &unreached {
         write!(out, "{}", view::wrapped("skipped  ", &format!("broker {id}: {why}")))?;
@@ -48,7 +47,7 @@ pub(super) async fn run(args: &RoleArgs, out: &mut impl Write) -> Result<u8, Too
         writeln!(out, "Nothing to do: no running broker has the controller role.")?;
         return Ok(0);
     }
-    if !args.execute {
+    if !args.confirmation.execute {
         return previewed(&cluster, out);
     }
     // The voters come first. If one of them refuses, the other brokers still know the quorum.
@@ -59,7 +58,7 @@ pub(super) async fn run(args: &RoleArgs, out: &mut impl Write) -> Result<u8, Too
         }
     }
     if !unreached.is_empty() {
-        writeln!(out, "Not completed. Run the command again when the skipped brokers answer.")?;
+        out.failure("Not completed. Run the command again when the skipped brokers answer.".to_owned())?;
         return Ok(BLOCKED);
     }
     writeln!(out, "Done. No running broker has the controller role.")?;

@@ -82,7 +82,7 @@ pub(super) const STATUS: &str = "Examples:
   kedge migrate status --from controller.properties --watch";
 
 pub(super) const VERIFY: &str = "Example:
-  kedge migrate verify --bootstrap-controller ctl1:9093 --json verify.json
+  kedge migrate verify --bootstrap-controller ctl1:9093 --out verify.json
 
 Exit codes: 0 equal, 1 different, 2 not comparable or no answer.";
 

@@ -33,7 +33,13 @@ pub mod status;
 pub mod verify;
 pub mod wait;
 
-use std::{collections::BTreeMap, io::Write, path::PathBuf, process::ExitCode, time::Duration};
+use std::{
+    collections::BTreeMap,
+    io::Write,
+    path::{Path, PathBuf},
+    process::ExitCode,
+    time::Duration,
+};
 
 use clap::{Args, Subcommand};
 use kedge_client::servers;
@@ -44,19 +50,19 @@ use kedge_inspect::{
 };
 use kedge_metadata_state::BrokerId;
 use kedge_net::connector::{self, SharedConnector};
+use kedge_report::exit_code::NO_ANSWER;
 use kedge_security::{ListenerKeys, Secret};
-use kedge_tools::{ToolError, read_properties};
+use kedge_tools::{ToolError, in_file, read_properties};
 use kedge_tree_reader::{EndpointSummary, Summary};
 
 use self::controllers::Controllers;
-use crate::logins::{LoginArgs, Logins};
+use crate::{
+    execute::ExecuteArgs,
+    logins::{LoginArgs, Logins},
+    output::{Output, OutputArgs},
+    variables,
+};
 
-/// Nobody could be asked.
-pub(crate) const COULD_NOT_LOOK: u8 = 4;
-/// The command line is wrong: sysexits' EX_USAGE, since 1 to 4 are answers, and 4 says that it may be tried again.
-pub const USAGE: u8 = 64;
-/// Something blocks, or an order was refused.
-pub(crate) const BLOCKED: u8 = 3;
 /// How long the active controller is looked for: an election takes a few seconds.
 const SEARCH_TIMEOUT: Duration = Duration::from_secs(15);
 
@@ -147,7 +153,7 @@ pub struct PlaceArgs {
 #[derive(Clone, Debug, Args)]
 pub struct ZooKeeperArgs {
     /// The cluster's zookeeper.connect, including the chroot.
-    #[arg(long, value_name = "CONNECT", required_unless_present = "from")]
+    #[arg(long, value_name = "CONNECT", required_unless_present_any = variables::zookeeper_alternatives())]
     zookeeper: Option<String>,
     /// A broker's properties file, with the cluster's ZooKeeper and security settings. Options take precedence.
     #[arg(long, value_name = "FILE")]
@@ -164,11 +170,14 @@ pub struct ZooKeeperArgs {
 impl ZooKeeperArgs {
     /// What the files say, and the ZooKeeper to read.
     fn resolve(&self) -> Result<(Places, String), ToolError> {
-        let ZooKeeperArgs { zookeeper, from, command_config, .. } = self.clone();
-        let logins = LoginArgs { command_config, controller_config: None };
-        let places = PlaceArgs { bootstrap_controller: Vec::new(), from, logins }.resolve()?;
-        let connect = places.zookeeper_or(zookeeper)?;
+        let places =
+            PlaceArgs { bootstrap_controller: Vec::new(), from: self.from.clone(), logins: self.logins() }.resolve()?;
+        let connect = places.zookeeper_or(self.zookeeper.clone())?;
         Ok((places, connect))
+    }
+
+    fn logins(&self) -> LoginArgs {
+        LoginArgs { command_config: self.command_config.clone(), controller_config: None }
     }
 }
 
@@ -179,7 +188,7 @@ pub struct Places {
     pub controllers: Vec<String>,
     /// `controller.quorum.voters` of the file.
     pub voters: BTreeMap<BrokerId, String>,
-    /// `zookeeper.connect` of the file.
+    /// `zookeeper.connect` of the file, or else the environment variable.
     pub zookeeper: Option<String>,
     pub(crate) logins: Logins,
     /// What `--command-config` says.
@@ -190,7 +199,7 @@ pub struct Places {
 
 impl PlaceArgs {
     /// The file that `--from` names.
-    pub(crate) fn node_file(&self) -> Option<&std::path::Path> {
+    pub(crate) fn node_file(&self) -> Option<&Path> {
         self.from.as_deref()
     }
 
@@ -207,24 +216,20 @@ impl PlaceArgs {
             client: ListenerKeys::default(),
             keys: ListenerKeys::default(),
         };
-        if let Some(file) = &self.logins.command_config {
-            places.client = client_keys(read_properties(file)?.iter()).map_err(kedge_tools::in_file(file))?;
+        if let Some(file) = &self.logins.command_config() {
+            places.client = client_keys(read_properties(file)?.iter()).map_err(in_file(file))?;
             places.keys = places.client.clone();
         }
-        if !self.bootstrap_controller.is_empty() {
-            places.controllers = servers::resolve(&self.bootstrap_controller.join(","))?;
+        if let Some(file) = &self.from {
+            places.read_node_file(file)?;
         }
-        let Some(file) = &self.from else { return Ok(places) };
-        let in_file = |problem: &dyn std::fmt::Display| ToolError(format!("{}: {problem}", file.display()));
-        let properties = read_properties(file)?;
-        let value = |key: &str| properties.get(key).map(str::trim).filter(|text| !text.is_empty());
-        let voters = value("controller.quorum.voters").unwrap_or_default();
-        places.voters = quorum_voters(voters).map_err(|problem| in_file(&problem))?;
-        if places.controllers.is_empty() {
-            places.controllers = places.voters.values().cloned().collect();
-        }
-        places.zookeeper = value("zookeeper.connect").map(str::to_owned);
-        places.keys = client_keys(properties.iter()).map_err(|problem| in_file(&problem))?;
+        let option = (!self.bootstrap_controller.is_empty()).then(|| self.bootstrap_controller.join(","));
+        let variable = variables::get(variables::BOOTSTRAP_CONTROLLER).filter(|_| places.voters.is_empty());
+        places.controllers = match option.or(variable) {
+            Some(addresses) => servers::resolve(&addresses)?,
+            None => places.voters.values().cloned().collect(),
+        };
+        places.zookeeper = places.zookeeper.or_else(|| variables::get(variables::ZOOKEEPER));
         Ok(places)
     }
 
@@ -238,6 +243,15 @@ impl PlaceArgs {
 }
 
 impl Places {
+    fn read_node_file(&mut self, file: &Path) -> Result<(), ToolError> {
+        let properties = read_properties(file)?;
+        let value = |key: &str| properties.get(key).map(str::trim).filter(|text| !text.is_empty());
+        self.voters = quorum_voters(value("controller.quorum.voters").unwrap_or_default()).map_err(in_file(file))?;
+        self.zookeeper = value("zookeeper.connect").map(str::to_owned);
+        self.keys = client_keys(properties.iter()).map_err(in_file(file))?;
+        Ok(())
+    }
+
     /// The value of `--zookeeper`, or else `zookeeper.connect` of the file.
     fn zookeeper_or(&self, option: Option<String>) -> Result<String, ToolError> {
         option.or_else(|| self.zookeeper.clone()).ok_or_else(|| {
@@ -313,23 +327,30 @@ fn jvm_options() -> String {
 }
 
 impl MigrateCommand {
-    /// Whether it gives a running cluster an order that takes time.
-    fn starts_operation(&self) -> bool {
+    /// The `--execute` and `--json` options of a command that changes a running cluster.
+    fn change_options(&self) -> (Option<&ExecuteArgs>, OutputArgs) {
+        use order::{FinalizeArgs, RollbackArgs, StartArgs, UndoArgs};
         match self {
-            MigrateCommand::Prepare(args) => args.role.execute,
-            MigrateCommand::Dismiss(args) => args.execute,
-            MigrateCommand::Start(args) => args.act.execute,
-            MigrateCommand::Rollback(args) => args.act.execute,
-            MigrateCommand::Finalize(args) => args.act.execute,
-            MigrateCommand::Undo(args) => args.act.execute,
-            _ => false,
+            MigrateCommand::Prepare(prepare::PrepareArgs { role, .. }) | MigrateCommand::Dismiss(role) => {
+                (Some(&role.confirmation), role.output)
+            }
+            MigrateCommand::Start(StartArgs { act, .. })
+            | MigrateCommand::Rollback(RollbackArgs { act, .. })
+            | MigrateCommand::Finalize(FinalizeArgs { act })
+            | MigrateCommand::Undo(UndoArgs { act, .. }) => (Some(&act.confirmation), act.output),
+            MigrateCommand::Monitor(args) => (None, args.output),
+            MigrateCommand::Hold(args) => (None, args.output),
+            MigrateCommand::Resume(args) => (None, args.output),
+            MigrateCommand::Acknowledge(args) => (None, args.output),
+            _ => (None, OutputArgs::default()),
         }
     }
 }
 
 /// Runs a command; its exit code is that of the process. Tests can end the process in `crash_point`.
 pub fn main(command: &MigrateCommand, crash_point: fn(&str)) -> ExitCode {
-    if command.starts_operation() {
+    let (confirmation, _) = command.change_options();
+    if confirmation.is_some_and(|confirmation| confirmation.execute) {
         crate::interrupt::explain_on_interrupt("kedge migrate status");
     }
     let mut out = std::io::stdout().lock();
@@ -352,13 +373,19 @@ pub fn main(command: &MigrateCommand, crash_point: fn(&str)) -> ExitCode {
         (Err(error), _) => {
             eprintln!("{error}");
             // Verify has a code of its own for "could not be compared".
-            ExitCode::from(if matches!(command, MigrateCommand::Verify(_)) { 2 } else { COULD_NOT_LOOK })
+            ExitCode::from(if matches!(command, MigrateCommand::Verify(_)) { 2 } else { NO_ANSWER })
         }
     }
 }
 
 /// Runs a command and returns its exit code; an error means that nobody could be asked.
 async fn run(command: &MigrateCommand, crash_point: fn(&str), out: &mut impl Write) -> Result<u8, ToolError> {
+    let (confirmation, output) = command.change_options();
+    let is_preview = confirmation.is_some_and(|confirmation| !confirmation.execute);
+    output.run(is_preview, out, async |out| dispatch(command, crash_point, out).await).await
+}
+
+async fn dispatch(command: &MigrateCommand, crash_point: fn(&str), out: &mut Output<'_>) -> Result<u8, ToolError> {
     match command {
         MigrateCommand::Plan(args) => plan::run(args, out).await,
         MigrateCommand::Rehearse(args) => rehearse::run(args, out).await,

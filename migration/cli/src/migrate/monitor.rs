@@ -1,6 +1,6 @@
 //! `kedge migrate monitor`: turns the canary and the guard rails on or off.
 
-use std::{io::Write, time::Duration};
+use std::{io::Write as _, time::Duration};
 
 use clap::{Args, ValueEnum};
 use kedge_migration::{
@@ -8,13 +8,15 @@ use kedge_migration::{
     decide::{MonitoringChange, Order},
     state::Word,
 };
+use kedge_report::exit_code::BLOCKED;
 use kedge_tools::ToolError;
 use tokio::time::{Instant, sleep};
 
 use super::{
-    BLOCKED, PlaceArgs, order,
+    PlaceArgs, order,
     status::health::{canary_lines, guard_rails_line},
 };
+use crate::output::{Output, OutputArgs};
 
 /// How long the canary may take to create its topic, and to write to every partition.
 const CANARY_TIMEOUT: Duration = Duration::from_secs(30);
@@ -45,9 +47,11 @@ pub struct MonitorArgs {
     /// How far ZooKeeper may lag behind the quorum. The default is 1000.
     #[arg(long, value_name = "RECORDS")]
     max_mirror_lag: Option<u32>,
+    #[command(flatten)]
+    pub(super) output: OutputArgs,
 }
 
-pub(super) async fn run(args: &MonitorArgs, out: &mut impl Write) -> Result<u8, ToolError> {
+pub(super) async fn run(args: &MonitorArgs, out: &mut Output<'_>) -> Result<u8, ToolError> {
     let is_on = |switch: Option<Switch>| switch.map(|switch| switch == Switch::On);
     let change = MonitoringChange {
         canary: is_on(args.canary),
@@ -58,23 +62,21 @@ pub(super) async fn run(args: &MonitorArgs, out: &mut impl Write) -> Result<u8, 
     let controllers = args.places.controllers()?;
     if change != MonitoringChange::default() {
         // The settings below say more than its confirmation.
-        let mut answer = Vec::new();
-        let exit_code = order::act_at_once(&controllers, Order::Monitor(change), &mut answer).await?;
-        if exit_code != 0 {
-            out.write_all(&answer)?;
-            return Ok(exit_code);
+        if let Err(problems) = order::give(&controllers, Order::Monitor(change), out).await? {
+            return order::refused(&problems, out);
         }
     }
     let deadline = Instant::now() + CANARY_TIMEOUT;
     loop {
         let status = controllers.find_active().await?.status;
+        out.record_cluster(&status.cluster_id);
         // A canary that cannot write, for example for lack of an ACL, must not look like one that has lost nothing.
         let is_awaited = args.canary == Some(Switch::On) && status.state != Word::Final;
         let is_ready = !is_awaited || status.canary.as_ref().is_some_and(is_working);
         if is_ready || Instant::now() >= deadline {
             write!(out, "{}{}", canary_lines(&status), guard_rails_line(&status))?;
             if !is_ready {
-                writeln!(out, "The canary cannot use all partitions of {TOPIC}. It keeps trying.")?;
+                out.failure(format!("The canary cannot use all partitions of {TOPIC}. It keeps trying."))?;
             }
             return Ok(if is_ready { 0 } else { BLOCKED });
         }

@@ -14,13 +14,15 @@ use kedge_net::{
 use kedge_offline::{
     Action, AdoptOptions, DedicatedController, ExportOptions, Observer, Offline, Report, Source, Target,
 };
-use kedge_report::view;
+use kedge_report::{
+    exit_code::{BLOCKED, WARNINGS_ONLY},
+    view,
+};
 use kedge_tools::{ToolError, in_file, read_properties};
 use serde::Serialize;
 
-use super::{BLOCKED, jvm_options};
-
-const WARNINGS_ONLY: u8 = 2;
+use super::jvm_options;
+use crate::execute::ExecuteArgs;
 
 pub(super) const HELP: &str = r"Examples:
   # Check a running cluster of one broker
@@ -109,16 +111,6 @@ struct QuorumArgs {
 }
 
 #[derive(Debug, Args)]
-struct ActionArgs {
-    /// Runs the command. Without this option, it only shows what it would do.
-    #[arg(long, requires = "cluster")]
-    execute: bool,
-    /// The cluster ID, as a safety check. If it does not match, nothing is changed.
-    #[arg(long, value_name = "ID", allow_hyphen_values = true)]
-    cluster: Option<String>,
-}
-
-#[derive(Debug, Args)]
 struct ControllerArgs {
     /// Acts on the dedicated controller with this node ID, instead of the broker. --from is then a copy of any broker's file.
     #[arg(long, value_name = "ID", requires = "log_dir")]
@@ -148,7 +140,7 @@ pub struct ExportArgs {
     #[command(flatten)]
     quorum: QuorumArgs,
     #[command(flatten)]
-    action: ActionArgs,
+    action: ExecuteArgs,
 }
 
 /// Arguments of `kedge migrate offline adopt`.
@@ -172,7 +164,7 @@ pub struct AdoptArgs {
     #[arg(long)]
     accept_loss: bool,
     #[command(flatten)]
-    action: ActionArgs,
+    action: ExecuteArgs,
 }
 
 /// Arguments of `kedge migrate offline cancel`.
@@ -186,7 +178,7 @@ pub struct CancelArgs {
     #[arg(long, value_name = "ID")]
     without_node: Vec<BrokerId>,
     #[command(flatten)]
-    action: ActionArgs,
+    action: ExecuteArgs,
 }
 
 fn voters(text: &str) -> Result<BTreeMap<BrokerId, String>, String> {
@@ -207,7 +199,7 @@ impl QuorumArgs {
     }
 }
 
-impl ActionArgs {
+impl ExecuteArgs {
     fn action(&self) -> Action {
         Action { execute: self.execute, cluster_id: self.cluster.clone() }
     }

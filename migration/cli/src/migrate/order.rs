@@ -1,6 +1,6 @@
 //! `kedge migrate start | rollback | finalize | undo | hold | resume | acknowledge`: what an order would do, and the order itself.
 
-use std::{collections::BTreeMap, io::Write, time::Duration};
+use std::{collections::BTreeMap, io::Write as _, time::Duration};
 
 use clap::Args;
 use kedge_config::zookeeper_connect;
@@ -17,14 +17,18 @@ use kedge_migration::{
     rollback::RollbackOrder,
     state::Word,
 };
-use kedge_report::view;
+use kedge_report::{exit_code::BLOCKED, view};
 use kedge_tools::ToolError;
 
 use super::{
-    BLOCKED, PlaceArgs,
+    PlaceArgs,
     controllers::{self, Active, Controllers, unexpected},
     preflight,
     wait::{Target, follow},
+};
+use crate::{
+    execute::ExecuteArgs,
+    output::{Output, OutputArgs},
 };
 
 /// How long the tree may take to be read.
@@ -35,12 +39,10 @@ const TREE_TIMEOUT: Duration = Duration::from_secs(60);
 pub struct ActArgs {
     #[command(flatten)]
     places: PlaceArgs,
-    /// Runs the command. Without this option, it only shows what it would do.
-    #[arg(long, requires = "cluster")]
-    pub(super) execute: bool,
-    /// The cluster ID, as a safety check. If it does not match, nothing is changed.
-    #[arg(long, value_name = "ID", allow_hyphen_values = true)]
-    cluster: Option<String>,
+    #[command(flatten)]
+    pub(super) confirmation: ExecuteArgs,
+    #[command(flatten)]
+    pub(super) output: OutputArgs,
     /// Shows progress and waits until the operation is complete.
     #[arg(long, requires = "execute")]
     wait: bool,
@@ -105,6 +107,8 @@ pub struct UndoArgs {
 pub struct HoldArgs {
     #[command(flatten)]
     places: PlaceArgs,
+    #[command(flatten)]
+    pub(super) output: OutputArgs,
     /// The reason for the hold, which status shows.
     #[arg(value_parser = clap::builder::NonEmptyStringValueParser::new())]
     reason: String,
@@ -115,6 +119,8 @@ pub struct HoldArgs {
 pub struct ResumeArgs {
     #[command(flatten)]
     places: PlaceArgs,
+    #[command(flatten)]
+    pub(super) output: OutputArgs,
 }
 
 /// Arguments of `kedge migrate acknowledge`.
@@ -122,10 +128,12 @@ pub struct ResumeArgs {
 pub struct AcknowledgeArgs {
     #[command(flatten)]
     places: PlaceArgs,
+    #[command(flatten)]
+    pub(super) output: OutputArgs,
 }
 
 /// Forward: arms the brokers, then orders the move.
-pub(super) async fn start(args: &StartArgs, out: &mut impl Write) -> Result<u8, ToolError> {
+pub(super) async fn start(args: &StartArgs, out: &mut Output<'_>) -> Result<u8, ToolError> {
     let places = args.act.places.resolve()?;
     let controllers = places.find_controllers()?;
     let active = preflight::settled(&controllers).await?;
@@ -137,7 +145,7 @@ pub(super) async fn start(args: &StartArgs, out: &mut impl Write) -> Result<u8, 
             let ensemble = places.ensemble(&connect)?;
             let summary = tree::read_brokers(&ensemble, TREE_TIMEOUT).await.map_err(ToolError::new)?;
             if let Some(other) = summary.cluster_id.as_ref().filter(|id| **id != active.status.cluster_id) {
-                writeln!(out, "refused: ZooKeeper at {connect} belongs to cluster {other}; nothing was done")?;
+                out.failure(format!("refused: ZooKeeper at {connect} belongs to cluster {other}; nothing was done"))?;
                 return Ok(BLOCKED);
             }
             places.ask_brokers(&summary, &args.without_broker).await?
@@ -147,7 +155,7 @@ pub(super) async fn start(args: &StartArgs, out: &mut impl Write) -> Result<u8, 
     let order = Order::Start { without_brokers: args.without_broker.iter().copied().collect() };
     let will_arm = !brokers.is_empty() && brokers.values().all(|asked| asked.is_ours() || asked.is_migrating_apache());
     let unreached = unreached_brokers(&brokers, &active.status, &args.without_broker);
-    if !args.act.execute {
+    if !args.act.confirmation.execute {
         let own_part = OwnPart { steps: arm_steps(&brokers), problem: unreached, will_arm };
         return preview(&controllers, &active, order, own_part, out).await;
     }
@@ -157,7 +165,7 @@ pub(super) async fn start(args: &StartArgs, out: &mut impl Write) -> Result<u8, 
     let warnings =
         [codes::SETTINGS_DIFFER, codes::NODES_UNCHECKED, codes::SETTINGS_UNCOMPARED].map(|code| code.to_string());
     for warning in problems.iter().filter(|problem| warnings.contains(&problem.code)) {
-        write!(out, "{}", view::problems(std::slice::from_ref(warning)))?;
+        out.problems(std::slice::from_ref(warning))?;
     }
     // Whether it fits the state the order itself is answered: one that was given before is no fault.
     problems.retain(|problem| problem.is_blocking && problem.code != codes::WRONG_STATE.to_string());
@@ -176,7 +184,7 @@ pub(super) async fn start(args: &StartArgs, out: &mut impl Write) -> Result<u8, 
                 for problem in problems {
                     write!(out, "{}", view::wrapped("refused   ", &problem))?;
                 }
-                writeln!(out, "The migration was not started.")?;
+                out.failure("The migration was not started.".to_owned())?;
                 return Ok(BLOCKED);
             }
         }
@@ -199,7 +207,7 @@ pub(super) fn unreached_brokers(
 }
 
 /// Back, from every state before `final`.
-pub(super) async fn rollback(args: &RollbackArgs, out: &mut impl Write) -> Result<u8, ToolError> {
+pub(super) async fn rollback(args: &RollbackArgs, out: &mut Output<'_>) -> Result<u8, ToolError> {
     let order = Order::Rollback(RollbackOrder {
         without_brokers: args.without_broker.iter().copied().collect(),
         accept_loss: args.accept_loss,
@@ -209,12 +217,12 @@ pub(super) async fn rollback(args: &RollbackArgs, out: &mut impl Write) -> Resul
 }
 
 /// The end.
-pub(super) async fn finalize(args: &FinalizeArgs, out: &mut impl Write) -> Result<u8, ToolError> {
+pub(super) async fn finalize(args: &FinalizeArgs, out: &mut Output<'_>) -> Result<u8, ToolError> {
     show_or_act(&args.act, Order::Finalize, Target::FINALIZE, out).await
 }
 
 /// From `final` back to `dual`.
-pub(super) async fn undo(args: &UndoArgs, out: &mut impl Write) -> Result<u8, ToolError> {
+pub(super) async fn undo(args: &UndoArgs, out: &mut Output<'_>) -> Result<u8, ToolError> {
     match args.zookeeper.clone().filter(|_| !args.cancel) {
         Some(zookeeper_connect) => show_or_act(&args.act, Order::Undo { zookeeper_connect }, Target::UNDO, out).await,
         None => show_or_act(&args.act, Order::CancelUndo, Target::FINALIZE, out).await,
@@ -222,63 +230,67 @@ pub(super) async fn undo(args: &UndoArgs, out: &mut impl Write) -> Result<u8, To
 }
 
 /// A hold acts at once: it changes nothing but what may come next.
-pub(super) async fn hold(args: &HoldArgs, out: &mut impl Write) -> Result<u8, ToolError> {
+pub(super) async fn hold(args: &HoldArgs, out: &mut Output<'_>) -> Result<u8, ToolError> {
     act_at_once(&args.places.controllers()?, Order::Hold { reason: args.reason.clone() }, out).await
 }
 
 /// As [`hold`].
-pub(super) async fn resume(args: &ResumeArgs, out: &mut impl Write) -> Result<u8, ToolError> {
+pub(super) async fn resume(args: &ResumeArgs, out: &mut Output<'_>) -> Result<u8, ToolError> {
     act_at_once(&args.places.controllers()?, Order::Resume, out).await
 }
 
 /// As [`hold`].
-pub(super) async fn acknowledge(args: &AcknowledgeArgs, out: &mut impl Write) -> Result<u8, ToolError> {
+pub(super) async fn acknowledge(args: &AcknowledgeArgs, out: &mut Output<'_>) -> Result<u8, ToolError> {
     act_at_once(&args.places.controllers()?, Order::Acknowledge, out).await
 }
 
-/// Gives an order that needs no `--execute`.
-pub(super) async fn act_at_once(
-    controllers: &Controllers,
-    order: Order,
-    out: &mut impl Write,
-) -> Result<u8, ToolError> {
-    let status = controllers.find_active().await?.status;
-    if let Some(problem) = no_migration(&status) {
-        return refused(&[problem], out);
-    }
-    let cluster_id = status.cluster_id;
-    let request = NodeRequest::Order { cluster_id, execute: true, order };
-    match controllers.order(&request).await? {
-        NodeReply::Done { text } => {
-            writeln!(out, "{text}")?;
+/// Gives an order that needs no `--execute`, and prints the confirmation.
+async fn act_at_once(controllers: &Controllers, order: Order, out: &mut Output<'_>) -> Result<u8, ToolError> {
+    match give(controllers, order, out).await? {
+        Ok(confirmation) => {
+            writeln!(out, "{confirmation}")?;
             Ok(0)
         }
-        NodeReply::Refused { problems } => refused(&problems, out),
+        Err(problems) => refused(&problems, out),
+    }
+}
+
+/// Gives an order that needs no `--execute`. Returns the controller's confirmation, or its reasons for a refusal.
+pub(super) async fn give(
+    controllers: &Controllers,
+    order: Order,
+    out: &mut Output<'_>,
+) -> Result<Result<String, Vec<ProblemView>>, ToolError> {
+    let status = controllers.find_active().await?.status;
+    out.record_cluster(&status.cluster_id);
+    if let Some(problem) = no_migration(&status) {
+        return Ok(Err(vec![problem]));
+    }
+    let request = NodeRequest::Order { cluster_id: status.cluster_id, execute: true, order };
+    match controllers.order(&request).await? {
+        NodeReply::Done { text } => Ok(Ok(text)),
+        NodeReply::Refused { problems } => Ok(Err(problems)),
         reply => Err(unexpected(&reply)),
     }
 }
 
-async fn show_or_act(act: &ActArgs, order: Order, target: Target, out: &mut impl Write) -> Result<u8, ToolError> {
+async fn show_or_act(act: &ActArgs, order: Order, target: Target, out: &mut Output<'_>) -> Result<u8, ToolError> {
     let controllers = act.places.controllers()?;
     let active = controllers.find_active().await?;
     if let Some(code) = refuse_wrong_cluster(act, &active, out)? {
         return Ok(code);
     }
-    match act.execute {
+    match act.confirmation.execute {
         true => execute(&controllers, act, &active, order, target, out).await,
         false => preview(&controllers, &active, order, OwnPart::default(), out).await,
     }
 }
 
-fn refuse_wrong_cluster(act: &ActArgs, active: &Active, out: &mut impl Write) -> Result<Option<u8>, ToolError> {
-    let actual = &active.status.cluster_id;
-    match &act.cluster {
-        Some(meant) if meant != actual => {
-            writeln!(out, "refused: this is cluster {actual}, not {meant}; nothing was done")?;
-            Ok(Some(BLOCKED))
-        }
-        _ => no_migration(&active.status).map(|problem| refused(&[problem], out)).transpose(),
+fn refuse_wrong_cluster(act: &ActArgs, active: &Active, out: &mut Output<'_>) -> Result<Option<u8>, ToolError> {
+    if !act.confirmation.allows(&active.status.cluster_id, out)? {
+        return Ok(Some(BLOCKED));
     }
+    no_migration(&active.status).map(|problem| refused(&[problem], out)).transpose()
 }
 
 /// Why no command applies to a cluster that was created in KRaft mode. Its controller would answer KM702, whose fix does not help.
@@ -324,7 +336,7 @@ async fn preview(
     active: &Active,
     order: Order,
     own_part: OwnPart,
-    out: &mut impl Write,
+    out: &mut Output<'_>,
 ) -> Result<u8, ToolError> {
     let cluster_id = active.status.cluster_id.clone();
     let name = order_name(&order);
@@ -339,14 +351,15 @@ async fn preview(
         active.address
     )?;
     if lists_problems_first {
-        write!(out, "{}", view::problems(&problems))?;
+        out.problems(&problems)?;
     }
     writeln!(out, "{name} would")?;
     for (index, step) in own_part.steps.iter().chain(&steps).enumerate() {
         write!(out, "{}", view::wrapped(&format!("  {:>2}  ", index + 1), step))?;
+        out.record_step(step);
     }
     if !lists_problems_first {
-        write!(out, "{}", view::problems(&problems))?;
+        out.problems(&problems)?;
     }
     let is_blocked = problems.iter().any(|problem| problem.is_blocking);
     if is_blocked {
@@ -377,7 +390,7 @@ async fn execute(
     active: &Active,
     order: Order,
     target: Target,
-    out: &mut impl Write,
+    out: &mut Output<'_>,
 ) -> Result<u8, ToolError> {
     let name = order_name(&order);
     let request = NodeRequest::Order { cluster_id: active.status.cluster_id.clone(), execute: true, order };
@@ -396,9 +409,9 @@ async fn execute(
     }
 }
 
-pub(super) fn refused(problems: &[ProblemView], out: &mut impl Write) -> Result<u8, ToolError> {
+pub(super) fn refused(problems: &[ProblemView], out: &mut Output<'_>) -> Result<u8, ToolError> {
     writeln!(out, "refused, nothing was done:")?;
-    write!(out, "{}", view::problems(problems))?;
+    out.problems(problems)?;
     Ok(BLOCKED)
 }
 

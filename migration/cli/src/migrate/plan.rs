@@ -101,19 +101,20 @@ fn write_files(
     plan: &mut Plan,
 ) -> Result<(), ToolError> {
     let from = args.cluster.from.as_deref();
+    let command_config = args.cluster.logins().command_config();
     let paths = Paths {
         plan: absolute(directory)?,
         broker_file: absolute(args.broker_file.as_deref().or(from).unwrap_or(Path::new(DEFAULT_BROKER_FILE)))?,
         controller_dir: absolute(&args.controller_dir)?,
         from: from.map(absolute).transpose()?,
-        command_config: args.cluster.command_config.as_deref().map(absolute).transpose()?,
+        command_config: command_config.as_deref().map(absolute).transpose()?,
         login_options: login_options(&jvm_options())?,
     };
     let layout = Layout::new(cluster, plan.route, args.voters.clone(), paths).map_err(ToolError::new)?;
     for comparison in plan.routes.iter_mut().filter(|it| it.route == layout.route) {
         comparison.set_separate_controllers(layout.separate_controllers().len());
     }
-    let client_file = args.cluster.command_config.as_deref().map(read_properties).transpose()?;
+    let client_file = command_config.as_deref().map(read_properties).transpose()?;
     let inputs = Inputs { broker_file, client_file: client_file.as_ref(), login: random_login() };
     let mut files = files::files(&layout, &inputs).map_err(ToolError::new)?;
     let runbook = runbook::runbook(&layout, plan, &files);

@@ -20,7 +20,7 @@ use kedge_migration::{
     state::Word,
 };
 use kedge_net::connector::SharedConnector;
-use kedge_report::view;
+use kedge_report::{exit_code::BLOCKED, view};
 use kedge_tools::ToolError;
 use kedge_tree_reader::Summary;
 use serde::Serialize;
@@ -140,7 +140,7 @@ pub(super) async fn run(args: &PreflightArgs, out: &mut impl Write) -> Result<u8
         true => writeln!(out, "{}", serde_json::to_string_pretty(&report).expect("string keys only"))?,
         false => write!(out, "{}", screen(&report))?,
     }
-    Ok(u8::try_from(report.exit_code).unwrap_or(super::BLOCKED))
+    Ok(u8::try_from(report.exit_code).unwrap_or(BLOCKED))
 }
 
 /// A broker for whose listeners the command has no settings is not a broker that must be replaced.

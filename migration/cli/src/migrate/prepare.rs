@@ -1,6 +1,6 @@
 //! `kedge migrate prepare`: makes running brokers the voters of a new quorum.
 
-use std::{collections::BTreeMap, io::Write, time::Duration};
+use std::{collections::BTreeMap, io::Write as _, time::Duration};
 
 use clap::Args;
 use kedge_inspect::brokers;
@@ -12,16 +12,17 @@ use kedge_migration::{
     readiness::Problem,
 };
 use kedge_net::node_api::call;
-use kedge_report::view;
+use kedge_report::{exit_code::BLOCKED, view};
 use kedge_tools::ToolError;
 use tokio::time::Instant;
 
 use super::{
-    BLOCKED, Places,
+    Places,
     controllers::Controllers,
     order::broker_list,
     role_orders::{Cluster, INCOMPLETE, ORDER_TIMEOUT, REFUSED, RoleArgs, blocked, merge, previewed},
 };
+use crate::output::Output;
 
 const DEFAULT_PORT: u16 = 9093;
 /// How long the voters may take to elect a leader and register with it.
@@ -60,7 +61,7 @@ fn problem(code: Code, places: impl IntoIterator<Item = String>) -> ProblemView 
     ProblemView::from(&Problem::new(code, places))
 }
 
-pub(super) async fn run(args: &PrepareArgs, out: &mut impl Write) -> Result<u8, ToolError> {
+pub(super) async fn run(args: &PrepareArgs, out: &mut Output<'_>) -> Result<u8, ToolError> {
     let Some(cluster) = Cluster::read(&args.role, out).await? else { return Ok(BLOCKED) };
     let described = cluster.brokers.iter().map(|(id, asked)| (*id, asked.answer.clone().map(|node| *node)));
     let voters = match controller_role::voters(&args.on_brokers, &described.collect()) {
@@ -73,7 +74,10 @@ pub(super) async fn run(args: &PrepareArgs, out: &mut impl Write) -> Result<u8, 
         Err(problems) => return blocked(&problems, REFUSED, out),
     };
     write!(out, "{}", describe_voters(&voters, &facts))?;
-    if !args.role.execute {
+    for (id, address) in &voters {
+        out.record_step(format!("broker {id} becomes a voter at {address}"));
+    }
+    if !args.role.confirmation.execute {
         return previewed(&cluster, out);
     }
     let change = add(controller_role::may_form_quorum(facts.values()));
@@ -105,7 +109,7 @@ pub(super) async fn run(args: &PrepareArgs, out: &mut impl Write) -> Result<u8, 
             for closed in closed_connections(&cluster, &voters).await {
                 merge(&mut problems, closed);
             }
-            write!(out, "{}", view::problems(&problems))?;
+            out.problems(&problems)?;
             if cluster.nodes().any(|node| node.files.has_authorizer) {
                 write!(out, "{}", view::wrapped("hint     ", SUPER_USER_HINT))?;
             }

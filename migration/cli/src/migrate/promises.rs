@@ -24,6 +24,7 @@ use serde::Serialize;
 use serde_json::{Value, json};
 
 use super::{census, offline, preflight, rehearse, safe_to_restart, tests};
+use crate::output::CommandResult;
 
 #[path = "../../../../compat-tests/src/promises.rs"]
 #[allow(unreachable_pub, reason = "another crate's module")]
@@ -133,6 +134,7 @@ fn documents() -> Vec<(&'static str, Value)> {
     let mut documents = vec![
         ("status", document(&status)),
         ("verify", document(&proof)),
+        ("command", document(&CommandResult::default())),
         ("preflight", preflight::tests::document()),
         ("offline", offline::tests::document()),
         ("census", document(&census::tests::report())),

@@ -19,6 +19,7 @@ use kedge_tools::{ToolError, in_file};
 use tokio::time::{Instant, sleep};
 
 use super::{PlaceArgs, controllers::Controllers, order};
+use crate::output::Output;
 
 /// A signature is valid only for the purpose that it was made for. `ssh-keygen -Y verify` needs this with `-n`.
 const NAMESPACE: &str = "kedge-report";
@@ -40,7 +41,7 @@ pub struct ReportArgs {
     sign: Option<PathBuf>,
 }
 
-pub(super) async fn run(args: &ReportArgs, out: &mut impl Write) -> Result<u8, ToolError> {
+pub(super) async fn run(args: &ReportArgs, out: &mut Output<'_>) -> Result<u8, ToolError> {
     let name = base_name(&args.out)?;
     let status = status_with_hashes(&args.places.controllers()?).await?;
     if let Some(problem) = order::no_migration(&status) {

@@ -1,6 +1,6 @@
 //! What `kedge migrate prepare` and `kedge migrate dismiss` share: finding the brokers, and asking them to change their role.
 
-use std::{collections::BTreeMap, io::Write, path::PathBuf, time::Duration};
+use std::{collections::BTreeMap, io::Write as _, path::PathBuf, time::Duration};
 
 use clap::Args;
 use kedge_inspect::{brokers::AskedBroker, tree};
@@ -10,11 +10,16 @@ use kedge_migration::{
     node_api::{NodeDescription, NodeReply, NodeRequest, ProblemView},
 };
 use kedge_net::node_api::call;
-use kedge_report::view;
+use kedge_report::{exit_code::BLOCKED, view};
 use kedge_tools::ToolError;
 
-use super::{BLOCKED, PlaceArgs, Places};
-use crate::logins::LoginArgs;
+use super::{PlaceArgs, Places};
+use crate::{
+    execute::ExecuteArgs,
+    logins::LoginArgs,
+    output::{Output, OutputArgs},
+    variables,
+};
 
 /// How long ZooKeeper may take to list the brokers.
 const TREE_TIMEOUT: Duration = Duration::from_secs(60);
@@ -31,19 +36,17 @@ type Answer<T> = Result<T, Vec<ProblemView>>;
 #[derive(Clone, Debug, Args)]
 pub struct RoleArgs {
     /// The cluster's zookeeper.connect, including the chroot.
-    #[arg(long, value_name = "CONNECT", required_unless_present = "from")]
+    #[arg(long, value_name = "CONNECT", required_unless_present_any = variables::zookeeper_alternatives())]
     zookeeper: Option<String>,
     /// A broker's properties file to read zookeeper.connect and zookeeper.ssl.* from.
     #[arg(long, value_name = "FILE")]
     from: Option<PathBuf>,
     #[command(flatten)]
     logins: LoginArgs,
-    /// Runs the command. Without this option, it only shows what it would do.
-    #[arg(long, requires = "cluster")]
-    pub(super) execute: bool,
-    /// The cluster ID, as a safety check. If it does not match, nothing is changed.
-    #[arg(long, value_name = "ID", allow_hyphen_values = true)]
-    cluster: Option<String>,
+    #[command(flatten)]
+    pub(super) confirmation: ExecuteArgs,
+    #[command(flatten)]
+    pub(super) output: OutputArgs,
 }
 
 /// The brokers that are registered in ZooKeeper.
@@ -55,7 +58,7 @@ pub(super) struct Cluster {
 
 impl Cluster {
     /// None if it is not the cluster of `--cluster`, which is then printed.
-    pub(super) async fn read(args: &RoleArgs, out: &mut impl Write) -> Result<Option<Cluster>, ToolError> {
+    pub(super) async fn read(args: &RoleArgs, out: &mut Output<'_>) -> Result<Option<Cluster>, ToolError> {
         let files = PlaceArgs { from: args.from.clone(), logins: args.logins.clone(), ..PlaceArgs::default() };
         let places = files.resolve()?;
         let connect = args.zookeeper.clone().or_else(|| places.zookeeper.clone()).ok_or_else(|| {
@@ -66,12 +69,10 @@ impl Cluster {
             .cluster_id
             .clone()
             .ok_or_else(|| ToolError(format!("ZooKeeper at {connect} has no /cluster/id; check the chroot")))?;
-        let shown = view::printable(&cluster_id);
-        if let Some(meant) = args.cluster.as_ref().filter(|meant| **meant != cluster_id) {
-            writeln!(out, "refused: this is cluster {shown}, not {meant}; nothing was done")?;
+        if !args.confirmation.allows(&cluster_id, out)? {
             return Ok(None);
         }
-        writeln!(out, "cluster  {shown}")?;
+        writeln!(out, "cluster  {}", view::printable(&cluster_id))?;
         let brokers = places.ask_brokers(&summary, &[]).await?;
         Ok(Some(Cluster { places, cluster_id, brokers }))
     }
@@ -128,13 +129,13 @@ pub(super) fn merge(problems: &mut Vec<ProblemView>, problem: ProblemView) {
     }
 }
 
-pub(super) fn blocked(problems: &[ProblemView], outcome: &str, out: &mut impl Write) -> Result<u8, ToolError> {
-    write!(out, "{}", view::problems(problems))?;
+pub(super) fn blocked(problems: &[ProblemView], outcome: &str, out: &mut Output<'_>) -> Result<u8, ToolError> {
+    out.problems(problems)?;
     writeln!(out, "{outcome}")?;
     Ok(BLOCKED)
 }
 
-pub(super) fn previewed(cluster: &Cluster, out: &mut impl Write) -> Result<u8, ToolError> {
+pub(super) fn previewed(cluster: &Cluster, out: &mut Output<'_>) -> Result<u8, ToolError> {
     writeln!(out, "Nothing was done. To proceed, add: --execute --cluster {}", view::printable(&cluster.cluster_id))?;
     Ok(0)
 }

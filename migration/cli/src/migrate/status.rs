@@ -74,11 +74,7 @@ pub(super) async fn run(args: &StatusArgs, out: &mut impl Write) -> Result<u8, T
             (false, _) => write!(out, "{}", screen_with(&status, now_ms, usize::MAX, &options))?,
         }
         if !args.watch || status.state == Word::Final || status.is_created_in_kraft {
-            return Ok(if args.exit_code {
-                u8::try_from(status.exit_code).unwrap_or(super::COULD_NOT_LOOK)
-            } else {
-                0
-            });
+            return Ok(if args.exit_code { u8::try_from(status.exit_code).unwrap_or(super::NO_ANSWER) } else { 0 });
         }
         if !args.json {
             writeln!(out)?;

@@ -6,7 +6,7 @@ use std::{
     sync::{Arc, Mutex},
 };
 
-use clap::{CommandFactory, Parser};
+use clap::{Command, CommandFactory, Parser};
 use kedge_migration::{
     codes,
     decide::{BrokerStatus, Order},
@@ -180,10 +180,11 @@ fn the_command_line_is_consistent() {
 
 #[test]
 fn the_help_texts_are_true() {
-    let mut text = Cli::command().render_long_help().to_string();
-    for command in Cli::command().get_subcommands_mut() {
-        let name = command.get_name().to_owned();
-        text.push_str(&format!("\n----- {name}\n{}", command.render_long_help()));
+    // Without wrapping, which depends on the terminal.
+    let help = |command: Command| command.term_width(0).render_long_help();
+    let mut text = help(Cli::command()).to_string();
+    for command in Cli::command().get_subcommands() {
+        text.push_str(&format!("\n----- {}\n{}", command.get_name(), help(command.clone())));
     }
     insta::assert_snapshot!("help", text);
 }
@@ -198,7 +199,13 @@ fn every_help_has_a_valid_example_and_finalize_warns() {
             Cli::try_parse_from(example.split_whitespace()).unwrap_or_else(|error| panic!("{example}: {error}"));
         }
     }
-    let finalize = Cli::command().find_subcommand_mut("finalize").expect("a command").render_help().to_string();
+    let finalize = Cli::command()
+        .find_subcommand_mut("finalize")
+        .expect("a command")
+        .clone()
+        .term_width(0)
+        .render_help()
+        .to_string();
     assert!(finalize.contains("a rollback needs an undo first"), "{finalize}");
 }
 

@@ -8,7 +8,7 @@ use kedge_migration::{
     verify::{Proof, Verdict, ZooKeeperClient},
 };
 use kedge_report::view;
-use kedge_tools::ToolError;
+use kedge_tools::{ToolError, in_file};
 use serde_json::Value;
 
 use super::{PlaceArgs, controllers::unexpected, order::no_migration};
@@ -24,6 +24,9 @@ pub struct VerifyArgs {
     /// Writes the result as JSON to FILE (the proof file). Without FILE, prints JSON instead of the table.
     #[arg(long, value_name = "FILE", num_args = 0..=1)]
     json: Option<Option<PathBuf>>,
+    /// Writes the proof file, as --json FILE does. With --json, the result is also printed as JSON.
+    #[arg(long, value_name = "FILE")]
+    out: Option<PathBuf>,
 }
 
 /// Lets the active controller compare, and shows what came out.
@@ -33,7 +36,7 @@ pub(super) async fn run(args: &VerifyArgs, out: &mut impl Write) -> Result<u8, T
         return not_comparable(&[problem], out);
     }
     match controllers.ask(&NodeRequest::Verify).await? {
-        NodeReply::Verified { proof } => show(&proof, args.json.as_ref(), out),
+        NodeReply::Verified { proof } => show(&proof, args, out),
         NodeReply::Refused { problems } => not_comparable(&problems, out),
         reply => Err(unexpected(&reply)),
     }
@@ -44,15 +47,17 @@ fn not_comparable(problems: &[ProblemView], out: &mut impl Write) -> Result<u8, 
     Ok(Verdict::NotComparable.exit_code())
 }
 
-fn show(proof: &Proof, json: Option<&Option<PathBuf>>, out: &mut impl Write) -> Result<u8, ToolError> {
-    match json {
-        Some(None) => writeln!(out, "{}", proof.to_json())?,
-        Some(Some(file)) => {
-            write!(out, "{}", screen(proof))?;
-            std::fs::write(file, proof.to_json() + "\n").map_err(|e| ToolError(format!("{}: {e}", file.display())))?;
+fn show(proof: &Proof, args: &VerifyArgs, out: &mut impl Write) -> Result<u8, ToolError> {
+    let prints_json = args.json == Some(None);
+    match prints_json {
+        true => writeln!(out, "{}", proof.to_json())?,
+        false => write!(out, "{}", screen(proof))?,
+    }
+    for file in args.json.iter().flatten().chain(&args.out) {
+        std::fs::write(file, proof.to_json() + "\n").map_err(in_file(file))?;
+        if !prints_json {
             writeln!(out, "proof    {}", file.display())?;
         }
-        None => write!(out, "{}", screen(proof))?,
     }
     Ok(proof.verdict.exit_code())
 }

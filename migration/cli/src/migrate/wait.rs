@@ -1,14 +1,15 @@
 //! Follows an order until the move has arrived, or has gone back.
 
-use std::{io::Write, time::Duration};
+use std::{io::Write as _, time::Duration};
 
 use kedge_migration::{codes, node_api::MigrationStatus, state::Word};
 use kedge_net::clock::{Clock as _, SystemClock};
-use kedge_report::view;
+use kedge_report::{exit_code::BLOCKED, view};
 use kedge_tools::ToolError;
 use tokio::time::Instant;
 
-use super::{BLOCKED, controllers::Controllers, status};
+use super::{controllers::Controllers, status};
+use crate::output::Output;
 
 /// Between two looks.
 const LOOK_PAUSE: Duration = Duration::from_millis(if cfg!(test) { 1 } else { 500 });
@@ -98,11 +99,11 @@ impl Target {
 ///
 /// # Errors
 /// Nobody answered.
-pub async fn follow(
+pub(super) async fn follow(
     controllers: &Controllers,
     target: Target,
     timeout: Duration,
-    out: &mut impl Write,
+    out: &mut Output<'_>,
 ) -> Result<u8, ToolError> {
     let deadline = Instant::now() + timeout;
     let mut last_line = String::new();
@@ -122,9 +123,9 @@ pub async fn follow(
         let is_back = target.gone_back.as_ref() == Some(&status.state_without_hold());
         looks_at_home = if is_back { looks_at_home + 1 } else { 0 };
         if is_back && (has_left || looks_at_home > LOOKS_MAX) {
-            writeln!(out, "The operation was abandoned. The state is {} again.", status.state)?;
+            out.failure(format!("The operation was abandoned. The state is {} again.", status.state))?;
             let problems: Vec<_> = status.given_up.iter().chain(&status.blocked).cloned().collect();
-            out.write_all(view::problems(&problems).as_bytes())?;
+            out.problems(&problems)?;
             return Ok(BLOCKED);
         }
         has_left |= !is_back;
@@ -133,20 +134,21 @@ pub async fn follow(
             let has_ended = status.state == Word::Blocked(codes::CHANGED_SINCE_STAGING.to_string());
             let next = if has_ended { "then run start again" } else { "the operation then continues" };
             writeln!(out, "{}: fix the problems below; {next}", status.state)?;
-            out.write_all(view::problems(&status.blocked).as_bytes())?;
+            out.problems(&status.blocked)?;
             return Ok(BLOCKED);
         }
         if Instant::now() >= deadline {
             if status.state_without_hold() == target.arrived {
-                writeln!(out, "Timed out after {timeout:?}: not all brokers have switched. See the line above.")?;
+                out.failure(format!(
+                    "Timed out after {timeout:?}: not all brokers have switched. See the line above."
+                ))?;
             } else {
-                writeln!(
-                    out,
+                out.failure(format!(
                     "Timed out after {timeout:?} waiting for state {}. The operation continues.",
                     target.arrived
-                )?;
+                ))?;
             }
-            out.write_all(view::problems(&status.blocked).as_bytes())?;
+            out.problems(&status.blocked)?;
             return Ok(BLOCKED);
         }
         tokio::time::sleep(LOOK_PAUSE).await;

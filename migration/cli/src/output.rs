@@ -1,0 +1,101 @@
+//! The output of a command that changes a migration or a handover: text for people, or one JSON object for scripts.
+
+use std::io::{self, Write};
+
+use clap::Args;
+use kedge_migration::node_api::ProblemView;
+use kedge_report::{exit_code::NO_ANSWER, view};
+use kedge_tools::ToolError;
+use serde::Serialize;
+
+/// The `--json` option of such a command.
+#[derive(Clone, Copy, Debug, Default, Args)]
+pub(crate) struct OutputArgs {
+    /// Prints the result as JSON when the command ends. The usual text goes to standard error.
+    #[arg(long)]
+    json: bool,
+}
+
+/// What `--json` prints.
+#[derive(Debug, Default, Serialize)]
+pub(crate) struct CommandResult {
+    schema_version: u32,
+    /// None if no node has answered.
+    cluster_id: Option<String>,
+    /// The command was run without `--execute`.
+    is_preview: bool,
+    exit_code: u8,
+    /// What the command would do. Only a preview has steps.
+    steps: Vec<String>,
+    problems: Vec<ProblemView>,
+    /// Why the command has failed, where no KM code says it.
+    error: Option<String>,
+}
+
+/// Takes the text of a command, and collects its result on the way.
+pub(crate) struct Output<'a> {
+    text: &'a mut dyn Write,
+    result: CommandResult,
+}
+
+impl OutputArgs {
+    /// Runs a command, and returns its exit code.
+    pub(crate) async fn run(
+        self,
+        is_preview: bool,
+        stdout: &mut impl Write,
+        command: impl AsyncFnOnce(&mut Output<'_>) -> Result<u8, ToolError>,
+    ) -> Result<u8, ToolError> {
+        let mut stderr = io::stderr();
+        let text: &mut dyn Write = if self.json { &mut stderr } else { stdout };
+        let mut output = Output { text, result: CommandResult::default() };
+        let ended = command(&mut output).await;
+        if self.json {
+            let result = CommandResult {
+                schema_version: 1,
+                is_preview,
+                exit_code: ended.as_ref().map_or(NO_ANSWER, |exit_code| *exit_code),
+                error: ended.as_ref().err().map(ToString::to_string).or(output.result.error),
+                steps: if is_preview { output.result.steps } else { Vec::new() },
+                ..output.result
+            };
+            writeln!(stdout, "{}", serde_json::to_string_pretty(&result).expect("string keys only"))?;
+        }
+        ended
+    }
+}
+
+impl Output<'_> {
+    /// Records which cluster has answered.
+    pub(crate) fn record_cluster(&mut self, cluster_id: &str) {
+        self.result.cluster_id = Some(cluster_id.to_owned());
+    }
+
+    /// Records a step for the result of a preview. The caller prints it.
+    pub(crate) fn record_step(&mut self, step: impl Into<String>) {
+        self.result.steps.push(step.into());
+    }
+
+    /// Prints and records problems.
+    pub(crate) fn problems(&mut self, problems: &[ProblemView]) -> io::Result<()> {
+        self.result.problems.extend_from_slice(problems);
+        self.write_all(view::problems(problems).as_bytes())
+    }
+
+    /// Prints and records why the command was refused or not completed, where no KM code says it.
+    pub(crate) fn failure(&mut self, text: String) -> io::Result<()> {
+        writeln!(self, "{text}")?;
+        self.result.error = Some(text);
+        Ok(())
+    }
+}
+
+impl Write for Output<'_> {
+    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
+        self.text.write(bytes)
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        self.text.flush()
+    }
+}

@@ -3,19 +3,16 @@
 //!
 //! `scripts/demo.sh --apache-brokers` runs it.
 
-#[path = "../tests/real/common/mod.rs"]
-mod common;
-
 use std::{process::ExitCode, time::Instant};
 
-use common::{
+use kedge_compat_tests::report::Scenario;
+use kedge_harness::{
     SOON,
     apache_move::{ApacheMove, Start},
     many_topics::create_topics,
     recorder::Recorder,
     shown::{self, RECORDS_PER_SECOND, RECORDS_PER_STEP, show},
 };
-use kedge_compat_tests::report::Scenario;
 use kedge_real_parts::{ClassPath, Properties, TestSite};
 
 const BROKERS: usize = 3;

@@ -1,16 +1,11 @@
 //! A migration on real processes under random faults. `cargo xtask chaos` runs it.
 
-#[path = "../tests/real/common/mod.rs"]
-mod common;
-#[path = "../tests/real/chaos/runner/mod.rs"]
-mod runner;
-
 use std::{process::ExitCode, time::Duration};
 
 use clap::Parser;
 use kedge_compat_tests::chaos::schedule::Schedule;
+use kedge_harness::chaos::Plant;
 use kedge_real_parts::TestSite;
-use runner::Plant;
 
 /// Migrates a cluster forward, back and to its end under partitions, pauses, kills, power losses and rolling restarts, and checks
 /// what its clients saw. It needs root, for network namespaces and loop devices. Exit code 0 only if every check has passed
@@ -39,7 +34,7 @@ fn main() -> ExitCode {
         return ExitCode::SUCCESS;
     }
     let site = TestSite::new(&format!("chaos-{}", arguments.seed)).unwrap();
-    match runner::run(&site, &schedule, arguments.plant) {
+    match kedge_harness::chaos::run(&site, &schedule, arguments.plant) {
         Ok(summary) if summary.anomalies.is_empty() => {
             print!("\n{summary}");
             ExitCode::SUCCESS
@@ -49,7 +44,7 @@ fn main() -> ExitCode {
             println!("\n{summary}The logs and the history are in {}", site.directory().display());
             ExitCode::FAILURE
         }
-        Err(runner::NoLinkFaults(reason)) => {
+        Err(kedge_harness::chaos::NoLinkFaults(reason)) => {
             eprintln!("This machine does not permit network namespaces with nftables: {reason}");
             ExitCode::FAILURE
         }

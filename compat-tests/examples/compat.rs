@@ -1,10 +1,5 @@
 //! The compatibility matrix, or its body against a cluster that is there. `cargo xtask compat` runs it.
 
-#[path = "../tests/real/common/mod.rs"]
-mod common;
-#[path = "../tests/real/matrix/runner/mod.rs"]
-mod runner;
-
 use std::{
     collections::BTreeMap,
     path::{Path, PathBuf},
@@ -14,17 +9,17 @@ use std::{
 };
 
 use clap::Parser;
-use common::cluster::with_all;
 use kedge_compat_tests::matrix::{
     Cell, Matrix, Outcome,
     axes::{CLIENTS, FRAMEWORKS, Tour, tours},
     differences, page, reference_of,
 };
-use kedge_real_parts::{KafkaConfig, KedgeProcess, TEST_CLUSTER_ID, TestSite};
-use runner::{
+use kedge_harness::cluster::with_all;
+use kedge_harness::matrix::{
     probe::Probe,
     tour::{NEWEST, build, once, properties, side_by_side, walk},
 };
+use kedge_real_parts::{KafkaConfig, KedgeProcess, TEST_CLUSTER_ID, TestSite};
 
 /// Tours mostly wait; each has up to two Apache brokers.
 const TOURS_AT_ONCE: usize = 2;

@@ -4,8 +4,6 @@
 //!
 //! `scripts/demo.sh` runs it.
 
-#[path = "../tests/real/common/mod.rs"]
-mod common;
 #[path = "bench/partitions.rs"]
 #[expect(dead_code, reason = "the benchmark uses the rest")]
 mod partitions;
@@ -13,7 +11,8 @@ mod partitions;
 use std::{process::ExitCode, time::Instant};
 
 use clap::Parser;
-use common::{
+use kedge_compat_tests::report::Scenario;
+use kedge_harness::{
     SOON,
     cluster::Shape,
     many_topics::{create_topics, set_broker_config},
@@ -23,7 +22,6 @@ use common::{
     topics::{create_on_the_wire, wait_for_full_isr},
     walk::walk,
 };
-use kedge_compat_tests::report::Scenario;
 use kedge_real_parts::{Properties, TestSite};
 use partitions::{Producer, Topics, metadata, poll};
 

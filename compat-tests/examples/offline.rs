@@ -3,12 +3,9 @@
 //!
 //! `scripts/demo.sh --offline` runs it.
 
-#[path = "../tests/real/common/mod.rs"]
-mod common;
-
 use std::time::Instant;
 
-use common::{offline::OfflineCluster, topics::all_in_sync};
+use kedge_harness::{offline::OfflineCluster, topics::all_in_sync};
 use kedge_real_parts::{ClassPath, TestSite};
 
 const BROKERS: [i32; 3] = [1, 2, 3];

@@ -3,15 +3,13 @@
 //!
 //! `scripts/demo.sh --spread` runs it.
 
-#[path = "../tests/real/common/mod.rs"]
-mod common;
-
 use std::{
     process::ExitCode,
     time::{Duration, Instant},
 };
 
-use common::{
+use kedge_compat_tests::report::Scenario;
+use kedge_harness::{
     Kedge, SOON,
     cluster::{Cluster, Mode, Shape, broker_properties, with_all},
     many_topics::create_topics,
@@ -21,7 +19,6 @@ use common::{
     shown::{self, RECORDS_PER_PHASE, RECORDS_PER_SECOND, show},
     topics::wait_for_full_isr,
 };
-use kedge_compat_tests::report::Scenario;
 use kedge_real_parts::{JavaTool, KafkaConfig, KedgeProcess, Properties, TEST_CLUSTER_ID, TestSite, eventually};
 use serde_json::{Value, json};
 
@@ -141,7 +138,7 @@ impl Spread {
     }
 
     fn bootstrap(&self) -> String {
-        common::bootstrap_of(&self.cluster.brokers[..2])
+        kedge_harness::bootstrap_of(&self.cluster.brokers[..2])
     }
 
     fn add_broker(&mut self, broker_id: i32) {

@@ -3,12 +3,10 @@
 //!
 //! `scripts/demo.sh --to-apache` runs it.
 
-#[path = "../tests/real/common/mod.rs"]
-mod common;
-
 use std::{process::ExitCode, time::Instant};
 
-use common::{
+use kedge_compat_tests::report::Scenario;
+use kedge_harness::{
     Kedge, SOON,
     cluster::{CHROOT, Shape},
     handover::Handover,
@@ -18,7 +16,6 @@ use common::{
     shown::{self, RECORDS_PER_SECOND, RECORDS_PER_STEP, show},
     topics::all_in_sync,
 };
-use kedge_compat_tests::report::Scenario;
 use kedge_real_parts::{
     ClassPath, KafkaConfig, KafkaNode, KedgeProcess, Properties, TestSite, ZooKeeperEnsemble, ZooKeeperVersion,
 };

@@ -2,8 +2,6 @@
 
 mod cases;
 mod changes;
-#[path = "../../tests/real/common/mod.rs"]
-mod common;
 mod connection;
 mod distance;
 mod machine;

@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use kedge_compat_tests::benchmark::System;
+use kedge_harness::{Kedge, SOON, wire};
 use kedge_protocol::messages::{
     DescribeQuorumRequest,
     describe_quorum_request::{PartitionData, TopicData},
@@ -15,7 +16,6 @@ use rustix::process::{Pid, Signal, kill_process};
 
 use crate::{
     cases::Subject,
-    common::{Kedge, SOON, wire},
     partitions::{metadata, poll},
 };
 

@@ -5,6 +5,7 @@ use std::{
     time::{Duration, Instant, SystemTime},
 };
 
+use kedge_harness::wire;
 use kedge_protocol::{
     batch::BatchBuilder,
     messages::{
@@ -17,8 +18,6 @@ use kedge_protocol::{
     },
     wire::Records,
 };
-
-use crate::common::wire;
 
 /// Versions that both systems speak.
 pub(crate) const CREATE_TOPICS_VERSION: i16 = 7;

@@ -2,9 +2,8 @@
 
 use std::{path::Path, time::Duration};
 
+use kedge_harness::SOON;
 use kedge_real_parts::{JavaProgram, JavaTool, ManagedProcess, TestSite};
-
-use crate::common::SOON;
 
 const DEADLINE: Duration = Duration::from_secs(180);
 /// Bytes of a record's value.

@@ -2,11 +2,11 @@
 
 use std::fmt;
 
+use kedge_harness::combined_configs;
 use kedge_real_parts::{KafkaConfig, Properties, ZooKeeperEnsemble, ZooKeeperVersion};
 
 use crate::{
     cases::Subject,
-    common::combined_configs,
     nodes::{Node, quorum_leader, with_fast_failover},
     partitions::{metadata, poll},
 };

@@ -1,5 +1,5 @@
 //! The compatibility matrix, as data: its [`axes`], what is recorded of it (`docs/compatibility.json`), and the [`page`] made of that.
-//! `tests/real/matrix` runs it.
+//! `kedge_harness::matrix` runs it.
 
 pub mod axes;
 pub mod page;

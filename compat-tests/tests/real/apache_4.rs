@@ -6,11 +6,7 @@ mod long;
 
 use std::fs;
 
-use kedge_protocol::{ErrorCode, messages::FetchRequest};
-use kedge_real_parts::{ClassPath, Properties, TestSite, eventually};
-use serde_json::Value;
-
-use crate::common::{
+use kedge_harness::{
     SOON,
     cluster::{Cluster, Shape},
     handover::Handover,
@@ -22,6 +18,9 @@ use crate::common::{
     topics::{all_in_sync, create_on_the_wire, wait_for_full_isr},
     wire,
 };
+use kedge_protocol::{ErrorCode, messages::FetchRequest};
+use kedge_real_parts::{ClassPath, Properties, TestSite, eventually};
+use serde_json::Value;
 
 /// The cluster ID that the page shows.
 const SHOWN_CLUSTER_ID: &str = "q1Sh-9_ISia_zwGINzRvyQ";

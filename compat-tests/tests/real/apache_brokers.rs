@@ -4,9 +4,7 @@
 #[cfg(feature = "long")]
 mod long;
 
-use kedge_real_parts::{ClassPath, KafkaConfig, Properties, TestSite};
-
-use crate::common::{
+use kedge_harness::{
     SOON,
     apache_move::{ApacheMove, Start, kraft_file},
     cluster::{CHROOT, controller_id},
@@ -15,6 +13,7 @@ use crate::common::{
     recovery::{PARTITIONS, TOPIC, assert_equal_segments},
     topics::{create_on_the_wire, delete_on_the_wire, wait_for_full_isr},
 };
+use kedge_real_parts::{ClassPath, KafkaConfig, Properties, TestSite};
 
 const KAFKA_4: Start = Start::KRaftMode(ClassPath::Kafka4_4_0);
 
@@ -79,7 +78,7 @@ impl Journey {
         self.step += 1;
         delete_on_the_wire(&bootstrap, &last);
         create_on_the_wire(&bootstrap, &next, (1, self.subject.brokers.len() as i16), &[]).unwrap().unwrap();
-        let has_log = |config: &KafkaConfig, topic: &str| crate::common::recovery::segment(config, topic, 0).is_some();
+        let has_log = |config: &KafkaConfig, topic: &str| kedge_harness::recovery::segment(config, topic, 0).is_some();
         let is_done = || self.subject.configs.iter().all(|config| has_log(config, &next) && !has_log(config, &last));
         kedge_real_parts::eventually(SOON, format!("{next} in the place of {last} on every broker"), is_done).unwrap();
         self.load.wait_for_more(100, SOON);

@@ -3,15 +3,14 @@
 
 mod calls;
 
-use kedge_real_parts::{
-    ClassPath, JavaProgram, JavaTool, KafkaConfig, KafkaNode, KedgeProcess, Properties, TEST_CLUSTER_ID, TestSite,
-    ToolOutput, eventually,
-};
-
-use crate::common::{
+use kedge_harness::{
     Kedge, SOON,
     cluster::{Cluster, Mode, Shape, with_all},
     load::client_source,
+};
+use kedge_real_parts::{
+    ClassPath, JavaProgram, JavaTool, KafkaConfig, KafkaNode, KedgeProcess, Properties, TEST_CLUSTER_ID, TestSite,
+    ToolOutput, eventually,
 };
 
 const TIMEOUT: std::time::Duration = std::time::Duration::from_secs(180);

@@ -2,15 +2,14 @@
 //! And what else an operator of a cluster that spreads itself meets: moves that he takes back, copies that get stuck, brokers that die for
 //! good, disks that are full.
 
-use kedge_real_parts::{JavaTool, KafkaConfig, KedgeProcess, Properties, TestSite, ToolOutput, eventually};
-use serde_json::Value;
-
-use crate::common::{
+use kedge_harness::{
     Kedge, SOON,
     cluster::{CHROOT, Cluster, FIRST_CONTROLLER_ID, Mode, Shape, broker_properties, with_all},
     load::Load,
     topics::{create_topic, wait_for_full_isr},
 };
+use kedge_real_parts::{JavaTool, KafkaConfig, KedgeProcess, Properties, TestSite, ToolOutput, eventually};
+use serde_json::Value;
 
 fn balance(cluster: &Cluster, args: &[&str]) -> ToolOutput {
     let bootstrap = cluster.bootstrap();

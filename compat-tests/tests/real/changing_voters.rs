@@ -1,14 +1,13 @@
 //! Voters are added and removed (KIP-853) while a Kedge broker and an Apache Kafka broker run. `long_changing_voters` has the faults.
 
-use kedge_real_parts::{ClassPath, KafkaConfig, TEST_CLUSTER_ID, TestSite, eventually};
-
-use crate::common::{
+use kedge_harness::{
     Kedge, SOON,
     dynamic_quorum::{DynamicQuorum, Tool, address, kraft_version, through, with_bootstrap_servers},
     load::Load,
     metadata_watch::MetadataWatch,
     topics::{create_on_brokers, wait_for_full_isr},
 };
+use kedge_real_parts::{ClassPath, KafkaConfig, TEST_CLUSTER_ID, TestSite, eventually};
 
 const APACHE: Tool = Tool::Apache(ClassPath::Kafka3_9_2);
 

@@ -1,17 +1,19 @@
 //! Two minutes of `cargo xtask chaos`, which have every kind of fault and a whole migration.
 
-pub(crate) mod runner;
-
 use std::time::Duration;
 
 use kedge_compat_tests::chaos::{schedule::Schedule, summary::Summary};
 use kedge_real_parts::{TestSite, skipped};
 
 /// `None` where the machine does not permit the run.
-pub(crate) fn run_or_skip(site: &TestSite, schedule: &Schedule, plant: Option<runner::Plant>) -> Option<Summary> {
+pub(crate) fn run_or_skip(
+    site: &TestSite,
+    schedule: &Schedule,
+    plant: Option<kedge_harness::chaos::Plant>,
+) -> Option<Summary> {
     println!("{schedule}");
-    let result = runner::run(site, schedule, plant);
-    let skip = |runner::NoLinkFaults(reason): &_| skipped("random faults in network namespaces", reason);
+    let result = kedge_harness::chaos::run(site, schedule, plant);
+    let skip = |kedge_harness::chaos::NoLinkFaults(reason): &_| skipped("random faults in network namespaces", reason);
     result.inspect(|summary| println!("{summary}")).inspect_err(skip).ok()
 }
 

@@ -2,6 +2,14 @@
 
 use std::path::Path;
 
+use kedge_harness::{
+    Kedge, SOON,
+    cluster::{CHROOT, Cluster, Mode, Shape},
+    load::Load,
+    node_calls::ASK_TIMEOUT,
+    topics::{create_topic, list_topics},
+    wire,
+};
 use kedge_protocol::{
     ErrorCode,
     messages::{
@@ -11,15 +19,6 @@ use kedge_protocol::{
     },
 };
 use kedge_real_parts::{JavaTool, KafkaConfig, KedgeProcess, Properties, TestSite, eventually};
-
-use crate::common::{
-    Kedge, SOON,
-    cluster::{CHROOT, Cluster, Mode, Shape},
-    load::Load,
-    node_calls::ASK_TIMEOUT,
-    topics::{create_topic, list_topics},
-    wire,
-};
 
 const N_RECORDS: usize = 100;
 

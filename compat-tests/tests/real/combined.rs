@@ -5,9 +5,7 @@ mod long;
 
 use std::path::Path;
 
-use kedge_real_parts::{Properties, TestSite, ToolOutput};
-
-use crate::common::{
+use kedge_harness::{
     Kedge, SOON,
     cluster::Shape,
     load::Load,
@@ -15,6 +13,7 @@ use crate::common::{
     page::Page,
     topics::{all_in_sync, create_on_the_wire, delete_on_the_wire, topic_id, wait_for_full_isr},
 };
+use kedge_real_parts::{Properties, TestSite, ToolOutput};
 
 const THREE: Shape = Shape { n_zookeeper_servers: 1, n_controllers: 3, n_brokers: 3 };
 const ONE: Shape = Shape { n_zookeeper_servers: 1, n_controllers: 1, n_brokers: 1 };

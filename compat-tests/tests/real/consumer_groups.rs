@@ -5,15 +5,14 @@ mod calls;
 
 use std::{collections::BTreeSet, path::Path};
 
-use kedge_real_parts::{
-    JavaTool, KafkaConfig, KedgeProcess, ManagedProcess, Python, TEST_CLUSTER_ID, TestSite, ToolOutput, eventually,
-};
-
-use crate::common::{
+use kedge_harness::{
     Kedge, SOON,
     cluster::{Shape, broker_properties},
     migration::Move,
     topics::all_in_sync,
+};
+use kedge_real_parts::{
+    JavaTool, KafkaConfig, KedgeProcess, ManagedProcess, Python, TEST_CLUSTER_ID, TestSite, ToolOutput, eventually,
 };
 
 const LET_IN: &str = "upgrade --feature group.version=1";

@@ -7,13 +7,12 @@
 
 use std::time::{Duration, Instant};
 
-use kedge_real_parts::{KafkaConfig, Properties, TestSite, eventually};
-
-use crate::common::{
+use kedge_harness::{
     Kedge, SOON, bootstrap_of,
     cluster::{CHROOT, Cluster, Mode, Shape, controller_id},
     topics::{create_on_the_wire, describe, wait_for_full_isr, wait_for_partitions},
 };
+use kedge_real_parts::{KafkaConfig, Properties, TestSite, eventually};
 
 const FAILOVER_LIMIT: Duration = Duration::from_secs(3);
 /// Longer than a voter that hears no leader waits before it starts an election.

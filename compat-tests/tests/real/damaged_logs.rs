@@ -2,6 +2,11 @@
 
 use std::path::Path;
 
+use kedge_harness::{
+    Kedge, SOON,
+    topics::{alter_topic_config, create_on_brokers, wait_for_full_isr, wait_for_partitions},
+    wire,
+};
 use kedge_protocol::{
     ErrorCode,
     batch::BatchBuilder,
@@ -12,12 +17,6 @@ use kedge_protocol::{
     wire::Records,
 };
 use kedge_real_parts::{KafkaConfig, TestSite, eventually};
-
-use crate::common::{
-    Kedge, SOON,
-    topics::{alter_topic_config, create_on_brokers, wait_for_full_isr, wait_for_partitions},
-    wire,
-};
 
 const TOPICS: [&str; 3] = ["zeroed-segment", "zeroed-topic-id", "flipped-offset"];
 const RECORDS: i64 = 30;

@@ -4,10 +4,10 @@ mod browser;
 
 use std::path::PathBuf;
 
+use kedge_harness::{Kedge, cluster::Shape, http_get, migration::Move, topics::create_on_the_wire};
 use kedge_real_parts::{Properties, TestSite};
 
 use self::browser::Browser;
-use crate::common::{Kedge, cluster::Shape, http_get, migration::Move, topics::create_on_the_wire};
 
 const HOSTILE_REASON: &str = "<img src=x onerror=\"window.injected=1\"><script>window.injected=1</script> &amp; <b>";
 

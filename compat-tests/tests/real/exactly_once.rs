@@ -3,15 +3,14 @@
 
 use std::{path::Path, time::Duration};
 
-use kedge_real_parts::{JavaTool, KedgeProcess, ManagedProcess, Properties, Python, TestSite, eventually};
-
-use crate::common::{
+use kedge_harness::{
     SOON,
     cluster::{Shape, broker_properties},
     migration::Move,
     streams::{create_topics, program},
     topics::{all_in_sync, describe},
 };
+use kedge_real_parts::{JavaTool, KedgeProcess, ManagedProcess, Properties, Python, TestSite, eventually};
 
 /// Streams gives up a transaction after ten seconds, a dead member after six, and commits every five.
 const TIMEOUT: Duration = Duration::from_secs(120);
@@ -232,7 +231,7 @@ mod long {
     use kedge_real_parts::{KafkaConfig, KafkaNode, ZooKeeperEnsemble, ZooKeeperVersion};
 
     use super::*;
-    use crate::common::{
+    use kedge_harness::{
         Kedge,
         cluster::{CHROOT, with_all},
     };

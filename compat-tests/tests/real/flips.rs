@@ -7,9 +7,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use kedge_real_parts::{Properties, TestSite, eventually};
-
-use crate::common::{
+use kedge_harness::{
     Kedge, SOON,
     cluster::Shape,
     conductor::{Conductor, Way},
@@ -18,6 +16,7 @@ use crate::common::{
     migration::Move,
     topics::wait_for_full_isr,
 };
+use kedge_real_parts::{Properties, TestSite, eventually};
 
 const SHAPE: Shape = Shape { n_zookeeper_servers: 1, n_controllers: 3, n_brokers: 3 };
 const N_TOPICS: usize = 5;

@@ -3,6 +3,12 @@
 
 use std::thread::{JoinHandle, spawn};
 
+use kedge_harness::{
+    Kedge, SOON,
+    cluster::{CHROOT, broker_properties, with_all},
+    topics::{wait_for_full_isr, wait_for_partitions},
+    wire,
+};
 use kedge_protocol::{
     Request,
     messages::{
@@ -14,13 +20,6 @@ use kedge_protocol::{
     },
 };
 use kedge_real_parts::{KafkaConfig, KedgeProcess, TestSite, ZooKeeperEnsemble, ZooKeeperVersion, eventually};
-
-use crate::common::{
-    Kedge, SOON,
-    cluster::{CHROOT, broker_properties, with_all},
-    topics::{wait_for_full_isr, wait_for_partitions},
-    wire,
-};
 
 const OFFSETS: &str = "__consumer_offsets";
 const POINTS: [&str; 5] = ["stable", "the leader has joined", "both have joined", "the leader has synced", "empty"];

@@ -3,16 +3,15 @@
 
 use std::process::Command;
 
-use kedge_real_parts::{
-    ClassPath, KafkaConfig, KedgeProcess, ManagedProcess, Properties, TestSite, ZooKeeperEnsemble, ZooKeeperVersion,
-    eventually,
-};
-
-use crate::common::{
+use kedge_harness::{
     SOON,
     cluster::{CHROOT, Shape, with_all},
     migration::Move,
     secured::Credentials,
+};
+use kedge_real_parts::{
+    ClassPath, KafkaConfig, KedgeProcess, ManagedProcess, Properties, TestSite, ZooKeeperEnsemble, ZooKeeperVersion,
+    eventually,
 };
 
 const MODULE: &str = "com.sun.security.auth.module.Krb5LoginModule required";

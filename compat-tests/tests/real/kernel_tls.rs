@@ -3,13 +3,12 @@
 
 use std::{path::Path, process::Command};
 
-use kedge_real_parts::{JavaTool, KafkaConfig, KedgeProcess, ManagedProcess, Parts, TestSite, eventually, skipped};
-
-use crate::common::{
+use kedge_harness::{
     Kedge, SOON,
     cluster::with_all,
     secured::{Credentials, Login},
 };
+use kedge_real_parts::{JavaTool, KafkaConfig, KedgeProcess, ManagedProcess, Parts, TestSite, eventually, skipped};
 
 const GUEST: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../scripts/lib/guest.sh");
 const RECORDS: usize = 3_000;

@@ -50,8 +50,7 @@ enum Needs {
 use Deed::{Abort, KillBroker, WaitForAbortAt};
 use Needs::{BrokerStart, Change, Election, EqualTree, Gap, Nothing};
 use Way::{Back, Finalize, Forward};
-
-use crate::common::{
+use kedge_harness::{
     SOON,
     cluster::{CHROOT, Shape},
     conductor::{Conductor, Deed, Trap, Way},
@@ -368,7 +367,7 @@ impl Walk {
         let (active, _) = eventually(SOON, "an active controller", || self.conductor.status()).unwrap();
         let cluster_id = self.conductor.subject.cluster_id.clone();
         // The leader dies before it can answer.
-        let order = std::thread::spawn(move || crate::common::node_calls::order(&active, &cluster_id, "start"));
+        let order = std::thread::spawn(move || kedge_harness::node_calls::order(&active, &cluster_id, "start"));
         let trap = trap.as_mut().unwrap();
         eventually(SOON, "death in the copy", || trap.was_passed(trap.place)).unwrap();
         for controller in &mut self.conductor.subject.cluster.controllers {

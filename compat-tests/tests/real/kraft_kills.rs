@@ -1,12 +1,11 @@
 //! Three Kedge nodes, replication factor 3: brokers and controllers die one after the other under load, nothing is lost.
 
-use kedge_real_parts::{Properties, TestSite};
-
-use crate::common::{
+use kedge_harness::{
     Kedge, SOON, bootstrap_of, combined_configs,
     load::Load,
     topics::{create_topic, wait_for_full_isr},
 };
+use kedge_real_parts::{Properties, TestSite};
 
 #[test]
 fn every_acknowledged_record_survives_two_of_three_nodes_dying_in_turn() {

@@ -1,14 +1,13 @@
 //! Apache Kafka 3.9 brokers as observers of a Kedge quorum: the derived log, the controller's requests and their epochs
 //! are Kafka's.
 
-use kedge_real_parts::{JavaTool, KafkaConfig, TEST_CLUSTER_ID, TestSite, eventually};
-
-use crate::common::{
+use kedge_harness::{
     Kedge, SOON,
     cluster::{broker_properties, controller_properties, started, with_all},
     load::Load,
     topics::{create_topic, wait_for_full_isr, wait_for_partitions, wait_for_preferred_leaders},
 };
+use kedge_real_parts::{JavaTool, KafkaConfig, TEST_CLUSTER_ID, TestSite, eventually};
 
 const APACHE: i32 = 1;
 const KEDGE: i32 = 2;

@@ -2,6 +2,13 @@
 //! it back once, and the cluster moves, under the load of old and new clients. It runs only with `--long`. `plan` has the short form.
 
 use kedge_compat_tests::oracle::Fault;
+use kedge_harness::{
+    Kedge, SOON,
+    cluster::{CHROOT, Shape, ask_each, wait_for_controller},
+    load::{Library, Load},
+    migration::{Move, unarmed},
+    topics::{create_on_the_wire, describe, wait_for_full_isr},
+};
 use kedge_protocol::messages::{
     AlterConfigsRequest, DeleteTopicsRequest, OffsetCommitRequest, OffsetFetchRequest,
     alter_configs_request::{AlterConfigsResource, AlterableConfig},
@@ -13,14 +20,6 @@ use kedge_real_parts::{
     eventually,
 };
 use serde_json::{Value, json};
-
-use crate::common::{
-    Kedge, SOON,
-    cluster::{CHROOT, Shape, ask_each, wait_for_controller},
-    load::{Library, Load},
-    migration::{Move, unarmed},
-    topics::{create_on_the_wire, describe, wait_for_full_isr},
-};
 
 const SHAPE: Shape = Shape { n_zookeeper_servers: 1, n_controllers: 1, n_brokers: 3 };
 const NEW_TOPIC: &str = "orders";

@@ -4,17 +4,17 @@
 
 use std::{os::unix::fs::PermissionsExt, path::PathBuf, process::Command};
 
-use kedge_real_parts::{
-    ClassPath, JavaTool, KafkaConfig, TEST_CLUSTER_ID, TestSite, ZooKeeperEnsemble, ZooKeeperVersion, eventually,
-};
-
-use crate::common::{
+use kedge_harness::{
     SOON,
     cluster::{broker_properties, with_all},
     load::Load,
     page::Page,
     topics::wait_for_full_isr,
 };
+use kedge_real_parts::{
+    ClassPath, JavaTool, KafkaConfig, TEST_CLUSTER_ID, TestSite, ZooKeeperEnsemble, ZooKeeperVersion, eventually,
+};
+
 use crate::dist::tree::Tree;
 
 /// What the page calls the directory of Apache's broker, and of its node on KRaft.

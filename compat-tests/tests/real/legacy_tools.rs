@@ -3,19 +3,18 @@
 
 use std::time::{Duration, Instant};
 
-use kedge_protocol::messages::{
-    DescribeClientQuotasRequest, DescribeConfigsRequest, describe_configs_request::DescribeConfigsResource,
-};
-use kedge_real_parts::{
-    ClassPath, JavaTool, KafkaConfig, Properties, TestSite, ToolOutput, ZooKeeperEnsemble, ZooKeeperVersion, eventually,
-};
-
-use crate::common::{
+use kedge_harness::{
     SOON,
     cluster::{CHROOT, Cluster, Mode, Shape, broker_properties, controller_id, wait_for_controller, with_all},
     node_calls::ASK_TIMEOUT,
     topics::{describe, list_topics, topic_id, wait_for_full_isr, wait_for_partitions},
     wire,
+};
+use kedge_protocol::messages::{
+    DescribeClientQuotasRequest, DescribeConfigsRequest, describe_configs_request::DescribeConfigsResource,
+};
+use kedge_real_parts::{
+    ClassPath, JavaTool, KafkaConfig, Properties, TestSite, ToolOutput, ZooKeeperEnsemble, ZooKeeperVersion, eventually,
 };
 
 /// Codes of resources and sources in DescribeConfigs.
@@ -138,7 +137,7 @@ fn wait_for_configs(address: &str, resource_type: i8, name: &str, wanted: &[&str
 
 fn configs_are_changed(tools: &Tools, cluster: &Cluster, topic: &str) {
     tools.alter_config("topics", topic, &["--add-config", "max.message.bytes=200001"]);
-    let addresses: Vec<String> = cluster.brokers.iter().map(crate::common::Kedge::bootstrap).collect();
+    let addresses: Vec<String> = cluster.brokers.iter().map(kedge_harness::Kedge::bootstrap).collect();
     for address in &addresses {
         // The config that came with the topic had no notice; the later one had.
         wait_for_configs(address, TOPIC, topic, &["retention.ms=3600001", "max.message.bytes=200001"]);
@@ -233,7 +232,7 @@ fn old_tools_reach_a_kedge_broker_under_an_apache_controller() {
     let mut apache = with_all(apache, &properties).start().unwrap();
     wait_for_controller(&zookeeper, 1);
     let kedge = KafkaConfig::zookeeper_broker(&site, 2, &connect).unwrap();
-    let mut kedge = crate::common::Kedge::start(&site, with_all(kedge, &properties));
+    let mut kedge = kedge_harness::Kedge::start(&site, with_all(kedge, &properties));
     for version in Tools::versions() {
         let tools = Tools { site: site.clone(), version, connect: connect.clone() };
         let topic = format!("orders-of-{}", version.name());
@@ -256,7 +255,7 @@ fn old_tools_reach_a_kedge_broker_under_an_apache_controller() {
 fn a_broker_without_an_id_gets_one_for_good(site: &TestSite, zookeeper: &ZooKeeperEnsemble, connect: &str) {
     zookeeper.shell(&["set", &format!("{CHROOT}/brokers/seqid"), "x"]).unwrap().success().unwrap();
     let config = KafkaConfig::zookeeper_broker(site, 3, connect).unwrap().without("broker.id");
-    let mut kedge = crate::common::Kedge::start(site, with_all(config, &broker_properties(1)));
+    let mut kedge = kedge_harness::Kedge::start(site, with_all(config, &broker_properties(1)));
     let registered = || zookeeper.children(&format!("{CHROOT}/brokers/ids")).unwrap();
     assert_eq!(registered(), Some(vec!["1002".to_owned()]));
     kedge.stop();

@@ -2,11 +2,7 @@
 
 use std::fs;
 
-use kedge_real_parts::{
-    ClassPath, KafkaConfig, KafkaNode, Properties, TestSite, ZooKeeperEnsemble, ZooKeeperVersion, eventually,
-};
-
-use crate::common::{
+use kedge_harness::{
     Kedge, SOON,
     cluster::{Shape, with_two_log_dirs},
     load::{Library, Load},
@@ -14,6 +10,9 @@ use crate::common::{
     recovery::{PARTITIONS, TOPIC, assert_equal_replicas, assert_recovered, start_load},
     shares::all_topics,
     topics::{all_in_sync, create_on_brokers, create_on_the_wire, wait_for_full_isr, wait_for_preferred_leaders},
+};
+use kedge_real_parts::{
+    ClassPath, KafkaConfig, KafkaNode, Properties, TestSite, ZooKeeperEnsemble, ZooKeeperVersion, eventually,
 };
 
 const SHAPE: Shape = Shape { n_zookeeper_servers: 1, n_controllers: 1, n_brokers: 2 };

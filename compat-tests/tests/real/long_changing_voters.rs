@@ -2,11 +2,7 @@
 
 use std::fs;
 
-use kedge_real_parts::{
-    ClassPath, JavaTool, KafkaConfig, KedgeProcess, Properties, TEST_CLUSTER_ID, TestSite, eventually,
-};
-
-use crate::common::{
+use kedge_harness::{
     Kedge, SOON,
     cluster::{FIRST_CONTROLLER_ID, Shape, started},
     dynamic_quorum::{DynamicQuorum, Tool, address, kraft_version, through, with_bootstrap_servers},
@@ -14,6 +10,9 @@ use crate::common::{
     metadata_watch::MetadataWatch,
     migration::Move,
     topics::{create_on_brokers, wait_for_full_isr},
+};
+use kedge_real_parts::{
+    ClassPath, JavaTool, KafkaConfig, KedgeProcess, Properties, TEST_CLUSTER_ID, TestSite, eventually,
 };
 
 const NEWEST: ClassPath = ClassPath::Kafka4_4_0;

@@ -4,9 +4,10 @@ use kedge_compat_tests::{
     chaos::{checks::Anomaly, schedule::Schedule},
     oracle::Fault,
 };
+use kedge_harness::chaos::Plant;
 use kedge_real_parts::TestSite;
 
-use crate::chaos::{run_or_skip, runner::Plant};
+use crate::chaos::run_or_skip;
 
 /// Runs one round without faults, so that the planted damage is the only cause of anomalies.
 fn assert_found(plant: Plant, is_expected: impl Fn(&Anomaly) -> bool) {

@@ -9,9 +9,8 @@ use kedge_config::{
     ConfigError, Properties,
     apache_4::{Converted, Node, NodeFile, Review, Role, SHIPPED_CLASSES, ZooKeeperBroker},
 };
+use kedge_harness::{SOON, load::client_source};
 use kedge_real_parts::{ClassPath, JavaProgram, TestSite};
-
-use crate::common::{SOON, load::client_source};
 
 type Conversion = fn(&Properties) -> Result<Converted, ConfigError>;
 

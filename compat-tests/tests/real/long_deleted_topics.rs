@@ -3,9 +3,7 @@
 
 use std::{thread::sleep, time::Duration};
 
-use kedge_real_parts::{Host, KedgeProcess, Properties, TestSite, eventually};
-
-use crate::common::{
+use kedge_harness::{
     SOON,
     cluster::{CHROOT, Cluster, Mode, Shape, controller_id},
     conductor::{Deed, Trap},
@@ -14,6 +12,7 @@ use crate::common::{
     shares::all_topics,
     topics::{create_on_brokers, delete_on_the_wire, wait_for_full_isr, wait_for_preferred_leaders},
 };
+use kedge_real_parts::{Host, KedgeProcess, Properties, TestSite, eventually};
 
 const SHAPE: Shape = Shape { n_zookeeper_servers: 1, n_controllers: 1, n_brokers: 3 };
 const TOPIC: &str = "reused";

@@ -3,14 +3,13 @@
 
 use std::time::{Duration, Instant};
 
-use kedge_real_parts::{KafkaConfig, Properties, TestSite};
-
-use crate::common::{
+use kedge_harness::{
     Kedge,
     cluster::{Cluster, Mode, Shape},
     many_topics::create_topics,
     migration::Move,
 };
+use kedge_real_parts::{KafkaConfig, Properties, TestSite};
 
 const SHAPE: Shape = Shape { n_zookeeper_servers: 3, n_controllers: 3, n_brokers: 3 };
 const TIMEOUT: Duration = Duration::from_secs(600);

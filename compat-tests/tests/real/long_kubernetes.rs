@@ -2,9 +2,8 @@
 
 use std::{path::Path, process::Command};
 
+use kedge_harness::{SOON, load::Load, page::Page};
 use kedge_real_parts::{ClassPath, KedgeProcess, Parts, TestSite, eventually};
-
-use crate::common::{SOON, load::Load, page::Page};
 
 const MANIFESTS: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../scripts/dist/kubernetes");
 const TOPIC: &str = "orders";
@@ -134,7 +133,7 @@ fn a_cluster_on_zookeeper_moves() {
         let page = follow(site);
         start_old_cluster(&page, site);
         let bootstrap = "kafka-0.kafka-headless.default.svc:9092,kafka-1.kafka-headless.default.svc:9092";
-        crate::common::topics::create_topic_with(site, bootstrap, TOPIC, 6, 3, &[]);
+        kedge_harness::topics::create_topic_with(site, bootstrap, TOPIC, 6, 3, &[]);
         let mut load = Load::start(site, bootstrap, TOPIC, 1, 200);
         load.wait_for_more(200, SOON);
         for phase in ["replace", "move"] {

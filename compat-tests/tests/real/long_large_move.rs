@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use crate::common::large_walk::large_walk;
+use kedge_harness::large_walk::large_walk;
 
 #[test]
 fn five_thousand_topics_are_never_without_a_controller_for_long() {

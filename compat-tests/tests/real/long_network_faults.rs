@@ -3,18 +3,7 @@
 
 use std::{collections::BTreeMap, thread::sleep, time::Duration};
 
-use kedge_protocol::{
-    ErrorCode,
-    messages::{
-        FindCoordinatorRequest, MetadataRequest, OffsetCommitRequest, OffsetFetchRequest,
-        offset_commit_request::{OffsetCommitRequestPartition, OffsetCommitRequestTopic},
-        offset_fetch_request::OffsetFetchRequestTopic,
-    },
-};
-use kedge_real_parts::{LinkFault, Properties, TestSite, ZooKeeperEnsemble, ZooKeeperVersion, eventually, skipped};
-use serde_json::json;
-
-use crate::common::{
+use kedge_harness::{
     SOON,
     cluster::{Cluster, Mode, ask_each, controller_id},
     load::{Library, Load},
@@ -25,6 +14,16 @@ use crate::common::{
     topics::{create_on_brokers, delete_on_the_wire, wait_for_full_isr, wait_for_partitions},
     wire,
 };
+use kedge_protocol::{
+    ErrorCode,
+    messages::{
+        FindCoordinatorRequest, MetadataRequest, OffsetCommitRequest, OffsetFetchRequest,
+        offset_commit_request::{OffsetCommitRequestPartition, OffsetCommitRequestTopic},
+        offset_fetch_request::OffsetFetchRequestTopic,
+    },
+};
+use kedge_real_parts::{LinkFault, Properties, TestSite, ZooKeeperEnsemble, ZooKeeperVersion, eventually, skipped};
+use serde_json::json;
 
 /// Starts a cluster with Kafka's default session timeouts, and runs the schedule on the clients' host.
 fn run(name: &str, mode: Mode, extra: &Properties, schedule: impl FnOnce(&Network, &mut Cluster) + Send) {

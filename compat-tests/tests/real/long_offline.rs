@@ -4,19 +4,18 @@ mod faults;
 
 use std::fs;
 
-use kedge_real_parts::{
-    ClassPath, JavaTool, KafkaConfig, KedgeProcess, ManagedProcess, Properties, Python, TestSite, ZooKeeperEnsemble,
-    ZooKeeperVersion, eventually,
-};
-use serde_json::{Value, json};
-
-use crate::common::{
+use kedge_harness::{
     SOON,
     cluster::{CHROOT, with_two_log_dirs},
     load::client_source,
     offline::{OfflineCluster, TOPICS},
     topics::{all_in_sync, create_on_the_wire, describe, wait_for_full_isr},
 };
+use kedge_real_parts::{
+    ClassPath, JavaTool, KafkaConfig, KedgeProcess, ManagedProcess, Properties, Python, TestSite, ZooKeeperEnsemble,
+    ZooKeeperVersion, eventually,
+};
+use serde_json::{Value, json};
 
 const BROKERS: [i32; 3] = [1, 2, 3];
 const MECHANISM: &str = "SCRAM-SHA-256";

@@ -1,14 +1,13 @@
 //! Apache's own clients of 0.8.2 and 0.10.2, with every codec that they have: on ZooKeeper, in `dual` and after the move. Each reads what
 //! all have written.
 
-use kedge_real_parts::{ClassPath, JavaTool, KedgeProcess, Properties, TestSite};
-
-use crate::common::{
+use kedge_harness::{
     SOON,
     cluster::{CHROOT, Shape},
     migration::Move,
     topics::{create_topic, wait_for_full_isr},
 };
+use kedge_real_parts::{ClassPath, JavaTool, KedgeProcess, Properties, TestSite};
 
 const SHAPE: Shape = Shape { n_zookeeper_servers: 1, n_controllers: 1, n_brokers: 2 };
 const OLD: [ClassPath; 2] = [ClassPath::Kafka0_8_2_2, ClassPath::Kafka0_10_2_2];

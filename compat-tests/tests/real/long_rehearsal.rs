@@ -5,10 +5,9 @@ use std::{
     time::{Duration, Instant},
 };
 
+use kedge_harness::{cluster::Shape, many_topics::create_topics, migration::Move};
 use kedge_real_parts::{KedgeProcess, ManagedProcess, Properties, TestSite};
 use serde_json::Value;
-
-use crate::common::{cluster::Shape, many_topics::create_topics, migration::Move};
 
 const MEMORY_LIMIT: u64 = 1_000_000_000;
 

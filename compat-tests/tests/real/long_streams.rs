@@ -3,13 +3,12 @@
 
 use std::time::Duration;
 
-use kedge_real_parts::{Properties, TestSite};
-
-use crate::common::{
+use kedge_harness::{
     Kedge, bootstrap_of, combined_configs,
     streams::{SMOKE_TOPICS, create_topics, program},
     topics::all_in_sync,
 };
+use kedge_real_parts::{Properties, TestSite};
 
 /// The driver looks at the results for six minutes.
 const TIMEOUT: Duration = Duration::from_secs(420);

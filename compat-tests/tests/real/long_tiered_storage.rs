@@ -3,15 +3,14 @@
 
 use std::path::{Path, PathBuf};
 
-use kedge_real_parts::{ClassPath, JavaProgram, KafkaConfig, KedgeProcess, Properties, TestSite, eventually};
-
-use crate::common::{
+use kedge_harness::{
     SOON,
     apache_move::{ApacheMove, Start},
     load::client_source,
     offline::OfflineCluster,
     topics::{create_on_the_wire, delete_on_the_wire},
 };
+use kedge_real_parts::{ClassPath, JavaProgram, KafkaConfig, KedgeProcess, Properties, TestSite, eventually};
 
 const TOPIC: &str = "archive";
 const TIERED: [(&str, &str); 4] = [

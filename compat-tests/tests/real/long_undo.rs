@@ -2,9 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use kedge_real_parts::{KafkaConfig, KafkaNode, KedgeProcess, Properties, TestSite, ZooKeeperEnsemble, eventually};
-
-use crate::common::{
+use kedge_harness::{
     Kedge, SOON,
     cluster::{CHROOT, Shape},
     conductor::{Conductor, Deed, Trap},
@@ -13,6 +11,7 @@ use crate::common::{
     recovery::{TOPIC, assert_recovered, start_load},
     topics::{all_in_sync, create_on_brokers, delete_on_the_wire},
 };
+use kedge_real_parts::{KafkaConfig, KafkaNode, KedgeProcess, Properties, TestSite, ZooKeeperEnsemble, eventually};
 
 const SHAPE: Shape = Shape { n_zookeeper_servers: 1, n_controllers: 3, n_brokers: 3 };
 const CRASH_POINTS: &str = include_str!("../../../migration/src/runtime/crash_points.rs");

@@ -1,8 +1,7 @@
 //! The demo's scenario, small, on ZooKeeper 3.4.12 to 3.8, one version at a time; `migration.rs` does it on 3.4.14 and 3.9.
 
+use kedge_harness::{cluster::Shape, migration::Move, small_walk::small_walk};
 use kedge_real_parts::{Properties, TestSite, ZooKeeperVersion};
-
-use crate::common::{cluster::Shape, migration::Move, small_walk::small_walk};
 
 const SHAPE: Shape = Shape { n_zookeeper_servers: 3, n_controllers: 3, n_brokers: 3 };
 

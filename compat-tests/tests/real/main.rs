@@ -9,7 +9,6 @@ mod changing_voters;
 mod chaos;
 mod clients;
 mod combined;
-mod common;
 mod consumer_groups;
 mod controller_failover;
 mod damaged_logs;

@@ -1,7 +1,5 @@
 //! A slice of the compatibility matrix, with what the set-up has anyway. What is recorded as a pass still passes.
 
-mod runner;
-
 use kedge_compat_tests::matrix::{Matrix, Outcome, axes::Tour};
 use kedge_real_parts::skipped;
 
@@ -10,7 +8,7 @@ const CLIENTS: [&str; 6] =
 
 fn still_passes(tour: &Tour) {
     let recorded = Matrix::recorded();
-    let cells = runner::tour::walk(tour, &recorded.apache);
+    let cells = kedge_harness::matrix::tour::walk(tour, &recorded.apache);
     let mut passed_before = cells.iter().filter(|cell| recorded.outcome(cell) == Some(&Outcome::Pass)).peekable();
     assert!(passed_before.peek().is_some());
     for cell in passed_before {

@@ -3,9 +3,7 @@
 
 use std::time::Duration;
 
-use kedge_real_parts::{Properties, TestSite, ZooKeeperVersion, eventually};
-
-use crate::common::{
+use kedge_harness::{
     Kedge, SOON,
     cluster::Shape,
     load::Load,
@@ -13,6 +11,7 @@ use crate::common::{
     small_walk::small_walk,
     topics::{create_topic, list_topics, wait_for_full_isr},
 };
+use kedge_real_parts::{Properties, TestSite, ZooKeeperVersion, eventually};
 
 const SHAPE: Shape = Shape { n_zookeeper_servers: 1, n_controllers: 3, n_brokers: 3 };
 

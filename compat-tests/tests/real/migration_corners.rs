@@ -3,9 +3,7 @@
 
 use std::{collections::BTreeMap, time::Duration};
 
-use kedge_real_parts::{ClassPath, JavaTool, Properties, TestSite, eventually};
-
-use crate::common::{
+use kedge_harness::{
     Kedge, SOON,
     cluster::{CHROOT, Shape, controller_id, started, with_two_log_dirs, znode},
     load::Load,
@@ -13,6 +11,7 @@ use crate::common::{
     recorder::now_ms,
     topics::{create_on_brokers, create_topic, describe, lose_a_log_dir, wait_for_full_isr, wait_for_partitions},
 };
+use kedge_real_parts::{ClassPath, JavaTool, Properties, TestSite, eventually};
 
 const SHAPE: Shape = Shape { n_zookeeper_servers: 1, n_controllers: 3, n_brokers: 3 };
 /// ZooKeeper's session and the quorum's fencing take 18 s and 30 s here. A leader that is handed over costs far less than either.

@@ -10,15 +10,14 @@ use std::{
     process::Command,
 };
 
-use kedge_real_parts::{KedgeProcess, Properties, TestSite, ToolOutput, eventually};
-use serde_json::Value;
-
-use crate::common::{
+use kedge_harness::{
     SOON,
     cluster::{FIRST_CONTROLLER_ID, Shape},
     migration::Move,
     topics::{all_in_sync, create_on_brokers, create_on_the_wire},
 };
+use kedge_real_parts::{KedgeProcess, Properties, TestSite, ToolOutput, eventually};
+use serde_json::Value;
 
 const THREE: Shape = Shape { n_zookeeper_servers: 1, n_controllers: 3, n_brokers: 3 };
 

@@ -6,6 +6,14 @@ use std::{
     time::{Duration, Instant},
 };
 
+use kedge_harness::{
+    Kedge, SOON,
+    cluster::{CHROOT, Shape, broker_properties, controller_id, wait_for_controller, with_all},
+    load::Load,
+    migration::Move,
+    topics::{create_topic, wait_for_full_isr, wait_for_partitions},
+    wire,
+};
 use kedge_protocol::{
     Request,
     messages::{
@@ -15,15 +23,6 @@ use kedge_protocol::{
 };
 use kedge_real_parts::{
     JavaTool, KafkaConfig, KedgeProcess, Properties, TestSite, ZooKeeperEnsemble, ZooKeeperVersion, eventually,
-};
-
-use crate::common::{
-    Kedge, SOON,
-    cluster::{CHROOT, Shape, broker_properties, controller_id, wait_for_controller, with_all},
-    load::Load,
-    migration::Move,
-    topics::{create_topic, wait_for_full_isr, wait_for_partitions},
-    wire,
 };
 
 const TOPIC: &str = "moved";

@@ -5,9 +5,7 @@
 
 use std::{path::Path, process::Command, time::Duration};
 
-use kedge_real_parts::{KedgeProcess, ManagedProcess, Properties, TestSite, eventually, skipped};
-
-use crate::common::{
+use kedge_harness::{
     Kedge, SOON,
     cluster::{Cluster, Mode, Shape},
     load::{Library, Load},
@@ -15,6 +13,7 @@ use crate::common::{
         PartitionLine, create_topic, describe, wait_for_full_isr, wait_for_partitions, wait_for_preferred_leaders,
     },
 };
+use kedge_real_parts::{KedgeProcess, ManagedProcess, Properties, TestSite, eventually, skipped};
 
 const TOPIC: &str = "load";
 const RECORDS_PER_STEP: usize = 300;
@@ -98,7 +97,7 @@ fn on_kedge(mode: Mode) {
 /// The control run.
 #[cfg(feature = "long")]
 mod apache {
-    use crate::common::cluster::{CHROOT, broker_properties, with_all};
+    use kedge_harness::cluster::{CHROOT, broker_properties, with_all};
     use kedge_real_parts::{KafkaConfig, KafkaNode, ZooKeeperEnsemble, ZooKeeperVersion};
 
     use super::*;

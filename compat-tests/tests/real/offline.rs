@@ -2,10 +2,9 @@
 
 use std::{fs, path::Path};
 
+use kedge_harness::{SOON, offline::OfflineCluster};
 use kedge_real_parts::{ClassPath, KedgeProcess, TestSite, ToolOutput};
 use serde_json::Value;
-
-use crate::common::{SOON, offline::OfflineCluster};
 
 /// `scripts/dist/compose/offline.yaml`, with its paths and addresses replaced by those of a test's broker.
 struct ComposeFile {

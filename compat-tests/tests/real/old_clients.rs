@@ -1,5 +1,6 @@
 //! What clients of before Kafka 0.11 send, to Apache 3.9.2 and to Kedge: the same answers.
 
+use kedge_harness::{Kedge, SOON, topics::wait_for_full_isr, wire};
 use kedge_protocol::{
     batch::{BatchBuilder, BatchIter, Compression, down_convert, recompress},
     messages::{
@@ -12,8 +13,6 @@ use kedge_protocol::{
     wire::Records,
 };
 use kedge_real_parts::{KafkaConfig, TEST_CLUSTER_ID, TestSite, eventually};
-
-use crate::common::{Kedge, SOON, topics::wait_for_full_isr, wire};
 
 const TOPIC: &str = "old";
 const LIMIT_BYTES: usize = 1 << 20;

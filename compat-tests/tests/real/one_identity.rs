@@ -3,14 +3,13 @@
 
 use std::{path::PathBuf, process::Command};
 
-use kedge_real_parts::{KafkaConfig, KedgeProcess, ManagedProcess, Properties, TestSite};
-
-use crate::common::{
+use kedge_harness::{
     SOON,
     cluster::{Cluster, Mode, Shape},
     load::Load,
     topics::{create_topic, wait_for_full_isr},
 };
+use kedge_real_parts::{KafkaConfig, KedgeProcess, ManagedProcess, Properties, TestSite};
 
 const TOPIC: &str = "orders";
 
@@ -37,7 +36,7 @@ fn one_of_two_stays(mode: Mode) {
     let extra = Properties::new().with("min.insync.replicas", 2).with("initial.broker.registration.timeout.ms", 10_000);
     let mut cluster = Cluster::start(&site, mode, shape, &extra);
     // The first is the one that there are two of.
-    let bootstrap = crate::common::bootstrap_of(&cluster.brokers[1..]);
+    let bootstrap = kedge_harness::bootstrap_of(&cluster.brokers[1..]);
     create_topic(&site, &bootstrap, TOPIC, 6, 3);
     let mut load = Load::start(&site, &bootstrap, TOPIC, 1, 200);
     load.wait_for_more(500, SOON);

@@ -2,6 +2,13 @@
 
 use std::time::{Duration, UNIX_EPOCH};
 
+use kedge_harness::{
+    Kedge, SOON, bootstrap_of,
+    cluster::started,
+    combined_configs,
+    topics::{create_on_brokers, wait_for_full_isr},
+    wire,
+};
 use kedge_net::{
     client::{NodeConnection, PipelinedConnection},
     connector,
@@ -17,14 +24,6 @@ use kedge_protocol::{
     wire::Records,
 };
 use kedge_real_parts::{KedgeProcess, Properties, TestSite, eventually};
-
-use crate::common::{
-    Kedge, SOON, bootstrap_of,
-    cluster::started,
-    combined_configs,
-    topics::{create_on_brokers, wait_for_full_isr},
-    wire,
-};
 
 const PRODUCE_VERSION: i16 = 9;
 /// A replica ID for which ListOffsets returns the log end offset instead of the high watermark.

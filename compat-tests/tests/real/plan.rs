@@ -8,19 +8,18 @@ mod scram;
 use std::{collections::BTreeMap, fs, path::Path};
 
 use kedge_compat_tests::page::Block;
-use kedge_real_parts::{
-    ClassPath, JavaTool, KafkaConfig, KafkaNode, KedgeProcess, ManagedProcess, TestSite, ToolOutput, ZooKeeperEnsemble,
-    ZooKeeperVersion,
-};
-use serde_json::Value;
-
-use crate::common::{
+use kedge_harness::{
     SOON,
     cluster::{CHROOT, broker_properties, with_all},
     load::Load,
     page::Page,
     topics::{create_on_the_wire, wait_for_full_isr},
 };
+use kedge_real_parts::{
+    ClassPath, JavaTool, KafkaConfig, KafkaNode, KedgeProcess, ManagedProcess, TestSite, ToolOutput, ZooKeeperEnsemble,
+    ZooKeeperVersion,
+};
+use serde_json::Value;
 
 enum Process {
     Apache(Box<KafkaNode>),

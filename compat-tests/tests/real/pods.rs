@@ -3,6 +3,7 @@
 
 use std::{net::Ipv4Addr, path::Path, process::Command, time::Duration};
 
+use kedge_harness::load::{Library, Load};
 use kedge_real_parts::{
     Host, HostNetwork, KedgeProcess, ManagedProcess, Python, TEST_CLUSTER_ID, TestSite, eventually, skipped,
 };
@@ -13,8 +14,6 @@ mod pod;
 
 use image::Image;
 use pod::{Kubernetes, Pod};
-
-use crate::common::load::{Library, Load};
 
 const SOON: Duration = Duration::from_secs(60);
 /// A broker that was killed is taken for alive for `broker.session.timeout.ms`; the rest is what finding it again may take.
@@ -34,7 +33,7 @@ fn the_image_is_small_and_the_same_each_time() {
         assert!(output.status.success(), "{words:?}: {output:?}");
         String::from_utf8(output.stdout).unwrap()
     };
-    assert_eq!(run(&["/usr/bin/kedge", "--version"]), crate::common::version_line(&site));
+    assert_eq!(run(&["/usr/bin/kedge", "--version"]), kedge_harness::version_line(&site));
     // What one calls in a pod by habit.
     assert!(run(&["/opt/kafka/bin/kafka-topics.sh", "--version"]).starts_with("3.9.2 "));
 }

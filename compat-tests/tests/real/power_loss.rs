@@ -8,11 +8,7 @@ mod restarts;
 
 use std::{cell::RefCell, collections::BTreeMap, fs};
 
-use kedge_real_parts::{
-    Disk, KafkaConfig, KedgeProcess, Properties, TestSite, ZooKeeperEnsemble, ZooKeeperVersion, eventually,
-};
-
-use crate::common::{
+use kedge_harness::{
     Kedge, SOON,
     cluster::{Cluster, Shape, controller_id, node_id},
     conductor::{Deed, Trap},
@@ -21,6 +17,9 @@ use crate::common::{
     migration::Move,
     node_calls,
     recovery::{PARTITIONS, TOPIC, assert_recovered, segment, start_load},
+};
+use kedge_real_parts::{
+    Disk, KafkaConfig, KedgeProcess, Properties, TestSite, ZooKeeperEnsemble, ZooKeeperVersion, eventually,
 };
 
 const SHAPE: Shape = Shape { n_zookeeper_servers: 1, n_controllers: 1, n_brokers: 3 };
@@ -162,7 +161,7 @@ fn all_brokers_are_killed_during_a_rollback() {
 #[test]
 fn all_brokers_are_killed_on_zookeeper() {
     let site = TestSite::new("all_killed_on_zookeeper").unwrap();
-    let mut cluster = Cluster::start(&site, crate::common::cluster::Mode::ZooKeeper, SHAPE, &settings());
+    let mut cluster = Cluster::start(&site, kedge_harness::cluster::Mode::ZooKeeper, SHAPE, &settings());
     let load = start_load(&cluster);
     cluster.brokers.iter_mut().for_each(Kedge::kill);
     cluster.brokers.iter_mut().for_each(Kedge::respawn);
@@ -186,7 +185,7 @@ fn a_start_during_the_copy_after_the_session_has_expired() {
     let (disks, mut subject, load) = migration_under_load("power_loss_copy_expired", &[1]);
     interrupt(&mut subject, "start", "fwd2-claimed");
     disks.lose_unsynced_records(&mut subject.cluster.brokers[0]);
-    let znode = format!("{}/brokers/ids/1", crate::common::cluster::CHROOT);
+    let znode = format!("{}/brokers/ids/1", kedge_harness::cluster::CHROOT);
     subject.cluster.zookeeper.as_ref().unwrap().wait_until_gone(&znode, SOON).unwrap();
     boot_brokers_at(&mut subject, "fwd2-relisted", &[0]);
     subject.wait_for_state(&["dual"], SOON, |_| ());

@@ -1,10 +1,9 @@
 //! `kedge migrate preflight` on a real tree in which everything is wrong: all of it is found at once, and nothing is changed.
 
+use kedge_harness::{Kedge, SOON};
 use kedge_real_parts::{
     JavaTool, KafkaConfig, KedgeProcess, TestSite, ToolOutput, ZooKeeperEnsemble, ZooKeeperVersion,
 };
-
-use crate::common::{Kedge, SOON};
 
 /// What former owners and tools left in the tree, by path. A znode without a document has no data.
 const TREE: &[(&str, &str)] = &[

@@ -6,11 +6,10 @@ mod transcript;
 
 use std::path::Path;
 
+use kedge_harness::{SOON, page::Page};
 use kedge_real_parts::JavaProgram;
 use subject::{On, Product, Subject};
 use transcript::{Tool, Transcript};
-
-use crate::common::{SOON, page::Page};
 
 #[test]
 fn on_zookeeper() {

@@ -263,7 +263,7 @@ impl Released {
     fn has_its_contents(&mut self, nodes: &[&str]) {
         self.start(nodes);
         let broker = self.address(PORTS[0]);
-        crate::common::topics::all_in_sync(&broker);
+        kedge_harness::topics::all_in_sync(&broker);
         let args = [KedgeProcess::binary().unwrap().display().to_string(), broker];
         let found = Python::run(&self.site, &released_file(FORMAT_2, "contents.py"), args, SOON).unwrap();
         let expected = std::fs::read_to_string(self.directory.join("contents.json")).unwrap();
@@ -286,8 +286,8 @@ fn voters_on_the_brokers_open_in_a_static_and_in_a_dynamic_quorum() {
     let is_usable = |cluster: &mut Released| {
         cluster.has_its_contents(&NODES[..3]);
         let broker = cluster.address(PORTS[0]);
-        crate::common::topics::create_on_brokers(&broker, "after-the-upgrade", &[1, 2, 3], &[]);
-        crate::common::topics::wait_for_full_isr(&broker, "after-the-upgrade", SOON);
+        kedge_harness::topics::create_on_brokers(&broker, "after-the-upgrade", &[1, 2, 3], &[]);
+        kedge_harness::topics::wait_for_full_isr(&broker, "after-the-upgrade", SOON);
     };
     is_usable(&mut Released::unpack(FORMAT_3, "combined", &PORTS, ENSEMBLE));
 

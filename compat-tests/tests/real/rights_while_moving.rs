@@ -5,12 +5,7 @@
 
 use std::{path::Path, time::Duration};
 
-use kedge_real_parts::{
-    JavaTool, KedgeProcess, Properties, TestSite, ToolOutput, ZooKeeperEnsemble, ZooKeeperVersion, eventually,
-};
-use serde_json::json;
-
-use crate::common::{
+use kedge_harness::{
     SOON,
     cluster::{CHROOT, FIRST_CONTROLLER_ID, Shape, with_all},
     guard::{Guard, Login, wait_for_right},
@@ -18,6 +13,10 @@ use crate::common::{
     migration::Move,
     secured::{self, Credentials, PLAIN, SCRAM, STORE_PASSWORD},
 };
+use kedge_real_parts::{
+    JavaTool, KedgeProcess, Properties, TestSite, ToolOutput, ZooKeeperEnsemble, ZooKeeperVersion, eventually,
+};
+use serde_json::json;
 
 const SHAPE: Shape = Shape { n_zookeeper_servers: 1, n_controllers: 3, n_brokers: 3 };
 const TOPIC: &str = "orders";

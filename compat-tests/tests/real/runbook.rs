@@ -2,9 +2,8 @@
 //! `start=broker`, `start=controller` and `stop=zookeeper` are this test's own marks.
 
 use kedge_compat_tests::page::{Block, NODES};
+use kedge_harness::{SOON, load::Load, page::Page, topics::create_topic_with};
 use kedge_real_parts::{KedgeProcess, ManagedProcess, TestSite, ZooKeeperEnsemble, ZooKeeperVersion};
-
-use crate::common::{SOON, load::Load, page::Page, topics::create_topic_with};
 
 const SHOWN_ZOOKEEPER: &str = "zk1:2181,zk2:2181,zk3:2181";
 /// The cluster id that the runbook shows.

@@ -5,16 +5,15 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use kedge_real_parts::{
-    JavaTool, KafkaConfig, KedgeProcess, ManagedProcess, Properties, Python, TEST_CLUSTER_ID, TestSite,
-    ZooKeeperEnsemble, ZooKeeperVersion, eventually,
-};
-
-use crate::common::{
+use kedge_harness::{
     Kedge, SOON,
     cluster::{CHROOT, Shape, started, with_all},
     migration::Move,
     secured::{CLIENTS, Credentials, Login, PLAIN, PLANTED, SCRAM, STORE_PASSWORD},
+};
+use kedge_real_parts::{
+    JavaTool, KafkaConfig, KedgeProcess, ManagedProcess, Properties, Python, TEST_CLUSTER_ID, TestSite,
+    ZooKeeperEnsemble, ZooKeeperVersion, eventually,
 };
 
 const ALICE: Login = Login::Password("PLAIN", "alice", "planted-alice");

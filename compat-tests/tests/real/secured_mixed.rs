@@ -4,16 +4,15 @@
 mod decisions;
 
 use decisions::Brokers;
-use kedge_real_parts::{
-    JavaTool, KafkaConfig, Properties, TEST_CLUSTER_ID, TestSite, ZooKeeperEnsemble, ZooKeeperVersion,
-};
-
-use crate::common::{
+use kedge_harness::{
     Kedge, SOON,
     cluster::{CHROOT, broker_properties, controller_properties, started, wait_for_controller, with_all},
     load::Load,
     secured::{Credentials, Login, PLAIN, SCRAM, STANDARD_AUTHORIZER},
     topics::{wait_for_full_isr, wait_for_partitions, wait_for_preferred_leaders},
+};
+use kedge_real_parts::{
+    JavaTool, KafkaConfig, Properties, TEST_CLUSTER_ID, TestSite, ZooKeeperEnsemble, ZooKeeperVersion,
 };
 
 const APACHE: i32 = 1;

@@ -1,15 +1,14 @@
 //! What Apache's tools wrote about who may do what, and how much, goes along with a move in both directions.
 
-use kedge_real_parts::{
-    ClassPath, JavaTool, KedgeProcess, Properties, TestSite, ZooKeeperEnsemble, ZooKeeperVersion, eventually,
-};
-
-use crate::common::{
+use kedge_harness::{
     SOON,
     cluster::{CHROOT, Shape},
     guard::{Guard, Login, wait_for_right},
     migration::Move,
     secured::PLAIN,
+};
+use kedge_real_parts::{
+    ClassPath, JavaTool, KedgeProcess, Properties, TestSite, ZooKeeperEnsemble, ZooKeeperVersion, eventually,
 };
 
 const SHAPE: Shape = Shape { n_zookeeper_servers: 1, n_controllers: 1, n_brokers: 1 };

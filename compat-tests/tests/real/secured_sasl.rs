@@ -2,13 +2,12 @@
 
 use std::fmt::Write;
 
-use kedge_real_parts::{ClassPath, JavaTool, KafkaConfig, Properties, TEST_CLUSTER_ID, TestSite, eventually};
-
-use crate::common::{
+use kedge_harness::{
     Kedge, SOON,
     cluster::{started, with_all},
     secured::{Credentials, Login, PLAIN, SCRAM, STANDARD_AUTHORIZER},
 };
+use kedge_real_parts::{ClassPath, JavaTool, KafkaConfig, Properties, TEST_CLUSTER_ID, TestSite, eventually};
 
 const TOPIC: &str = "secured";
 const ADMIN: Login = Login::Password("SCRAM-SHA-512", "broker", "lion");

@@ -2,13 +2,12 @@
 
 use std::process::Command;
 
-use kedge_real_parts::{KafkaConfig, TestSite, eventually};
-
-use crate::common::{
+use kedge_harness::{
     Kedge, SOON,
     cluster::{started, with_all},
     secured::{Credentials, Login, STANDARD_AUTHORIZER, STORE_PASSWORD},
 };
+use kedge_real_parts::{KafkaConfig, TestSite, eventually};
 
 const TOPIC: &str = "secured";
 

@@ -1,8 +1,7 @@
 //! `docs/security.md`, run as it is written.
 
+use kedge_harness::{SOON, page::Page};
 use kedge_real_parts::{KedgeProcess, TestSite};
-
-use crate::common::{SOON, page::Page};
 
 #[test]
 fn a_cluster_is_secured_from_nothing() {

@@ -9,16 +9,14 @@
 
 use std::{net::Ipv4Addr, path::Path, process::Command, time::Duration};
 
+use kedge_harness::wire;
 use kedge_protocol::messages::MetadataRequest;
 use kedge_real_parts::{
     ClassPath, HostNetwork, JavaTool, KafkaConfig, KedgeProcess, ManagedProcess, Properties, TestSite, ToolOutput,
     eventually, skipped,
 };
 
-use crate::{
-    common::wire,
-    dist::tree::{self, Tree},
-};
+use crate::dist::tree::{self, Tree};
 
 const HOST: (&str, Ipv4Addr) = ("kafka", Ipv4Addr::new(172, 22, 33, 204));
 const TOPIC: &str = "my_topic_srebro.cn";

@@ -11,16 +11,16 @@ use std::{
     time::{Duration, Instant, SystemTime},
 };
 
+use kedge_harness::{
+    SOON,
+    load::{Library, Load},
+    topics::{PartitionLine, describe, wait_for_full_isr, wait_for_partitions},
+};
 use kedge_real_parts::{
     Host, HostNetwork, JavaTool, ManagedProcess, Properties, TestSite, ZooKeeperEnsemble, ZooKeeperVersion, eventually,
     skipped,
 };
 
-use crate::common::{
-    SOON,
-    load::{Library, Load},
-    topics::{PartitionLine, describe, wait_for_full_isr, wait_for_partitions},
-};
 use crate::dist::tree::Tree;
 
 /// The tutorial's edits, word for word.

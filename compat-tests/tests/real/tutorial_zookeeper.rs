@@ -13,11 +13,10 @@ use std::{
     time::{Duration, Instant},
 };
 
+use kedge_harness::{SOON, wire};
 use kedge_protocol::messages::{MetadataRequest, metadata_request::MetadataRequestTopic};
 use kedge_real_parts::{JavaTool, KedgeProcess, ManagedProcess, TestSite, eventually, skipped};
 use tutorial::{Product, Tutorial};
-
-use crate::common::{SOON, wire};
 
 /// Keys of the master's file that are translated or have no effect: each is named once.
 const KEYS_WITH_A_LINE: [&str; 10] = [

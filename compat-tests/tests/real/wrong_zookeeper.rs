@@ -1,13 +1,12 @@
 //! A controller whose `zookeeper.connect` does not lead to its own cluster, or no longer does.
 
-use kedge_real_parts::{KafkaConfig, Properties, TestSite};
-
-use crate::common::{
+use kedge_harness::{
     Kedge, SOON,
     cluster::{FIRST_CONTROLLER_ID, Shape, node_id},
     migration::Move,
     topics::{create_on_brokers, wait_for_full_isr},
 };
+use kedge_real_parts::{KafkaConfig, Properties, TestSite};
 
 const OTHER_CHROOT: &str = "/other";
 

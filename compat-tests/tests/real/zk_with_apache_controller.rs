@@ -3,15 +3,14 @@
 
 use std::path::Path;
 
-use kedge_real_parts::{JavaTool, KafkaConfig, Python, TestSite, ZooKeeperEnsemble, ZooKeeperVersion};
-
-use crate::common::{
+use kedge_harness::{
     Kedge, SOON,
     cluster::{CHROOT, broker_properties, wait_for_controller, with_all, with_two_log_dirs},
     load::Library,
     pair::Pair,
     topics::{wait_for_full_isr, wait_for_partitions},
 };
+use kedge_real_parts::{JavaTool, KafkaConfig, Python, TestSite, ZooKeeperEnsemble, ZooKeeperVersion};
 
 const APACHE: i32 = 1;
 const KEDGE: i32 = 2;

@@ -7,13 +7,7 @@ use std::{
     net::TcpStream,
 };
 
-use kedge_protocol::messages::{
-    ApiVersionsRequest, DescribeClusterRequest, DescribeConfigsRequest, MetadataRequest,
-    describe_configs_request::DescribeConfigsResource, describe_configs_response::DescribeConfigsResourceResult,
-};
-use kedge_real_parts::{KafkaConfig, KafkaNode, TestSite, ZooKeeperEnsemble, ZooKeeperVersion, eventually};
-
-use crate::common::{
+use kedge_harness::{
     Kedge, SOON,
     cluster::{CHROOT, broker_properties, wait_for_controller, with_all, with_two_log_dirs},
     load::Library,
@@ -24,6 +18,11 @@ use crate::common::{
     },
     wire,
 };
+use kedge_protocol::messages::{
+    ApiVersionsRequest, DescribeClusterRequest, DescribeConfigsRequest, MetadataRequest,
+    describe_configs_request::DescribeConfigsResource, describe_configs_response::DescribeConfigsResourceResult,
+};
+use kedge_real_parts::{KafkaConfig, KafkaNode, TestSite, ZooKeeperEnsemble, ZooKeeperVersion, eventually};
 
 const KEDGE: i32 = 1;
 const APACHE: i32 = 2;

@@ -1,4 +1,4 @@
-//! Numbers and times as text. Pure.
+//! Numbers and times as text.
 
 use chrono::DateTime;
 use kedge_migration::node_api::ProgressView;

@@ -1,4 +1,4 @@
-//! How numbers, times and problems are shown: plain text, no colour, 80 columns. Pure.
+//! How numbers, times and problems are shown: plain text, no colour, 80 columns.
 
 pub use crate::format::{progress, span, thousands, time_of_day};
 use kedge_migration::{codes, node_api::ProblemView};

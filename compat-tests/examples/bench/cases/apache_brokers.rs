@@ -4,15 +4,15 @@
 use std::time::Instant;
 
 use kedge_compat_tests::benchmark::{Figure, System, grouped};
+use kedge_harness::{
+    apache_move::{ApacheMove, Start},
+    load::{Library, Load},
+    node_calls,
+};
 use kedge_real_parts::{KafkaConfig, KafkaNode, Properties};
 
 use super::{Case, Measure, Subject};
 use crate::{
-    common::{
-        apache_move::{ApacheMove, Start},
-        load::{Library, Load},
-        node_calls,
-    },
     nodes::wait_for_controller,
     partitions::{Producer, TIMEOUT, Topics, now_ms, poll},
 };

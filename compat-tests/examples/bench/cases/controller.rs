@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use kedge_compat_tests::benchmark::{Figure, System};
+use kedge_harness::wire;
 use kedge_protocol::{
     ErrorCode,
     messages::{CreateTopicsRequest, create_topics_request::CreatableTopic},
@@ -10,7 +11,6 @@ use kedge_protocol::{
 
 use super::{Case, Measure, Subject};
 use crate::{
-    common::wire,
     partitions::{CREATE_TOPICS_VERSION, Topics, poll, seconds},
     trio::{Store, Trio},
 };

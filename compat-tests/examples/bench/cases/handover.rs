@@ -1,16 +1,14 @@
 //! How long metadata changes pause when the quorum goes to Apache Kafka 4, and when Kedge takes it back.
 
 use kedge_compat_tests::benchmark::{Figure, System, grouped};
+use kedge_harness::{
+    cluster::{Cluster, Mode, Shape},
+    handover::Handover,
+};
 use kedge_real_parts::{ClassPath, Properties, TEST_CLUSTER_ID};
 
 use super::{Case, Measure, Subject};
-use crate::{
-    common::{
-        cluster::{Cluster, Mode, Shape},
-        handover::Handover,
-    },
-    partitions::Topics,
-};
+use crate::partitions::Topics;
 
 pub(crate) const CASE: Case =
     Case { name: "handover", rounds: 1, systems: System::ONLY_KEDGE, measure: Measure::Anew(measure) };

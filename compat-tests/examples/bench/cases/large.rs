@@ -1,11 +1,11 @@
 //! Three nodes with more partitions than Apache Kafka has descriptors for.
 
 use kedge_compat_tests::benchmark::{Figure, System, grouped};
+use kedge_harness::combined_configs;
 use kedge_real_parts::Properties;
 
 use super::{Case, Measure, Subject};
 use crate::{
-    common::combined_configs,
     nodes::{Node, idle_percents},
     partitions::{Producer, Topics, seconds},
 };

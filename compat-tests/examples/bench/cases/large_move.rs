@@ -7,18 +7,18 @@ use std::{
 };
 
 use kedge_compat_tests::benchmark::{Figure, System, grouped};
+use kedge_harness::{
+    Kedge,
+    cluster::Shape,
+    load::{Library, Load},
+    migration::Move,
+    node_calls::{self, ASK_TIMEOUT},
+};
 use kedge_real_parts::{Properties, TestSite};
 
 use super::{Case, Measure, Subject};
 use crate::{
     changes::{set_retention, validate_topic},
-    common::{
-        Kedge,
-        cluster::Shape,
-        load::{Library, Load},
-        migration::Move,
-        node_calls::{self, ASK_TIMEOUT},
-    },
     nodes::wait_for_controller,
     partitions::{Producer, TIMEOUT, Topics, now_ms, poll, seconds},
 };

@@ -1,6 +1,7 @@
 //! Clients that one broker lets in for each second of a processor that it uses. Each connects, logs in, asks once and leaves.
 
 use kedge_compat_tests::benchmark::{Figure, System};
+use kedge_harness::SOON;
 use kedge_net::{client::NodeConnection, connector};
 use kedge_protocol::messages::ApiVersionsRequest;
 use kedge_real_parts::JavaTool;
@@ -8,10 +9,7 @@ use kedge_security::tls::for_test::keys;
 use tokio::task::JoinSet;
 
 use super::{Case, Measure, Subject, Turn};
-use crate::{
-    common::SOON,
-    secured::{SCRAM_MODULE, Secured},
-};
+use crate::secured::{SCRAM_MODULE, Secured};
 
 pub(crate) const CASE: Case = Case { name: "log-ins", rounds: 3, systems: System::ALL, measure: Measure::Warm(begin) };
 

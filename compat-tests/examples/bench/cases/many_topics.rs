@@ -1,12 +1,12 @@
 //! Many topics of one partition on ZooKeeper: created, given a config, deleted.
 
 use kedge_compat_tests::benchmark::{Figure, System, grouped};
+use kedge_harness::wire;
 use kedge_protocol::messages::DeleteTopicsRequest;
 
 use super::{Case, Measure, Subject};
 use crate::{
     changes::{set_retention, validate_topic},
-    common::wire,
     partitions::{TIMEOUT, Topics, poll, seconds},
 };
 

@@ -6,14 +6,14 @@ use std::{
 };
 
 use kedge_compat_tests::benchmark::{Figure, System, grouped};
+use kedge_harness::{
+    Kedge,
+    cluster::{CHROOT, cluster_id},
+};
 use kedge_real_parts::{KafkaConfig, KedgeProcess, TestSite, ZooKeeperEnsemble, ZooKeeperVersion};
 
 use super::{Case, Measure, Subject};
 use crate::{
-    common::{
-        Kedge,
-        cluster::{CHROOT, cluster_id},
-    },
     nodes::wait_for_controller,
     partitions::{TIMEOUT, Topics},
 };

@@ -1,6 +1,7 @@
 //! Records converted for a consumer of before Kafka 0.11, for each second of a processor, and what that takes of memory.
 
 use kedge_compat_tests::benchmark::{Figure, System};
+use kedge_harness::{SOON, wire};
 use kedge_protocol::{
     batch::BatchIter,
     messages::{
@@ -12,7 +13,6 @@ use kedge_protocol::{
 
 use super::{Case, Measure, Subject, Turn};
 use crate::{
-    common::{SOON, wire},
     partitions::Topics,
     tools::{RECORD_SIZE, produce},
 };

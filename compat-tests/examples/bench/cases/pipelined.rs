@@ -3,12 +3,12 @@
 use std::time::{Duration, Instant};
 
 use kedge_compat_tests::benchmark::{Figure, System};
+use kedge_harness::{SOON, combined_configs, topics::wait_for_full_isr};
 use kedge_protocol::messages::ProduceRequest;
 use kedge_real_parts::Properties;
 
 use super::{Case, Measure, Subject, Turn};
 use crate::{
-    common::{SOON, combined_configs, topics::wait_for_full_isr},
     connection::Connection,
     distance,
     partitions::{PRODUCE_VERSION, Producer, Topics, all_written},

@@ -3,16 +3,16 @@
 use std::time::Duration;
 
 use kedge_compat_tests::benchmark::{Figure, System, grouped};
+use kedge_harness::{
+    load::{Library, Load},
+    migration::Move,
+};
 
 use super::{
     Case, Measure, Subject,
     large_move::{BACK, RECORDS_PER_SECOND, THERE, Way, prepare, wait_for_end_of},
 };
 use crate::{
-    common::{
-        load::{Library, Load},
-        migration::Move,
-    },
     nodes::wait_for_controller,
     partitions::{Producer, TIMEOUT, Topics, now_ms},
 };

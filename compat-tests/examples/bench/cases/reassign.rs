@@ -4,6 +4,7 @@
 use std::time::{Duration, Instant};
 
 use kedge_compat_tests::benchmark::{Figure, System, grouped};
+use kedge_harness::{SOON, combined_configs, topics::wait_for_full_isr, wire};
 use kedge_protocol::messages::{
     AlterPartitionReassignmentsRequest, CreateTopicsRequest, ListPartitionReassignmentsRequest,
     alter_partition_reassignments_request::{ReassignablePartition, ReassignableTopic},
@@ -13,7 +14,6 @@ use kedge_real_parts::Properties;
 
 use super::{Case, Measure, Subject, Turn};
 use crate::{
-    common::{SOON, combined_configs, topics::wait_for_full_isr, wire},
     partitions::{Topics, poll},
     tools::{RECORD_SIZE, latencies_ms, latency_program, produce},
 };

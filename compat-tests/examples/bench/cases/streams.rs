@@ -1,12 +1,12 @@
 //! What an exactly-once application of Kafka Streams costs its broker.
 
 use kedge_compat_tests::benchmark::{Figure, System};
-
-use super::{Case, Measure, Subject};
-use crate::common::{
+use kedge_harness::{
     SOON,
     streams::{SMOKE_TOPICS, create_topics, program},
 };
+
+use super::{Case, Measure, Subject};
 
 pub(crate) const CASE: Case =
     Case { name: "streams", rounds: 1, systems: System::ALL, measure: Measure::Anew(measure) };

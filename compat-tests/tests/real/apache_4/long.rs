@@ -4,11 +4,7 @@ use std::{
     cell::RefCell, collections::BTreeMap, os::unix::fs::PermissionsExt, path::PathBuf, thread::sleep, time::Duration,
 };
 
-use kedge_real_parts::{JavaTool, KafkaConfig, KedgeProcess, ManagedProcess, Python, TEST_CLUSTER_ID};
-use serde_json::json;
-
-use super::*;
-use crate::common::{
+use kedge_harness::{
     Kedge,
     cluster::{Mode, broker_properties, node_id, started, with_all, with_two_log_dirs},
     combined_configs,
@@ -18,6 +14,10 @@ use crate::common::{
     many_topics::create_topics,
     secured::{Credentials, Login, PLAIN, SCRAM, STANDARD_AUTHORIZER},
 };
+use kedge_real_parts::{JavaTool, KafkaConfig, KedgeProcess, ManagedProcess, Python, TEST_CLUSTER_ID};
+use serde_json::json;
+
+use super::*;
 
 const NEWEST: ClassPath = ClassPath::Kafka4_4_0;
 

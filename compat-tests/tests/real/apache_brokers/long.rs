@@ -2,11 +2,7 @@
 
 use std::fs;
 
-use kedge_real_parts::{JavaTool, KedgeProcess, eventually};
-use serde_json::Value;
-
-use super::*;
-use crate::common::{
+use kedge_harness::{
     Kedge,
     cluster::{node_id, with_all, with_two_log_dirs},
     migration::unarmed,
@@ -14,6 +10,10 @@ use crate::common::{
     secured::{Credentials, Login, PLAIN, SCRAM},
     topics::{create_on_brokers, describe, wait_for_partitions},
 };
+use kedge_real_parts::{JavaTool, KedgeProcess, eventually};
+use serde_json::Value;
+
+use super::*;
 
 /// Sessions that a test can outwait.
 fn short_sessions() -> Properties {
@@ -294,7 +294,7 @@ fn kedge_and_apache_kafka_with_an_old_protocol_version_migrate_together() {
         permission_type: 3,
     };
     let request = kedge_protocol::messages::CreateAclsRequest { creations: vec![acl] };
-    let response = crate::common::wire::call(&only_apache, 3, &request, SOON).unwrap();
+    let response = kedge_harness::wire::call(&only_apache, 3, &request, SOON).unwrap();
     assert_eq!(response.results[0].error_code, 0, "{response:?}");
     journey.subject.execute("start");
     assert_eq!(journey.subject.operator.wait_until_equal()["classes"]["acls"]["kraft_count"], 1);

@@ -1,6 +1,7 @@
 //! Requests as applications send them, right and wrong, and a line for each answer. Topics: `a` with three partitions, `b` with a codec,
 //! `c` compacted.
 
+use kedge_harness::{SOON, recorder::now_ms, wire};
 use kedge_protocol::{
     ErrorCode, Request,
     batch::{BatchBuilder, BatchHeader},
@@ -8,8 +9,6 @@ use kedge_protocol::{
     wire::Records,
 };
 use kedge_real_parts::eventually;
-
-use crate::common::{SOON, recorder::now_ms, wire};
 
 type Producer = (i64, i16);
 

@@ -2,11 +2,7 @@
 
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
-use kedge_real_parts::{ClassPath, KafkaConfig, KedgeProcess, Properties, TestSite, eventually};
-use serde_json::json;
-
-use super::{METADATA_LOG, ONE, THREE, VOTER_DIR, assert_refused, restart_with_file, start_load};
-use crate::common::{
+use kedge_harness::{
     Kedge, SOON,
     cluster::{CHROOT, Shape, broker_properties, with_all, with_two_log_dirs},
     conductor::{Conductor, Deed, Trap, Way},
@@ -18,6 +14,10 @@ use crate::common::{
     secured::{Credentials, Login, PLAIN, SCRAM},
     topics::{all_in_sync, create_on_the_wire, wait_for_full_isr},
 };
+use kedge_real_parts::{ClassPath, KafkaConfig, KedgeProcess, Properties, TestSite, eventually};
+use serde_json::json;
+
+use super::{METADATA_LOG, ONE, THREE, VOTER_DIR, assert_refused, restart_with_file, start_load};
 
 fn min_isr_2() -> Properties {
     Properties::new().with("min.insync.replicas", 2)

@@ -1,6 +1,7 @@
 //! Heartbeats of the consumer protocol, right and wrong, with classic members among them, and a line for each answer. The topic `t` has
 //! four partitions. Who gets which is the assignor's choice, so answers tell how many.
 
+use kedge_harness::{SOON, wire};
 use kedge_protocol::{
     ErrorCode, Request,
     consumer_protocol::{ConsumerProtocolAssignment, ConsumerProtocolSubscription, decode_prefixed},
@@ -8,8 +9,6 @@ use kedge_protocol::{
     messages::{consumer_group_heartbeat_request::TopicPartitions, *},
 };
 use kedge_real_parts::eventually;
-
-use crate::common::{SOON, wire};
 
 const GROUP: &str = "g";
 

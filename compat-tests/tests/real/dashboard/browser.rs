@@ -10,11 +10,10 @@ use std::{
 };
 
 use base64::{Engine as _, engine::general_purpose::STANDARD};
+use kedge_harness::SOON;
 use kedge_real_parts::{TestSite, eventually};
 use rustix::process::{Pid, Signal, geteuid, kill_process_group};
 use serde_json::{Value, json};
-
-use crate::common::SOON;
 
 /// Chromium reads commands from descriptor 3, and answers on 4.
 const START: &str = r#"exec chromium "$@" 3<&0 4>&1 0</dev/null 1>&2"#;

@@ -89,7 +89,7 @@ fn the_debian_package_installs_runs_and_leaves_what_is_not_its_own() {
     if installed.status.code() == Some(NO_COPY) || problem.contains("unshare failed") {
         return skipped("installing the Debian package in a copy of this system", problem.trim());
     }
-    let version_line = crate::common::version_line(&site);
+    let version_line = kedge_harness::version_line(&site);
     let expected =
         format!("{version_line}kafka\n# mine\nkedge: the data in /var/lib/kedge is kept; remove it by hand\nrecord\n");
     assert_eq!(text(&installed), expected, "{problem}");

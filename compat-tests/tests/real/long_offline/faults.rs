@@ -2,15 +2,14 @@
 
 use std::{fs, path::Path};
 
-use kedge_real_parts::{ClassPath, Disk, KafkaConfig, KedgeProcess, TestSite};
-
-use crate::common::{
+use kedge_harness::{
     SOON,
     cluster::{CHROOT, with_two_log_dirs},
     disk::disk_or_skip,
     offline::OfflineCluster,
     topics::{create_on_the_wire, wait_for_full_isr},
 };
+use kedge_real_parts::{ClassPath, Disk, KafkaConfig, KedgeProcess, TestSite};
 
 /// What the guard makes every program say.
 const UNFINISHED: &str = "conversion unfinished";

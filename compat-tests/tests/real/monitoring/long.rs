@@ -1,10 +1,10 @@
 //! A real loss of records, the guard rails with a grace period, and the shipped queries in a real Prometheus.
 
+use kedge_harness::{http_get, topics::wait_for_partitions};
 use kedge_real_parts::{KedgeProcess, ManagedProcess, Parts};
 use serde_json::json;
 
 use super::*;
-use crate::common::{http_get, topics::wait_for_partitions};
 
 const CANARY: &str = "__kedge_canary";
 

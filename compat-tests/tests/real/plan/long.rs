@@ -1,7 +1,8 @@
 //! The other routes, a secured cluster, and `safe-to-restart` on Apache Kafka brokers.
 
+use kedge_harness::secured::{Credentials, Login, PLAIN};
+
 use super::*;
-use crate::common::secured::{Credentials, Login, PLAIN};
 
 const CONTROLLERS: [i32; 3] = [3001, 3002, 3003];
 

@@ -2,14 +2,14 @@
 
 use std::os::unix::fs::PermissionsExt as _;
 
+use kedge_harness::{
+    load::Library,
+    secured::{Credentials, Login, PLANTED, SCRAM},
+};
 use kedge_real_parts::{Properties, eventually};
 use serde_json::json;
 
 use super::*;
-use crate::common::{
-    load::Library,
-    secured::{Credentials, Login, PLANTED, SCRAM},
-};
 
 const DIGEST: &str = "org.apache.zookeeper.server.auth.DigestLoginModule required";
 const MECHANISM: &str = "SCRAM-SHA-512";

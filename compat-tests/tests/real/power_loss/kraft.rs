@@ -3,16 +3,16 @@
 use std::{collections::BTreeSet, thread::sleep, time::Duration};
 
 use kedge_compat_tests::oracle::{Fault, RecordName};
-use kedge_real_parts::{Host, KedgeProcess, TestSite, skipped};
-
-use super::{Disks, SHAPE, settings};
-use crate::common::{
+use kedge_harness::{
     Kedge, SOON,
     cluster::{Cluster, Shape},
     load::{Library, Load},
     recovery::{PARTITIONS, TOPIC, assert_equal_replicas, assert_recovered, produce, start_load},
     topics::{all_in_sync, create_on_the_wire, delete_on_the_wire, wait_for_full_isr, wait_for_partitions},
 };
+use kedge_real_parts::{Host, KedgeProcess, TestSite, skipped};
+
+use super::{Disks, SHAPE, settings};
 
 /// Time for a sync that is due within a second to finish on a busy machine.
 const SYNC_TIME: Duration = Duration::from_secs(4);

@@ -1,14 +1,14 @@
 //! Stops and starts of brokers at moments when a controller does not know the whole truth.
 
-use kedge_real_parts::{Host, TestSite, ZooKeeperEnsemble, ZooKeeperVersion, eventually};
-
-use super::{Disks, SHAPE, boot_brokers_at, interrupt, migration_under_load, settings};
-use crate::common::{
+use kedge_harness::{
     Kedge, SOON,
     cluster::{Cluster, controller_id},
     recovery::{PARTITIONS, TOPIC, assert_equal_replicas, assert_recovered, produce, start_load},
     topics::all_in_sync,
 };
+use kedge_real_parts::{Host, TestSite, ZooKeeperEnsemble, ZooKeeperVersion, eventually};
+
+use super::{Disks, SHAPE, boot_brokers_at, interrupt, migration_under_load, settings};
 
 /// The controller still takes the dead broker for alive, and would leave it as the last member of every ISR.
 fn stop_the_others_after_a_power_loss(disks: &Disks, mut cluster: Cluster) {

@@ -2,15 +2,14 @@
 
 use std::path::PathBuf;
 
-use kedge_real_parts::{
-    JavaTool, KafkaConfig, KafkaNode, KedgeProcess, Properties, TEST_CLUSTER_ID, TestSite, ToolOutput,
-    ZooKeeperEnsemble, ZooKeeperVersion,
-};
-
-use crate::common::{
+use kedge_harness::{
     Kedge, SOON,
     cluster::{CHROOT, with_all, with_two_log_dirs},
     topics::wait_for_full_isr,
+};
+use kedge_real_parts::{
+    JavaTool, KafkaConfig, KafkaNode, KedgeProcess, Properties, TEST_CLUSTER_ID, TestSite, ToolOutput,
+    ZooKeeperEnsemble, ZooKeeperVersion,
 };
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -1,9 +1,9 @@
 //! What a tool prints to an operator who moves partitions, command by command.
 
+use kedge_harness::{SOON, cluster::CHROOT};
 use kedge_real_parts::{ClassPath, JavaTool, ToolOutput, eventually};
 
 use super::subject::Subject;
-use crate::common::{SOON, cluster::CHROOT};
 
 /// Whose `kafka-reassign-partitions.sh`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

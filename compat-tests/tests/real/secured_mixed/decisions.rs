@@ -3,6 +3,10 @@
 use std::fmt::Debug;
 
 use base64::{Engine, engine::general_purpose::STANDARD as BASE64};
+use kedge_harness::{
+    SOON,
+    secured::{Credentials, Login},
+};
 use kedge_net::{
     client::NodeConnection,
     connector,
@@ -14,10 +18,6 @@ use kedge_security::sasl::ScramHash;
 use tokio::runtime::{Builder, Runtime};
 
 use super::{ADMIN, TOPIC};
-use crate::common::{
-    SOON,
-    secured::{Credentials, Login},
-};
 
 const PASSWORD: &str = "planted-user";
 const NAMES: [&str; 2] = ["apache", "kedge"];

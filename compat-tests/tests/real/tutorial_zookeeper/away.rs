@@ -1,12 +1,12 @@
 //! The tutorial's cluster leaves ZooKeeper 3.4.12 for a quorum of its own hosts, while a tool of 2.0.0 still writes the tree.
 
+use kedge_harness::SOON;
 use kedge_real_parts::{JavaTool, ManagedProcess, eventually};
 
 use super::{
     printed_lines,
     tutorial::{NAMES, Tutorial},
 };
-use crate::common::SOON;
 
 /// Controllers on the three hosts, and where they are asked.
 struct Quorum<'a> {

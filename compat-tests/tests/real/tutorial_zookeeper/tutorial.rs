@@ -6,11 +6,12 @@ use std::{
     process::Command,
 };
 
+use kedge_harness::SOON;
 use kedge_real_parts::{
     ClassPath, Host, HostNetwork, JavaTool, KedgeProcess, ManagedProcess, TestSite, eventually, skipped,
 };
 
-use crate::{common::SOON, dist::tree::Tree};
+use crate::dist::tree::Tree;
 
 const FILES: [&str; 3] = [
     include_str!("../../../tutorials/tut1-master.properties"),

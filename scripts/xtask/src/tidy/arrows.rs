@@ -37,6 +37,8 @@ const MIGRATION_CLI: &str = "kedge-migration-cli";
 const TOOLS: &str = "kedge-tools";
 pub(crate) const SERVER: &str = "kedge-server";
 const SIMULATOR: &str = "kedge-simulator";
+const COMPAT_TESTS: &str = "kedge-compat-tests";
+const HARNESS: &str = "kedge-harness";
 const REAL_PARTS: &str = "kedge-real-parts";
 
 const SERVER_ARROWS: &[&str] = &[
@@ -137,7 +139,9 @@ const ARROWS: &[(&str, &[&str])] = &[
             SIMULATOR,
         ],
     ),
-    ("kedge-compat-tests", &[AUTHORIZER, STATE, PROTOCOL, SECURITY, CONFIG, NET]),
+    // The tests of the first use the second, which uses the library of the first.
+    (COMPAT_TESTS, &[AUTHORIZER, STATE, PROTOCOL, SECURITY, CONFIG, NET, HARNESS]),
+    (HARNESS, &[COMPAT_TESTS, PROTOCOL, SECURITY, NET, REAL_PARTS]),
     ("kedge-codec-differential", &[PROTOCOL]),
     ("kedge-fuzz", &[PROTOCOL, LOG, CONFIG, SECURITY, STATE, ZOOKEEPER, RAFT]),
     (REAL_PARTS, &[]),

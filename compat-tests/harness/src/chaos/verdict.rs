@@ -12,7 +12,7 @@ use kedge_compat_tests::chaos::{
 };
 
 use super::{Run, clients::TRANSACTIONAL_TOPIC, inspect, nodes::Nodes};
-use crate::common::{
+use crate::{
     SOON,
     cluster::Cluster,
     conductor::Way,

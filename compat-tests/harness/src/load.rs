@@ -53,7 +53,7 @@ pub struct Load {
 
 /// A file of `clients/`.
 pub fn client_source(file: &str) -> PathBuf {
-    Path::new(env!("CARGO_MANIFEST_DIR")).join("clients").join(file)
+    Path::new(env!("CARGO_MANIFEST_DIR")).join("../clients").join(file)
 }
 
 impl Load {

@@ -16,7 +16,7 @@ use super::{
     inspect::{LIMIT_KEY, TOPIC_RESOURCE},
     nodes::Nodes,
 };
-use crate::common::{
+use crate::{
     cluster::ask_each,
     network::BROKERS,
     recovery::{TOPIC, segment},
@@ -24,7 +24,7 @@ use crate::common::{
 
 /// See the module.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, clap::ValueEnum)]
-pub(crate) enum Plant {
+pub enum Plant {
     /// DeleteRecords removes acknowledged records
     LostRecords,
     /// The consumers use read_uncommitted
@@ -86,7 +86,7 @@ fn change_config(bootstrap: &str) {
 fn damage_follower(nodes: &Nodes) {
     const LEADER_EPOCH_POSITION: u64 = 12;
     let cluster = nodes.cluster();
-    let partitions = crate::common::topics::describe(&cluster.bootstrap(), TRANSACTIONAL_TOPIC).unwrap();
+    let partitions = crate::topics::describe(&cluster.bootstrap(), TRANSACTIONAL_TOPIC).unwrap();
     let follower = BROKERS.iter().position(|id| Some(*id) != partitions[0].leader).unwrap();
     let path = segment(&cluster.brokers[follower].config, TRANSACTIONAL_TOPIC, partitions[0].partition).unwrap();
     File::options().write(true).open(path).unwrap().write_all_at(&[1], LEADER_EPOCH_POSITION).unwrap();

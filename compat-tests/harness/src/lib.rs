@@ -1,7 +1,11 @@
-//! Kedge nodes as the tests start them, and the oracle's load.
-#![allow(dead_code, unreachable_pub, reason = "the tests and each example use a different part of this module")]
+//! Test clusters for the real-process tests, the benchmarks and the demos. A function here panics if the cluster does not do what it asks.
+//!
+//! Start with [`Kedge`], one node, and [`cluster`], which starts several. [`migration`] prepares a cluster for a migration, and
+//! [`conductor`] takes it through one. [`load`] runs clients whose records the oracle of `kedge_compat_tests` judges. [`chaos`] and
+//! [`matrix`] run the fault schedules and the compatibility matrix. The processes themselves are started by `kedge_real_parts`.
 
 pub mod apache_move;
+pub mod chaos;
 pub mod cluster;
 pub mod conductor;
 pub mod controller_watch;
@@ -13,6 +17,7 @@ pub mod large_walk;
 pub mod link;
 pub mod load;
 pub mod many_topics;
+pub mod matrix;
 pub mod metadata_watch;
 pub mod migration;
 pub mod network;

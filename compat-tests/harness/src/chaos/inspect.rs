@@ -18,7 +18,7 @@ use kedge_protocol::{
     wire::Records,
 };
 
-use crate::common::{
+use crate::{
     Kedge,
     cluster::{Cluster, node_id},
     recorder::now_ms,

@@ -13,7 +13,7 @@ pub const SCRAM: &str = "org.apache.kafka.common.security.scram.ScramLoginModule
 pub const BEARER: &str = "org.apache.kafka.common.security.oauthbearer.OAuthBearerLoginModule required";
 pub const STANDARD_AUTHORIZER: &str = "org.apache.kafka.metadata.authorizer.StandardAuthorizer";
 /// Where the programs of clients are.
-pub const CLIENTS: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/clients");
+pub const CLIENTS: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../clients");
 /// Every password of these tests has it, so that one search finds any of them.
 pub const PLANTED: &str = "planted";
 pub const STORE_PASSWORD: &str = "planted-store";

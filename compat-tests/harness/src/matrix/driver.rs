@@ -17,13 +17,13 @@ use kedge_compat_tests::{
 use kedge_real_parts::{ManagedProcess, TestSite, eventually};
 
 /// Longer than the session of a member that went without a word.
-pub const TIMEOUT: Duration = Duration::from_secs(60);
+pub(super) const TIMEOUT: Duration = Duration::from_secs(60);
 /// The exit code of `scripts/clients.sh` for a machine without the runtime.
 const LACKS_RUNTIME: i32 = 3;
 
 /// Builds the driver. The error says what this machine lacks for it.
-pub fn program(client: &Client) -> Result<String, String> {
-    let script = Path::new(env!("CARGO_MANIFEST_DIR")).join("../scripts/clients.sh");
+pub(super) fn program(client: &Client) -> Result<String, String> {
+    let script = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../scripts/clients.sh");
     let output = Command::new(script).arg(client.name).output().unwrap();
     let said = String::from_utf8_lossy(&output.stdout).trim().to_owned();
     match output.status.code() {
@@ -35,7 +35,7 @@ pub fn program(client: &Client) -> Result<String, String> {
 
 /// What has been said of one order.
 #[derive(Default)]
-pub struct Progress {
+pub(super) struct Progress {
     topic: Arc<str>,
     /// With a negative offset where the library does not tell it.
     pub acknowledged: Vec<Observation>,
@@ -67,7 +67,7 @@ impl Progress {
     }
 }
 
-pub struct Driver {
+pub(super) struct Driver {
     pub client: &'static Client,
     process: ManagedProcess,
     input: ChildStdin,
@@ -77,7 +77,13 @@ pub struct Driver {
 
 impl Driver {
     /// `release`: the oldest Kafka of the cluster.
-    pub fn start(site: &TestSite, client: &'static Client, program: &str, bootstrap: &str, release: &str) -> Driver {
+    pub(super) fn start(
+        site: &TestSite,
+        client: &'static Client,
+        program: &str,
+        bootstrap: &str,
+        release: &str,
+    ) -> Driver {
         let mut command = Command::new(program);
         command.args([bootstrap, release]);
         let (process, input) = ManagedProcess::spawn_with_input(site, client.name, command).unwrap();
@@ -85,7 +91,7 @@ impl Driver {
     }
 
     /// Gives an order, and returns its name. Names sort as the orders were given.
-    pub fn order(&mut self, verb: &str, topic: &str, more: &str) -> String {
+    pub(super) fn order(&mut self, verb: &str, topic: &str, more: &str) -> String {
         let name = format!("o{:04}", self.orders.len());
         self.orders.insert(name.clone(), Progress { topic: topic.into(), ..Progress::default() });
         self.tell(format!("{name} {verb} {topic} {more}").trim_end());
@@ -98,7 +104,7 @@ impl Driver {
     }
 
     /// Ends those orders that go on, and are not spared.
-    pub fn stop_all_but(&mut self, spared: &[String]) {
+    pub(super) fn stop_all_but(&mut self, spared: &[String]) {
         let running = self.orders.iter().filter(|(name, order)| order.end.is_none() && !spared.contains(name));
         running.map(|(name, _)| name.clone()).collect::<Vec<_>>().iter().for_each(|name| self.stop(name));
     }
@@ -108,12 +114,17 @@ impl Driver {
         let _ = self.input.write_all(format!("{line}\n").as_bytes());
     }
 
-    pub fn of(&self, order: &str) -> &Progress {
+    pub(super) fn of(&self, order: &str) -> &Progress {
         &self.orders[order]
     }
 
     /// Waits until `found` finds something. The end of the process, or the failure of one of `orders`, ends the wait.
-    pub fn wait<T>(&mut self, what: &str, orders: &[&str], found: impl Fn(&Driver) -> Option<T>) -> Result<T, String> {
+    pub(super) fn wait<T>(
+        &mut self,
+        what: &str,
+        orders: &[&str],
+        found: impl Fn(&Driver) -> Option<T>,
+    ) -> Result<T, String> {
         let waited = eventually(TIMEOUT, what, || {
             let exit_status = self.process.exit_status();
             for line in self.follower.lines() {
@@ -128,20 +139,20 @@ impl Driver {
     }
 
     /// Waits until more than `count` further records of a producer are acknowledged.
-    pub fn flows_past(&mut self, producer: &str, count: usize) -> Result<(), String> {
+    pub(super) fn flows_past(&mut self, producer: &str, count: usize) -> Result<(), String> {
         let so_far = |driver: &Driver| driver.of(producer).acknowledged.len();
         let before = self.wait("word", &[producer], |driver| Some(so_far(driver)))?;
         self.wait("acknowledgement", &[producer], |driver| (so_far(driver) > before + count).then_some(()))
     }
 
     /// Ends an order, and waits for that.
-    pub fn finish(&mut self, order: &str) -> Result<(), String> {
+    pub(super) fn finish(&mut self, order: &str) -> Result<(), String> {
         self.stop(order);
         self.end_of(order).map(drop)
     }
 
     /// Waits for the answer.
-    pub fn end_of(&mut self, order: &str) -> Result<String, String> {
+    pub(super) fn end_of(&mut self, order: &str) -> Result<String, String> {
         self.wait("answer", &[order], |driver| driver.of(order).end.clone()?.ok())
     }
 }

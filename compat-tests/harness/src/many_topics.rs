@@ -15,7 +15,7 @@ fn run(site: &TestSite, args: &[&str]) -> String {
 }
 
 fn script() -> PathBuf {
-    Path::new(env!("CARGO_MANIFEST_DIR")).join("clients/topics.py")
+    Path::new(env!("CARGO_MANIFEST_DIR")).join("../clients/topics.py")
 }
 
 /// Makes `PREFIX-000`, `PREFIX-001`, … and waits until every partition has a leader. Returns their names.

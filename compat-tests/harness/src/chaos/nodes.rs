@@ -10,7 +10,7 @@ use kedge_real_parts::{
     Disk, KafkaConfig, LinkFault, ManagedProcess, Properties, TestSite, ZooKeeperEnsemble, ZooKeeperVersion,
 };
 
-use crate::common::{
+use crate::{
     Kedge,
     cluster::{Cluster, node_id, started},
     conductor::Conductor,

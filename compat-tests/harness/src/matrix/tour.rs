@@ -21,7 +21,7 @@ use super::{
     driver::{Driver, program},
     probe::Probe,
 };
-use crate::common::{
+use crate::{
     Kedge, SOON,
     cluster::{Cluster, Mode, Shape, started, wait_for_controller},
     handover::Handover,

@@ -27,7 +27,7 @@ pub struct Page {
 impl Page {
     /// Reads a file of `docs/`.
     pub fn read(site: &TestSite, file: &str) -> Page {
-        Page::at(site, Path::new(env!("CARGO_MANIFEST_DIR")).join("../docs").join(file))
+        Page::at(site, Path::new(env!("CARGO_MANIFEST_DIR")).join("../../docs").join(file))
     }
 
     /// Reads any page with such marks.

@@ -17,6 +17,11 @@ use std::{
     time::{Duration, Instant},
 };
 
+use crate::{
+    conductor::Way,
+    network::{CLIENTS, Network},
+    recorder::now_ms,
+};
 use clients::Clients;
 use kedge_compat_tests::chaos::{
     checks::Anomaly,
@@ -26,19 +31,13 @@ use kedge_compat_tests::chaos::{
 use kedge_real_parts::TestSite;
 use nodes::Nodes;
 use operator::Operator;
-pub(crate) use plant::Plant;
-
-use crate::common::{
-    conductor::Way,
-    network::{CLIENTS, Network},
-    recorder::now_ms,
-};
+pub use plant::Plant;
 
 /// Why this machine cannot break links between network namespaces.
-pub(crate) struct NoLinkFaults(pub(crate) String);
+pub struct NoLinkFaults(pub String);
 
 /// Starts a cluster and its clients, carries the schedule out, and checks the result.
-pub(crate) fn run(site: &TestSite, schedule: &Schedule, plant: Option<Plant>) -> Result<Summary, NoLinkFaults> {
+pub fn run(site: &TestSite, schedule: &Schedule, plant: Option<Plant>) -> Result<Summary, NoLinkFaults> {
     let name = site.directory().file_name().unwrap().to_string_lossy();
     let network = Network::create(&name);
     if let Some(reason) = network.hosts.link_faults_refused() {

@@ -68,10 +68,10 @@ impl Ledger {
 }
 
 /// A producer and a member that stay while the cluster changes.
-pub struct Standing(Ledger);
+pub(super) struct Standing(Ledger);
 
 impl Standing {
-    pub fn begin(driver: &mut Driver, probe: &Probe) -> Result<Standing, String> {
+    pub(super) fn begin(driver: &mut Driver, probe: &Probe) -> Result<Standing, String> {
         let topic = format!("standing-{}", driver.client.name);
         probe.create(&topic)?;
         let producers = vec![driver.order("produce", &topic, &format!("all none {FOR_EVER} 100"))];
@@ -81,7 +81,7 @@ impl Standing {
     }
 
     /// Records still flow, and none is amiss.
-    pub fn judge(&self, driver: &mut Driver, brokers_restart: bool) -> Result<String, String> {
+    pub(super) fn judge(&self, driver: &mut Driver, brokers_restart: bool) -> Result<String, String> {
         driver.flows_past(&self.0.producers[0], 1)?;
         let may_repeat = brokers_restart && !driver.client.is_idempotent();
         self.0.judge(driver, |fault| may_repeat && matches!(fault, Fault::Duplicated(..) | Fault::Reordered(..)))
@@ -99,7 +99,7 @@ struct Body<'a> {
 }
 
 /// Runs every step that the client and Kafka `release` have. What depends on a step that failed is left out.
-pub fn run(driver: &mut Driver, probe: &Probe, topic: &str, release: &str, standing: Option<&Standing>) -> Seen {
+pub(super) fn run(driver: &mut Driver, probe: &Probe, topic: &str, release: &str, standing: Option<&Standing>) -> Seen {
     let mut body = Body { driver, probe, topic, release, ledger: Ledger::default(), seen: Seen::new() };
     let managed = format!("{topic}-managed");
     body.records();

@@ -8,7 +8,7 @@ use std::{
 
 use kedge_compat_tests::chaos::schedule::Order;
 
-use crate::common::{
+use crate::{
     conductor::{Conductor, Way},
     node_calls,
     recorder::now_ms,

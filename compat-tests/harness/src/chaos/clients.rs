@@ -13,7 +13,7 @@ use kedge_compat_tests::{
 use kedge_real_parts::{ClassPath, Host, JavaProgram, ManagedProcess, eventually};
 
 use super::Plant;
-use crate::common::{
+use crate::{
     SOON,
     cluster::Cluster,
     load::{Library, Load, client_source},

@@ -12,7 +12,7 @@ use kedge_protocol::{
 };
 use kedge_real_parts::{PartsError, eventually};
 
-use crate::common::{
+use crate::{
     SOON,
     cluster::ask_each,
     node_calls::ASK_TIMEOUT,

@@ -4,7 +4,6 @@ use std::{
     collections::BTreeMap,
     path::{Path, PathBuf},
     process::{Command, ExitCode},
-    sync::Mutex,
     time::Instant,
 };
 
@@ -20,6 +19,7 @@ use kedge_harness::matrix::{
     tour::{NEWEST, build, once, properties, side_by_side, walk},
 };
 use kedge_real_parts::{KafkaConfig, KedgeProcess, TEST_CLUSTER_ID, TestSite};
+use parking_lot::Mutex;
 
 /// Tours mostly wait; each has up to two Apache brokers.
 const TOURS_AT_ONCE: usize = 2;
@@ -106,11 +106,11 @@ fn run_matrix(arguments: &Arguments) -> bool {
             cells.len(),
             began.elapsed().as_secs()
         );
-        let mut matrix = matrix.lock().unwrap();
+        let mut matrix = matrix.lock();
         matrix.record(tour, cells);
         keep(&matrix);
     });
-    let matrix = matrix.into_inner().unwrap();
+    let matrix = matrix.into_inner();
     match all.iter().filter(|tour| !matrix.has(tour)).count() {
         0 => {
             let docs = Path::new(env!("CARGO_MANIFEST_DIR")).join("../docs");

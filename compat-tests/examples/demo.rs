@@ -16,7 +16,7 @@ use kedge_harness::{
     SOON,
     cluster::Shape,
     many_topics::{create_topics, set_broker_config},
-    migration::Move,
+    migration::MigrationCluster,
     recorder::Recorder,
     shown::{self, RECORDS_PER_PHASE, RECORDS_PER_SECOND, show},
     topics::{create_on_the_wire, wait_for_full_isr},
@@ -88,11 +88,18 @@ fn main() -> ExitCode {
 }
 
 /// ZooKeeper, brokers, controllers and topics.
-fn prepare(site: &TestSite, n_topics: usize, is_combined: bool, say: &impl Fn(&str)) -> (Move, Vec<String>) {
+fn prepare(
+    site: &TestSite,
+    n_topics: usize,
+    is_combined: bool,
+    say: &impl Fn(&str),
+) -> (MigrationCluster, Vec<String>) {
     let extra = Properties::new().with("min.insync.replicas", 2);
     let subject = match is_combined {
-        true => Move::without_voters(site, SHAPE, &extra.with("zookeeper.session.timeout.ms", 18_000), |it| it),
-        false => Move::prepare_unarmed(site, SHAPE, &extra),
+        true => {
+            MigrationCluster::without_voters(site, SHAPE, &extra.with("zookeeper.session.timeout.ms", 18_000), |it| it)
+        }
+        false => MigrationCluster::prepare_unarmed(site, SHAPE, &extra),
     };
     say(match is_combined {
         true => "Started 3 ZooKeeper servers and 3 Kedge brokers in ZooKeeper mode",
@@ -109,7 +116,7 @@ fn prepare(site: &TestSite, n_topics: usize, is_combined: bool, say: &impl Fn(&s
 }
 
 /// Further topics with that many partitions in all, and a record in each. Returns how many topics they are.
-fn add_partitions(subject: &Move, n_partitions: usize, say: &impl Fn(&str)) -> usize {
+fn add_partitions(subject: &MigrationCluster, n_partitions: usize, say: &impl Fn(&str)) -> usize {
     if n_partitions == 0 {
         return 0;
     }

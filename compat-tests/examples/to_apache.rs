@@ -11,7 +11,7 @@ use kedge_harness::{
     cluster::{CHROOT, Shape},
     handover::Handover,
     many_topics::create_topics,
-    migration::{Move, unarmed},
+    migration::{MigrationCluster, unarmed},
     recorder::Recorder,
     shown::{self, RECORDS_PER_SECOND, RECORDS_PER_STEP, show},
     topics::all_in_sync,
@@ -33,7 +33,7 @@ fn main() -> ExitCode {
     // Kafka's own session timeout, so that a fenced broker would be a real one.
     let properties = Properties::new().with("min.insync.replicas", 2).with("broker.session.timeout.ms", 9_000);
     let mut recorder = None;
-    let mut subject = Move::prepare_by(&site, zookeeper, SHAPE, &properties, |_, configs| {
+    let mut subject = MigrationCluster::prepare_by(&site, zookeeper, SHAPE, &properties, |_, configs| {
         let (started, old) = start_on_kafka_2_0(&site, &configs, say);
         replace_with_kedge(recorder.insert(started), &site, old)
     });
@@ -89,7 +89,7 @@ fn replace_with_kedge(recorder: &mut Recorder, site: &TestSite, old: Vec<KafkaNo
     (1..).zip(old).map(replace).collect()
 }
 
-fn migrate(recorder: &mut Recorder, subject: &mut Move) {
+fn migrate(recorder: &mut Recorder, subject: &mut MigrationCluster) {
     recorder.phase("migration to KRaft");
     subject.forward();
     recorder.steady(RECORDS_PER_STEP, SOON, "state dual");

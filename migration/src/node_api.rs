@@ -26,7 +26,7 @@ use crate::{
         voters::{VoterFacts, VoterOrder},
     },
     readiness::Problem,
-    state::Word,
+    state::MigrationState,
     verify::Proof,
 };
 
@@ -357,7 +357,7 @@ pub struct TimelineEntry {
     /// When, ms since 1970.
     pub at_ms: i64,
     /// The operator's word then.
-    pub state: Word,
+    pub state: MigrationState,
     /// What happened.
     pub text: String,
 }
@@ -376,7 +376,7 @@ pub struct MigrationStatus {
     /// It answered itself; only then is the rest worth anything.
     pub is_active: bool,
     /// The one word, with its reason: `joining`, `holding(…)`, `blocked(KM…)`.
-    pub state: Word,
+    pub state: MigrationState,
     /// The cluster was created in KRaft mode and has no migration. `state` is then `zk`, which older tools can parse.
     #[serde(default)]
     pub is_created_in_kraft: bool,
@@ -464,11 +464,11 @@ impl MigrationStatus {
     }
 
     /// The state, or during a hold the one that it has interrupted.
-    pub fn state_without_hold(&self) -> Word {
+    pub fn state_without_hold(&self) -> MigrationState {
         match (&self.state, self.history.entries.last().map(|entry| entry.state)) {
-            (Word::Holding(_), Some(MigrationPhase::Prepared)) => Word::Prepared,
-            (Word::Holding(_), Some(MigrationPhase::Joining)) => Word::Joining,
-            (Word::Holding(_), Some(MigrationPhase::Dual)) => Word::Dual,
+            (MigrationState::Holding(_), Some(MigrationPhase::Prepared)) => MigrationState::Prepared,
+            (MigrationState::Holding(_), Some(MigrationPhase::Joining)) => MigrationState::Joining,
+            (MigrationState::Holding(_), Some(MigrationPhase::Dual)) => MigrationState::Dual,
             (state, _) => state.clone(),
         }
     }
@@ -552,7 +552,7 @@ mod tests {
             node_id: 3000,
             leader: Some((3000, "a:1".to_owned())),
             is_active: true,
-            state: Word::Dual,
+            state: MigrationState::Dual,
             is_created_in_kraft: false,
             exit_code: 0,
             since_ms: 1,

@@ -2,7 +2,7 @@
 //!
 //! Three things are kept apart: what the quorum agreed on (`MigrationFacts` of the sidecar, beside Kafka's
 //! ZkMigrationState), what this process is doing about it ([`DriverState`], memory only, derived anew from the facts at
-//! every election), and the word an operator reads ([`Word`]).
+//! every election), and the word an operator reads ([`MigrationState`]).
 //!
 //! ```text
 //!                        start            ready             clean            Fwd2          Fwd2
@@ -213,20 +213,20 @@ impl DriverState {
     }
 
     /// The operator's word for it.
-    pub fn word(self) -> Word {
+    pub fn word(self) -> MigrationState {
         match self {
-            Standby => Word::Zk,
-            Prepared => Word::Prepared,
-            Joining | Staging | Ordering => Word::Joining,
-            Seizing | Relisting | Committing | Settling => Word::Copying,
+            Standby => MigrationState::Zk,
+            Prepared => MigrationState::Prepared,
+            Joining | Staging | Ordering => MigrationState::Joining,
+            Seizing | Relisting | Committing | Settling => MigrationState::Copying,
             Dual | ClosingAhead | ClosingDrain | ClosingProof | Finalizing | Abandoning | ReplacingZooKeeper => {
-                Word::Dual
+                MigrationState::Dual
             }
             GoingBack | ReadingAhead | Draining | Evening | Padding | Proving | Returning | HandingOver | Ending => {
-                Word::RollingBack
+                MigrationState::RollingBack
             }
-            Final | OrderingUndo => Word::Final,
-            Undoing | Reopening | CancelingUndo => Word::Undoing,
+            Final | OrderingUndo => MigrationState::Final,
+            Undoing | Reopening | CancelingUndo => MigrationState::Undoing,
         }
     }
 }
@@ -265,9 +265,9 @@ pub(crate) fn is_created_in_kraft(image: &Image) -> bool {
         && image.sidecar.migration.is_none()
 }
 
-/// The one word that CLI, API, metrics, log and report show (`docs/GLOSSARY.md`).
+/// The state that the commands, the API, the metrics, the log and the report show (`docs/GLOSSARY.md`).
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Word {
+pub enum MigrationState {
     /// ZooKeeper rules and no quorum answers for a move.
     Zk,
     /// Quorum up, nothing claimed.
@@ -290,78 +290,82 @@ pub enum Word {
     Undoing,
 }
 
-impl fmt::Display for Word {
+impl fmt::Display for MigrationState {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(self.name())?;
         match self {
-            Word::Holding(why) | Word::Blocked(why) => write!(f, "({why})"),
+            MigrationState::Holding(why) | MigrationState::Blocked(why) => write!(f, "({why})"),
             _ => Ok(()),
         }
     }
 }
 
-/// What [`Word`]'s Display wrote.
-impl FromStr for Word {
+/// What [`MigrationState`]'s Display wrote.
+impl FromStr for MigrationState {
     type Err = String;
 
-    fn from_str(text: &str) -> Result<Word, String> {
+    fn from_str(text: &str) -> Result<MigrationState, String> {
         let bare = [
-            Word::Zk,
-            Word::Prepared,
-            Word::Joining,
-            Word::Copying,
-            Word::Dual,
-            Word::Final,
-            Word::RollingBack,
-            Word::Undoing,
+            MigrationState::Zk,
+            MigrationState::Prepared,
+            MigrationState::Joining,
+            MigrationState::Copying,
+            MigrationState::Dual,
+            MigrationState::Final,
+            MigrationState::RollingBack,
+            MigrationState::Undoing,
         ];
         let why = |name: &str| Some(text.strip_prefix(name)?.strip_prefix('(')?.strip_suffix(')')?.to_owned());
         bare.into_iter()
             .find(|word| word.name() == text)
-            .or_else(|| why("holding").map(Word::Holding))
-            .or_else(|| why("blocked").map(Word::Blocked))
+            .or_else(|| why("holding").map(MigrationState::Holding))
+            .or_else(|| why("blocked").map(MigrationState::Blocked))
             .ok_or_else(|| format!("{text:?} is not a migration state"))
     }
 }
 
-impl Serialize for Word {
+impl Serialize for MigrationState {
     fn serialize<S: Serializer>(&self, out: S) -> Result<S::Ok, S::Error> {
         out.collect_str(self)
     }
 }
 
-impl<'de> Deserialize<'de> for Word {
-    fn deserialize<D: Deserializer<'de>>(input: D) -> Result<Word, D::Error> {
+impl<'de> Deserialize<'de> for MigrationState {
+    fn deserialize<D: Deserializer<'de>>(input: D) -> Result<MigrationState, D::Error> {
         String::deserialize(input)?.parse().map_err(D::Error::custom)
     }
 }
 
-impl Word {
+impl MigrationState {
     /// The word without its reason.
     pub fn name(&self) -> &'static str {
         match self {
-            Word::Zk => "zk",
-            Word::Prepared => "prepared",
-            Word::Joining => "joining",
-            Word::Copying => "copying",
-            Word::Dual => "dual",
-            Word::Final => "final",
-            Word::Holding(_) => "holding",
-            Word::Blocked(_) => "blocked",
-            Word::RollingBack => "rolling-back",
-            Word::Undoing => "undoing",
+            MigrationState::Zk => "zk",
+            MigrationState::Prepared => "prepared",
+            MigrationState::Joining => "joining",
+            MigrationState::Copying => "copying",
+            MigrationState::Dual => "dual",
+            MigrationState::Final => "final",
+            MigrationState::Holding(_) => "holding",
+            MigrationState::Blocked(_) => "blocked",
+            MigrationState::RollingBack => "rolling-back",
+            MigrationState::Undoing => "undoing",
         }
     }
 
     /// Exit code of `kedge migrate status --exit-code`: 0 moving, 10 holding, 11 blocked, 12 rolling back, 13 undoing, 20 done.
     pub fn exit_code(&self) -> i32 {
         match self {
-            Word::Holding(_) => 10,
-            Word::Blocked(_) => 11,
-            Word::RollingBack => 12,
-            Word::Undoing => 13,
-            Word::Final => 20,
-            Word::Zk | Word::Prepared | Word::Joining | Word::Copying | Word::Dual => 0,
+            MigrationState::Holding(_) => 10,
+            MigrationState::Blocked(_) => 11,
+            MigrationState::RollingBack => 12,
+            MigrationState::Undoing => 13,
+            MigrationState::Final => 20,
+            MigrationState::Zk
+            | MigrationState::Prepared
+            | MigrationState::Joining
+            | MigrationState::Copying
+            | MigrationState::Dual => 0,
         }
     }
 }
@@ -419,10 +423,10 @@ mod tests {
         for text in
             ["zk", "prepared", "joining", "copying", "dual", "final", "rolling-back", "undoing", "blocked(KM205)"]
         {
-            assert_eq!(text.parse::<Word>().map(|word| word.to_string()), Ok(text.to_owned()));
+            assert_eq!(text.parse::<MigrationState>().map(|word| word.to_string()), Ok(text.to_owned()));
         }
-        assert_eq!("holding(until (at least) 9)".parse(), Ok(Word::Holding("until (at least) 9".to_owned())));
-        assert!("holding".parse::<Word>().is_err() && "moving".parse::<Word>().is_err());
+        assert_eq!("holding(until (at least) 9)".parse(), Ok(MigrationState::Holding("until (at least) 9".to_owned())));
+        assert!("holding".parse::<MigrationState>().is_err() && "moving".parse::<MigrationState>().is_err());
     }
 
     #[test]

@@ -1,15 +1,12 @@
 //! The reasons for which this controller has recently refused to register brokers. A refused broker retries for ever, and logs only an
 //! error code.
 
-use std::{
-    collections::BTreeMap,
-    sync::{Mutex, MutexGuard, PoisonError},
-    time::Duration,
-};
+use std::{collections::BTreeMap, time::Duration};
 
 use kedge_controller::ApiError;
 use kedge_metadata_state::BrokerId;
 use kedge_metadata_store::RefusedRegistration;
+use parking_lot::{Mutex, MutexGuard};
 use tokio::time::Instant;
 use tracing::info;
 
@@ -46,7 +43,7 @@ impl RefusedRegistrations {
     }
 
     fn without_expired(&self) -> MutexGuard<'_, BTreeMap<BrokerId, (Instant, RefusedRegistration)>> {
-        let mut refusals = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut refusals = self.0.lock();
         refusals.retain(|_, (at, _)| at.elapsed() < KEPT);
         refusals
     }

@@ -1,12 +1,10 @@
 //! `delegation.token.secret.key` at work: the HMAC of each token, and the token of an HMAC.
 
-use std::{
-    collections::{HashMap, HashSet},
-    sync::{Mutex, PoisonError},
-};
+use std::collections::{HashMap, HashSet};
 
 use kedge_controller::delegation_tokens::TokenKey;
 use kedge_metadata_state::Image;
+use parking_lot::Mutex;
 
 /// The key, and which token each HMAC belongs to: looking for one costs no more with many tokens.
 #[derive(Debug)]
@@ -41,7 +39,7 @@ impl TokenKey for IndexedTokenKey {
 
     fn token_of(&self, image: &Image, hmac: &[u8]) -> Option<String> {
         let tokens = &image.security.delegation_tokens;
-        let mut known = self.known.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut known = self.known.lock();
         if !known.by_hmac.contains_key(hmac) {
             let Known { token_ids, by_hmac } = &mut *known;
             by_hmac.retain(|_, token_id| tokens.contains_key(token_id));

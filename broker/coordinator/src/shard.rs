@@ -6,7 +6,7 @@
 
 use std::{
     collections::{BTreeMap, VecDeque},
-    sync::{Arc, Mutex, MutexGuard},
+    sync::Arc,
     time::Duration,
 };
 
@@ -18,6 +18,7 @@ use kedge_protocol::{
     ErrorCode,
     batch::{BatchBuilder, BatchError, BatchIter},
 };
+use parking_lot::{Mutex, MutexGuard};
 use tokio::{
     sync::{Notify, oneshot},
     time::{Instant, sleep, sleep_until, timeout},
@@ -67,7 +68,7 @@ pub(crate) struct ShardTerm {
 
 impl<M: Machine> ShardContext<M> {
     pub(crate) fn settings(&self) -> MutexGuard<'_, M::Settings> {
-        self.settings.lock().expect("no panic while settings are read or replaced")
+        self.settings.lock()
     }
 
     fn now_ms(&self) -> i64 {
@@ -128,7 +129,7 @@ impl<M: Machine> Shard<M> {
     }
 
     fn lock(&self) -> MutexGuard<'_, State<M>> {
-        self.state.lock().expect("a coordinator that panicked half way must not go on")
+        self.state.lock()
     }
 
     pub(crate) fn is_loading(&self) -> bool {

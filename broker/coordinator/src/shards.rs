@@ -1,12 +1,10 @@
 //! The partitions of an internal topic that this broker leads: a shard each, from the election to the end of the leadership.
 
-use std::{
-    collections::BTreeMap,
-    sync::{Arc, Mutex, MutexGuard},
-};
+use std::{collections::BTreeMap, sync::Arc};
 
 use kedge_metadata_state::{TopicId, TopicIdPartition};
 use kedge_protocol::ErrorCode;
+use parking_lot::{Mutex, MutexGuard};
 use tokio::task::JoinHandle;
 use tracing::info;
 
@@ -51,7 +49,7 @@ impl<M: Machine> Shards<M> {
     }
 
     fn directory(&self) -> MutexGuard<'_, Directory<M>> {
-        self.directory.lock().expect("no panic while coordinators come and go")
+        self.directory.lock()
     }
 
     /// The settings of the machines that start from now on.

@@ -3,9 +3,10 @@
 use std::collections::BTreeMap;
 use std::io::ErrorKind;
 use std::path::PathBuf;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 
 use kedge_protocol::MonotonicTime;
+use parking_lot::Mutex;
 
 use crate::error::{LogError, Result};
 use crate::files::{DirPath, FileSystem};
@@ -22,24 +23,24 @@ pub(crate) struct Deletions(Mutex<BTreeMap<MonotonicTime, Vec<Deleted>>>);
 
 impl Deletions {
     pub(crate) fn add(&self, due_ms: MonotonicTime, deleted: Deleted) {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner).entry(due_ms).or_default().push(deleted);
+        self.0.lock().entry(due_ms).or_default().push(deleted);
     }
 
     pub(crate) fn is_empty(&self) -> bool {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner).is_empty()
+        self.0.lock().is_empty()
     }
 
     /// Removes what is due; what cannot go does not keep the others, and is found again at the next start. Returns how many wait still.
     pub(crate) fn remove_due(&self, file_system: &dyn FileSystem, now_ms: MonotonicTime) -> Result<usize> {
         let due = {
-            let mut waiting = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+            let mut waiting = self.0.lock();
             let later = waiting.split_off(&(now_ms + 1));
             std::mem::replace(&mut *waiting, later)
         };
         let removed: Vec<Result<()>> =
             due.into_values().flatten().map(|deleted| remove(file_system, deleted)).collect();
         removed.into_iter().collect::<Result<()>>()?;
-        Ok(self.0.lock().unwrap_or_else(PoisonError::into_inner).values().map(Vec::len).sum())
+        Ok(self.0.lock().values().map(Vec::len).sum())
     }
 }
 

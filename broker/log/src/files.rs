@@ -13,10 +13,11 @@ use std::os::fd::{AsFd, BorrowedFd};
 use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError, RwLock, Weak};
+use std::sync::{Arc, Weak};
 use std::time::{Duration, UNIX_EPOCH};
 
 use kedge_protocol::{AtomicMonotonicTime, MonotonicTime};
+use parking_lot::{Mutex, MutexGuard, RwLock};
 
 use crate::clock::Clock;
 use crate::deletions::Deletions;
@@ -283,7 +284,7 @@ impl FileCache {
 
     /// Number of files the cache holds open.
     pub fn open_count(&self) -> usize {
-        let open = self.open.lock().unwrap_or_else(PoisonError::into_inner);
+        let open = self.open.lock();
         open.iter().filter_map(Weak::upgrade).filter(|slot| slot.is_open()).count()
     }
 
@@ -294,7 +295,7 @@ impl FileCache {
 
     /// Closes the files that were last used at or before `unused_since_ms`.
     pub(crate) fn close_unused_since(&self, unused_since_ms: MonotonicTime) {
-        let mut open = self.open.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut open = self.open.lock();
         open.retain(|slot| {
             let Some(slot) = slot.upgrade() else { return false };
             if slot.last_used_ms.load(Ordering::Relaxed) <= unused_since_ms {
@@ -308,7 +309,7 @@ impl FileCache {
 
     /// Registers a slot that was just opened; closes the longest unused eighth if there are too many.
     fn opened(&self, slot: &Arc<Slot>) {
-        let mut open = self.open.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut open = self.open.lock();
         if !slot.listed.swap(true, Ordering::Relaxed) {
             open.push(Arc::downgrade(slot));
         }
@@ -390,18 +391,18 @@ impl FileSystem for FileCache {
 
 impl Slot {
     fn is_open(&self) -> bool {
-        self.file.lock().unwrap_or_else(PoisonError::into_inner).is_some()
+        self.file.lock().is_some()
     }
 
     fn close(&self) {
-        *self.file.lock().unwrap_or_else(PoisonError::into_inner) = None;
+        *self.file.lock() = None;
         if let Some(unsynced) = &mut *self.unsynced() {
             unsynced.was_closed = true;
         }
     }
 
     fn unsynced(&self) -> MutexGuard<'_, Option<Unsynced>> {
-        self.unsynced.lock().unwrap_or_else(PoisonError::into_inner)
+        self.unsynced.lock()
     }
 
     fn note_write(&self, position: u64) {
@@ -425,17 +426,17 @@ impl DirPath {
 
     /// Where it is now.
     pub fn get(&self) -> PathBuf {
-        self.0.read().unwrap_or_else(PoisonError::into_inner).clone()
+        self.0.read().clone()
     }
 
     /// The path of a file in it.
     pub fn join(&self, name: &str) -> PathBuf {
-        self.0.read().unwrap_or_else(PoisonError::into_inner).join(name)
+        self.0.read().join(name)
     }
 
     /// Renames the directory; files open already stay valid.
     pub fn rename(&self, file_system: &dyn FileSystem, to: PathBuf) -> Result<()> {
-        let mut path = self.0.write().unwrap_or_else(PoisonError::into_inner);
+        let mut path = self.0.write();
         file_system.rename(&path, &to).map_err(LogError::storage("rename", &path))?;
         *path = to;
         Ok(())
@@ -470,12 +471,12 @@ impl LogFile {
 
     /// Where it is now.
     pub fn path(&self) -> PathBuf {
-        self.directory.join(&self.name.read().unwrap_or_else(PoisonError::into_inner).text)
+        self.directory.join(&self.name.read().text)
     }
 
     /// Calls `act` with the path, which stays the file's until it returns.
     fn at_path<T>(&self, operation: &'static str, act: impl FnOnce(&Path) -> io::Result<T>) -> Result<T> {
-        let name = self.name.read().unwrap_or_else(PoisonError::into_inner);
+        let name = self.name.read();
         let path = self.directory.join(&name.text);
         let done = if name.is_retired { Err(io::ErrorKind::NotFound.into()) } else { act(&path) };
         done.map_err(LogError::storage(operation, &path))
@@ -483,7 +484,7 @@ impl LogFile {
 
     /// Gives the name up. Who has the file open keeps it; everybody else is told that there is no such file.
     pub(crate) fn retire(&self) {
-        self.name.write().unwrap_or_else(PoisonError::into_inner).is_retired = true;
+        self.name.write().is_retired = true;
         self.close();
     }
 
@@ -499,7 +500,7 @@ impl LogFile {
 
     fn open(&self, create: bool) -> Result<Arc<dyn RawFile>> {
         self.slot.last_used_ms.store(self.cache.clock.monotonic_now(), Ordering::Relaxed);
-        let slot = || self.slot.file.lock().unwrap_or_else(PoisonError::into_inner);
+        let slot = || self.slot.file.lock();
         if let Some(file) = &*slot() {
             return Ok(file.clone());
         }
@@ -570,7 +571,7 @@ impl LogFile {
 
     /// Renames the file inside its directory.
     pub fn rename(&self, name: String) -> Result<()> {
-        let mut current = self.name.write().unwrap_or_else(PoisonError::into_inner);
+        let mut current = self.name.write();
         let from = self.directory.join(&current.text);
         self.cache
             .file_system
@@ -582,7 +583,7 @@ impl LogFile {
 
     /// Renames a file that is not there yet.
     pub(crate) fn set_name(&self, name: String) {
-        self.name.write().unwrap_or_else(PoisonError::into_inner).text = name;
+        self.name.write().text = name;
     }
 
     /// Gives the descriptor back to the system.

@@ -6,7 +6,7 @@
 //! while the segment is in use. Files are never pre-allocated, so they need no trimming; a zero tail that Kafka left is cut off when
 //! the file is opened.
 
-use std::sync::{Mutex, MutexGuard, PoisonError};
+use parking_lot::{Mutex, MutexGuard};
 
 use crate::error::Result;
 use crate::files::LogFile;
@@ -111,7 +111,7 @@ impl<E: IndexEntry> Index<E> {
     }
 
     fn lock(&self) -> Result<MutexGuard<'_, Inner<E>>> {
-        let mut inner = self.inner.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut inner = self.inner.lock();
         if inner.written.is_none() {
             self.load(&mut inner)?;
         }
@@ -299,7 +299,7 @@ impl<E: IndexEntry> Index<E> {
     pub(crate) fn replace(&self, mut entries: Vec<E>) -> Result<()> {
         entries.dedup_by(|next, last| !last.precedes(next));
         self.file.create()?;
-        let mut inner = self.inner.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut inner = self.inner.lock();
         let last = entries.last().copied();
         *inner = Inner { written: Some(0), pending: entries, last, block: None, dirty: true, has_tail: true };
         if inner.pending.len() >= PENDING_ENTRIES_MAX { self.write_pending(&mut inner) } else { Ok(()) }
@@ -315,7 +315,7 @@ impl<E: IndexEntry> Index<E> {
     }
 
     fn forget(&self, is_in_file: bool) {
-        let mut inner = self.inner.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut inner = self.inner.lock();
         *inner = Inner {
             written: Some(0),
             pending: Vec::new(),
@@ -328,7 +328,7 @@ impl<E: IndexEntry> Index<E> {
 
     /// Frees the cached block; called when the segment has not been used for a while.
     pub(crate) fn release_memory(&self) {
-        let mut inner = self.inner.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut inner = self.inner.lock();
         inner.block = None;
     }
 }

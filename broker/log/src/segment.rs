@@ -4,10 +4,11 @@ mod writer;
 
 use std::collections::VecDeque;
 use std::ops::Range;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use kedge_protocol::batch::{BatchError, BatchHeader, BatchView};
+use parking_lot::{Mutex, MutexGuard};
 
 use crate::config::LogConfig;
 use crate::error::{LogError, Result};
@@ -144,7 +145,7 @@ impl Segment {
     }
 
     fn state(&self) -> MutexGuard<'_, SegmentState> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+        self.state.lock()
     }
 
     /// Appends. On an error the file may hold bytes past [`Segment::size_bytes`]; the next append overwrites them.

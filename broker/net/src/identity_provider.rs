@@ -175,11 +175,9 @@ async fn ask(
 
 #[cfg(test)]
 mod tests {
-    use std::sync::{
-        Mutex,
-        atomic::{AtomicUsize, Ordering},
-    };
+    use std::sync::atomic::{AtomicUsize, Ordering};
 
+    use parking_lot::Mutex;
     use tokio::{
         io::{AsyncReadExt, AsyncWriteExt},
         net::TcpListener,
@@ -202,7 +200,7 @@ mod tests {
                 let count = stream.read(&mut request).await.unwrap();
                 let request = String::from_utf8_lossy(&request[..count]).into_owned();
                 let answer = answer(&request);
-                kept.lock().unwrap().push(request);
+                kept.lock().push(request);
                 stream.write_all(answer.as_bytes()).await.unwrap();
             }
         });
@@ -257,7 +255,7 @@ mod tests {
         };
         let login = own_token(connector::plain(), request, Arc::new(SystemClock)).await.unwrap();
         assert!(matches!(&*login.borrow(), ClientLogin::OauthBearer(token) if token.reveal() == "a.b.c"));
-        let asked = asked.lock().unwrap()[0].to_lowercase();
+        let asked = asked.lock()[0].to_lowercase();
         let credentials = BASE64.encode("kafka:tiger").to_lowercase();
         for part in ["post /token", &credentials, "grant_type=client_credentials&scope=a%20b"] {
             assert!(asked.contains(part), "{asked}");

@@ -1,9 +1,8 @@
 //! Log lines as a test sees them.
 
-use std::{
-    io,
-    sync::{Arc, Mutex},
-};
+use std::{io, sync::Arc};
+
+use parking_lot::Mutex;
 
 /// What one test's thread logs.
 #[derive(Clone, Default)]
@@ -20,13 +19,13 @@ impl LinesForTest {
 
     /// The lines so far.
     pub fn text(&self) -> String {
-        String::from_utf8(self.0.lock().unwrap().clone()).unwrap()
+        String::from_utf8(self.0.lock().clone()).unwrap()
     }
 }
 
 impl io::Write for LinesForTest {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
-        self.0.lock().unwrap().extend_from_slice(bytes);
+        self.0.lock().extend_from_slice(bytes);
         Ok(bytes.len())
     }
 

@@ -5,7 +5,7 @@ use std::{
     io,
     net::{IpAddr, SocketAddr},
     sync::{
-        Arc, Mutex,
+        Arc,
         atomic::{AtomicUsize, Ordering},
     },
     time::Duration,
@@ -13,6 +13,7 @@ use std::{
 
 use kedge_protocol::AtomicMonotonicTime;
 use kedge_security::tls::ServerTls;
+use parking_lot::Mutex;
 use tokio::{
     net::{TcpListener, TcpSocket},
     sync::watch,
@@ -179,7 +180,7 @@ struct Client {
 
 impl Census {
     fn add_client(&self, client: Client) {
-        let mut clients = self.clients.lock().expect("no panic while counting");
+        let mut clients = self.clients.lock();
         // Those that ended are looked for only now and then.
         if clients.len() == clients.capacity() {
             clients.retain(|client| !client.task.is_finished());
@@ -189,7 +190,7 @@ impl Census {
 
     /// Ends the client's connection that has been idle for the longest time, as Kafka does (`closeExcessConnections`).
     fn make_room(&self) {
-        let mut clients = self.clients.lock().expect("no panic while counting");
+        let mut clients = self.clients.lock();
         clients.retain(|client| !client.task.is_finished());
         let oldest = (0..clients.len()).min_by_key(|place| clients[*place].last_request_ms.load(Ordering::Relaxed));
         if let Some(oldest) = oldest {
@@ -200,7 +201,7 @@ impl Census {
 
     /// Counts a new connection in, unless it is one too many.
     fn admit(self: &Arc<Self>, address: IpAddr, limits: &ConnectionLimits, is_protected: bool) -> Option<Seat> {
-        let mut by_address = self.by_address.lock().expect("no panic while counting");
+        let mut by_address = self.by_address.lock();
         if !is_protected && self.total.load(Ordering::Relaxed) >= limits.connections_max {
             return None;
         }
@@ -228,7 +229,7 @@ struct Seat {
 
 impl Drop for Seat {
     fn drop(&mut self) {
-        let mut by_address = self.census.by_address.lock().expect("no panic while counting");
+        let mut by_address = self.census.by_address.lock();
         if let Some(count) = by_address.get_mut(&self.address) {
             *count -= 1;
             if *count == 0 {

@@ -1,13 +1,10 @@
 //! Who still speaks versions that Apache Kafka 4 has dropped (KIP-896), since this process began.
 
-use std::{
-    collections::BTreeMap,
-    net::IpAddr,
-    sync::{Mutex, MutexGuard, PoisonError},
-};
+use std::{collections::BTreeMap, net::IpAddr};
 
 use kedge_metadata_state::TimestampMs;
 use kedge_protocol::ApiKey;
+use parking_lot::{Mutex, MutexGuard};
 
 use crate::{context::RequestContext, refusals::NAME_MAX};
 
@@ -76,7 +73,7 @@ impl OldClients {
     }
 
     fn lock(&self) -> MutexGuard<'_, BTreeMap<(String, IpAddr), Heard>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.lock()
     }
 }
 

@@ -1,14 +1,10 @@
 //! Connections to other brokers for requests that come many at once and each wait for something of their own.
 
-use std::{
-    collections::BTreeMap,
-    ops::RangeInclusive,
-    sync::{Arc, Mutex, MutexGuard, PoisonError},
-    time::Duration,
-};
+use std::{collections::BTreeMap, ops::RangeInclusive, sync::Arc, time::Duration};
 
 use kedge_metadata_state::{BrokerId, Image};
 use kedge_protocol::Request;
+use parking_lot::Mutex;
 use tokio::{sync::Semaphore, time::timeout};
 
 use crate::{
@@ -35,10 +31,6 @@ struct Peer {
     at_once: Semaphore,
 }
 
-fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
-}
-
 impl ConnectionPool {
     /// A pool without connections.
     pub fn new(connector: SharedConnector, listener_name: &str, client_id: &'static str) -> ConnectionPool {
@@ -60,7 +52,7 @@ impl ConnectionPool {
         let peer = self.peer(image, broker_id).ok_or_else(no_address)?;
         let permit = timeout(deadline, peer.at_once.acquire()).await;
         let _permit = permit.map_err(|_| unreachable(ClientError::TimedOut(deadline)))?;
-        let idle = lock(&peer.idle).pop();
+        let idle = peer.idle.lock().pop();
         let mut connection = match idle {
             Some(connection) => connection,
             None => {
@@ -69,13 +61,13 @@ impl ConnectionPool {
             }
         };
         let answer = connection.call_newest(spoken, request, deadline).await?;
-        lock(&peer.idle).push(connection);
+        peer.idle.lock().push(connection);
         Ok(answer)
     }
 
     fn peer(&self, image: &Image, broker_id: BrokerId) -> Option<Arc<Peer>> {
         let address = image.cluster.brokers.get(&broker_id)?.listener(&self.listener_name)?.address();
-        let mut peers = lock(&self.peers);
+        let mut peers = self.peers.lock();
         if peers.get(&broker_id).is_none_or(|peer| peer.address != address) {
             peers.retain(|known, _| image.cluster.brokers.contains_key(known));
             let peer = Peer { address, idle: Mutex::default(), at_once: Semaphore::new(AT_ONCE) };

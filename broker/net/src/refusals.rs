@@ -2,14 +2,11 @@
 //!
 //! Each is named once for an API, and no more than a bounded number within an hour: whoever connects may call itself anything.
 
-use std::{
-    collections::BTreeSet,
-    net::IpAddr,
-    sync::{Mutex, PoisonError},
-};
+use std::{collections::BTreeSet, net::IpAddr};
 
 use kedge_metadata_state::MonotonicTime;
 use kedge_protocol::ApiKey;
+use parking_lot::Mutex;
 use tracing::warn;
 
 use crate::context::RequestContext;
@@ -55,7 +52,7 @@ impl RequestContext {
     /// Tells the log, once, what this client asked for in vain, and why.
     pub fn tell_refusal(&self, reason: &str) {
         let client_id: String = self.client_id.as_deref().unwrap_or_default().chars().take(NAME_MAX).collect();
-        let mut named = self.refusals.named.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut named = self.refusals.named.lock();
         if named.is_news((self.client_address, client_id.clone(), self.api_key), self.received_at) {
             let software = self.client_software.as_deref().unwrap_or("unknown");
             warn!(client_id, client = %self.client_address, software, "rejected a client request: {reason}");

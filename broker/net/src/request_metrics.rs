@@ -3,13 +3,14 @@
 use std::{
     collections::BTreeMap,
     sync::{
-        Arc, Mutex, PoisonError, RwLock,
+        Arc,
         atomic::{AtomicU64, Ordering},
     },
     time::Duration,
 };
 
 use kedge_protocol::ApiKey;
+use parking_lot::{Mutex, RwLock};
 
 /// Bytes of a response, by their way to the socket.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -89,10 +90,10 @@ impl Drop for Connected {
 impl RequestMetrics {
     /// The counts of an API. Hold on to it where requests are many.
     pub fn api(&self, key: ApiKey) -> Arc<RequestTimes> {
-        if let Some(times) = self.apis.read().unwrap_or_else(PoisonError::into_inner).get(&key.0) {
+        if let Some(times) = self.apis.read().get(&key.0) {
             return times.clone();
         }
-        self.apis.write().unwrap_or_else(PoisonError::into_inner).entry(key.0).or_default().clone()
+        self.apis.write().entry(key.0).or_default().clone()
     }
 
     /// An API, or a version of one, was asked for that the listener does not serve. One count for all: a peer could name
@@ -103,7 +104,7 @@ impl RequestMetrics {
 
     /// A connection came in by this listener.
     pub fn connected(&self, listener_name: &Arc<str>) -> Connected {
-        let mut connections = self.connections.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut connections = self.connections.lock();
         let count = connections.entry(listener_name.clone()).or_default();
         count.fetch_add(1, Ordering::Relaxed);
         Connected(count.clone())
@@ -111,7 +112,7 @@ impl RequestMetrics {
 
     /// A client of this listener did not get as far as its first request.
     pub fn handshake_failed(&self, listener_name: &Arc<str>) {
-        let mut failed = self.handshakes_failed.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut failed = self.handshakes_failed.lock();
         *failed.entry(listener_name.clone()).or_default() += 1;
     }
 
@@ -125,7 +126,7 @@ impl RequestMetrics {
             closed: load(&times.closed),
             sent: SentBytes { copied: load(&times.copied_bytes), by_sendfile: load(&times.sendfile_bytes) },
         };
-        let apis = self.apis.read().unwrap_or_else(PoisonError::into_inner);
+        let apis = self.apis.read();
         apis.iter().map(|(key, times)| (ApiKey(*key), counts(times))).collect()
     }
 
@@ -136,13 +137,13 @@ impl RequestMetrics {
 
     /// Handshakes that failed, by listener.
     pub fn handshakes_failed(&self) -> Vec<(Arc<str>, u64)> {
-        let failed = self.handshakes_failed.lock().unwrap_or_else(PoisonError::into_inner);
+        let failed = self.handshakes_failed.lock();
         failed.iter().map(|(name, count)| (name.clone(), *count)).collect()
     }
 
     /// Connections alive now, by listener.
     pub fn connections(&self) -> Vec<(Arc<str>, u64)> {
-        let connections = self.connections.lock().unwrap_or_else(PoisonError::into_inner);
+        let connections = self.connections.lock();
         connections.iter().map(|(name, count)| (name.clone(), count.load(Ordering::Relaxed))).collect()
     }
 }

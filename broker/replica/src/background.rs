@@ -2,7 +2,7 @@
 
 use std::{
     path::PathBuf,
-    sync::{Arc, PoisonError, Weak},
+    sync::{Arc, Weak},
     time::Duration,
 };
 
@@ -27,11 +27,9 @@ impl ReplicaManager {
     pub fn start_background(self: &Arc<Self>) {
         self.fetchers.start(Handle::current());
         let hosted = self.hosted.clone();
-        let find = Arc::new(move |id: kedge_metadata_state::TopicIdPartition| {
-            match hosted.read().unwrap_or_else(PoisonError::into_inner).get(&id) {
-                Some(Hosted::Online(partition)) => Some(partition.clone()),
-                _ => None,
-            }
+        let find = Arc::new(move |id: kedge_metadata_state::TopicIdPartition| match hosted.read().get(&id) {
+            Some(Hosted::Online(partition)) => Some(partition.clone()),
+            _ => None,
         });
         let mut tasks = vec![tokio::spawn(isr::run(self.context.clone(), find.clone()))];
         tasks.push(tokio::spawn(last_replica::run(self.context.clone(), find)));
@@ -108,7 +106,7 @@ impl ReplicaManager {
         if config.cleaner.is_enabled {
             tasks.push(tokio::spawn(cleaner::run(Arc::downgrade(self))));
         }
-        self.tasks.lock().unwrap_or_else(PoisonError::into_inner).extend(tasks);
+        self.tasks.lock().extend(tasks);
     }
 
     pub(super) fn apply_retention(&self) {
@@ -185,7 +183,7 @@ impl ReplicaManager {
     /// come in any more. What fails is logged; the next start then recovers.
     pub async fn shutdown(&self) {
         self.fetchers.stop();
-        let tasks: Vec<_> = std::mem::take(&mut *self.tasks.lock().unwrap_or_else(PoisonError::into_inner));
+        let tasks: Vec<_> = std::mem::take(&mut *self.tasks.lock());
         for task in &tasks {
             task.abort();
         }

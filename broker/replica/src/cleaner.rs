@@ -2,7 +2,7 @@
 //! and resting for `log.cleaner.backoff.ms` when none is due. Memory for keys exists only while a log is being cleaned.
 
 use std::{
-    sync::{Arc, Mutex, PoisonError, Weak},
+    sync::{Arc, Weak},
     time::Duration,
 };
 
@@ -10,6 +10,7 @@ use kedge_config::KafkaConfig;
 use kedge_log::CleanerMemory;
 use kedge_metadata_state::{BrokerId, Image, image::ConfigResourceType};
 use kedge_net::blocking::elsewhere;
+use parking_lot::Mutex;
 use tokio::{task::JoinSet, time::Instant};
 use tracing::{error, info, warn};
 
@@ -108,7 +109,7 @@ impl Throttle {
             return price;
         }
         let now = Instant::now();
-        let mut paid_at = self.paid_at.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut paid_at = self.paid_at.lock();
         let due = paid_at.map_or(now, |paid_at| paid_at.max(now)) + price;
         *paid_at = Some(due);
         due - now

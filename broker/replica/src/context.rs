@@ -3,7 +3,7 @@
 use std::{
     collections::BTreeSet,
     sync::{
-        Arc, Mutex, MutexGuard, PoisonError, RwLock,
+        Arc,
         atomic::{AtomicU16, Ordering},
     },
 };
@@ -12,6 +12,7 @@ use kedge_metadata_state::{
     Authority, BrokerEpoch, BrokerId, Image, MonotonicTime, TopicIdPartition, oldest_peer_version::Release,
 };
 use kedge_net::{clock::SharedClock, connector::SharedConnector};
+use parking_lot::{Mutex, MutexGuard, RwLock};
 
 use super::{
     config::ReplicaConfig, isr::PartitionQueue, last_replica::Contacts, metrics::ReplicaMetrics, pauses::Pauses,
@@ -91,7 +92,7 @@ impl ReplicaContext {
     }
 
     pub(crate) fn without_descriptors(&self) -> MutexGuard<'_, BTreeSet<TopicIdPartition>> {
-        self.without_descriptors.lock().unwrap_or_else(PoisonError::into_inner)
+        self.without_descriptors.lock()
     }
 
     pub(crate) fn now_ms(&self) -> MonotonicTime {
@@ -100,7 +101,7 @@ impl ReplicaContext {
 
     /// The metadata that partitions here act upon.
     pub(crate) fn image(&self) -> Arc<Image> {
-        self.image.read().unwrap_or_else(PoisonError::into_inner).clone()
+        self.image.read().clone()
     }
 
     pub(crate) fn oldest_peer_version(&self) -> Release {
@@ -113,7 +114,7 @@ impl ReplicaContext {
     }
 
     pub(crate) fn set_image(&self, image: Arc<Image>) {
-        *self.image.write().unwrap_or_else(PoisonError::into_inner) = image;
+        *self.image.write() = image;
         self.image_set.notify_one();
     }
 }

@@ -1,10 +1,7 @@
 //! Tells the controller in which log directory each replica here is (KIP-858), wherever metadata says something else: after a copy from
 //! ZooKeeper, which knows no directories, and after the broker chose one itself.
 
-use std::{
-    sync::{Arc, PoisonError},
-    time::Duration,
-};
+use std::{sync::Arc, time::Duration};
 
 use kedge_metadata_state::{
     Authority, Image, TopicIdPartition,
@@ -44,7 +41,7 @@ impl ReplicaManager {
         };
         let mut found = take(backlog);
         if found.is_empty() && backlog.is_empty() {
-            backlog.extend(self.hosted.read().unwrap_or_else(PoisonError::into_inner).keys().rev());
+            backlog.extend(self.hosted.read().keys().rev());
             found = take(backlog);
         }
         assignments.extend(found);
@@ -68,7 +65,7 @@ impl ReplicaManager {
     fn failed_unnoticed(&self, image: &Image) -> Vec<DirectoryAssignment> {
         let directory_id = self.offline_directories().first().copied().unwrap_or(DIRECTORY_LOST);
         let online = self.logs.online_directories();
-        let hosted = self.hosted.read().unwrap_or_else(PoisonError::into_inner);
+        let hosted = self.hosted.read();
         let failed =
             hosted.iter().filter(|(_, hosted)| matches!(hosted, Hosted::Offline(ErrorCode::KAFKA_STORAGE_ERROR)));
         let assignments = failed.filter_map(|(id, _)| {
@@ -92,7 +89,7 @@ impl ReplicaManager {
             return true;
         }
         // While roles are being taken on, much is about to change.
-        if self.roles.try_lock().is_err() || linked.broker_epoch.value < 0 {
+        if self.roles.try_lock().is_none() || linked.broker_epoch.value < 0 {
             return false;
         }
         // Asked first: a log that is opened after the look would never be told of.

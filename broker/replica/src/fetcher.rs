@@ -13,7 +13,7 @@ mod alignment;
 use std::{
     collections::BTreeMap,
     sync::{
-        Arc, Mutex, MutexGuard, PoisonError, Weak,
+        Arc, Weak,
         atomic::{AtomicBool, AtomicU64, Ordering},
     },
     time::Duration,
@@ -36,6 +36,7 @@ use kedge_protocol::{
     },
     wire::Records,
 };
+use parking_lot::{Mutex, MutexGuard};
 use tokio::{sync::watch, time::Instant};
 use tracing::{info, warn};
 
@@ -173,7 +174,7 @@ impl Fetcher {
     }
 
     fn followed(&self) -> MutexGuard<'_, FollowedSet<Arc<Partition>, Instant>> {
-        self.followed.lock().unwrap_or_else(PoisonError::into_inner)
+        self.followed.lock()
     }
 
     pub(super) fn add(&self, partition: Arc<Partition>, leader_epoch: i32) {
@@ -266,7 +267,7 @@ impl Fetcher {
 
     /// What the next request has to tell the leader, or everything; and when the first backoff ends.
     fn next_round(&self, is_full: bool, now: Instant) -> (Changes, Option<Instant>) {
-        let first = *self.first.lock().unwrap_or_else(PoisonError::into_inner);
+        let first = *self.first.lock();
         let throttle = &self.shared.context.throttles.follower;
         let (looks, next_change) = {
             let mut followed = self.followed();
@@ -471,7 +472,7 @@ impl Fetcher {
         }
         if let Some(id) = last_with_data {
             let next = TopicIdPartition { partition_id: id.partition_id.saturating_add(1), ..id };
-            *self.first.lock().unwrap_or_else(PoisonError::into_inner) = Some(next);
+            *self.first.lock() = Some(next);
         }
         (size_bytes, lost)
     }

@@ -5,10 +5,11 @@
 
 use std::{
     collections::BTreeMap,
-    sync::{Arc, Mutex, MutexGuard, PoisonError, Weak},
+    sync::{Arc, Weak},
 };
 
 use kedge_metadata_state::{BrokerId, TopicIdPartition};
+use parking_lot::{Mutex, MutexGuard};
 use tokio::runtime::Handle;
 
 use super::{
@@ -37,7 +38,7 @@ pub(super) struct FetcherTable {
 }
 
 pub(super) fn locked(table: &Mutex<FetcherTable>) -> MutexGuard<'_, FetcherTable> {
-    table.lock().unwrap_or_else(PoisonError::into_inner)
+    table.lock()
 }
 
 impl Fetchers {

@@ -5,9 +5,10 @@
 //! of each other partition refers to the time of the session's last request. The partition reads its marks before it
 //! shrinks the ISR.
 
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError, atomic::Ordering};
+use std::sync::{Arc, atomic::Ordering};
 
 use kedge_protocol::{AtomicMonotonicTime, MonotonicTime};
+use parking_lot::{Mutex, MutexGuard};
 
 /// The time of a fetch session's last request.
 #[derive(Clone, Debug)]
@@ -62,6 +63,6 @@ impl IdleMark {
     }
 
     fn state(&self) -> MutexGuard<'_, State> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.lock()
     }
 }

@@ -2,12 +2,13 @@
 
 use std::{
     collections::{BTreeMap, BTreeSet},
-    sync::{Arc, Mutex, PoisonError},
+    sync::Arc,
     time::Duration,
 };
 
 use kedge_metadata_state::{TopicIdPartition, image::LeaderRecoveryState};
 use kedge_protocol::ErrorCode;
+use parking_lot::Mutex;
 use tokio::sync::Notify;
 use tracing::{debug, info};
 
@@ -35,12 +36,12 @@ pub(crate) struct PartitionQueue {
 
 impl PartitionQueue {
     pub(crate) fn push(&self, id: TopicIdPartition) {
-        self.waiting.lock().unwrap_or_else(PoisonError::into_inner).insert(id);
+        self.waiting.lock().insert(id);
         self.filled.notify_one();
     }
 
     fn take(&self) -> Vec<TopicIdPartition> {
-        let mut waiting = self.waiting.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut waiting = self.waiting.lock();
         let taken: Vec<TopicIdPartition> = waiting.iter().take(CHANGES_PER_REQUEST_MAX).copied().collect();
         for id in &taken {
             waiting.remove(id);

@@ -14,13 +14,14 @@ use std::{
     iter,
     panic::resume_unwind,
     path::PathBuf,
-    sync::{Arc, Mutex, MutexGuard, PoisonError},
+    sync::Arc,
     time::Duration,
 };
 
 use kedge_metadata_state::{BrokerId, TopicIdPartition};
 use kedge_metadata_store::planted::{PlantedBug, has_bug};
 use kedge_net::blocking::elsewhere;
+use parking_lot::{Mutex, MutexGuard};
 use tokio::{
     sync::Semaphore,
     task::JoinSet,
@@ -64,7 +65,7 @@ impl Contacts {
     }
 
     fn heard_at(&self) -> MutexGuard<'_, BTreeMap<BrokerId, Instant>> {
-        self.heard_at.lock().unwrap_or_else(PoisonError::into_inner)
+        self.heard_at.lock()
     }
 
     pub(crate) fn heard_from(&self, broker_id: BrokerId) {

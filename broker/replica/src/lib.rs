@@ -61,7 +61,7 @@ mod waiters;
 
 use std::{
     collections::BTreeMap,
-    sync::{Arc, Mutex, MutexGuard, PoisonError, RwLock, atomic::AtomicBool},
+    sync::{Arc, atomic::AtomicBool},
     time::Duration,
 };
 
@@ -71,6 +71,7 @@ use kedge_log::LogManager;
 use kedge_metadata_state::{Image, TopicIdPartition};
 use kedge_net::{clock::SharedClock, connector::SharedConnector, pool::ConnectionPool, random::random_seed};
 use kedge_protocol::{ErrorCode, Uuid, batch::BatchIter};
+use parking_lot::{Mutex, MutexGuard, RwLock};
 use tokio::sync::watch;
 
 pub use cells::{ImageCell, LinkCell, Linked, Published, SourceStamp};
@@ -220,7 +221,7 @@ impl ReplicaManager {
 
     /// The table of incremental fetch sessions.
     pub(crate) fn fetch_sessions(&self) -> MutexGuard<'_, FetchSessions> {
-        self.fetch_sessions.lock().unwrap_or_else(PoisonError::into_inner)
+        self.fetch_sessions.lock()
     }
 
     /// Counters for `/metrics`.
@@ -230,7 +231,7 @@ impl ReplicaManager {
 
     /// What the partitions look like now.
     pub fn gauges(&self) -> ReplicaGauges {
-        let hosted = self.hosted.read().unwrap_or_else(PoisonError::into_inner);
+        let hosted = self.hosted.read();
         let mut gauges = ReplicaGauges { partitions: hosted.len(), ..Default::default() };
         {
             let sessions = self.fetch_sessions();
@@ -283,7 +284,7 @@ impl ReplicaManager {
 
     /// The partition, or what a client that asks for it is told.
     pub fn find(&self, id: TopicIdPartition) -> Result<Arc<Partition>, ErrorCode> {
-        let hosted = self.hosted.read().unwrap_or_else(PoisonError::into_inner);
+        let hosted = self.hosted.read();
         match hosted.get(&id) {
             Some(Hosted::Online(partition)) => Ok(partition.clone()),
             Some(Hosted::Offline(code)) => Err(*code),
@@ -296,7 +297,7 @@ impl ReplicaManager {
 
     /// Why a replica of this broker cannot be used. None if it is online, or not hosted here.
     pub fn offline_reason(&self, id: TopicIdPartition) -> Option<ErrorCode> {
-        match self.hosted.read().unwrap_or_else(PoisonError::into_inner).get(&id)? {
+        match self.hosted.read().get(&id)? {
             Hosted::Online(_) => None,
             Hosted::Offline(code) => Some(*code),
         }
@@ -368,7 +369,7 @@ impl ReplicaManager {
 }
 
 fn online_partitions(hosted: &HostedPartitions, is_wanted: impl Fn(&Partition) -> bool) -> Vec<Arc<Partition>> {
-    let hosted = hosted.read().unwrap_or_else(PoisonError::into_inner);
+    let hosted = hosted.read();
     let online = |hosted: &Hosted| match hosted {
         Hosted::Online(partition) => is_wanted(partition).then(|| partition.clone()),
         Hosted::Offline(_) => None,

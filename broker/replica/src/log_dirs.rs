@@ -7,7 +7,7 @@
 use std::{
     collections::{BTreeMap, BTreeSet},
     path::Path,
-    sync::{Arc, Mutex, MutexGuard, PoisonError, Weak},
+    sync::{Arc, Weak},
     time::Duration,
 };
 
@@ -15,6 +15,7 @@ use kedge_log::{LogError, PartitionLog, TopicPartition};
 use kedge_metadata_state::{Authority, TopicId, TopicIdPartition};
 use kedge_net::blocking::{elsewhere, may_block};
 use kedge_protocol::{ErrorCode, Uuid};
+use parking_lot::{Mutex, MutexGuard};
 use tokio::{sync::Notify, time::Instant};
 use tracing::{debug, info, warn};
 
@@ -41,11 +42,11 @@ pub(super) struct DirectoryMoves {
 
 impl DirectoryMoves {
     fn wanted(&self) -> MutexGuard<'_, BTreeMap<TopicIdPartition, Uuid>> {
-        self.wanted.lock().unwrap_or_else(PoisonError::into_inner)
+        self.wanted.lock()
     }
 
     fn promised(&self) -> MutexGuard<'_, BTreeSet<TopicIdPartition>> {
-        self.promised.lock().unwrap_or_else(PoisonError::into_inner)
+        self.promised.lock()
     }
 
     /// The directory in which a replica that comes now was wanted.
@@ -97,7 +98,7 @@ impl ReplicaManager {
         let topic = topic.filter(|topic| topic.partitions.contains_key(&topic_partition.partition));
         let topic = topic.ok_or(ErrorCode::UNKNOWN_TOPIC_OR_PARTITION)?;
         let id = TopicIdPartition { topic_id: topic.topic_id, partition_id: topic_partition.partition };
-        let hosted = self.hosted.read().unwrap_or_else(PoisonError::into_inner).get(&id).cloned();
+        let hosted = self.hosted.read().get(&id).cloned();
         match hosted {
             None => {
                 self.directory_moves.wanted().insert(id, directory_id);

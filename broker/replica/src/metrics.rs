@@ -3,13 +3,14 @@
 use std::{
     collections::BTreeMap,
     sync::{
-        Arc, Mutex, PoisonError, Weak,
+        Arc, Weak,
         atomic::{AtomicU64, Ordering},
     },
 };
 
 use kedge_metadata_state::TopicIdPartition;
 use kedge_protocol::ErrorCode;
+use parking_lot::Mutex;
 
 use super::partition::PartitionRead;
 
@@ -125,7 +126,7 @@ pub struct ReplicaMetrics {
 impl ReplicaMetrics {
     /// The counters of a topic. Held by its partitions.
     pub(super) fn topic(&self, name: &str) -> Arc<TopicMetrics> {
-        let mut topics = self.topics.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut topics = self.topics.lock();
         let known = topics.get(name).and_then(Weak::upgrade);
         known.unwrap_or_else(|| {
             let counters = Arc::default();
@@ -136,7 +137,7 @@ impl ReplicaMetrics {
 
     /// Every topic that has a partition here.
     pub fn topics(&self) -> Vec<(String, Arc<TopicMetrics>)> {
-        let mut topics = self.topics.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut topics = self.topics.lock();
         topics.retain(|_, counters| counters.strong_count() > 0);
         topics.iter().filter_map(|(name, counters)| Some((name.clone(), counters.upgrade()?))).collect()
     }

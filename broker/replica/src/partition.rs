@@ -10,7 +10,7 @@ mod measured;
 mod reading;
 
 use std::sync::{
-    Arc, Mutex, PoisonError, RwLock, RwLockReadGuard, RwLockWriteGuard,
+    Arc,
     atomic::{AtomicI64, AtomicU64, Ordering},
 };
 
@@ -19,6 +19,7 @@ use kedge_log::{AppendOrigin, EpochEndOffset, Guard, LogAppendInfo, LogConfig, L
 use kedge_metadata_state::{BrokerId, TopicIdPartition, image::PartitionImage};
 use kedge_net::blocking::may_block;
 use kedge_protocol::ErrorCode;
+use parking_lot::{Mutex, RwLock, RwLockReadGuard, RwLockWriteGuard};
 use tracing::{info, warn};
 
 pub(crate) use following::FollowPosition;
@@ -205,7 +206,7 @@ impl Partition {
     }
 
     pub(crate) fn log(&self) -> Arc<PartitionLog> {
-        self.log.read().unwrap_or_else(PoisonError::into_inner).clone()
+        self.log.read().clone()
     }
 
     /// `<topic>-<partition>`, for log lines.
@@ -214,11 +215,11 @@ impl Partition {
     }
 
     fn read_state(&self) -> RwLockReadGuard<'_, State> {
-        self.state.read().unwrap_or_else(PoisonError::into_inner)
+        self.state.read()
     }
 
     fn write_state(&self) -> RwLockWriteGuard<'_, State> {
-        let state = self.state.write().unwrap_or_else(PoisonError::into_inner);
+        let state = self.state.write();
         self.idleness.changed();
         state
     }
@@ -538,7 +539,7 @@ impl Partition {
         let mut state = self.write_state();
         let min_insync_replicas = state.min_insync_replicas;
         let Role::Leader(leader) = &mut state.role else { return };
-        for (broker_id, mark) in self.idle_marks.lock().unwrap_or_else(PoisonError::into_inner).iter() {
+        for (broker_id, mark) in self.idle_marks.lock().iter() {
             leader.was_caught_up(*broker_id, mark.get());
         }
         let proposes = leader.propose_shrink(self.log().log_end_offset(), now_ms, self.context.lag_max_ms);
@@ -558,7 +559,7 @@ impl Partition {
     /// False for followers, and for leaders whose followers have every record.
     fn may_lag(&self) -> bool {
         let Role::Leader(leader) = &self.read_state().role else { return false };
-        let log = self.log.read().unwrap_or_else(PoisonError::into_inner);
+        let log = self.log.read();
         let log_end_offset = log.log_end_offset();
         log.high_watermark() != log_end_offset || !leader.is_idle_at(log_end_offset)
     }

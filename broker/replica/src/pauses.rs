@@ -3,11 +3,9 @@
 //! Other brokers may have taken over its partitions meanwhile. Requests that queued up during the pause arrive before the metadata
 //! that says so.
 
-use std::{
-    sync::{Mutex, MutexGuard, PoisonError},
-    time::Duration,
-};
+use std::time::Duration;
 
+use parking_lot::{Mutex, MutexGuard};
 use tokio::time::Instant;
 
 use crate::ReplicaManager;
@@ -36,7 +34,7 @@ impl Pauses {
     }
 
     fn times(&self) -> MutexGuard<'_, Times> {
-        self.times.lock().unwrap_or_else(PoisonError::into_inner)
+        self.times.lock()
     }
 
     fn is_tick_overdue(&self, times: &Times, now: Instant) -> bool {

@@ -3,13 +3,11 @@
 //! A client sends every unanswered request again after a failure, so each one is a possible duplicate. See
 //! `docs/decisions/0028-pipelined-produce.md`.
 
-use std::{
-    collections::BTreeSet,
-    sync::{PoisonError, RwLock},
-};
+use std::collections::BTreeSet;
 
 use bytes::Bytes;
 use kedge_metadata_state::{BrokerId, Image, TopicIdPartition};
+use parking_lot::RwLock;
 
 use crate::{ReplicaManager, relay::is_idempotent};
 
@@ -35,7 +33,7 @@ impl KedgeFollowers {
         if self.contains(broker_id) == is_kedge {
             return;
         }
-        let mut followers = self.0.write().unwrap_or_else(PoisonError::into_inner);
+        let mut followers = self.0.write();
         if is_kedge {
             followers.insert(broker_id);
         } else {
@@ -44,7 +42,7 @@ impl KedgeFollowers {
     }
 
     fn contains(&self, broker_id: BrokerId) -> bool {
-        self.0.read().unwrap_or_else(PoisonError::into_inner).contains(&broker_id)
+        self.0.read().contains(&broker_id)
     }
 }
 

@@ -14,11 +14,7 @@
 //!   So records arrive in the order in which they were sent.
 //! - What was passed on is not passed on again.
 
-use std::{
-    collections::BTreeMap,
-    sync::{Mutex, MutexGuard, PoisonError},
-    time::Duration,
-};
+use std::{collections::BTreeMap, time::Duration};
 
 use bytes::Bytes;
 use futures_util::future::join_all;
@@ -34,6 +30,7 @@ use kedge_protocol::{
     },
     wire::Records,
 };
+use parking_lot::Mutex;
 use tokio::time::{Instant, sleep};
 
 use crate::{AppendOrigin, Appended, ProduceFailure, ReplicaManager};
@@ -65,10 +62,6 @@ pub(crate) struct Relay {
     leaders: ConnectionPool,
 }
 
-fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
-}
-
 impl Relay {
     pub(crate) fn new(leaders: ConnectionPool) -> Relay {
         Relay { until: Mutex::default(), leaders }
@@ -80,7 +73,7 @@ impl Relay {
         if partition.leader == own_id || !image.cluster.brokers.contains_key(&partition.leader) {
             return false;
         }
-        let (now, mut until) = (Instant::now(), lock(&self.until));
+        let (now, mut until) = (Instant::now(), self.until.lock());
         let known = until.entry(id).or_insert((partition.leader_epoch, now + CLIENTS_KNOW_AFTER));
         if known.0 != partition.leader_epoch {
             *known = (partition.leader_epoch, now + CLIENTS_KNOW_AFTER);
@@ -91,7 +84,7 @@ impl Relay {
     /// Clients are to ask the present leader themselves.
     pub(crate) fn close(&self, image: &Image, id: TopicIdPartition) {
         if let Some(partition) = image.topics.partition(&id.topic_id, id.partition_id) {
-            lock(&self.until).insert(id, (partition.leader_epoch, Instant::now()));
+            self.until.lock().insert(id, (partition.leader_epoch, Instant::now()));
         }
     }
 }

@@ -3,7 +3,7 @@
 use std::{
     collections::{BTreeMap, BTreeSet},
     path::Path,
-    sync::{Arc, MutexGuard, PoisonError, atomic::Ordering},
+    sync::{Arc, atomic::Ordering},
 };
 
 use kedge_log::{LogConfig, LogError, PartitionLog, TopicPartition, WantedLog};
@@ -13,6 +13,7 @@ use kedge_metadata_state::{
 };
 use kedge_net::blocking::may_block;
 use kedge_protocol::{ErrorCode, Uuid};
+use parking_lot::MutexGuard;
 use tracing::{error, info, warn};
 
 use super::{
@@ -55,7 +56,7 @@ impl ReplicaManager {
     }
 
     pub(super) fn lock_roles(&self) -> MutexGuard<'_, ()> {
-        self.roles.lock().unwrap_or_else(PoisonError::into_inner)
+        self.roles.lock()
     }
 
     /// Opens the logs for which there was no file descriptor, or none left in the middle of a truncation. Called by the clock.
@@ -81,7 +82,7 @@ impl ReplicaManager {
     /// Whether a replica that was without descriptors still is: it may have been opened, stopped or deleted since, or its disk failed.
     /// One whose log was cut short is taken offline.
     fn is_without_descriptors(&self, id: TopicIdPartition) -> bool {
-        let hosted = self.hosted.read().unwrap_or_else(PoisonError::into_inner).get(&id).cloned();
+        let hosted = self.hosted.read().get(&id).cloned();
         match hosted {
             Some(Hosted::Online(partition)) if partition.log().is_cut_short() => {
                 self.take_offline(&partition, NO_DESCRIPTORS);
@@ -94,7 +95,7 @@ impl ReplicaManager {
 
     /// Whether every replica of the present image that can have a log has it.
     pub(super) fn is_settled(&self) -> bool {
-        self.roles.try_lock().is_ok() && self.context.without_descriptors().is_empty()
+        self.roles.try_lock().is_some() && self.context.without_descriptors().is_empty()
     }
 
     fn apply_metadata(&self, old: &Image, new: &Image, touched: &Touched) {
@@ -142,7 +143,7 @@ impl ReplicaManager {
             self.write_topic_ids();
         }
         self.apply_throttled_replicas(new, others);
-        if !self.hosted.read().unwrap_or_else(PoisonError::into_inner).is_empty() {
+        if !self.hosted.read().is_empty() {
             self.has_hosted.store(true, Ordering::Release);
         }
         if self.logs.future_logs().next().is_some() {
@@ -168,7 +169,7 @@ impl ReplicaManager {
         touched: &Touched,
         with_all_online: bool,
     ) -> (BTreeMap<TopicIdPartition, Arc<Partition>>, Vec<TopicIdPartition>) {
-        let hosted = self.hosted.read().unwrap_or_else(PoisonError::into_inner);
+        let hosted = self.hosted.read();
         let ids = &touched.partitions;
         let as_online = |(id, hosted): (&TopicIdPartition, &Hosted)| match hosted {
             Hosted::Online(partition) => Some((*id, partition.clone())),
@@ -237,7 +238,7 @@ impl ReplicaManager {
         state: &PartitionImage,
         settings: &mut SettingsByTopic,
     ) -> Option<Arc<Partition>> {
-        let before = self.hosted.read().unwrap_or_else(PoisonError::into_inner).get(&id).cloned();
+        let before = self.hosted.read().get(&id).cloned();
         match before {
             Some(Hosted::Online(partition)) => return Some(partition),
             // A failed directory stays failed; a log of another topic may have been moved out of the way.
@@ -246,7 +247,7 @@ impl ReplicaManager {
         }
         let topic_partition = TopicPartition::new(topic.name.as_str(), id.partition_id);
         if self.refuses_as_tiered(image, &topic_partition) {
-            self.hosted.write().unwrap_or_else(PoisonError::into_inner).insert(id, Hosted::Offline(TIERED));
+            self.hosted.write().insert(id, Hosted::Offline(TIERED));
             return None;
         }
         let assigned = state.directory(self.config.broker_id).filter(|directory| !is_reserved_directory(*directory));
@@ -275,7 +276,7 @@ impl ReplicaManager {
                 }
             }
         };
-        self.hosted.write().unwrap_or_else(PoisonError::into_inner).insert(id, hosted.clone());
+        self.hosted.write().insert(id, hosted.clone());
         match hosted {
             Hosted::Online(partition) => Some(partition),
             Hosted::Offline(_) => None,
@@ -379,7 +380,7 @@ impl ReplicaManager {
 
     /// Deletes a replica that metadata no longer gives to this broker, with its log.
     fn remove(&self, id: TopicIdPartition) {
-        let removed = self.hosted.write().unwrap_or_else(PoisonError::into_inner).remove(&id);
+        let removed = self.hosted.write().remove(&id);
         let Some(Hosted::Online(partition)) = removed else { return };
         partition.stop(&*self.fetchers);
         // A failure has been logged, and has taken the directory offline.
@@ -401,7 +402,7 @@ impl ReplicaManager {
 
     /// Stops a replica and keeps its log.
     fn stop_hosting(&self, id: TopicIdPartition) {
-        let stopped = self.hosted.write().unwrap_or_else(PoisonError::into_inner).remove(&id);
+        let stopped = self.hosted.write().remove(&id);
         if let Some(Hosted::Online(partition)) = stopped {
             partition.stop(&*self.fetchers);
         }
@@ -473,7 +474,7 @@ impl ReplicaManager {
 
     fn take_offline(&self, partition: &Partition, code: ErrorCode) {
         partition.stop(&*self.fetchers);
-        let mut hosted = self.hosted.write().unwrap_or_else(PoisonError::into_inner);
+        let mut hosted = self.hosted.write();
         hosted.insert(partition.id(), Hosted::Offline(code));
     }
 

@@ -5,14 +5,12 @@
 
 use std::{
     collections::BTreeSet,
-    sync::{
-        Mutex, MutexGuard, PoisonError,
-        atomic::{AtomicBool, Ordering},
-    },
+    sync::atomic::{AtomicBool, Ordering},
     time::Duration,
 };
 
 use kedge_metadata_state::{BrokerId, Image};
+use parking_lot::{Mutex, MutexGuard};
 use tokio::time::Instant;
 
 use super::{dynamic_configs, metrics::ThrottledRates};
@@ -126,7 +124,7 @@ impl Throttle {
     }
 
     fn quota(&self) -> MutexGuard<'_, Quota> {
-        self.quota.lock().unwrap_or_else(PoisonError::into_inner)
+        self.quota.lock()
     }
 
     pub(crate) fn record(&self, bytes: usize) {

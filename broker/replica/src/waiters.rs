@@ -2,9 +2,10 @@
 
 use std::{
     collections::BTreeSet,
-    sync::{Arc, Mutex, MutexGuard, PoisonError, Weak},
+    sync::{Arc, Weak},
 };
 
+use parking_lot::{Mutex, MutexGuard};
 use tokio::sync::Notify;
 
 /// Entries a list may hold before it looks for those whose request is over.
@@ -26,7 +27,7 @@ struct Marks {
 
 impl Waiter {
     fn marks(&self) -> MutexGuard<'_, Marks> {
-        self.marks.lock().unwrap_or_else(PoisonError::into_inner)
+        self.marks.lock()
     }
 
     /// Waits until a partition has moved.
@@ -135,7 +136,7 @@ impl Waiters {
     }
 
     fn list(&self) -> MutexGuard<'_, WaiterList> {
-        self.list.lock().unwrap_or_else(PoisonError::into_inner)
+        self.list.lock()
     }
 
     fn add(&self, registration: Registration) {

@@ -1,11 +1,7 @@
 //! Passwords of dynamic broker configs as Kafka keeps them in ZooKeeper (its `EncryptingPasswordEncoder`): encrypted with a key made
 //! of `password.encoder.secret`, and beside it everything but the secret that it takes to read them.
 
-use std::{
-    collections::BTreeMap,
-    num::NonZeroU32,
-    sync::{Mutex, PoisonError},
-};
+use std::{collections::BTreeMap, num::NonZeroU32};
 
 use aws_lc_rs::{
     aead::{AES_128_GCM, AES_192_GCM, AES_256_GCM, Aad, LessSafeKey, Nonce, UnboundKey},
@@ -17,6 +13,7 @@ use aws_lc_rs::{
     rand,
 };
 use base64::{Engine as _, prelude::BASE64_STANDARD};
+use parking_lot::Mutex;
 
 use crate::{ListenerKeys, Secret};
 
@@ -186,8 +183,8 @@ impl PasswordEncoder {
         Ok(password)
     }
 
-    fn lock(&self) -> std::sync::MutexGuard<'_, BTreeMap<String, Secret>> {
-        self.decoded.lock().unwrap_or_else(PoisonError::into_inner)
+    fn lock(&self) -> parking_lot::MutexGuard<'_, BTreeMap<String, Secret>> {
+        self.decoded.lock()
     }
 
     fn remember(&self, encoded: &str, password: Secret) {

@@ -3,10 +3,7 @@
 //! Its lines are those of Kafka's `StandardAuthorizer`, under Kafka's logger: what was denied at INFO, what was allowed at DEBUG, and what
 //! nobody has asked for by name at TRACE.
 
-use std::sync::{
-    PoisonError, RwLock,
-    atomic::{AtomicBool, Ordering},
-};
+use std::sync::atomic::{AtomicBool, Ordering};
 
 use kedge_authorizer::{Acls, Asker, Decision, Policy, Rule, host_text};
 use kedge_metadata_state::{
@@ -14,6 +11,7 @@ use kedge_metadata_state::{
     image::SecurityImage,
 };
 use kedge_net::context::{Authorizer, Principal, RequestContext, Resource};
+use parking_lot::RwLock;
 use tokio::sync::watch;
 use tracing::{debug, info, trace};
 
@@ -60,24 +58,24 @@ impl AclAuthorizer {
     /// Follows the ACLs of an image. Costs what has changed.
     pub fn update(&self, SecurityImage { acls, .. }: &SecurityImage) {
         // Cheap: the index is made of persistent maps. Nobody who decides waits for the change.
-        let mut next = self.acls.read().unwrap_or_else(PoisonError::into_inner).clone();
+        let mut next = self.acls.read().clone();
         if next.by_id().ptr_eq(acls) {
             return;
         }
         next.update(acls);
-        *self.acls.write().unwrap_or_else(PoisonError::into_inner) = next;
+        *self.acls.write() = next;
     }
 
     /// The ACLs are complete: from now on everybody's requests are decided.
     pub fn loaded(&self) {
         if !self.is_loaded.send_replace(true) {
-            let count = self.acls.read().unwrap_or_else(PoisonError::into_inner).by_id().len();
+            let count = self.acls.read().by_id().len();
             info!("[StandardAuthorizer] Completed initial ACL load process, {count} acl(s).");
         }
     }
 
     fn decide(&self, context: &RequestContext, operation: Operation, resource: Resource<'_>, is_asked: bool) -> bool {
-        let acls = self.acls.read().unwrap_or_else(PoisonError::into_inner);
+        let acls = self.acls.read();
         let asker = asker(context);
         let decision = acls.decide(self.policy(), asker, operation, resource.resource_type(), resource.name());
         let line = Line { context, operation, resource, decision };
@@ -105,7 +103,7 @@ impl Authorizer for AclAuthorizer {
     }
 
     fn authorize_on_any_topic(&self, context: &RequestContext, operation: Operation) -> bool {
-        let acls = self.acls.read().unwrap_or_else(PoisonError::into_inner);
+        let acls = self.acls.read();
         acls.decide_for_any(self.policy(), asker(context), operation, ResourceType::Topic)
     }
 

@@ -9,12 +9,13 @@ use std::{
     fs::{File, OpenOptions},
     io,
     path::{Path, PathBuf},
-    sync::{Arc, Mutex, PoisonError},
+    sync::Arc,
 };
 
 use chrono::DateTime;
 use kedge_metadata_state::TimestampMs;
 use kedge_net::clock::SharedClock;
+use parking_lot::Mutex;
 use serde_json::{Map, Value};
 use tracing::{
     Event, Level, Subscriber,
@@ -60,7 +61,7 @@ impl LogFile {
     /// Goes on in a new file of that name. On an error the old one stays open.
     pub fn reopen(&self) -> io::Result<()> {
         let file = open_append(&self.path)?;
-        *self.file.lock().unwrap_or_else(PoisonError::into_inner) = file;
+        *self.file.lock() = file;
         Ok(())
     }
 
@@ -79,7 +80,7 @@ struct FileLine(Arc<LogFile>);
 
 impl io::Write for FileLine {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
-        self.0.file.lock().unwrap_or_else(PoisonError::into_inner).write(bytes)
+        self.0.file.lock().write(bytes)
     }
 
     fn flush(&mut self) -> io::Result<()> {

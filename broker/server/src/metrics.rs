@@ -17,8 +17,10 @@ mod threads;
 use std::{
     collections::BTreeMap,
     fmt::{self, Write as _},
-    sync::{Arc, Mutex, PoisonError},
+    sync::Arc,
 };
+
+use parking_lot::Mutex;
 
 pub use cleaner::collect_cleaner;
 pub use cluster::{collect_broker_state, collect_cluster};
@@ -129,13 +131,13 @@ impl Registry {
 
     /// Adds a part of the node; it is asked each time a page is.
     pub fn add(&self, collector: impl Fn(&mut Page) + Send + Sync + 'static) {
-        self.collectors.lock().unwrap_or_else(PoisonError::into_inner).push(Box::new(collector));
+        self.collectors.lock().push(Box::new(collector));
     }
 
     /// The text of `/metrics`.
     pub fn page(&self) -> String {
         let mut page = Page::default();
-        for collector in self.collectors.lock().unwrap_or_else(PoisonError::into_inner).iter() {
+        for collector in self.collectors.lock().iter() {
             collector(&mut page);
         }
         page.to_text()

@@ -3,7 +3,7 @@
 use std::{
     collections::BTreeMap,
     num::NonZeroU32,
-    sync::{Arc, Mutex, OnceLock, PoisonError},
+    sync::{Arc, OnceLock},
 };
 
 use base64::{Engine, engine::general_purpose::STANDARD as BASE64};
@@ -13,6 +13,7 @@ use kedge_security::{
     TokenKey,
     sasl::{ScramCredential, ScramHash, ScramUsers, TokenCredential, scram::ITERATIONS_MIN},
 };
+use parking_lot::Mutex;
 
 /// Credentials of tokens beyond those that there are, before the old ones are looked for.
 const DERIVED_SLACK: usize = 100;
@@ -74,7 +75,7 @@ impl ScramUsers for ImageUsers {
             return None;
         }
         let place = (token_id.to_owned(), hash);
-        let derived = || self.derived.lock().unwrap_or_else(PoisonError::into_inner);
+        let derived = || self.derived.lock();
         let known = derived().get(&place).cloned();
         let credential = known.unwrap_or_else(|| {
             let iterations = NonZeroU32::new(ITERATIONS_MIN).expect("it is above 0");
@@ -118,14 +119,14 @@ mod tests {
         let users = ImageUsers::new(Some(key));
         assert_eq!(users.token(ScramHash::Sha256, "id"), None, "no image yet");
         assert!(!users.are_known());
-        users.follow(move || Some(shown.lock().unwrap().clone()));
+        users.follow(move || Some(shown.lock().clone()));
         assert!(users.are_known());
         let first = users.token(ScramHash::Sha256, "id").unwrap();
         assert_eq!((first.owner.as_str(), first.expires_at_ms), ("alice", 7));
         assert_eq!(users.token(ScramHash::Sha256, "id"), Some(first), "it is derived once");
         assert_eq!(users.user(ScramHash::Sha256, "id"), None);
         image.security.delegation_tokens.remove("id");
-        *with.lock().unwrap() = Arc::new(image);
+        *with.lock() = Arc::new(image);
         assert_eq!(users.token(ScramHash::Sha256, "id"), None);
     }
 }

@@ -2,10 +2,7 @@
 
 mod all_topics;
 
-use std::{
-    collections::BTreeSet,
-    sync::{Arc, Mutex, MutexGuard, PoisonError},
-};
+use std::{collections::BTreeSet, sync::Arc};
 
 use kedge_config::KafkaConfig;
 use kedge_coordinator::{groups::GroupCoordinator, producer_ids::ProducerIds, transactions::TransactionCoordinator};
@@ -13,6 +10,7 @@ use kedge_metadata_state::BrokerId;
 use kedge_net::{clock::SharedClock, quotas::Quotas};
 use kedge_protocol::Uuid;
 use kedge_replica::{ImageCell, LinkCell, ReplicaManager};
+use parking_lot::{Mutex, MutexGuard};
 
 pub use all_topics::AllTopics;
 
@@ -24,7 +22,7 @@ pub struct AutoCreation {
 
 impl AutoCreation {
     pub(crate) fn asked(&self) -> MutexGuard<'_, BTreeSet<String>> {
-        self.asked.lock().unwrap_or_else(PoisonError::into_inner)
+        self.asked.lock()
     }
 }
 

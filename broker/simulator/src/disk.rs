@@ -8,13 +8,14 @@ use std::{
     os::{fd::BorrowedFd, unix::fs::MetadataExt},
     path::Path,
     sync::{
-        Arc, Mutex,
+        Arc,
         atomic::{AtomicU64, Ordering},
     },
 };
 
 use kedge_log::{FileSystem, OsFileSystem, RawFile};
 use kedge_simulator::random::Random;
+use parking_lot::Mutex;
 
 /// The disks of all brokers. It outlives their processes, as the page cache does.
 #[derive(Default)]
@@ -49,7 +50,7 @@ impl Disk {
     fn open_tracked(&self, path: &Path, create: bool) -> io::Result<TrackedFile> {
         let inner = OsFileSystem.open(path, create)?;
         let metadata = fs::metadata(path)?;
-        let mut by_inode = self.synced_bytes.lock().unwrap();
+        let mut by_inode = self.synced_bytes.lock();
         let synced_bytes = by_inode.entry(metadata.ino()).or_insert_with(|| Arc::new(metadata.len().into())).clone();
         // A new file may reuse the inode of a removed one.
         synced_bytes.fetch_min(metadata.len(), Ordering::Relaxed);

@@ -4,11 +4,12 @@ use std::{
     io,
     os::fd::BorrowedFd,
     path::{Path, PathBuf},
-    sync::{Arc, Mutex, MutexGuard},
+    sync::Arc,
 };
 
 use kedge_log::{FileSystem, RawFile};
 use kedge_simulator::random::Random;
+use parking_lot::{Mutex, MutexGuard};
 use rustix::io::Errno;
 
 use self::FileError::{Eio, Emfile, Enospc};
@@ -58,7 +59,7 @@ impl FailingDisk {
     }
 
     fn state(&self) -> MutexGuard<'_, State> {
-        self.state.lock().unwrap()
+        self.state.lock()
     }
 
     pub(crate) fn set_fault(&self, fault: Option<FileFault>) {

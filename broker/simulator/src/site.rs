@@ -6,7 +6,7 @@ use std::{
     net::{IpAddr, Ipv4Addr, SocketAddr},
     path::Path,
     sync::{
-        Arc, Mutex, PoisonError,
+        Arc,
         atomic::{AtomicU64, Ordering},
     },
     time::Duration,
@@ -26,6 +26,7 @@ use kedge_net::{
 use kedge_protocol::Uuid;
 use kedge_server::settings;
 use kedge_simulator::random::Random;
+use parking_lot::Mutex;
 use tempfile::TempDir;
 
 use crate::{
@@ -110,7 +111,7 @@ impl Delays {
 
     pub(crate) fn draw(&self) -> Duration {
         let longest_ms = self.longest_ms.load(Ordering::Relaxed);
-        let mut random = self.random.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut random = self.random.lock();
         Duration::from_millis(random.below(longest_ms as usize + 1) as u64)
     }
 }

@@ -3,9 +3,10 @@
 mod cluster;
 mod faults;
 
-use std::{collections::BTreeSet, fmt::Debug, io::Write, sync::Mutex, thread};
+use std::{collections::BTreeSet, fmt::Debug, io::Write, thread};
 
 use kedge_metadata_store::planted::PlantedBug;
+use parking_lot::Mutex;
 
 use crate::world::{Failure, How, run};
 
@@ -72,12 +73,12 @@ fn a_last_replica_that_does_not_sync_before_a_power_loss_is_found() {
 
 fn all_end_well(how: How, seeds: impl Iterator<Item = u64>, waypoints: &[&str]) {
     let seeds = Mutex::new(seeds.collect::<BTreeSet<_>>());
-    let next_seed = || seeds.lock().unwrap().pop_first();
+    let next_seed = || seeds.lock().pop_first();
     let missed = Mutex::new(waypoints.to_vec());
     let worker = || {
         while let Some(seed) = next_seed() {
             let trace = run(seed, how)?;
-            missed.lock().unwrap().retain(|waypoint| !trace.iter().any(|line| line.contains(waypoint)));
+            missed.lock().retain(|waypoint| !trace.iter().any(|line| line.contains(waypoint)));
         }
         Ok(())
     };
@@ -87,7 +88,7 @@ fn all_end_well(how: How, seeds: impl Iterator<Item = u64>, waypoints: &[&str]) 
             ended.unwrap_or_else(|failure: Box<Failure>| panic!("\n{failure}"));
         }
     });
-    let missed = missed.into_inner().unwrap();
+    let missed = missed.into_inner();
     assert!(missed.is_empty(), "no seed came by {missed:?}");
 }
 

@@ -1,7 +1,6 @@
 //! A value that tasks can wait on. Unlike `tokio::sync::watch`, which wakes its waiters in a random order, it lets a seed replay.
 
-use std::sync::Mutex;
-
+use parking_lot::Mutex;
 use tokio::sync::Notify;
 
 #[derive(Default)]
@@ -12,12 +11,12 @@ pub(crate) struct Watched<T> {
 
 impl<T: Clone> Watched<T> {
     pub(crate) fn get(&self) -> T {
-        self.value.lock().unwrap().clone()
+        self.value.lock().clone()
     }
 
     /// Returns the previous value.
     pub(crate) fn set(&self, value: T) -> T {
-        let previous = std::mem::replace(&mut *self.value.lock().unwrap(), value);
+        let previous = std::mem::replace(&mut *self.value.lock(), value);
         self.changed.notify_waiters();
         previous
     }

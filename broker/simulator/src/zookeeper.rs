@@ -10,7 +10,7 @@ mod session;
 use std::{
     collections::{BTreeMap, BTreeSet},
     sync::{
-        Arc, Mutex,
+        Arc,
         atomic::{AtomicU64, Ordering},
     },
     time::Duration,
@@ -30,6 +30,7 @@ use kedge_zookeeper::{
     zk::Op,
     znodes,
 };
+use parking_lot::Mutex;
 
 use self::{config_bugs::ConfigBugs, second_reader::ModelReader, session::Connector};
 use crate::{
@@ -94,7 +95,7 @@ impl Ensemble {
     }
 
     pub(crate) fn set_failing(&self, broker_id: BrokerId, is_failing: bool) {
-        let failing = &mut self.state.lock().unwrap().failing;
+        let failing = &mut self.state.lock().failing;
         if is_failing {
             failing.insert(broker_id)
         } else {
@@ -104,7 +105,7 @@ impl Ensemble {
 
     /// Takes the heartbeats of these brokers, and ends the sessions of processes that have been silent for too long.
     pub(crate) fn expire_sessions(&self, heard: impl Iterator<Item = BrokerId>, now: Duration) {
-        let State { processes, last_heard, .. } = &mut *self.state.lock().unwrap();
+        let State { processes, last_heard, .. } = &mut *self.state.lock();
         last_heard.extend(heard.map(|broker_id| (processes[&broker_id], now)));
         last_heard.retain(|process, heard_at| {
             let is_alive = now - *heard_at < SESSION_TIMEOUT;
@@ -124,7 +125,7 @@ impl Ensemble {
         bug: Option<SeamBug>,
         status: &Arc<Status>,
     ) -> Environment {
-        let mut state = self.state.lock().unwrap();
+        let mut state = self.state.lock();
         state.processes_started += 1;
         let number = state.processes_started;
         state.processes.insert(node_id, number);

@@ -7,7 +7,7 @@ use super::{
     Kedge, SOON,
     cluster::{Shape, node_id},
     handover::{Handover, Node},
-    migration::{Move, unarmed},
+    migration::{MigrationCluster, unarmed},
     topics::all_in_sync,
 };
 
@@ -25,7 +25,7 @@ pub enum Start {
 /// Kedge controllers, ZooKeeper, and brokers with IDs from 1.
 pub struct ApacheMove {
     /// It has the controllers and runs the commands. Its cluster has no brokers.
-    pub operator: Move,
+    pub operator: MigrationCluster,
     pub brokers: Vec<Node>,
     /// Each broker's configuration for migration mode.
     pub configs: Vec<KafkaConfig>,
@@ -46,7 +46,7 @@ impl ApacheMove {
         // Kafka's default: a broker that restarts on ZooKeeper waits this long for its new registration.
         let extra = Properties::new().with("broker.session.timeout.ms", 9_000).merged(extra);
         let (mut brokers, mut configs) = (Vec::new(), Vec::new());
-        let operator = Move::prepare_by(site, zookeeper, shape, &extra, |_, armed| {
+        let operator = MigrationCluster::prepare_by(site, zookeeper, shape, &extra, |_, armed| {
             configs = armed.into_iter().map(change).collect();
             brokers = configs.iter().zip(starts).map(|(config, start)| spawn(site, config, *start)).collect();
             brokers.iter_mut().for_each(wait_until_started);

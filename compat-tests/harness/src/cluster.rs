@@ -7,7 +7,7 @@ use kedge_real_parts::{
     KafkaConfig, PartsError, Properties, TEST_CLUSTER_ID, TestSite, ZooKeeperEnsemble, ZooKeeperVersion, eventually,
 };
 
-use super::{Kedge, SOON, migration::Move, node_calls::ASK_TIMEOUT, wire};
+use super::{Kedge, SOON, migration::MigrationCluster, node_calls::ASK_TIMEOUT, wire};
 
 /// Where the cluster keeps its metadata.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -100,7 +100,7 @@ impl Cluster {
             }
             Mode::KRaft => Cluster::in_kraft(site, shape, extra, |config| config),
             Mode::Dual | Mode::Final => {
-                let mut subject = Move::prepare(site, shape, &short_sessions().merged(extra));
+                let mut subject = MigrationCluster::prepare(site, shape, &short_sessions().merged(extra));
                 subject.forward();
                 if mode == Mode::Final {
                     subject.finalize();

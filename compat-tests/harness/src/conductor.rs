@@ -14,7 +14,7 @@ use serde_json::{Value, json};
 use super::{
     Kedge, SOON,
     cluster::FIRST_CONTROLLER_ID,
-    migration::{Move, wait_for_equal_proof},
+    migration::{MigrationCluster, wait_for_equal_proof},
     node_calls::{self, Refusal},
 };
 
@@ -177,7 +177,7 @@ pub struct Went {
 
 /// See the module.
 pub struct Conductor {
-    pub subject: Move,
+    pub subject: MigrationCluster,
     site: TestSite,
     /// The controllers' addresses.
     pub controllers: Vec<String>,
@@ -190,7 +190,7 @@ type Pending = JoinHandle<Result<String, Refusal>>;
 
 impl Conductor {
     /// Of a cluster that is prepared.
-    pub fn new(site: &TestSite, subject: Move) -> Conductor {
+    pub fn new(site: &TestSite, subject: MigrationCluster) -> Conductor {
         let controllers = subject.controllers.split(',').map(str::to_owned).collect();
         crash_folder(site);
         Conductor { subject, site: site.clone(), controllers, dead: BTreeMap::new() }

@@ -6,8 +6,8 @@ use std::time::{Duration, Instant};
 use kedge_real_parts::{Properties, TestSite, ZooKeeperEnsemble, ZooKeeperVersion};
 
 use super::{
-    cluster::Shape, controller_watch::ControllerWatch, load::Load, many_topics::create_topics, migration::Move,
-    topics::create_topic,
+    cluster::Shape, controller_watch::ControllerWatch, load::Load, many_topics::create_topics,
+    migration::MigrationCluster, topics::create_topic,
 };
 
 const SHAPE: Shape = Shape { n_zookeeper_servers: 1, n_controllers: 3, n_brokers: 3 };
@@ -19,7 +19,7 @@ pub fn large_walk(name: &str, n_topics: usize, longest: Duration) {
     // What a server has that was not told otherwise.
     let defaults = Properties::new().with("maxClientCnxns", 60).with("4lw.commands.whitelist", "srvr");
     let zookeeper = ZooKeeperEnsemble::start_with(&site, 1, ZooKeeperVersion::V3_9_5, &defaults).unwrap();
-    let mut subject = Move::prepare_in(&site, zookeeper, SHAPE, &Properties::new(), |config| config);
+    let mut subject = MigrationCluster::prepare_in(&site, zookeeper, SHAPE, &Properties::new(), |config| config);
     let bootstrap = subject.cluster.bootstrap();
     create_topics(&site, &bootstrap, "a-topic-with-a-name-as-long-as-they-are", n_topics, 3, 1);
     create_topic(&site, &bootstrap, "load", 6, 3);
@@ -55,7 +55,7 @@ pub fn large_walk(name: &str, n_topics: usize, longest: Duration) {
 }
 
 /// What ZooKeeper has been asked so far.
-fn n_requests(subject: &Move) -> usize {
+fn n_requests(subject: &MigrationCluster) -> usize {
     let told = subject.cluster.zookeeper.as_ref().unwrap().four_letter_word(0, "srvr").unwrap();
     told.lines().find_map(|line| line.strip_prefix("Received: ")).unwrap().parse().unwrap()
 }

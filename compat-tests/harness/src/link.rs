@@ -3,11 +3,12 @@
 use std::{
     io,
     net::{Shutdown, TcpListener, TcpStream},
-    sync::{Arc, Mutex},
+    sync::Arc,
     thread,
 };
 
 use kedge_real_parts::TestSite;
+use parking_lot::Mutex;
 
 /// Forwards connections from [`Self::address`] to one target.
 pub struct Link {
@@ -25,7 +26,7 @@ impl Link {
         thread::spawn(move || {
             for client in listener.incoming().flatten().map(Arc::new) {
                 let Some(open) = open.upgrade() else { return };
-                if let Some(open) = open.lock().unwrap().as_mut()
+                if let Some(open) = open.lock().as_mut()
                     && let Ok(server) = TcpStream::connect(&target).map(Arc::new)
                 {
                     forward(client.clone(), server.clone());
@@ -39,13 +40,13 @@ impl Link {
 
     /// Closes every connection, and new ones at once.
     pub fn cut(&self) {
-        for stream in self.open.lock().unwrap().take().into_iter().flatten() {
+        for stream in self.open.lock().take().into_iter().flatten() {
             let _ = stream.shutdown(Shutdown::Both);
         }
     }
 
     pub fn heal(&self) {
-        self.open.lock().unwrap().get_or_insert_default();
+        self.open.lock().get_or_insert_default();
     }
 }
 

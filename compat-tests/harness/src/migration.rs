@@ -77,7 +77,7 @@ pub fn wait_for_equal_proof(verify: impl Fn() -> Result<Value, String>) -> Value
     .unwrap()
 }
 
-/// A broker of a [`Move`] as it was before anybody thought of one.
+/// A broker of a [`MigrationCluster`] as it was before anybody thought of one.
 pub fn unarmed(config: &KafkaConfig) -> KafkaConfig {
     let armed = ["controller.quorum.voters", "controller.listener.names", "zookeeper.metadata.migration.enable"];
     armed.into_iter().fold(config.clone(), KafkaConfig::without)
@@ -85,7 +85,7 @@ pub fn unarmed(config: &KafkaConfig) -> KafkaConfig {
 
 /// Three kinds of nodes with properties as an operator would write them before a move: brokers in ZooKeeper mode that know the
 /// voters, controllers that know ZooKeeper, and `zookeeper.metadata.migration.enable` on both.
-pub struct Move {
+pub struct MigrationCluster {
     pub cluster: Cluster,
     pub cluster_id: String,
     /// `--bootstrap-controller` of every command.
@@ -98,15 +98,15 @@ pub struct Move {
     refused: Cell<usize>,
 }
 
-impl Move {
+impl MigrationCluster {
     /// Starts ZooKeeper, the brokers, then the controllers. The state is then `zk` or `prepared`.
-    pub fn prepare(site: &TestSite, shape: Shape, extra: &Properties) -> Move {
-        Move::prepare_with(site, shape, extra, |config| config)
+    pub fn prepare(site: &TestSite, shape: Shape, extra: &Properties) -> MigrationCluster {
+        MigrationCluster::prepare_with(site, shape, extra, |config| config)
     }
 
     /// As [`Self::prepare`], but as in the runbook: the brokers' files say nothing about a quorum, and `start` arms them while they run.
-    pub fn prepare_unarmed(site: &TestSite, shape: Shape, extra: &Properties) -> Move {
-        Move::prepare_with(site, shape, extra, |config| {
+    pub fn prepare_unarmed(site: &TestSite, shape: Shape, extra: &Properties) -> MigrationCluster {
+        MigrationCluster::prepare_with(site, shape, extra, |config| {
             unarmed(&config).without("listener.security.protocol.map").without("broker.session.timeout.ms")
         })
     }
@@ -117,8 +117,8 @@ impl Move {
         shape: Shape,
         extra: &Properties,
         change: impl Fn(KafkaConfig) -> KafkaConfig,
-    ) -> Move {
-        Move::prepare_on(site, ZooKeeperVersion::V3_9_5, shape, extra, change)
+    ) -> MigrationCluster {
+        MigrationCluster::prepare_on(site, ZooKeeperVersion::V3_9_5, shape, extra, change)
     }
 
     /// As [`Self::prepare_with`], on another version of ZooKeeper.
@@ -128,9 +128,9 @@ impl Move {
         shape: Shape,
         extra: &Properties,
         change: impl Fn(KafkaConfig) -> KafkaConfig,
-    ) -> Move {
+    ) -> MigrationCluster {
         let zookeeper = ZooKeeperEnsemble::start(site, shape.n_zookeeper_servers, version).unwrap();
-        Move::prepare_in(site, zookeeper, shape, extra, change)
+        MigrationCluster::prepare_in(site, zookeeper, shape, extra, change)
     }
 
     /// As [`Self::prepare_with`], in an ensemble that runs. `extra` may name another port of it, by `zookeeper.connect`.
@@ -140,8 +140,8 @@ impl Move {
         shape: Shape,
         extra: &Properties,
         change: impl Fn(KafkaConfig) -> KafkaConfig,
-    ) -> Move {
-        Move::prepare_by(site, zookeeper, shape, extra, |_, configs| {
+    ) -> MigrationCluster {
+        MigrationCluster::prepare_by(site, zookeeper, shape, extra, |_, configs| {
             started(configs.into_iter().map(|config| Kedge::spawn(site, change(config))).collect())
         })
     }
@@ -153,8 +153,8 @@ impl Move {
         shape: Shape,
         extra: &Properties,
         start: impl FnOnce(&ZooKeeperEnsemble, Vec<KafkaConfig>) -> Vec<Kedge>,
-    ) -> Move {
-        Move::prepare_with_controllers(site, zookeeper, shape, extra, |config| config, start)
+    ) -> MigrationCluster {
+        MigrationCluster::prepare_with_controllers(site, zookeeper, shape, extra, |config| config, start)
     }
 
     /// As [`Self::prepare_by`]; `place` may give each controller another host and other addresses.
@@ -165,7 +165,7 @@ impl Move {
         extra: &Properties,
         place: impl Fn(KafkaConfig) -> KafkaConfig,
         start: impl FnOnce(&ZooKeeperEnsemble, Vec<KafkaConfig>) -> Vec<Kedge>,
-    ) -> Move {
+    ) -> MigrationCluster {
         let connect = extra.get("zookeeper.connect").map_or_else(|| zookeeper.connect_string(CHROOT), str::to_owned);
         let node_ids: Vec<i32> = (FIRST_CONTROLLER_ID..).take(shape.n_controllers).collect();
         let controllers = KafkaConfig::kraft_controllers(site, &node_ids).unwrap();
@@ -201,7 +201,7 @@ impl Move {
         let addresses = addresses.collect::<Vec<_>>().join(",");
         let cluster =
             Cluster { site: site.clone(), mode: Mode::ZooKeeper, zookeeper: Some(zookeeper), controllers, brokers };
-        Move { cluster, cluster_id, controllers: addresses, connect, login: None, refused: Cell::new(0) }
+        MigrationCluster { cluster, cluster_id, controllers: addresses, connect, login: None, refused: Cell::new(0) }
     }
 
     /// Starts ZooKeeper and brokers that know no quorum, and chooses ports for the first `shape.n_controllers` of them.
@@ -211,18 +211,25 @@ impl Move {
         shape: Shape,
         extra: &Properties,
         change: impl Fn(KafkaConfig) -> KafkaConfig,
-    ) -> Move {
+    ) -> MigrationCluster {
         let zookeeper = ZooKeeperEnsemble::start(site, shape.n_zookeeper_servers, ZooKeeperVersion::V3_9_5).unwrap();
         let connect = zookeeper.connect_string(CHROOT);
         let cluster = Cluster::in_zookeeper(site, zookeeper, shape, extra, change);
         let addresses: Vec<_> = (0..shape.n_controllers).map(|_| format!("127.0.0.1:{}", site.next_port())).collect();
         let cluster_id = cluster.zookeeper_cluster_id();
-        Move { cluster, cluster_id, controllers: addresses.join(","), connect, login: None, refused: Cell::new(0) }
+        MigrationCluster {
+            cluster,
+            cluster_id,
+            controllers: addresses.join(","),
+            connect,
+            login: None,
+            refused: Cell::new(0),
+        }
     }
 
     /// [`Self::without_voters`] and [`Self::add_voters`]. The state is then `prepared`.
-    pub fn prepare_on_brokers(site: &TestSite, shape: Shape, extra: &Properties) -> Move {
-        let subject = Move::without_voters(site, shape, extra, |config| config);
+    pub fn prepare_on_brokers(site: &TestSite, shape: Shape, extra: &Properties) -> MigrationCluster {
+        let subject = MigrationCluster::without_voters(site, shape, extra, |config| config);
         subject.add_voters().success().unwrap();
         subject
     }

@@ -8,7 +8,7 @@ use super::{
     cluster::Shape,
     load::{Library, Load},
     many_topics::{create_topics, set_broker_config},
-    migration::Move,
+    migration::MigrationCluster,
     recorder::Recorder,
     walk::walk,
 };
@@ -20,7 +20,7 @@ const RATE: u32 = 100;
 const RECORDS_A_PHASE: usize = 300;
 
 /// Walks a cluster of that shape; the report may hold no violation.
-pub fn small_walk(site: &TestSite, mut subject: Move, shape: Shape) {
+pub fn small_walk(site: &TestSite, mut subject: MigrationCluster, shape: Shape) {
     let bootstrap = subject.cluster.bootstrap();
     let topics = create_topics(site, &bootstrap, "orders", N_TOPICS, PARTITIONS, shape.n_brokers);
     set_broker_config(site, &bootstrap, "log.retention.ms", "604800001");

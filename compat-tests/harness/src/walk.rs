@@ -10,7 +10,7 @@ use serde_json::{Value, json};
 
 use super::{
     SOON,
-    migration::{Move, Status},
+    migration::{MigrationCluster, Status},
     recorder::Recorder,
 };
 
@@ -19,7 +19,7 @@ const ORDER_DEADLINE: Duration = Duration::from_secs(90);
 
 /// Forward, back, forward, finalize, ZooKeeper gone, undo into a new ZooKeeper, and back. In each quiet phase every producer gets
 /// that many records acknowledged.
-pub fn walk(recorder: &mut Recorder, subject: &mut Move, records_per_phase: usize) {
+pub fn walk(recorder: &mut Recorder, subject: &mut MigrationCluster, records_per_phase: usize) {
     recorder.phase("ZooKeeper mode");
     recorder.steady(records_per_phase, SOON, "ZooKeeper mode");
     go(recorder, subject, "forward", "start", &["dual"]);
@@ -58,7 +58,7 @@ fn seconds_since(began: Instant) -> Value {
 }
 
 /// One order, followed until it is carried out.
-fn go(recorder: &mut Recorder, subject: &Move, phase: &str, verb: &str, words: &[&str]) {
+fn go(recorder: &mut Recorder, subject: &MigrationCluster, phase: &str, verb: &str, words: &[&str]) {
     recorder.phase(&figure_label(phase));
     let began = Instant::now();
     subject.order(verb);
@@ -89,7 +89,7 @@ fn progress_of(status: &Status) -> String {
     format!("state {}: {on_the_log} of {brokers} brokers follow the metadata log{lag}{waiting}", status.state())
 }
 
-fn compare(recorder: &mut Recorder, subject: &Move) {
+fn compare(recorder: &mut Recorder, subject: &MigrationCluster) {
     let (exit_code, proof) = subject.verify();
     recorder.verified(exit_code, proof);
 }

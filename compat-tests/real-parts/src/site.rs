@@ -2,8 +2,10 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
-use std::sync::{Arc, Mutex, PoisonError};
+
+use parking_lot::Mutex;
 
 use crate::{PartsError, PortBlock};
 
@@ -57,11 +59,11 @@ impl TestSite {
     /// Sets a variable of the environment for every process that is started from now on. `KAFKA_OPTS` also goes to Apache's nodes,
     /// as by their scripts.
     pub fn set_variable(&self, name: &str, value: &str) {
-        self.0.variables.lock().unwrap_or_else(PoisonError::into_inner).insert(name.to_owned(), value.to_owned());
+        self.0.variables.lock().insert(name.to_owned(), value.to_owned());
     }
 
     pub(crate) fn variables(&self) -> BTreeMap<String, String> {
-        self.0.variables.lock().unwrap_or_else(PoisonError::into_inner).clone()
+        self.0.variables.lock().clone()
     }
 
     /// Makes a directory under [`Self::directory`]: `name`, or `name-2`, `name-3`, … if that is taken.
@@ -91,7 +93,7 @@ impl TestSite {
     /// The log file of the process `name`. From now on it is shown if the test fails.
     pub fn log_file(&self, name: &str) -> PathBuf {
         let path = self.directory().join("logs").join(format!("{name}.log"));
-        self.0.logs.lock().unwrap_or_else(PoisonError::into_inner).insert(path.clone());
+        self.0.logs.lock().insert(path.clone());
         path
     }
 
@@ -102,7 +104,7 @@ impl TestSite {
 
     /// The last lines of every log, with a heading each.
     pub fn log_tails(&self) -> String {
-        let logs = self.0.logs.lock().unwrap_or_else(PoisonError::into_inner);
+        let logs = self.0.logs.lock();
         logs.iter().map(|log| format!("---- {}\n{}", log.display(), tail(log, LOG_TAIL_LINES))).collect()
     }
 }

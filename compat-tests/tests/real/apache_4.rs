@@ -12,7 +12,7 @@ use kedge_harness::{
     handover::Handover,
     load::Load,
     metadata_watch::{MetadataWatch, Watched},
-    migration::Move,
+    migration::MigrationCluster,
     page::Page,
     recovery::{PARTITIONS, TOPIC, assert_equal_segments, start_load},
     topics::{all_in_sync, create_on_the_wire, wait_for_full_isr},
@@ -42,7 +42,7 @@ impl Journey {
         let shape = Shape { n_zookeeper_servers: 1, n_controllers, n_brokers: 2 };
         // Apache Kafka's snapshots have no ZkMigrationState, so a test must meet one.
         let extra = Properties::new().with("metadata.log.max.record.bytes.between.snapshots", 2_000);
-        let mut subject = Move::prepare_unarmed(&site, shape, &extra);
+        let mut subject = MigrationCluster::prepare_unarmed(&site, shape, &extra);
         let load = start_load(&subject.cluster);
         subject.forward();
         let controller = subject.cluster.controllers[0].address_of("CONTROLLER");

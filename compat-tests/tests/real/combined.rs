@@ -9,7 +9,7 @@ use kedge_harness::{
     Kedge, SOON,
     cluster::Shape,
     load::Load,
-    migration::Move,
+    migration::MigrationCluster,
     page::Page,
     topics::{all_in_sync, create_on_the_wire, delete_on_the_wire, topic_id, wait_for_full_isr},
 };
@@ -20,7 +20,7 @@ const ONE: Shape = Shape { n_zookeeper_servers: 1, n_controllers: 1, n_brokers: 
 const VOTER_DIR: &str = "__kedge_voter-0";
 const METADATA_LOG: &str = "__cluster_metadata-0";
 
-fn start_load(subject: &Move) -> Load {
+fn start_load(subject: &MigrationCluster) -> Load {
     let bootstrap = subject.cluster.bootstrap();
     let replicas = subject.cluster.brokers.len().min(3) as i16;
     create_on_the_wire(&bootstrap, "orders", (6, replicas), &[]).unwrap().unwrap();
@@ -30,7 +30,7 @@ fn start_load(subject: &Move) -> Load {
 }
 
 /// Creates a topic on all brokers, waits until its replicas are in sync, and returns its ID.
-fn create_and_wait(subject: &Move, topic: &str) -> String {
+fn create_and_wait(subject: &MigrationCluster, topic: &str) -> String {
     let bootstrap = subject.cluster.bootstrap();
     let replicas = subject.cluster.brokers.len().min(3) as i16;
     create_on_the_wire(&bootstrap, topic, (1, replicas), &[]).unwrap().unwrap();
@@ -50,7 +50,7 @@ fn restart_with_file(broker: &mut Kedge, file: &Path) {
     broker.restart();
 }
 
-fn page_of(subject: &Move) -> Page {
+fn page_of(subject: &MigrationCluster) -> Page {
     let site = &subject.cluster.site;
     let mut page = Page::read(site, "combined.md");
     page.names = vec![
@@ -70,8 +70,9 @@ fn page_of(subject: &Move) -> Page {
 #[test]
 fn the_page_does_what_it_says() {
     let site = TestSite::new("combined").unwrap();
-    let mut subject = Move::without_voters(&site, THREE, &Properties::new(), |config| config);
-    let identities = |subject: &Move| subject.cluster.brokers.iter().map(Kedge::identity).collect::<Vec<_>>();
+    let mut subject = MigrationCluster::without_voters(&site, THREE, &Properties::new(), |config| config);
+    let identities =
+        |subject: &MigrationCluster| subject.cluster.brokers.iter().map(Kedge::identity).collect::<Vec<_>>();
     let before = identities(&subject);
     let mut load = start_load(&subject);
     let page = page_of(&subject);
@@ -115,7 +116,7 @@ fn the_page_does_what_it_says() {
 #[test]
 fn one_broker_is_its_own_quorum_across_restarts() {
     let site = TestSite::new("combined").unwrap();
-    let mut subject = Move::without_voters(&site, ONE, &Properties::new(), |config| config);
+    let mut subject = MigrationCluster::without_voters(&site, ONE, &Properties::new(), |config| config);
     let deleted_id = create_and_wait(&subject, "deleted");
     let mut load = start_load(&subject);
     delete_on_the_wire(&subject.cluster.bootstrap(), "deleted");

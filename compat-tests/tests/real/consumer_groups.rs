@@ -8,7 +8,7 @@ use std::{collections::BTreeSet, path::Path};
 use kedge_harness::{
     Kedge, SOON,
     cluster::{Shape, broker_properties},
-    migration::Move,
+    migration::MigrationCluster,
     topics::all_in_sync,
 };
 use kedge_real_parts::{
@@ -139,7 +139,7 @@ fn a_group_goes_over_and_back_while_it_reads_in_a_cluster_that_has_moved() {
     let site = TestSite::new("consumer_groups_live").unwrap();
     let properties = broker_properties(3).with("group.consumer.heartbeat.interval.ms", 500);
     let mut subject =
-        Move::prepare(&site, Shape { n_zookeeper_servers: 1, n_controllers: 1, n_brokers: 3 }, &properties);
+        MigrationCluster::prepare(&site, Shape { n_zookeeper_servers: 1, n_controllers: 1, n_brokers: 3 }, &properties);
     let bootstrap = subject.cluster.bootstrap();
     kedge(&site, "topics", &bootstrap, "--create --topic orders --partitions 6 --replication-factor 3")
         .success()

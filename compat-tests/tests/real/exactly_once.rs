@@ -6,7 +6,7 @@ use std::{path::Path, time::Duration};
 use kedge_harness::{
     SOON,
     cluster::{Shape, broker_properties},
-    migration::Move,
+    migration::MigrationCluster,
     streams::{create_topics, program},
     topics::{all_in_sync, describe},
 };
@@ -182,11 +182,14 @@ fn coordinator(site: &TestSite, bootstrap: &str) -> usize {
 #[test]
 fn through_the_move_and_back_and_the_death_of_coordinators() {
     let site = TestSite::new("exactly_once_moving").unwrap();
-    let mut subject =
-        Move::prepare(&site, Shape { n_zookeeper_servers: 1, n_controllers: 1, n_brokers: 3 }, &properties());
+    let mut subject = MigrationCluster::prepare(
+        &site,
+        Shape { n_zookeeper_servers: 1, n_controllers: 1, n_brokers: 3 },
+        &properties(),
+    );
     let bootstrap = subject.cluster.bootstrap();
     let mut applications = Applications::start(&site, &bootstrap);
-    for step in [Move::forward, Move::back, Move::forward] {
+    for step in [MigrationCluster::forward, MigrationCluster::back, MigrationCluster::forward] {
         step(&subject);
         applications.go_on();
     }

@@ -13,7 +13,7 @@ use kedge_harness::{
     conductor::{Conductor, Way},
     load::{Library, Load},
     many_topics::create_topics,
-    migration::Move,
+    migration::MigrationCluster,
     topics::wait_for_full_isr,
 };
 use kedge_real_parts::{Properties, TestSite, eventually};
@@ -38,7 +38,7 @@ fn many_changes_of_source_under_load_are_not_noticed() {
         .with("kedge.fast.failover.enable", false)
         .with("zookeeper.session.timeout.ms", 12_000)
         .with("broker.session.timeout.ms", 12_000);
-    let subject = Move::prepare(&site, SHAPE, &extra);
+    let subject = MigrationCluster::prepare(&site, SHAPE, &extra);
     let bootstrap = subject.cluster.bootstrap();
     let topics = create_topics(&site, &bootstrap, "orders", N_TOPICS, PARTITIONS, SHAPE.n_brokers);
     let mut load = Load::new(&site, &bootstrap, &topics);

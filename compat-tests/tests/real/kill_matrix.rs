@@ -56,7 +56,7 @@ use kedge_harness::{
     conductor::{Conductor, Deed, Trap, Way},
     load::{Library, Load},
     many_topics::{create_topics, set_broker_config},
-    migration::Move,
+    migration::MigrationCluster,
     topics::{wait_for_full_isr, wait_for_partitions, wait_for_preferred_leaders},
 };
 
@@ -191,7 +191,7 @@ fn ci_has_a_controllers_and_a_brokers_death_at_every_step() {
 #[test]
 fn the_move_survives_every_death_on_the_way() {
     let (site, extra) = site_and_properties();
-    let walk = Walk::begin(&site, Move::prepare_unarmed(&site, SHAPE, &extra));
+    let walk = Walk::begin(&site, MigrationCluster::prepare_unarmed(&site, SHAPE, &extra));
     walk.conductor.arm_brokers();
     walk.through_all_places();
 }
@@ -200,7 +200,7 @@ fn the_move_survives_every_death_on_the_way() {
 #[test]
 fn the_move_survives_every_death_of_a_broker_that_is_a_voter() {
     let (site, extra) = site_and_properties();
-    Walk::begin(&site, Move::prepare_on_brokers(&site, SHAPE, &extra)).through_all_places();
+    Walk::begin(&site, MigrationCluster::prepare_on_brokers(&site, SHAPE, &extra)).through_all_places();
 }
 
 fn site_and_properties() -> (TestSite, Properties) {
@@ -227,7 +227,7 @@ struct Walk {
 }
 
 impl Walk {
-    fn begin(site: &TestSite, subject: Move) -> Walk {
+    fn begin(site: &TestSite, subject: MigrationCluster) -> Walk {
         let bootstrap = subject.cluster.bootstrap();
         let topics = create_topics(site, &bootstrap, "orders", N_TOPICS, PARTITIONS, SHAPE.n_brokers);
         let mut load = Load::new(site, &bootstrap, &topics);

@@ -6,7 +6,7 @@ use kedge_harness::{
     Kedge, SOON,
     cluster::{CHROOT, Shape, ask_each, wait_for_controller},
     load::{Library, Load},
-    migration::{Move, unarmed},
+    migration::{MigrationCluster, unarmed},
     topics::{create_on_the_wire, describe, wait_for_full_isr},
 };
 use kedge_protocol::messages::{
@@ -157,7 +157,7 @@ fn skip_the_ladder(version: ClassPath, protocol: Option<&str>) {
     let connect = zookeeper.connect_string(CHROOT);
     let extra = Properties::new().with("delete.topic.enable", true).with("auto.create.topics.enable", false);
     let mut users = None;
-    let mut subject = Move::prepare_by(&site, zookeeper, SHAPE, &extra, |zookeeper, configs| {
+    let mut subject = MigrationCluster::prepare_by(&site, zookeeper, SHAPE, &extra, |zookeeper, configs| {
         let held =
             |config| protocol.iter().fold(config, |it, to| KafkaConfig::with(it, "inter.broker.protocol.version", to));
         let configs: Vec<KafkaConfig> = configs.into_iter().map(held).collect();
@@ -188,7 +188,8 @@ fn skip_the_ladder(version: ClassPath, protocol: Option<&str>) {
         kedges
     });
     let mut users = users.unwrap();
-    let identities = |subject: &Move| subject.cluster.brokers.iter().map(Kedge::identity).collect::<Vec<_>>();
+    let identities =
+        |subject: &MigrationCluster| subject.cluster.brokers.iter().map(Kedge::identity).collect::<Vec<_>>();
     let (before, bootstrap) = (identities(&subject), users.bootstrap.clone());
     census_names_the_old_clients(&site, &bootstrap, &connect);
     subject.forward();

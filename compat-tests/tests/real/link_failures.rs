@@ -59,7 +59,7 @@ fn a_topic_created_while_its_broker_is_cut_from_zookeeper_keeps_its_retention() 
 fn a_broker_that_misses_a_rollback_gets_the_controller_s_requests_later() {
     let site = TestSite::new("cut_from_controllers").unwrap();
     let shape = Shape { n_zookeeper_servers: 1, n_controllers: 1, n_brokers: 3 };
-    let mut subject = kedge_harness::migration::Move::prepare(&site, shape, &Properties::new());
+    let mut subject = kedge_harness::migration::MigrationCluster::prepare(&site, shape, &Properties::new());
     let broker = &mut subject.cluster.brokers[1];
     let (voter_id, address) = broker.config.voters().split_once('@').unwrap();
     let link = Link::to(&site, address.to_owned());

@@ -6,7 +6,7 @@ use kedge_harness::{
     Kedge, SOON,
     cluster::{Shape, with_two_log_dirs},
     load::{Library, Load},
-    migration::{Move, unarmed},
+    migration::{MigrationCluster, unarmed},
     recovery::{PARTITIONS, TOPIC, assert_equal_replicas, assert_recovered, start_load},
     shares::all_topics,
     topics::{all_in_sync, create_on_brokers, create_on_the_wire, wait_for_full_isr, wait_for_preferred_leaders},
@@ -18,7 +18,7 @@ use kedge_real_parts::{
 const SHAPE: Shape = Shape { n_zookeeper_servers: 1, n_controllers: 1, n_brokers: 2 };
 
 /// Migrates under load, and then stops broker 2.
-fn migrate_and_stop_broker(subject: &mut Move) -> (Load, KafkaConfig) {
+fn migrate_and_stop_broker(subject: &mut MigrationCluster) -> (Load, KafkaConfig) {
     let load = start_load(&subject.cluster);
     subject.forward();
     let broker = &mut subject.cluster.brokers[1];
@@ -33,7 +33,7 @@ fn start_in_kraft_mode(config: KafkaConfig) -> KafkaNode {
 }
 
 /// Broker 2 is in sync and leads its partitions, the migration can be finalized, and no record is lost.
-fn assert_finalizes(subject: &Move, mut load: Load) {
+fn assert_finalizes(subject: &MigrationCluster, mut load: Load) {
     let bootstrap = subject.cluster.bootstrap();
     all_in_sync(&bootstrap);
     wait_for_preferred_leaders(&bootstrap, TOPIC, SOON);
@@ -49,7 +49,7 @@ fn assert_finalizes(subject: &Move, mut load: Load) {
 #[test]
 fn a_broker_without_the_migration_settings_is_reported() {
     let site = TestSite::new("apache_zookeeper_mode").unwrap();
-    let mut subject = Move::prepare(&site, SHAPE, &Properties::new());
+    let mut subject = MigrationCluster::prepare(&site, SHAPE, &Properties::new());
     let (load, config) = migrate_and_stop_broker(&mut subject);
     let mut apache = unarmed(&config).start().unwrap();
     eventually(SOON, "KM509 in the status", || {
@@ -75,7 +75,7 @@ fn a_broker_without_the_migration_settings_is_reported() {
 #[test]
 fn a_broker_in_kraft_mode_counts_as_migrated() {
     let site = TestSite::new("apache_kraft_mode").unwrap();
-    let mut subject = Move::prepare(&site, SHAPE, &Properties::new());
+    let mut subject = MigrationCluster::prepare(&site, SHAPE, &Properties::new());
     let (load, config) = migrate_and_stop_broker(&mut subject);
     let _apache = start_in_kraft_mode(config);
     assert_finalizes(&subject, load);
@@ -86,7 +86,7 @@ fn a_broker_in_kraft_mode_counts_as_migrated() {
 fn a_broker_with_two_log_directories_serves_under_new_directory_ids() {
     let site = TestSite::new("apache_directory_ids").unwrap();
     let zookeeper = ZooKeeperEnsemble::start(&site, 1, ZooKeeperVersion::V3_9_5).unwrap();
-    let mut subject = Move::prepare_by(&site, zookeeper, SHAPE, &Properties::new(), |_, configs| {
+    let mut subject = MigrationCluster::prepare_by(&site, zookeeper, SHAPE, &Properties::new(), |_, configs| {
         let first = Kedge::start(&site, configs[0].clone());
         let (config, _) = with_two_log_dirs(configs[1].clone());
         let mut old = unarmed(&config).with_version(ClassPath::Kafka2_0_0).start().unwrap();

@@ -8,7 +8,7 @@ use kedge_harness::{
     dynamic_quorum::{DynamicQuorum, Tool, address, kraft_version, through, with_bootstrap_servers},
     load::Load,
     metadata_watch::MetadataWatch,
-    migration::Move,
+    migration::MigrationCluster,
     topics::{create_on_brokers, wait_for_full_isr},
 };
 use kedge_real_parts::{
@@ -200,7 +200,7 @@ fn combined_nodes_form_a_dynamic_quorum_and_restart() {
 fn a_migrated_cluster_changes_its_voters_only_after_finalize() {
     let site = TestSite::new("voters_migrated").unwrap();
     let shape = Shape { n_zookeeper_servers: 1, n_controllers: 1, n_brokers: 1 };
-    let mut subject = Move::prepare(&site, shape, &Properties::new());
+    let mut subject = MigrationCluster::prepare(&site, shape, &Properties::new());
     subject.forward();
     let broker = subject.cluster.bootstrap();
     let upgrade = ["features", "--bootstrap-server", &broker, "upgrade", "--feature", "kraft.version=1"];

@@ -7,7 +7,7 @@ use kedge_harness::{
     SOON,
     cluster::{CHROOT, Cluster, Mode, Shape, controller_id},
     conductor::{Deed, Trap},
-    migration::Move,
+    migration::MigrationCluster,
     recovery::{assert_equal_replicas, produce, segment},
     shares::all_topics,
     topics::{create_on_brokers, delete_on_the_wire, wait_for_full_isr, wait_for_preferred_leaders},
@@ -30,7 +30,7 @@ fn create_and_use(cluster: &Cluster) {
 }
 
 /// Gives an order, and holds the migration at a crash point until the trap is dropped.
-fn hold_at(subject: &Move, verb: &str, place: &'static str) -> Trap {
+fn hold_at(subject: &MigrationCluster, verb: &str, place: &'static str) -> Trap {
     let trap = Trap::set(&subject.cluster.site, place, Deed::Pause);
     subject.order(verb);
     eventually(SOON, format!("the controller at {place}"), || trap.was_passed(place)).unwrap();
@@ -41,7 +41,7 @@ fn hold_at(subject: &Move, verb: &str, place: &'static str) -> Trap {
 fn a_broker_killed_during_a_rollback_misses_a_deletion() {
     let site = TestSite::new("deletion_in_rollback").unwrap();
     KedgeProcess::use_crash_points_on_controllers(&site).unwrap();
-    let mut subject = Move::prepare(&site, SHAPE, &Properties::new());
+    let mut subject = MigrationCluster::prepare(&site, SHAPE, &Properties::new());
     subject.forward();
     create_and_use(&subject.cluster);
     let trap = hold_at(&subject, "rollback", "back1-read-ahead");
@@ -57,7 +57,7 @@ fn a_broker_killed_during_a_rollback_misses_a_deletion() {
 #[test]
 fn a_broker_left_out_of_a_rollback_misses_a_deletion() {
     let site = TestSite::new("deletion_without_broker").unwrap();
-    let mut subject = Move::prepare(&site, SHAPE, &Properties::new());
+    let mut subject = MigrationCluster::prepare(&site, SHAPE, &Properties::new());
     subject.forward();
     create_and_use(&subject.cluster);
     subject.cluster.brokers[1].stop();
@@ -73,7 +73,7 @@ fn a_broker_left_out_of_a_rollback_misses_a_deletion() {
 fn a_migration_continues_by_itself_after_a_deletion_at_the_claim() {
     let site = TestSite::new("deletion_at_claim").unwrap();
     KedgeProcess::use_crash_points_on_controllers(&site).unwrap();
-    let mut subject = Move::prepare(&site, SHAPE, &Properties::new());
+    let mut subject = MigrationCluster::prepare(&site, SHAPE, &Properties::new());
     create_and_use(&subject.cluster);
     let trap = hold_at(&subject, "start", "fwd2-before-claim");
     let cluster = &mut subject.cluster;

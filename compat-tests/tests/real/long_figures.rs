@@ -7,7 +7,7 @@ use kedge_harness::{
     Kedge,
     cluster::{Cluster, Mode, Shape},
     many_topics::create_topics,
-    migration::Move,
+    migration::MigrationCluster,
 };
 use kedge_real_parts::{KafkaConfig, Properties, TestSite};
 
@@ -23,7 +23,7 @@ fn figure(text: &str) {
 /// Copy and control freeze, with one replica each: what is copied is the metadata.
 fn copy_of(n_topics: usize, partitions: usize) {
     let site = TestSite::new(&format!("copy_of_{}", n_topics * partitions)).unwrap();
-    let subject = Move::prepare(&site, SHAPE, &Properties::new());
+    let subject = MigrationCluster::prepare(&site, SHAPE, &Properties::new());
     let bootstrap = subject.cluster.bootstrap();
     create_topics(&site, &bootstrap, "copied", n_topics, partitions, 1);
     let began = Instant::now();

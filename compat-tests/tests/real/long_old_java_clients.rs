@@ -4,7 +4,7 @@
 use kedge_harness::{
     SOON,
     cluster::{CHROOT, Shape},
-    migration::Move,
+    migration::MigrationCluster,
     topics::{create_topic, wait_for_full_isr},
 };
 use kedge_real_parts::{ClassPath, JavaTool, KedgeProcess, Properties, TestSite};
@@ -55,7 +55,7 @@ impl Clients {
 #[test]
 fn old_java_clients_work_through_the_move() {
     let site = TestSite::new("old_java_clients").unwrap();
-    let mut subject = Move::prepare(&site, SHAPE, &Properties::new());
+    let mut subject = MigrationCluster::prepare(&site, SHAPE, &Properties::new());
     let bootstrap = subject.cluster.bootstrap();
     create_topic(&site, &bootstrap, "old", 1, 2);
     wait_for_full_isr(&bootstrap, "old", SOON);

@@ -7,7 +7,7 @@ use kedge_harness::{
     cluster::{CHROOT, Shape},
     conductor::{Conductor, Deed, Trap},
     load::{Library, Load},
-    migration::{Move, unarmed},
+    migration::{MigrationCluster, unarmed},
     recovery::{TOPIC, assert_recovered, start_load},
     topics::{all_in_sync, create_on_brokers, delete_on_the_wire},
 };
@@ -21,37 +21,41 @@ fn short_sessions() -> Properties {
 }
 
 /// A finalized cluster under load.
-fn finalized(site: &TestSite, extra: &Properties) -> (Move, Load) {
-    let subject = Move::prepare(site, SHAPE, &short_sessions().merged(extra));
+fn finalized(site: &TestSite, extra: &Properties) -> (MigrationCluster, Load) {
+    let subject = MigrationCluster::prepare(site, SHAPE, &short_sessions().merged(extra));
     let load = start_load(&subject.cluster);
     subject.forward();
     subject.finalize();
     (subject, load)
 }
 
-fn zookeeper(subject: &Move) -> &ZooKeeperEnsemble {
+fn zookeeper(subject: &MigrationCluster) -> &ZooKeeperEnsemble {
     subject.cluster.zookeeper.as_ref().unwrap()
 }
 
 /// Runs one of Kedge's tools against the first broker.
-fn tool(subject: &Move, line: &str) -> String {
+fn tool(subject: &MigrationCluster, line: &str) -> String {
     let server = subject.cluster.brokers[0].bootstrap();
     let args = line.split(' ').chain(["--bootstrap-server", &server]);
     KedgeProcess::run(&subject.cluster.site, args, SOON).unwrap().success().unwrap()
 }
 
-fn set_user(subject: &Move, user: &str) {
+fn set_user(subject: &MigrationCluster, user: &str) {
     tool(subject, &format!("configs --alter --user {user} --add-config SCRAM-SHA-256=[password=secret]"));
     tool(subject, &format!("acls --add --allow-principal User:{user} --operation Read --topic {TOPIC}"));
 }
 
 /// The committed offsets of a group that no longer runs.
-fn committed_offsets(subject: &Move) -> String {
+fn committed_offsets(subject: &MigrationCluster) -> String {
     tool(subject, &format!("groups --reset-offsets --group archived --topic {TOPIC} --to-current --export"))
 }
 
 /// Restarts the brokers one at a time on Apache Kafka 3.9.
-fn roll_to_apache(subject: &mut Move, apache: &mut Vec<KafkaNode>, config: impl Fn(&KafkaConfig) -> KafkaConfig) {
+fn roll_to_apache(
+    subject: &mut MigrationCluster,
+    apache: &mut Vec<KafkaNode>,
+    config: impl Fn(&KafkaConfig) -> KafkaConfig,
+) {
     for index in 0..SHAPE.n_brokers {
         let config = config(&subject.cluster.brokers[index].config);
         match apache.get_mut(index) {
@@ -74,7 +78,7 @@ fn changes_since_the_finalization_reach_apache_brokers_on_a_new_zookeeper() {
     let authorizer = Properties::new()
         .with("authorizer.class.name", "kafka.security.authorizer.AclAuthorizer")
         .with("super.users", "User:ANONYMOUS");
-    let mut subject = Move::prepare(&site, SHAPE, &short_sessions().merged(&authorizer));
+    let mut subject = MigrationCluster::prepare(&site, SHAPE, &short_sessions().merged(&authorizer));
     let mut load = start_load(&subject.cluster);
     let bootstrap = subject.cluster.bootstrap();
     for topic in ["deleted", "recreated"] {

@@ -7,7 +7,7 @@ use kedge_harness::{
     Kedge, SOON,
     cluster::Shape,
     load::Load,
-    migration::Move,
+    migration::MigrationCluster,
     small_walk::small_walk,
     topics::{create_topic, list_topics, wait_for_full_isr},
 };
@@ -31,7 +31,7 @@ fn forward_back_forward_and_finalize_on_zookeeper_3_4() {
 fn walk_on(version: ZooKeeperVersion) {
     let site = TestSite::new(&format!("migration_{version:?}")).unwrap();
     let extra = Properties::new().with("min.insync.replicas", 2);
-    small_walk(&site, Move::prepare_on(&site, version, SHAPE, &extra, |config| config), SHAPE);
+    small_walk(&site, MigrationCluster::prepare_on(&site, version, SHAPE, &extra, |config| config), SHAPE);
 }
 
 #[test]
@@ -39,7 +39,7 @@ fn nodes_that_have_moved_start_without_zookeeper() {
     let site = TestSite::new("zookeeper_down").unwrap();
     let sessions =
         Properties::new().with("zookeeper.session.timeout.ms", 6_000).with("broker.session.timeout.ms", 6_000);
-    let mut subject = Move::prepare(&site, SHAPE, &sessions);
+    let mut subject = MigrationCluster::prepare(&site, SHAPE, &sessions);
     let bootstrap = subject.cluster.bootstrap();
     create_topic(&site, &bootstrap, "load", 6, 3);
     let mut load = Load::start(&site, &bootstrap, "load", 1, 100);

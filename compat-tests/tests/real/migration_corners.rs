@@ -7,7 +7,7 @@ use kedge_harness::{
     Kedge, SOON,
     cluster::{CHROOT, Shape, controller_id, started, with_two_log_dirs, znode},
     load::Load,
-    migration::{Move, Status},
+    migration::{MigrationCluster, Status},
     recorder::now_ms,
     topics::{create_on_brokers, create_topic, describe, lose_a_log_dir, wait_for_full_isr, wait_for_partitions},
 };
@@ -21,9 +21,10 @@ const EPOCHS_AHEAD: i64 = 5;
 #[test]
 fn a_high_raft_epoch_and_orderly_stops_do_no_harm() {
     let site = TestSite::new("migration_corners").unwrap();
-    let mut subject = Move::prepare_with(&site, SHAPE, &Properties::new().with("min.insync.replicas", 1), |config| {
-        with_two_log_dirs(config).0
-    });
+    let mut subject =
+        MigrationCluster::prepare_with(&site, SHAPE, &Properties::new().with("min.insync.replicas", 1), |config| {
+            with_two_log_dirs(config).0
+        });
     let bootstrap = subject.cluster.bootstrap();
     create_topic(&site, &bootstrap, "load", 6, 3);
     let mut load = Load::start(&site, &bootstrap, "load", 1, 100);
@@ -65,7 +66,8 @@ fn a_high_raft_epoch_and_orderly_stops_do_no_harm() {
 fn a_migration_right_after_a_rolling_restart_fences_no_broker() {
     let site = TestSite::new("migration_after_restart").unwrap();
     let shape = Shape { n_controllers: 1, ..SHAPE };
-    let mut subject = Move::prepare(&site, shape, &Properties::new().with("broker.session.timeout.ms", 15_000));
+    let mut subject =
+        MigrationCluster::prepare(&site, shape, &Properties::new().with("broker.session.timeout.ms", 15_000));
     let bootstrap = subject.cluster.bootstrap();
     create_on_brokers(&bootstrap, "kept", &[1, 2, 3], &[]);
     eventually(SOON, "every broker alive in the quorum", || {
@@ -106,7 +108,7 @@ fn stop_in_order_and_start_again(bootstrap: &str, broker: &mut Kedge, load: &mut
 }
 
 /// Kills the active controller again and again. ZooKeeper is away meanwhile, or each successor's claim would raise its epoch too.
-fn raise_the_raft_epoch(subject: &mut Move) {
+fn raise_the_raft_epoch(subject: &mut MigrationCluster) {
     let claimed = || subject.status()?.zk_controller_epoch().ok_or_else(|| "no claim yet".to_owned());
     let zk_epoch = eventually(SOON, "a claim", claimed).unwrap();
     subject.stop_zookeeper();
@@ -123,7 +125,7 @@ fn raise_the_raft_epoch(subject: &mut Move) {
     subject.wait_for_state(&["dual"], SOON, |_| ());
 }
 
-fn restart_the_leader(subject: &mut Move, status: &Status) -> Result<(), String> {
+fn restart_the_leader(subject: &mut MigrationCluster, status: &Status) -> Result<(), String> {
     let leader = format!("-{}", status.node_id());
     let mut controllers = subject.cluster.controllers.iter_mut();
     let active = controllers.find(|node| node.config.name().ends_with(&leader)).ok_or("who leads?")?;
@@ -133,7 +135,7 @@ fn restart_the_leader(subject: &mut Move, status: &Status) -> Result<(), String>
 }
 
 /// `status` names each within the minute, with path, transaction and time, until it is acknowledged; the quorum rules.
-fn an_old_tool_s_writes_are_found_and_put_right(subject: &Move) {
+fn an_old_tool_s_writes_are_found_and_put_right(subject: &MigrationCluster) {
     const FOUND_WITHIN_MS: u64 = 60_000;
     let zookeeper = subject.cluster.zookeeper.as_ref().unwrap();
     let config_before = znode(zookeeper, "/config/topics/kept");
@@ -184,7 +186,7 @@ fn an_old_tool_s_writes_are_found_and_put_right(subject: &Move) {
 #[test]
 fn a_quorum_that_was_formatted_anew_takes_the_cluster_from_running_brokers() {
     let site = TestSite::new("quorum_anew").unwrap();
-    let mut subject = Move::prepare(&site, SHAPE, &Properties::new());
+    let mut subject = MigrationCluster::prepare(&site, SHAPE, &Properties::new());
     create_topic(&site, &subject.cluster.bootstrap(), "kept", 3, 3);
     let seen_epoch = eventually(SOON, "a leader epoch that the next quorum does not reach", || {
         let status = subject.status()?;

@@ -13,7 +13,7 @@ use std::{
 use kedge_harness::{
     SOON,
     cluster::{FIRST_CONTROLLER_ID, Shape},
-    migration::Move,
+    migration::MigrationCluster,
     topics::{all_in_sync, create_on_brokers, create_on_the_wire},
 };
 use kedge_real_parts::{KedgeProcess, Properties, TestSite, ToolOutput, eventually};
@@ -38,7 +38,7 @@ fn queries(file: &str) -> Vec<String> {
     found
 }
 
-fn safe_to_restart(subject: &Move, node_id: i64, more: &[&str]) -> ToolOutput {
+fn safe_to_restart(subject: &MigrationCluster, node_id: i64, more: &[&str]) -> ToolOutput {
     let line = format!("migrate safe-to-restart {node_id} --bootstrap-server {}", subject.cluster.bootstrap());
     KedgeProcess::run(&subject.cluster.site, line.split(' ').chain(more.iter().copied()), SOON).unwrap()
 }
@@ -49,7 +49,7 @@ fn assert_exit(output: &ToolOutput, exit_code: i32, words: &str) {
     assert!(output.exit_code() == Some(exit_code) && text.contains(words), "{output:?}");
 }
 
-fn assert_shipped_queries_use_served_metrics(subject: &Move) {
+fn assert_shipped_queries_use_served_metrics(subject: &MigrationCluster) {
     let all = [queries("prometheus-alerts.yaml"), queries("grafana-dashboard.json")].concat().join(" ");
     let words = all.split(|c: char| !c.is_ascii_alphanumeric() && c != '_');
     let names: BTreeSet<&str> = words.filter(|word| word.contains('_')).collect();
@@ -64,7 +64,7 @@ fn assert_shipped_queries_use_served_metrics(subject: &Move) {
 }
 
 /// Writes a signed report, and checks that the signatures hold for exactly these bytes. Returns the JSON document.
-fn signed_report(subject: &Move) -> Value {
+fn signed_report(subject: &MigrationCluster) -> Value {
     let directory = subject.cluster.site.directory();
     let shell = |script: &str| Command::new("sh").args(["-ec", script]).current_dir(directory).output().unwrap();
     let key = shell("ssh-keygen -q -t ed25519 -N '' -f key; echo \"ops $(cat key.pub)\" > allowed_signers");
@@ -88,7 +88,7 @@ fn signed_report(subject: &Move) -> Value {
 #[test]
 fn an_offline_partition_holds_the_migration_and_the_report_tells_it_after_a_failover() {
     let site = TestSite::new("monitoring").unwrap();
-    let mut subject = Move::prepare_unarmed(&site, THREE, &Properties::new());
+    let mut subject = MigrationCluster::prepare_unarmed(&site, THREE, &Properties::new());
     let bootstrap = subject.cluster.bootstrap();
     create_on_the_wire(&bootstrap, "orders", (3, 3), &[("min.insync.replicas", "2")]).unwrap().unwrap();
     create_on_brokers(&bootstrap, "single", &[3], &[]);

@@ -10,7 +10,7 @@ use kedge_harness::{
     Kedge, SOON,
     cluster::{CHROOT, Shape, broker_properties, controller_id, wait_for_controller, with_all},
     load::Load,
-    migration::Move,
+    migration::MigrationCluster,
     topics::{create_topic, wait_for_full_isr, wait_for_partitions},
     wire,
 };
@@ -147,7 +147,7 @@ fn a_move_in_flight_goes_to_the_quorum_and_back() {
     let sessions =
         Properties::new().with("zookeeper.session.timeout.ms", 6_000).with("broker.session.timeout.ms", 6_000);
     let shape = Shape { n_zookeeper_servers: 1, n_controllers: 1, n_brokers: 3 };
-    let mut subject = Move::prepare(&site, shape, &sessions);
+    let mut subject = MigrationCluster::prepare(&site, shape, &sessions);
     leave_the_controllers_place(&mut subject, 2);
     let bootstrap = subject.cluster.bootstrap();
     create_topic(&site, &bootstrap, TOPIC, PARTITIONS, 2);
@@ -181,7 +181,7 @@ fn a_move_in_flight_goes_to_the_quorum_and_back() {
 }
 
 /// Lets another broker be the controller than the one with this index.
-fn leave_the_controllers_place(subject: &mut Move, index: usize) {
+fn leave_the_controllers_place(subject: &mut MigrationCluster, index: usize) {
     let zookeeper = subject.cluster.zookeeper.as_ref().unwrap();
     let rules = |broker_id: i32| broker_id == index as i32 + 1;
     if !controller_id(zookeeper).is_some_and(rules) {
@@ -193,7 +193,7 @@ fn leave_the_controllers_place(subject: &mut Move, index: usize) {
 }
 
 /// It is refused until the dead one is known to be dead.
-fn order_without(subject: &Move, verb: &str, args: &[&str]) {
+fn order_without(subject: &MigrationCluster, verb: &str, args: &[&str]) {
     let args = [&["--execute", "--cluster", &subject.cluster_id], args].concat();
     eventually(SOON, format!("{verb} is allowed"), || subject.command(verb, &args).success()).unwrap();
 }

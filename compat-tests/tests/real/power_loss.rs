@@ -14,7 +14,7 @@ use kedge_harness::{
     conductor::{Deed, Trap},
     disk::disk_or_skip,
     load::Load,
-    migration::Move,
+    migration::MigrationCluster,
     node_calls,
     recovery::{PARTITIONS, TOPIC, assert_recovered, segment, start_load},
 };
@@ -82,7 +82,7 @@ impl Disks {
 }
 
 /// Gives an order, and lets the only controller die at a crash point on the way.
-fn interrupt(subject: &mut Move, verb: &str, place: &'static str) {
+fn interrupt(subject: &mut MigrationCluster, verb: &str, place: &'static str) {
     let trap = Trap::set(&subject.cluster.site, place, Deed::Abort);
     let controller = &mut subject.cluster.controllers[0];
     let address = controller.address_of("CONTROLLER");
@@ -95,17 +95,17 @@ fn interrupt(subject: &mut Move, verb: &str, place: &'static str) {
     controller.process.wait_for_exit(SOON).unwrap();
 }
 
-fn migration_under_load(name: &str, ids_with_disks: &[i32]) -> (Disks, Move, Load) {
+fn migration_under_load(name: &str, ids_with_disks: &[i32]) -> (Disks, MigrationCluster, Load) {
     let site = TestSite::new(name).unwrap();
     KedgeProcess::use_crash_points_on_controllers(&site).unwrap();
     let disks = Disks::new(&site, ids_with_disks);
-    let subject = Move::prepare_with(&site, SHAPE, &settings(), |config| disks.attach(config));
+    let subject = MigrationCluster::prepare_with(&site, SHAPE, &settings(), |config| disks.attach(config));
     let load = start_load(&subject.cluster);
     (disks, subject, load)
 }
 
 /// Restarts the controller and holds it at a crash point until these brokers have booted.
-fn boot_brokers_at(subject: &mut Move, place: &'static str, indexes: &[usize]) {
+fn boot_brokers_at(subject: &mut MigrationCluster, place: &'static str, indexes: &[usize]) {
     let cluster = &mut subject.cluster;
     let trap = Trap::set(&cluster.site, place, Deed::Pause);
     indexes.iter().for_each(|index| cluster.brokers[*index].respawn());

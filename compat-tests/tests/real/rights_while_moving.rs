@@ -10,7 +10,7 @@ use kedge_harness::{
     cluster::{CHROOT, FIRST_CONTROLLER_ID, Shape, with_all},
     guard::{Guard, Login, wait_for_right},
     load::{Library, Load},
-    migration::Move,
+    migration::MigrationCluster,
     secured::{self, Credentials, PLAIN, SCRAM, STORE_PASSWORD},
 };
 use kedge_real_parts::{
@@ -105,7 +105,7 @@ impl Operator {
     }
 
     /// The listener for nodes is not the brokers' first.
-    fn start_nodes(&self, zookeeper: ZooKeeperEnsemble) -> Move {
+    fn start_nodes(&self, zookeeper: ZooKeeperEnsemble) -> MigrationCluster {
         let users = [ALICE, CAROL, MALLORY].map(|login| format!("user_{}=\"{}\"", login.user, login.password));
         let keys = (self.credentials.stores_of("controller").merged(&self.zookeeper_tls()))
             .with("zookeeper.connect", &self.connect)
@@ -128,7 +128,7 @@ impl Operator {
             .with("delegation.token.secret.key", "signs-tokens")
             .with("authorizer.class.name", "kafka.security.authorizer.AclAuthorizer")
             .with("super.users", format!("{SUPER_USERS};User:CN=broker"));
-        let mut subject = Move::prepare_in(&self.site, zookeeper, SHAPE, &keys, |config| {
+        let mut subject = MigrationCluster::prepare_in(&self.site, zookeeper, SHAPE, &keys, |config| {
             let listeners = ["CLIENTS", "NODES"].map(|name| format!("{name}://127.0.0.1:{}", self.site.next_port()));
             // They learn the voters from `start`, and have the token secret by its former name.
             with_all(config, &self.credentials.stores_of("broker"))
@@ -144,14 +144,14 @@ impl Operator {
     }
 
     /// One file for controllers, brokers and ZooKeeper.
-    fn give_orders_as(&self, subject: &mut Move, certificate: &str) {
+    fn give_orders_as(&self, subject: &mut MigrationCluster, certificate: &str) {
         let to_controllers = self.credentials.client(secured::Login::Certificate(certificate));
         let keys = self.credentials.client(ADMIN).merged(&to_controllers).merged(&self.zookeeper_tls());
         subject.log_in_with(Path::new(&self.credentials.write("migrate.properties", keys)));
     }
 
     /// What is wrong in the file of a controller that is not even the active one.
-    fn faults_of_files_are_said_before_the_start(&self, subject: &mut Move) {
+    fn faults_of_files_are_said_before_the_start(&self, subject: &mut MigrationCluster) {
         subject.preflight_finds(&[]);
         let index = usize::from(subject.status().unwrap().node_id() == i64::from(FIRST_CONTROLLER_ID));
         let good = subject.restart_controller(index, |config| {
@@ -178,7 +178,7 @@ impl Operator {
     }
 
     /// Carol may look once the quorum has her rule, and never order.
-    fn orders_need_alter(&self, subject: &mut Move, is_dual: bool) {
+    fn orders_need_alter(&self, subject: &mut MigrationCluster, is_dual: bool) {
         self.give_orders_as(subject, "carol");
         let act = ["--execute", "--cluster", &subject.cluster_id];
         for (verb, args) in [("start", &act[..]), ("rollback", &act), ("finalize", &act), ("hold", &["why not"])] {

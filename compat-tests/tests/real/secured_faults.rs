@@ -8,7 +8,7 @@ use std::{
 use kedge_harness::{
     Kedge, SOON,
     cluster::{CHROOT, Shape, started, with_all},
-    migration::Move,
+    migration::MigrationCluster,
     secured::{CLIENTS, Credentials, Login, PLAIN, PLANTED, SCRAM, STORE_PASSWORD},
 };
 use kedge_real_parts::{
@@ -229,7 +229,7 @@ fn no_secret_is_printed() {
     plant_in_the_tree(&site, &zookeeper);
     site.set_variable("KEDGE_LOG", "trace");
     let shape = Shape { n_zookeeper_servers: 1, n_controllers: 2, n_brokers: 1 };
-    let mut subject = Move::prepare_in(&site, zookeeper, shape, &planted(&site, &credentials), |config| {
+    let mut subject = MigrationCluster::prepare_in(&site, zookeeper, shape, &planted(&site, &credentials), |config| {
         let listeners = format!("BROKERS://{},CLIENTS://127.0.0.1:{}", config.bootstrap(), site.next_port());
         config.with("listeners", listeners)
     });

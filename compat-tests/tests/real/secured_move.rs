@@ -4,7 +4,7 @@ use kedge_harness::{
     SOON,
     cluster::{CHROOT, Shape},
     guard::{Guard, Login, wait_for_right},
-    migration::Move,
+    migration::MigrationCluster,
     secured::PLAIN,
 };
 use kedge_real_parts::{
@@ -23,7 +23,7 @@ fn run(site: &TestSite, main_class: &str, version: ClassPath, args: &[&str]) -> 
 #[test]
 fn rights_users_quotas_and_tokens_survive_every_step() {
     let site = TestSite::new("secured_move").unwrap();
-    let subject = Move::prepare(&site, SHAPE, &Properties::new());
+    let subject = MigrationCluster::prepare(&site, SHAPE, &Properties::new());
     let zookeeper = subject.cluster.zookeeper.as_ref().expect("it runs");
     let connect = zookeeper.connect_string(CHROOT);
     let token_path = format!("{CHROOT}/delegation_token/tokens/tok-1");
@@ -108,7 +108,7 @@ const ANN: Login = Login { user: "ann", password: "a" };
 const MALLORY: Login = Login { user: "mallory", password: "m" };
 
 /// A cluster that is open wherever it misses an ACL.
-fn with_acls_at(site: &TestSite, url: &str) -> Move {
+fn with_acls_at(site: &TestSite, url: &str) -> MigrationCluster {
     let keys = Properties::new()
         .with("listener.security.protocol.map", "PLAINTEXT:PLAINTEXT,CLIENTS:SASL_PLAINTEXT,CONTROLLER:PLAINTEXT")
         .with("sasl.enabled.mechanisms", "PLAIN")
@@ -117,7 +117,7 @@ fn with_acls_at(site: &TestSite, url: &str) -> Move {
         .with("allow.everyone.if.no.acl.found", true)
         .with("super.users", "User:ANONYMOUS")
         .with(ACL_PLACE, url);
-    Move::prepare_with(site, SHAPE, &keys, |config| {
+    MigrationCluster::prepare_with(site, SHAPE, &keys, |config| {
         let plain = config.properties().get("listeners").unwrap().to_owned();
         config.with("listeners", format!("{plain},CLIENTS://127.0.0.1:{}", site.next_port()))
     })

@@ -3,7 +3,7 @@
 use kedge_harness::{
     Kedge, SOON,
     cluster::{FIRST_CONTROLLER_ID, Shape, node_id},
-    migration::Move,
+    migration::MigrationCluster,
     topics::{create_on_brokers, wait_for_full_isr},
 };
 use kedge_real_parts::{KafkaConfig, Properties, TestSite};
@@ -14,7 +14,7 @@ const OTHER_CHROOT: &str = "/other";
 fn another_cluster_on_the_same_ensemble_is_left_untouched() {
     let site = TestSite::new("wrong_zookeeper").unwrap();
     let shape = Shape { n_zookeeper_servers: 1, n_controllers: 3, n_brokers: 1 };
-    let mut subject = Move::prepare(&site, shape, &Properties::new());
+    let mut subject = MigrationCluster::prepare(&site, shape, &Properties::new());
     create_on_brokers(&subject.cluster.bootstrap(), "ours", &[1], &[]);
     let own_connect = subject.connect.clone();
     let other_connect = subject.cluster.zookeeper.as_ref().unwrap().connect_string(OTHER_CHROOT);
@@ -56,7 +56,8 @@ fn another_cluster_on_the_same_ensemble_is_left_untouched() {
 fn a_zookeeper_that_is_lost_in_dual_is_replaced_and_rolled_back_to() {
     let site = TestSite::new("lost_zookeeper").unwrap();
     let shape = Shape { n_zookeeper_servers: 1, n_controllers: 1, n_brokers: 1 };
-    let mut subject = Move::prepare(&site, shape, &Properties::new().with("zookeeper.session.timeout.ms", 6_000));
+    let mut subject =
+        MigrationCluster::prepare(&site, shape, &Properties::new().with("zookeeper.session.timeout.ms", 6_000));
     let bootstrap = subject.cluster.bootstrap();
     create_on_brokers(&bootstrap, "kept", &[1], &[]);
     subject.forward();

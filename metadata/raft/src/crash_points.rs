@@ -38,7 +38,7 @@ pub const PASSIVE_APPENDED: &str = "passive.appended";
 #[derive(Clone, Debug, Default)]
 pub struct CrashPoints {
     #[cfg(feature = "crash-points")]
-    armed: std::sync::Arc<std::sync::Mutex<Armed>>,
+    armed: std::sync::Arc<parking_lot::Mutex<Armed>>,
 }
 
 #[cfg(feature = "crash-points")]
@@ -57,7 +57,7 @@ impl CrashPoints {
             NAMES.contains(&name) || HANDOVER_NAMES.contains(&name) || name == PASSIVE_APPENDED,
             "{name} is not listed"
         );
-        let mut armed = self.armed.lock().expect("no panic while armed");
+        let mut armed = self.armed.lock();
         if armed.name == Some(name) && !armed.crashed {
             armed.crashed = armed.passes_left == 0;
             armed.passes_left = armed.passes_left.saturating_sub(1);
@@ -74,19 +74,18 @@ impl CrashPoints {
     /// Arms a place: the node stops there after having passed it `passes` times.
     #[cfg(feature = "crash-points")]
     pub fn arm(&self, name: &'static str, passes: u32) {
-        *self.armed.lock().expect("no panic while armed") =
-            Armed { name: Some(name), passes_left: passes, crashed: false };
+        *self.armed.lock() = Armed { name: Some(name), passes_left: passes, crashed: false };
     }
 
     /// The node has stopped at the armed place.
     #[cfg(feature = "crash-points")]
     pub fn crashed(&self) -> bool {
-        self.armed.lock().expect("no panic while armed").crashed
+        self.armed.lock().crashed
     }
 
     /// Forgets what was armed, for the node's next start.
     #[cfg(feature = "crash-points")]
     pub fn reset(&self) {
-        *self.armed.lock().expect("no panic while armed") = Armed::default();
+        *self.armed.lock() = Armed::default();
     }
 }

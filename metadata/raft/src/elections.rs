@@ -10,10 +10,7 @@
 //!       └────── heartbeat        └───────────┘
 //! ```
 
-use std::{
-    sync::{Arc, Mutex, MutexGuard},
-    time::Duration,
-};
+use std::{sync::Arc, time::Duration};
 
 use kedge_metadata_state::split_mix::mix;
 use openraft::{
@@ -21,6 +18,7 @@ use openraft::{
     error::RaftError,
     raft::{VoteRequest, VoteResponse},
 };
+use parking_lot::{Mutex, MutexGuard};
 use tokio::{sync::Notify, time::Instant};
 
 use crate::{config::Timeouts, leadership::Leadership, newcomer::Newcomer, types::Raft};
@@ -148,7 +146,7 @@ impl Elections {
     }
 
     fn clock(&self) -> MutexGuard<'_, ElectionClock> {
-        self.clock.lock().expect("no panic while locked")
+        self.clock.lock()
     }
 
     /// A leader of this term sent something.

@@ -2,7 +2,7 @@
 
 use std::{
     collections::{BTreeMap, BTreeSet},
-    sync::{Arc, Mutex},
+    sync::Arc,
     time::Duration,
 };
 
@@ -13,6 +13,7 @@ use kedge_metadata_store::{
     FetchVerdict,
     handover::{Candidacy, VoterRequest, VoterResponse},
 };
+use parking_lot::Mutex;
 
 use crate::{
     node::RaftNode,
@@ -113,8 +114,8 @@ impl InProcessNetwork {
         Arc::new(network)
     }
 
-    fn state(&self) -> std::sync::MutexGuard<'_, State> {
-        self.state.lock().expect("no panic while locked")
+    fn state(&self) -> parking_lot::MutexGuard<'_, State> {
+        self.state.lock()
     }
 
     /// The transport of one node.

@@ -15,7 +15,7 @@ use std::{
     collections::{BTreeMap, BTreeSet},
     io,
     sync::{
-        Arc, Mutex, MutexGuard,
+        Arc,
         atomic::{AtomicBool, AtomicU64, Ordering},
     },
     time::Duration,
@@ -23,6 +23,7 @@ use std::{
 
 use kedge_metadata_store::{Observed, handover::Election};
 use openraft::{ChangeMembers, RaftMetrics, ServerState};
+use parking_lot::{Mutex, MutexGuard};
 use tokio::{sync::watch, time::Instant};
 
 use crate::{
@@ -72,7 +73,7 @@ pub(crate) struct Leadership {
 
 impl Leadership {
     pub(crate) fn check_quorum(&self) -> MutexGuard<'_, CheckQuorum> {
-        self.check_quorum.lock().expect("no panic while locked")
+        self.check_quorum.lock()
     }
 
     /// The last membership in the Raft log. Raft uses it at once, whether it is committed or not.
@@ -89,12 +90,12 @@ impl Leadership {
     pub(crate) fn stand_back(&self, leader_epoch: i32) {
         let timeouts = self.config.timeouts;
         let until = Instant::now() + (timeouts.silence + timeouts.election) * 2;
-        *self.standing_back.lock().expect("no panic while locked") = Some((leader_epoch, until));
+        *self.standing_back.lock() = Some((leader_epoch, until));
     }
 
     /// Brings `quorum-state` up to date.
     pub(crate) fn write_quorum_state(&self) -> io::Result<()> {
-        let _writing = self.quorum_state.lock().expect("no panic while locked");
+        let _writing = self.quorum_state.lock();
         let metrics = self.metrics.borrow().clone();
         write_quorum_state(
             &self.config,
@@ -148,17 +149,17 @@ impl Leadership {
 
     /// It has resigned and lets others win: it is silent and does not stand for election.
     pub(crate) fn stands_back(&self) -> bool {
-        self.standing_back.lock().expect("no panic while locked").is_some()
+        self.standing_back.lock().is_some()
     }
 
     /// The leader epoch of this process's controller term, if it has one.
     pub(crate) fn controller_term(&self) -> Option<i32> {
-        *self.controller_term.lock().expect("no panic while locked")
+        *self.controller_term.lock()
     }
 
     /// Ends the controller term of this leader epoch, unless it has already ended.
     pub(crate) fn end_term(&self, leader_epoch: i32) {
-        let mut controller_term = self.controller_term.lock().expect("no panic while locked");
+        let mut controller_term = self.controller_term.lock();
         if *controller_term == Some(leader_epoch) {
             *controller_term = None;
         }
@@ -369,7 +370,7 @@ impl Housekeeping {
 
     /// Ends the pause after a resignation when somebody else has won, or nobody did in time. True while it lasts.
     fn return_from_standing_back(&self, term: u64) -> bool {
-        let mut standing_back = self.leadership.standing_back.lock().expect("no panic while locked");
+        let mut standing_back = self.leadership.standing_back.lock();
         let Some((resigned_epoch, until)) = *standing_back else { return false };
         let superseded = leader_epoch_of(term).is_none_or(|leader_epoch| leader_epoch > resigned_epoch);
         if !superseded && Instant::now() < until {

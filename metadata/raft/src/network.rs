@@ -2,7 +2,7 @@
 
 use std::{
     collections::{BTreeMap, BTreeSet},
-    sync::{Arc, Mutex, MutexGuard},
+    sync::Arc,
     time::Duration,
 };
 
@@ -17,6 +17,7 @@ use openraft::{
         VoteResponse,
     },
 };
+use parking_lot::{Mutex, MutexGuard};
 use tokio::{task::JoinSet, time::Instant};
 
 use crate::{
@@ -90,7 +91,7 @@ pub(crate) struct Network {
 
 impl Network {
     fn check_quorum(&self) -> MutexGuard<'_, CheckQuorum> {
-        self.check_quorum.lock().expect("no panic while locked")
+        self.check_quorum.lock()
     }
 
     fn address(&self, target: &Target) -> Address {
@@ -122,7 +123,7 @@ impl Network {
 
     /// Notes how a call ended, and logs what is new about it.
     fn note_outcome(&self, target: i32, error: Option<&TransportError>) {
-        let mut apache_voters = self.apache_voters.lock().expect("no panic while locked");
+        let mut apache_voters = self.apache_voters.lock();
         if let Some(TransportError::ApacheKafka { .. }) = error {
             if apache_voters.insert(target) {
                 tracing::info!("controller {target} runs Apache Kafka, and does not count towards Kedge's majority");
@@ -140,7 +141,7 @@ impl Network {
     /// If the voter runs Apache Kafka, tells it who leads, so that it fetches. If its epoch is higher, it follows nobody until the term has
     /// passed it, so this returns a vote that makes openraft hold an election.
     async fn begin_epoch_on_apache(&self, target: i32, vote: Vote) -> Option<Vote> {
-        if !self.apache_voters.lock().expect("no panic while locked").contains(&target) {
+        if !self.apache_voters.lock().contains(&target) {
             return None;
         }
         let epoch = epoch_of(vote.leader_id().term);
@@ -189,7 +190,7 @@ impl Network {
 
     /// Whether it is news that a voter answered, or did not: a dead one is called several times a second.
     fn is_news(&self, target: i32, has_answered: bool) -> bool {
-        let mut lost = self.lost.lock().expect("no panic while locked");
+        let mut lost = self.lost.lock();
         if has_answered { lost.remove(&target) } else { lost.insert(target) }
     }
 }
@@ -239,7 +240,7 @@ impl Connection {
         let answer =
             rpc::read_answer(answer).map_err(|error: CodecError| RPCError::Unreachable(Unreachable::new(&error)))?;
         let now_ms = (self.network.clock)();
-        self.network.contacts.lock().expect("no panic while locked").insert(self.node_id, (now_ms, Instant::now()));
+        self.network.contacts.lock().insert(self.node_id, (now_ms, Instant::now()));
         Ok(answer)
     }
 
@@ -268,7 +269,7 @@ impl Connection {
             let beat = rpc::append_request(&self.address(), &beat);
             // A separate task, so that a slow pulse does not delay the next one. It also outlives the request, because a
             // cancelled call closes its connection, and opening another one takes several round trips.
-            let mut pulses = self.pulses.lock().expect("no panic while locked");
+            let mut pulses = self.pulses.lock();
             while pulses.try_join_next().is_some() {}
             pulses.spawn(self.network.clone().send_pulse(self.target.peer.clone(), beat));
         }

@@ -16,13 +16,11 @@
 use std::{
     io,
     path::{Path, PathBuf},
-    sync::{
-        Mutex,
-        atomic::{AtomicBool, Ordering},
-    },
+    sync::atomic::{AtomicBool, Ordering},
 };
 
 use openraft::raft::{AppendEntriesRequest, VoteRequest};
+use parking_lot::Mutex;
 
 use crate::{
     config::RaftNodeConfig,
@@ -135,7 +133,7 @@ impl Newcomer {
 
     /// Keeps RPCs that are still being handled from deleting the file.
     pub(crate) fn close(&self) {
-        *self.is_closed.lock().expect("no panic while locked") = true;
+        *self.is_closed.lock() = true;
     }
 
     /// From now on it is a voter like any other. Also of who wins an election: a newcomer wins only among empty logs.
@@ -143,7 +141,7 @@ impl Newcomer {
         if !self.holds_back() {
             return;
         }
-        let is_closed = self.is_closed.lock().expect("no panic while locked");
+        let is_closed = self.is_closed.lock();
         if *is_closed {
             return;
         }

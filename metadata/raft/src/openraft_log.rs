@@ -4,7 +4,7 @@ use std::{
     fs::File,
     io,
     os::unix::fs::FileExt,
-    sync::{Arc, Mutex, atomic::Ordering},
+    sync::{Arc, atomic::Ordering},
 };
 
 use bytes::Bytes;
@@ -12,6 +12,7 @@ use kedge_metadata_store::{
     FetchAsk, FetchState, FetchVerdict, LeaderAndEpoch, OffsetAndEpoch, QuorumDescription, ReplicaProgress,
 };
 use kedge_protocol::{ErrorCode, MonotonicTime, Uuid};
+use parking_lot::Mutex;
 use tokio::time::Instant;
 
 use crate::{
@@ -185,14 +186,14 @@ impl OpenraftLog {
 
     pub(crate) fn on_observer_fetch(&self, replica_id: i32, fetch_offset: i64) {
         let log_end_offset = self.high_watermark();
-        let mut observers = self.observers.lock().expect("no panic while locked");
+        let mut observers = self.observers.lock();
         observers.on_fetch(replica_id, fetch_offset, log_end_offset, (self.leadership.clock)(), self.monotonic_now());
     }
 
     /// The progress of the voters that run Apache Kafka, which fetch as observers do.
     pub(crate) fn apache_voters(&self) -> Vec<ReplicaProgress> {
-        let mut replicas = self.observers.lock().expect("no panic while locked").list(self.monotonic_now());
-        let apache_voters = self.leadership.apache_voters.lock().expect("no panic while locked");
+        let mut replicas = self.observers.lock().list(self.monotonic_now());
+        let apache_voters = self.leadership.apache_voters.lock();
         replicas.retain(|replica| apache_voters.contains(&replica.replica_id));
         replicas
     }
@@ -204,7 +205,7 @@ impl OpenraftLog {
         let core = self.shared.core();
         let leader = self.leader_of(core.applied.leader_epoch);
         let is_leader = self.leads(leader.leader_epoch);
-        let contacts = self.leadership.contacts.lock().expect("no panic while locked").clone();
+        let contacts = self.leadership.contacts.lock().clone();
         let members = Members::new(metrics.membership_config.clone());
         let member = |voter_id: i32| {
             if let Some(progress) = apache_voters.iter().find(|replica| replica.replica_id == voter_id) {
@@ -229,7 +230,7 @@ impl OpenraftLog {
                 last_caught_up_timestamp_ms: if caught_up { contact_ms } else { -1 },
             }
         };
-        let mut observers = self.observers.lock().expect("no panic while locked").list(self.monotonic_now());
+        let mut observers = self.observers.lock().list(self.monotonic_now());
         observers.extend(members.observers().map(|observer| member(observer.id)));
         QuorumDescription {
             leader,

@@ -337,7 +337,7 @@ impl MetadataStore for OpenraftStore {
             if self.can_be_active().is_some() {
                 let _settled = self.settled().await.map_err(CampaignError::Unavailable)?;
                 let Some(leader_epoch) = self.can_be_active() else { continue };
-                *self.leadership.controller_term.lock().expect("no panic while locked") = Some(leader_epoch);
+                *self.leadership.controller_term.lock() = Some(leader_epoch);
                 drop(_settled);
                 let begun = BegunTerm { leadership: &self.leadership, leader_epoch };
                 let controller_term =

@@ -3,7 +3,7 @@
 use std::{
     collections::{BTreeMap, BTreeSet},
     sync::{
-        Arc, Mutex,
+        Arc,
         atomic::{AtomicBool, AtomicU64, Ordering},
     },
     time::Duration,
@@ -20,6 +20,7 @@ use openraft::{
     error::{InitializeError, InstallSnapshotError, RaftError},
     raft::{AppendEntriesResponse, VoteRequest, VoteResponse},
 };
+use parking_lot::Mutex;
 use tokio::{sync::watch, time::Instant};
 
 use crate::{

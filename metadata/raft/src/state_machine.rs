@@ -1,12 +1,10 @@
 //! openraft's view of [`crate::core::Core`], and what the rest of the crate shares of it.
 
-use std::{
-    io::Cursor,
-    sync::{Arc, Mutex, MutexGuard},
-};
+use std::{io::Cursor, sync::Arc};
 
 use bytes::Bytes;
 use openraft::{AnyError, ErrorSubject, ErrorVerb, RaftSnapshotBuilder, Snapshot, storage::RaftStateMachine};
+use parking_lot::{Mutex, MutexGuard};
 use tokio::sync::watch;
 
 use crate::{
@@ -56,7 +54,7 @@ impl Shared {
     }
 
     pub(crate) fn core(&self) -> MutexGuard<'_, Core> {
-        self.core.lock().expect("no panic while the state is locked")
+        self.core.lock()
     }
 
     pub(crate) fn progress(&self) -> watch::Receiver<Progress> {

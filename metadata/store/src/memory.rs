@@ -3,13 +3,11 @@
 //! [`MemoryCluster`] is the cluster; each [`MemoryStore`] opened on it plays one process. Faults are injected by name
 //! ([`MemoryFault`]) and hit the next call they fit.
 
-use std::{
-    collections::BTreeMap,
-    sync::{Arc, Mutex, MutexGuard},
-};
+use std::{collections::BTreeMap, sync::Arc};
 
 use async_trait::async_trait;
 use kedge_metadata_state::{BrokerId, Delta, Image, MetadataVersion, Record, records::MetadataRecord};
+use parking_lot::{Mutex, MutexGuard};
 use tokio::sync::{mpsc, watch};
 
 use crate::contract::{
@@ -121,7 +119,7 @@ impl MemoryCluster {
     }
 
     fn lock(&self) -> MutexGuard<'_, Shared> {
-        self.shared.lock().expect("no holder of the memory cluster's lock panics")
+        self.shared.lock()
     }
 
     fn signal(&self) {

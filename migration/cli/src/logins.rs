@@ -7,7 +7,7 @@
 use std::{
     collections::BTreeMap,
     path::{Path, PathBuf},
-    sync::{Arc, Mutex, MutexGuard, PoisonError},
+    sync::Arc,
 };
 
 use clap::Args;
@@ -18,6 +18,7 @@ use kedge_net::{
 };
 use kedge_report::view;
 use kedge_tools::{ToolError, connector_by};
+use parking_lot::{Mutex, MutexGuard};
 
 use crate::variables;
 
@@ -103,7 +104,7 @@ struct Outcomes(Arc<Mutex<BTreeMap<String, Outcome>>>);
 
 impl Outcomes {
     fn lock(&self) -> MutexGuard<'_, BTreeMap<String, Outcome>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.lock()
     }
 
     fn record(&self, connector: SharedConnector, role: &'static str, option: String) -> SharedConnector {

@@ -8,7 +8,7 @@ mod partition;
 use std::{
     collections::{BTreeMap, BTreeSet},
     convert::Infallible,
-    sync::{Arc, Mutex, MutexGuard, PoisonError},
+    sync::Arc,
     time::Duration,
 };
 
@@ -32,6 +32,7 @@ use kedge_protocol::{
         metadata_response::MetadataResponseTopic,
     },
 };
+use parking_lot::{Mutex, MutexGuard};
 use tokio::{
     sync::Notify,
     task::JoinSet,
@@ -120,7 +121,7 @@ struct Running {
 
 impl Canary {
     fn state(&self) -> MutexGuard<'_, State> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+        self.state.lock()
     }
 
     fn take_report(&self) -> CanaryReport {

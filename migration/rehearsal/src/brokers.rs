@@ -3,7 +3,7 @@
 use std::{
     collections::{BTreeMap, BTreeSet},
     sync::{
-        Arc, Mutex, PoisonError,
+        Arc,
         atomic::{AtomicBool, Ordering},
     },
     time::{Duration, Instant},
@@ -21,6 +21,7 @@ use kedge_migration::{
 };
 use kedge_net::node_api::KEDGE_VERSION;
 use kedge_zookeeper::{ZooKeeperStore, model_client::ModelCluster};
+use parking_lot::Mutex;
 
 use crate::{RehearsalError, Stop, copy::ZooKeeperCopy, quorum::Quorum};
 
@@ -93,7 +94,7 @@ impl Brokers {
 
     /// Loads the metadata as the successor does after a rollback, and returns how long that took.
     pub(crate) async fn load_as_controller(&self) -> Result<Duration, RehearsalError> {
-        let store = self.successor.lock().unwrap_or_else(PoisonError::into_inner).take();
+        let store = self.successor.lock().take();
         let store = store.ok_or_else(|| RehearsalError::Failed("no broker became the controller".to_owned()))?;
         let began = Instant::now();
         let loaded = store.load().await;
@@ -103,7 +104,7 @@ impl Brokers {
 
     fn successor(&self, broker_id: BrokerId) -> Arc<ZooKeeperStore> {
         let open = || Arc::new(ZooKeeperStore::open(Arc::new(self.model.connector(broker_id))));
-        self.successor.lock().unwrap_or_else(PoisonError::into_inner).get_or_insert_with(open).clone()
+        self.successor.lock().get_or_insert_with(open).clone()
     }
 
     fn id_at(&self, address: &str) -> Option<BrokerId> {

@@ -32,7 +32,7 @@ use kedge_migration::{
     decide::Order,
     node_api::{NodeReply, NodeRequest, ProblemView},
     rollback::RollbackOrder,
-    state::Word,
+    state::MigrationState,
     verify::Verdict,
 };
 use kedge_net::blocking::may_block;
@@ -170,7 +170,7 @@ impl Rehearsal<'_> {
 
     async fn migrate(&mut self) -> Result<(), Stop> {
         self.quorum.order(Order::Start { without_brokers: self.copy.dead_brokers.clone() }).await?;
-        self.quorum.wait_for(|status| status.state == Word::Dual).await?;
+        self.quorum.wait_for(|status| status.state == MigrationState::Dual).await?;
         self.brokers.register(self.quorum, false).await?;
         let live = self.copy.live_brokers.len();
         self.quorum.wait_for(|status| status.mirror_lag == Some(0) && status.brokers_on_the_log().0 == live).await
@@ -191,7 +191,7 @@ impl Rehearsal<'_> {
     async fn roll_back(&mut self) -> Result<(), Stop> {
         let order = RollbackOrder { without_brokers: self.copy.dead_brokers.clone(), ..RollbackOrder::default() };
         self.quorum.order(Order::Rollback(order)).await?;
-        self.quorum.wait_for(|status| status.state == Word::Prepared).await?;
+        self.quorum.wait_for(|status| status.state == MigrationState::Prepared).await?;
         self.quorum.add_pause(self.brokers.load_as_controller().await?);
         self.brokers.register(self.quorum, true).await
     }

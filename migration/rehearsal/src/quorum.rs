@@ -5,7 +5,7 @@ use std::{
     fs::Permissions,
     os::unix::fs::PermissionsExt as _,
     path::Path,
-    sync::{Arc, Mutex, MutexGuard, PoisonError},
+    sync::Arc,
     time::{Duration, Instant},
 };
 
@@ -28,11 +28,12 @@ use kedge_migration::{
         self, MigrationConfig, MigrationHandle,
         ports::{self, Described, FeedSender, Ports, QuorumPort, SecondReader, UndoPort},
     },
-    state::Word,
+    state::MigrationState,
 };
 use kedge_net::clock::{Clock as _, SystemClock};
 use kedge_raft::{KafkaRequest, KafkaResponse, Peer, RaftNode, RaftNodeConfig, RaftRpc, RaftTransport, TransportError};
 use kedge_zookeeper::{ZooKeeperMirror, store::can_hold};
+use parking_lot::{Mutex, MutexGuard};
 use tempfile::TempDir;
 use tokio::time::sleep;
 
@@ -162,7 +163,7 @@ impl Quorum {
             sleep(POLL_INTERVAL).await;
             let status = self.migration.status();
             match (&status.state, status.given_up.clone()) {
-                (Word::Blocked(_), _) => return Err(Stop::Refused(status.blocked)),
+                (MigrationState::Blocked(_), _) => return Err(Stop::Refused(status.blocked)),
                 (_, Some(problem)) => return Err(Stop::Refused(vec![problem])),
                 // The new state is shown before the pause ends, and a paused controller refuses every request.
                 _ if is_reached(&status) && !self.voter.is_paused() => return Ok(()),
@@ -221,7 +222,7 @@ impl Voter {
     }
 
     fn pauses(&self) -> MutexGuard<'_, Pauses> {
-        self.pauses.lock().unwrap_or_else(PoisonError::into_inner)
+        self.pauses.lock()
     }
 }
 

@@ -23,7 +23,7 @@ pub(crate) fn summarize(model: &TreeModel) -> Summary {
 pub(crate) struct ModelReader {
     model: ModelCluster,
     /// The last summary, and the znodes that it was made of.
-    last: std::sync::Mutex<Option<(TreeModel, TreeSummary)>>,
+    last: parking_lot::Mutex<Option<(TreeModel, TreeSummary)>>,
 }
 
 impl ModelReader {
@@ -31,8 +31,8 @@ impl ModelReader {
         ModelReader { model, last: Default::default() }
     }
 
-    fn last(&self) -> std::sync::MutexGuard<'_, Option<(TreeModel, TreeSummary)>> {
-        self.last.lock().unwrap_or_else(std::sync::PoisonError::into_inner)
+    fn last(&self) -> parking_lot::MutexGuard<'_, Option<(TreeModel, TreeSummary)>> {
+        self.last.lock()
     }
 }
 

@@ -9,7 +9,7 @@ use base64::{Engine as _, engine::general_purpose::STANDARD};
 use kedge_metadata_state::{BrokerId, TimestampMs, sidecar::MigrationPhase};
 use kedge_migration::{
     node_api::{MigrationStatus, ProblemView},
-    state::{CREATED_IN_KRAFT, Word},
+    state::{CREATED_IN_KRAFT, MigrationState},
 };
 use maud::{DOCTYPE, Markup, PreEscaped, html};
 use sha2::{Digest as _, Sha256};
@@ -131,7 +131,7 @@ impl Dashboard {
             }
             @if let Some(status) = status {
                 @if status.is_created_in_kraft { p .notice { "Nothing to show: " (CREATED_IN_KRAFT) "." } }
-                @if let Word::Holding(reason) = &status.state {
+                @if let MigrationState::Holding(reason) = &status.state {
                     p #hold .notice { strong { "On hold: " } span .text { (reason) } }
                 }
                 @if let Some(problem) = &status.given_up {
@@ -224,9 +224,9 @@ impl Dashboard {
 
     fn rollback(&self, status: &MigrationStatus) -> Markup {
         let is_refused = status.rollback_problems.iter().flatten().any(|problem| problem.is_blocking);
-        let problems = status.rollback_problems.iter().flatten().filter(|_| status.state != Word::Final);
+        let problems = status.rollback_problems.iter().flatten().filter(|_| status.state != MigrationState::Final);
         html! {
-            p .figure .bad[is_refused && status.state != Word::Final] {
+            p .figure .bad[is_refused && status.state != MigrationState::Final] {
                 (summary::rollback(status).unwrap_or_else(|| "nothing to roll back".to_owned()))
             }
             @for problem in problems { p .muted { (problem.fix) } (self.places(problem)) }
@@ -259,8 +259,8 @@ fn current_step(status: &MigrationStatus) -> &'static str {
     let mut states = status.history.entries.iter().rev().map(|entry| entry.state);
     let recorded = states.find(|state| *state != MigrationPhase::RollingBack).map(MigrationPhase::name);
     match &status.state {
-        Word::Undoing => "final",
-        Word::Holding(_) | Word::Blocked(_) | Word::RollingBack => {
+        MigrationState::Undoing => "final",
+        MigrationState::Holding(_) | MigrationState::Blocked(_) | MigrationState::RollingBack => {
             recorded.unwrap_or(if status.zk_controller_epoch.is_some() { "dual" } else { "prepared" })
         }
         state => state.name(),
@@ -292,7 +292,7 @@ fn mirror(status: &MigrationStatus) -> Markup {
         @match (&status.zookeeper_silence, status.mirror_lag) {
             (Some(_), _) => p .figure .bad { "! does not answer" },
             (None, Some(lag)) => p .figure { "mirror lag: " (thousands(lag)) " records" },
-            (None, None) if status.state == Word::Final => p .figure { "no longer updated" },
+            (None, None) if status.state == MigrationState::Final => p .figure { "no longer updated" },
             (None, None) if current_step(status) == "dual" => p .figure { "mirror lag: unknown" },
             (None, None) => p .figure { "holds the metadata" },
         }

@@ -7,7 +7,7 @@ use kedge_metadata_state::{
     history::{CanaryTotals, HistoryEntry, Monitoring, Verification},
     sidecar::MigrationPhase,
 };
-use kedge_migration::{node_api::MigrationStatus, state::Word};
+use kedge_migration::{node_api::MigrationStatus, state::MigrationState};
 use maud::{DOCTYPE, Markup, PreEscaped, html};
 use serde::Serialize;
 
@@ -26,7 +26,7 @@ pub struct Report<'a> {
     written_at_ms: TimestampMs,
     kedge_version: &'a str,
     cluster_id: &'a str,
-    state: &'a Word,
+    state: &'a MigrationState,
     attempts: u32,
     rollback: Option<String>,
     active_controller: BrokerId,

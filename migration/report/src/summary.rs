@@ -9,7 +9,7 @@ use kedge_migration::{
     decide::{BrokerKind, BrokerStatus},
     guard_rails::PartitionHealth,
     node_api::MigrationStatus,
-    state::Word,
+    state::MigrationState,
 };
 
 use crate::format::{date_and_time, millis, thousands};
@@ -52,19 +52,24 @@ pub fn next_step(status: &MigrationStatus) -> NextStep {
         ),
     };
     match (&status.state, unprepared, restart) {
-        (Word::Zk, ..) => step("Check what the migration needs.", "preflight --zookeeper $ZOOKEEPER"),
-        (Word::Blocked(code), ..) => {
+        (MigrationState::Zk, ..) => step("Check what the migration needs.", "preflight --zookeeper $ZOOKEEPER"),
+        (MigrationState::Blocked(code), ..) => {
             NextStep { advice: format!("Fix the problem {code}."), command: format!("kedge explain {code}") }
         }
-        (Word::Holding(_), ..) => step("Release the hold when its reason is gone.", "resume"),
-        (Word::Prepared, Some(id), _) => restart_step(id, "as Kedge, or as Apache Kafka 3.7 to 3.9 in migration mode"),
-        (Word::Prepared, ..) => step("Preview the migration.", "start --zookeeper $ZOOKEEPER"),
-        (Word::Dual, _, Some((id, how))) => restart_step(id, how),
-        (Word::Dual, ..) if switched < brokers => wait(),
-        (Word::Dual, ..) if !is_verified(status) => step("Compare ZooKeeper with the quorum.", "verify"),
-        (Word::Dual, ..) => step("When you trust the new controllers, preview the finalization.", "finalize"),
-        (Word::Final, ..) => step("Write the report, and keep it.", "report --out migration-report"),
-        (Word::Joining | Word::Copying | Word::RollingBack | Word::Undoing, ..) => wait(),
+        (MigrationState::Holding(_), ..) => step("Release the hold when its reason is gone.", "resume"),
+        (MigrationState::Prepared, Some(id), _) => {
+            restart_step(id, "as Kedge, or as Apache Kafka 3.7 to 3.9 in migration mode")
+        }
+        (MigrationState::Prepared, ..) => step("Preview the migration.", "start --zookeeper $ZOOKEEPER"),
+        (MigrationState::Dual, _, Some((id, how))) => restart_step(id, how),
+        (MigrationState::Dual, ..) if switched < brokers => wait(),
+        (MigrationState::Dual, ..) if !is_verified(status) => step("Compare ZooKeeper with the quorum.", "verify"),
+        (MigrationState::Dual, ..) => step("When you trust the new controllers, preview the finalization.", "finalize"),
+        (MigrationState::Final, ..) => step("Write the report, and keep it.", "report --out migration-report"),
+        (
+            MigrationState::Joining | MigrationState::Copying | MigrationState::RollingBack | MigrationState::Undoing,
+            ..,
+        ) => wait(),
     }
 }
 
@@ -78,8 +83,10 @@ fn is_verified(status: &MigrationStatus) -> bool {
 /// Whether a rollback is possible, and why not. None if there is nothing to roll back.
 pub fn rollback(status: &MigrationStatus) -> Option<String> {
     match &status.state {
-        Word::RollingBack => return Some("in progress".to_owned()),
-        Word::Final | Word::Undoing => return Some("possible only after kedge migrate undo".to_owned()),
+        MigrationState::RollingBack => return Some("in progress".to_owned()),
+        MigrationState::Final | MigrationState::Undoing => {
+            return Some("possible only after kedge migrate undo".to_owned());
+        }
         _ => {}
     }
     let problems = status.rollback_problems.as_ref()?.iter().filter(|problem| problem.is_blocking);

@@ -1,6 +1,6 @@
 //! The quorum's log as a value: one leader, and entries in the bytes that voters write.
 
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 
 use kedge_metadata_state::{
     BrokerId, Delta, Dialect, Image, MetadataVersion, Record,
@@ -11,6 +11,7 @@ use kedge_metadata_store::Outcome;
 use kedge_migration::reconcile::{LogPosition, zk_migration_state};
 use kedge_raft::entry::{BatchContent, EncodedUnit, EntryBuilder, merge, read_batch};
 use kedge_zookeeper::mirror::LogSince;
+use parking_lot::Mutex;
 
 /// The committed log and who leads.
 #[derive(Clone, Debug)]
@@ -73,7 +74,7 @@ impl Quorum {
     pub fn log_since(&self) -> LogSince {
         let log = self.log.clone();
         Arc::new(move |offset| {
-            let log = log.lock().unwrap_or_else(PoisonError::into_inner);
+            let log = log.lock();
             let first = log.partition_point(|(at, _)| *at < offset);
             Some(log[first..].iter().map(|(_, record)| record.clone()).collect())
         })
@@ -149,7 +150,7 @@ impl Quorum {
         }
         // Shared by every copy of this value: only what is committed goes there.
         let numbered = (self.end_offset()..).zip(records.iter().cloned());
-        self.log.lock().unwrap_or_else(PoisonError::into_inner).extend(numbered);
+        self.log.lock().extend(numbered);
         *self = after;
         Ok(complete)
     }

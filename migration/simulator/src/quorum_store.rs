@@ -2,10 +2,7 @@
 //!
 //! Who leads is said from outside ([`QuorumCluster::elect`]), as no voter can choose it either.
 
-use std::{
-    collections::BTreeMap,
-    sync::{Arc, Mutex, MutexGuard},
-};
+use std::{collections::BTreeMap, sync::Arc};
 
 use async_trait::async_trait;
 use kedge_metadata_state::{
@@ -16,6 +13,7 @@ use kedge_metadata_store::{
     CampaignError, Candidate, CommitError, ControllerTerm, Fence, Held, LoadError, MetadataStore, Observations,
     Observed, Outcome, Position, StoreFence, Unit,
 };
+use parking_lot::{Mutex, MutexGuard};
 use tokio::sync::{mpsc, watch};
 
 use crate::quorum::Quorum;
@@ -94,7 +92,7 @@ impl QuorumCluster {
     }
 
     fn lock(&self) -> MutexGuard<'_, Shared> {
-        self.shared.lock().expect("no holder of the model's lock panics")
+        self.shared.lock()
     }
 }
 

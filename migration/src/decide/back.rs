@@ -14,7 +14,7 @@ use crate::{
     readiness::Problem,
     reconcile,
     rollback::{self, RollbackInput, RollbackOrder},
-    state::{DriverState, Word},
+    state::{DriverState, MigrationState},
     verify::Verdict,
 };
 
@@ -95,9 +95,11 @@ impl Driver {
     /// nothing to roll back.
     pub fn rollback_problems(&self) -> Option<Vec<Problem>> {
         match self.state.word() {
-            Word::Joining | Word::Copying => Some(Vec::new()),
-            Word::Dual => Some(self.problems_of_rollback(&RollbackOrder { accept_loss: true, ..Default::default() })),
-            Word::Final | Word::Undoing => Some(vec![needs_undo()]),
+            MigrationState::Joining | MigrationState::Copying => Some(Vec::new()),
+            MigrationState::Dual => {
+                Some(self.problems_of_rollback(&RollbackOrder { accept_loss: true, ..Default::default() }))
+            }
+            MigrationState::Final | MigrationState::Undoing => Some(vec![needs_undo()]),
             _ => None,
         }
     }

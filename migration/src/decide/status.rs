@@ -7,14 +7,14 @@ use kedge_metadata_state::{BrokerId, sidecar::ForeignWrites};
 use super::{BrokerStatus, Driver};
 use crate::{
     readiness::Problem,
-    state::{DriverState, Word, is_created_in_kraft},
+    state::{DriverState, MigrationState, is_created_in_kraft},
 };
 
 /// What an operator sees.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Status {
     /// The one word.
-    pub word: Word,
+    pub word: MigrationState,
     /// The quorum was created in KRaft mode, so there is no migration.
     pub is_created_in_kraft: bool,
     /// Which attempt, 0 before the first.
@@ -48,9 +48,9 @@ impl Driver {
     pub fn status(&self) -> Status {
         let facts = self.facts();
         let word = match (self.blocked.iter().find(|problem| problem.is_blocking()), facts.holding, facts.blocked) {
-            (Some(problem), _, _) => Word::Blocked(problem.code.to_string()),
-            (None, Some(reason), _) if self.is_at_a_gate() => Word::Holding(reason),
-            (None, _, Some(code)) if self.state == DriverState::Prepared => Word::Blocked(code),
+            (Some(problem), _, _) => MigrationState::Blocked(problem.code.to_string()),
+            (None, Some(reason), _) if self.is_at_a_gate() => MigrationState::Holding(reason),
+            (None, _, Some(code)) if self.state == DriverState::Prepared => MigrationState::Blocked(code),
             _ => self.state.word(),
         };
         let switched = self.fleet.brokers.values().filter(|broker| broker.follows_quorum()).count();

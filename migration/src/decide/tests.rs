@@ -17,7 +17,7 @@ use kedge_metadata_store::Progress;
 
 use self::world::World;
 use super::*;
-use crate::{readiness::MigrationZnode, rollback::RollbackOrder, state::Word, verify::Verdict};
+use crate::{readiness::MigrationZnode, rollback::RollbackOrder, state::MigrationState, verify::Verdict};
 
 #[test]
 fn forward_to_dual() {
@@ -438,7 +438,7 @@ fn an_apache_broker_in_zookeeper_mode_is_reported_in_dual() {
     fleet.brokers.insert(4, BrokerStatus { is_foreign: true, has_ephemeral: true, ..BrokerStatus::default() });
     world.tell(Event::Fleet(fleet));
     let status = world.driver.status();
-    assert_eq!(status.word, Word::Dual);
+    assert_eq!(status.word, MigrationState::Dual);
     assert_eq!(
         status.blocked,
         [Problem::new(codes::ZOOKEEPER_MODE_BROKER, ["broker 4 (not in migration mode)".to_owned()])]

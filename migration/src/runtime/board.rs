@@ -12,7 +12,7 @@ use crate::{
     monitor::{Monitor, history_of},
     node_api::{CopyView, FaultsView, MigrationStatus, TimelineEntry},
     readiness::Problem,
-    state::{CREATED_IN_KRAFT, DriverState, Word, is_created_in_kraft, resumed},
+    state::{CREATED_IN_KRAFT, DriverState, MigrationState, is_created_in_kraft, resumed},
 };
 
 /// Lines of the timeline that are kept.
@@ -167,7 +167,7 @@ impl Board {
 
     /// The document; `node` says what only the process knows.
     pub(super) fn document(&self, node: NodeFacts) -> MigrationStatus {
-        let word = if self.is_active { self.status.word.clone() } else { Word::Zk };
+        let word = if self.is_active { self.status.word.clone() } else { MigrationState::Zk };
         let progress = self.progress.filter(|_| self.is_active).map(|progress| match progress.what {
             COPIED => Progress { present: node.log_end_offset.clamp(progress.first, progress.last), ..progress },
             _ => progress,
@@ -247,17 +247,17 @@ pub(super) struct NodeFacts {
 pub fn idle_status(image: &Image, node: IdleNode) -> MigrationStatus {
     let facts = image.sidecar.migration.clone();
     let state = resumed(image);
-    let word = state.map_or(Word::Zk, DriverState::word);
+    let word = state.map_or(MigrationState::Zk, DriverState::word);
     let waiting = match word {
-        Word::Zk if is_created_in_kraft(image) => CREATED_IN_KRAFT,
-        Word::Zk => "zookeeper.metadata.migration.enable is not set on this controller",
-        Word::Final => "the migration is finalized, and the cluster runs in KRaft mode",
+        MigrationState::Zk if is_created_in_kraft(image) => CREATED_IN_KRAFT,
+        MigrationState::Zk => "zookeeper.metadata.migration.enable is not set on this controller",
+        MigrationState::Final => "the migration is finalized, and the cluster runs in KRaft mode",
         _ => "zookeeper.metadata.migration.enable is not set on this controller, so the migration cannot continue",
     };
-    let is_unfinished = !matches!(word, Word::Zk | Word::Prepared | Word::Final);
+    let is_unfinished = !matches!(word, MigrationState::Zk | MigrationState::Prepared | MigrationState::Final);
     let problem = is_unfinished
         .then(|| Problem::new(codes::NO_MOVE_HERE, [format!("controller {}, in state {word}", node.node_id)]));
-    let word = problem.as_ref().map_or(word, |problem| Word::Blocked(problem.code.to_string()));
+    let word = problem.as_ref().map_or(word, |problem| MigrationState::Blocked(problem.code.to_string()));
     MigrationStatus {
         schema_version: SCHEMA_VERSION,
         cluster_id: node.cluster_id,

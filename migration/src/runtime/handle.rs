@@ -1,11 +1,9 @@
 //! The way to a running migration runtime ([`super::start`]): status, orders, comparisons.
 
-use std::{
-    sync::{Arc, Mutex, MutexGuard, PoisonError},
-    time::Duration,
-};
+use std::{sync::Arc, time::Duration};
 
 use kedge_metadata_state::history::Issuer;
+use parking_lot::{Mutex, MutexGuard};
 use tokio::sync::{mpsc, oneshot};
 
 use super::{
@@ -74,7 +72,7 @@ impl MigrationHandle {
     }
 
     fn board(&self) -> MutexGuard<'_, Board> {
-        self.board.lock().unwrap_or_else(PoisonError::into_inner)
+        self.board.lock()
     }
 
     /// The addresses of the brokers, if this node should run the canary now.

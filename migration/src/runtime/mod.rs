@@ -21,7 +21,7 @@ mod works;
 
 use std::{
     collections::{BTreeMap, VecDeque},
-    sync::{Arc, Mutex, MutexGuard, PoisonError},
+    sync::Arc,
     time::Duration,
 };
 
@@ -29,6 +29,7 @@ use kedge_metadata_state::{
     BrokerId, Image, MonotonicTime, TimestampMs, history::Issuer, image::Endpoint, undo::UndoFacts,
 };
 use kedge_metadata_store::{KRaftEpoch, LoadError, TreeControl};
+use parking_lot::{Mutex, MutexGuard};
 use tokio::{
     sync::{mpsc, oneshot, watch},
     task::{JoinHandle, JoinSet},
@@ -49,7 +50,7 @@ use crate::{
     decide::{Action, Answer, Driver, Event, Fleet, Loaded, Order, Reply, Settings, Ticket, Work},
     monitor::Monitor,
     reconcile::CanHold,
-    state::{DriverState, Word},
+    state::{DriverState, MigrationState},
 };
 
 /// Requests that may wait.
@@ -262,7 +263,7 @@ impl MigrationRuntime {
     }
 
     fn board(&self) -> MutexGuard<'_, Board> {
-        self.board.lock().unwrap_or_else(PoisonError::into_inner)
+        self.board.lock()
     }
 
     fn until_tick(&self) -> Duration {
@@ -482,7 +483,7 @@ impl MigrationRuntime {
         if self.driver.state() == DriverState::Standby {
             return;
         }
-        if self.inspecting.is_empty() && self.driver.state().word() != Word::Final {
+        if self.inspecting.is_empty() && self.driver.state().word() != MigrationState::Final {
             let mirror = self.worker.ports.mirror.clone();
             self.inspecting.spawn(async move { mirror.inspect().await.map_err(LoadError::into_cause) });
         }
@@ -503,7 +504,8 @@ impl MigrationRuntime {
 
     async fn gathered(&mut self, mut fleet: Fleet) {
         // Once the mirror is closed nobody looks any more.
-        fleet.zookeeper_silence = self.zookeeper_silence.clone().filter(|_| self.driver.state().word() != Word::Final);
+        fleet.zookeeper_silence =
+            self.zookeeper_silence.clone().filter(|_| self.driver.state().word() != MigrationState::Final);
         fleet.zookeeper_controller = self.zookeeper_controller;
         fleet.other_cluster_id.clone_from(&self.other_cluster_id);
         // A rollback is judged by this view, so a broker is not unfenced before the view has its znode.

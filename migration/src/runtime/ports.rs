@@ -48,18 +48,18 @@ pub struct FeedSender {
     feed: watch::Sender<Feed>,
     /// A term over a log that does not say what it is for begins with its first records: the controller's first decision
     /// may make it the log of a move.
-    begun: std::sync::Mutex<Option<KRaftEpoch>>,
+    begun: parking_lot::Mutex<Option<KRaftEpoch>>,
 }
 
 /// Both ends of a feed.
 pub fn feed() -> (FeedSender, watch::Receiver<Feed>) {
     let (feed, receiver) = watch::channel(Feed::default());
-    (FeedSender { feed, begun: std::sync::Mutex::default() }, receiver)
+    (FeedSender { feed, begun: parking_lot::Mutex::default() }, receiver)
 }
 
 impl FeedSender {
-    fn begun(&self) -> std::sync::MutexGuard<'_, Option<KRaftEpoch>> {
-        self.begun.lock().unwrap_or_else(std::sync::PoisonError::into_inner)
+    fn begun(&self) -> parking_lot::MutexGuard<'_, Option<KRaftEpoch>> {
+        self.begun.lock()
     }
 
     /// A term began on this image.

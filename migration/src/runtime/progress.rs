@@ -5,7 +5,7 @@ use kedge_metadata_state::TimestampMs;
 use crate::{
     decide::{Fleet, Status},
     node_api::ProgressView,
-    state::Word,
+    state::MigrationState,
 };
 
 /// What is counted while the copy is written.
@@ -32,16 +32,16 @@ impl Progress {
         let count = |number: usize| i64::try_from(number).unwrap_or(i64::MAX);
         let (on_the_log, brokers) = status.brokers_switched;
         match (&status.word, status.mirrored_offset, status.mirror_lag) {
-            (Word::Joining, ..) => {
+            (MigrationState::Joining, ..) => {
                 let ready = fleet.brokers.values().filter(|broker| broker.lacks().is_none()).count();
                 counted("brokers ready", 0, count(ready), count(brokers))
             }
             // Counted by the log itself.
-            (Word::Copying, ..) => before.filter(|before| before.what == COPIED),
-            (Word::Dual | Word::RollingBack, Some(mirrored), Some(lag)) if lag > 0 => {
+            (MigrationState::Copying, ..) => before.filter(|before| before.what == COPIED),
+            (MigrationState::Dual | MigrationState::RollingBack, Some(mirrored), Some(lag)) if lag > 0 => {
                 counted("records written to ZooKeeper", mirrored, mirrored, mirrored + lag)
             }
-            (Word::Dual, ..) if on_the_log < brokers => {
+            (MigrationState::Dual, ..) if on_the_log < brokers => {
                 counted("brokers switched to the metadata log", 0, count(on_the_log), count(brokers))
             }
             _ => None,

@@ -1,13 +1,10 @@
 //! The works of the driver, carried out.
 
-use std::{
-    collections::BTreeSet,
-    sync::{Arc, Mutex, MutexGuard, PoisonError},
-    time::Duration,
-};
+use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
 use kedge_metadata_state::{BrokerId, Dialect, Image, image::ZkMigrationState};
 use kedge_metadata_store::{ClaimError, KRaftEpoch, LoadError, TreeControl, TreeListing, UncarriedCounts};
+use parking_lot::{Mutex, MutexGuard};
 use tokio::{
     sync::watch,
     time::{Instant, sleep},
@@ -210,7 +207,7 @@ impl Worker {
     }
 
     pub(super) fn board(&self) -> MutexGuard<'_, Board> {
-        self.board.lock().unwrap_or_else(PoisonError::into_inner)
+        self.board.lock()
     }
 
     /// Tree and quorum by the second reader; `is_frozen` lets it read only what changed since it read ahead. The error says why

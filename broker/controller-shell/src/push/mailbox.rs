@@ -2,7 +2,7 @@
 
 use std::{
     collections::{BTreeMap, VecDeque},
-    sync::{Arc, Mutex, MutexGuard, PoisonError},
+    sync::Arc,
 };
 
 use kedge_metadata_state::{Image, TopicId, TopicIdPartition, image::BrokerRegistration};
@@ -12,6 +12,7 @@ use kedge_protocol::messages::{
     stop_replica_request::{StopReplicaPartitionState, StopReplicaTopicState},
     update_metadata_request::UpdateMetadataTopicState,
 };
+use parking_lot::{Mutex, MutexGuard};
 use tokio::sync::Notify;
 
 use super::plan::{LEADER_DURING_DELETE, PushRequest, Pusher, Resync, TYPE_UNKNOWN};
@@ -162,7 +163,7 @@ impl Mailbox {
     }
 
     fn lock(&self) -> MutexGuard<'_, Inbox> {
-        self.inbox.lock().unwrap_or_else(PoisonError::into_inner)
+        self.inbox.lock()
     }
 }
 

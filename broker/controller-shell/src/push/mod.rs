@@ -19,7 +19,7 @@ mod worker;
 
 use std::{
     collections::{BTreeMap, BTreeSet},
-    sync::{Arc, Mutex, OnceLock, PoisonError},
+    sync::{Arc, OnceLock},
     time::Duration,
 };
 
@@ -28,6 +28,7 @@ use kedge_metadata_state::{BrokerId, Image, TopicIdPartition, Touched, image::En
 use kedge_metadata_store::Position;
 use kedge_net::{blocking::may_take_long, connector::SharedConnector};
 use kedge_protocol::ErrorCode;
+use parking_lot::Mutex;
 use tokio::task::JoinHandle;
 use tracing::{debug, info, warn};
 
@@ -158,7 +159,7 @@ impl BrokerPush {
     }
 
     fn with_term(&self, act: impl FnOnce(&mut Option<ActivePushes>)) {
-        act(&mut self.term.lock().unwrap_or_else(PoisonError::into_inner));
+        act(&mut self.term.lock());
     }
 }
 

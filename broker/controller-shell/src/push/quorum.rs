@@ -1,13 +1,11 @@
 //! Pushes of a quorum's active controller to Apache Kafka brokers in migration mode. The migration starts and stops them.
 
-use std::{
-    collections::BTreeMap,
-    sync::{Arc, Mutex, MutexGuard, PoisonError},
-};
+use std::{collections::BTreeMap, sync::Arc};
 
 use kedge_metadata_state::{BrokerId, Image, Touched};
 use kedge_metadata_store::{KRaftEpoch, Position, PushProgress};
 use kedge_net::blocking::may_take_long;
+use parking_lot::{Mutex, MutexGuard};
 use tracing::info;
 
 use super::{
@@ -76,7 +74,7 @@ impl QuorumPush {
     }
 
     fn term(&self) -> MutexGuard<'_, Option<Term>> {
-        self.term.lock().unwrap_or_else(PoisonError::into_inner)
+        self.term.lock()
     }
 }
 

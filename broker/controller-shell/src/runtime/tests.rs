@@ -1,10 +1,6 @@
 //! On a log kept in memory: the gate (what is decided in PRE_MIGRATION and under a freeze), and what the controller does by itself.
 
-use std::{
-    collections::BTreeMap,
-    sync::{Arc, Mutex},
-    time::Duration,
-};
+use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use async_trait::async_trait;
 use kedge_controller::{
@@ -28,6 +24,7 @@ use kedge_metadata_store::{
     Observations, Observed, Outcome, Position, StoreFence, Unit,
 };
 use kedge_net::lines_for_test::LinesForTest;
+use parking_lot::Mutex;
 
 use super::*;
 
@@ -65,7 +62,7 @@ impl FakeLog {
     }
 
     fn entries(&self) -> Vec<String> {
-        let state = self.state.lock().unwrap();
+        let state = self.state.lock();
         let entries = state.entries.iter();
         entries.map(|records| records.iter().map(ToString::to_string).collect::<Vec<_>>().join(", ")).collect()
     }
@@ -75,33 +72,29 @@ impl FakeLog {
 impl MetadataStore for FakeLog {
     fn can_hold(&self, record: &Record) -> Held {
         let is_departure = matches!(record, Record::Metadata(MetadataRecord::UnregisterBroker(_)));
-        if is_departure && self.state.lock().unwrap().image.dialect == Dialect::ZOOKEEPER {
-            Held::No
-        } else {
-            Held::Exactly
-        }
+        if is_departure && self.state.lock().image.dialect == Dialect::ZOOKEEPER { Held::No } else { Held::Exactly }
     }
 
     async fn load(&self) -> Result<(Arc<Image>, Position, Observations), LoadError> {
         let (sender, observations) = Observations::channel();
-        let mut state = self.state.lock().unwrap();
+        let mut state = self.state.lock();
         state.observers.push(sender);
         Ok((Arc::new(state.image.clone()), Position(state.end_offset - 1), observations))
     }
 
     async fn campaign(&self, _: Candidate) -> Result<ControllerTerm, CampaignError> {
-        let mut state = self.state.lock().unwrap();
+        let mut state = self.state.lock();
         state.epoch += 1;
         let leader_epoch = state.epoch;
         Ok(ControllerTerm { controller_epoch: leader_epoch, fence: StoreFence::Raft { leader_epoch } })
     }
 
     async fn commit(&self, _: Fence<'_>, units: Vec<Unit>) -> Result<Vec<Outcome>, CommitError> {
-        let stall = self.state.lock().unwrap().stall.take();
+        let stall = self.state.lock().stall.take();
         if let Some(stall) = stall {
             tokio::time::sleep(stall).await;
         }
-        let mut state = self.state.lock().unwrap();
+        let mut state = self.state.lock();
         if let Some(records) = state.external.take() {
             let batch = Observed::Batch { at: Position(state.end_offset), records: records.clone(), own: false };
             state.end_offset += 1;
@@ -140,14 +133,14 @@ struct Heard(Mutex<Vec<String>>);
 
 impl CommitListener for Heard {
     fn activated(&self, controller_epoch: i32, _: &Arc<Image>, position: Position) {
-        self.0.lock().unwrap().push(format!("activated {controller_epoch} at {}", position.0));
+        self.0.lock().push(format!("activated {controller_epoch} at {}", position.0));
     }
     fn committed(&self, _: &Arc<Image>, after: &Arc<Image>, _: &Touched, position: Position) {
         let (topics, state) = (after.topics.by_id.len(), after.features.zk_migration_state);
-        self.0.lock().unwrap().push(format!("committed: {topics} topics, {state:?}, at {}", position.0));
+        self.0.lock().push(format!("committed: {topics} topics, {state:?}, at {}", position.0));
     }
     fn resigned(&self) {
-        self.0.lock().unwrap().push("resigned".to_owned());
+        self.0.lock().push("resigned".to_owned());
     }
 }
 
@@ -279,7 +272,7 @@ async fn before_the_copy_membership_is_decided_and_the_old_content_left_alone() 
     world.later(20_000);
     tokio::time::sleep(Duration::from_secs(2)).await;
     assert!(world.heartbeat(1, epoch + 1_000).await.is_err());
-    let partition = world.log.state.lock().unwrap().image.topics.by_id.values().next().unwrap().partitions[&0].clone();
+    let partition = world.log.state.lock().image.topics.by_id.values().next().unwrap().partitions[&0].clone();
     assert_eq!((partition.leader, partition.leader_epoch, partition.partition_epoch), (1, 5, 9));
     insta::assert_snapshot!(world.log.entries().join("\n"));
 }
@@ -290,7 +283,7 @@ async fn a_frozen_controller_acknowledges_heartbeats_and_does_nothing_else() {
     let epoch = world.register(1, 1).await.expect("decided").expect("registered");
     assert!(!world.heartbeat(1, epoch).await.expect("known").is_fenced);
     let entries = world.log.entries().len();
-    let end_offset = world.log.state.lock().unwrap().end_offset;
+    let end_offset = world.log.state.lock().end_offset;
     assert!(!world.handle.freeze(99).await, "another term");
     assert!(world.handle.freeze(1).await);
     // The session is long over; nobody is fenced, no NoOp is written, no request decided.
@@ -300,14 +293,14 @@ async fn a_frozen_controller_acknowledges_heartbeats_and_does_nothing_else() {
     assert_eq!(world.register(2, 1).await, Err(ControllerError::NotController));
     assert!(!world.heartbeat(1, epoch).await.expect("known").is_fenced);
     assert_eq!(world.log.entries().len(), entries);
-    assert_eq!(world.log.state.lock().unwrap().end_offset, end_offset);
+    assert_eq!(world.log.state.lock().end_offset, end_offset);
     world.later(60_000);
     assert!(world.handle.thaw(1).await);
     tokio::time::sleep(Duration::from_secs(2)).await;
     assert_eq!(world.log.entries().len(), entries, "a full session from the thaw on");
     world.later(10_000);
     tokio::time::sleep(Duration::from_secs(2)).await;
-    assert!(world.log.state.lock().unwrap().image.cluster.brokers[&1].fenced, "{:?}", world.log.entries());
+    assert!(world.log.state.lock().image.cluster.brokers[&1].fenced, "{:?}", world.log.entries());
 }
 
 #[tokio::test(start_paused = true)]
@@ -323,7 +316,7 @@ async fn a_broker_that_was_fenced_before_the_copy_does_not_lead_after_it() {
         world.handle.commit_batches(1, vec![vec![MetadataRecord::ZkMigrationState(state).into()]]).await;
         assert!(world.handle.thaw(1).await);
         tokio::time::sleep(Duration::from_secs(1)).await;
-        assert_eq!(world.log.state.lock().unwrap().image.topics.partitions().next().unwrap().2.leader, leader);
+        assert_eq!(world.log.state.lock().image.topics.partitions().next().unwrap().2.leader, leader);
     }
 }
 
@@ -331,7 +324,7 @@ async fn a_broker_that_was_fenced_before_the_copy_does_not_lead_after_it() {
 #[tokio::test(start_paused = true)]
 async fn a_still_log_gets_no_op_records_and_a_busy_one_none() {
     let world = world(ZkMigrationState::Migration).await;
-    let end = || world.log.state.lock().unwrap().end_offset;
+    let end = || world.log.state.lock().end_offset;
     let start = end();
     tokio::time::sleep(Duration::from_millis(2_100)).await;
     assert_eq!(end(), start + 4, "one every half second");
@@ -340,7 +333,7 @@ async fn a_still_log_gets_no_op_records_and_a_busy_one_none() {
         world.register(broker_id, 1).await.expect("decided").expect("registered");
         tokio::time::sleep(Duration::from_millis(400)).await;
     }
-    let written: usize = world.log.state.lock().unwrap().entries[entries..].iter().map(Vec::len).sum();
+    let written: usize = world.log.state.lock().entries[entries..].iter().map(Vec::len).sum();
     assert_eq!(end() - start, written as i64, "the registrations alone moved it");
 }
 
@@ -348,10 +341,10 @@ async fn a_still_log_gets_no_op_records_and_a_busy_one_none() {
 #[tokio::test(start_paused = true)]
 async fn a_reload_that_a_commit_has_overtaken_does_not_undo_it() {
     let world = world(ZkMigrationState::Migration).await;
-    world.log.state.lock().unwrap().stall = Some(Duration::from_millis(100));
+    world.log.state.lock().stall = Some(Duration::from_millis(100));
     let reload = async {
         tokio::time::sleep(Duration::from_millis(50)).await;
-        let state = world.log.state.lock().unwrap();
+        let state = world.log.state.lock();
         let reset = Observed::Reset { at: Position(state.end_offset - 1), image: Arc::new(state.image.clone()) };
         state.observers.last().unwrap().send(reset).unwrap();
     };
@@ -372,10 +365,10 @@ async fn a_commit_that_hangs_for_longer_than_a_session_fences_nobody() {
         epochs.push(epoch);
     }
     let fenced = || {
-        let state = world.log.state.lock().unwrap();
+        let state = world.log.state.lock();
         (1..=3).map(|broker_id| state.image.cluster.brokers[&broker_id].fenced).collect::<Vec<_>>()
     };
-    world.log.state.lock().unwrap().stall = Some(Duration::from_secs(20));
+    world.log.state.lock().stall = Some(Duration::from_secs(20));
     // Broker 1's heartbeat is answered with the commit that hangs, broker 2's comes while it hangs, broker 3's after it.
     let (_, first, second, ()) = tokio::join!(
         world.register(4, 1),
@@ -415,7 +408,7 @@ async fn brokers_that_died_together_are_fenced_together() {
     }
     world.later(20_000);
     tokio::time::sleep(Duration::from_millis(600)).await;
-    let image = world.log.state.lock().unwrap().image.clone();
+    let image = world.log.state.lock().image.clone();
     assert_eq!(image.cluster.brokers.values().filter(|broker| !broker.fenced).count(), 0);
 }
 
@@ -430,7 +423,7 @@ async fn leaderships_return_in_one_go_however_many_they_are() {
     records.extend(old_topic(2_500, &[1, 2], &[1, 2], 2));
     let world = world_of(Dialect::kraft(MetadataVersion::LATEST), ZkMigrationState::None, records).await;
     tokio::time::sleep(Duration::from_secs(6)).await;
-    let image = world.log.state.lock().unwrap().image.clone();
+    let image = world.log.state.lock().image.clone();
     let astray = image.topics.get("old").unwrap().partitions.values().filter(|partition| partition.leader != 1);
     assert_eq!(astray.count(), 0);
 }
@@ -445,11 +438,11 @@ async fn the_first_leaders_are_announced_before_the_last_are_written() {
         let broker_epoch = context.image.cluster.brokers[&1].broker_epoch;
         brokers::broker_down(context, 1, broker_epoch)
     });
-    let n_heard = world.heard.0.lock().unwrap().len();
+    let n_heard = world.heard.0.lock().len();
     down.await.expect("decided");
-    let announced = world.heard.0.lock().unwrap()[n_heard..].join("\n");
+    let announced = world.heard.0.lock()[n_heard..].join("\n");
     assert_eq!(announced.lines().filter(|line| line.starts_with("committed")).count(), 3, "{announced}");
-    let image = world.log.state.lock().unwrap().image.clone();
+    let image = world.log.state.lock().image.clone();
     for partition in image.topics.get("old").unwrap().partitions.values() {
         assert_eq!((partition.leader, partition.leader_epoch, partition.partition_epoch), (2, 6, 10));
     }
@@ -466,7 +459,7 @@ async fn a_partition_without_a_leader_is_rescued_once_its_topic_allows_it() {
         records.extend(old_topic(1, &[2, 1], &[2], -1));
         let world = world_of(dialect, ZkMigrationState::None, records).await;
         let leader = || {
-            let image = world.log.state.lock().unwrap().image.clone();
+            let image = world.log.state.lock().image.clone();
             image.topics.get("old").unwrap().partitions[&0].leader
         };
         let resource = ConfigResource { resource_type: ConfigResourceType::Topic, resource_name: "old".to_owned() };
@@ -530,17 +523,17 @@ async fn a_copy_of_several_entries_is_told_as_one_change() {
     assert_eq!(world.create_topic().await, Err(ControllerError::NotController));
     assert!(world.handle.thaw(1).await);
     assert!(world.register(1, 1).await.is_ok());
-    insta::assert_snapshot!(world.heard.0.lock().unwrap().join("\n"));
+    insta::assert_snapshot!(world.heard.0.lock().join("\n"));
     insta::assert_snapshot!(world.log.entries().join("\n"));
 }
 
 #[tokio::test(start_paused = true)]
 async fn a_copy_that_breaks_off_ends_the_term_before_it_is_answered() {
     let world = world(ZkMigrationState::PreMigration).await;
-    world.log.state.lock().unwrap().fail_at_entry = Some(1);
+    world.log.state.lock().fail_at_entry = Some(1);
     assert_eq!(world.handle.commit_batches(1, copy()).await, CommitReply::Unknown);
     assert_eq!(world.handle.active_epoch(), None);
-    assert_eq!(world.heard.0.lock().unwrap().last().unwrap(), "resigned");
+    assert_eq!(world.heard.0.lock().last().unwrap(), "resigned");
     assert_eq!(world.handle.commit_batches(1, copy()).await, CommitReply::Refused);
     assert!(!world.handle.freeze(1).await);
 }
@@ -561,8 +554,7 @@ async fn a_move_of_partitions_does_not_hang_at_its_end() {
         records.extend(old_topic(1, &[3, 2, 1], &[1, 2, 3], 1));
         records.push(moving(1));
         let world = world_of(dialect, ZkMigrationState::None, records).await;
-        let replicas =
-            || world.log.state.lock().unwrap().image.topics.get("old").unwrap().partitions[&0].replicas.clone();
+        let replicas = || world.log.state.lock().image.topics.get("old").unwrap().partitions[&0].replicas.clone();
         tokio::time::sleep(Duration::from_secs(1)).await;
         assert_eq!(replicas(), [3, 2], "{dialect:?}");
 
@@ -585,7 +577,7 @@ async fn the_driver_cannot_lower_the_next_producer_id() {
         let records = batch([ids.into(), alive(1)]);
         assert_eq!(world.handle.commit_batches(1, vec![records]).await, CommitReply::Committed);
     }
-    assert_eq!(world.log.state.lock().unwrap().image.next_producer_id, 2000);
+    assert_eq!(world.log.state.lock().image.next_producer_id, 2000);
 }
 
 #[tokio::test(start_paused = true)]
@@ -594,7 +586,7 @@ async fn an_external_write_is_not_applied_after_the_commit_that_follows_its_conf
     records.extend(old_topic(1, &[1, 2], &[1, 2], 1));
     let world = world_of(Dialect::ZOOKEEPER, ZkMigrationState::None, records).await;
     let partition = old_topic(1, &[1, 2], &[2, 1], 1).pop();
-    world.log.state.lock().unwrap().external = Some(batch(partition));
+    world.log.state.lock().external = Some(batch(partition));
     let id = kedge_metadata_state::TopicIdPartition { topic_id: TopicId::from_bytes([7; 16]), partition_id: 0 };
     world.handle.decide(move |context, _| election::raise_leader_epochs(context, &[id])).await.expect("decided");
     tokio::time::sleep(Duration::from_millis(10)).await;
@@ -609,11 +601,11 @@ async fn a_partition_whose_election_conflicts_does_not_keep_its_dead_leader() {
     let mut records = vec![alive(1), alive(2)];
     records.extend(old_topic(1, &[1, 2], &[1, 2], 1));
     let world = world_of(Dialect::ZOOKEEPER, ZkMigrationState::None, records).await;
-    world.log.state.lock().unwrap().external = Some(batch(old_topic(1, &[1, 2], &[2, 1], 1).pop()));
-    let broker_epoch = world.log.state.lock().unwrap().image.cluster.brokers[&1].broker_epoch;
+    world.log.state.lock().external = Some(batch(old_topic(1, &[1, 2], &[2, 1], 1).pop()));
+    let broker_epoch = world.log.state.lock().image.cluster.brokers[&1].broker_epoch;
     let down = world.handle.decide_membership(move |context, _| brokers::broker_down(context, 1, broker_epoch));
     down.await.expect("decided");
-    assert_eq!(world.log.state.lock().unwrap().image.topics.get("old").unwrap().partitions[&0].leader, 2);
+    assert_eq!(world.log.state.lock().image.topics.get("old").unwrap().partitions[&0].leader, 2);
 }
 
 #[tokio::test(start_paused = true)]
@@ -624,7 +616,7 @@ async fn a_step_of_the_wall_clock_neither_ends_a_session_nor_prolongs_it() {
     let world = world(ZkMigrationState::Migration).await;
     let epoch = world.register(1, 1).await.expect("decided").expect("registered");
     assert!(!world.heartbeat(1, epoch).await.expect("known").is_fenced);
-    let is_fenced = || world.log.state.lock().unwrap().image.cluster.brokers[&1].fenced;
+    let is_fenced = || world.log.state.lock().image.cluster.brokers[&1].fenced;
 
     world.clock.step_wall_clock(HOUR_MS);
     tokio::time::sleep(Duration::from_secs(2)).await;

@@ -19,17 +19,14 @@ mod sync;
 #[cfg(test)]
 mod tests;
 
-use std::{
-    collections::BTreeSet,
-    sync::{Arc, Mutex},
-    time::Duration,
-};
+use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
 use kedge_config::KafkaConfig;
 use kedge_metadata_state::{Authority, Image, Touched, image::ConfigResourceType, oldest_peer_version::Release};
 use kedge_net::clock::SharedClock;
 use kedge_protocol::ErrorCode;
 use kedge_replica::ReplicaManager;
+use parking_lot::Mutex;
 use tokio::{sync::Semaphore, time::Instant};
 
 use self::{

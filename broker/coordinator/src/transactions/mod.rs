@@ -12,16 +12,14 @@ mod tests;
 mod transaction;
 mod verification;
 
-use std::{
-    sync::{Arc, Mutex},
-    time::Duration,
-};
+use std::{sync::Arc, time::Duration};
 
 use kedge_config::KafkaConfig;
 use kedge_metadata_state::Image;
 use kedge_net::{clock::SharedClock, connector::SharedConnector, pool::ConnectionPool};
 use kedge_protocol::ErrorCode;
 use kedge_replica::{ImageCell, ReplicaManager};
+use parking_lot::Mutex;
 use tokio::time::Instant;
 
 pub use self::{

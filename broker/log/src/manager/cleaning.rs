@@ -2,8 +2,9 @@
 
 use std::collections::BTreeSet;
 use std::path::PathBuf;
-use std::sync::{Condvar, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
+
+use parking_lot::{Condvar, Mutex, MutexGuard};
 
 use super::{LogManager, Placed};
 use crate::cleaner::{CleanableRange, Cleaned, CleanerMemory};
@@ -45,7 +46,7 @@ struct State {
 
 impl Cleaning {
     fn state(&self) -> MutexGuard<'_, State> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+        self.state.lock()
     }
 
     /// Ends every cleaning, waits for that, and lets none begin.
@@ -53,13 +54,14 @@ impl Cleaning {
         let mut state = self.state();
         state.is_stopped = true;
         self.changed.notify_all();
-        drop(self.changed.wait_while(state, |state| !state.in_progress.is_empty()));
+        self.changed.wait_while(&mut state, |state| !state.in_progress.is_empty());
     }
 
     /// Waits, unless cleaning is to end; returns whether to go on.
     fn rest(&self, duration: Duration) -> bool {
-        let waited = self.changed.wait_timeout_while(self.state(), duration, |state| !state.is_stopped);
-        !waited.unwrap_or_else(PoisonError::into_inner).0.is_stopped
+        let mut state = self.state();
+        self.changed.wait_while_for(&mut state, |state| !state.is_stopped, duration);
+        !state.is_stopped
     }
 
     /// A partition is gone; one that comes under its name is another.
@@ -206,7 +208,7 @@ impl LogManager {
     /// What the cleaner was like when it last looked for a log.
     pub fn cleaner_gauges(&self) -> CleanerGauges {
         let uncleanable = self.cleaning.state().uncleanable.clone();
-        let logs = self.logs.read().unwrap_or_else(PoisonError::into_inner);
+        let logs = self.logs.read();
         let count_in = |index| {
             let is_there = |partition: &&TopicPartition| logs.get(*partition).is_some_and(|placed| placed.dir == index);
             uncleanable.iter().filter(is_there).count()

@@ -2,7 +2,6 @@
 //! that the operator can repair them. No other log is created in their place, because an empty one could pass for the replica.
 
 use std::path::{Path, PathBuf};
-use std::sync::PoisonError;
 
 use super::LogManager;
 use crate::error::{LogError, Result};
@@ -29,7 +28,7 @@ impl LogManager {
              docs/troubleshooting.md",
             open.topic_partition
         );
-        self.damaged.write().unwrap_or_else(PoisonError::into_inner).push(DamagedLog {
+        self.damaged.write().push(DamagedLog {
             topic_partition: open.topic_partition,
             dir,
             path: open.directory,
@@ -42,7 +41,7 @@ impl LogManager {
 
     /// [`LogError::Damaged`] if the partition has such a log.
     pub(super) fn check_undamaged(&self, topic_partition: &TopicPartition) -> Result<()> {
-        let damaged = self.damaged.read().unwrap_or_else(PoisonError::into_inner);
+        let damaged = self.damaged.read();
         match damaged.iter().find(|log| log.topic_partition == *topic_partition) {
             Some(log) => Err(LogError::Damaged { path: log.path.clone(), problem: log.problem.clone() }),
             None => Ok(()),
@@ -51,7 +50,7 @@ impl LogManager {
 
     /// The partitions that have a damaged log.
     pub fn damaged_partitions(&self) -> Vec<TopicPartition> {
-        let damaged = self.damaged.read().unwrap_or_else(PoisonError::into_inner);
+        let damaged = self.damaged.read();
         damaged.iter().map(|log| log.topic_partition.clone()).collect()
     }
 
@@ -59,7 +58,7 @@ impl LogManager {
     /// because its topic ID may be unknown.
     pub fn set_damaged_aside(&self, topic_partition: &TopicPartition) -> Result<()> {
         let _changes = self.lock_changes();
-        let mut damaged = self.damaged.write().unwrap_or_else(PoisonError::into_inner);
+        let mut damaged = self.damaged.write();
         while let Some(index) = damaged.iter().position(|log| log.topic_partition == *topic_partition) {
             self.rename_to_stray(damaged[index].dir, topic_partition, &damaged[index].path)?;
             damaged.remove(index);
@@ -79,7 +78,7 @@ impl LogManager {
 
     /// Those in one log directory.
     pub(super) fn damaged_in(&self, dir: usize) -> Vec<DamagedLog> {
-        let damaged = self.damaged.read().unwrap_or_else(PoisonError::into_inner);
+        let damaged = self.damaged.read();
         damaged.iter().filter(|log| log.dir == dir).cloned().collect()
     }
 }

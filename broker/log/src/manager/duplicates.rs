@@ -9,16 +9,15 @@
 //! to another directory was replacing the original. Both logs had the same records at that time, and only one has been
 //! written to since. The broker keeps that one, which has the newer leader epoch or more records.
 
-use std::sync::{MutexGuard, PoisonError};
-
 use kedge_protocol::Uuid;
+use parking_lot::MutexGuard;
 
 use super::{LogManager, Placed};
 use crate::names::TopicPartition;
 
 impl LogManager {
     pub(super) fn lock_duplicates(&self) -> MutexGuard<'_, Vec<Placed>> {
-        self.duplicates.lock().unwrap_or_else(PoisonError::into_inner)
+        self.duplicates.lock()
     }
 
     /// Of several logs of a partition, keeps the one of `topic_id` that has most. The others are renamed to `…-stray`, or deleted if it has
@@ -47,7 +46,7 @@ impl LogManager {
             }
         }
         if let Some(placed) = kept {
-            self.logs.write().unwrap_or_else(PoisonError::into_inner).insert(topic_partition.clone(), placed);
+            self.logs.write().insert(topic_partition.clone(), placed);
         }
     }
 }

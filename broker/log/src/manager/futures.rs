@@ -6,7 +6,7 @@
 use std::collections::BTreeMap;
 use std::ops::Bound;
 use std::path::Path;
-use std::sync::{Arc, PoisonError};
+use std::sync::Arc;
 
 use kedge_protocol::Uuid;
 
@@ -17,20 +17,20 @@ use crate::partition_log::PartitionLog;
 
 impl LogManager {
     pub(super) fn futures(&self) -> BTreeMap<TopicPartition, Placed> {
-        self.futures.read().unwrap_or_else(PoisonError::into_inner).clone()
+        self.futures.read().clone()
     }
 
     /// The partitions that are on their way, with their future logs, each found when it is asked for.
     pub fn future_logs(&self) -> impl Iterator<Item = (TopicPartition, Arc<PartitionLog>)> {
         let first_from = |bound: Bound<&TopicPartition>| {
-            let futures = self.futures.read().unwrap_or_else(PoisonError::into_inner);
+            let futures = self.futures.read();
             futures.range((bound, Bound::Unbounded)).next().map(|(name, placed)| (name.clone(), placed.log.clone()))
         };
         std::iter::successors(first_from(Bound::Unbounded), move |(name, _)| first_from(Bound::Excluded(name)))
     }
 
     fn future(&self, topic_partition: &TopicPartition) -> Option<Placed> {
-        self.futures.read().unwrap_or_else(PoisonError::into_inner).get(topic_partition).cloned()
+        self.futures.read().get(topic_partition).cloned()
     }
 
     /// The future log of a partition that is on its way.
@@ -52,7 +52,7 @@ impl LogManager {
 
     /// One that was found at the start. Of two, one will do: both are copies.
     pub(super) fn load_future(&self, topic_partition: TopicPartition, placed: Placed) -> Result<()> {
-        let before = self.futures.write().unwrap_or_else(PoisonError::into_inner).insert(topic_partition, placed);
+        let before = self.futures.write().insert(topic_partition, placed);
         before.map_or(Ok(()), |before| self.discard(&before))
     }
 
@@ -95,7 +95,7 @@ impl LogManager {
             log.set_topic_id(topic_id)?;
         }
         let future = Placed { log: Arc::new(log), dir };
-        self.futures.write().unwrap_or_else(PoisonError::into_inner).insert(topic_partition.clone(), future);
+        self.futures.write().insert(topic_partition.clone(), future);
         present.log.disrupt();
         Ok(())
     }
@@ -109,7 +109,7 @@ impl LogManager {
 
     /// Gives a move up.
     pub fn delete_future(&self, topic_partition: &TopicPartition) -> Result<()> {
-        let future = self.futures.write().unwrap_or_else(PoisonError::into_inner).remove(topic_partition);
+        let future = self.futures.write().remove(topic_partition);
         future.map_or(Ok(()), |future| self.discard(&future))
     }
 
@@ -152,8 +152,8 @@ impl LogManager {
         let dir: &Path = &self.dirs[future.dir].path;
         future.log.move_to(dir.join(topic_partition.to_string()))?;
         self.file_system().sync_dir(dir).map_err(LogError::storage("sync", dir))?;
-        self.logs.write().unwrap_or_else(PoisonError::into_inner).insert(topic_partition.clone(), future.clone());
-        self.futures.write().unwrap_or_else(PoisonError::into_inner).remove(topic_partition);
+        self.logs.write().insert(topic_partition.clone(), future.clone());
+        self.futures.write().remove(topic_partition);
         Ok(())
     }
 }

@@ -4,9 +4,9 @@ use std::collections::BTreeMap;
 use std::fs::File;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use kedge_protocol::Uuid;
+use parking_lot::{Mutex, MutexGuard};
 
 use super::high_watermarks::HighWatermarkText;
 use crate::checkpoint::{
@@ -100,12 +100,12 @@ impl LogDir {
     }
 
     pub(super) fn has_volume(&self) -> bool {
-        self.volume.lock().unwrap_or_else(PoisonError::into_inner).is_some()
+        self.volume.lock().is_some()
     }
 
     /// Makes everything durable. A failure is told once and names no file, so from then on each file answers for itself.
     pub(super) fn sync_volume(&self) -> Result<()> {
-        let mut volume = self.volume.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut volume = self.volume.lock();
         let synced = volume.as_ref().map_or(Err(std::io::ErrorKind::Unsupported.into()), |volume| volume.sync());
         synced.inspect_err(|_| *volume = None).map_err(LogError::storage("sync the file system of", &self.path))
     }
@@ -179,7 +179,7 @@ pub(super) struct KnownCheckpoint {
 
 impl KnownCheckpoint {
     fn written(&self) -> MutexGuard<'_, BTreeMap<TopicPartition, i64>> {
-        self.written.lock().unwrap_or_else(PoisonError::into_inner)
+        self.written.lock()
     }
 
     /// A file that is none counts as empty.

@@ -13,9 +13,10 @@ mod upkeep;
 
 use std::collections::{BTreeMap, VecDeque};
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, Mutex, PoisonError, RwLock, atomic::AtomicBool};
+use std::sync::{Arc, atomic::AtomicBool};
 
 use kedge_protocol::Uuid;
+use parking_lot::{Mutex, RwLock};
 
 pub use self::{bulk::WantedLog, cleaning::CleanerGauges};
 use self::{
@@ -239,7 +240,7 @@ impl LogManager {
     ) -> Result<(usize, u64)> {
         let (mut segments_scanned, mut bytes_truncated) = (0, 0);
         loop {
-            let next = queue.lock().unwrap_or_else(PoisonError::into_inner).pop_front();
+            let next = queue.lock().pop_front();
             let Some((topic_partition, path, is_future)) = next else {
                 return Ok((segments_scanned, bytes_truncated));
             };
@@ -272,7 +273,7 @@ impl LogManager {
                 self.load_future(topic_partition, placed)?;
                 continue;
             }
-            let mut logs = self.logs.write().unwrap_or_else(PoisonError::into_inner);
+            let mut logs = self.logs.write();
             match logs.get(&topic_partition) {
                 None => drop(logs.insert(topic_partition, placed)),
                 Some(other) if other.log.topic_id().is_some() && placed.log.topic_id().is_some() => {
@@ -350,7 +351,7 @@ impl LogManager {
 
     /// The id of the directory a partition is in.
     pub fn directory_id_of(&self, topic_partition: &TopicPartition) -> Option<Uuid> {
-        let logs = self.logs.read().unwrap_or_else(PoisonError::into_inner);
+        let logs = self.logs.read();
         logs.get(topic_partition).map(|placed| self.dirs[placed.dir].directory_id)
     }
 
@@ -390,7 +391,7 @@ impl LogManager {
                 // Topics come by hundreds of partitions, and most of them are written to later.
                 log.release();
                 let log = Arc::new(log);
-                let mut logs = self.logs.write().unwrap_or_else(PoisonError::into_inner);
+                let mut logs = self.logs.write();
                 logs.insert(topic_partition.clone(), Placed { log: log.clone(), dir });
                 log
             }
@@ -416,7 +417,7 @@ impl LogManager {
         self.dirs[dir].lower_checkpoints(self.file_system(), &[topic_partition], log.recovery_point())?;
         log.release();
         let log = Arc::new(log);
-        let mut logs = self.logs.write().unwrap_or_else(PoisonError::into_inner);
+        let mut logs = self.logs.write();
         logs.insert(topic_partition.clone(), Placed { log: log.clone(), dir });
         Ok(log)
     }
@@ -471,7 +472,7 @@ impl LogManager {
     fn rename(&self, placed: &Placed, suffix: &str) -> Result<PathBuf> {
         let topic_partition = placed.log.topic_partition();
         let path = self.set_aside(placed, suffix)?;
-        self.logs.write().unwrap_or_else(PoisonError::into_inner).remove(topic_partition);
+        self.logs.write().remove(topic_partition);
         self.cleaning.forget(topic_partition);
         Ok(path)
     }
@@ -493,12 +494,12 @@ impl LogManager {
 
     /// The current value of [`LogManagerConfig::defaults`].
     pub fn defaults(&self) -> LogConfig {
-        self.defaults.read().unwrap_or_else(PoisonError::into_inner).clone()
+        self.defaults.read().clone()
     }
 
     /// Replaces [`LogManagerConfig::defaults`]. No log's configs change.
     pub fn set_defaults(&self, defaults: LogConfig) {
-        *self.defaults.write().unwrap_or_else(PoisonError::into_inner) = defaults;
+        *self.defaults.write() = defaults;
     }
 
     /// Takes a log directory out of use after a disk error. Returns the partitions that were in it.
@@ -512,15 +513,15 @@ impl LogManager {
 
     /// The log directory a partition is in, for [`LogManager::take_dir_offline`].
     pub fn dir_of(&self, topic_partition: &TopicPartition) -> Option<PathBuf> {
-        let logs = self.logs.read().unwrap_or_else(PoisonError::into_inner);
+        let logs = self.logs.read();
         logs.get(topic_partition).map(|placed| self.dirs[placed.dir].path.clone())
     }
 
     fn dir_failed(&self, dir: usize) -> Vec<TopicPartition> {
         self.dirs[dir].set_offline();
         self.lock_duplicates().retain(|duplicate| duplicate.dir != dir);
-        self.futures.write().unwrap_or_else(PoisonError::into_inner).retain(|_, future| future.dir != dir);
-        let mut logs = self.logs.write().unwrap_or_else(PoisonError::into_inner);
+        self.futures.write().retain(|_, future| future.dir != dir);
+        let mut logs = self.logs.write();
         let gone: Vec<TopicPartition> =
             logs.iter().filter(|(_, placed)| placed.dir == dir).map(|(key, _)| key.clone()).collect();
         for topic_partition in &gone {
@@ -582,25 +583,25 @@ impl LogManager {
     }
 
     fn placed(&self, topic_partition: &TopicPartition) -> Option<Placed> {
-        self.logs.read().unwrap_or_else(PoisonError::into_inner).get(topic_partition).cloned()
+        self.logs.read().get(topic_partition).cloned()
     }
 
     /// A copy of those that are wanted.
     fn logs_where(&self, is_wanted: impl Fn(&PartitionLog) -> bool) -> Vec<Placed> {
-        let logs = self.logs.read().unwrap_or_else(PoisonError::into_inner);
+        let logs = self.logs.read();
         logs.values().filter(|placed| is_wanted(&placed.log)).cloned().collect()
     }
 
     /// How many logs each of `dirs` has.
     fn counts(&self) -> Vec<usize> {
-        self.logs.read().unwrap_or_else(PoisonError::into_inner).counts().to_vec()
+        self.logs.read().counts().to_vec()
     }
 
     fn file_system(&self) -> &dyn FileSystem {
         self.cache.file_system()
     }
 
-    fn lock_changes(&self) -> std::sync::MutexGuard<'_, ()> {
-        self.changes.lock().unwrap_or_else(PoisonError::into_inner)
+    fn lock_changes(&self) -> parking_lot::MutexGuard<'_, ()> {
+        self.changes.lock()
     }
 }

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
-use std::sync::{Arc, PoisonError, atomic::Ordering};
+use std::sync::{Arc, atomic::Ordering};
 
 use super::{LogManager, damaged::DamagedLog, log_dir::LogDir};
 use crate::checkpoint::HIGH_WATERMARK_CHECKPOINT;
@@ -91,7 +91,7 @@ impl LogManager {
     /// take it; the others did.
     pub fn checkpoint_high_watermarks(&self) -> Vec<(PathBuf, LogError)> {
         self.in_every_dir(|index, dir| {
-            let mut known = dir.high_watermarks.lock().unwrap_or_else(PoisonError::into_inner);
+            let mut known = dir.high_watermarks.lock();
             let damaged = self.damaged_in(index);
             let text = self.look_in(index, |logs| known.update(logs.map(|(_, log)| log), &damaged));
             write_atomically(self.file_system(), &dir.path.join(HIGH_WATERMARK_CHECKPOINT), text.as_bytes())
@@ -139,8 +139,8 @@ impl LogManager {
         look: impl FnOnce(&mut dyn Iterator<Item = (&TopicPartition, &Arc<PartitionLog>)>) -> T,
     ) -> T {
         let (logs, futures) = (self.logs.read(), self.futures.read());
-        let logs = logs.unwrap_or_else(PoisonError::into_inner);
-        let futures = futures.unwrap_or_else(PoisonError::into_inner);
+        let logs = logs;
+        let futures = futures;
         let inside = logs.iter().chain(futures.iter()).filter(|(_, placed)| placed.dir == dir);
         look(&mut inside.map(|(key, placed)| (key, &placed.log)))
     }

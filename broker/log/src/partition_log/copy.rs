@@ -1,7 +1,5 @@
 //! A log that follows another one of the same partition: a replica on its way to another log directory.
 
-use std::sync::PoisonError;
-
 use super::PartitionLog;
 use crate::error::{LogError, Result};
 use crate::leader_epochs::LeaderEpochCache;
@@ -12,7 +10,7 @@ impl PartitionLog {
     pub fn follow(&self, source: &PartitionLog, max_bytes: usize) -> Result<usize> {
         self.set_config(source.config()?);
         let disruptions = source.disruptions();
-        let epochs = source.epochs.read().unwrap_or_else(PoisonError::into_inner).cache.clone();
+        let epochs = source.epochs.read().cache.clone();
         self.cut_to(source, &epochs)?;
         let records = source.read(self.log_end_offset(), max_bytes, i64::MAX, true)?.read_bytes()?;
         if source.disruptions() != disruptions {
@@ -45,7 +43,7 @@ impl PartitionLog {
         }
         let from = start_offset.max(self.log_start_offset());
         let common_end = {
-            let own = self.epochs.read().unwrap_or_else(PoisonError::into_inner);
+            let own = self.epochs.read();
             own.cache.common_end(epochs, from, end_offset.min(source.log_end_offset()))
         };
         if common_end < end_offset {
@@ -57,7 +55,7 @@ impl PartitionLog {
     /// Batches alone do not tell where an epoch began: some may be compacted away.
     fn take_epochs(&self, mut epochs: LeaderEpochCache) {
         epochs.truncate_from_end(self.log_end_offset());
-        let mut own = self.epochs.write().unwrap_or_else(PoisonError::into_inner);
+        let mut own = self.epochs.write();
         own.dirty |= own.cache != epochs;
         own.cache = epochs;
     }
@@ -70,8 +68,8 @@ impl PartitionLog {
         }
         self.set_config(source.config()?);
         {
-            let epochs = source.epochs.read().unwrap_or_else(PoisonError::into_inner).cache.clone();
-            let mut own = self.epochs.write().unwrap_or_else(PoisonError::into_inner);
+            let epochs = source.epochs.read().cache.clone();
+            let mut own = self.epochs.write();
             (own.cache, own.dirty) = (epochs, true);
         }
         if self.recovery_point() < source.recovery_point() {
@@ -83,8 +81,8 @@ impl PartitionLog {
 
     /// Whether all records of `other` are here, or were.
     pub(crate) fn has_all_of(&self, other: &PartitionLog) -> bool {
-        let epochs = other.epochs.read().unwrap_or_else(PoisonError::into_inner).cache.clone();
-        let own = self.epochs.read().unwrap_or_else(PoisonError::into_inner);
+        let epochs = other.epochs.read().cache.clone();
+        let own = self.epochs.read();
         let (from, end_offset) = (self.log_start_offset().max(other.log_start_offset()), other.log_end_offset());
         end_offset <= self.log_end_offset() && own.cache.common_end(&epochs, from, end_offset) == end_offset
     }

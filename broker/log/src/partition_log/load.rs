@@ -3,9 +3,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 use std::sync::atomic::{AtomicBool, AtomicI64, AtomicU64};
-use std::sync::{Arc, Mutex, OnceLock, RwLock};
+use std::sync::{Arc, OnceLock};
 
 use kedge_protocol::{AtomicMonotonicTime, Uuid};
+use parking_lot::{Mutex, RwLock};
 
 use super::append::write_snapshot;
 use super::producers::replay_producers;

@@ -2,8 +2,8 @@
 
 use std::collections::BTreeSet;
 use std::path::PathBuf;
+use std::sync::Arc;
 use std::sync::atomic::Ordering;
-use std::sync::{Arc, PoisonError};
 
 use kedge_protocol::{MonotonicTime, Uuid};
 
@@ -207,7 +207,7 @@ impl PartitionLog {
         if self.log_start_offset.fetch_max(log_start_offset, Ordering::AcqRel) >= log_start_offset {
             return;
         }
-        let mut epochs = self.epochs.write().unwrap_or_else(PoisonError::into_inner);
+        let mut epochs = self.epochs.write();
         epochs.dirty |= epochs.cache.truncate_from_start(log_start_offset);
         drop(epochs);
         appender.producers.truncate_from_start(log_start_offset);
@@ -222,7 +222,7 @@ impl PartitionLog {
         let mut appender = self.appender();
         self.check_online()?;
         if end_offset >= self.log_end_offset() {
-            let mut epochs = self.epochs.write().unwrap_or_else(PoisonError::into_inner);
+            let mut epochs = self.epochs.write();
             epochs.dirty |= epochs.cache.truncate_from_end(end_offset);
             return Ok(false);
         }
@@ -250,7 +250,7 @@ impl PartitionLog {
         }
         self.remove_roll_markers_of(&segments[kept - 1])?;
         segments[kept - 1].truncate_to(end_offset)?;
-        let mut epochs = self.epochs.write().unwrap_or_else(PoisonError::into_inner);
+        let mut epochs = self.epochs.write();
         epochs.cache.truncate_from_end(end_offset);
         epochs.dirty = true;
         drop(epochs);
@@ -297,7 +297,7 @@ impl PartitionLog {
         self.high_watermark.store(start_offset, Ordering::Release);
         self.recovery_point.store(start_offset, Ordering::Release);
         self.directory_dirty.store(true, Ordering::Release);
-        let mut epochs = self.epochs.write().unwrap_or_else(PoisonError::into_inner);
+        let mut epochs = self.epochs.write();
         epochs.cache.clear();
         epochs.dirty = true;
         drop(epochs);
@@ -373,7 +373,7 @@ impl PartitionLog {
 
     /// Writes the topic id into `partition.metadata`, or checks it. [`LogError::InconsistentTopicId`] if another one is there.
     pub fn set_topic_id(&self, expected: Uuid) -> Result<()> {
-        let mut topic_id = self.topic_id.write().unwrap_or_else(PoisonError::into_inner);
+        let mut topic_id = self.topic_id.write();
         match *topic_id {
             Some(stored) if stored == expected => Ok(()),
             Some(stored) => Err(LogError::InconsistentTopicId { path: self.directory(), stored, expected }),
@@ -402,7 +402,7 @@ impl PartitionLog {
                 self.write_producer_snapshot(&mut appender, log_end_offset, true)?;
             }
             // An unwritten file is the same as an empty one to us, not to those who look for it.
-            self.epochs.write().unwrap_or_else(PoisonError::into_inner).dirty = true;
+            self.epochs.write().dirty = true;
         }
         self.sync_segments(true)?;
         self.flush()?;
@@ -423,7 +423,7 @@ impl PartitionLog {
         if log_end_offset > 0 && !appender.snapshots.contains(&log_end_offset) {
             self.write_producer_snapshot(&mut appender, log_end_offset, false)?;
         }
-        let epochs = self.epochs.read().unwrap_or_else(PoisonError::into_inner);
+        let epochs = self.epochs.read();
         if !epochs.dirty {
             return Ok(None);
         }

@@ -17,10 +17,11 @@ mod roll_markers;
 use std::collections::BTreeSet;
 use std::path::PathBuf;
 use std::sync::atomic::{AtomicBool, AtomicI64, AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError, RwLock};
+use std::sync::{Arc, OnceLock};
 
 use kedge_protocol::batch::{BatchHeader, BatchIter, ControlKey, ControlType, RecordIter};
 use kedge_protocol::{AtomicMonotonicTime, Uuid};
+use parking_lot::{Mutex, MutexGuard, RwLock};
 
 pub use append::{AppendOptions, CheckedBatch, LogAppendInfo};
 pub use load::{LoadReport, OpenLog, RecoveryPointLowered};
@@ -115,19 +116,19 @@ impl PartitionLog {
 
     /// The topic id in `partition.metadata`.
     pub fn topic_id(&self) -> Option<Uuid> {
-        *self.topic_id.read().unwrap_or_else(PoisonError::into_inner)
+        *self.topic_id.read()
     }
 
     /// The topic configs in force, or [`LogError::ConfigUnknown`]. Appends, retention and compaction all get them here.
     pub fn config(&self) -> Result<Arc<LogConfig>> {
-        match &*self.config.read().unwrap_or_else(PoisonError::into_inner) {
+        match &*self.config.read() {
             TopicConfig::Known(config) => Ok(config.clone()),
             TopicConfig::Unknown => Err(LogError::ConfigUnknown { partition: self.topic_partition.to_string() }),
         }
     }
 
     fn has_config(&self) -> bool {
-        matches!(*self.config.read().unwrap_or_else(PoisonError::into_inner), TopicConfig::Known(_))
+        matches!(*self.config.read(), TopicConfig::Known(_))
     }
 
     /// Puts topic configs in force. They must belong to the topic id of this log.
@@ -141,7 +142,7 @@ impl PartitionLog {
 
     /// The log of a tiered topic needs them for its remote segments. It never gets configs, so this waits until a log does.
     fn drop_epochs_without_records(&self) {
-        let mut epochs = self.epochs.write().unwrap_or_else(PoisonError::into_inner);
+        let mut epochs = self.epochs.write();
         // In this order, an empty log keeps no epoch that the next start would drop.
         epochs.dirty |= epochs.cache.truncate_from_start(self.log_start_offset());
         epochs.dirty |= epochs.cache.truncate_from_end(self.log_end_offset());
@@ -153,7 +154,7 @@ impl PartitionLog {
     }
 
     fn replace_config(&self, new: TopicConfig) {
-        let mut config = self.config.write().unwrap_or_else(PoisonError::into_inner);
+        let mut config = self.config.write();
         self.is_compacted.store(matches!(&new, TopicConfig::Known(new) if new.cleanup_compact), Ordering::Release);
         *config = new;
     }
@@ -240,23 +241,23 @@ impl PartitionLog {
 
     /// The newest leader epoch that wrote to this log.
     pub fn latest_leader_epoch(&self) -> Option<i32> {
-        self.epochs.read().unwrap_or_else(PoisonError::into_inner).cache.latest()
+        self.epochs.read().cache.latest()
     }
 
     /// All leader epochs with their start offsets.
     pub fn leader_epochs(&self) -> Vec<(i32, i64)> {
-        self.epochs.read().unwrap_or_else(PoisonError::into_inner).cache.entries().to_vec()
+        self.epochs.read().cache.entries().to_vec()
     }
 
     /// Where `leader_epoch` ended (OffsetForLeaderEpoch, truncation).
     pub fn end_offset_for(&self, leader_epoch: i32) -> EpochEndOffset {
-        let epochs = self.epochs.read().unwrap_or_else(PoisonError::into_inner);
+        let epochs = self.epochs.read();
         epochs.cache.end_offset_for(leader_epoch, self.log_end_offset())
     }
 
     /// The leader epoch of the record at `record_offset`.
     pub fn leader_epoch_of(&self, record_offset: i64) -> Option<i32> {
-        self.epochs.read().unwrap_or_else(PoisonError::into_inner).cache.epoch_of(record_offset)
+        self.epochs.read().cache.epoch_of(record_offset)
     }
 
     /// Notes that records from the log end on are of `leader_epoch` (a new leader does it before its first append).
@@ -281,7 +282,7 @@ impl PartitionLog {
     }
 
     fn appender(&self) -> MutexGuard<'_, Appender> {
-        self.appender.lock().unwrap_or_else(PoisonError::into_inner)
+        self.appender.lock()
     }
 
     fn segments(&self) -> Arc<Vec<Arc<Segment>>> {
@@ -291,7 +292,7 @@ impl PartitionLog {
 
     /// The segments, for a caller that opens no file and reads no index.
     fn peek_segments(&self) -> Arc<Vec<Arc<Segment>>> {
-        self.segments.read().unwrap_or_else(PoisonError::into_inner).clone()
+        self.segments.read().clone()
     }
 
     fn active_segment(&self) -> Arc<Segment> {
@@ -300,11 +301,11 @@ impl PartitionLog {
 
     fn replace_segments(&self, segments: Vec<Arc<Segment>>) {
         assert!(!segments.is_empty(), "a log has a segment");
-        *self.segments.write().unwrap_or_else(PoisonError::into_inner) = Arc::new(segments);
+        *self.segments.write() = Arc::new(segments);
     }
 
     fn flush_lock(&self) -> MutexGuard<'_, ()> {
-        self.flush.lock().unwrap_or_else(PoisonError::into_inner)
+        self.flush.lock()
     }
 
     fn check_online(&self) -> Result<()> {
@@ -324,24 +325,24 @@ impl PartitionLog {
             return;
         }
         {
-            let epochs = self.epochs.read().unwrap_or_else(PoisonError::into_inner);
+            let epochs = self.epochs.read();
             if epochs.cache.latest() == Some(leader_epoch) {
                 return;
             }
         }
-        let mut epochs = self.epochs.write().unwrap_or_else(PoisonError::into_inner);
+        let mut epochs = self.epochs.write();
         epochs.dirty |= epochs.cache.assign(leader_epoch, start_offset);
     }
 
     /// Old messages tell of no epoch, so the last one would seem to go on. Without any, a follower cuts to its high watermark.
     fn forget_leader_epochs(&self) {
-        let mut epochs = self.epochs.write().unwrap_or_else(PoisonError::into_inner);
+        let mut epochs = self.epochs.write();
         epochs.dirty |= epochs.cache.latest().is_some();
         epochs.cache.clear();
     }
 
     fn write_leader_epochs(&self) -> Result<()> {
-        let mut epochs = self.epochs.write().unwrap_or_else(PoisonError::into_inner);
+        let mut epochs = self.epochs.write();
         if epochs.dirty {
             let path = self.directory.join(LEADER_EPOCH_CHECKPOINT);
             write_leader_epochs(self.cache.file_system(), &path, epochs.cache.entries())?;

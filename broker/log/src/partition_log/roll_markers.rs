@@ -9,7 +9,8 @@
 //! - Apache Kafka and earlier versions of Kedge remove all `.deleted` files when they load a log. No marker outlives their changes.
 
 use std::collections::BTreeSet;
-use std::sync::{MutexGuard, PoisonError};
+
+use parking_lot::MutexGuard;
 
 use super::PartitionLog;
 use crate::error::{LogError, Result};
@@ -41,7 +42,7 @@ impl RollMarker {
 
 impl PartitionLog {
     pub(super) fn roll_markers(&self) -> MutexGuard<'_, BTreeSet<RollMarker>> {
-        self.roll_markers.lock().unwrap_or_else(PoisonError::into_inner)
+        self.roll_markers.lock()
     }
 
     /// Records the size of `sealed` unless it is durable. The caller holds the append lock and creates the next segment afterwards.

@@ -7,14 +7,15 @@ use std::collections::BTreeMap;
 use std::io;
 use std::os::fd::BorrowedFd;
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 use std::sync::atomic::{AtomicI64, Ordering};
-use std::sync::{Arc, Mutex};
 
 use bytes::Bytes;
 use kedge_log::{
     FileCache, FileSystem, LogConfig, LogManager, OpenLog, OsFileSystem, PartitionLog, RawFile, TopicPartition, Volume,
 };
 use kedge_protocol::{Uuid, batch::BatchBuilder, sample::seeded};
+use parking_lot::Mutex;
 
 /// A deterministic generator; a failing round is replayed by its seed.
 pub(crate) struct Rng(Box<dyn FnMut() -> u64>);
@@ -91,7 +92,7 @@ impl FaultFileSystem {
 
     /// Makes the creation of files with this extension fail with EMFILE.
     pub(crate) fn refuse_to_create(&self, extension: Option<&'static str>) {
-        *self.state.refused_extension.lock().unwrap() = extension;
+        *self.state.refused_extension.lock() = extension;
     }
 
     /// Nothing planted is left. Returns whether the process had died.
@@ -102,7 +103,7 @@ impl FaultFileSystem {
 
     /// A power failure: of every file only the synced front is sure; the rest is cut anywhere, or stays with some bits flipped.
     pub(crate) fn lose_power(&self, rng: &mut Rng) {
-        for (path, synced) in self.state.synced.lock().unwrap().iter() {
+        for (path, synced) in self.state.synced.lock().iter() {
             let Ok(mut bytes) = std::fs::read(path) else { continue };
             let unsynced = (bytes.len() as u64).saturating_sub(*synced);
             if unsynced == 0 {
@@ -221,7 +222,7 @@ impl RawFile for FaultFile {
             return Err(error);
         }
         // An overwrite of synced bytes is not sure any more.
-        if let Some(synced) = self.state.synced.lock().unwrap().get_mut(&self.path) {
+        if let Some(synced) = self.state.synced.lock().get_mut(&self.path) {
             *synced = (*synced).min(position);
         }
         self.inner.write_all_at(slices, position)
@@ -229,7 +230,7 @@ impl RawFile for FaultFile {
 
     fn set_len(&self, size_bytes: u64) -> io::Result<()> {
         self.state.live()?;
-        if let Some(synced) = self.state.synced.lock().unwrap().get_mut(&self.path) {
+        if let Some(synced) = self.state.synced.lock().get_mut(&self.path) {
             *synced = (*synced).min(size_bytes);
         }
         self.inner.set_len(size_bytes)
@@ -246,7 +247,7 @@ impl RawFile for FaultFile {
         self.state.waits.fetch_add(1, Ordering::SeqCst);
         let size_bytes = self.inner.len()?;
         // Power fails in this test only, so the disk itself need not be waited for.
-        self.state.synced.lock().unwrap().insert(self.path.clone(), size_bytes);
+        self.state.synced.lock().insert(self.path.clone(), size_bytes);
         Ok(())
     }
 
@@ -263,7 +264,7 @@ impl FileSystem for FaultFileSystem {
     fn open(&self, path: &Path, create: bool) -> io::Result<Arc<dyn RawFile>> {
         self.state.has_descriptor()?;
         if create && !path.exists() {
-            let refused = *self.state.refused_extension.lock().unwrap();
+            let refused = *self.state.refused_extension.lock();
             if refused.is_some_and(|refused| path.extension().is_some_and(|extension| extension == refused)) {
                 return Err(io::Error::from_raw_os_error(24));
             }
@@ -271,7 +272,7 @@ impl FileSystem for FaultFileSystem {
         }
         let inner = OsFileSystem.open(path, create)?;
         self.state.descriptors.fetch_sub(1, Ordering::SeqCst);
-        self.state.synced.lock().unwrap().entry(path.to_path_buf()).or_insert(0);
+        self.state.synced.lock().entry(path.to_path_buf()).or_insert(0);
         Ok(Arc::new(FaultFile { inner, path: path.to_path_buf(), state: self.state.clone() }))
     }
 
@@ -295,7 +296,7 @@ impl FileSystem for FaultFileSystem {
     fn rename(&self, from: &Path, to: &Path) -> io::Result<()> {
         self.state.live()?;
         OsFileSystem.rename(from, to)?;
-        let mut synced = self.state.synced.lock().unwrap();
+        let mut synced = self.state.synced.lock();
         if let Some(size_bytes) = synced.remove(from) {
             synced.insert(to.to_path_buf(), size_bytes);
             return Ok(());
@@ -312,7 +313,7 @@ impl FileSystem for FaultFileSystem {
 
     fn remove_file(&self, path: &Path) -> io::Result<()> {
         self.state.live()?;
-        self.state.synced.lock().unwrap().remove(path);
+        self.state.synced.lock().remove(path);
         OsFileSystem.remove_file(path)
     }
 
@@ -335,7 +336,7 @@ impl Volume for FaultFileSystem {
         self.state.live()?;
         self.state.check()?;
         self.state.waits.fetch_add(1, Ordering::SeqCst);
-        for (path, synced) in self.state.synced.lock().unwrap().iter_mut() {
+        for (path, synced) in self.state.synced.lock().iter_mut() {
             *synced = OsFileSystem.stat(path).map_or(0, |(size_bytes, _)| size_bytes);
         }
         Ok(())

@@ -4,11 +4,12 @@ use std::{
     collections::{BTreeMap, BTreeSet},
     io,
     net::{IpAddr, SocketAddr},
-    sync::{Arc, Mutex, MutexGuard, PoisonError},
+    sync::Arc,
     time::Duration,
 };
 
 use async_trait::async_trait;
+use parking_lot::{Mutex, MutexGuard};
 use tokio::{
     io::{AsyncReadExt, AsyncWriteExt, DuplexStream, ReadHalf, WriteHalf, duplex, split},
     sync::{Notify, mpsc},
@@ -69,7 +70,7 @@ impl MemoryNetwork {
     }
 
     fn nodes(&self) -> MutexGuard<'_, Nodes> {
-        self.0.nodes.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.nodes.lock()
     }
 
     /// Listens at an address that nobody listens at.
@@ -133,7 +134,7 @@ impl MemoryNetwork {
     }
 
     async fn crossed(&self, link: Link) {
-        let delay = (self.0.delay.lock().unwrap_or_else(PoisonError::into_inner))();
+        let delay = (self.0.delay.lock())();
         sleep(delay).await;
         self.until_mended(link).await;
     }

@@ -1,9 +1,6 @@
 //! Produce requests behind others that wait, on a clock that tests move. The test decides when each one is replicated.
 
-use std::{
-    sync::{Arc, Mutex},
-    time::Duration,
-};
+use std::{sync::Arc, time::Duration};
 
 use kedge_metadata_state::{
     TopicIdPartition,
@@ -19,6 +16,7 @@ use kedge_protocol::{
     },
     wire::{Decoder, Encoder, Records},
 };
+use parking_lot::Mutex;
 use tokio::{
     io::{AsyncReadExt, AsyncWriteExt, DuplexStream, duplex},
     sync::watch,
@@ -61,14 +59,14 @@ impl Bench {
         let mut apis = ApiTable::new();
         let log = begun.clone();
         apis.serve(4..=4, move |context, _: HeartbeatRequest| {
-            log.lock().unwrap().push(context.correlation_id);
+            log.lock().push(context.correlation_id);
             async { HeartbeatResponse::default().into() }
         });
         let log = begun.clone();
         apis.serve_produce(VERSION..=VERSION, move |context, request| {
             let id = context.correlation_id;
             let log = log.clone();
-            let append = move || log.lock().unwrap().push(id);
+            let append = move || log.lock().push(id);
             let mut heard = heard.clone();
             let acks = request.acks;
             let write = async move {
@@ -111,7 +109,7 @@ impl Bench {
 
     async fn begun(&self) -> Vec<i32> {
         sleep(MOMENT).await;
-        self.begun.lock().unwrap().clone()
+        self.begun.lock().clone()
     }
 
     fn replicate(&self, ids: impl IntoIterator<Item = i32>) {
@@ -344,7 +342,7 @@ async fn a_client_that_reads_no_responses_is_not_read_either_and_is_closed() {
     let begun = Arc::new(Mutex::new(0));
     let count = begun.clone();
     apis.serve_produce(VERSION..=VERSION, move |_, _| {
-        *count.lock().unwrap() += 1;
+        *count.lock() += 1;
         async { Progress::Waiting(Box::pin(async { ProduceResponse::default().into() })) }
     });
     let (mut client, server) = duplex(256);
@@ -353,5 +351,5 @@ async fn a_client_that_reads_no_responses_is_not_read_either_and_is_closed() {
     let served = tokio::spawn(connection(Stream::Memory(server), shared, stopping).serve());
     client.write_all(&(0..1_000).flat_map(waiting).collect::<Vec<u8>>()).await.unwrap_err();
     assert!(matches!(served.await.unwrap(), Ended::Idle));
-    assert!((1..64).contains(&*begun.lock().unwrap()), "{begun:?}");
+    assert!((1..64).contains(&*begun.lock()), "{begun:?}");
 }

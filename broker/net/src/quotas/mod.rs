@@ -11,13 +11,14 @@ use std::{
     hash::{BuildHasher, RandomState},
     net::{IpAddr, ToSocketAddrs},
     sync::{
-        Arc, Mutex, MutexGuard, PoisonError, RwLock,
+        Arc,
         atomic::{AtomicBool, Ordering},
     },
     time::Duration,
 };
 
 use kedge_metadata_state::image::SecurityImage;
+use parking_lot::{Mutex, RwLock};
 use tokio::time::Instant;
 use tracing::warn;
 
@@ -81,15 +82,15 @@ impl Quotas {
 
     /// Takes the limits of an image. Hosts that go by a name are looked up beside it: their limits hold once their addresses are known.
     pub fn follow(self: &Arc<Self>, image: &SecurityImage) {
-        *lock(&self.followed) = image.clone();
+        *self.followed.lock() = image.clone();
         let unknown = self.take(image);
         if !unknown.is_empty() {
             let quotas = self.clone();
             std::thread::spawn(move || {
                 let found = unknown.into_iter().filter_map(|host| resolve(&host).map(|addresses| (host, addresses)));
                 let found: Vec<_> = found.collect();
-                lock(&quotas.hosts).extend(found);
-                let image = lock(&quotas.followed).clone();
+                quotas.hosts.lock().extend(found);
+                let image = quotas.followed.lock().clone();
                 quotas.take(&image);
             });
         }
@@ -97,7 +98,7 @@ impl Quotas {
 
     /// Returns the hosts of which no address is known.
     fn take(&self, image: &SecurityImage) -> Vec<String> {
-        let mut hosts = lock(&self.hosts);
+        let mut hosts = self.hosts.lock();
         let known = std::mem::take(&mut *hosts);
         let mut unknown = Vec::new();
         let limits = Limits::new(image, |host| {
@@ -111,7 +112,7 @@ impl Quotas {
             hosts.insert(host.to_owned(), addresses.clone());
             addresses.clone()
         });
-        *self.limits.write().unwrap_or_else(PoisonError::into_inner) = Arc::new(limits);
+        *self.limits.write() = Arc::new(limits);
         self.is_on.store(!image.client_quotas.is_empty(), Ordering::Relaxed);
         unknown
     }
@@ -122,7 +123,7 @@ impl Quotas {
     }
 
     fn limits(&self) -> Arc<Limits> {
-        self.limits.read().unwrap_or_else(PoisonError::into_inner).clone()
+        self.limits.read().clone()
     }
 
     fn now_ms(&self) -> i64 {
@@ -133,7 +134,7 @@ impl Quotas {
     pub fn charge(&self, kind: Kind, client: Client<'_>, amount: f64) -> i32 {
         let Some((limit, payer)) = self.limits().find(kind, client) else { return 0 };
         let (windows, now_ms) = (self.windows, self.now_ms());
-        let mut budgets = lock(&self.budgets);
+        let mut budgets = self.budgets.lock();
         let rate = budgets.rate((kind, payer), windows, now_ms);
         rate.record(windows, amount, now_ms);
         let throttle_ms = rate.throttle_ms(windows, limit, now_ms);
@@ -155,7 +156,7 @@ impl Quotas {
     pub fn connected(&self, address: IpAddr) -> Option<Duration> {
         let limit = Some(()).filter(|()| self.is_on()).and_then(|()| self.limits().connections_from(address))?;
         let (windows, now_ms) = (self.windows, self.now_ms());
-        let mut budgets = lock(&self.budgets);
+        let mut budgets = self.budgets.lock();
         let rate = budgets.rate(address, windows, now_ms);
         rate.record(windows, 1.0, now_ms);
         let throttle_ms = rate.throttle_ms(windows, limit, now_ms).min(windows.size_ms);
@@ -172,7 +173,7 @@ impl Quotas {
             return Duration::ZERO;
         }
         let (windows, now_ms) = (self.windows, self.now_ms());
-        let mut budgets = lock(&self.budgets);
+        let mut budgets = self.budgets.lock();
         let rate = budgets.rate((), windows, now_ms);
         rate.record(windows, 1.0, now_ms);
         let throttle_ms = rate.throttle_ms(windows, f64::from(rate_max.max(1)), now_ms);
@@ -185,8 +186,4 @@ fn resolve(host: &str) -> Option<Vec<IpAddr>> {
     let found =
         found.inspect_err(|error| warn!(host, %error, "ignoring a connection quota whose host cannot be resolved"));
     Some(found.ok()?.map(|address| address.ip()).collect())
-}
-
-fn lock<T>(shared: &Mutex<T>) -> MutexGuard<'_, T> {
-    shared.lock().unwrap_or_else(PoisonError::into_inner)
 }

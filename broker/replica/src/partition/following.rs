@@ -1,7 +1,5 @@
 //! The follower's side of a replica: what a fetcher does to its log, always under the change lock and only in the epoch it fetched in.
 
-use std::sync::PoisonError;
-
 use bytes::Bytes;
 use kedge_log::{EpochEndOffset, LogError, LogManager, PartitionLog};
 use kedge_metadata_store::planted::{PlantedBug, has_bug};
@@ -157,7 +155,7 @@ impl Partition {
             future.sync_records()?;
         }
         let Some(promoted) = logs.promote_future(present.topic_partition())? else { return Ok(false) };
-        *self.log.write().unwrap_or_else(PoisonError::into_inner) = promoted;
+        *self.log.write() = promoted;
         drop(state);
         Ok(true)
     }

@@ -1,6 +1,6 @@
 //! What consumers and followers read of a replica, and what its leader learns from a follower's read.
 
-use std::sync::{Arc, PoisonError};
+use std::sync::Arc;
 
 use kedge_log::{EndedTransaction, EpochEndOffset, FetchSlice};
 use kedge_metadata_state::BrokerId;
@@ -198,7 +198,7 @@ impl Partition {
         if !leader.isr().contains(&broker_id) {
             return None;
         }
-        let mut marks = self.idle_marks.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut marks = self.idle_marks.lock();
         if let Some((_, mark)) = marks.iter().find(|(follower_id, _)| *follower_id == broker_id) {
             return Some(mark.clone());
         }

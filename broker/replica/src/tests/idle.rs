@@ -64,7 +64,7 @@ async fn each_request_for_directory_assignments_continues_where_the_last_one_end
     for _ in 0..2 {
         broker.manager.assign_directories(&mut progress).await;
     }
-    let assigned = || broker.link.assigned.lock().unwrap().iter().map(|it| it.partition_id).collect::<Vec<_>>();
+    let assigned = || broker.link.assigned.lock().iter().map(|it| it.partition_id).collect::<Vec<_>>();
     assert_eq!(assigned(), Vec::from_iter(0..2_300));
 
     // The metadata has not changed, as if the controller had lost both requests.

@@ -50,7 +50,7 @@ async fn a_leader_proposes_an_isr_of_one_only_after_a_successful_sync() {
         sleep(Duration::from_secs(3)).await;
         assert_eq!(partition.log().has_unsynced_records(), !is_disk_healthy);
         assert_eq!(broker.manager.offline_directories().is_empty(), is_disk_healthy);
-        assert_eq!(broker.link.asked.lock().unwrap().len(), usize::from(is_disk_healthy));
+        assert_eq!(broker.link.asked.lock().len(), usize::from(is_disk_healthy));
     }
 }
 

@@ -12,7 +12,7 @@ mod storage;
 
 use std::{
     sync::{
-        Arc, Mutex,
+        Arc,
         atomic::{AtomicI64, Ordering},
     },
     time::Duration,
@@ -31,6 +31,7 @@ use kedge_metadata_state::{
 use kedge_metadata_store::Registration;
 use kedge_net::{connector, context::RequestContext};
 use kedge_protocol::{ErrorCode, Uuid, batch::BatchBuilder};
+use parking_lot::Mutex;
 use tempfile::TempDir;
 
 use super::{ReplicaConfig, ReplicaManager};
@@ -74,9 +75,9 @@ impl ControllerLink for FakeLink {
     }
 
     async fn alter_partition(&self, changes: Vec<IsrChange>) -> Result<Vec<IsrReply>, LinkError> {
-        self.asked.lock().unwrap().extend(changes.clone());
+        self.asked.lock().extend(changes.clone());
         let failure = {
-            let mut failures = self.failures.lock().unwrap();
+            let mut failures = self.failures.lock();
             (!failures.is_empty()).then(|| failures.remove(0))
         };
         let refusal = failure.transpose()?;
@@ -98,7 +99,7 @@ impl ControllerLink for FakeLink {
     }
 
     async fn assign_directories(&self, assignments: Vec<DirectoryAssignment>) -> Result<(), LinkError> {
-        self.assigned.lock().unwrap().extend(assignments);
+        self.assigned.lock().extend(assignments);
         Ok(())
     }
 
@@ -207,7 +208,7 @@ impl TestBroker {
 
     /// Metadata arrives.
     pub(super) fn learn(&self, records: impl IntoIterator<Item = Record>) -> Image {
-        let mut image = self.image.lock().unwrap();
+        let mut image = self.image.lock();
         let mut delta = Delta::new(&image);
         for record in records {
             delta.replay(&record).unwrap();
@@ -220,7 +221,7 @@ impl TestBroker {
 
     /// Another authority's image takes the present one's place.
     pub(super) fn switch_to(&self, change: impl FnOnce(&mut Image)) {
-        let mut image = self.image.lock().unwrap();
+        let mut image = self.image.lock();
         let mut target = image.clone();
         change(&mut target);
         let mut delta = Delta::new(&image);

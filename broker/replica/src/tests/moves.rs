@@ -113,7 +113,7 @@ async fn a_replica_moves_to_another_log_directory_while_it_is_written_to() {
     let log = manager.find(id(0)).unwrap().log();
     assert_eq!((log.directory(), log.log_start_offset()), (to.join("orders-0"), 0));
     assert_eq!(log.high_watermark(), log.log_end_offset());
-    let told = broker.link.assigned.lock().unwrap().last().unwrap().directory_id;
+    let told = broker.link.assigned.lock().last().unwrap().directory_id;
     assert_eq!(Some(told), manager.logs().directory_id_of(&orders), "the controller knows");
     manager.shutdown().await;
 }

@@ -184,15 +184,15 @@ async fn a_replica_that_caught_up_joins_the_isr() {
     append(&broker, &["a"], 1).await.unwrap();
     follower_fetches(&broker, 3, 99, 1).await;
     assert_eq!(broker.propose(0).await, 0);
-    assert!(broker.link.asked.lock().unwrap().is_empty(), "99 is not the epoch broker 3 registered with");
+    assert!(broker.link.asked.lock().is_empty(), "99 is not the epoch broker 3 registered with");
     follower_fetches(&broker, 2, 12, 1).await;
     follower_fetches(&broker, 3, -1, 1).await;
-    broker.link.failures.lock().unwrap().push(Err(LinkError::NotController));
+    broker.link.failures.lock().push(Err(LinkError::NotController));
     assert_eq!(broker.propose(0).await, 1, "to be sent again");
-    broker.link.failures.lock().unwrap().push(Ok(ErrorCode::UNKNOWN_SERVER_ERROR));
+    broker.link.failures.lock().push(Ok(ErrorCode::UNKNOWN_SERVER_ERROR));
     assert_eq!(broker.propose(0).await, 1);
     assert_eq!(broker.propose(0).await, 0);
-    let asked = broker.link.asked.lock().unwrap().pop().unwrap();
+    let asked = broker.link.asked.lock().pop().unwrap();
     assert_eq!((asked.leader_epoch, asked.partition_epoch), (5, 10));
     assert_eq!(asked.new_isr, [(1, 11), (2, 12), (3, -1)]);
     assert_eq!((count(&metrics(&broker).isr_expansions), broker.high_watermark()), (1, 1));
@@ -262,7 +262,7 @@ async fn an_equal_leader_epoch_changes_nothing_but_the_isr() {
         broker.learn([leads(&[1, 2], partition_epoch + 1)]);
         follower_fetches(&broker, 3, -1, 1).await;
         broker.propose(0).await;
-        let asked = broker.link.asked.lock().unwrap().pop().unwrap();
+        let asked = broker.link.asked.lock().pop().unwrap();
         assert_eq!(asked.partition_epoch, partition_epoch + 1, "proposals build on the new authority's epoch");
     }
 }

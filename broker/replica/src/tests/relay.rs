@@ -36,7 +36,7 @@ fn first_batch_of(producer_id: i64, values: &[&str]) -> Bytes {
 }
 
 async fn produce(pair: &Pair, records: Bytes) -> Result<i64, ErrorCode> {
-    let image = pair.brokers[0].image.lock().unwrap().clone();
+    let image = pair.brokers[0].image.lock().clone();
     let outcomes = pair.brokers[0].manager.produce(&image, vec![(id(0), records)], -1, TIMEOUT).await;
     let [outcome] = outcomes.try_into().unwrap();
     outcome.map(|appended| appended.base_offset).map_err(|failure| failure.code)

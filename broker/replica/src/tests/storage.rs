@@ -4,7 +4,7 @@ use std::{
     io,
     path::Path,
     sync::{
-        Arc, Mutex,
+        Arc,
         atomic::{AtomicBool, Ordering},
         mpsc,
     },
@@ -17,6 +17,7 @@ use kedge_metadata_state::{
     records::{MetadataRecord, RemoveTopicRecord},
 };
 use kedge_protocol::ErrorCode;
+use parking_lot::Mutex;
 use tokio::time::{Instant, sleep, timeout};
 
 use super::{ReplicaConfig, TOPIC, TestBroker, batch, id, kraft, state, with_replicas};
@@ -119,7 +120,7 @@ async fn a_log_that_cannot_be_created_fails_its_directory_and_the_controller_is_
     assert_eq!(broker.append_to(0).await, Err(ErrorCode::KAFKA_STORAGE_ERROR));
     assert_eq!(broker.manager.offline_directories(), [first]);
     broker.manager.assign_directories(&mut Default::default()).await;
-    let assigned = broker.link.assigned.lock().unwrap();
+    let assigned = broker.link.assigned.lock();
     assert_eq!(assigned.iter().map(|it| (it.partition_id, it.directory_id)).collect::<Vec<_>>(), [(0, first)]);
 }
 
@@ -164,7 +165,7 @@ async fn the_quorum_is_told_once_of_a_damaged_or_tiered_replica() {
     let mut progress = Default::default();
     let mut reported = async || {
         broker.manager.assign_directories(&mut progress).await;
-        let assigned = std::mem::take(&mut *broker.link.assigned.lock().unwrap());
+        let assigned = std::mem::take(&mut *broker.link.assigned.lock());
         assigned.iter().map(|it| (it.partition_id, it.directory_id)).collect::<Vec<_>>()
     };
     broker.learn([super::registered(1, 11, 0, false), super::topic(TOPIC), placed(0, online), placed(1, online)]);
@@ -234,7 +235,7 @@ impl FileSystem for FaultyFileSystem {
         OsFileSystem.remove_dir_all(path)
     }
     fn sync_dir(&self, path: &Path) -> io::Result<()> {
-        let stall = self.stall.lock().unwrap().take_if(|_| path.ends_with("orders-0"));
+        let stall = self.stall.lock().take_if(|_| path.ends_with("orders-0"));
         if let Some(stall) = stall {
             stall.recv().unwrap_err();
         }
@@ -289,12 +290,12 @@ async fn a_stalled_sync_delays_only_the_isr_change_of_its_partition() {
         broker.append_to(partition_id).await.unwrap();
     }
     let (release, stall) = mpsc::channel();
-    *file_system.stall.lock().unwrap() = Some(stall);
+    *file_system.stall.lock() = Some(stall);
     broker.clock.advance(60_000);
     broker.manager.online().iter().for_each(|partition| partition.shrink_isr_if_lagging());
     broker.manager.start_background();
 
-    let proposed = || broker.link.asked.lock().unwrap().iter().map(|change| change.partition_id).collect::<Vec<_>>();
+    let proposed = || broker.link.asked.lock().iter().map(|change| change.partition_id).collect::<Vec<_>>();
     let wait_for = async |expected: &[i32]| {
         let deadline = Instant::now() + TIMEOUT;
         while proposed() != expected {

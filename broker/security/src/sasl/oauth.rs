@@ -1,9 +1,8 @@
 //! OAUTHBEARER (RFC 7628): a signed token (JWT) of an identity provider, whose keys (JWKS) the shell fetches and renews.
 
-use std::{
-    collections::BTreeMap,
-    sync::{Arc, Mutex, PoisonError},
-};
+use std::{collections::BTreeMap, sync::Arc};
+
+use parking_lot::Mutex;
 
 pub use jsonwebtoken::jwk::JwkSet;
 use jsonwebtoken::{
@@ -65,7 +64,7 @@ impl BearerTokens {
 
     /// Takes new keys.
     pub fn renew(&self, keys: JwkSet) {
-        *self.keys.lock().unwrap_or_else(PoisonError::into_inner) = Arc::new(keys);
+        *self.keys.lock() = Arc::new(keys);
     }
 
     /// Returns when a token was signed by a key that is not known yet.
@@ -83,7 +82,7 @@ impl BearerTokens {
         if header.crit.as_ref().is_some_and(|names| !names.is_empty()) {
             return Err("the token has a critical header parameter that is not supported".to_owned());
         }
-        let keys = self.keys.lock().unwrap_or_else(PoisonError::into_inner).clone();
+        let keys = self.keys.lock().clone();
         let fits = |key: &&Jwk| algorithms(key).is_some_and(|fitting| fitting.contains(&header.alg));
         let key = match &header.kid {
             // An encryption key and a signing key may have the same id.
@@ -110,7 +109,7 @@ impl BearerTokens {
     }
 
     fn want(&self, key_id: &str, now_ms: i64) {
-        let mut unknown = self.unknown.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut unknown = self.unknown.lock();
         unknown.retain(|_, asked_ms| now_ms - *asked_ms < UNKNOWN_KEY_PAUSE_MS);
         if key_id.len() <= KEY_ID_MAX && unknown.len() < UNKNOWN_KEYS_MAX && !unknown.contains_key(key_id) {
             unknown.insert(key_id.to_owned(), now_ms);
@@ -338,7 +337,7 @@ mod tests {
             tokens.want(&id.to_string(), NOW_MS + 60_000);
             tokens.want(&"x".repeat(KEY_ID_MAX + 1), NOW_MS + 60_000);
         }
-        assert_eq!(tokens.unknown.lock().unwrap().len(), UNKNOWN_KEYS_MAX);
+        assert_eq!(tokens.unknown.lock().len(), UNKNOWN_KEYS_MAX);
         tokens.renew(BearerTokens::parse_keys(serde_json::to_string(&provider.listed).unwrap().as_bytes()).unwrap());
         assert!(tokens.check(&signed, NOW_MS).is_ok());
         assert!(tokens.check(&provider.token(None, &claims(&json!({}))), NOW_MS).is_ok(), "one key fits");

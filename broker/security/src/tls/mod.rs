@@ -22,12 +22,9 @@ mod signature;
 mod stores;
 mod verify;
 
-use std::{
-    fmt, io,
-    sync::{Arc, PoisonError, RwLock},
-    time::SystemTime,
-};
+use std::{fmt, io, sync::Arc, time::SystemTime};
 
+use parking_lot::RwLock;
 use rustls::{
     ClientConfig, ClientConnection, ConnectionCommon, Error, ServerConfig, ServerConnection, SupportedProtocolVersion,
     crypto::{CryptoProvider, aws_lc_rs},
@@ -360,7 +357,7 @@ impl ServerTls {
     }
 
     fn live(&self) -> Arc<Server> {
-        self.live.read().unwrap_or_else(PoisonError::into_inner).clone()
+        self.live.read().clone()
     }
 
     /// Reads the stores anew, for connections to come. The old ones stay if the new ones do not do.
@@ -377,7 +374,7 @@ impl ServerTls {
             shake_hands(&new, &old)?;
             shake_hands(&old, &new)?;
         }
-        *self.live.write().unwrap_or_else(PoisonError::into_inner) = Arc::new(new);
+        *self.live.write() = Arc::new(new);
         Ok(())
     }
 
@@ -448,7 +445,7 @@ impl ClientTls {
     /// A store cannot be read.
     pub fn renew(&self, keys: &ListenerKeys) -> Result<(), TlsError> {
         let new = ClientTls::read(keys)?;
-        *self.0.write().unwrap_or_else(PoisonError::into_inner) = new;
+        *self.0.write() = new;
         Ok(())
     }
 
@@ -457,7 +454,7 @@ impl ClientTls {
     /// # Errors
     /// The handshake fails. The text says what to look at.
     pub async fn connect<S: AsyncRead + AsyncWrite + Unpin>(&self, host: &str, stream: S) -> io::Result<TlsStream<S>> {
-        let config = self.0.read().unwrap_or_else(PoisonError::into_inner).clone();
+        let config = self.0.read().clone();
         let name = ServerName::try_from(host.to_owned()).map_err(|_| {
             io::Error::new(
                 io::ErrorKind::InvalidInput,

@@ -258,10 +258,10 @@ mod tests {
 
     #[tokio::test]
     async fn a_node_that_does_not_rule_any_more_is_asked_until_one_does() {
-        let answers = std::sync::Mutex::new([ErrorCode::NOT_CONTROLLER, ErrorCode::NONE].into_iter());
+        let answers = parking_lot::Mutex::new([ErrorCode::NOT_CONTROLLER, ErrorCode::NONE].into_iter());
         let mut apis = ApiTable::new();
         apis.serve(0..=0, move |_, _: AllocateProducerIdsRequest| {
-            let error_code = answers.lock().unwrap().next().unwrap().0;
+            let error_code = answers.lock().next().unwrap().0;
             async move { AllocateProducerIdsResponse { error_code, producer_id_len: 5, ..Default::default() }.into() }
         });
         let (_listener, way) = controller(apis).await;

@@ -11,7 +11,7 @@ use std::{
     collections::BTreeSet,
     ops::RangeInclusive,
     sync::{
-        Arc, Mutex, PoisonError,
+        Arc,
         atomic::{AtomicI64, Ordering},
     },
     time::Duration,
@@ -39,6 +39,7 @@ use kedge_replica::{
     ImageCell, LinkCell,
     link::{ControllerLink, Heartbeat, HeartbeatReply, IsrChange, IsrReply, LinkError, ProducerIdBlock, SHOWN_TIMEOUT},
 };
+use parking_lot::Mutex;
 use tokio::{
     sync::watch,
     time::{Instant, sleep, timeout},
@@ -234,8 +235,8 @@ impl ZooKeeperLink {
         self.tree.send_modify(|tree| tree.is_current = false);
     }
 
-    fn lock_registration(&self) -> std::sync::MutexGuard<'_, Option<Registration>> {
-        self.registration.lock().unwrap_or_else(PoisonError::into_inner)
+    fn lock_registration(&self) -> parking_lot::MutexGuard<'_, Option<Registration>> {
+        self.registration.lock()
     }
 
     /// Czxid of our registration; −1 before it.
@@ -245,7 +246,7 @@ impl ZooKeeperLink {
 
     /// A notice names no directory: the controller asks this broker for its replicas, and their answers tell. One for all that are new.
     async fn tell_of_log_dirs(&self, offline: Vec<Uuid>) {
-        let told = || self.log_dirs_told.lock().unwrap_or_else(PoisonError::into_inner);
+        let told = || self.log_dirs_told.lock();
         if offline.iter().all(|directory| told().contains(directory)) {
             return;
         }
@@ -258,7 +259,7 @@ impl ZooKeeperLink {
     /// One attempt at a controlled shutdown. True when this broker may stop: nothing is left to hand over, or the tries are used up.
     async fn controlled_shutdown(&self) -> Result<bool, LinkError> {
         {
-            let mut tries = self.shutdown_tries.lock().unwrap_or_else(PoisonError::into_inner);
+            let mut tries = self.shutdown_tries.lock();
             if tries.next_at.is_some_and(|next_at| Instant::now() < next_at) {
                 return Ok(false);
             }

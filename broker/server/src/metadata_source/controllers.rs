@@ -1,12 +1,10 @@
 //! Where a broker finds the controllers: in its configuration at first, and in the metadata log if the quorum is dynamic.
 
-use std::{
-    collections::BTreeMap,
-    sync::{Arc, Mutex, MutexGuard},
-};
+use std::{collections::BTreeMap, sync::Arc};
 
 use kedge_config::KafkaConfig;
 use kedge_metadata_state::BrokerId;
+use parking_lot::{Mutex, MutexGuard};
 
 use super::stall::StallDetector;
 
@@ -56,12 +54,12 @@ impl Controllers {
     }
 
     fn learned(&self) -> MutexGuard<'_, Learned> {
-        self.learned.lock().expect("no panic while locked")
+        self.learned.lock()
     }
 
     /// Compares how the heartbeats to these controllers and the fetches from them fare.
     pub(crate) fn stall(&self) -> MutexGuard<'_, StallDetector> {
-        self.stall.lock().expect("no panic while locked")
+        self.stall.lock()
     }
 
     /// The listener whose endpoints this broker uses.

@@ -142,7 +142,6 @@ fn log_new_failure(request: &str, result: Result<(), LinkError>, last_failure: &
 
 #[cfg(test)]
 mod tests {
-    use std::sync::Mutex;
 
     use async_trait::async_trait;
     use bytes::Bytes;
@@ -153,6 +152,7 @@ mod tests {
         Linked,
         link::{HeartbeatReply, IsrChange, IsrReply, NoLink, ProducerIdBlock},
     };
+    use parking_lot::Mutex;
 
     use super::*;
     use crate::metadata_source::MetadataSource;
@@ -169,7 +169,7 @@ mod tests {
         }
 
         async fn register(&self, registration: Registration) -> Result<i64, LinkError> {
-            self.0.lock().unwrap().push("register".to_owned());
+            self.0.lock().push("register".to_owned());
             match registration.broker.directories.is_empty() {
                 true => Err(LinkError::Refused(ErrorCode::INVALID_REGISTRATION)),
                 false => Ok(7),
@@ -177,7 +177,7 @@ mod tests {
         }
 
         async fn heartbeat(&self, heartbeat: Heartbeat) -> Result<HeartbeatReply, LinkError> {
-            let mut said = self.0.lock().unwrap();
+            let mut said = self.0.lock();
             said.push(format!("alive at {}", heartbeat.current_metadata_offset));
             match said.len() {
                 3 => Err(LinkError::Refused(ErrorCode::BROKER_ID_NOT_REGISTERED)),
@@ -243,7 +243,7 @@ mod tests {
         let quorum = Arc::new(Forgetful::default());
         let armed = watch::Sender::new(Some(QuorumSide { observe: Arc::new(observe), link: quorum.clone() }));
         let _ = timeout(Duration::from_secs(5), joiner(&armed, Arc::default(), Vec::new()).run()).await;
-        assert!(quorum.0.lock().unwrap().len() > 5, "it keeps trying");
+        assert!(quorum.0.lock().len() > 5, "it keeps trying");
         let text = lines.text();
         assert!(text.lines().count() == 1 && text.contains("WARN") && text.contains("INVALID_REGISTRATION"), "{text}");
     }
@@ -259,14 +259,14 @@ mod tests {
         let joiner = joiner(&armed, progress, vec![Uuid::ONE]);
         let joining = tokio::spawn(joiner.run());
         sleep(Duration::from_secs(5)).await;
-        assert_eq!(old.0.lock().unwrap()[..5], ["register", "alive at 500", "alive at 500", "register", "alive at -1"]);
+        assert_eq!(old.0.lock()[..5], ["register", "alive at 500", "alive at 500", "register", "alive at -1"]);
         // Armed for another one, it leaves the first.
         armed.send_replace(side(&new));
         sleep(Duration::from_secs(1)).await;
-        let told = old.0.lock().unwrap().len();
+        let told = old.0.lock().len();
         sleep(Duration::from_secs(10)).await;
-        assert_eq!(old.0.lock().unwrap().len(), told);
-        assert_eq!(new.0.lock().unwrap()[..2], ["register", "alive at -1"]);
+        assert_eq!(old.0.lock().len(), told);
+        assert_eq!(new.0.lock()[..2], ["register", "alive at -1"]);
         joining.abort();
     }
 }

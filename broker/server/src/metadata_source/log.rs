@@ -446,10 +446,7 @@ mod tests {
     use std::{
         collections::BTreeMap,
         net::SocketAddr,
-        sync::{
-            Mutex,
-            atomic::{AtomicBool, Ordering},
-        },
+        sync::atomic::{AtomicBool, Ordering},
     };
 
     use kedge_metadata_state::records::{MetadataRecord, NoOpRecord};
@@ -466,6 +463,7 @@ mod tests {
         },
     };
     use kedge_replica::link::{ControllerLink as _, Heartbeat};
+    use parking_lot::Mutex;
     use tokio::{net::TcpListener, time::timeout};
 
     use super::*;
@@ -529,7 +527,7 @@ mod tests {
         let voter = voter(move |fetch_offset| PartitionData {
             current_leader: LeaderIdAndEpoch { leader_id: 1, leader_epoch: 1 },
             high_watermark: fetch_offset + 1,
-            records: answers.lock().unwrap().next().map(Records::Bytes),
+            records: answers.lock().next().map(Records::Bytes),
             ..Default::default()
         });
         let voter = voter.await;

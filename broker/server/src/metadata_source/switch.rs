@@ -13,7 +13,7 @@ mod witness;
 use std::{
     collections::VecDeque,
     sync::{
-        Arc, Mutex, PoisonError,
+        Arc,
         atomic::{AtomicU64, Ordering},
     },
 };
@@ -24,6 +24,7 @@ use kedge_metadata_state::{Authority, BrokerEpoch, Delta, Image, image::ZkMigrat
 use kedge_metadata_store::ControllerZnode;
 use kedge_net::blocking::may_block;
 use kedge_replica::{ImageCell, LinkCell, Linked, SourceStamp, link::ControllerLink};
+use parking_lot::Mutex;
 use tokio::sync::watch;
 use tracing::{error, info, warn};
 
@@ -184,11 +185,11 @@ impl SwitchProgress {
 
     /// What keeps it from changing.
     pub fn blocked(&self) -> Vec<String> {
-        self.blocked.lock().unwrap_or_else(PoisonError::into_inner).clone()
+        self.blocked.lock().clone()
     }
 
     fn set_blocked(&self, problems: Vec<String>) {
-        *self.blocked.lock().unwrap_or_else(PoisonError::into_inner) = problems;
+        *self.blocked.lock() = problems;
     }
 }
 

@@ -1,10 +1,8 @@
 //! How busy the runtime's threads are. Kafka has pools for sockets and for requests; here the same threads do both.
 
-use std::{
-    sync::{Mutex, PoisonError},
-    time::Duration,
-};
+use std::time::Duration;
 
+use parking_lot::Mutex;
 use tokio::{runtime::RuntimeMetrics, time::Instant};
 
 use super::{Page, families::*};
@@ -52,7 +50,7 @@ impl IdleThreads {
 
     /// Prints it, under the names of both pools.
     pub fn collect(&self, page: &mut Page) {
-        let mut window = self.window.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut window = self.window.lock();
         let idle_share = window.look(Instant::now(), busy(&self.runtime), self.runtime.num_workers());
         page.put(&NETWORK_IDLE, &[], idle_share);
         page.put(&HANDLER_IDLE, &[], idle_share);

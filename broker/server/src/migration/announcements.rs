@@ -3,16 +3,13 @@
 //! Such a broker can register with neither store until some broker has taken over as the ZooKeeper controller. If all brokers have
 //! restarted, the quorum would know no address to ask. So a starting broker announces its own.
 
-use std::{
-    collections::BTreeMap,
-    sync::{Mutex, MutexGuard, PoisonError},
-    time::Duration,
-};
+use std::{collections::BTreeMap, time::Duration};
 
 use kedge_metadata_state::{BrokerId, Image, sidecar::MigrationPhase};
 use kedge_metadata_store::{Registration, membership::Step};
 use kedge_migration::node_api::{NodeReply, NodeRequest};
 use kedge_net::{connector::SharedConnector, node_api};
+use parking_lot::{Mutex, MutexGuard};
 use tokio::{
     task::JoinSet,
     time::{Instant, sleep},
@@ -85,7 +82,7 @@ impl Announcements {
     }
 
     fn current(&self) -> MutexGuard<'_, BTreeMap<BrokerId, (Instant, Addresses)>> {
-        let mut all = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut all = self.0.lock();
         all.retain(|_, (received, _)| received.elapsed() < LIFETIME);
         all
     }

@@ -2,7 +2,7 @@
 
 mod kafka_requests;
 
-use std::{collections::BTreeMap, sync::Mutex, time::Duration};
+use std::{collections::BTreeMap, time::Duration};
 
 use async_trait::async_trait;
 use bytes::{BufMut, Bytes, BytesMut};
@@ -13,6 +13,7 @@ use kedge_net::{
     rights::RAFT_RPC_API,
 };
 use kedge_raft::{KafkaRequest, KafkaResponse, Peer, RaftNode, RaftRpc, RaftTransport, TransportError};
+use parking_lot::Mutex;
 
 use self::kafka_requests::Sender;
 
@@ -65,7 +66,7 @@ impl RaftConnections {
     }
 
     async fn take(&self, peer: &Peer, purpose: Purpose, timeout: Duration) -> Result<NodeConnection, TransportError> {
-        let kept = self.idle.lock().expect("no panic while locked").remove(&(peer.clone(), purpose));
+        let kept = self.idle.lock().remove(&(peer.clone(), purpose));
         if let Some(connection) = kept {
             return Ok(connection);
         }
@@ -79,7 +80,7 @@ impl RaftConnections {
     }
 
     fn keep(&self, peer: &Peer, purpose: Purpose, connection: NodeConnection) {
-        self.idle.lock().expect("no panic while locked").insert((peer.clone(), purpose), connection);
+        self.idle.lock().insert((peer.clone(), purpose), connection);
     }
 }
 

@@ -1,13 +1,11 @@
 //! Metadata of all topics, encoded once for all clients that ask for it: after a restart they come at once, and answers that are written
 //! anew for each of them keep a broker from its heartbeats.
 
-use std::{
-    collections::BTreeMap,
-    sync::{Arc, Mutex, PoisonError},
-};
+use std::{collections::BTreeMap, sync::Arc};
 
 use bytes::Bytes;
 use kedge_metadata_state::{BrokerId, Image};
+use parking_lot::Mutex;
 
 /// What an answer depends on beside the image: listener, version and the controller that it names.
 type Asked = (Arc<str>, i16, BrokerId);
@@ -30,7 +28,7 @@ impl AllTopics {
         asked: Asked,
         encode: impl FnOnce() -> Result<Bytes, E>,
     ) -> Result<Bytes, E> {
-        let mut kept = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut kept = self.0.lock();
         if !kept.image.as_ref().is_some_and(|known| Arc::ptr_eq(known, image)) {
             *kept = Kept { image: Some(image.clone()), answers: BTreeMap::new() };
         }

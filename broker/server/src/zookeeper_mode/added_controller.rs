@@ -3,12 +3,13 @@
 //! It is the controller of any other node, with a derived configuration and threads of its own. The broker reaches it over the
 //! network, like the other voters. `docs/decisions/0026-controllers-on-the-brokers.md` has the rules.
 
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 
 use kedge_config::{KafkaConfig, ListenerConfig};
 use kedge_log::{MetaProperties, OsFileSystem};
 use kedge_migration::controller_role::Addresses;
 use kedge_net::blocking::may_block;
+use parking_lot::{Mutex, MutexGuard};
 use tokio::sync::{Semaphore, SemaphorePermit, watch};
 use tracing::{error, warn};
 
@@ -77,7 +78,7 @@ impl AddedController {
     }
 
     fn running(&self) -> MutexGuard<'_, Option<Running>> {
-        self.running.lock().unwrap_or_else(PoisonError::into_inner)
+        self.running.lock()
     }
 
     pub(super) fn subscribe(&self) -> CurrentController {

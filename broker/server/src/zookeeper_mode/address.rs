@@ -1,8 +1,9 @@
 //! Which ZooKeeper a broker connects to: that of its properties file, unless `kedge migrate undo` has named another one since.
 
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 
 use kedge_metadata_state::image::ZkMigrationState;
+use parking_lot::Mutex;
 use tracing::warn;
 
 use super::source_file::{SourceFiles, UndoZooKeeper};
@@ -28,7 +29,7 @@ impl ZooKeeperAddress {
     }
 
     pub(super) fn get(&self) -> String {
-        self.current.lock().unwrap_or_else(PoisonError::into_inner).clone()
+        self.current.lock().clone()
     }
 
     /// Records what a metadata log says that is not finalized. `named` is the address of its last undo. Returns whether the address has
@@ -59,7 +60,7 @@ impl ZooKeeperAddress {
                 self.configured
             );
         }
-        let mut current = self.current.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut current = self.current.lock();
         std::mem::replace(&mut *current, connect.to_owned()) != connect
     }
 }

@@ -9,7 +9,7 @@ use std::{
     io,
     path::{Path, PathBuf},
     sync::{
-        Arc, Mutex, PoisonError,
+        Arc,
         atomic::{AtomicBool, Ordering},
     },
 };
@@ -18,6 +18,7 @@ use async_trait::async_trait;
 use kedge_log::{LogError, OsFileSystem, write_atomically};
 use kedge_net::blocking::may_block;
 use kedge_zookeeper::zk::{Zk, ZkConnector, ZkError, ZkEvents};
+use parking_lot::Mutex;
 use tracing::warn;
 
 use super::session::Sessions;
@@ -92,8 +93,8 @@ impl SessionFiles {
         self.log_dirs.iter().filter_map(write).collect()
     }
 
-    fn lock(&self) -> std::sync::MutexGuard<'_, Vec<i64>> {
-        self.session_ids.lock().unwrap_or_else(PoisonError::into_inner)
+    fn lock(&self) -> parking_lot::MutexGuard<'_, Vec<i64>> {
+        self.session_ids.lock()
     }
 }
 

@@ -16,11 +16,7 @@ mod source_file;
 mod tree;
 mod voter_directory;
 
-use std::{
-    collections::BTreeMap,
-    sync::{Arc, Mutex},
-    time::Duration,
-};
+use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use async_trait::async_trait;
 use kedge_config::KafkaConfig;
@@ -46,6 +42,7 @@ use kedge_replica::{
     link::{ControllerLink, NoLink},
 };
 use kedge_zookeeper::{Ensemble, ZooKeeperMember, ZooKeeperStore};
+use parking_lot::Mutex;
 use tokio::{sync::watch, task::JoinHandle, time::timeout};
 use tracing::warn;
 

@@ -2,7 +2,7 @@
 
 use std::{
     sync::{
-        Arc, Mutex, OnceLock, PoisonError, Weak,
+        Arc, OnceLock, Weak,
         atomic::{AtomicBool, Ordering},
     },
     time::Duration,
@@ -22,6 +22,7 @@ use kedge_zookeeper::{
     identity::read_cluster_id,
     zk::{Zk, ZkConnector, ZkError, ZkEvents},
 };
+use parking_lot::Mutex;
 use tokio::{sync::watch, time::sleep};
 use tracing::{error, info};
 
@@ -107,7 +108,7 @@ impl Sessions {
     }
 
     async fn end_all(&self) {
-        let open = std::mem::take(&mut *self.open.lock().unwrap_or_else(PoisonError::into_inner));
+        let open = std::mem::take(&mut *self.open.lock());
         for session in open.iter().filter_map(Weak::upgrade) {
             session.close().await;
         }
@@ -160,7 +161,7 @@ impl ZkConnector for Sessions {
                 opened = self.open_in_own_tree() => opened?,
             };
             {
-                let mut open = self.open.lock().unwrap_or_else(PoisonError::into_inner);
+                let mut open = self.open.lock();
                 // Checked under the lock, so that either `close` finds this session or it is not handed out.
                 if !is_closed.has_changed().unwrap_or(true) {
                     open.retain(|session| session.strong_count() > 0);
@@ -243,7 +244,7 @@ impl CandidateStore {
 
     fn take_term(&self) -> Option<ControllerTerm> {
         let taken = self.taken.borrow().clone()?;
-        taken.lock().unwrap_or_else(PoisonError::into_inner).take()
+        taken.lock().take()
     }
 }
 

@@ -48,7 +48,7 @@ pub(super) struct UndoZooKeeper {
 #[derive(Debug)]
 pub(super) struct SourceFiles {
     log_dirs: Vec<PathBuf>,
-    present: std::sync::Mutex<Option<Remembered>>,
+    present: parking_lot::Mutex<Option<Remembered>>,
 }
 
 impl SourceFiles {
@@ -77,16 +77,16 @@ impl SourceFiles {
                 }
             }
         }
-        SourceFiles { log_dirs: log_dirs.to_vec(), present: std::sync::Mutex::new(newest) }
+        SourceFiles { log_dirs: log_dirs.to_vec(), present: parking_lot::Mutex::new(newest) }
     }
 
     pub(super) fn present(&self) -> Option<Remembered> {
-        self.present.lock().unwrap_or_else(std::sync::PoisonError::into_inner).clone()
+        self.present.lock().clone()
     }
 
     /// Writes what is to be remembered into every directory that takes it.
     pub(super) fn remember(&self, cluster_id: &str, change: impl FnOnce(&mut Remembered)) {
-        let mut present = self.present.lock().unwrap_or_else(std::sync::PoisonError::into_inner);
+        let mut present = self.present.lock();
         let mut next = present.clone().unwrap_or_default();
         change(&mut next);
         next.cluster_id = cluster_id.to_owned();

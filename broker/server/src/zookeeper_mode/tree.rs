@@ -1,12 +1,13 @@
 //! A broker's connection to ZooKeeper, as its metadata source opens and closes it.
 
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 
 use async_trait::async_trait;
 use kedge_metadata_state::image::ZkMigrationState;
 use kedge_metadata_store::{Member, membership::Membership};
 use kedge_net::blocking::may_block;
 use kedge_replica::{LinkCell, link::ControllerLink};
+use parking_lot::Mutex;
 use tokio::{sync::watch, task::JoinHandle};
 use tracing::{info, warn};
 
@@ -36,7 +37,7 @@ pub(super) struct Tree {
 
 impl Tree {
     async fn disconnect(&self) {
-        let following = self.following.lock().unwrap_or_else(PoisonError::into_inner).take();
+        let following = self.following.lock().take();
         if let Some(following) = following {
             following.abort();
         }
@@ -69,7 +70,7 @@ impl TreeSide for Tree {
             }
         };
         let task = tokio::spawn(self.sessions.clone().until_closed(following));
-        let before = self.following.lock().unwrap_or_else(PoisonError::into_inner).replace(task);
+        let before = self.following.lock().replace(task);
         if let Some(before) = before {
             before.abort();
         }

@@ -6,7 +6,7 @@ use kedge_migration::{
     decide::Order,
     node_api::{NodeReply, NodeRequest},
     rollback::RollbackOrder,
-    state::Word,
+    state::MigrationState,
 };
 use kedge_net::{connector::SharedConnector, node_api};
 use kedge_protocol::{
@@ -59,15 +59,28 @@ pub(super) async fn create_topics(mut client: Client, witness: Arc<Witness>, pre
 
 pub(super) async fn migrate(connector: SharedConnector, witness: Arc<Witness>) {
     let order = Order::Start { without_brokers: BTreeSet::new() };
-    carry_out(&connector, &witness, order, Word::Prepared, Word::Dual).await;
+    carry_out(&connector, &witness, order, MigrationState::Prepared, MigrationState::Dual).await;
 }
 
 pub(super) async fn roll_back(connector: SharedConnector, witness: Arc<Witness>) {
-    carry_out(&connector, &witness, Order::Rollback(RollbackOrder::default()), Word::Dual, Word::Prepared).await;
+    carry_out(
+        &connector,
+        &witness,
+        Order::Rollback(RollbackOrder::default()),
+        MigrationState::Dual,
+        MigrationState::Prepared,
+    )
+    .await;
 }
 
 /// Gives the order whenever the migration is in the state `from`, until it is in the state `to`.
-async fn carry_out(connector: &SharedConnector, witness: &Witness, order: Order, from: Word, to: Word) {
+async fn carry_out(
+    connector: &SharedConnector,
+    witness: &Witness,
+    order: Order,
+    from: MigrationState,
+    to: MigrationState,
+) {
     let order = NodeRequest::Order { cluster_id: CLUSTER_ID.to_owned(), execute: true, order };
     let mut last_state = None;
     loop {
@@ -91,7 +104,7 @@ async fn carry_out(connector: &SharedConnector, witness: &Witness, order: Order,
 }
 
 /// Its address, and the state that it reports.
-async fn active_controller(connector: &SharedConnector) -> Option<(String, Word)> {
+async fn active_controller(connector: &SharedConnector) -> Option<(String, MigrationState)> {
     for voter_id in VOTERS {
         let voter = address(voter_id, CONTROLLER_PORT).to_string();
         let reply = node_api::call(connector, &voter, &NodeRequest::Status, REQUEST_TIMEOUT).await;

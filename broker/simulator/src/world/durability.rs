@@ -1,12 +1,9 @@
 //! The table in `docs/durability.md`: one producer, one partition and one failure for each of its cells.
 
-use std::{
-    collections::BTreeSet,
-    sync::{Arc, Mutex},
-    time::Duration,
-};
+use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
 use kedge_protocol::batch::BatchBuilder;
+use parking_lot::Mutex;
 
 use self::{Expected::*, Fault::*};
 use super::{How, World, notice_panics};
@@ -131,7 +128,7 @@ async fn produce(mut client: Client, witness: Arc<Witness>, acks: i16, acknowled
         let mut batch = BatchBuilder::new(0);
         batch.append(BEGINNING_MS, None, Some(value.as_bytes()), &[]);
         if let Ok(offset) = load::send(&mut client, PLACE, None, acks, &batch.build()).await {
-            acknowledged.lock().unwrap().push(((offset, value), witness.now()));
+            acknowledged.lock().push(((offset, value), witness.now()));
         }
         client.pause(150).await;
     }
@@ -177,7 +174,7 @@ impl World {
         if replicas.iter().any(|replica| *replica != replicas[0]) {
             return Err(format!("the replicas differ: {replicas:?}"));
         }
-        let acknowledged = acknowledged.lock().unwrap();
+        let acknowledged = acknowledged.lock();
         assert!(acknowledged.len() >= 10, "only {} records were acknowledged", acknowledged.len());
         let oldest_lost = acknowledged.iter().find(|(record, _)| !replicas[0].contains(record));
         Ok(oldest_lost.map(|(_, acknowledged_at)| failed_at.saturating_sub(*acknowledged_at)))

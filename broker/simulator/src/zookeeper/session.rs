@@ -60,7 +60,7 @@ impl Connector {
     }
 
     fn draw_failure(&self) -> Option<Failure> {
-        let mut state = self.ensemble.state.lock().unwrap();
+        let mut state = self.ensemble.state.lock();
         let fails = state.failing.contains(&self.broker_id) && state.random.one_in(3);
         let failures = [Failure::RequestLost, Failure::ResponseLost, Failure::Throttled, Failure::Refused];
         fails.then(|| state.random.one_of(&failures))

@@ -92,7 +92,7 @@ async fn ask_leaders(
 
 #[cfg(test)]
 mod tests {
-    use std::{future::ready, sync::Mutex};
+    use std::future::ready;
 
     use kedge_net::{
         dispatch::ApiTable,
@@ -103,6 +103,7 @@ mod tests {
         list_offsets_response::{ListOffsetsPartitionResponse, ListOffsetsTopicResponse},
         metadata_response::{MetadataResponseBroker, MetadataResponsePartition, MetadataResponseTopic},
     };
+    use parking_lot::Mutex;
 
     use super::*;
 
@@ -125,7 +126,7 @@ mod tests {
         let errors = [ErrorCode::UNKNOWN_TOPIC_OR_PARTITION, ErrorCode::NOT_LEADER_OR_FOLLOWER, ErrorCode::NONE];
         let errors = Mutex::new(errors.into_iter());
         apis.serve(1..=7, move |_, _: ListOffsetsRequest| {
-            let error_code = errors.lock().unwrap().next().unwrap().0;
+            let error_code = errors.lock().next().unwrap().0;
             let partitions = vec![ListOffsetsPartitionResponse { error_code, offset: 7, ..Default::default() }];
             let topics = vec![ListOffsetsTopicResponse { name: "t".to_owned(), partitions }];
             ready(ListOffsetsResponse { topics, ..Default::default() }.into())

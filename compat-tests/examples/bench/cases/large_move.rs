@@ -11,7 +11,7 @@ use kedge_harness::{
     Kedge,
     cluster::Shape,
     load::{Library, Load},
-    migration::Move,
+    migration::MigrationCluster,
     node_calls::{self, ASK_TIMEOUT},
 };
 use kedge_real_parts::{Properties, TestSite};
@@ -42,14 +42,14 @@ pub(super) const THERE: Way = ("start", "dual", "kraft");
 pub(super) const BACK: Way = ("rollback", "prepared", "zookeeper");
 
 /// A cluster that is ready to migrate, and the address of its active controller.
-pub(super) fn prepare(site: &TestSite) -> (Move, String) {
+pub(super) fn prepare(site: &TestSite) -> (MigrationCluster, String) {
     // Kafka's own values, where the clusters of tests have others.
     let defaults = Properties::new()
         .with("zookeeper.session.timeout.ms", 18_000)
         .with("broker.session.timeout.ms", 9_000)
         .with("leader.imbalance.check.interval.seconds", 300)
         .with("leader.imbalance.per.broker.percentage", 10);
-    let moving = Move::prepare(site, SHAPE, &defaults);
+    let moving = MigrationCluster::prepare(site, SHAPE, &defaults);
     let controller = wait_for_controller(&moving.cluster.brokers[0].bootstrap(), SHAPE.n_brokers);
     (moving, controller)
 }
@@ -80,7 +80,7 @@ fn measure(subject: &Subject) -> Vec<Figure> {
     figures
 }
 
-fn go(moving: &Move, load: &mut Load, topic: &str, way: Way, name: String) -> [Figure; 3] {
+fn go(moving: &MigrationCluster, load: &mut Load, topic: &str, way: Way, name: String) -> [Figure; 3] {
     let brokers: Vec<String> = moving.cluster.brokers.iter().map(Kedge::bootstrap).collect();
     let since_ms = now_ms();
     std::thread::scope(|scope| {
@@ -100,7 +100,7 @@ fn go(moving: &Move, load: &mut Load, topic: &str, way: Way, name: String) -> [F
     })
 }
 
-pub(super) fn wait_for_end_of(moving: &Move, (_, state, authority): Way) {
+pub(super) fn wait_for_end_of(moving: &MigrationCluster, (_, state, authority): Way) {
     let controllers: Vec<String> = moving.cluster.controllers.iter().map(|it| it.address_of("CONTROLLER")).collect();
     poll(state, || {
         let (_, status) = node_calls::active_status(&controllers)?;

@@ -8,7 +8,7 @@ use kedge_harness::{
     SOON,
     cluster::{CHROOT, FIRST_CONTROLLER_ID, Shape, broker_properties, cluster_id, with_all},
     load::{Library, Load},
-    migration::Move,
+    migration::MigrationCluster,
     topics::wait_for_full_isr,
 };
 use kedge_real_parts::{KafkaConfig, KafkaNode, Properties, TestSite, ZooKeeperEnsemble, ZooKeeperVersion};
@@ -31,7 +31,7 @@ fn measure(subject: &Subject) -> Vec<Figure> {
     let extra = Properties::new().with("min.insync.replicas", 2);
     match subject.system {
         System::Kedge => {
-            let cluster = Move::prepare(&subject.site, SHAPE, &extra);
+            let cluster = MigrationCluster::prepare(&subject.site, SHAPE, &extra);
             under_load(&subject.site, &cluster.cluster.bootstrap(), &topics, || cluster.forward())
         }
         System::Apache3 | System::Apache4 => {

@@ -5,7 +5,7 @@ use std::time::Duration;
 use kedge_compat_tests::benchmark::{Figure, System, grouped};
 use kedge_harness::{
     load::{Library, Load},
-    migration::Move,
+    migration::MigrationCluster,
 };
 
 use super::{
@@ -58,7 +58,7 @@ fn measure(subject: &Subject) -> Vec<Figure> {
 }
 
 /// Creates at least that many partitions, and returns how many.
-fn add_idle(moving: &Move, prefix: &str, partitions: usize) -> usize {
+fn add_idle(moving: &MigrationCluster, prefix: &str, partitions: usize) -> usize {
     let controller = wait_for_controller(&moving.cluster.brokers[0].bootstrap(), moving.cluster.brokers.len());
     let idle = Topics::named(prefix, partitions.div_ceil(100), 100);
     idle.create(&controller, 3);
@@ -70,7 +70,7 @@ fn add_idle(moving: &Move, prefix: &str, partitions: usize) -> usize {
 }
 
 /// The brokers' CPU in percent of a core.
-fn cpu_percent(moving: &Move) -> f64 {
+fn cpu_percent(moving: &MigrationCluster) -> f64 {
     let cpu_time = || moving.cluster.brokers.iter().map(|it| it.process.cpu_time().unwrap()).sum::<Duration>();
     let before = cpu_time();
     std::thread::sleep(CPU_WINDOW);
@@ -78,7 +78,7 @@ fn cpu_percent(moving: &Move) -> f64 {
 }
 
 /// Migrates or rolls back. Nothing else may have happened during the last [`LATENCY_WINDOW`].
-fn switch(moving: &Move, load: &mut Load, way: Way, words: &str) -> [Figure; 2] {
+fn switch(moving: &MigrationCluster, load: &mut Load, way: Way, words: &str) -> [Figure; 2] {
     let since_ms = now_ms();
     let usual_ms = load.slowest_ms_since(since_ms - LATENCY_WINDOW.as_millis() as u64).max(1) as f64;
     moving.order(way.0);

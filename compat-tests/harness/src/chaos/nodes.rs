@@ -15,7 +15,7 @@ use crate::{
     cluster::{Cluster, node_id, started},
     conductor::Conductor,
     disk::disk_or_skip,
-    migration::{Move, unarmed},
+    migration::{MigrationCluster, unarmed},
     network::{BROKERS, Network, SHAPE, VOTERS, ZOOKEEPER},
     shares::all_topics,
 };
@@ -61,7 +61,8 @@ impl Nodes<'_> {
         };
         let start_brokers = |_: &_, configs: Vec<_>| started(configs.into_iter().map(start_broker).collect());
         let place = |config| network.place(config);
-        let subject = Move::prepare_with_controllers(site, zookeeper, SHAPE, &settings(), place, start_brokers);
+        let subject =
+            MigrationCluster::prepare_with_controllers(site, zookeeper, SHAPE, &settings(), place, start_brokers);
         Nodes { conductor: Conductor::new(site, subject), network, disks, first_broker: 0, first_controller: 0 }
     }
 

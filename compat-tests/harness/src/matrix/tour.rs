@@ -3,7 +3,6 @@
 use std::{
     collections::BTreeMap,
     panic::{AssertUnwindSafe, catch_unwind},
-    sync::Mutex,
 };
 
 use kedge_compat_tests::matrix::{
@@ -15,6 +14,7 @@ use kedge_real_parts::{
     ClassPath, KafkaConfig, KafkaNode, Properties, TEST_CLUSTER_ID, TestSite, ZooKeeperEnsemble, ZooKeeperVersion,
     eventually,
 };
+use parking_lot::Mutex;
 
 use super::{
     body::{self, Standing},
@@ -25,7 +25,7 @@ use crate::{
     Kedge, SOON,
     cluster::{Cluster, Mode, Shape, started, wait_for_controller},
     handover::Handover,
-    migration::{Move, unarmed},
+    migration::{MigrationCluster, unarmed},
     topics::{all_in_sync, wait_for_preferred_leaders},
 };
 
@@ -64,7 +64,7 @@ pub fn side_by_side<T: Send, R: Send>(
     work: impl Fn(T) -> R + Sync,
 ) -> Vec<R> {
     let all = Mutex::new(all);
-    let next = || all.lock().unwrap().next();
+    let next = || all.lock().next();
     let lane = || std::iter::from_fn(next).map(&work).collect::<Vec<R>>();
     std::thread::scope(|scope| {
         let lanes: Vec<_> = (0..lanes).map(|_| scope.spawn(lane)).collect();
@@ -177,7 +177,7 @@ impl Walk<'_> {
         let server = SERVERS[ZOOKEEPERS.iter().position(|it| Some(*it) == self.tour.zookeeper).unwrap()];
         let zookeeper = ZooKeeperEnsemble::start(site, 1, server).unwrap();
         let (mut guests, mut returning) = (None, None);
-        let mut subject = Move::prepare_by(site, zookeeper, SHAPE, &properties(), |zookeeper, configs| {
+        let mut subject = MigrationCluster::prepare_by(site, zookeeper, SHAPE, &properties(), |zookeeper, configs| {
             let bootstrap = configs.iter().map(KafkaConfig::bootstrap).collect::<Vec<_>>().join(",");
             let Some(peer) = self.peer() else {
                 let brokers = started(configs.into_iter().map(|config| Kedge::spawn(site, config)).collect());

@@ -9,7 +9,7 @@ use kedge_harness::{
     handover::Handover,
     load::{Library, Load},
     many_topics::create_topics,
-    migration::Move,
+    migration::MigrationCluster,
     node_calls,
     secured::{Credentials, Login, PLAIN, SCRAM},
     topics::{all_in_sync, create_on_the_wire, wait_for_full_isr},
@@ -38,7 +38,7 @@ fn restart_all(brokers: &mut [Kedge], kills: bool) {
 fn the_whole_cluster_is_stopped_and_started_in_every_state() {
     let site = TestSite::new("combined").unwrap();
     KedgeProcess::use_crash_points(&site).unwrap();
-    let mut conductor = Conductor::new(&site, Move::prepare_on_brokers(&site, THREE, &min_isr_2()));
+    let mut conductor = Conductor::new(&site, MigrationCluster::prepare_on_brokers(&site, THREE, &min_isr_2()));
     let mut load = start_load(&conductor.subject);
     let bootstrap = conductor.subject.cluster.bootstrap();
     let mut settle = |conductor: &Conductor, state: &str| {
@@ -105,7 +105,8 @@ fn wait_until_it_votes(broker: &Kedge) {
 #[test]
 fn a_voter_that_loses_a_disk_copies_the_log_and_never_forms_a_quorum() {
     let site = TestSite::new("combined").unwrap();
-    let mut subject = Move::without_voters(&site, THREE, &min_isr_2(), |config| with_two_log_dirs(config).0);
+    let mut subject =
+        MigrationCluster::without_voters(&site, THREE, &min_isr_2(), |config| with_two_log_dirs(config).0);
     subject.add_voters().success().unwrap();
     let mut load = start_load(&subject);
     let bootstrap = subject.cluster.bootstrap();
@@ -174,7 +175,7 @@ fn a_voter_that_loses_a_disk_copies_the_log_and_never_forms_a_quorum() {
 #[test]
 fn the_only_voter_waits_without_its_log_until_the_operator_returns_it_to_zookeeper() {
     let site = TestSite::new("combined").unwrap();
-    let mut subject = Move::prepare_on_brokers(&site, ONE, &Properties::new());
+    let mut subject = MigrationCluster::prepare_on_brokers(&site, ONE, &Properties::new());
     let mut load = start_load(&subject);
     subject.forward();
     subject.wait_until_equal();
@@ -204,7 +205,7 @@ fn the_only_voter_waits_without_its_log_until_the_operator_returns_it_to_zookeep
 #[test]
 fn a_voter_that_misses_the_rollback_and_the_dismissal_cannot_harm_the_next_quorum() {
     let site = TestSite::new("combined").unwrap();
-    let mut subject = Move::prepare_on_brokers(&site, THREE, &min_isr_2());
+    let mut subject = MigrationCluster::prepare_on_brokers(&site, THREE, &min_isr_2());
     let mut load = start_load(&subject);
     subject.forward();
     subject.cluster.brokers[2].stop();
@@ -225,7 +226,7 @@ fn a_voter_that_misses_the_rollback_and_the_dismissal_cannot_harm_the_next_quoru
 fn a_voter_that_misses_a_rollback_before_the_copy_can_be_dismissed() {
     let site = TestSite::new("combined").unwrap();
     KedgeProcess::use_crash_points(&site).unwrap();
-    let mut subject = Move::prepare_on_brokers(&site, THREE, &Properties::new());
+    let mut subject = MigrationCluster::prepare_on_brokers(&site, THREE, &Properties::new());
     let trap = Trap::set(&site, "fwd2-staged", Deed::Pause);
     subject.order("start");
     eventually(SOON, "the state joining", || trap.was_passed("fwd2-staged")).unwrap();
@@ -268,7 +269,8 @@ fn secured_migration(admin: Login, change: impl Fn(KafkaConfig) -> KafkaConfig) 
     let site = TestSite::new("combined").unwrap();
     let credentials = Credentials::new(&site);
     let shape = Shape { n_brokers: 4, ..THREE };
-    let mut subject = Move::without_voters(&site, shape, &min_isr_2(), |it| change(secured(&site, &credentials, it)));
+    let mut subject =
+        MigrationCluster::without_voters(&site, shape, &min_isr_2(), |it| change(secured(&site, &credentials, it)));
     subject.log_in_with(credentials.client_file(admin).as_ref());
     let plain = subject.cluster.bootstrap();
     for line in [
@@ -339,7 +341,7 @@ fn a_controller_listener_with_its_own_settings_uses_client_certificates() {
 }
 
 /// Runs `kedge migrate prepare` with a login for the controller listener only.
-fn add_voters_as(subject: &Move, credentials: &Credentials, login: Login) -> kedge_real_parts::ToolOutput {
+fn add_voters_as(subject: &MigrationCluster, credentials: &Credentials, login: Login) -> kedge_real_parts::ToolOutput {
     let file = credentials.client_file(login);
     subject.execute_on_brokers(&["prepare", "--on-brokers", &subject.on_brokers(), "--controller-config", &file])
 }
@@ -348,7 +350,7 @@ fn add_voters_as(subject: &Move, credentials: &Credentials, login: Login) -> ked
 fn prepare_says_why_voters_that_are_no_super_users_elect_nobody() {
     let site = TestSite::new("combined").unwrap();
     let credentials = Credentials::new(&site);
-    let subject = Move::without_voters(&site, THREE, &Properties::new(), |config| {
+    let subject = MigrationCluster::without_voters(&site, THREE, &Properties::new(), |config| {
         secured(&site, &credentials, config)
             .with("super.users", "User:ANONYMOUS")
             .with("allow.everyone.if.no.acl.found", true)
@@ -363,7 +365,7 @@ fn prepare_names_the_connections_between_voters_that_fail() {
     let site = TestSite::new("combined").unwrap();
     let credentials = Credentials::new(&site);
     // The brokers use another password than the one that the controller listener expects.
-    let subject = Move::without_voters(&site, THREE, &Properties::new(), |config| {
+    let subject = MigrationCluster::without_voters(&site, THREE, &Properties::new(), |config| {
         let jaas = format!("{PLAIN} user_node=\"hare\" username=\"node\" password=\"fox\";");
         secured(&site, &credentials, config)
             .with("listener.security.protocol.map", "PLAINTEXT:PLAINTEXT,SECURE:SASL_SSL,QUORUM:SASL_SSL")
@@ -381,8 +383,11 @@ fn prepare_names_the_connections_between_voters_that_fail() {
 #[test]
 fn a_broker_that_is_added_in_dual_write_finds_the_voters() {
     let site = TestSite::new("combined").unwrap();
-    let mut subject =
-        Move::prepare_on_brokers(&site, Shape { n_controllers: 1, n_brokers: 2, ..THREE }, &Properties::new());
+    let mut subject = MigrationCluster::prepare_on_brokers(
+        &site,
+        Shape { n_controllers: 1, n_brokers: 2, ..THREE },
+        &Properties::new(),
+    );
     subject.forward();
     let config = KafkaConfig::zookeeper_broker(&site, 3, &subject.connect).unwrap();
     subject.cluster.brokers.push(Kedge::start(&site, with_all(config, &broker_properties(2))));
@@ -406,7 +411,7 @@ fn ten_thousand_partitions_are_copied_under_load_without_an_election() {
     const TIMEOUT: Duration = Duration::from_secs(240);
     let site = TestSite::new("combined").unwrap();
     let defaults = min_isr_2().with("zookeeper.session.timeout.ms", 18_000).with("broker.session.timeout.ms", 9_000);
-    let subject = Move::without_voters(&site, THREE, &defaults, |config| config);
+    let subject = MigrationCluster::without_voters(&site, THREE, &defaults, |config| config);
     let bootstrap = subject.cluster.bootstrap();
     create_topics(&site, &bootstrap, "archive", 100, 100, 3);
     let mut load = start_load(&subject);
@@ -434,7 +439,7 @@ fn assert_apache_kafka_exits(config: KafkaConfig) {
 fn the_handover_ends_on_combined_apache_kafka_4_nodes() {
     let site = TestSite::new("combined").unwrap();
     let sessions = min_isr_2().with("broker.session.timeout.ms", 18_000);
-    let mut subject = Move::prepare_on_brokers(&site, THREE, &sessions);
+    let mut subject = MigrationCluster::prepare_on_brokers(&site, THREE, &sessions);
     let mut load = start_load(&subject);
     let bootstrap = subject.cluster.bootstrap();
     let mut settle = || {
@@ -456,7 +461,7 @@ fn the_handover_ends_on_combined_apache_kafka_4_nodes() {
     subject.finalize();
     subject.stop_zookeeper();
 
-    let Move { cluster, controllers, cluster_id, .. } = subject;
+    let MigrationCluster { cluster, controllers, cluster_id, .. } = subject;
     let mut handover = Handover::of_brokers(cluster, &controllers, &cluster_id, ClassPath::Kafka4_4_0);
     handover.write_files();
     // In KRaft mode, it would start an empty one.
@@ -488,15 +493,18 @@ fn the_handover_ends_on_combined_apache_kafka_4_nodes() {
 fn one_broker_with_a_separate_metadata_log_directory_becomes_apache_kafka_4_and_returns() {
     let site = TestSite::new("combined").unwrap();
     let metadata_dir = site.unique_directory("metadata").unwrap();
-    let mut subject =
-        Move::prepare_on_brokers(&site, ONE, &Properties::new().with("metadata.log.dir", metadata_dir.display()));
+    let mut subject = MigrationCluster::prepare_on_brokers(
+        &site,
+        ONE,
+        &Properties::new().with("metadata.log.dir", metadata_dir.display()),
+    );
     let mut load = start_load(&subject);
     subject.forward();
     subject.finalize();
     subject.stop_zookeeper();
     assert!(metadata_dir.join(VOTER_DIR).is_dir());
 
-    let Move { cluster, controllers, cluster_id, .. } = subject;
+    let MigrationCluster { cluster, controllers, cluster_id, .. } = subject;
     let mut handover = Handover::of_brokers(cluster, &controllers, &cluster_id, ClassPath::Kafka4_4_0);
     handover.write_files();
     handover.replace_with_apache(1);

@@ -8,14 +8,14 @@ use super::*;
 
 const CANARY: &str = "__kedge_canary";
 
-fn monitored(site: &TestSite, shape: Shape, extra: &Properties, more: &[&str]) -> Move {
-    let subject = Move::prepare_unarmed(site, shape, extra);
+fn monitored(site: &TestSite, shape: Shape, extra: &Properties, more: &[&str]) -> MigrationCluster {
+    let subject = MigrationCluster::prepare_unarmed(site, shape, extra);
     subject.command("monitor", &[&["--canary", "on", "--guard-rails", "on"], more].concat()).success().unwrap();
     subject.forward();
     subject
 }
 
-fn wait_for_hold(subject: &Move, reason: &str) -> Value {
+fn wait_for_hold(subject: &MigrationCluster, reason: &str) -> Value {
     subject.wait_for_status(reason, |status| status["state"].as_str().unwrap().contains(reason))
 }
 

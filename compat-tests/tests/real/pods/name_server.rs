@@ -3,10 +3,11 @@
 use std::{
     collections::BTreeMap,
     net::{Ipv4Addr, UdpSocket},
-    sync::{Arc, Mutex},
+    sync::Arc,
 };
 
 use kedge_real_parts::Host;
+use parking_lot::Mutex;
 
 /// Type A, and the only class.
 const ADDRESS: [u8; 4] = [0, 1, 0, 1];
@@ -35,7 +36,7 @@ impl NameServer {
 
     /// From now on the name has this address, and no other.
     pub(crate) fn set(&self, name: &str, address: Ipv4Addr) {
-        self.0.lock().unwrap().insert(name.to_owned(), address);
+        self.0.lock().insert(name.to_owned(), address);
     }
 
     fn answer(&self, question: &[u8]) -> Option<Vec<u8>> {
@@ -46,7 +47,7 @@ impl NameServer {
             at += 1 + usize::from(length);
         }
         let asked = question.get(at + 1..at + 5)?;
-        let address = self.0.lock().unwrap().get(&name.join(".")).copied();
+        let address = self.0.lock().get(&name.join(".")).copied();
         let given = address.filter(|_| asked == ADDRESS);
         let mut answer = question[..2].to_vec();
         answer.extend([0x81, 0x80 | if address.is_some() { 0 } else { NO_SUCH_NAME }]);

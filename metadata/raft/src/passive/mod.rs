@@ -9,10 +9,7 @@
 mod follower;
 pub(crate) mod log;
 
-use std::{
-    io,
-    sync::{Arc, Mutex, MutexGuard},
-};
+use std::{io, sync::Arc};
 
 use kedge_metadata_state::SidecarRecord;
 use kedge_metadata_store::{
@@ -20,6 +17,7 @@ use kedge_metadata_store::{
     handover::{Election, VoterMode, VoterRequest, VoterResponse, VoterStatus},
 };
 use kedge_protocol::ErrorCode;
+use parking_lot::{Mutex, MutexGuard};
 use tokio::{sync::watch, time::Instant};
 
 use self::log::{Committed, PassiveLog};
@@ -101,7 +99,7 @@ impl PassiveVoter {
     }
 
     fn state(&self) -> MutexGuard<'_, State> {
-        self.state.lock().expect("no panic while locked")
+        self.state.lock()
     }
 
     /// Changes the state, unless the voter has stopped. An error stops it for good, because its files are then in an unknown state.

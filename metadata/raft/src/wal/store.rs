@@ -5,13 +5,14 @@ use std::{
     fmt::Debug,
     ops::{Bound, RangeBounds},
     path::Path,
-    sync::{Arc, Mutex, MutexGuard},
+    sync::Arc,
 };
 
 use openraft::{
     LogState, RaftLogId, RaftLogReader,
     storage::{LogFlushed, RaftLogStorage},
 };
+use parking_lot::{Mutex, MutexGuard};
 use tokio::sync::{oneshot, watch};
 
 use super::{
@@ -55,7 +56,7 @@ struct Shared {
 
 impl WalReader {
     fn shared(&self) -> MutexGuard<'_, Shared> {
-        self.shared.lock().expect("no panic while the log is locked")
+        self.shared.lock()
     }
 
     pub(crate) fn vote(&self) -> Vote {
@@ -154,7 +155,7 @@ impl WalStore {
     }
 
     fn shared(&self) -> MutexGuard<'_, Shared> {
-        self.shared.lock().expect("no panic while the log is locked")
+        self.shared.lock()
     }
 
     /// Applies a change to the memory copy and queues the same for the disk, in one order for both.

@@ -5,9 +5,11 @@ use std::{
     fs::{self, File},
     io::{self, Write},
     path::{Path, PathBuf},
-    sync::{Mutex, mpsc},
+    sync::mpsc,
     thread,
 };
+
+use parking_lot::Mutex;
 
 use super::{
     frame::{self, HardState, WalRecord},
@@ -75,7 +77,7 @@ impl Writer {
     /// Queues a write.
     pub(crate) fn send(&self, command: Command) -> Result<(), WalError> {
         if let Some(disk) = &self.disk {
-            disk.lock().expect("no panic while locked").complete(vec![command]);
+            disk.lock().complete(vec![command]);
             return Ok(());
         }
         let commands = self.commands.as_ref().expect("only drop takes the sender");

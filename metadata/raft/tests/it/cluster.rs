@@ -74,7 +74,7 @@ async fn a_single_voter_works_alone_and_leads_in_a_new_epoch_after_each_start() 
 async fn observers_may_ask_while_the_leader_commits() {
     let cluster = Cluster::start(&[1]).await;
     let (node_id, store, term) = cluster.crown().await;
-    let log = cluster.nodes.lock().unwrap()[&node_id].metadata_log().clone();
+    let log = cluster.nodes.lock()[&node_id].metadata_log().clone();
     let stop = std::sync::Arc::new(std::sync::atomic::AtomicBool::new(false));
     let askers: Vec<_> = (0..4)
         .map(|_| {

@@ -1,7 +1,7 @@
 //! The `MetadataStore` contract suite on three voters.
 
 use std::{
-    sync::{Arc, Mutex, atomic::Ordering},
+    sync::{Arc, atomic::Ordering},
     time::Duration,
 };
 
@@ -11,6 +11,7 @@ use kedge_metadata_store::{
     MetadataStore,
     suite::{Ability, Fault, Harness},
 };
+use parking_lot::Mutex;
 
 use crate::support::{Cluster, until};
 
@@ -28,7 +29,7 @@ impl Harness for Quorum {
 
     async fn open(&self, node_id: BrokerId) -> Arc<dyn MetadataStore> {
         let restart = {
-            let mut opened = self.opened.lock().unwrap();
+            let mut opened = self.opened.lock();
             let restart = opened.contains(&node_id);
             opened.push(node_id);
             restart
@@ -72,14 +73,14 @@ impl Harness for Quorum {
             Fault::KillServer => {
                 // A voter that is not under test: neither opened nor leading.
                 let leader = self.cluster.leader().await.node_id();
-                let opened = self.opened.lock().unwrap().clone();
+                let opened = self.opened.lock().clone();
                 let victim = [3, 2, 1].into_iter().find(|id| *id != leader && !opened.contains(id)).expect("a voter");
                 self.cluster.kill(victim).await;
-                *self.killed.lock().unwrap() = Some(victim);
+                *self.killed.lock() = Some(victim);
             }
             Fault::Heal => {
                 self.cluster.network.heal();
-                let killed = self.killed.lock().unwrap().take();
+                let killed = self.killed.lock().take();
                 if let Some(node_id) = killed {
                     self.cluster.start_node(node_id).await;
                 }

@@ -7,9 +7,10 @@
 use std::{
     future::poll_fn,
     pin::{Pin, pin},
-    sync::{Arc, Mutex},
+    sync::Arc,
 };
 
+use parking_lot::Mutex;
 use spawns_core::{Spawn, Task, enter};
 use tokio::sync::OnceCell;
 use zookeeper_client::{Client, Connector, Error, SessionState, StateWatcher};
@@ -22,7 +23,7 @@ struct Caught(Mutex<Option<Task>>);
 
 impl Spawn for Caught {
     fn spawn(&self, task: Task) {
-        *self.0.lock().expect("no holder panics") = Some(task);
+        *self.0.lock() = Some(task);
     }
 }
 
@@ -59,7 +60,7 @@ impl Connection {
             login::step(access.login.as_ref(), || connecting.as_mut().poll(context))
         })
         .await?;
-        let task = caught.0.into_inner().expect("no holder panics").expect("a client that connected has a task");
+        let task = caught.0.into_inner().expect("a client that connected has a task");
         // Whoever speaks TLS alone does not say its version to anybody.
         let reads_many = if access.tls.is_some() { OnceCell::new_with(Some(false)) } else { OnceCell::new() };
         let server = Arc::new(Server { host: host.to_owned(), reads_many });

@@ -1,10 +1,7 @@
 //! The contract suite's harness on a real ensemble of any version.
 #![allow(unreachable_pub, reason = "shared by the test modules")]
 
-use std::{
-    sync::{Arc, Mutex},
-    time::Duration,
-};
+use std::{sync::Arc, time::Duration};
 
 use async_trait::async_trait;
 use kedge_metadata_state::{BrokerId, Delta, Record};
@@ -21,6 +18,7 @@ use kedge_zookeeper::{
     zk::{CreateKind, Found, MultiError, Op, OpResult, Read, Stat, Zk, ZkConnector, ZkError, ZkEvents},
     znodes,
 };
+use parking_lot::Mutex;
 use tokio::sync::{Mutex as AsyncMutex, OwnedMutexGuard};
 
 /// The ensemble that runs now: one version at a time, the next one when a case asks for it.
@@ -57,7 +55,7 @@ enum InjectedFault {
 
 fn servers<T>(version: ZooKeeperVersion, use_them: impl FnOnce(&mut Servers) -> T) -> T {
     tokio::task::block_in_place(|| {
-        let mut servers = SERVERS.lock().unwrap_or_else(|poisoned| poisoned.into_inner());
+        let mut servers = SERVERS.lock();
         servers.take_if(|servers| servers.version != version);
         use_them(servers.get_or_insert_with(|| {
             let site = TestSite::new("zookeeper-store").expect("a site");
@@ -142,7 +140,7 @@ impl<const VERSION: usize> Harness for Real<VERSION> {
     }
 
     async fn inject(&self, fault: Fault) {
-        let inject = |fault| self.faults.lock().expect("no panic").push(fault);
+        let inject = |fault| self.faults.lock().push(fault);
         match fault {
             Fault::LoseCommitReply(node_id) => inject(InjectedFault::LoseReply(node_id, znodes::TOPICS)),
             Fault::LoseCommitRequest(node_id) => inject(InjectedFault::LoseRequest(node_id, znodes::TOPICS)),
@@ -167,10 +165,10 @@ impl<const VERSION: usize> Harness for Real<VERSION> {
                     servers.ensemble.kill_server(leader);
                     leader
                 });
-                *self.killed.lock().expect("no panic") = Some(leader);
+                *self.killed.lock() = Some(leader);
             }
             Fault::Heal => {
-                if let Some(server) = self.killed.lock().expect("no panic").take() {
+                if let Some(server) = self.killed.lock().take() {
                     servers(Self::version(), |servers| servers.ensemble.restart_server(server).expect("restarted"));
                 }
             }
@@ -212,7 +210,7 @@ impl<const VERSION: usize> Real<VERSION> {
     /// The servers learn of an end at once only if the client says so; to the store it is the same.
     async fn expire(&self, node_id: BrokerId) {
         let ended: Vec<Arc<dyn Zk>> = {
-            let mut sessions = self.sessions.lock().expect("no panic");
+            let mut sessions = self.sessions.lock();
             let (ended, kept) = sessions.drain(..).partition(|(owner, _)| *owner == node_id);
             *sessions = kept;
             Vec::from_iter(Vec::<(BrokerId, Arc<dyn Zk>)>::into_iter(ended).map(|(_, zk)| zk))
@@ -268,7 +266,7 @@ struct FaultyConnector {
 impl ZkConnector for FaultyConnector {
     async fn connect(&self) -> Result<(Arc<dyn Zk>, ZkEvents), ZkError> {
         let (inner, events) = self.ensemble.connect().await?;
-        self.sessions.lock().expect("no panic").push((self.node_id, inner.clone()));
+        self.sessions.lock().push((self.node_id, inner.clone()));
         let (node_id, faults, outsider) = (self.node_id, self.faults.clone(), self.outsider.clone());
         Ok((Arc::new(FaultyZk { inner, node_id, faults, outsider }), events))
     }
@@ -284,7 +282,7 @@ struct FaultyZk {
 
 impl FaultyZk {
     fn take(&self, is_hit: impl Fn(&InjectedFault) -> bool) -> Option<InjectedFault> {
-        let mut faults = self.faults.lock().expect("no panic");
+        let mut faults = self.faults.lock();
         let index = faults.iter().position(is_hit)?;
         Some(faults.remove(index))
     }

@@ -20,7 +20,7 @@ use serde::Serialize;
 
 use super::quorum;
 use crate::migrate::{
-    PlaceArgs, controllers,
+    ConnectionArgs, controllers,
     kraft_properties::{self, WrittenFile},
 };
 
@@ -31,7 +31,7 @@ const NODE_TIMEOUT: Duration = Duration::from_secs(10);
 #[derive(Clone, Debug, Args)]
 pub struct CheckArgs {
     #[command(flatten)]
-    places: PlaceArgs,
+    places: ConnectionArgs,
     /// Converts the --from file for Apache Kafka 4 and writes it to this new file, unless a problem blocks the handover.
     #[arg(long, value_name = "FILE", requires = "from")]
     write: Option<PathBuf>,

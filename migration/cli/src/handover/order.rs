@@ -21,7 +21,7 @@ use super::{
 };
 use crate::{
     execute::ExecuteArgs,
-    migrate::{PlaceArgs, controllers},
+    migrate::{ConnectionArgs, controllers},
     output::{Output, OutputArgs},
 };
 
@@ -33,7 +33,7 @@ const POLL_INTERVAL: Duration = Duration::from_millis(200);
 #[derive(Clone, Debug, Args)]
 pub(super) struct OrderArgs {
     #[command(flatten)]
-    places: PlaceArgs,
+    places: ConnectionArgs,
     #[command(flatten)]
     pub(super) confirmation: ExecuteArgs,
     #[command(flatten)]

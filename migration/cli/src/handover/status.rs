@@ -11,13 +11,13 @@ use kedge_tools::ToolError;
 use serde::Serialize;
 
 use super::quorum::{Quorum, Survey};
-use crate::migrate::PlaceArgs;
+use crate::migrate::ConnectionArgs;
 
 /// Arguments of `kedge handover status`.
 #[derive(Clone, Debug, Args)]
 pub struct StatusArgs {
     #[command(flatten)]
-    places: PlaceArgs,
+    places: ConnectionArgs,
     /// Prints the result as JSON.
     #[arg(long)]
     json: bool,

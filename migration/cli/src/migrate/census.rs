@@ -18,7 +18,7 @@ use kedge_report::view;
 use kedge_tools::ToolError;
 use serde::Serialize;
 
-use super::{PlaceArgs, Places};
+use super::{ConnectionArgs, Places};
 use crate::logins::{LoginArgs, Logins};
 
 /// How long a broker may take.
@@ -73,7 +73,7 @@ struct ZooKeeperUsers {
 /// Exit code 0 if no old client and no consumer in ZooKeeper was found, else 2.
 pub(super) async fn run(args: &CensusArgs, out: &mut impl Write) -> Result<u8, ToolError> {
     let logins = LoginArgs { command_config: args.command_config.clone(), controller_config: None };
-    let places = PlaceArgs { logins, ..Default::default() }.resolve()?;
+    let places = ConnectionArgs { logins, ..Default::default() }.resolve()?;
     let connector = places.logins.brokers.clone();
     let brokers = brokers(&places.logins, &args.bootstrap_server).await?;
     let ask = |address| node_api::call(&connector, address, &NodeRequest::Census, BROKER_TIMEOUT);

@@ -7,19 +7,19 @@ use kedge_migration::{
     codes,
     node_api::{NodeReply, NodeRequest, ProblemView},
     readiness::Problem,
-    state::Word,
+    state::MigrationState,
 };
 use kedge_report::{exit_code::BLOCKED, view};
 use kedge_tools::ToolError;
 
-use super::{PlaceArgs, controllers::unexpected, kraft_properties};
+use super::{ConnectionArgs, controllers::unexpected, kraft_properties};
 
 /// Arguments of `kedge migrate config`.
 #[derive(Clone, Debug, Args)]
 #[command(mut_arg("from", |arg| arg.required(true).help("The node's current properties file")))]
 pub struct ConfigArgs {
     #[command(flatten)]
-    places: PlaceArgs,
+    places: ConnectionArgs,
     /// Writes the properties to this new file, which only its owner can read, and lists the changes. Required if they
     /// contain passwords.
     #[arg(long, value_name = "FILE")]
@@ -31,7 +31,7 @@ pub(super) async fn run(args: &ConfigArgs, out: &mut impl Write) -> Result<u8, T
     let from = args.places.node_file().expect("--from is required");
     let controllers = args.places.controllers()?;
     let status = controllers.find_active().await?.status;
-    if status.state != Word::Final && !status.is_created_in_kraft {
+    if status.state != MigrationState::Final && !status.is_created_in_kraft {
         let place = format!("the state is {}; run kedge migrate finalize first", status.state);
         eprint!("{}", view::problems(&[ProblemView::from(&Problem::new(codes::WRONG_STATE, [place]))]));
         return Ok(BLOCKED);

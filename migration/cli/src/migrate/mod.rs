@@ -138,7 +138,7 @@ pub enum MigrateCommand {
 
 /// Where to look for the quorum and the tree.
 #[derive(Clone, Debug, Default, Args)]
-pub struct PlaceArgs {
+pub struct ConnectionArgs {
     /// KRaft controllers to connect to, separated by commas. Any one of them is enough to find the active controller.
     #[arg(long, value_delimiter = ',', value_name = "HOST:PORT")]
     bootstrap_controller: Vec<String>,
@@ -171,7 +171,8 @@ impl ZooKeeperArgs {
     /// What the files say, and the ZooKeeper to read.
     fn resolve(&self) -> Result<(Places, String), ToolError> {
         let places =
-            PlaceArgs { bootstrap_controller: Vec::new(), from: self.from.clone(), logins: self.logins() }.resolve()?;
+            ConnectionArgs { bootstrap_controller: Vec::new(), from: self.from.clone(), logins: self.logins() }
+                .resolve()?;
         let connect = places.zookeeper_or(self.zookeeper.clone())?;
         Ok((places, connect))
     }
@@ -181,7 +182,7 @@ impl ZooKeeperArgs {
     }
 }
 
-/// What [`PlaceArgs`] and its file say.
+/// What [`ConnectionArgs`] and its file say.
 #[derive(Clone, Debug)]
 pub struct Places {
     /// Addresses of controllers.
@@ -197,7 +198,7 @@ pub struct Places {
     keys: ListenerKeys,
 }
 
-impl PlaceArgs {
+impl ConnectionArgs {
     /// The file that `--from` names.
     pub(crate) fn node_file(&self) -> Option<&Path> {
         self.from.as_deref()

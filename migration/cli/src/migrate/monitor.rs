@@ -6,14 +6,14 @@ use clap::{Args, ValueEnum};
 use kedge_migration::{
     canary::{CanaryView, TOPIC},
     decide::{MonitoringChange, Order},
-    state::Word,
+    state::MigrationState,
 };
 use kedge_report::exit_code::BLOCKED;
 use kedge_tools::ToolError;
 use tokio::time::{Instant, sleep};
 
 use super::{
-    PlaceArgs, order,
+    ConnectionArgs, order,
     status::health::{canary_lines, guard_rails_line},
 };
 use crate::output::{Output, OutputArgs};
@@ -32,7 +32,7 @@ enum Switch {
 #[derive(Clone, Debug, Args)]
 pub struct MonitorArgs {
     #[command(flatten)]
-    places: PlaceArgs,
+    places: ConnectionArgs,
     /// The active controller produces and consumes test records in the topic __kedge_canary, with one partition per
     /// broker. Off by default.
     #[arg(long, value_name = "on|off", hide_possible_values = true)]
@@ -71,7 +71,7 @@ pub(super) async fn run(args: &MonitorArgs, out: &mut Output<'_>) -> Result<u8, 
         let status = controllers.find_active().await?.status;
         out.record_cluster(&status.cluster_id);
         // A canary that cannot write, for example for lack of an ACL, must not look like one that has lost nothing.
-        let is_awaited = args.canary == Some(Switch::On) && status.state != Word::Final;
+        let is_awaited = args.canary == Some(Switch::On) && status.state != MigrationState::Final;
         let is_ready = !is_awaited || status.canary.as_ref().is_some_and(is_working);
         if is_ready || Instant::now() >= deadline {
             write!(out, "{}{}", canary_lines(&status), guard_rails_line(&status))?;

@@ -15,13 +15,13 @@ use kedge_migration::{
     node_api::{ArmOrder, MigrationStatus, NodeReply, NodeRequest, ProblemView},
     readiness::Problem,
     rollback::RollbackOrder,
-    state::Word,
+    state::MigrationState,
 };
 use kedge_report::{exit_code::BLOCKED, view};
 use kedge_tools::ToolError;
 
 use super::{
-    PlaceArgs,
+    ConnectionArgs,
     controllers::{self, Active, Controllers, unexpected},
     preflight,
     wait::{Target, follow},
@@ -38,7 +38,7 @@ const TREE_TIMEOUT: Duration = Duration::from_secs(60);
 #[derive(Clone, Debug, Args)]
 pub struct ActArgs {
     #[command(flatten)]
-    places: PlaceArgs,
+    places: ConnectionArgs,
     #[command(flatten)]
     pub(super) confirmation: ExecuteArgs,
     #[command(flatten)]
@@ -106,7 +106,7 @@ pub struct UndoArgs {
 #[derive(Clone, Debug, Args)]
 pub struct HoldArgs {
     #[command(flatten)]
-    places: PlaceArgs,
+    places: ConnectionArgs,
     #[command(flatten)]
     pub(super) output: OutputArgs,
     /// The reason for the hold, which status shows.
@@ -118,7 +118,7 @@ pub struct HoldArgs {
 #[derive(Clone, Debug, Args)]
 pub struct ResumeArgs {
     #[command(flatten)]
-    places: PlaceArgs,
+    places: ConnectionArgs,
     #[command(flatten)]
     pub(super) output: OutputArgs,
 }
@@ -127,7 +127,7 @@ pub struct ResumeArgs {
 #[derive(Clone, Debug, Args)]
 pub struct AcknowledgeArgs {
     #[command(flatten)]
-    places: PlaceArgs,
+    places: ConnectionArgs,
     #[command(flatten)]
     pub(super) output: OutputArgs,
 }
@@ -401,7 +401,10 @@ async fn execute(
     }
     // Before the claim a rollback replaces no controller, and the brokers may never have been reachable from the quorum.
     let was_claimed = active.status.zk_controller_epoch.is_some()
-        || matches!(active.status.state_without_hold(), Word::Copying | Word::Dual | Word::RollingBack);
+        || matches!(
+            active.status.state_without_hold(),
+            MigrationState::Copying | MigrationState::Dual | MigrationState::RollingBack
+        );
     let target = Target { awaits_controller: target.awaits_controller && was_claimed, ..target };
     match act.wait {
         true => follow(controllers, target, Duration::from_secs(act.wait_timeout), out).await,

@@ -17,7 +17,7 @@ use kedge_migration::{
     decide::Order,
     node_api::{MigrationStatus, ProblemView},
     readiness::{self, Findings, QuorumFindings},
-    state::Word,
+    state::MigrationState,
 };
 use kedge_net::connector::SharedConnector;
 use kedge_report::{exit_code::BLOCKED, view};
@@ -27,7 +27,7 @@ use serde::Serialize;
 use tokio::time::Instant;
 
 use super::{
-    PlaceArgs, Places,
+    ConnectionArgs, Places,
     controllers::{self, Active, Controllers},
     jvm_options, order,
 };
@@ -47,7 +47,7 @@ const LOOK_PAUSE: Duration = Duration::from_millis(300);
 #[derive(Clone, Debug, Args)]
 pub struct PreflightArgs {
     #[command(flatten)]
-    places: PlaceArgs,
+    places: ConnectionArgs,
     /// The cluster's zookeeper.connect, including the chroot.
     #[arg(long, value_name = "CONNECT")]
     zookeeper: Option<String>,
@@ -87,7 +87,7 @@ struct Report {
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     apache_kafka_brokers: BTreeMap<BrokerId, String>,
     /// The state that the quorum says the move is in; null if no quorum answered.
-    state: Option<Word>,
+    state: Option<MigrationState>,
     /// The quorum was looked at.
     is_quorum_checked: bool,
     scanned: Scanned,
@@ -203,7 +203,7 @@ pub(super) async fn settled(controllers: &Controllers) -> Result<Active, ToolErr
     for _ in 0..LOOKS_MAX {
         let status = &active.status;
         let is_known = !status.controllers.is_empty() && status.unregistered_controllers.is_empty();
-        if is_known || status.state == Word::Zk {
+        if is_known || status.state == MigrationState::Zk {
             break;
         }
         tokio::time::sleep(LOOK_PAUSE).await;
@@ -227,9 +227,9 @@ fn quorum_findings(status: &MigrationStatus, metadata_version: Option<i16>) -> Q
         has_leader: true,
         zk_migration_state: match status.state {
             // An active controller that was started for a move is past this word from its first entry on.
-            Word::Zk => ZkMigrationState::None,
-            Word::Dual | Word::RollingBack => ZkMigrationState::Migration,
-            Word::Final | Word::Undoing => ZkMigrationState::PostMigration,
+            MigrationState::Zk => ZkMigrationState::None,
+            MigrationState::Dual | MigrationState::RollingBack => ZkMigrationState::Migration,
+            MigrationState::Final | MigrationState::Undoing => ZkMigrationState::PostMigration,
             _ => ZkMigrationState::PreMigration,
         },
         cluster_id: status.cluster_id.clone(),
@@ -347,7 +347,7 @@ fn screen(report: &Report) -> String {
     text.push_str(&view::wrapped("scanned  ", &format!("{} · in {elapsed}, read-only", view::counts(&counts))));
     let is_kraft = report.problems.iter().any(|problem| problem.code == codes::QUORUM_STATE_NONE.to_string());
     text.push_str(&match &report.state {
-        Some(Word::Zk) if is_kraft => {
+        Some(MigrationState::Zk) if is_kraft => {
             "quorum   reachable; it was created in KRaft mode and has no migration\n".to_owned()
         }
         Some(state) => format!("quorum   reachable; the migration state is {}\n", view::printable(state)),
@@ -452,7 +452,7 @@ pub(crate) mod tests {
     #[test]
     fn a_quorum_created_in_kraft_mode_blocks() {
         let mut active = active("c");
-        (active.status.state, active.status.is_created_in_kraft) = (Word::Zk, true);
+        (active.status.state, active.status.is_created_in_kraft) = (MigrationState::Zk, true);
         let (exit_code, text) = shown(&nodes(), &[1, 2], Some(&active));
         assert!(exit_code == 3 && text.contains("KM301") && text.contains("has no migration"), "{text}");
         assert_eq!(text.matches("kedge explain").count(), 1, "{text}");

@@ -15,7 +15,7 @@ use kedge_migration::{
     },
     readiness::Problem,
     rollback::RollbackOrder,
-    state::Word,
+    state::MigrationState,
     verify::{ClassProof, ObjectDifference, Proof, Verdict},
 };
 use kedge_plan::{example_clusters, routes::Plan};
@@ -53,7 +53,7 @@ fn exit_codes(found: &mut BTreeSet<String>) {
         "rolling-back",
         "undoing",
     ];
-    for word in words.map(|word| word.parse::<Word>().expect("a state")) {
+    for word in words.map(|word| word.parse::<MigrationState>().expect("a state")) {
         found.insert(format!("exit migrate status --exit-code {} {}", word.name(), word.exit_code()));
     }
     for verdict in [Verdict::Equal, Verdict::Different, Verdict::NotComparable] {

@@ -18,7 +18,7 @@ use kedge_report::{document::Report, view};
 use kedge_tools::{ToolError, in_file};
 use tokio::time::{Instant, sleep};
 
-use super::{PlaceArgs, controllers::Controllers, order};
+use super::{ConnectionArgs, controllers::Controllers, order};
 use crate::output::Output;
 
 /// A signature is valid only for the purpose that it was made for. `ssh-keygen -Y verify` needs this with `-n`.
@@ -31,7 +31,7 @@ const POLL_INTERVAL: Duration = Duration::from_millis(250);
 #[derive(Clone, Debug, Args)]
 pub struct ReportArgs {
     #[command(flatten)]
-    places: PlaceArgs,
+    places: ConnectionArgs,
     /// Writes NAME.html and NAME.json. An earlier report with this name, and its signatures, are replaced.
     #[arg(long, value_name = "NAME")]
     out: PathBuf,

@@ -12,13 +12,13 @@ use kedge_metadata_state::{BrokerId, sidecar::ForeignWrites};
 use kedge_migration::{
     decide::{BrokerKind, BrokerStatus},
     node_api::{CopyView, MigrationStatus, TimelineEntry},
-    state::{CREATED_IN_KRAFT, Word},
+    state::{CREATED_IN_KRAFT, MigrationState},
 };
 use kedge_net::clock::{Clock as _, SystemClock};
 use kedge_report::{summary, view};
 use kedge_tools::ToolError;
 
-use super::PlaceArgs;
+use super::ConnectionArgs;
 
 /// Between two screens of --watch.
 const WATCH_PAUSE: Duration = Duration::from_secs(1);
@@ -29,13 +29,20 @@ const BROKERS_REDRAWN: usize = 8;
 /// Lines of the timeline on a screen.
 const TIMELINE_SHOWN: usize = 8;
 /// The way, in the operator's words.
-const WAY: [Word; 6] = [Word::Zk, Word::Prepared, Word::Joining, Word::Copying, Word::Dual, Word::Final];
+const WAY: [MigrationState; 6] = [
+    MigrationState::Zk,
+    MigrationState::Prepared,
+    MigrationState::Joining,
+    MigrationState::Copying,
+    MigrationState::Dual,
+    MigrationState::Final,
+];
 
 /// Arguments of `kedge migrate status`.
 #[derive(Clone, Debug, Args)]
 pub struct StatusArgs {
     #[command(flatten)]
-    places: PlaceArgs,
+    places: ConnectionArgs,
     /// Prints the status every second, and on a terminal redraws it in place. Stops when the migration is final,
     /// or if the cluster has no migration.
     #[arg(long)]
@@ -73,7 +80,7 @@ pub(super) async fn run(args: &StatusArgs, out: &mut impl Write) -> Result<u8, T
             (false, _) if redraws => write!(out, "{CLEAR}{}", screen_with(&status, now_ms, BROKERS_REDRAWN, &options))?,
             (false, _) => write!(out, "{}", screen_with(&status, now_ms, usize::MAX, &options))?,
         }
-        if !args.watch || status.state == Word::Final || status.is_created_in_kraft {
+        if !args.watch || status.state == MigrationState::Final || status.is_created_in_kraft {
             return Ok(if args.exit_code { u8::try_from(status.exit_code).unwrap_or(super::NO_ANSWER) } else { 0 });
         }
         if !args.json {

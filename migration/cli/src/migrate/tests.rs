@@ -3,7 +3,7 @@
 use std::{
     collections::{BTreeMap, VecDeque},
     future::ready,
-    sync::{Arc, Mutex},
+    sync::Arc,
 };
 
 use clap::{Command, CommandFactory, Parser};
@@ -12,7 +12,7 @@ use kedge_migration::{
     decide::{BrokerStatus, Order},
     node_api::{MigrationStatus, NodeReply, NodeRequest, ProblemView, TimelineEntry},
     rollback::RollbackOrder,
-    state::Word,
+    state::MigrationState,
     verify,
 };
 use kedge_net::{
@@ -21,6 +21,7 @@ use kedge_net::{
     node_api,
 };
 use kedge_report::view;
+use parking_lot::Mutex;
 use tokio::net::TcpListener;
 
 use super::*;
@@ -34,7 +35,7 @@ pub(super) struct Cli {
 
 /// The status of a cluster of three brokers and three controllers, said by its active controller.
 pub(crate) fn status(state: &str) -> MigrationStatus {
-    let state: Word = state.parse().expect("a state");
+    let state: MigrationState = state.parse().expect("a state");
     let broker = BrokerStatus {
         is_registered: true,
         is_armed: true,
@@ -79,7 +80,7 @@ pub(crate) fn status(state: &str) -> MigrationStatus {
         partitions: None,
         rollback_problems: None,
         timeline: vec![
-            TimelineEntry { at_ms: 1_763_719_300_000, state: Word::Zk, text: "elected".to_owned() },
+            TimelineEntry { at_ms: 1_763_719_300_000, state: MigrationState::Zk, text: "elected".to_owned() },
             TimelineEntry {
                 at_ms: 1_763_719_331_000,
                 state,
@@ -103,7 +104,7 @@ impl FakeNode {
         let heard = asked.clone();
         node_api::serve(&mut apis, move |_, request| {
             let reply = answer(&request);
-            heard.lock().expect("no panic").push(request);
+            heard.lock().push(request);
             ready(reply)
         });
         let socket = TcpListener::bind("127.0.0.1:0").await.expect("a port");
@@ -118,11 +119,12 @@ impl FakeNode {
         let states: Mutex<VecDeque<String>> = Mutex::new(states.iter().map(|state| (*state).to_owned()).collect());
         FakeNode::start(move |request| match request {
             NodeRequest::Status => {
-                let mut states = states.lock().expect("no panic");
+                let mut states = states.lock();
                 let state = if states.len() > 1 { states.pop_front() } else { states.front().cloned() };
                 let mut status = status(&state.expect("there is one"));
                 // The last one switches a moment later.
-                let switched = states.front().filter(|_| states.len() == 1 && status.state == Word::Dual).is_some();
+                let switched =
+                    states.front().filter(|_| states.len() == 1 && status.state == MigrationState::Dual).is_some();
                 status.brokers.values_mut().for_each(|broker| broker.follows_log = switched);
                 NodeReply::Status(Box::new(status))
             }
@@ -135,7 +137,7 @@ impl FakeNode {
     }
 
     fn orders(&self) -> Vec<(bool, Order)> {
-        let asked = self.asked.lock().expect("no panic");
+        let asked = self.asked.lock();
         let order = |request: &NodeRequest| match request {
             NodeRequest::Order { execute, order, .. } => Some((*execute, order.clone())),
             _ => None,
@@ -374,7 +376,7 @@ async fn the_active_controller_is_found_from_any_other() {
     assert!(code == 20 && text.contains("STATE final"), "{text}");
     let (code, text) = kedge_migrate(&other, "status --json").await;
     let document: MigrationStatus = serde_json::from_str(&text).expect("the document");
-    assert_eq!((code, document.state), (0, Word::Final));
+    assert_eq!((code, document.state), (0, MigrationState::Final));
 }
 
 #[tokio::test(start_paused = true)]
@@ -444,11 +446,11 @@ fn a_properties_file_stands_in_for_options() {
     let file = directory.path().join("server.properties");
     let text = "zookeeper.connect = zk1:2181/kafka\ncontroller.quorum.voters=3000@a:1, 3001@[::1]:2\nunknown.key=1\n";
     std::fs::write(&file, text).expect("written");
-    let args = PlaceArgs { from: Some(file.clone()), ..Default::default() };
+    let args = ConnectionArgs { from: Some(file.clone()), ..Default::default() };
     let places = args.resolve().expect("read");
     assert_eq!(places.controllers, ["a:1", "[::1]:2"]);
     assert_eq!(places.zookeeper.as_deref(), Some("zk1:2181/kafka"));
-    let args = PlaceArgs {
+    let args = ConnectionArgs {
         bootstrap_controller: vec![" CONTROLLER://127.0.0.1:1".to_owned()],
         from: Some(file.clone()),
         ..Default::default()
@@ -464,7 +466,7 @@ async fn a_rollback_without_a_working_controller_does_not_exit_with_zero() {
     for (pending, expected) in [(vec!["no controller".to_owned()], 3), (Vec::new(), 0)] {
         let current = Mutex::new(status("dual"));
         let node = FakeNode::start(move |request| {
-            let mut current = current.lock().expect("no panic");
+            let mut current = current.lock();
             if matches!(request, NodeRequest::Status) {
                 return NodeReply::Status(Box::new(current.clone()));
             }

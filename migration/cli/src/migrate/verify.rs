@@ -11,7 +11,7 @@ use kedge_report::view;
 use kedge_tools::{ToolError, in_file};
 use serde_json::Value;
 
-use super::{PlaceArgs, controllers::unexpected, order::no_migration};
+use super::{ConnectionArgs, controllers::unexpected, order::no_migration};
 
 /// Differences shown; the JSON has more.
 const DIFFERENCES_SHOWN: usize = 20;
@@ -20,7 +20,7 @@ const DIFFERENCES_SHOWN: usize = 20;
 #[derive(Clone, Debug, Args)]
 pub struct VerifyArgs {
     #[command(flatten)]
-    places: PlaceArgs,
+    places: ConnectionArgs,
     /// Writes the result as JSON to FILE (the proof file). Without FILE, prints JSON instead of the table.
     #[arg(long, value_name = "FILE", num_args = 0..=1)]
     json: Option<Option<PathBuf>>,

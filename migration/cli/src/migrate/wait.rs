@@ -2,7 +2,7 @@
 
 use std::{io::Write as _, time::Duration};
 
-use kedge_migration::{codes, node_api::MigrationStatus, state::Word};
+use kedge_migration::{codes, node_api::MigrationStatus, state::MigrationState};
 use kedge_net::clock::{Clock as _, SystemClock};
 use kedge_report::{exit_code::BLOCKED, view};
 use kedge_tools::ToolError;
@@ -22,11 +22,11 @@ const LOOKS_MAX: u32 = 20;
 #[derive(Clone, Debug)]
 pub struct Target {
     /// The word of its success.
-    pub arrived: Word,
+    pub arrived: MigrationState,
     /// Whether every live broker must follow the quorum by then, or none; none if that does not matter.
     pub follows_quorum: Option<bool>,
     /// The word that, seen after another one, says that it was given up.
-    pub gone_back: Option<Word>,
+    pub gone_back: Option<MigrationState>,
     /// A new ZooKeeper controller must be known to work.
     pub awaits_controller: bool,
     /// ZooKeeper must have all metadata, and the brokers must have registered there again.
@@ -36,23 +36,23 @@ pub struct Target {
 impl Target {
     /// Start: the quorum rules, and every live broker follows it.
     pub const START: Target = Target {
-        arrived: Word::Dual,
+        arrived: MigrationState::Dual,
         follows_quorum: Some(true),
-        gone_back: Some(Word::Prepared),
+        gone_back: Some(MigrationState::Prepared),
         awaits_controller: false,
         awaits_znodes: false,
     };
     /// Rollback: a broker rules again, and every live broker hears it.
     pub const ROLLBACK: Target = Target {
-        arrived: Word::Prepared,
+        arrived: MigrationState::Prepared,
         follows_quorum: Some(false),
-        gone_back: Some(Word::Dual),
+        gone_back: Some(MigrationState::Dual),
         awaits_controller: true,
         awaits_znodes: false,
     };
     /// Finalize: the mirror is closed.
     pub const FINALIZE: Target = Target {
-        arrived: Word::Final,
+        arrived: MigrationState::Final,
         follows_quorum: None,
         gone_back: None,
         awaits_controller: false,
@@ -60,9 +60,9 @@ impl Target {
     };
     /// Undo: the quorum writes to ZooKeeper, and the brokers are ready for a rollback.
     pub const UNDO: Target = Target {
-        arrived: Word::Dual,
+        arrived: MigrationState::Dual,
         follows_quorum: None,
-        gone_back: Some(Word::Final),
+        gone_back: Some(MigrationState::Final),
         awaits_controller: false,
         awaits_znodes: true,
     };
@@ -129,9 +129,9 @@ pub(super) async fn follow(
             return Ok(BLOCKED);
         }
         has_left |= !is_back;
-        looks_at_blocked = if matches!(status.state, Word::Blocked(_)) { looks_at_blocked + 1 } else { 0 };
+        looks_at_blocked = if matches!(status.state, MigrationState::Blocked(_)) { looks_at_blocked + 1 } else { 0 };
         if looks_at_blocked > LOOKS_MAX {
-            let has_ended = status.state == Word::Blocked(codes::CHANGED_SINCE_STAGING.to_string());
+            let has_ended = status.state == MigrationState::Blocked(codes::CHANGED_SINCE_STAGING.to_string());
             let next = if has_ended { "then run start again" } else { "the operation then continues" };
             writeln!(out, "{}: fix the problems below; {next}", status.state)?;
             out.problems(&status.blocked)?;
@@ -161,7 +161,7 @@ pub fn progress_line(status: &MigrationStatus) -> String {
     let mut line = format!("{} · {switched}/{all} brokers use the metadata log", status.state);
     line.extend(status::pushed_brokers(status).map(|text| format!(" · {text}")));
     match status.mirror_lag {
-        Some(lag) if status.state == Word::Dual || lag > 0 => {
+        Some(lag) if status.state == MigrationState::Dual || lag > 0 => {
             line.push_str(&format!(" · mirror lag {}", view::thousands(lag)));
         }
         _ => {}

@@ -4,7 +4,7 @@ use std::rc::Rc;
 
 use kedge_migration::{
     decide::Work,
-    state::{DriverState, Word},
+    state::{DriverState, MigrationState},
 };
 
 use super::{
@@ -317,7 +317,7 @@ impl Model {
             Command::Finalize => self.bounds.has_finalize,
             Command::Undo => state.active.driver.state() == DriverState::Final,
             Command::UndoInDual => state.used.zookeeper_losses > 0 && !state.zookeeper.has_cluster,
-            Command::CancelUndo => state.active.driver.state().word() == Word::Undoing,
+            Command::CancelUndo => state.active.driver.state().word() == MigrationState::Undoing,
             Command::Resume => is_held,
             Command::Rollback | Command::Hold => true,
         };

@@ -11,7 +11,7 @@ use kedge_migration::{
     node_api::{NodeReply, NodeRequest, ProblemView},
     rollback::RollbackOrder,
     runtime,
-    state::Word,
+    state::MigrationState,
     verify::Verdict,
 };
 use kedge_zookeeper::{zk::Op, znodes};
@@ -56,7 +56,7 @@ async fn forward_back_forward_to_the_end_and_undone() {
     world.check_equal();
 
     // Every place of the move was passed, but those inside the controller runtime.
-    let hits = world.shared.hits.lock().unwrap();
+    let hits = world.shared.hits.lock();
     let missed: Vec<_> = runtime::crash_points::NAMES.iter().filter(|name| !hits.contains(name)).collect();
     assert_eq!(missed, [&"fwd3-after-begin", &"fwd3-mid-copy", &"fwd5-first-broker-follows"]);
 }
@@ -113,7 +113,7 @@ async fn an_undo_leaves_the_metadata_of_others_untouched() {
             };
             assert!(problems[0].code == "KM614" && problems[0].places[0].contains(reason), "{problems:?}");
         }
-        assert_eq!((znodes(), world.leader().status().state), (before, Word::Final));
+        assert_eq!((znodes(), world.leader().status().state), (before, MigrationState::Final));
     }
 }
 
@@ -124,7 +124,7 @@ async fn the_successor_reads_before_the_freeze_and_again_what_was_padded() {
     tokio::time::sleep(Duration::from_secs(3)).await;
     world.rollback().await;
     world.until("prepared").await;
-    let mut hits = world.shared.hits.lock().unwrap().clone();
+    let mut hits = world.shared.hits.lock().clone();
     hits.retain(|name| ["the successor reads", "back3-padded"].contains(name));
     assert_eq!(hits, ["the successor reads", "back3-padded", "the successor reads"]);
 }
@@ -133,7 +133,7 @@ async fn the_successor_reads_before_the_freeze_and_again_what_was_padded() {
 async fn a_finalization_is_answered_however_long_the_tree_takes_to_read() {
     let world = World::dual().await;
     tokio::time::sleep(Duration::from_secs(3)).await;
-    *world.shared.next_pass.lock().unwrap() = Some(Duration::from_secs(300));
+    *world.shared.next_pass.lock() = Some(Duration::from_secs(300));
     let reply = world.order(Order::Finalize).await;
     assert!(matches!(reply, NodeReply::Done { .. }), "{reply:?}");
 }
@@ -167,7 +167,7 @@ async fn zookeeper_may_go_and_come_while_the_quorum_rules() {
         tokio::time::sleep(Duration::from_secs(2)).await;
     }
     let status = world.leader().status();
-    assert_eq!(status.state, Word::Dual);
+    assert_eq!(status.state, MigrationState::Dual);
     assert!(status.waiting.is_some(), "{status:#?}");
     assert!(matches!(world.rollback().await, NodeReply::Refused { .. }));
     world.shared.zookeeper.set_available(true);
@@ -232,7 +232,7 @@ async fn a_freeze_is_short_when_zookeeper_goes_in_it() {
             _ => assert!(matches!(reply, NodeReply::Done { .. }), "{reply:?}"),
         }
         let mut frozen_looks = 0;
-        while world.leader().status().state != Word::Dual {
+        while world.leader().status().state != MigrationState::Dual {
             frozen_looks += u32::from(world.shared.is_frozen.load(Ordering::SeqCst));
             tokio::time::sleep(Duration::from_millis(100)).await;
         }
@@ -259,7 +259,7 @@ async fn a_deposed_controller_shows_no_lag_and_no_claim() {
     for _ in 0..2 {
         let status = deposed.status();
         let shown = (status.is_active, status.mirror_lag, status.zk_controller_epoch, status.state.clone());
-        assert_eq!(shown, (false, None, None, Word::Zk), "{status:#?}");
+        assert_eq!(shown, (false, None, None, MigrationState::Zk), "{status:#?}");
         assert!(status.waiting.is_none() && status.blocked.is_empty(), "{status:#?}");
         // Nor when the next one has caught up.
         world.shared.zookeeper.set_available(true);
@@ -313,7 +313,7 @@ async fn an_order_whose_leader_goes_is_answered_by_what_is_known_of_it() {
     world.until("dual").await;
     tokio::time::sleep(Duration::from_secs(3)).await;
     assert!(matches!(world.order(rollback()).await, NodeReply::Done { .. }));
-    assert_eq!(world.leader().status().state, Word::RollingBack);
+    assert_eq!(world.leader().status().state, MigrationState::RollingBack);
     world.elect(CONTROLLERS[0]);
     world.until("prepared").await;
     world.check_equal();
@@ -324,29 +324,29 @@ async fn an_order_whose_leader_goes_is_answered_by_what_is_known_of_it() {
 async fn a_broker_that_cannot_be_reached_is_named_with_its_address() {
     let world = World::new().await;
     world.until("prepared").await;
-    *world.shared.silent_broker.lock().unwrap() = Some(2);
+    *world.shared.silent_broker.lock() = Some(2);
     world.start().await;
     tokio::time::sleep(Duration::from_secs(10)).await;
     let status = world.leader().status();
     let waiting = Some("broker 2 does not answer (b2:9092: connection refused)");
-    assert_eq!((&status.state, status.waiting.as_deref()), (&Word::Joining, waiting));
+    assert_eq!((&status.state, status.waiting.as_deref()), (&MigrationState::Joining, waiting));
     assert_eq!(status.brokers[&2].unreachable.as_deref(), Some("b2:9092: connection refused"));
     // An Apache broker in its place will never answer.
     world.shared.is_silent_broker_foreign.store(true, Ordering::SeqCst);
     tokio::time::sleep(Duration::from_secs(3)).await;
     let status = world.leader().status();
-    assert_eq!((status.state, status.exit_code), (Word::Blocked("KM202".to_owned()), 11));
+    assert_eq!((status.state, status.exit_code), (MigrationState::Blocked("KM202".to_owned()), 11));
     assert_eq!(status.blocked[0].places, ["broker 2 (b2:9092: connection closed)"]);
     world.shared.is_silent_broker_foreign.store(false, Ordering::SeqCst);
-    *world.shared.silent_broker.lock().unwrap() = None;
+    *world.shared.silent_broker.lock() = None;
     world.until("dual").await;
     // It is dual at once; who does not follow yet is named until it does.
     world.shared.brokers_follow.store(false, Ordering::SeqCst);
-    *world.shared.silent_broker.lock().unwrap() = Some(3);
+    *world.shared.silent_broker.lock() = Some(3);
     tokio::time::sleep(Duration::from_secs(3)).await;
     let status = world.leader().status();
     let waiting = "not yet switched to the metadata log: broker 1; broker 2; broker 3, which does not answer (b3:9092: connection refused)";
-    assert_eq!((&status.state, status.waiting.as_deref()), (&Word::Dual, Some(waiting)));
+    assert_eq!((&status.state, status.waiting.as_deref()), (&MigrationState::Dual, Some(waiting)));
 }
 
 /// What an old tool writes is found within the minute, by name, put right, shown until it is acknowledged.
@@ -443,7 +443,7 @@ async fn orders_are_previewed_and_checked() {
     let reply = world.leader().answer(ask(CLUSTER, false, Order::Finalize), Default::default()).await.unwrap();
     let NodeReply::Preview { problems, .. } = reply else { panic!("{reply:?}") };
     assert_eq!(problems.len(), 1, "{problems:?}");
-    assert_eq!(world.leader().status().state, Word::Prepared, "nothing was done");
+    assert_eq!(world.leader().status().state, MigrationState::Prepared, "nothing was done");
     let (_, other) = &world.controllers[&CONTROLLERS[1]];
     let reply = other.answer(ask(CLUSTER, true, start), Default::default()).await.unwrap();
     assert_eq!(reply, NodeReply::NotActive { leader: Some((100, "c100:9093".to_owned())) });
@@ -455,7 +455,7 @@ async fn orders_are_previewed_and_checked() {
     world.until("holding(lunch)").await;
     world.start().await;
     tokio::time::sleep(Duration::from_secs(10)).await;
-    assert_eq!(world.leader().status().state, Word::Holding("lunch".to_owned()));
+    assert_eq!(world.leader().status().state, MigrationState::Holding("lunch".to_owned()));
     assert!(matches!(world.order(Order::Resume).await, NodeReply::Done { .. }));
     world.until("dual").await;
     let reply = world.leader().answer(NodeRequest::Verify, Default::default()).await.unwrap();
@@ -476,7 +476,7 @@ async fn an_unanswered_check_warns_and_does_not_block_the_migration() {
     world.until("prepared").await;
     tokio::time::sleep(Duration::from_secs(3)).await;
     for (node_id, place) in [(2, "broker 2 (connections)"), (101, "controller 101 (settings and connections)")] {
-        *world.shared.silent_in_checks.lock().unwrap() = Some(node_id);
+        *world.shared.silent_in_checks.lock() = Some(node_id);
         let problems = problems_of_start(&world).await;
         let [problem] = &problems[..] else { panic!("{problems:?}") };
         assert_eq!((problem.code.as_str(), problem.is_blocking), ("KM419", false));

@@ -30,7 +30,7 @@ fn no_state_claims_or_trusts_a_zookeeper_without_this_cluster() {
             world.cluster_id = ClusterIdZnode::Own;
             world.tell(Event::Tick);
             world.run();
-            let end = if state == DriverState::HandingOver { Word::Prepared } else { Word::Dual };
+            let end = if state == DriverState::HandingOver { MigrationState::Prepared } else { MigrationState::Dual };
             assert_eq!(world.driver.status().word, end);
         }
     }

@@ -176,5 +176,5 @@ fn a_former_controller_does_not_hand_over_the_claim_of_a_later_one() {
     world.controller = ControllerZnode { controller_id: Some(2), kraft_controller_epoch: -1 };
     world.tell(Event::Tick);
     world.run();
-    assert_eq!(world.driver.status().word, Word::Prepared);
+    assert_eq!(world.driver.status().word, MigrationState::Prepared);
 }

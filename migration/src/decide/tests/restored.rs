@@ -60,5 +60,5 @@ fn a_controller_elected_with_an_outdated_epoch_does_not_end_the_rollback() {
     world.zk_controller_epoch = 9;
     world.tell(Event::Tick);
     world.run();
-    assert_eq!(world.driver.status().word, Word::Prepared);
+    assert_eq!(world.driver.status().word, MigrationState::Prepared);
 }

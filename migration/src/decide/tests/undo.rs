@@ -158,7 +158,7 @@ fn a_canceled_undo_leaves_the_migration_finalized_and_can_be_repeated() {
     assert!(world.answers.last().unwrap().contains("cancel it first"));
     world.order(Order::CancelUndo);
     world.run();
-    assert_eq!(world.driver.status().word, Word::Final);
+    assert_eq!(world.driver.status().word, MigrationState::Final);
     assert_eq!((undo_facts::facts(&world.raft), undo_facts::zookeeper_connect(&world.raft)), (None, None));
     order_undo(&mut world);
     world.run();
@@ -225,7 +225,7 @@ fn a_zookeeper_that_is_lost_in_dual_is_replaced_whenever_the_controller_crashes(
             order_undo(&mut world);
             world.run();
         }
-        assert_eq!(world.driver.status().word, Word::Dual, "{crash_at:?}\n{}", world.transcript);
+        assert_eq!(world.driver.status().word, MigrationState::Dual, "{crash_at:?}\n{}", world.transcript);
         assert!(!world.transcript.contains("freeze"));
         world.assert_agreed();
         world.crash_at = None;
@@ -289,5 +289,5 @@ fn an_undo_never_reopens_dual_write_on_a_quorum_that_has_become_dynamic() {
     assert!(!after_them.transcript.contains("seize"));
     after_them.order(Order::CancelUndo);
     after_them.run();
-    assert_eq!(after_them.driver.status().word, Word::Final);
+    assert_eq!(after_them.driver.status().word, MigrationState::Final);
 }

@@ -3,7 +3,7 @@
 use std::{
     collections::VecDeque,
     sync::{
-        Arc, Mutex,
+        Arc,
         atomic::{AtomicBool, Ordering},
     },
     time::Duration,
@@ -24,6 +24,7 @@ use kedge_protocol::{
     batch::{BatchIter, patch},
     messages::ConsumerGroupHeartbeatRequest,
 };
+use parking_lot::Mutex;
 use tokio::sync::Semaphore;
 
 use super::{
@@ -72,11 +73,11 @@ impl MemoryLog {
         self.gate.acquire().await.expect("never closed").forget();
         let mut batch = batch.to_vec();
         let header = BatchIter::new(&batch).next().unwrap().unwrap().header;
-        self.appends.lock().unwrap().push(header.records_count);
-        if let Some(error) = self.failures.lock().unwrap().pop_front() {
+        self.appends.lock().push(header.records_count);
+        if let Some(error) = self.failures.lock().pop_front() {
             return Err(error);
         }
-        let mut batches = self.batches.lock().unwrap();
+        let mut batches = self.batches.lock();
         let base_offset =
             BatchIter::new(&batches).last().map_or(0, |last| last.expect("whole batches").header.last_offset() + 1);
         patch(&mut batch, base_offset, 0);
@@ -109,7 +110,7 @@ impl InternalLog for MemoryLog {
     }
 
     fn read(&self, _id: TopicIdPartition, from_offset: i64, _max_bytes: usize) -> Result<Bytes, ErrorCode> {
-        let batches = self.batches.lock().unwrap();
+        let batches = self.batches.lock();
         // One batch at a time, so that loading takes several steps.
         let next = BatchIter::new(&batches).map(Result::unwrap).find(|batch| batch.header.last_offset() >= from_offset);
         Ok(next.map_or_else(Bytes::new, |batch| Bytes::copy_from_slice(batch.bytes)))
@@ -269,7 +270,7 @@ async fn an_election_waits_for_the_topic_to_be_known() {
     loaded(&groups).await;
     assert_eq!(groups.commit(commit(1)).await, [ErrorCode::NONE]);
     // Deleted and made anew within one change of the image: the leader epoch is the same, the log is another one.
-    log.batches.lock().unwrap().clear();
+    log.batches.lock().clear();
     groups.on_metadata(&image(&[(GROUP_METADATA_TOPIC, Uuid::from_u128(78))]), &Touched::default());
     loaded(&groups).await;
     assert_eq!(committed(&groups), Ok(None));
@@ -335,7 +336,7 @@ async fn a_commit_that_fails_is_not_visible() {
     groups.elected(0, 0);
     loaded(&groups).await;
     for (failure, told) in cases {
-        log.failures.lock().unwrap().push_back(failure);
+        log.failures.lock().push_back(failure);
         assert_eq!(groups.commit(commit(1)).await, [told], "{failure}");
         assert_eq!(committed(&groups), Ok(None), "{failure}");
     }
@@ -357,7 +358,7 @@ async fn commits_gather_into_batches_and_a_batch_too_large_is_split() {
     commits.extend((1..5).map(spawn_commit));
     tokio::time::sleep(Duration::from_millis(1)).await;
     // The first is under way; the batch of the four others is too large, and so is the first of them.
-    log.failures.lock().unwrap().extend([
+    log.failures.lock().extend([
         ErrorCode::NOT_ENOUGH_REPLICAS,
         ErrorCode::MESSAGE_TOO_LARGE,
         ErrorCode::MESSAGE_TOO_LARGE,
@@ -369,7 +370,7 @@ async fn commits_gather_into_batches_and_a_batch_too_large_is_split() {
     }
     let (unavailable, too_large) = (ErrorCode::COORDINATOR_NOT_AVAILABLE, ErrorCode::INVALID_COMMIT_OFFSET_SIZE);
     assert_eq!(codes, [unavailable, too_large, ErrorCode::NONE, ErrorCode::NONE, ErrorCode::NONE]);
-    assert_eq!(*log.appends.lock().unwrap(), [1, 4, 1, 1, 1, 1]);
+    assert_eq!(*log.appends.lock(), [1, 4, 1, 1, 1, 1]);
     assert_eq!(committed(&groups), Ok(Some(4)));
 }
 
@@ -480,7 +481,7 @@ async fn a_partition_with_a_corrupt_batch_is_not_served() {
     // The second flip repairs the batch.
     for (leader_epoch, expected) in [(1, Err(ErrorCode::COORDINATOR_LOAD_IN_PROGRESS)), (2, Ok(Some(1)))] {
         groups.resigned(0);
-        *log.batches.lock().unwrap().last_mut().unwrap() ^= 2;
+        *log.batches.lock().last_mut().unwrap() ^= 2;
         groups.elected(0, leader_epoch);
         tokio::time::sleep(Duration::from_secs(1)).await;
         assert_eq!(committed(&groups), expected);
@@ -495,7 +496,7 @@ async fn a_deleted_group_is_gone_after_a_reload_too() {
     loaded(&groups).await;
     assert_eq!(groups.delete("g").await, ErrorCode::GROUP_ID_NOT_FOUND);
     assert_eq!(groups.commit(commit(1)).await, [ErrorCode::NONE]);
-    log.failures.lock().unwrap().push_back(ErrorCode::NOT_ENOUGH_REPLICAS);
+    log.failures.lock().push_back(ErrorCode::NOT_ENOUGH_REPLICAS);
     assert_eq!(groups.delete("g").await, ErrorCode::COORDINATOR_NOT_AVAILABLE);
     assert_eq!(committed(&groups), Ok(Some(1)), "what could not be deleted is still there");
     assert_eq!(groups.delete("g").await, ErrorCode::NONE);

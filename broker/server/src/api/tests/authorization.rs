@@ -3,7 +3,6 @@
 use std::{
     collections::{BTreeMap, BTreeSet},
     fmt::Debug,
-    sync::{Mutex, PoisonError},
 };
 
 use kedge_net::{
@@ -11,6 +10,7 @@ use kedge_net::{
     rights::{Right, authorization_error, rights_of},
 };
 use kedge_protocol::{ApiKey, Message, messages::*, wire::Records};
+use parking_lot::Mutex;
 
 use super::*;
 use crate::{
@@ -31,14 +31,14 @@ impl Judge {
     }
 
     fn take_asked(&self) -> Vec<(ApiKey, Right, String)> {
-        std::mem::take(&mut *self.asked.lock().unwrap_or_else(PoisonError::into_inner))
+        std::mem::take(&mut *self.asked.lock())
     }
 }
 
 impl Authorizer for Judge {
     fn authorize(&self, context: &RequestContext, operation: Operation, resource: Resource<'_>) -> bool {
         let question = (context.api_key, (operation, resource.resource_type()), format!("{operation:?} {resource:?}"));
-        self.asked.lock().unwrap_or_else(PoisonError::into_inner).push(question);
+        self.asked.lock().push(question);
         (self.allows)(resource)
     }
 }

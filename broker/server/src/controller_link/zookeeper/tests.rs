@@ -86,7 +86,7 @@ impl Member for FakeMember {
         Ok(())
     }
     async fn log_dir_failed(&self, broker_id: BrokerId) -> Result<(), MemberError> {
-        self.log_dir_notices.lock().unwrap().push(broker_id);
+        self.log_dir_notices.lock().push(broker_id);
         Ok(())
     }
     async fn depose(&self, _: BrokerId) -> Result<(), MemberError> {
@@ -112,7 +112,7 @@ impl Member for FakeMember {
     }
     async fn write(&self, units: Vec<Unit>) -> Result<Vec<Outcome>, kedge_metadata_store::CommitError> {
         let outcomes = units.iter().map(|_| Outcome::Committed(Position(1))).collect();
-        let mut written = self.written.lock().unwrap();
+        let mut written = self.written.lock();
         written.extend(units.into_iter().flat_map(|unit| unit.records));
         let mut stored = Delta::new(&Image::empty(Dialect::ZOOKEEPER));
         stored.replay_all(&*written).unwrap();
@@ -122,7 +122,7 @@ impl Member for FakeMember {
             overrides: image.configs.by_resource.get(resource).into_iter().flat_map(|it| (**it).clone()).collect(),
             read_number: written.len() as u64,
         };
-        if let Some(tell) = &*self.tell.lock().unwrap() {
+        if let Some(tell) = &*self.tell.lock() {
             tell.send(Notice::Configs(touched.configs.iter().map(read).collect())).unwrap();
             tell.send(Notice::Security(Arc::new(image.security.clone()))).unwrap();
         }
@@ -139,13 +139,13 @@ struct FakeReplicas {
 
 impl HostedReplicas for FakeReplicas {
     fn fault(&self, at: TopicIdPartition) -> Option<ErrorCode> {
-        self.failed.lock().unwrap().contains(&at.partition_id).then_some(ErrorCode::KAFKA_STORAGE_ERROR)
+        self.failed.lock().contains(&at.partition_id).then_some(ErrorCode::KAFKA_STORAGE_ERROR)
     }
     fn confirm_new(&self, _: TopicIdPartition) {}
     fn confirm_recreated(&self, _: TopicIdPartition) {}
     fn stop(&self, replica: &StoppedReplica) -> Result<(), ErrorCode> {
         if replica.delete {
-            self.deleted.lock().unwrap().push((replica.topic_name.clone(), replica.partition_id));
+            self.deleted.lock().push((replica.topic_name.clone(), replica.partition_id));
         }
         Ok(())
     }
@@ -246,7 +246,7 @@ async fn start_broker(
     let (source, inlet) = RpcSource::start(broker_id, &base, cell.clone(), None);
     tokio::spawn(publish(source, image.clone()));
     let (tell, notices) = Notices::channel();
-    *member.tell.lock().unwrap() = Some(tell.clone());
+    *member.tell.lock() = Some(tell.clone());
     tokio::spawn(link.clone().follow(notices, cell.clone(), inlet.clone()));
 
     let replicas = Arc::new(FakeReplicas::default());
@@ -381,7 +381,7 @@ async fn a_topic_is_pushed_to_both_brokers_and_deleted_when_both_have_acknowledg
     }
     assert!(cluster.tree.image().sidecar.topic_deletions.is_empty());
     for broker in &cluster.brokers {
-        let deleted: BTreeSet<_> = broker.replicas.deleted.lock().unwrap().iter().cloned().collect();
+        let deleted: BTreeSet<_> = broker.replicas.deleted.lock().iter().cloned().collect();
         assert_eq!(deleted, (0..3).map(|partition| ("orders".to_owned(), partition)).collect());
         assert!(!broker.image.load().image.topics.by_name.contains_key("orders"));
     }
@@ -453,7 +453,7 @@ async fn a_failed_log_directory_costs_its_replicas_isr_and_leadership() {
     };
     let before = partitions();
     let (lost, ..) = *before.iter().find(|(_, leader, _)| *leader == own_id).expect("leaders are spread");
-    other.replicas.failed.lock().unwrap().push(lost);
+    other.replicas.failed.lock().push(lost);
     let failed = [Uuid::from_bytes([5; 16])];
     let beat = Heartbeat {
         current_metadata_offset: -1,
@@ -463,7 +463,7 @@ async fn a_failed_log_directory_costs_its_replicas_isr_and_leadership() {
     };
     other.link.heartbeat(beat.clone()).await.unwrap();
     other.link.heartbeat(beat).await.unwrap();
-    assert_eq!(*other.member.log_dir_notices.lock().unwrap(), [own_id], "told once");
+    assert_eq!(*other.member.log_dir_notices.lock(), [own_id], "told once");
 
     // What the store makes of the notice (tests/it/zookeeper_controller.rs).
     ruler.push.log_dir_failed(own_id);
@@ -539,7 +539,7 @@ async fn any_broker_writes_configs_and_only_the_controller_does_the_rest() {
     };
     let answer: IncrementalAlterConfigsResponse = ask(other, 1, &change("orders")).await.unwrap();
     assert_eq!(answer.responses[0].error_code, 0);
-    let written = std::mem::take(&mut *other.member.written.lock().unwrap());
+    let written = std::mem::take(&mut *other.member.written.lock());
     let [Record::Metadata(MetadataRecord::Config(record))] = written.as_slice() else { panic!("{written:?}") };
     assert_eq!((record.name.as_str(), record.value.as_deref()), ("retention.ms", Some("1000")));
     let answer: IncrementalAlterConfigsResponse = ask(other, 1, &change("unknown")).await.unwrap();
@@ -557,7 +557,7 @@ async fn any_broker_writes_configs_and_only_the_controller_does_the_rest() {
     };
     let answer: AlterConfigsResponse = ask(other, 2, &replace).await.unwrap();
     assert_eq!(answer.responses[0].error_code, 0);
-    let written = other.member.written.lock().unwrap().clone();
+    let written = other.member.written.lock().clone();
     let [Record::Metadata(MetadataRecord::Config(record))] = written.as_slice() else { panic!("{written:?}") };
     assert_eq!((record.name.as_str(), record.value.as_deref()), ("retention.ms", None));
 }
@@ -577,7 +577,7 @@ async fn whoever_is_asked_writes_quotas() {
         let request = AlterClientQuotasRequest { entries: vec![entry], validate_only: false };
         let answer: AlterClientQuotasResponse = ask(broker, 1, &request).await.unwrap();
         assert_eq!(answer.entries[0].error_code, 0);
-        let written = std::mem::take(&mut *broker.member.written.lock().unwrap());
+        let written = std::mem::take(&mut *broker.member.written.lock());
         assert!(matches!(written.as_slice(), [Record::Metadata(MetadataRecord::ClientQuota(_))]), "{written:?}");
         assert!(!broker.image.load().image.security.client_quotas.is_empty(), "what a broker has answered it shows");
     }

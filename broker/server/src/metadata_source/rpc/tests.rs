@@ -393,7 +393,7 @@ impl FakeTree {
     }
 
     fn set(&self, topic_id: TopicId, stored: Stored) {
-        *self.orders.lock().unwrap() = (topic_id, stored);
+        *self.orders.lock() = (topic_id, stored);
     }
 }
 
@@ -403,7 +403,7 @@ impl TopicsInTree for FakeTree {
         let read_number = self.reads.fetch_add(1, std::sync::atomic::Ordering::SeqCst);
         let mut configs = Vec::new();
         for resource in resources {
-            let (key, value) = match (self.orders.lock().unwrap().1, resource.resource_name.as_str()) {
+            let (key, value) = match (self.orders.lock().1, resource.resource_name.as_str()) {
                 (Stored::Unreachable, _) => return Err(MemberError::Unavailable("test".to_owned())),
                 (Stored::Undecodable, "orders") => continue,
                 (Stored::Retention(value), "orders") => ("retention.ms", value),
@@ -419,7 +419,7 @@ impl TopicsInTree for FakeTree {
     }
 
     async fn ids(&self, topic_names: Vec<String>) -> Result<BTreeMap<String, TopicId>, MemberError> {
-        Ok(topic_names.into_iter().map(|name| (name, self.orders.lock().unwrap().0)).collect())
+        Ok(topic_names.into_iter().map(|name| (name, self.orders.lock().0)).collect())
     }
 
     async fn original_ids(&self, topic_names: Vec<String>) -> Result<BTreeMap<String, TopicId>, MemberError> {

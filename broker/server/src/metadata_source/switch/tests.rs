@@ -63,15 +63,15 @@ impl TreeSide for FakeTree {
     }
 
     async fn follow_again(&self) {
-        self.calls.lock().unwrap().push("follow again");
+        self.calls.lock().push("follow again");
     }
 
     async fn close(&self) {
-        self.calls.lock().unwrap().push("close");
+        self.calls.lock().push("close");
     }
 
     async fn stay_connected(&self, _: ZkMigrationState, undo_zookeeper: Option<&str>) {
-        self.undo_addresses.lock().unwrap().extend(undo_zookeeper.map(str::to_owned));
+        self.undo_addresses.lock().extend(undo_zookeeper.map(str::to_owned));
     }
 }
 
@@ -158,7 +158,7 @@ impl Bench {
             let logs = logs.clone();
             move || -> Box<dyn MetadataSource> {
                 let (sender, events) = mpsc::channel(16);
-                logs.lock().unwrap().push(sender);
+                logs.lock().push(sender);
                 Box::new(ScriptedLog { events })
             }
         };
@@ -174,7 +174,7 @@ impl Bench {
         let remembered: Arc<Mutex<Vec<Authority>>> = Arc::default();
         let remember = {
             let remembered = remembered.clone();
-            move |authority| remembered.lock().unwrap().push(authority)
+            move |authority| remembered.lock().push(authority)
         };
         let parts = SwitchParts {
             image: image.clone(),
@@ -188,7 +188,7 @@ impl Bench {
             progress: progress.clone(),
         };
         let source = SwitchingSource::on_zookeeper(parts, pushes);
-        let log = logs.lock().unwrap().remove(0);
+        let log = logs.lock().remove(0);
         Bench { source, log, later_logs: logs, tree, image, link, inlet, progress, remembered, quorum }
     }
 
@@ -265,7 +265,7 @@ async fn the_copy_is_followed_as_a_whole_and_the_link_goes_with_it() {
     // Until the amended registration is answered, Fetch says −1.
     assert_eq!(bench.link.load().broker_epoch.value, -1);
     assert_eq!(bench.image.load().image.topics.partition(&ORDERS, 0).unwrap().leader_epoch, 4);
-    assert_eq!(*bench.remembered.lock().unwrap(), [Authority::KRaft]);
+    assert_eq!(*bench.remembered.lock(), [Authority::KRaft]);
     assert_eq!(bench.push(true).await, Err(ErrorCode::STALE_CONTROLLER_EPOCH));
     bench.write(11, vec![state(ZkMigrationState::Migration)]).await;
     assert_eq!(bench.run().await, ["records", "caught up"]);
@@ -352,8 +352,8 @@ async fn the_way_back_needs_the_log_and_the_tree_to_agree() {
     assert_eq!(bench.authority(), Authority::ZooKeeper);
     assert_eq!(bench.link.load().broker_epoch.value, CZXID);
     assert_eq!(bench.image.load().image.topics.partition(&ORDERS, 0).unwrap().leader_epoch, 4);
-    assert_eq!(*bench.tree.calls.lock().unwrap(), ["follow again"]);
-    assert_eq!(*bench.remembered.lock().unwrap(), [Authority::KRaft, Authority::ZooKeeper]);
+    assert_eq!(*bench.tree.calls.lock(), ["follow again"]);
+    assert_eq!(*bench.remembered.lock(), [Authority::KRaft, Authority::ZooKeeper]);
     assert_eq!(bench.progress.switches(), 2);
 }
 
@@ -403,7 +403,7 @@ async fn a_second_move_reads_the_log_from_its_beginning_and_waits_for_its_end() 
     bench.write(20, vec![state(ZkMigrationState::PreMigration)]).await;
     bench.run().await;
     assert_eq!(bench.authority(), Authority::ZooKeeper);
-    bench.log = bench.later_logs.lock().unwrap().remove(0);
+    bench.log = bench.later_logs.lock().remove(0);
     // History first: MIGRATION is in it, and is not the end.
     bench.tree.view.send_replace(broker_rules(Some(3000), 9));
     let mut history = topic();
@@ -426,7 +426,7 @@ async fn the_end_of_the_mirror_closes_the_session_once() {
     bench.write(40, vec![state(ZkMigrationState::PostMigration)]).await;
     bench.write(41, vec![state(ZkMigrationState::PostMigration)]).await;
     bench.run().await;
-    assert_eq!(*bench.tree.calls.lock().unwrap(), ["close"]);
+    assert_eq!(*bench.tree.calls.lock(), ["close"]);
 }
 
 #[tokio::test(start_paused = true)]
@@ -437,18 +437,18 @@ async fn an_undo_is_followed_when_it_is_complete_and_also_if_a_snapshot_skips_it
     bench.write(40, vec![state(ZkMigrationState::PostMigration)]).await;
     bench.write(41, vec![address("second")]).await;
     bench.run().await;
-    assert_eq!(*bench.tree.undo_addresses.lock().unwrap(), [""; 0], "ZooKeeper is still being written");
+    assert_eq!(*bench.tree.undo_addresses.lock(), [""; 0], "ZooKeeper is still being written");
     bench.write(42, vec![state(ZkMigrationState::Migration)]).await;
     bench.run().await;
-    assert_eq!(*bench.tree.undo_addresses.lock().unwrap(), ["second"]);
+    assert_eq!(*bench.tree.undo_addresses.lock(), ["second"]);
 
     let mut delta = Delta::new(&bench.image.load().image);
     delta.replay(&address("third")).unwrap();
     bench.log.send(SourceEvent::Image { stamp: stamp(90), image: Arc::new(delta.apply().0) }).await.unwrap();
     bench.log.send(SourceEvent::CaughtUp { stamp: stamp(90) }).await.unwrap();
     bench.run().await;
-    assert_eq!(*bench.tree.undo_addresses.lock().unwrap(), ["second", "third"]);
-    assert_eq!((bench.authority(), &*bench.tree.calls.lock().unwrap()), (Authority::KRaft, &vec!["close"]));
+    assert_eq!(*bench.tree.undo_addresses.lock(), ["second", "third"]);
+    assert_eq!((bench.authority(), &*bench.tree.calls.lock()), (Authority::KRaft, &vec!["close"]));
 }
 
 #[tokio::test(start_paused = true)]
@@ -480,7 +480,7 @@ async fn another_log_is_read_from_its_beginning() {
         cause(&bench);
         bench.run().await;
         assert_eq!(bench.progress.observed_offset(), -1, "what was read says nothing of the quorum that is there now");
-        bench.log = bench.later_logs.lock().unwrap().remove(0);
+        bench.log = bench.later_logs.lock().remove(0);
         bench.move_forward().await;
         assert_eq!((bench.authority(), bench.progress.observed_offset()), (Authority::KRaft, 10));
         // A log that is followed is held on to, whatever a voter says.

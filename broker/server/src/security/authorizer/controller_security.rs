@@ -3,10 +3,7 @@
 //! They are those of the metadata log, except after a rollback: the log then holds a copy that is no longer updated, and they are
 //! read from ZooKeeper. Ignoring the copy would not be enough, because brokers and operators may depend on them to finish the rollback.
 
-use std::{
-    sync::{Arc, Mutex},
-    time::Duration,
-};
+use std::{sync::Arc, time::Duration};
 
 use kedge_metadata_state::{
     Image,
@@ -14,6 +11,7 @@ use kedge_metadata_state::{
 };
 use kedge_raft::{AppliedImage, MetadataLog};
 use kedge_zookeeper::security_reader::SecurityReader;
+use parking_lot::Mutex;
 use tokio::sync::watch;
 use tracing::{info, warn};
 
@@ -52,7 +50,7 @@ impl ControllerSecurity {
     }
 
     fn committed_image(&self) -> Option<Arc<Image>> {
-        let mut committed = self.committed.lock().expect("no panic while locked");
+        let mut committed = self.committed.lock();
         *committed = newest_complete(committed.take(), self.log.applied());
         committed.as_ref().map(|applied| applied.image.clone())
     }

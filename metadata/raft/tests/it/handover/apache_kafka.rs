@@ -4,7 +4,7 @@ use std::{
     collections::BTreeMap,
     fs,
     path::{Path, PathBuf},
-    sync::{Arc, Mutex, MutexGuard},
+    sync::Arc,
     time::Duration,
 };
 
@@ -24,6 +24,7 @@ use kedge_raft::{
     entry::{EncodedUnit, EntryBuilder, MetadataEntry},
     in_process::{InProcessNetwork, KafkaVoter},
 };
+use parking_lot::{Mutex, MutexGuard};
 use serde_json::{Value, json};
 use tokio::{
     sync::watch,
@@ -180,7 +181,7 @@ impl ApacheKafka {
             task: Mutex::default(),
         });
         network.plug_apache_kafka(id, voter.clone());
-        *voter.task.lock().unwrap() = Some(tokio::spawn(voter.clone().run()));
+        *voter.task.lock() = Some(tokio::spawn(voter.clone().run()));
         Ok(voter)
     }
 
@@ -188,7 +189,7 @@ impl ApacheKafka {
     pub(super) async fn stop(&self) {
         self.network.unplug(self.id);
         self.state().is_stopped = true;
-        let task = self.task.lock().unwrap().take().unwrap();
+        let task = self.task.lock().take().unwrap();
         task.abort();
         assert!(task.await.unwrap_err().is_cancelled(), "the model of Apache Kafka {} has failed", self.id);
         let state = self.state();
@@ -213,7 +214,7 @@ impl ApacheKafka {
     }
 
     fn state(&self) -> MutexGuard<'_, State> {
-        self.state.lock().unwrap()
+        self.state.lock()
     }
 
     fn update<T>(&self, change: impl FnOnce(&mut State) -> T) -> T {

@@ -3,7 +3,7 @@
 use std::{
     collections::{BTreeMap, BTreeSet},
     path::PathBuf,
-    sync::{Arc, Mutex},
+    sync::Arc,
     time::Duration,
 };
 
@@ -13,6 +13,7 @@ use kedge_metadata_store::{
 };
 use kedge_protocol::batch::{BatchHeader, BatchIter};
 use kedge_raft::{HandoverError, RaftNode, RaftNodeConfig, WriteThread, config::METADATA_LOG_DIR};
+use parking_lot::Mutex;
 use tokio::time::{sleep, timeout};
 
 use super::apache_kafka::ApacheKafka;
@@ -29,18 +30,18 @@ pub(super) struct History {
 
 impl History {
     pub(super) fn elected(&self, epoch: i32, leader_id: i32) {
-        let first = *self.leaders.lock().unwrap().entry(epoch).or_insert(leader_id);
+        let first = *self.leaders.lock().entry(epoch).or_insert(leader_id);
         assert_eq!(first, leader_id, "two leaders in epoch {epoch}");
     }
 
     pub(super) fn voted(&self, voter_id: i32, epoch: i32, candidate_id: i32) {
-        let first = *self.votes.lock().unwrap().entry((voter_id, epoch)).or_insert(candidate_id);
+        let first = *self.votes.lock().entry((voter_id, epoch)).or_insert(candidate_id);
         assert_eq!(first, candidate_id, "voter {voter_id} voted twice in epoch {epoch}");
     }
 
     pub(super) fn committed(&self, header: &BatchHeader) {
         let batch = (header.partition_leader_epoch, header.crc);
-        let first = *self.batches.lock().unwrap().entry(header.base_offset).or_insert(batch);
+        let first = *self.batches.lock().entry(header.base_offset).or_insert(batch);
         assert_eq!(first, batch, "two batches were committed at offset {}", header.base_offset);
     }
 }
@@ -115,7 +116,7 @@ impl Mixed {
     }
 
     pub(super) fn kedge(&self, id: i32) -> Option<RaftNode> {
-        self.cluster.nodes.lock().unwrap().get(&id).cloned()
+        self.cluster.nodes.lock().get(&id).cloned()
     }
 
     /// Kills whatever runs on a voter.

@@ -1,13 +1,7 @@
 //! Voters of one process on real directories.
 #![allow(unreachable_pub, reason = "shared by the test modules")]
 
-use std::{
-    collections::BTreeMap,
-    ops::Range,
-    path::PathBuf,
-    sync::{Arc, Mutex},
-    time::Duration,
-};
+use std::{collections::BTreeMap, ops::Range, path::PathBuf, sync::Arc, time::Duration};
 
 use kedge_metadata_state::{Record, records::*};
 use kedge_metadata_store::{Candidate, ControllerTerm, Fence, MetadataStore, Outcome, Position, Unit};
@@ -16,6 +10,7 @@ use kedge_raft::{
     Clock, RaftNode, RaftNodeConfig, RaftStore, StartError, Timeouts, crash_points::CrashPoints,
     in_process::InProcessNetwork,
 };
+use parking_lot::Mutex;
 use tempfile::TempDir;
 
 pub use kedge_metadata_store::suite::{DEADLINE, eventually};
@@ -92,14 +87,14 @@ impl Cluster {
     pub async fn try_start_node(&self, node_id: i32) -> Result<RaftNode, StartError> {
         let node = RaftNode::start(self.config(node_id), self.network.transport(node_id), self.clock.clone()).await?;
         self.network.plug(&node);
-        self.nodes.lock().unwrap().insert(node_id, node.clone());
-        self.stores.lock().unwrap().insert(node_id, Arc::new(node.store()));
+        self.nodes.lock().insert(node_id, node.clone());
+        self.stores.lock().insert(node_id, Arc::new(node.store()));
         Ok(node)
     }
 
     pub async fn kill(&self, node_id: i32) {
         self.network.unplug(node_id);
-        let node = self.nodes.lock().unwrap().remove(&node_id).expect("the voter runs");
+        let node = self.nodes.lock().remove(&node_id).expect("the voter runs");
         node.kill().await;
     }
 
@@ -110,20 +105,20 @@ impl Cluster {
 
     pub async fn shutdown(&self, node_id: i32) {
         self.network.unplug(node_id);
-        let node = self.nodes.lock().unwrap().remove(&node_id).expect("the voter runs");
+        let node = self.nodes.lock().remove(&node_id).expect("the voter runs");
         node.shutdown().await;
     }
 
     pub fn node(&self, node_id: i32) -> RaftNode {
-        self.nodes.lock().unwrap()[&node_id].clone()
+        self.nodes.lock()[&node_id].clone()
     }
 
     pub fn store(&self, node_id: i32) -> Arc<RaftStore> {
-        self.stores.lock().unwrap()[&node_id].clone()
+        self.stores.lock()[&node_id].clone()
     }
 
     pub fn running(&self) -> Vec<RaftNode> {
-        self.nodes.lock().unwrap().values().cloned().collect()
+        self.nodes.lock().values().cloned().collect()
     }
 
     /// Makes a node let go of every Raft entry that its snapshot covers.

@@ -4,7 +4,7 @@ use std::{
     collections::{BTreeMap, BTreeSet},
     path::PathBuf,
     sync::{
-        Arc, Mutex,
+        Arc,
         atomic::{AtomicBool, Ordering},
     },
     time::Duration,
@@ -27,6 +27,7 @@ use kedge_protocol::{
 use kedge_raft::{
     Clock, RaftNode, RaftNodeConfig, StartError, WriteThread, in_process::InProcessNetwork, initial_voters,
 };
+use parking_lot::Mutex;
 use tempfile::TempDir;
 use tokio::{
     task::JoinHandle,
@@ -72,7 +73,7 @@ async fn run_controller(node: RaftNode, slot: Arc<Mutex<Option<Arc<ControllerTer
     loop {
         if let Ok(term) = store.campaign(Candidate { node_id: node.node_id(), at: 1 }).await {
             // The test writes under a copy of the term.
-            *slot.lock().unwrap() = Some(Arc::new(ControllerTerm {
+            *slot.lock() = Some(Arc::new(ControllerTerm {
                 controller_epoch: term.controller_epoch,
                 fence: StoreFence::Raft { leader_epoch: term.controller_epoch },
             }));
@@ -87,7 +88,7 @@ async fn run_controller(node: RaftNode, slot: Arc<Mutex<Option<Arc<ControllerTer
                     break;
                 }
             }
-            *slot.lock().unwrap() = None;
+            *slot.lock() = None;
             store.resign(term).await;
         }
         sleep(pause).await;
@@ -215,7 +216,7 @@ impl Quorum {
 
     /// The active controller of the highest epoch.
     pub(super) fn active(&self) -> Option<(RaftNode, Arc<ControllerTerm>)> {
-        let active = self.running.values().filter_map(|it| Some((it.node.clone(), it.term.lock().unwrap().clone()?)));
+        let active = self.running.values().filter_map(|it| Some((it.node.clone(), it.term.lock().clone()?)));
         active.max_by_key(|(_, term)| term.controller_epoch)
     }
 

@@ -1,7 +1,7 @@
 //! The lines of `kedge migrate status` that the dashboard also has: partitions, verify, rollback, canary and commands. Pure.
 
 use kedge_metadata_state::history::History;
-use kedge_migration::{canary::CanaryPoint, node_api::MigrationStatus, state::Word};
+use kedge_migration::{canary::CanaryPoint, node_api::MigrationStatus, state::MigrationState};
 use kedge_report::{
     format::{date_and_time, millis},
     summary, view,
@@ -40,7 +40,7 @@ pub(crate) fn canary_lines(status: &MigrationStatus) -> String {
     let Some(canary) = &status.canary else {
         let state = match status.state {
             _ if !status.monitoring.canary => "off",
-            Word::Final => "stopped, because the migration is finalized",
+            MigrationState::Final => "stopped, because the migration is finalized",
             _ => "starting",
         };
         return view::wrapped("canary   ", state);

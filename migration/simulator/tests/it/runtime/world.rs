@@ -3,7 +3,7 @@
 use std::{
     collections::{BTreeMap, BTreeSet},
     sync::{
-        Arc, Mutex, MutexGuard,
+        Arc,
         atomic::{AtomicBool, Ordering},
     },
     time::Duration,
@@ -39,6 +39,7 @@ use kedge_zookeeper::{
     zk::Op,
     znodes,
 };
+use parking_lot::{Mutex, MutexGuard};
 
 pub(super) const CLUSTER: &str = "runtime-test";
 pub(super) const CONTROLLERS: [BrokerId; 2] = [100, 101];
@@ -66,7 +67,7 @@ pub(super) struct Shared {
 
 impl Shared {
     pub(super) fn quorum(&self) -> MutexGuard<'_, Quorum> {
-        self.quorum.lock().unwrap()
+        self.quorum.lock()
     }
 
     pub(super) fn raw_tree(&self) -> Tree {
@@ -166,7 +167,7 @@ impl FleetPort for Brokers {
     }
 
     async fn meet(&self, brokers: BTreeMap<BrokerId, String>, voters: BTreeMap<BrokerId, String>, files: &mut Files) {
-        let silent = *self.0.silent_in_checks.lock().unwrap();
+        let silent = *self.0.silent_in_checks.lock();
         let answers = |id: &BrokerId| Some(*id) != silent;
         files.closed_to_brokers = brokers.into_keys().filter(answers).map(|id| (id, Vec::new())).collect();
         for id in voters.into_keys().filter(answers) {
@@ -204,7 +205,7 @@ impl FleetPort for Brokers {
             metadata_offset: i64::MAX,
             blocked: Vec::new(),
         };
-        let silent = *self.0.silent_broker.lock().unwrap();
+        let silent = *self.0.silent_broker.lock();
         let answer = |id: BrokerId, address: String| match silent {
             Some(broker_id) if broker_id == id => {
                 let is_foreign = self.0.is_silent_broker_foreign.load(Ordering::SeqCst);
@@ -229,7 +230,7 @@ impl FleetPort for Brokers {
 
     async fn read_ahead(&self, _: &str) {
         assert!(!self.0.is_frozen.load(Ordering::SeqCst));
-        self.0.hits.lock().unwrap().push("the successor reads");
+        self.0.hits.lock().push("the successor reads");
     }
 
     async fn hand_over(
@@ -317,7 +318,7 @@ impl SecondReader for Reader {
             tokio::time::sleep(TREE_TIMEOUT).await;
             return Err("ZooKeeper does not answer".to_owned());
         }
-        let pass = self.0.next_pass.lock().unwrap().take();
+        let pass = self.0.next_pass.lock().take();
         if let Some(pass) = pass {
             tokio::time::sleep(pass).await;
         }
@@ -416,7 +417,7 @@ impl World {
             second_reader: Arc::new(Reader(self.shared.clone())),
             undo: Arc::new(Ensembles(self.shared.clone(), id)),
             clock: Arc::new(move || started.elapsed().as_millis() as i64),
-            crash: Arc::new(move |name| shared.hits.lock().unwrap().push(name)),
+            crash: Arc::new(move |name| shared.hits.lock().push(name)),
         };
         let settings = Settings::new(id, |_| true);
         let config = MigrationConfig { cluster_id: CLUSTER.to_owned(), settings, ports, feed: receiver };

@@ -23,7 +23,8 @@ pub fn hold(kinds: &[&str], found: &BTreeSet<String>) {
     if new.is_empty() {
         return;
     }
-    let command = "KEDGE_PROMISES=add cargo test -p kedge-server -p kedge-tools -p kedge-compat-tests --lib promise";
+    let command =
+        "KEDGE_PROMISES=add cargo test -p kedge-server -p kedge-migration-cli -p kedge-compat-tests --lib promise";
     assert!(std::env::var_os("KEDGE_PROMISES").is_some(), "new, and a promise from now on; `{command}` adds {new:#?}");
     promised.extend(new);
     let lines: String = promised.iter().map(|line| format!("{line}\n")).collect();

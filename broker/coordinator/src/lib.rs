@@ -8,6 +8,12 @@
 //! - [`transactions`]: transactional IDs, and the markers that complete their transactions.
 //! - [`producer_ids`]: assigns producer IDs from blocks that the controller allocates.
 //! - [`internal_topics`]: identifies the internal topics and defines how they are created.
+//!
+//! In a transaction, the first batch for a partition takes a guard from the partition's log. The leader then asks the coordinator whether
+//! the transaction includes that partition (`transactions::verification`). It appends the batch only if no marker has arrived since it took
+//! the guard. The coordinator answers EndTxn when its record in `__transaction_state` is replicated, and then sends a marker to each leader
+//! (`transactions::markers`). A marker for `__consumer_offsets` goes through the group coordinator's shard, so that offset commits and
+//! markers have a single order.
 
 pub mod groups;
 pub mod internal_topics;

@@ -18,6 +18,12 @@
 //! - [`api`]: handlers for requests to a leader.
 //! - [`link`]: this broker's requests to the controller.
 //!
+//! The cost of replication depends on the number of partitions that changed, not on the number of replicated partitions. On the leader, a
+//! `fetch_session` registers with its partitions and examines those that changed. On the follower, a fetcher lists only the partitions
+//! whose log changed (`followed`). Both also visit a few idle partitions in rotation (`sweep`). For the other idle partitions, the time of
+//! the session's last request says when the follower was last caught up (`idle_mark`). The periodic ISR check skips the replicas that have
+//! not changed since it found them idle (`partition::idleness`). A metadata update wakes no waiter of a partition that it leaves unchanged.
+//!
 //! This crate does not depend on ZooKeeper or Raft. It receives metadata as images and reaches the controller through a
 //! [`link::ControllerLink`]. Switching the metadata source does not change any leader epoch, and an update with the
 //! same leader epoch changes only the ISR and the partition epoch. A migration therefore does not interrupt clients or

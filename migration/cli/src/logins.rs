@@ -38,9 +38,17 @@ pub(crate) struct LoginArgs {
     /// A client properties file for connections to a controller listener. The default is the file of --command-config.
     #[arg(long, value_name = "FILE")]
     pub(crate) controller_config: Option<PathBuf>,
+    /// The command connects to no controller, and so must not fail on their file.
+    #[arg(skip)]
+    is_for_brokers: bool,
 }
 
 impl LoginArgs {
+    /// For a command that connects to no controller.
+    pub(crate) fn for_brokers(command_config: Option<PathBuf>) -> LoginArgs {
+        LoginArgs { command_config, controller_config: None, is_for_brokers: true }
+    }
+
     /// The file of `--command-config`, or else of its environment variable.
     pub(crate) fn command_config(&self) -> Option<PathBuf> {
         self.command_config.clone().or_else(|| variables::get(variables::COMMAND_CONFIG).map(PathBuf::from))
@@ -48,7 +56,8 @@ impl LoginArgs {
 
     /// The same for `--controller-config`.
     fn controller_config(&self) -> Option<PathBuf> {
-        self.controller_config.clone().or_else(|| variables::get(variables::CONTROLLER_CONFIG).map(PathBuf::from))
+        let variable = variables::get(variables::CONTROLLER_CONFIG).filter(|_| !self.is_for_brokers);
+        self.controller_config.clone().or(variable.map(PathBuf::from))
     }
 
     /// The options as they were given, for a command that the operator can paste into a shell.

@@ -76,6 +76,11 @@ impl Output<'_> {
         self.result.steps.push(step.into());
     }
 
+    /// Records a problem that the caller prints in its own way.
+    pub(crate) fn record_problem(&mut self, problem: ProblemView) {
+        self.result.problems.push(problem);
+    }
+
     /// Prints and records problems.
     pub(crate) fn problems(&mut self, problems: &[ProblemView]) -> io::Result<()> {
         self.result.problems.extend_from_slice(problems);

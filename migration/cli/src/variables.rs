@@ -1,7 +1,8 @@
 //! The environment variables that stand in for connection options.
 //!
-//! An option on the command line takes precedence, and so does the file of `--from`. There is no variable for `--cluster`, which is a
-//! safety check, or for the ZooKeeper that `undo` writes to.
+//! A variable must never send a command to another cluster than the one on its command line. So the two addresses count only without
+//! `--from`, and not for a command that takes `--bootstrap-server`. There is no variable for `--cluster`, which is a safety check, or for
+//! the ZooKeeper that `undo` writes to.
 
 pub(crate) const BOOTSTRAP_CONTROLLER: &str = "KEDGE_BOOTSTRAP_CONTROLLER";
 pub(crate) const ZOOKEEPER: &str = "KEDGE_ZOOKEEPER";

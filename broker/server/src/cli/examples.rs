@@ -162,7 +162,7 @@ pub(super) const MIGRATE: &str = r"Examples:
   kedge migrate status --bootstrap-controller ctl1:9093
 
 The variables KEDGE_BOOTSTRAP_CONTROLLER, KEDGE_ZOOKEEPER, KEDGE_COMMAND_CONFIG and KEDGE_CONTROLLER_CONFIG stand in for the options
-of the same names.";
+of the same names. With --from or --bootstrap-server, the first two are ignored.";
 
 pub(super) const SAFE_TO_RESTART: &str = r"Example:
   kedge safe-to-restart 2 --bootstrap-server kafka1:9092,kafka2:9092 --wait

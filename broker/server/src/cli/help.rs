@@ -32,11 +32,14 @@ pub(super) fn laid_out(command: Command) -> Command {
         "migrate" => grouped(&command, MIGRATE),
         _ => "{all-args}".to_owned(),
     };
-    // clap wraps what it puts into the template, and leaves the template's own text alone.
-    let after = command.get_after_help().map(|text| format!("\n\n{}", with_wrapped_prose(&text.to_string())));
-    let template =
-        format!("{{about-with-newline}}\n{{usage-heading}} {{usage}}\n\n{lists}{}", after.unwrap_or_default());
-    command.help_template(template).mut_subcommands(laid_out)
+    let start = format!("{{about-with-newline}}\n{{usage-heading}} {{usage}}\n\n{lists}");
+    // clap wraps what it puts into the template, and leaves the template's own text alone, unless that has a brace.
+    let command = match command.get_after_help().map(ToString::to_string) {
+        None => command.help_template(start),
+        Some(after) if after.contains('{') => command.help_template(start + "{after-help}").term_width(0),
+        Some(after) => command.help_template(format!("{start}\n\n{}", with_wrapped_prose(&after))),
+    };
+    command.mut_subcommands(laid_out)
 }
 
 fn grouped(command: &Command, groups: &[Group]) -> String {
@@ -84,12 +87,24 @@ mod tests {
     }
 
     #[test]
-    fn descriptions_are_wrapped_and_examples_are_not() {
+    fn descriptions_are_wrapped() {
         let kedge = laid_out(Cli::command());
         let rollback = kedge.find_subcommand("migrate").unwrap().find_subcommand("rollback").unwrap();
         let help = rollback.clone().term_width(60).render_help().to_string();
-        let (options, examples) = help.split_once("Examples:").unwrap();
+        let (options, _) = help.split_once("Examples:").unwrap();
         assert!(options.lines().all(|line| line.len() <= 60), "{help}");
-        assert!(examples.contains("\n  kedge migrate rollback --bootstrap-controller ctl1:9093 \\\n"), "{help}");
+    }
+
+    #[test]
+    fn every_line_of_an_example_is_printed_as_it_is() {
+        let mut commands = vec![laid_out(Cli::command())];
+        while let Some(mut command) = commands.pop() {
+            commands.extend(command.get_subcommands().cloned());
+            let after = command.get_after_help().map(ToString::to_string).unwrap_or_default();
+            let help = command.render_help().to_string();
+            for example in after.lines().filter(|line| line.starts_with("  ")) {
+                assert!(help.lines().any(|line| line == example), "{example}\n{help}");
+            }
+        }
     }
 }

@@ -1,5 +1,11 @@
-//! The move on a controller: the runtime of `kedge_migration` on the Raft node, the ZooKeeper mirror and the brokers' listeners;
-//! and what a controller answers under the node API.
+//! The migration on a controller. This file connects the runtime of `kedge_migration` to the Raft node, to ZooKeeper and to the brokers,
+//! and answers Kedge's own commands.
+//!
+//! - [`commits`] passes the controller's commits on to the migration.
+//! - [`tree_reader`] reads ZooKeeper for preflight and verification.
+//! - [`undo`] and [`current_ensemble`] let `kedge migrate undo` name another ZooKeeper.
+//! - [`announcements`] lets a rollback find a broker that cannot register.
+//! - [`handover`] answers `kedge handover`.
 
 pub(crate) mod announcements;
 pub(crate) mod commits;

@@ -1,4 +1,9 @@
-//! How this node's connections are secured: what each listener asks of whoever connects, and as whom the node connects to others.
+//! The security of a node. This file has what each listener requires of its clients, and how the node authenticates to other nodes.
+//!
+//! - [`authorizer`] gives each role an authorizer that follows the ACLs.
+//! - [`renewal`] loads new certificates without a restart.
+//! - [`node_keys`] has the settings for ZooKeeper and for encrypted passwords.
+//! - [`settings_check`] reads all of these for `--check-config`.
 
 pub(crate) mod authorizer;
 pub(crate) mod node_keys;

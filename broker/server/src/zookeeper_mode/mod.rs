@@ -1,4 +1,12 @@
-//! A node without `process.roles`: a broker on ZooKeeper, which may be armed to follow a quorum, or has moved to one already.
+//! A node without `process.roles`: a broker in ZooKeeper mode, which may have the migration settings, or may already follow the quorum.
+//! Begin with [`start`].
+//!
+//! - `boot` chooses its metadata source, and `source_file` stores that choice.
+//! - `address` knows which ZooKeeper it uses, and `tree` opens and closes that connection.
+//! - `admission` performs its first registration. `session` manages its ZooKeeper sessions, and decides when it may campaign.
+//! - `node` answers the node API: it describes the node, accepts the migration settings and takes the controller role in a rollback.
+//! - `added_controller` runs a voter in the same process, `role_orders` adds and removes it, `voter_directory` has its files, and
+//!   `discovery` finds such a quorum at startup.
 
 mod added_controller;
 mod address;

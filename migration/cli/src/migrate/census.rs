@@ -18,7 +18,7 @@ use kedge_report::view;
 use kedge_tools::ToolError;
 use serde::Serialize;
 
-use super::{ConnectionArgs, Places};
+use super::Places;
 use crate::logins::{LoginArgs, Logins};
 
 /// How long a broker may take.
@@ -72,8 +72,7 @@ struct ZooKeeperUsers {
 
 /// Exit code 0 if no old client and no consumer in ZooKeeper was found, else 2.
 pub(super) async fn run(args: &CensusArgs, out: &mut impl Write) -> Result<u8, ToolError> {
-    let logins = LoginArgs { command_config: args.command_config.clone(), controller_config: None };
-    let places = ConnectionArgs { logins, ..Default::default() }.resolve()?;
+    let places = Places::read(None, &LoginArgs::for_brokers(args.command_config.clone()))?;
     let connector = places.logins.brokers.clone();
     let brokers = brokers(&places.logins, &args.bootstrap_server).await?;
     let ask = |address| node_api::call(&connector, address, &NodeRequest::Census, BROKER_TIMEOUT);
@@ -94,7 +93,7 @@ pub(super) async fn run(args: &CensusArgs, out: &mut impl Write) -> Result<u8, T
     }
     places.logins.check_at(brokers.values())?;
     report.clients = merged(heard);
-    if let Some(connect) = args.zookeeper.as_ref().or(places.zookeeper.as_ref()) {
+    if let Some(connect) = &args.zookeeper {
         report.zookeeper = Some(zookeeper_users(&places, connect).await?);
     }
     match args.json {

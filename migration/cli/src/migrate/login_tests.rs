@@ -126,7 +126,7 @@ async fn a_wrong_security_protocol_is_named() {
 async fn a_broker_may_reject_the_login_on_some_of_its_listeners() {
     let directory = tempfile::tempdir().unwrap();
     let file = client_file(directory.path(), "client", "SASL_PLAINTEXT", "planted-a");
-    let logins = LoginArgs { command_config: Some(file.into()), controller_config: None };
+    let logins = LoginArgs::for_brokers(Some(file.into()));
     let places = ConnectionArgs { logins, ..Default::default() }.resolve().unwrap();
     let [rejecting, accepting] = [node(Some("planted-b")).await, node(Some("planted-a")).await];
     let ask = async |listeners: &[&RunningListener], excluded: &[BrokerId]| {

@@ -170,15 +170,13 @@ pub struct ZooKeeperArgs {
 impl ZooKeeperArgs {
     /// What the files say, and the ZooKeeper to read.
     fn resolve(&self) -> Result<(Places, String), ToolError> {
-        let places =
-            ConnectionArgs { bootstrap_controller: Vec::new(), from: self.from.clone(), logins: self.logins() }
-                .resolve()?;
+        let places = Places::read(self.from.as_deref(), &self.logins())?;
         let connect = places.zookeeper_or(self.zookeeper.clone())?;
         Ok((places, connect))
     }
 
     fn logins(&self) -> LoginArgs {
-        LoginArgs { command_config: self.command_config.clone(), controller_config: None }
+        LoginArgs::for_brokers(self.command_config.clone())
     }
 }
 
@@ -189,7 +187,7 @@ pub struct Places {
     pub controllers: Vec<String>,
     /// `controller.quorum.voters` of the file.
     pub voters: BTreeMap<BrokerId, String>,
-    /// `zookeeper.connect` of the file, or else the environment variable.
+    /// `zookeeper.connect` of the file. Without a file, the environment variable.
     pub zookeeper: Option<String>,
     pub(crate) logins: Logins,
     /// What `--command-config` says.
@@ -209,28 +207,12 @@ impl ConnectionArgs {
     /// # Errors
     /// No option names a server that can be asked, the file cannot be read, or its voters are not of the form `id@host:port`.
     pub fn resolve(&self) -> Result<Places, ToolError> {
-        let mut places = Places {
-            controllers: Vec::new(),
-            voters: BTreeMap::new(),
-            zookeeper: None,
-            logins: self.logins.resolve()?,
-            client: ListenerKeys::default(),
-            keys: ListenerKeys::default(),
-        };
-        if let Some(file) = &self.logins.command_config() {
-            places.client = client_keys(read_properties(file)?.iter()).map_err(in_file(file))?;
-            places.keys = places.client.clone();
-        }
-        if let Some(file) = &self.from {
-            places.read_node_file(file)?;
-        }
+        let mut places = Places::read(self.from.as_deref(), &self.logins)?;
         let option = (!self.bootstrap_controller.is_empty()).then(|| self.bootstrap_controller.join(","));
-        let variable = variables::get(variables::BOOTSTRAP_CONTROLLER).filter(|_| places.voters.is_empty());
-        places.controllers = match option.or(variable) {
-            Some(addresses) => servers::resolve(&addresses)?,
-            None => places.voters.values().cloned().collect(),
-        };
-        places.zookeeper = places.zookeeper.or_else(|| variables::get(variables::ZOOKEEPER));
+        let variable = variables::get(variables::BOOTSTRAP_CONTROLLER).filter(|_| self.from.is_none());
+        if let Some(addresses) = option.or(variable) {
+            places.controllers = servers::resolve(&addresses)?;
+        }
         Ok(places)
     }
 
@@ -244,13 +226,30 @@ impl ConnectionArgs {
 }
 
 impl Places {
-    fn read_node_file(&mut self, file: &Path) -> Result<(), ToolError> {
+    /// Reads the client's files, and the node's file of `--from` if there is one.
+    fn read(from: Option<&Path>, logins: &LoginArgs) -> Result<Places, ToolError> {
+        let mut places = Places {
+            controllers: Vec::new(),
+            voters: BTreeMap::new(),
+            zookeeper: None,
+            logins: logins.resolve()?,
+            client: ListenerKeys::default(),
+            keys: ListenerKeys::default(),
+        };
+        if let Some(file) = &logins.command_config() {
+            places.client = client_keys(read_properties(file)?.iter()).map_err(in_file(file))?;
+            places.keys = places.client.clone();
+        }
+        let Some(file) = from else {
+            return Ok(Places { zookeeper: variables::get(variables::ZOOKEEPER), ..places });
+        };
         let properties = read_properties(file)?;
         let value = |key: &str| properties.get(key).map(str::trim).filter(|text| !text.is_empty());
-        self.voters = quorum_voters(value("controller.quorum.voters").unwrap_or_default()).map_err(in_file(file))?;
-        self.zookeeper = value("zookeeper.connect").map(str::to_owned);
-        self.keys = client_keys(properties.iter()).map_err(in_file(file))?;
-        Ok(())
+        places.voters = quorum_voters(value("controller.quorum.voters").unwrap_or_default()).map_err(in_file(file))?;
+        places.controllers = places.voters.values().cloned().collect();
+        places.zookeeper = value("zookeeper.connect").map(str::to_owned);
+        places.keys = client_keys(properties.iter()).map_err(in_file(file))?;
+        Ok(places)
     }
 
     /// The value of `--zookeeper`, or else `zookeeper.connect` of the file.

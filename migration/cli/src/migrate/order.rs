@@ -181,9 +181,10 @@ pub(super) async fn start(args: &StartArgs, out: &mut Output<'_>) -> Result<u8, 
             Ok(armed) if armed.is_empty() => {}
             Ok(armed) => write!(out, "{}", view::wrapped("settings  ", &format!("sent to {}", broker_list(&armed))))?,
             Err(problems) => {
-                for problem in problems {
-                    write!(out, "{}", view::wrapped("refused   ", &problem))?;
+                for problem in &problems {
+                    write!(out, "{}", view::wrapped("refused   ", problem))?;
                 }
+                out.record_problem(ProblemView::from(&Problem::new(codes::ARM_REFUSED, problems)));
                 out.failure("The migration was not started.".to_owned())?;
                 return Ok(BLOCKED);
             }

@@ -13,7 +13,7 @@ use kedge_net::node_api::call;
 use kedge_report::{exit_code::BLOCKED, view};
 use kedge_tools::ToolError;
 
-use super::{ConnectionArgs, Places};
+use super::Places;
 use crate::{
     execute::ExecuteArgs,
     logins::LoginArgs,
@@ -59,9 +59,7 @@ pub(super) struct Cluster {
 impl Cluster {
     /// None if it is not the cluster of `--cluster`, which is then printed.
     pub(super) async fn read(args: &RoleArgs, out: &mut Output<'_>) -> Result<Option<Cluster>, ToolError> {
-        let files =
-            ConnectionArgs { from: args.from.clone(), logins: args.logins.clone(), ..ConnectionArgs::default() };
-        let places = files.resolve()?;
+        let places = Places::read(args.from.as_deref(), &args.logins)?;
         let connect = args.zookeeper.clone().or_else(|| places.zookeeper.clone()).ok_or_else(|| {
             ToolError::new("no ZooKeeper specified: pass --zookeeper CONNECT, or --from FILE with zookeeper.connect")
         })?;

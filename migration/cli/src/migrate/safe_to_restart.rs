@@ -18,10 +18,7 @@ use kedge_tools::ToolError;
 use tokio::time::{Instant, sleep};
 
 use self::verdict::{Facts, Partition, Verdict};
-use crate::{
-    logins::{LoginArgs, Logins},
-    variables,
-};
+use crate::logins::{LoginArgs, Logins};
 
 const CLIENT_ID: &str = "kedge-migrate";
 /// A node that takes longer than this to answer does not count as in sync.
@@ -62,8 +59,7 @@ pub struct SafeToRestartArgs {
 pub(super) async fn run(args: &SafeToRestartArgs, out: &mut impl Write) -> Result<u8, ToolError> {
     let logins = args.logins.resolve()?;
     let brokers = servers::resolve(&args.bootstrap_server)?;
-    let controllers = args.bootstrap_controller.clone().or_else(|| variables::get(variables::BOOTSTRAP_CONTROLLER));
-    let controllers = controllers.as_deref().map(servers::resolve).transpose()?.unwrap_or_default();
+    let controllers = args.bootstrap_controller.as_deref().map(servers::resolve).transpose()?.unwrap_or_default();
     let began = Instant::now();
     let mut last_reason = String::new();
     let verdict = loop {

@@ -279,6 +279,37 @@ async fn an_order_for_another_cluster_does_nothing() {
     assert_eq!(node.orders(), []);
 }
 
+/// The exit code, and what `--json` prints.
+async fn json_result(node: &FakeNode, words: &str) -> (u8, serde_json::Value) {
+    let (code, text) = kedge_migrate(node, &format!("{words} --json")).await;
+    let result: serde_json::Value = serde_json::from_str(&text).expect("nothing but JSON");
+    assert_eq!((&result["exit_code"], &result["cluster_id"]), (&code.into(), &CLUSTER.into()), "{words}");
+    (code, result)
+}
+
+#[tokio::test]
+async fn json_has_the_steps_and_problems_of_a_preview() {
+    let reply = steps(&["pause metadata changes"], vec![problem(codes::Code(601), "broker 2")]);
+    let (code, result) = json_result(&FakeNode::active(&["dual"], reply).await, "rollback").await;
+    assert_eq!((code, &result["is_preview"]), (3, &true.into()));
+    assert_eq!(result["steps"], serde_json::json!(["pause metadata changes"]));
+    assert_eq!(result["problems"][0]["code"], "KM601");
+}
+
+#[tokio::test]
+async fn json_says_whether_a_command_was_carried_out() {
+    let node = FakeNode::active(&["dual"], NodeReply::Done { text: "done".to_owned() }).await;
+    let finalize = format!("finalize --execute --cluster {CLUSTER}");
+    for words in [&finalize, "hold reason", "resume", "acknowledge", "monitor --guard-rails on"] {
+        let (code, result) = json_result(&node, words).await;
+        assert_eq!((code, &result["is_preview"], &result["error"]), (0, &false.into(), &().into()), "{words}");
+    }
+    let (code, result) = json_result(&node, "finalize --execute --cluster other").await;
+    assert!(code == 3 && result["error"].as_str().unwrap().contains("not other"), "{result}");
+    let (code, result) = json_result(&node, &format!("{finalize} --wait --wait-timeout 0")).await;
+    assert!(code == 3 && result["error"].as_str().unwrap().starts_with("Timed out"), "{result}");
+}
+
 #[tokio::test]
 async fn an_order_is_followed_until_it_is_through() {
     let states = ["prepared", "prepared", "prepared", "joining", "copying", "dual", "dual"];
@@ -415,12 +446,16 @@ async fn verify_shows_the_proof_and_ends_with_its_verdict() {
     let document: serde_json::Value = serde_json::from_str(&text).expect("JSON");
     assert_eq!((code, &document["verdict"]), (0, &serde_json::json!("equal")));
     let directory = tempfile::tempdir().expect("a directory");
-    let file = directory.path().join("proof.json");
-    let words = format!("verify --json {}", file.display());
-    let cli = format!("kedge {words} --bootstrap-controller {}", node.address);
-    let cli = Cli::try_parse_from(cli.split(' ')).expect("words");
-    assert_eq!(run(&cli.command, |_| (), &mut Vec::new()).await.expect("asked"), 0);
-    assert!(std::fs::read_to_string(file).expect("written").contains("\"verdict\": \"equal\""));
+    for (options, prints_json) in [("--json", false), ("--out", false), ("--json --out", true)] {
+        let file = directory.path().join("proof.json");
+        let cli = format!("kedge verify {options} {} --bootstrap-controller {}", file.display(), node.address);
+        let cli = Cli::try_parse_from(cli.split(' ')).expect("words");
+        let mut out = Vec::new();
+        assert_eq!(run(&cli.command, |_| (), &mut out).await.expect("asked"), 0);
+        assert_eq!(serde_json::from_slice::<serde_json::Value>(&out).is_ok(), prints_json, "{options}");
+        assert!(std::fs::read_to_string(&file).expect("written").contains("\"verdict\": \"equal\""));
+        std::fs::remove_file(file).expect("removed");
+    }
 
     let reply = NodeReply::Refused { problems: vec![problem(codes::NOT_COMPARABLE, "ZooKeeper does not answer")] };
     let node = FakeNode::active(&["dual"], reply).await;

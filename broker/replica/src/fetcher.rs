@@ -43,7 +43,7 @@ use tracing::{info, warn};
 use super::{
     config::ReplicaConfig,
     context::ReplicaContext,
-    fetchers::{FetcherKey, FetcherTable, locked},
+    fetchers::{FetcherKey, FetcherTable},
     followed::{FollowedSet, backoff},
     follower_session::{FollowerSession, SessionRequest},
     metrics::ReplicaMetrics,
@@ -523,7 +523,7 @@ impl Fetcher {
         self.followed().set_in_sync(asked.partition.id(), is_in_sync);
         match self.hand_over.as_ref().map(Weak::upgrade) {
             Some(Some(table)) if is_in_sync => {
-                locked(&table).filled(&asked.partition, self.leader, asked.leader_epoch);
+                table.lock().filled(&asked.partition, self.leader, asked.leader_epoch);
             }
             None if has_data && !is_in_sync => self.shared.note_recovery(),
             _ => {}

@@ -9,7 +9,7 @@ use std::{
 };
 
 use kedge_metadata_state::{BrokerId, TopicIdPartition};
-use parking_lot::{Mutex, MutexGuard};
+use parking_lot::Mutex;
 use tokio::runtime::Handle;
 
 use super::{
@@ -37,10 +37,6 @@ pub(super) struct FetcherTable {
     assigned: BTreeMap<TopicIdPartition, FetcherKey>,
 }
 
-pub(super) fn locked(table: &Mutex<FetcherTable>) -> MutexGuard<'_, FetcherTable> {
-    table.lock()
-}
-
 impl Fetchers {
     pub(crate) fn new(context: Arc<ReplicaContext>, config: ReplicaConfig) -> Fetchers {
         let shared = Arc::new(Shared::new(context, config));
@@ -59,7 +55,7 @@ impl Fetchers {
 
     /// Begins to fetch; what was followed before waits for this.
     pub(crate) fn start(&self, runtime: Handle) {
-        let mut table = locked(&self.table);
+        let mut table = self.table.lock();
         for fetcher in table.by_key.values() {
             runtime.spawn(fetcher.clone().run());
         }
@@ -68,7 +64,7 @@ impl Fetchers {
 
     /// Ends all fetchers; a fetch that is out is dropped.
     pub(crate) fn stop(&self) {
-        let mut table = locked(&self.table);
+        let mut table = self.table.lock();
         table.is_stopped = true;
         for fetcher in std::mem::take(&mut table.by_key).into_values() {
             fetcher.stop();
@@ -78,7 +74,7 @@ impl Fetchers {
 
     /// Makes the next fetch report where a partition's log starts and ends, if the partition is fetched.
     pub(crate) fn moved(&self, id: TopicIdPartition) {
-        let table = locked(&self.table);
+        let table = self.table.lock();
         if let Some(key) = table.assigned.get(&id) {
             table.by_key[key].moved(id);
         }
@@ -87,7 +83,7 @@ impl Fetchers {
     /// Partitions fetched now, and how many of them are being filled.
     #[cfg(test)]
     pub(crate) fn followed_count(&self) -> (usize, usize) {
-        let table = locked(&self.table);
+        let table = self.table.lock();
         (table.assigned.len(), table.assigned.values().filter(|(_, number)| number.is_none()).count())
     }
 }
@@ -139,7 +135,7 @@ impl FetcherTable {
 
 impl FetcherMoves for Fetchers {
     fn follow(&self, partition: &Arc<Partition>, leader: BrokerId, leader_epoch: i32, is_added: bool) {
-        let mut table = locked(&self.table);
+        let mut table = self.table.lock();
         if !table.is_stopped {
             let number = (!is_added).then(|| table.number_of(partition.id()));
             table.assign(partition, (leader, number), leader_epoch);
@@ -147,6 +143,6 @@ impl FetcherMoves for Fetchers {
     }
 
     fn unfollow(&self, id: TopicIdPartition) {
-        locked(&self.table).remove(id);
+        self.table.lock().remove(id);
     }
 }

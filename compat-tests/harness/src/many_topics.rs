@@ -1,12 +1,10 @@
 //! Many topics at once, and what clients see of them: `clients/topics.py`.
 
-use std::{
-    collections::BTreeSet,
-    path::{Path, PathBuf},
-    time::Duration,
-};
+use std::{collections::BTreeSet, path::PathBuf, time::Duration};
 
 use kedge_real_parts::{Python, TestSite, eventually};
+
+use crate::load::client_source;
 
 const DEADLINE: Duration = Duration::from_secs(180);
 
@@ -15,7 +13,7 @@ fn run(site: &TestSite, args: &[&str]) -> String {
 }
 
 fn script() -> PathBuf {
-    Path::new(env!("CARGO_MANIFEST_DIR")).join("../clients/topics.py")
+    client_source("topics.py")
 }
 
 /// Makes `PREFIX-000`, `PREFIX-001`, … and waits until every partition has a leader. Returns their names.

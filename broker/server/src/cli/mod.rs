@@ -164,11 +164,15 @@ enum Command {
     ShareFiles(ShareFilesArgs),
 }
 
+/// clap reports a help text as an error, so only a command line that fails needs the layout of the help.
+fn parse() -> Result<Cli, clap::Error> {
+    Cli::try_parse().or_else(|_| Cli::from_arg_matches(&help::laid_out(Cli::command()).try_get_matches()?))
+}
+
 /// Runs the command line of this process.
 pub fn main() -> ExitCode {
     let is_flag_first = std::env::args().nth(1).is_some_and(|word| word.starts_with('-'));
-    let matches = help::laid_out(Cli::command()).try_get_matches();
-    let cli = match matches.and_then(|matches| Cli::from_arg_matches(&matches)) {
+    let cli = match parse() {
         Ok(cli) => cli,
         Err(error) if error.kind() == ErrorKind::DisplayVersion && !is_flag_first => {
             return tool(|out| Ok(writeln!(out, "{TOOL_VERSION}")?));

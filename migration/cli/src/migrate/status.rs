@@ -15,7 +15,7 @@ use kedge_migration::{
     state::{CREATED_IN_KRAFT, MigrationState},
 };
 use kedge_net::clock::{Clock as _, SystemClock};
-use kedge_report::{summary, view};
+use kedge_report::{exit_code::NO_ANSWER, summary, view};
 use kedge_tools::ToolError;
 
 use super::ConnectionArgs;
@@ -81,7 +81,7 @@ pub(super) async fn run(args: &StatusArgs, out: &mut impl Write) -> Result<u8, T
             (false, _) => write!(out, "{}", screen_with(&status, now_ms, usize::MAX, &options))?,
         }
         if !args.watch || status.state == MigrationState::Final || status.is_created_in_kraft {
-            return Ok(if args.exit_code { u8::try_from(status.exit_code).unwrap_or(super::NO_ANSWER) } else { 0 });
+            return Ok(if args.exit_code { u8::try_from(status.exit_code).unwrap_or(NO_ANSWER) } else { 0 });
         }
         if !args.json {
             writeln!(out)?;

@@ -17,7 +17,7 @@ use parking_lot::Mutex;
 use tokio::time::{sleep, timeout};
 
 use super::apache_kafka::ApacheKafka;
-use crate::support::{Cluster, read_all, topic_unit, until};
+use crate::support::{Cluster, read_kept, topic_unit, until};
 
 /// What has happened in the quorum, whichever program did it. Each method fails on a contradiction.
 #[derive(Default)]
@@ -200,7 +200,7 @@ impl Mixed {
 
     fn record_log(&self, node: &RaftNode) {
         if node.established_epoch().is_some() {
-            let log = read_all(node, node.metadata_log().log_start_offset());
+            let log = read_kept(node, 0);
             BatchIter::new(&log).for_each(|batch| self.history.committed(&batch.unwrap().header));
         }
     }

@@ -168,8 +168,12 @@ impl Cluster {
     /// The bytes of the derived log from the highest log start of all nodes on; the same on every node.
     pub fn shared_bytes(&self) -> Vec<u8> {
         let nodes = self.running();
-        let start = nodes.iter().map(|node| node.metadata_log().log_start_offset()).max().expect("a node");
-        let all: Vec<Vec<u8>> = nodes.iter().map(|node| read_all(node, start)).collect();
+        let all: Vec<Vec<u8>> = loop {
+            let start = nodes.iter().map(|node| node.metadata_log().log_start_offset()).max().expect("a node");
+            if let Some(all) = nodes.iter().map(|node| read_unless_deleted(node, start)).collect() {
+                break all;
+            }
+        };
         for (node, bytes) in nodes.iter().zip(&all) {
             assert!(bytes == &all[0], "node {} differs: {} and {} bytes", node.node_id(), bytes.len(), all[0].len());
         }
@@ -177,16 +181,36 @@ impl Cluster {
     }
 }
 
+/// The log from an offset that it is known to keep.
 pub fn read_all(node: &RaftNode, from: i64) -> Vec<u8> {
+    read_unless_deleted(node, from).expect("the log still has the offset")
+}
+
+/// The log from an offset, or from its start if that is later.
+pub fn read_kept(node: &RaftNode, from: i64) -> Vec<u8> {
+    loop {
+        if let Some(bytes) = read_unless_deleted(node, node.metadata_log().log_start_offset().max(from)) {
+            return bytes;
+        }
+    }
+}
+
+/// None if the log start has passed the reader. Snapshots are finished on another thread, even while the test's clock is paused, and
+/// that thread deletes the segments that the retention no longer covers.
+fn read_unless_deleted(node: &RaftNode, from: i64) -> Option<Vec<u8>> {
     let log = node.metadata_log();
-    let (mut offset, mut bytes) = (from, Vec::new());
+    let mut offset = from;
+    let mut bytes = Vec::new();
     while offset < log.high_watermark() {
         let read = log.read(offset, 64 << 10).expect("the log reads");
+        if read.is_empty() && offset < log.log_start_offset() {
+            return None;
+        }
         let last = kedge_protocol::batch::BatchIter::new(&read).last().expect("a batch").expect("a whole one");
         offset = last.header.next_offset();
         bytes.extend_from_slice(&read);
     }
-    bytes
+    Some(bytes)
 }
 
 /// Waits for a condition that needs no waiting itself.

@@ -34,7 +34,7 @@ use tokio::{
     time::{sleep, timeout},
 };
 
-use crate::support::{eventually, read_all, timeouts, topic_id, topic_unit, until};
+use crate::support::{eventually, read_kept, timeouts, topic_id, topic_unit, until};
 
 pub(super) const NODE_IDS: [i32; 5] = [1, 2, 3, 4, 5];
 pub(super) const CHANGE_TIMEOUT: Duration = Duration::from_secs(10);
@@ -282,7 +282,7 @@ impl Quorum {
     /// Checks that no two nodes have applied different batches at one offset.
     fn note_history(&mut self) {
         for Running { node, noted_offset, .. } in self.running.values_mut() {
-            let unread = read_all(node, node.metadata_log().log_start_offset().max(*noted_offset));
+            let unread = read_kept(node, *noted_offset);
             for batch in BatchIter::new(&unread).map(Result::unwrap) {
                 *noted_offset = batch.header.next_offset();
                 let known = self.history.entry(batch.header.base_offset).or_insert_with(|| batch.bytes.to_vec());

@@ -38,3 +38,15 @@ pub fn needed_at_startup(configs: &BTreeMap<&str, &str>) -> BTreeMap<String, Str
     let needed = configs.iter().filter(|(key, _)| CLEANUP_KEYS.contains(key) || THREAD_KEYS.contains(key));
     needed.map(|(&key, &value)| (key.to_owned(), value.to_owned())).collect()
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn both_compaction_lags_are_copied_together() {
+        let lags = [("log.cleaner.max.compaction.lag.ms", "9000"), ("log.cleaner.min.compaction.lag.ms", "5000")];
+        let expected = lags.map(|(key, value)| (key.to_owned(), value.to_owned()));
+        assert_eq!(needed_at_startup(&lags.into()), expected.into());
+    }
+}

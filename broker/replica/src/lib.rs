@@ -322,7 +322,7 @@ impl ReplicaManager {
         let image = self.context.image();
         let topic = image.topics.get(topic_name);
         let partition = topic.and_then(|topic| topic.partitions.get(&partition_id));
-        partition.is_some_and(|partition| partition.leader == self.config.broker_id)
+        partition.is_some_and(|partition| partition.acting_leader() == self.config.broker_id)
     }
 
     fn online(&self) -> Vec<Arc<Partition>> {

@@ -20,7 +20,7 @@ use kedge_metadata_state::{BrokerId, TopicIdPartition, image::PartitionImage};
 use kedge_net::blocking::may_block;
 use kedge_protocol::ErrorCode;
 use parking_lot::{Mutex, RwLock, RwLockReadGuard, RwLockWriteGuard};
-use tracing::{info, warn};
+use tracing::{error, info, warn};
 
 pub(crate) use following::FollowPosition;
 pub(crate) use reading::{PartitionFetch, PartitionRead, Reader, Source};
@@ -251,7 +251,7 @@ impl Partition {
             );
             return RoleChange::Unchanged;
         }
-        let leads = image.leader == self.context.broker_id;
+        let leads = image.acting_leader() == self.context.broker_id;
         let change = match &mut state.role {
             // What is as it was wakes nobody: a switch of the metadata source comes by here for every partition.
             Role::Leader(leader) if leads && image.leader_epoch == leader.leader_epoch() => {
@@ -262,7 +262,7 @@ impl Partition {
                 RoleChange::Unchanged
             }
             Role::Follower { leader, leader_epoch, is_added }
-                if image.leader_epoch == *leader_epoch && image.leader == *leader =>
+                if image.leader_epoch == *leader_epoch && image.acting_leader() == *leader =>
             {
                 *is_added = image.adding_replicas.contains(&self.context.broker_id);
                 return RoleChange::Unchanged;
@@ -305,8 +305,17 @@ impl Partition {
     ) -> RoleChange {
         let own_id = self.context.broker_id;
         let is_added = image.adding_replicas.contains(&own_id);
-        self.end_term(state, Role::Follower { leader: image.leader, leader_epoch: image.leader_epoch, is_added });
-        if image.leader == PartitionImage::NO_LEADER {
+        let leader = image.acting_leader();
+        self.end_term(state, Role::Follower { leader, leader_epoch: image.leader_epoch, is_added });
+        if !image.can_change() {
+            fetchers.unfollow(self.id);
+            error!(
+                partition = self.name(),
+                leader_epoch = image.leader_epoch,
+                partition_epoch = image.partition_epoch,
+                "the partition is offline, because its epochs cannot rise. Its metadata is damaged, and its log is kept"
+            );
+        } else if leader == PartitionImage::NO_LEADER {
             fetchers.unfollow(self.id);
             // Apache's words: operators look for them.
             let problem = "cannot become follower since the new leader -1 is unavailable";

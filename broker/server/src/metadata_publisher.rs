@@ -168,7 +168,7 @@ impl Publisher {
             let topic = image.topics.get(topic_name);
             let partitions = topic.into_iter().flat_map(|topic| topic.partitions.iter());
             partitions
-                .filter(|(_, partition)| partition.leader == self.broker_id)
+                .filter(|(_, partition)| partition.acting_leader() == self.broker_id)
                 .map(|(index, partition)| (*index, partition.leader_epoch))
                 .collect()
         };

@@ -36,7 +36,7 @@ pub(crate) fn default_directory(image: &Image, broker_id: BrokerId) -> Uuid {
 
 /// The broker leads at least one partition.
 pub(crate) fn leads_any(image: &Image, broker_id: BrokerId) -> bool {
-    image.topics.partitions().any(|(_, _, partition)| partition.leader == broker_id)
+    image.topics.partitions().any(|(_, _, partition)| partition.acting_leader() == broker_id)
 }
 
 /// The registration that a broker's request speaks for; refused if the broker is unknown or the epoch is another one's.

@@ -136,7 +136,10 @@ impl Membership {
         let Process { broker_id, controller_grace_ms, .. } = self.process;
         let is_grace_over = self.controller_seen.is_some_and(|(_, since)| now - since >= controller_grace_ms);
         let is_alive = |replica: &BrokerId| *replica != broker_id && isrs.live_brokers.contains(replica);
-        let pending = isrs.partitions.iter().find(|partition| {
+        // No controller can change the others, and nobody leads them.
+        let mut changeable =
+            isrs.partitions.iter().filter(|it| PartitionImage::epochs_can_rise(it.leader_epoch, it.partition_epoch));
+        let pending = changeable.find(|partition| {
             let awaits_election = !is_alive(&partition.leader) && partition.isr.iter().any(is_alive);
             // Every controller holds that election. But old Apache controllers, after a failover, leave a dead follower in
             // the ISR, and a dead leader that has no successor.

@@ -122,6 +122,18 @@ async fn a_partition_without_a_leader_is_told_in_apaches_words() {
     assert!(!text.contains("follows"), "{text}");
 }
 
+#[tokio::test]
+async fn nobody_leads_a_partition_whose_epoch_cannot_rise() {
+    for (leader_epoch, partition_epoch) in [(i32::MAX, 11), (5, i32::MAX)] {
+        let broker = leader(&[1]);
+        let lines = LinesForTest::default();
+        let _captured = lines.capture();
+        broker.learn([MetadataRecord::Partition(state(id(0), 1, leader_epoch, &[1], partition_epoch)).into()]);
+        assert_eq!(append(&broker, &["a"], 1).await.err(), Some(ErrorCode::NOT_LEADER_OR_FOLLOWER));
+        assert!(lines.text().contains("the partition is offline, because its epochs cannot rise"), "{}", lines.text());
+    }
+}
+
 #[tokio::test(start_paused = true)]
 async fn losing_the_leadership_fails_who_waits() {
     let broker = leader(&[1, 2]);

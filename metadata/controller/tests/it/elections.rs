@@ -171,12 +171,26 @@ fn a_partition_whose_epoch_cannot_rise_is_left_as_it_is() {
     for (leader_epoch, partition_epoch) in [(i32::MAX, 0), (0, i32::MAX)] {
         let mut cluster = Cluster::kraft_with([1, 2]);
         let topic_id = cluster.create("t", &[&[1, 2], &[1, 2]]);
-        let record =
-            PartitionRecord { leader_epoch, partition_epoch, ..cluster.partition("t", 0).to_record(topic_id, 0) };
-        let mut delta = Delta::new(&cluster.image);
-        delta.replay(&MetadataRecord::Partition(record).into()).unwrap();
-        cluster.image = delta.apply().0;
+        set_epochs(&mut cluster, topic_id, leader_epoch, partition_epoch);
         lose(&mut cluster, 1);
         assert_eq!([0, 1].map(|partition_id| cluster.partition("t", partition_id).leader), [1, 2]);
     }
+}
+
+#[test]
+fn a_partition_whose_epoch_cannot_rise_does_not_hold_up_a_controlled_shutdown() {
+    let mut cluster = Cluster::kraft_with([1, 2]);
+    let topic_id = cluster.create("t", &[&[1, 2]]);
+    set_epochs(&mut cluster, topic_id, i32::MAX, 0);
+    let mut leaving = cluster.heartbeat_request(1);
+    leaving.want_shut_down = true;
+    let reply = cluster.quietly(|context, liveness| heartbeat(context, liveness, &leaving));
+    assert!(reply.response.unwrap().should_shut_down);
+}
+
+fn set_epochs(cluster: &mut Cluster, topic_id: kedge_metadata_state::TopicId, leader_epoch: i32, partition_epoch: i32) {
+    let record = PartitionRecord { leader_epoch, partition_epoch, ..cluster.partition("t", 0).to_record(topic_id, 0) };
+    let mut delta = Delta::new(&cluster.image);
+    delta.replay(&MetadataRecord::Partition(record).into()).unwrap();
+    cluster.image = delta.apply().0;
 }

@@ -250,7 +250,18 @@ impl PartitionImage {
 
     /// Whether both epochs can still rise. Only damaged metadata gets that far, and no change could be replayed then.
     pub fn can_change(&self) -> bool {
-        self.leader_epoch < i32::MAX && self.partition_epoch < i32::MAX
+        Self::epochs_can_rise(self.leader_epoch, self.partition_epoch)
+    }
+
+    /// [`Self::can_change`], for a partition of which only the epochs are known.
+    pub fn epochs_can_rise(leader_epoch: i32, partition_epoch: i32) -> bool {
+        leader_epoch < i32::MAX && partition_epoch < i32::MAX
+    }
+
+    /// The broker that may act as the leader. A partition that cannot change has none: its leader could not be replaced after a crash,
+    /// and would continue its epoch with a log that may have lost acknowledged records.
+    pub fn acting_leader(&self) -> BrokerId {
+        if self.can_change() { self.leader } else { Self::NO_LEADER }
     }
 
     /// The change that raises the leader epoch and keeps the leader. None if the epochs cannot rise.

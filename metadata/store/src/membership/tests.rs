@@ -56,6 +56,13 @@ fn the_first_broker_of_a_stopped_cluster_waits_for_no_other() {
 }
 
 #[test]
+fn a_broker_does_not_wait_for_an_election_that_cannot_be_held() {
+    let mut damaged = isrs(Some(7), 1, &[1, 2]);
+    damaged.partitions[0].leader_epoch = i32::MAX;
+    assert_eq!(awaiting_removal().on_isrs(&damaged, MonotonicTime::from_ms(0)), None);
+}
+
+#[test]
 fn the_grace_period_needs_one_controller_throughout() {
     let mut membership = awaiting_removal();
     for (round, controller) in (0..).zip([Some(7), None, None, Some(8), Some(9)]) {

@@ -1,8 +1,8 @@
-//! The nodes of a move, as its driver sees them. Pure.
+//! The brokers and controllers of a migration, as its driver sees them. Pure.
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use kedge_metadata_state::BrokerId;
+use kedge_metadata_state::{BrokerId, Uuid, apache_4, image::BrokerRegistration};
 use serde::{Deserialize, Serialize};
 
 /// Which program a broker runs, and in which mode.
@@ -23,6 +23,50 @@ pub enum BrokerKind {
     #[default]
     #[serde(other)]
     Unknown,
+}
+
+/// What the active controller knows about the process at a broker's address.
+#[derive(Clone, Copy, Debug)]
+pub enum BrokerProcess {
+    /// Nothing identifies it.
+    Unknown,
+    /// A Kedge broker that has answered.
+    Kedge {
+        /// The ID of this run of the process.
+        incarnation_id: Uuid,
+        /// It needs a znode under `/brokers/ids`, and has not created it yet.
+        lacks_zookeeper_registration: bool,
+    },
+    /// Apache Kafka, which does not show its incarnation ID.
+    Apache {
+        /// The mode that it runs in.
+        kind: BrokerKind,
+        /// The quorum has refused its registration with DUPLICATE_BROKER_REGISTRATION.
+        is_duplicate: bool,
+    },
+}
+
+impl BrokerProcess {
+    /// Whether a registration with the quorum is that of an earlier process. The driver fences such a registration.
+    pub fn supersedes(self, registration: &BrokerRegistration) -> bool {
+        match self {
+            BrokerProcess::Unknown => false,
+            // A process that is not registered in ZooKeeper has no role yet, so fencing its predecessor takes nothing from it.
+            BrokerProcess::Kedge { incarnation_id, lacks_zookeeper_registration } => {
+                !lacks_zookeeper_registration && incarnation_id != registration.incarnation_id
+            }
+            // A new process is refused as a duplicate, or runs in another mode.
+            BrokerProcess::Apache { kind, is_duplicate } => {
+                let is_other_process = match kind {
+                    BrokerKind::ApacheMigration => is_duplicate || !registration.is_apache_in_migration_mode(),
+                    BrokerKind::ApacheZooKeeper => apache_4::is_apache_kafka(registration),
+                    BrokerKind::ApacheKRaft => is_duplicate || registration.is_migrating_zk_broker,
+                    BrokerKind::Kedge | BrokerKind::Unknown => false,
+                };
+                is_other_process && !registration.fenced
+            }
+        }
+    }
 }
 
 impl BrokerKind {

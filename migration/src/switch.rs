@@ -7,21 +7,33 @@ use kedge_metadata_state::{
     image::{ConfigResourceType, ZkMigrationState},
 };
 use kedge_metadata_store::{
+    ControllerZnode,
     membership::is_log_authoritative,
     planted::{PlantedBug, has_bug},
 };
 
 use crate::{codes, readiness::Problem};
 
-/// Who rules the tree, when it can be read.
+/// Who is the controller according to ZooKeeper.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum TreeRule {
     /// `/controller` is absent.
     Nobody,
-    /// A broker's ephemeral.
+    /// A broker holds `/controller`.
     Broker,
-    /// A quorum's claim.
+    /// A quorum has claimed `/controller`.
     Quorum,
+}
+
+impl TreeRule {
+    /// Reads it from `/controller`.
+    pub fn of(controller: &ControllerZnode) -> TreeRule {
+        match controller.controller_id {
+            None => TreeRule::Nobody,
+            Some(_) if controller.kraft_controller_epoch >= 0 => TreeRule::Quorum,
+            Some(_) => TreeRule::Broker,
+        }
+    }
 }
 
 /// What a node without `process.roles` finds when it starts.
@@ -31,6 +43,8 @@ pub struct BootEvidence {
     pub is_armed: bool,
     /// Its source file says that it followed the log last.
     pub followed_log: bool,
+    /// Its source file says that the migration was finalized, and it has not learned of an undo since.
+    pub saw_finalization: bool,
     /// `/controller`; none while ZooKeeper cannot be reached.
     pub tree: Option<TreeRule>,
     /// ZkMigrationState at the end of the log; none while no voter answers.
@@ -44,19 +58,32 @@ pub enum Boot {
     ZooKeeper,
     /// From the quorum's log.
     Log,
-    /// Neither is certain; for this reason.
+    /// Neither is certain yet, for this reason.
     Wait(&'static str),
+    /// The node must not start without `process.roles`, for this reason.
+    Refuse(&'static str),
 }
 
-/// The boot rule (`docs/decisions/0005-the-boot-rule.md`): properties choose the mode of a new node, evidence that of one that has moved. Never a
-/// guess: a broker that follows the wrong authority loses what the other one acknowledges.
+/// The boot rule (`docs/decisions/0005-the-boot-rule.md`). The properties choose the mode of a new node, and the evidence chooses that of
+/// a migrated one. The rule never guesses, because a broker that follows the wrong store loses what the other one has acknowledged.
 pub fn boot(evidence: BootEvidence) -> Boot {
+    match choose_source(evidence) {
+        Boot::ZooKeeper if evidence.saw_finalization => Boot::Refuse(
+            "this broker's migration was finalized, so ZooKeeper is out of date, but the quorum's metadata log does \
+             not confirm it. If the migration was undone, start the controllers. Otherwise check \
+             controller.quorum.voters, and set the broker up as a KRaft broker",
+        ),
+        chosen => chosen,
+    }
+}
+
+fn choose_source(evidence: BootEvidence) -> Boot {
     let log_rules = evidence.log.is_some_and(is_log_authoritative);
     if evidence.followed_log && has_bug(PlantedBug::BootTrustsItsFile) {
         return Boot::Log;
     }
     match (evidence.tree, evidence.log) {
-        // Given back is only what the log says is: somebody else took this tree, and a running broker stays on the log too.
+        // Only the log can say that a rollback has happened. Here somebody else has taken /controller, and running brokers stay on the log.
         (Some(TreeRule::Broker | TreeRule::Nobody), _) if evidence.followed_log && log_rules => Boot::Log,
         (Some(TreeRule::Broker | TreeRule::Nobody), _) if log_rules => {
             Boot::Wait("the metadata log shows the KRaft quorum in control, but /controller in ZooKeeper does not")
@@ -81,7 +108,7 @@ pub fn boot(evidence: BootEvidence) -> Boot {
              If their data is lost, see \"The quorum is lost\" in the runbook",
         ),
         (Some(TreeRule::Quorum), Some(_)) if log_rules => Boot::Log,
-        // The copy, or the hand-over, is under way.
+        // The copy, or the last step of a rollback, is under way.
         (Some(TreeRule::Quorum), Some(_)) => Boot::ZooKeeper,
         (None, Some(_)) if evidence.followed_log && log_rules => Boot::Log,
         (None, Some(_)) if evidence.followed_log => {
@@ -173,8 +200,9 @@ mod tests {
         use TreeRule::{Broker, Nobody, Quorum};
         use ZkMigrationState as Z;
         let boots = |tree, log, followed_log| {
-            let found = boot(BootEvidence { is_armed: true, followed_log, tree, log });
+            let found = boot(BootEvidence { is_armed: true, followed_log, saw_finalization: false, tree, log });
             match found {
+                Boot::Refuse(_) => "refuse",
                 Wait(_) => "wait",
                 Log => "log",
                 ZooKeeper => "zookeeper",
@@ -204,8 +232,28 @@ mod tests {
         assert_eq!(boots(Some(Broker), Some(Z::Migration), false), "wait");
         assert_eq!(boots(Some(Nobody), None, true), "wait");
         assert_eq!(boots(Some(Nobody), None, false), "zookeeper");
-        let unarmed = BootEvidence { is_armed: false, followed_log: false, tree: Some(Quorum), log: None };
+        let unarmed = BootEvidence {
+            is_armed: false,
+            followed_log: false,
+            saw_finalization: false,
+            tree: Some(Quorum),
+            log: None,
+        };
         assert!(matches!(boot(unarmed), Wait(_)));
+    }
+
+    #[test]
+    fn a_broker_that_saw_the_finalization_never_boots_on_zookeeper() {
+        use ZkMigrationState as Z;
+        let evidence =
+            |tree, log| BootEvidence { is_armed: true, followed_log: true, saw_finalization: true, tree, log };
+        for tree in [None, Some(TreeRule::Nobody), Some(TreeRule::Broker), Some(TreeRule::Quorum)] {
+            for log in [None, Some(Z::None), Some(Z::PreMigration), Some(Z::Migration)] {
+                assert_ne!(boot(evidence(tree, log)), Boot::ZooKeeper, "{tree:?}, {log:?}");
+            }
+            assert_eq!(boot(evidence(tree, Some(Z::PostMigration))), Boot::Log);
+        }
+        assert!(matches!(boot(evidence(Some(TreeRule::Broker), None)), Boot::Refuse(_)));
     }
 
     #[test]

@@ -42,7 +42,7 @@ use kedge_metadata_state::{
 };
 use kedge_metadata_store::{Claim, CommitReply, KRaftEpoch};
 
-pub use crate::fleet::{BrokerKind, BrokerStatus, Fleet};
+pub use crate::fleet::{BrokerKind, BrokerProcess, BrokerStatus, Fleet};
 pub use messages::{
     Action, Answer, Event, Inspection, Listing, Loaded, MonitoringChange, Order, Reply, Settings, Staged, Ticket, Work,
 };

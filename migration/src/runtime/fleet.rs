@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use kedge_metadata_state::{
-    BrokerId, ErrorCode, Image, apache_4,
+    BrokerId, ErrorCode, Image,
     image::{BrokerRegistration, Endpoint, ZkMigrationState},
     undo,
 };
@@ -11,7 +11,7 @@ use kedge_metadata_store::{PushProgress, RefusedRegistration, membership::is_log
 
 use super::ports::{Described, Ports, Silence, voter_ids};
 use crate::{
-    decide::{BrokerKind, BrokerStatus, Fleet},
+    decide::{BrokerKind, BrokerProcess, BrokerStatus, Fleet},
     files::ClosedWay,
     node_api::MetadataAuthority,
     readiness::{Findings, QuorumFindings},
@@ -131,11 +131,11 @@ pub(super) async fn ask_for_controller_epoch(
     fleet: &mut Fleet,
 ) {
     let was_accepted = |id: &BrokerId| before.get(id).is_some_and(|broker| broker.zk_controller_epoch == Some(epoch));
-    let mut migrating = fleet.brokers.clone();
-    migrating.retain(|_, broker| broker.kind == BrokerKind::ApacheMigration && broker.unreachable.is_none());
-    addresses.retain(|id, _| migrating.contains_key(id) && !was_accepted(id));
+    let can_be_asked =
+        |broker: &BrokerStatus| broker.kind == BrokerKind::ApacheMigration && broker.unreachable.is_none();
+    addresses.retain(|id, _| fleet.brokers.get(id).is_some_and(can_be_asked) && !was_accepted(id));
     let accepting = ports.fleet.accepting_controller(addresses, epoch).await;
-    for (id, broker) in fleet.brokers.iter_mut().filter(|(id, _)| migrating.contains_key(id)) {
+    for (id, broker) in fleet.brokers.iter_mut().filter(|(_, broker)| can_be_asked(broker)) {
         broker.zk_controller_epoch = (was_accepted(id) || accepting.contains(id)).then_some(epoch);
     }
 }
@@ -184,7 +184,7 @@ fn broker_status(evidence: Evidence<'_>) -> BrokerStatus {
     let says_log = description.is_some_and(|known| known.authority == Some(MetadataAuthority::KRaft));
     let is_alive = registration.is_some_and(|known| !known.fenced);
     let is_foreign = silence.is_some_and(|silence| silence.is_foreign);
-    let has_stale_registration = has_stale_registration(evidence, kind);
+    let has_stale_registration = registration.is_some_and(|known| broker_process(evidence, kind).supersedes(known));
     // Apache Kafka has no node API, but its registration says which mode it runs in.
     let is_apache_on_kraft = is_foreign && is_alive && !is_migrating && !has_stale_registration;
     // The quorum unfences a broker only when it has read its own registration.
@@ -228,22 +228,17 @@ fn broker_kind(evidence: Evidence<'_>) -> BrokerKind {
     }
 }
 
-fn has_stale_registration(evidence: Evidence<'_>, kind: BrokerKind) -> bool {
-    let Some(known) = evidence.registration else { return false };
-    if let Some(Ok(node)) = evidence.answer {
-        // A process that is not registered in ZooKeeper has no role yet, so fencing its predecessor takes nothing from it.
-        let running = node.incarnation_id.as_ref().filter(|_| !node.lacks_zookeeper_registration);
-        return running.is_some_and(|running| known.incarnation_id.to_string() != *running);
-    }
-    // Apache Kafka does not show its incarnation ID. A new process is refused as a duplicate, or runs in another mode.
-    let is_duplicate = evidence.refusal.is_some_and(|it| it.error_code == ErrorCode::DUPLICATE_BROKER_REGISTRATION);
-    let is_other_process = match kind {
-        BrokerKind::ApacheMigration => is_duplicate || !known.is_apache_in_migration_mode(),
-        BrokerKind::ApacheZooKeeper => apache_4::is_apache_kafka(known),
-        BrokerKind::ApacheKRaft => is_duplicate || known.is_migrating_zk_broker,
-        BrokerKind::Kedge | BrokerKind::Unknown => false,
+fn broker_process(evidence: Evidence<'_>, kind: BrokerKind) -> BrokerProcess {
+    let Some(Ok(node)) = evidence.answer else {
+        let is_duplicate = evidence.refusal.is_some_and(|it| it.error_code == ErrorCode::DUPLICATE_BROKER_REGISTRATION);
+        return BrokerProcess::Apache { kind, is_duplicate };
     };
-    is_other_process && !known.fenced
+    match node.incarnation_id.as_ref().and_then(|id| id.parse().ok()) {
+        Some(incarnation_id) => {
+            BrokerProcess::Kedge { incarnation_id, lacks_zookeeper_registration: node.lacks_zookeeper_registration }
+        }
+        None => BrokerProcess::Unknown,
+    }
 }
 
 #[cfg(test)]

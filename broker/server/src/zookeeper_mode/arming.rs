@@ -1,24 +1,29 @@
-//! How a broker without `process.roles` reaches a quorum, once it knows the voters.
+//! How a broker without `process.roles` learns the voters of a quorum, and connects to them.
+//!
+//! The voters come from the properties file, from `kedge migrate start` or `prepare`, or from another broker. The broker first calls
+//! [`Arming::store_voters`], unless its file has them, and then [`Arming::connect`].
 
 use std::{collections::BTreeMap, sync::Arc};
 
 use kedge_config::KafkaConfig;
+use kedge_log::LogManager;
 use kedge_metadata_state::BrokerId;
 use kedge_net::connector::SharedConnector;
 use kedge_protocol::Uuid;
 use tokio::sync::watch;
 
-use super::{finalized_log::FinalizedLog, source_file::SourceFiles};
+use super::{finalized_log::FinalizedLog, source_file::SourceFiles, write_meta_properties};
 use crate::{
     controller_link::kraft::KRaftLink,
     metadata_source::{
         MetadataSource,
         controllers::Controllers,
         log::{LogSource, NO_LEADER, ObserverConfig},
-        switch::QuorumSide,
+        switch::{LogWitness, QuorumSide},
     },
     security::Security,
     settings,
+    startup_error::StartupError,
 };
 
 pub(super) struct Arming {
@@ -27,9 +32,46 @@ pub(super) struct Arming {
     pub(super) cluster_id: String,
     pub(super) directory_id: Uuid,
     pub(super) files: Arc<SourceFiles>,
+    /// None while the broker knows no voters.
+    pub(super) quorum: watch::Sender<Option<QuorumSide>>,
 }
 
 impl Arming {
+    /// Stores the voters in the log directories. The directories get their IDs first: a broker that finds the voters after a crash
+    /// registers at once, and the quorum identifies its disks by those IDs.
+    pub(super) fn store_voters(
+        &self,
+        logs: &LogManager,
+        voters: &BTreeMap<BrokerId, String>,
+        is_on_brokers: bool,
+    ) -> Result<(), StartupError> {
+        write_meta_properties(logs, self.config.node_id, &self.cluster_id, true)?;
+        self.files.remember_voters(&self.cluster_id, voters.clone(), is_on_brokers);
+        Ok(())
+    }
+
+    /// Makes the broker register with this quorum and read its log, in place of any earlier one.
+    pub(super) fn connect(&self, voters: BTreeMap<BrokerId, String>) {
+        self.quorum.send_replace(Some(self.quorum_side(voters)));
+    }
+
+    /// Forgets the stored voters. Those of the properties file stay in use.
+    pub(super) fn forget_voters(&self) {
+        self.files.remember_voters(&self.cluster_id, BTreeMap::new(), false);
+        if !self.config.zookeeper_metadata_migration_enable {
+            self.quorum.send_replace(None);
+        }
+    }
+
+    pub(super) fn is_armed(&self) -> bool {
+        self.quorum.borrow().is_some()
+    }
+
+    /// A reader of the quorum's log, for the boot rule.
+    pub(super) fn witness(&self) -> Option<LogWitness> {
+        self.quorum.borrow().clone().map(LogWitness::new)
+    }
+
     /// Connects to the voters that this broker knows.
     pub(super) fn connector(&self) -> SharedConnector {
         match self.files.voters_on_brokers().is_empty() {
@@ -38,7 +80,7 @@ impl Arming {
         }
     }
 
-    pub(super) fn quorum_side(&self, voters: BTreeMap<BrokerId, String>) -> QuorumSide {
+    fn quorum_side(&self, voters: BTreeMap<BrokerId, String>) -> QuorumSide {
         let leader = Arc::new(watch::Sender::new(NO_LEADER));
         let voters = Controllers::from(voters);
         let link = KRaftLink::start(

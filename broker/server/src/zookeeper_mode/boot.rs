@@ -154,17 +154,6 @@ pub(super) async fn is_final(log: &mut LogWitness, followed_log: bool) -> bool {
     log.present_state(time_limit).await == Some(ZkMigrationState::PostMigration)
 }
 
-/// Refuses to start in ZooKeeper mode after a finalization that no undo has reversed.
-pub(super) fn check_not_finalized(authority: Authority, files: &SourceFiles) -> Result<(), ConfigError> {
-    if authority == Authority::ZooKeeper && files.is_final() {
-        let problem = "must be set: this broker's migration was finalized, so ZooKeeper is out of date, but the \
-            quorum's metadata log does not confirm it. If the migration was undone, start the controllers. \
-            Otherwise check controller.quorum.voters, and set the broker up as a KRaft broker";
-        return Err(ConfigError::new("process.roles", problem));
-    }
-    Ok(())
-}
-
 /// The ZooKeeper that a starting broker asks.
 pub(super) struct ZooKeeperWitness<'a> {
     pub(super) member: &'a dyn Member,
@@ -210,27 +199,31 @@ pub(super) async fn decide(
     loop {
         let is_armed = witness.is_some();
         let connect = zookeeper.address.get();
-        let (tree, log) = tokio::join!(tree(zookeeper.member, &connect, disk, &mut told_of_loss), async {
-            match &mut *witness {
-                Some(log) => log.present_state(WITNESS_TIMEOUT).await,
-                None => None,
-            }
-        });
+        let (controller, log) =
+            tokio::join!(controller_znode(zookeeper.member, &connect, disk, &mut told_of_loss), async {
+                match &mut *witness {
+                    Some(log) => log.present_state(WITNESS_TIMEOUT).await,
+                    None => None,
+                }
+            });
+        let tree = controller.as_ref().ok().and_then(Option::as_ref).map(TreeRule::of);
         if let Some(witness) = witness.as_ref().filter(|_| log.is_some())
-            && zookeeper
-                .follow_undo(cluster_id, witness.image(), followed_log, tree.as_ref().ok().copied().flatten())
-                .await
+            && zookeeper.follow_undo(cluster_id, witness.image(), followed_log, tree).await
         {
             continue;
         }
-        let tree = tree?;
-        if !is_armed && tree == Some(TreeRule::Quorum) {
-            *witness = discovery.find_quorum().await?;
+        if let Some(controller_id) = controller?.and_then(|znode| znode.controller_id)
+            && !is_armed
+            && tree == Some(TreeRule::Quorum)
+        {
+            *witness = discovery.find_quorum(controller_id).await?;
             if witness.is_some() {
                 continue;
             }
         }
-        let evidence = BootEvidence { is_armed, followed_log, tree, log };
+        // Read in every round, because following an undo clears it.
+        let saw_finalization = discovery.arming.files.is_final();
+        let evidence = BootEvidence { is_armed, followed_log, saw_finalization, tree, log };
         match switch::boot(evidence) {
             Boot::ZooKeeper => {
                 if tree == Some(TreeRule::Quorum) {
@@ -243,6 +236,9 @@ pub(super) async fn decide(
                 return Ok(Authority::ZooKeeper);
             }
             Boot::Log => return Ok(Authority::KRaft),
+            Boot::Refuse(reason) => {
+                return Err(ConfigError::new("process.roles", format!("must be set: {reason}")).into());
+            }
             // Kafka's own brokers give up too: nothing was started that could be lost.
             Boot::Wait(reason) if !followed_log && tree.is_none() && Instant::now() > deadline => {
                 return Err(ConfigError::new("zookeeper.connect", reason).into());
@@ -262,14 +258,14 @@ pub(super) async fn decide(
     }
 }
 
-/// Who rules the tree; none while ZooKeeper does not answer, or has lost the cluster. That of another cluster is no evidence, and nothing
-/// may be written there.
-async fn tree(
+/// Reads `/controller`. None while ZooKeeper does not answer, or has lost the cluster. The ZooKeeper of another cluster is an error,
+/// because nothing may be written there.
+async fn controller_znode(
     member: &dyn Member,
     connect: &str,
     disk: &OnDisk,
     told_of_loss: &mut bool,
-) -> Result<Option<TreeRule>, ConfigError> {
+) -> Result<Option<ControllerZnode>, ConfigError> {
     let refusal = |in_tree| disk.refusal(connect, in_tree, None);
     let asked = async { Some((member.cluster_id(None).await.ok()?, member.controller().await.ok()?)) };
     let Some((in_tree, controller)) = timeout(WITNESS_TIMEOUT, asked).await.ok().flatten() else { return Ok(None) };
@@ -282,12 +278,7 @@ async fn tree(
     if disk.cluster_id().is_some_and(|stored| stored != in_tree) {
         return Err(refusal(Some(&in_tree)));
     }
-    let ControllerZnode { controller_id, kraft_controller_epoch } = controller;
-    Ok(Some(match controller_id {
-        None => TreeRule::Nobody,
-        Some(_) if kraft_controller_epoch >= 0 => TreeRule::Quorum,
-        Some(_) => TreeRule::Broker,
-    }))
+    Ok(Some(controller))
 }
 
 #[cfg(test)]
@@ -330,7 +321,8 @@ mod tests {
                 member.cluster_id(cluster_id).await.unwrap();
             }
             for _ in 0..2 {
-                assert_eq!(tree(&member, "zk", &disk, &mut told).await.ok(), expected, "{cluster_id:?}");
+                let found = controller_znode(&member, "zk", &disk, &mut told).await.ok();
+                assert_eq!(found.map(|znode| znode.as_ref().map(TreeRule::of)), expected, "{cluster_id:?}");
             }
         }
         assert_eq!(lines.text().matches("contains no cluster").count(), 1, "{}", lines.text());
@@ -340,7 +332,13 @@ mod tests {
     #[test]
     fn a_broker_that_forgot_the_quorum_is_told_every_key_that_it_needs() {
         let tree = Some(TreeRule::Quorum);
-        let found = switch::boot(BootEvidence { is_armed: false, followed_log: false, tree, log: None });
+        let found = switch::boot(BootEvidence {
+            is_armed: false,
+            followed_log: false,
+            saw_finalization: false,
+            tree,
+            log: None,
+        });
         let Boot::Wait(told) = found else { panic!("{found:?}") };
         let keys = told.split([' ', '\n']).filter_map(|word| word.trim_end_matches(',').split_once('='));
         let voters = ("controller.quorum.voters", "3001@ctl1:9093");

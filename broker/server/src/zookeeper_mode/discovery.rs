@@ -6,17 +6,15 @@ use std::{sync::Arc, time::Duration};
 
 use kedge_inspect::brokers::describe;
 use kedge_log::LogManager;
+use kedge_metadata_state::BrokerId;
 use kedge_metadata_store::Member;
 use kedge_migration::controller_role::Addresses;
 use kedge_zookeeper::{read_as_it_is, zk::ZkConnector, znodes};
-use tokio::{sync::watch, time::timeout};
+use tokio::time::timeout;
 use tracing::info;
 
-use super::{added_controller::AddedController, arming::Arming, write_meta_properties};
-use crate::{
-    metadata_source::switch::{LogWitness, QuorumSide},
-    startup_error::StartupError,
-};
+use super::{added_controller::AddedController, arming::Arming};
+use crate::{metadata_source::switch::LogWitness, startup_error::StartupError};
 
 /// How long one attempt may take.
 const ATTEMPT_TIMEOUT: Duration = Duration::from_secs(10);
@@ -24,33 +22,29 @@ const ATTEMPT_TIMEOUT: Duration = Duration::from_secs(10);
 /// See the module.
 pub(super) struct Discovery<'a> {
     pub(super) ensemble: Arc<dyn ZkConnector>,
-    pub(super) member: &'a dyn Member,
     pub(super) logs: &'a LogManager,
     pub(super) arming: &'a Arming,
     pub(super) controller: &'a AddedController,
-    /// Receives the quorum.
-    pub(super) quorum: &'a watch::Sender<Option<QuorumSide>>,
 }
 
 impl Discovery<'_> {
     /// Makes one attempt. If this broker is one of the voters, its controller starts, and never forms a new quorum.
-    pub(super) async fn find_quorum(&self) -> Result<Option<LogWitness>, StartupError> {
-        let Ok(Some(voters)) = timeout(ATTEMPT_TIMEOUT, self.ask_active_controller()).await else { return Ok(None) };
+    pub(super) async fn find_quorum(&self, controller_id: BrokerId) -> Result<Option<LogWitness>, StartupError> {
+        let Ok(Some(voters)) = timeout(ATTEMPT_TIMEOUT, self.ask_for_voters(controller_id)).await else {
+            return Ok(None);
+        };
         info!(?voters, "the quorum runs on the brokers; this broker has learned its voters");
-        let Arming { config, cluster_id, files, .. } = self.arming;
+        let Arming { config, cluster_id, .. } = self.arming;
         if voters.contains_key(&config.node_id) {
             self.controller.check(&voters).await?;
         }
-        write_meta_properties(self.logs, config.node_id, cluster_id, true)?;
-        files.remember_voters(cluster_id, voters.clone(), true);
+        self.arming.store_voters(self.logs, &voters, true)?;
         self.controller.start_if_voter(cluster_id).await?;
-        let quorum = self.arming.quorum_side(voters);
-        self.quorum.send_replace(Some(quorum.clone()));
-        Ok(Some(LogWitness::new(quorum)))
+        self.arming.connect(voters);
+        Ok(self.arming.witness())
     }
 
-    async fn ask_active_controller(&self) -> Option<Addresses> {
-        let broker_id = self.member.controller().await.ok()?.controller_id?;
+    async fn ask_for_voters(&self, broker_id: BrokerId) -> Option<Addresses> {
         let path = format!("{}/{broker_id}", znodes::BROKER_IDS);
         let tree = read_as_it_is(&*self.ensemble, std::slice::from_ref(&path), false).await.ok()?;
         let znode = tree.get(&path)?;

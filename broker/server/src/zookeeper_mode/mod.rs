@@ -174,7 +174,6 @@ struct Found {
     predecessor: Option<Predecessor>,
     arming: Arc<Arming>,
     added_controller: Arc<AddedController>,
-    quorum: watch::Sender<Option<QuorumSide>>,
     /// The metadata source at boot.
     authority: Authority,
     membership: SharedMembership,
@@ -214,20 +213,23 @@ impl Found {
         }
         let voters = boot::voters(config, &files);
         let followed_log = files.present().is_some_and(|remembered| remembered.follows_log);
-        let arm = |cluster_id: &str, directory_id| {
-            let arming = Arc::new(Arming {
+        let new_arming = |cluster_id: &str, directory_id| {
+            let arming = Arming {
                 config: config.clone(),
                 security: common.security.clone(),
                 cluster_id: cluster_id.to_owned(),
                 directory_id,
                 files: files.clone(),
-            });
-            let quorum = (!voters.is_empty()).then(|| arming.quorum_side(voters.clone()));
-            (arming, quorum)
+                quorum: watch::Sender::new(None),
+            };
+            if !voters.is_empty() {
+                arming.connect(voters.clone());
+            }
+            Arc::new(arming)
         };
-        let known =
-            disk.cluster_id().zip(disk.directory_id()).map(|(cluster_id, directory_id)| arm(cluster_id, directory_id));
-        let mut log = known.as_ref().and_then(|(_, quorum)| quorum.clone()).map(LogWitness::new);
+        let known = disk.cluster_id().zip(disk.directory_id());
+        let known = known.map(|(cluster_id, directory_id)| new_arming(cluster_id, directory_id));
+        let mut log = known.as_deref().and_then(Arming::witness);
         let is_final = match &mut log {
             Some(log) => boot::is_final(log, followed_log).await,
             None => false,
@@ -258,32 +260,21 @@ impl Found {
         let predecessor = Predecessor::find(&logs);
         write_meta_properties(&logs, config.node_id, &cluster_id, !voters.is_empty())?;
         noted.own();
-        let (arming, quorum) =
-            known.unwrap_or_else(|| arm(&cluster_id, logs.online_directories().first().copied().unwrap_or(Uuid::ZERO)));
-        if log.is_none() {
-            log = quorum.clone().map(LogWitness::new);
-        }
-        let quorum = watch::Sender::new(quorum);
-        let discovery = Discovery {
-            ensemble,
-            member: &*member,
-            logs: &logs,
-            arming: &arming,
-            controller: &added_controller,
-            quorum: &quorum,
-        };
+        let first_directory_id = logs.online_directories().first().copied().unwrap_or(Uuid::ZERO);
+        let arming = known.unwrap_or_else(|| new_arming(&cluster_id, first_directory_id));
+        log = log.or_else(|| arming.witness());
+        let discovery = Discovery { ensemble, logs: &logs, arming: &arming, controller: &added_controller };
         let zookeeper = ZooKeeperWitness { member: &*member, sessions: &sessions, address: &address };
         let authority = match is_final {
             true => Authority::KRaft,
             false => boot::decide(config, &cluster_id, &zookeeper, &disk, followed_log, &mut log, &discovery).await?,
         };
-        boot::check_not_finalized(authority, &files)?;
         if followed_log != (authority == Authority::KRaft) {
             // The source changed while this broker was down. The next start may have only one of the two stores to ask.
             files.remember_authority(&cluster_id, authority);
         }
         sessions.belong_to(&cluster_id, !followed_log).await;
-        let (link, image) = first_link_and_image(config, authority, &quorum, &*member).await;
+        let (link, image) = first_link_and_image(config, authority, &arming.quorum, &*member).await;
         let process = Process {
             broker_id: config.node_id,
             incarnation_id: common.incarnation_id,
@@ -300,7 +291,6 @@ impl Found {
             predecessor,
             arming,
             added_controller,
-            quorum,
             authority,
             membership: SharedMembership::new(Membership::new(process, authority)),
             log,
@@ -382,7 +372,7 @@ impl Found {
             link: self.link.clone(),
             inlet: inlet.clone(),
             tree: tree.clone(),
-            quorum: self.quorum.subscribe(),
+            quorum: self.arming.quorum.subscribe(),
             rules: Arc::new(Rules { broker_id }),
             remember: Arc::new(move |authority| files.remember_authority(&cluster_id, authority)),
             progress: progress.clone(),
@@ -430,7 +420,7 @@ impl Found {
         let joiner = Joiner {
             membership: self.membership.clone(),
             link: self.link.clone(),
-            quorum: self.quorum.subscribe(),
+            quorum: self.arming.quorum.subscribe(),
             registration: registration.clone(),
             progress,
             heartbeat_interval,
@@ -542,7 +532,6 @@ pub(crate) async fn start(
         controller: found.added_controller.clone(),
         member: found.member.clone(),
         address: found.address.clone(),
-        quorum: found.quorum.clone(),
         store: embedded.store.clone(),
         ensemble: common.environment.followed_zookeeper_or(current_ensemble(common, &found.address)),
         tree: embedded.link.tree(),
@@ -556,7 +545,7 @@ pub(crate) async fn start(
         lifecycle: &lifecycle,
         member: &found.member,
         zookeeper: &embedded.link,
-        quorum: found.quorum.subscribe(),
+        quorum: found.arming.quorum.subscribe(),
         registration: &declared,
     };
     if has_bug(PlantedBug::ListenersWaitForRegistration) && found.authority == Authority::KRaft {

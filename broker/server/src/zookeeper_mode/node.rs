@@ -25,13 +25,13 @@ use tracing::{info, warn};
 
 use super::{
     Arming, added_controller::AddedController, address::ZooKeeperAddress, boot, session::CandidateStore,
-    source_file::SourceFiles, write_meta_properties,
+    source_file::SourceFiles,
 };
 use crate::{
     controller_link::zookeeper::ZooKeeperLink,
     metadata_source::{
         rpc::RpcInlet,
-        switch::{QuorumSide, SwitchProgress, TreeView},
+        switch::{SwitchProgress, TreeView},
     },
     migration::handover,
     node::{description, list_old_clients},
@@ -55,7 +55,6 @@ pub(super) struct NodeServices {
     pub(super) controller: Arc<AddedController>,
     pub(super) member: Arc<ZooKeeperMember>,
     pub(super) address: Arc<ZooKeeperAddress>,
-    pub(super) quorum: watch::Sender<Option<QuorumSide>>,
     pub(super) store: Arc<CandidateStore>,
     pub(super) ensemble: Arc<dyn Follow>,
     pub(super) tree: watch::Receiver<TreeView>,
@@ -172,7 +171,7 @@ impl NodeServices {
                 Authority::ZooKeeper => MetadataAuthority::ZooKeeper,
                 Authority::KRaft => MetadataAuthority::KRaft,
             }),
-            is_armed: self.quorum.borrow().is_some(),
+            is_armed: self.arming.is_armed(),
             meta_properties_v1: self.logs.dirs().iter().filter(|dir| dir.online).filter(is_version_1).count(),
             reserved_broker_max_id: self.config.reserved_broker_max_id(),
             old_listener_lines: self.config.old_listener_lines.clone(),
@@ -187,8 +186,8 @@ impl NodeServices {
         }
     }
 
-    /// Learns the voters. Told twice the same, or told what the properties say, it changes nothing; told others while a broker
-    /// rules the tree, it leaves the quorum that it knew.
+    /// Learns the voters. Voters that it knows already change nothing. Other voters replace them, but only while a ZooKeeper-mode
+    /// broker is the active controller.
     fn arm(&self, order: ArmOrder) -> NodeReply {
         if order.cluster_id != self.cluster_id {
             let place = format!("this broker belongs to cluster {}, not {}", self.cluster_id, order.cluster_id);
@@ -219,7 +218,7 @@ impl NodeServices {
                 ),
             };
         }
-        if self.quorum.borrow().is_some() {
+        if self.arming.is_armed() {
             if known == order.voters {
                 return done(ARMED_ALREADY);
             }
@@ -237,12 +236,10 @@ impl NodeServices {
         {
             return refused(codes::ARM_REFUSED, why);
         }
-        // Directory ids before anything is registered: they are what the quorum will know the disks by.
-        if let Err(problem) = write_meta_properties(&self.logs, self.config.node_id, &self.cluster_id, true) {
+        if let Err(problem) = self.arming.store_voters(&self.logs, &order.voters, order.is_on_brokers) {
             return refused(codes::ARM_REFUSED, format!("meta.properties cannot be written: {problem}"));
         }
-        self.files.remember_voters(&self.cluster_id, order.voters.clone(), order.is_on_brokers);
-        self.quorum.send_replace(Some(self.arming.quorum_side(order.voters)));
+        self.arming.connect(order.voters);
         info!(
             "received the migration settings; this broker will register with the quorum and take part in the migration"
         );

@@ -13,7 +13,7 @@ use kedge_migration::{
 use kedge_net::blocking::may_block;
 use tracing::{error, info};
 
-use super::{added_controller::has_metadata, node::NodeServices, write_meta_properties};
+use super::{added_controller::has_metadata, node::NodeServices};
 use crate::roles::controller::ControllerParts;
 
 const MIGRATION_STARTED: &str = "a migration has been started";
@@ -108,17 +108,15 @@ impl NodeServices {
     /// After a crash, the broker either has the role and its directory, or at most an unused directory.
     async fn add_role(&self, voters: Addresses, may_form_quorum: bool) -> Result<(), String> {
         may_block(|| {
-            write_meta_properties(&self.logs, self.config.node_id, &self.cluster_id, true).map_err(text)?;
             self.controller.directory.format(may_form_quorum).map_err(text)?;
-            self.files.remember_voters(&self.cluster_id, voters.clone(), true);
-            Ok::<(), String>(())
+            self.arming.store_voters(&self.logs, &voters, true).map_err(text)
         })?;
         if let Err(problem) = self.controller.start_if_voter(&self.cluster_id).await {
             // Otherwise the same problem would keep the broker from starting next time.
             self.forget_quorum();
             return Err(problem.to_string());
         }
-        self.quorum.send_replace(Some(self.arming.quorum_side(voters)));
+        self.arming.connect(voters);
         info!("this broker has taken the controller role, and is a voter of the quorum");
         Ok(())
     }
@@ -155,12 +153,8 @@ impl NodeServices {
 
     /// A quorum of separate controllers is not forgotten: the broker may only have files that an earlier role left.
     fn forget_quorum(&self) {
-        if self.files.voters_on_brokers().is_empty() {
-            return;
-        }
-        may_block(|| self.files.remember_voters(&self.cluster_id, Addresses::new(), false));
-        if !self.config.zookeeper_metadata_migration_enable {
-            self.quorum.send_replace(None);
+        if !self.files.voters_on_brokers().is_empty() {
+            may_block(|| self.arming.forget_voters());
         }
     }
 }

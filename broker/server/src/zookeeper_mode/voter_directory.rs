@@ -134,7 +134,10 @@ impl VoterDirectory {
     fn create(&self) -> Result<()> {
         let log = self.own_log();
         create_private_dir(&log).map_err(LogError::storage("create", &log))?;
-        Ok(write_atomically(&OsFileSystem, &self.standard_log(), PLACEHOLDER_TEXT.as_bytes())?)
+        if is_directory(&self.standard_log())? != Some(false) {
+            write_atomically(&OsFileSystem, &self.standard_log(), PLACEHOLDER_TEXT.as_bytes())?;
+        }
+        Ok(())
     }
 
     /// Creates the directory of a new voter.

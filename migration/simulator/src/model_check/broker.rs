@@ -247,12 +247,14 @@ impl Model {
         };
         let evidence = BootEvidence {
             is_armed: true,
+            // This guards against a quorum that has lost its log, which no quorum here does.
+            saw_finalization: false,
             followed_log: broker.followed_log,
             tree: (reads_zookeeper && state.zookeeper.has_cluster).then_some(tree),
             log: reads_log.then(|| state.log.state()),
         };
         let (source, image) = match switch::boot(evidence) {
-            Boot::Wait(_) => return Ok(()),
+            Boot::Wait(_) | Boot::Refuse(_) => return Ok(()),
             Boot::Log => (Authority::KRaft, self.view(&state.log.image, broker.id)),
             Boot::ZooKeeper => (Authority::ZooKeeper, self.empty_image.clone()),
         };

@@ -4,6 +4,7 @@ use std::collections::{BTreeSet, VecDeque};
 
 use kedge_metadata_state::{Authority, BrokerId, Image, MonotonicTime, Uuid};
 use kedge_metadata_store::{CommitReply, KRaftEpoch};
+use kedge_migration::decide::BrokerProcess;
 use kedge_migration::{
     decide::{Action, BrokerStatus, Driver, Event, Fleet, Loaded, Order, Reply, Settings, Ticket, Work},
     rollback::RollbackOrder,
@@ -170,11 +171,13 @@ fn broker_status(log: &Image, probe: Probe) -> BrokerStatus {
     let registration = log.cluster.brokers.get(&probe.broker_id);
     let is_migrating = registration.is_some_and(|registration| registration.is_migrating_zk_broker);
     let is_up = probe.source.is_some();
+    let process = BrokerProcess::Kedge {
+        incarnation_id: probe.incarnation_id,
+        lacks_zookeeper_registration: !probe.has_own_znode,
+    };
     BrokerStatus {
         is_registered: registration.is_some(),
-        has_stale_registration: is_up
-            && probe.has_own_znode
-            && registration.is_some_and(|known| known.incarnation_id != probe.incarnation_id),
+        has_stale_registration: is_up && registration.is_some_and(|known| process.supersedes(known)),
         is_armed: is_migrating || is_up,
         is_alive: registration.is_some_and(|registration| !registration.fenced),
         has_read_log: registration.is_some() && is_up,

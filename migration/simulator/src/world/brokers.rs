@@ -10,6 +10,7 @@ use kedge_metadata_store::{
     IsrMemberships, LeaderAndIsr, Registration,
     membership::{self, Membership, QuorumStep, Step},
 };
+use kedge_migration::decide::BrokerProcess;
 use kedge_migration::switch::{self, Boot, BootEvidence, TreeRule};
 
 use super::*;
@@ -109,11 +110,19 @@ impl World {
         let status = |broker_id: BrokerId, broker: &Broker| {
             let registration = log.image.cluster.brokers.get(&broker_id);
             let answers = broker.is_running() && self.network.connects(controller_id, broker_id);
+            let process = match (&broker.apache, broker.process.as_ref().filter(|_| answers)) {
+                (Some(apache), _) => {
+                    BrokerProcess::Apache { kind: BrokerKind::ApacheMigration, is_duplicate: apache.is_refused() }
+                }
+                (None, Some(process)) => BrokerProcess::Kedge {
+                    incarnation_id: process.incarnation_id,
+                    lacks_zookeeper_registration: broker.has_old_znode,
+                },
+                (None, None) => BrokerProcess::Unknown,
+            };
             let status = BrokerStatus {
                 is_registered: registration.is_some(),
-                has_stale_registration: registration
-                    .zip(broker.process.as_ref().filter(|_| answers && !broker.has_old_znode))
-                    .is_some_and(|(registration, process)| registration.incarnation_id != process.incarnation_id),
+                has_stale_registration: registration.is_some_and(|known| process.supersedes(known)),
                 is_armed: answers,
                 is_alive: registration.is_some_and(|registration| !registration.fenced),
                 has_read_log: answers,
@@ -125,12 +134,7 @@ impl World {
             };
             match &broker.apache {
                 None => status,
-                Some(apache) => BrokerStatus {
-                    kind: BrokerKind::ApacheMigration,
-                    is_foreign: answers,
-                    has_stale_registration: status.is_alive && apache.is_refused(),
-                    ..status
-                },
+                Some(_) => BrokerStatus { kind: BrokerKind::ApacheMigration, is_foreign: answers, ..status },
             }
         };
         Fleet {
@@ -198,15 +202,12 @@ impl World {
     /// The boot rule, on what a starting node can learn.
     fn boot_broker(&mut self, broker_id: BrokerId) -> Checked {
         let log = self.log();
-        let controller = self.controller_znode();
-        let tree = match controller.controller_id {
-            None => TreeRule::Nobody,
-            Some(_) if controller.kraft_controller_epoch < 0 => TreeRule::Broker,
-            Some(_) => TreeRule::Quorum,
-        };
+        let tree = TreeRule::of(&self.controller_znode());
         let is_log_known = self.network.connects(broker_id, log.leader) && !self.random.one_in(5);
         let evidence = BootEvidence {
             is_armed: true,
+            // This guards against a quorum that has lost its log, which no quorum here does.
+            saw_finalization: false,
             followed_log: self.brokers[&broker_id].followed_log,
             tree: (self.reaches_zookeeper(broker_id) && self.has_cluster_id()).then_some(tree),
             log: is_log_known.then(|| log.state()),
@@ -214,7 +215,7 @@ impl World {
         let boot = switch::boot(evidence);
         self.note(format!("broker {broker_id} starts: {boot:?}"));
         let follows_log = match boot {
-            Boot::Wait(_) => return Ok(()),
+            Boot::Wait(_) | Boot::Refuse(_) => return Ok(()),
             Boot::Log => true,
             Boot::ZooKeeper => false,
         };

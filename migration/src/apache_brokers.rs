@@ -5,6 +5,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use kedge_metadata_state::image::is_true;
 use kedge_metadata_state::{BrokerId, MetadataVersion, oldest_peer_version::Release};
 
 use crate::{
@@ -82,7 +83,7 @@ impl ApacheSettings {
 
     /// Whether the value is `true`.
     pub fn is_true(&self, key: &str) -> bool {
-        self.get(key).is_some_and(|value| value.eq_ignore_ascii_case("true"))
+        self.get(key).is_some_and(is_true)
     }
 
     /// Whether Apache Kafka would reject this ID in migration mode, as one in the range of generated IDs.

@@ -11,6 +11,13 @@ use std::fmt;
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Code(pub u16);
 
+impl Code {
+    /// Whether it is in the section for the handover to Apache Kafka 4.
+    pub fn is_of_handover(self) -> bool {
+        self.0 / 100 == 8
+    }
+}
+
 impl fmt::Display for Code {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "KM{:03}", self.0)

@@ -4,7 +4,8 @@
 
 use std::collections::BTreeMap;
 
-use kedge_metadata_state::{BrokerId, Image, image::Endpoint, sidecar::MigrationPhase};
+use kedge_metadata_state::hosts;
+use kedge_metadata_state::{BrokerId, Image, sidecar::MigrationPhase};
 use serde::{Deserialize, Serialize};
 
 use crate::{codes, node_api::NodeDescription, readiness::Problem};
@@ -74,10 +75,9 @@ pub fn voters(
             Some(Err(why)) => Err(why.as_str()),
             Some(Ok(node)) => node.inter_broker_host.clone().ok_or("it runs an older Kedge, or has process.roles set"),
         };
-        match host.map(|host| Endpoint { listener_name: String::new(), host, port: *port, security_protocol: 0 }) {
+        match host.map(|host| hosts::address(&host, port)) {
             Err(why) => places.push(format!("broker {id} ({why})")),
-            Ok(endpoint) => {
-                let address = endpoint.address();
+            Ok(address) => {
                 if let Some((other, _)) = voters.iter().find(|(_, taken)| **taken == address) {
                     places.push(format!("broker {id} (broker {other} would use {address} too; pass ID:PORT)"));
                 }

@@ -262,6 +262,19 @@ pub struct ProblemView {
     pub places: Vec<String>,
 }
 
+impl ProblemView {
+    /// Adds it to a list that has each code once, in the order of the codes.
+    pub fn add_to(self, problems: &mut Vec<ProblemView>) {
+        match problems.binary_search_by(|known| known.code.cmp(&self.code)) {
+            Ok(index) => {
+                problems[index].count += self.count;
+                problems[index].places.extend(self.places);
+            }
+            Err(index) => problems.insert(index, self),
+        }
+    }
+}
+
 impl From<&Problem> for ProblemView {
     fn from(problem: &Problem) -> ProblemView {
         let row = codes::row(problem.code);

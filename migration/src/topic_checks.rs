@@ -4,6 +4,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use kedge_metadata_state::image::is_true;
 use kedge_metadata_state::{BrokerId, Image, image::ConfigResourceType};
 
 use crate::{
@@ -79,10 +80,6 @@ pub struct TopicFindings {
     tiered_by_confluent: Vec<String>,
     /// The keys by topic. The values of unknown keys may be secret.
     ignored_configs: BTreeMap<String, Vec<String>>,
-}
-
-fn is_true(value: &str) -> bool {
-    value.trim().eq_ignore_ascii_case("true")
 }
 
 impl TopicFindings {

@@ -1,5 +1,7 @@
 //! Addresses of other programs: `host:port` as Kafka's clients take it, and `zookeeper.connect`.
 
+pub use kedge_metadata_state::hosts::address;
+
 use super::{ConfigError, key_spec::list, properties::trim};
 
 /// Where ZooKeeper listens if `zookeeper.connect` does not say.
@@ -31,11 +33,6 @@ pub(super) fn is_host(text: &str) -> bool {
 
 fn is_of_host(byte: u8) -> bool {
     byte.is_ascii_alphanumeric() || b"-%._".contains(&byte)
-}
-
-/// `host:port`, an IPv6 address in brackets.
-pub fn address(host: &str, port: impl std::fmt::Display) -> String {
-    if host.contains(':') { format!("[{host}]:{port}") } else { format!("{host}:{port}") }
 }
 
 /// What probably went wrong with a value that cannot be read.

@@ -4,6 +4,8 @@ use std::collections::BTreeMap;
 use std::fmt;
 use std::net::IpAddr;
 
+use kedge_metadata_state::hosts::is_loopback;
+
 use super::{
     addresses::{address, hint, host_and_port},
     key_spec::{ConfigError, list},
@@ -76,9 +78,6 @@ pub(super) fn advertised_controller_listener(
     let Some((host, port)) = voter_address else { return Some(listener.clone()) };
     let as_voter = ListenerConfig { host, port, ..listener.clone() };
     let is_wildcard = |host: &str| host.parse::<IpAddr>().is_ok_and(|address| address.is_unspecified());
-    let is_loopback = |host: &str| {
-        host.eq_ignore_ascii_case("localhost") || host.parse::<IpAddr>().is_ok_and(|address| address.is_loopback())
-    };
     let is_voter_routable = !is_loopback(&as_voter.host) && !is_wildcard(&as_voter.host);
     // Like a missing host, a wildcard stands for the machine's name.
     let host = if is_wildcard(&listener.host) { String::new() } else { listener.host.clone() };

@@ -1,8 +1,9 @@
-//! Text files as the editors of users save them: with a byte order mark, in UTF-16, or plain.
+//! Reads text files as editors save them: plain, with a byte order mark, or in UTF-16. Writes the files that contain secrets.
 
 use std::{
     fs::File,
-    io::{self, Read},
+    io::{self, Read, Write as _},
+    os::unix::fs::OpenOptionsExt as _,
     path::Path,
 };
 
@@ -54,4 +55,14 @@ pub fn read_text(file: &Path) -> io::Result<String> {
         FileText::Plain { bytes, .. } => String::from_utf8_lossy(bytes).into_owned(),
         FileText::Utf16(text) => text,
     })
+}
+
+/// Creates a file that only its owner can read, and syncs its content.
+///
+/// # Errors
+/// The file exists, or cannot be written.
+pub fn create_private_file(path: &Path, content: &[u8]) -> io::Result<()> {
+    let mut file = File::options().write(true).create_new(true).mode(0o600).open(path)?;
+    file.write_all(content)?;
+    file.sync_all()
 }

@@ -41,6 +41,8 @@ mod clock;
 mod config;
 mod deletions;
 mod error;
+#[cfg(feature = "test-util")]
+pub mod faulty_files;
 mod files;
 mod index;
 mod leader_epochs;

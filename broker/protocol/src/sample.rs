@@ -16,8 +16,8 @@ pub trait Sample {
 
 /// A seeded source to pass as [`Random`].
 pub fn seeded(seed: u64) -> impl FnMut() -> u64 {
-    let mut state = seed;
-    move || split_mix::next(&mut state)
+    let mut random = split_mix::Random::new(seed);
+    move || random.next_u64()
 }
 
 /// Bits for an integer: extremes and small numbers as often as anything else.

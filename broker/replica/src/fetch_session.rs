@@ -25,7 +25,7 @@ use kedge_protocol::{
         FetchRequest,
         fetch_request::{FetchPartition, FetchTopic, ForgottenTopic},
     },
-    split_mix,
+    split_mix::Random,
     wire::LazyArray,
 };
 
@@ -291,7 +291,7 @@ pub(crate) struct FetchSessions {
     sessions: BTreeMap<i32, Session>,
     partitions_count: usize,
     /// What the next ids are drawn from.
-    ids: u64,
+    ids: Random,
     /// Sessions that had to make room.
     pub(crate) evictions: u64,
 }
@@ -301,7 +301,14 @@ impl FetchSessions {
     /// session of an earlier process must not meet another client's, and none learns from its own id what the others' are.
     pub(crate) fn new(slots: usize, seed: u64, sweep_period_ms: i64) -> FetchSessions {
         let sweep_period = Duration::from_millis(sweep_period_ms.unsigned_abs());
-        FetchSessions { slots, sweep_period, sessions: BTreeMap::new(), partitions_count: 0, ids: seed, evictions: 0 }
+        FetchSessions {
+            slots,
+            sweep_period,
+            sessions: BTreeMap::new(),
+            partitions_count: 0,
+            ids: Random::new(seed),
+            evictions: 0,
+        }
     }
 
     /// Lets the next request of every session look at all of its partitions: something has changed about the readers.
@@ -480,7 +487,7 @@ impl FetchSessions {
 
     fn new_session_id(&mut self) -> i32 {
         loop {
-            let session_id = (split_mix::next(&mut self.ids) >> 33) as i32;
+            let session_id = (self.ids.next_u64() >> 33) as i32;
             if session_id > NO_SESSION && !self.sessions.contains_key(&session_id) {
                 return session_id;
             }

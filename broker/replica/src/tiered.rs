@@ -3,6 +3,7 @@
 //! Kedge can read only the local segments. As a leader it would hide the older records, and report a log start offset below which a later
 //! Apache Kafka leader deletes the remote segments.
 
+use kedge_metadata_state::image::is_true;
 use kedge_metadata_state::{BrokerId, Image};
 
 use crate::dynamic_configs::broker_config;
@@ -17,6 +18,5 @@ pub(crate) fn enabling_config(image: &Image, broker_id: BrokerId, topic_name: &s
     let of_topic = |key: &str| image.configs.topic(topic_name)?.get(key).map(String::as_str);
     let confluent = of_topic(CONFLUENT_TIER_ENABLE).or_else(|| broker_config(image, broker_id, CONFLUENT_TIER_ENABLE));
     let values = [(REMOTE_STORAGE_ENABLE, of_topic(REMOTE_STORAGE_ENABLE)), (CONFLUENT_TIER_ENABLE, confluent)];
-    let is_true = |value: &str| value.trim().eq_ignore_ascii_case("true");
     values.into_iter().find_map(|(key, value)| value.is_some_and(is_true).then_some(key))
 }

@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use kedge_log::{Guard, ProducerEntry};
 use kedge_metadata_state::TopicIdPartition;
+use kedge_metadata_state::image::is_true;
 use kedge_metadata_store::planted::{PlantedBug, has_bug};
 use kedge_protocol::ErrorCode;
 
@@ -22,8 +23,8 @@ impl ReplicaManager {
     ) -> Result<Option<Guard>, ErrorCode> {
         let image = self.context.image();
         let dynamic = broker_config(&image, self.config.broker_id, VERIFICATION);
-        let verifies = dynamic.map_or(self.config.verifies_transactions, |it| it.trim().eq_ignore_ascii_case("true"))
-            && !has_bug(PlantedBug::NobodyVerifies);
+        let verifies =
+            dynamic.map_or(self.config.verifies_transactions, is_true) && !has_bug(PlantedBug::NobodyVerifies);
         let partition = self.find(id)?;
         partition.with_leader(-1, |log, _, _| Ok(verifies.then(|| log.guard(producer_id, producer_epoch, sequence))))
     }

@@ -29,7 +29,12 @@ impl ListenerKeys {
         self.secret(key).map(Secret::reveal)
     }
 
-    /// A password, or anything else that stays out of sight.
+    /// Whether a boolean key is set to true.
+    pub fn is_true(&self, key: &str) -> bool {
+        self.get(key).is_some_and(|value| value.eq_ignore_ascii_case("true"))
+    }
+
+    /// The value of a key that must not be shown, such as a password.
     pub fn secret(&self, key: &str) -> Option<&Secret> {
         self.own(key).or_else(|| self.values.get(key))
     }

@@ -118,7 +118,7 @@ pub(crate) fn start(broker_id: BrokerId, site: &Arc<Site>, agreed: &Agreed, now:
 fn services(config: &Arc<KafkaConfig>, site: &Arc<Site>, agreed: &Agreed) -> Result<Arc<Broker>, LogError> {
     let broker_id = config.node_id;
     format(config);
-    let (files, clock) = (Arc::new(site.disks[&broker_id].clone()), site.clock.clone());
+    let (files, clock) = (site.file_system(broker_id), site.clock.clone());
     let (logs, _) = LogManager::open(settings::log_manager(config), files, clock.clone(), Box::new(new_id))?;
     let connector = site.network.connector(ip(broker_id));
     let link = Arc::new(LinkCell::new(Linked {

@@ -2,6 +2,7 @@
 
 use std::{collections::BTreeMap, time::Duration};
 
+use kedge_controller::Random;
 use kedge_metadata_state::BrokerId;
 use kedge_net::{
     client::{ClientError, NodeConnection},
@@ -11,7 +12,6 @@ use kedge_protocol::{
     ErrorCode, Request,
     messages::{MetadataRequest, metadata_request::MetadataRequestTopic},
 };
-use kedge_simulator::random::Random;
 
 use crate::{
     oracle::Place,

@@ -14,10 +14,10 @@ mod rollback;
 
 use std::{collections::BTreeMap, fmt, sync::Arc, time::Duration};
 
+use kedge_controller::Random;
 use kedge_log::TopicPartition;
 use kedge_metadata_state::{BrokerId, Image};
 use kedge_metadata_store::planted::{PlantedBug, with_bug};
-use kedge_simulator::random::Random;
 
 use self::{links::Links, nodes::Controller};
 use crate::{

@@ -2,8 +2,8 @@
 //!
 //! They are drawn apart from [`plan::draw`](crate::plan::draw), whose seeds have to keep their schedules.
 
+use kedge_controller::Random;
 use kedge_metadata_state::BrokerId;
-use kedge_simulator::random::Random;
 
 use crate::{
     failing_disk::{FileError, FileFault},

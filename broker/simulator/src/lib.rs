@@ -9,8 +9,8 @@
 //! Begin with [`process`] and [`oracle`]. Each simulated process is an async runtime, and dropping the runtime
 //! simulates killing the process. The oracle checks the responses that clients receive.
 //!
-//! A crash leaves files intact, as `kill -9` does. A power loss also discards any unsynced data at the end of each file
-//! ([`disk`]). File operations can fail ([`failing_disk`]).
+//! A crash leaves files intact, as `kill -9` does. A power loss also discards any unsynced data at the end of each file,
+//! and file operations can fail ([`failing_disk`]).
 //!
 //! In ZooKeeper mode ([`zookeeper`]), the server's own startup code starts the brokers against a model of the ensemble.
 //! In this mode, topics can also have retention and compaction configs that differ from the brokers' defaults
@@ -31,7 +31,6 @@
 mod broker;
 mod client;
 mod cluster;
-mod disk;
 mod failing_disk;
 mod faults;
 mod groups;

@@ -1,7 +1,7 @@
 //! What befalls a world: drawn from its seed before it begins. Pure.
 
+use kedge_controller::Random;
 use kedge_metadata_state::BrokerId;
-use kedge_simulator::random::Random;
 
 use crate::failing_disk::FileFault;
 

@@ -13,7 +13,7 @@ use std::{
 use async_trait::async_trait;
 use bytes::Bytes;
 use kedge_config::KafkaConfig;
-use kedge_controller::{Settings, SplitMix64};
+use kedge_controller::{Random, Settings};
 use kedge_controller_shell::{
     api::{controller_apis, quorum::Quorum},
     runtime::{self as controller_runtime, CommitListener, ControllerConfig},
@@ -72,7 +72,7 @@ pub(crate) fn start(site: &Arc<Site>, witness: &Arc<Witness>, seed: u64) -> (Pro
                 rebalance_interval: REBALANCE_INTERVAL,
                 max_idle_interval: Duration::ZERO,
                 clock: site.clock.clone(),
-                random: Box::new(SplitMix64::new(seed.wrapping_add(node_id as u64))),
+                random: Box::new(Random::new(seed.wrapping_add(node_id as u64))),
                 listener: Arc::new(own.clone()),
             });
             let quorum: Arc<dyn Quorum> = Arc::new(own);

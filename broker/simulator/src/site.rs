@@ -13,8 +13,10 @@ use std::{
 };
 
 use kedge_config::{KafkaConfig, Properties};
+use kedge_controller::Random;
 use kedge_controller::RandomSource;
 use kedge_log::ManualClock;
+use kedge_log::faulty_files::{FaultyFileSystem, PageCache};
 use kedge_metadata_state::BrokerId;
 use kedge_net::{
     connection::FrameBudget,
@@ -25,12 +27,10 @@ use kedge_net::{
 };
 use kedge_protocol::Uuid;
 use kedge_server::settings;
-use kedge_simulator::random::Random;
 use parking_lot::Mutex;
 use tempfile::TempDir;
 
 use crate::{
-    disk::Disk,
     failing_disk::FailingDisk,
     plan::{BROKERS, CONTROLLERS},
     planted::SeamBug,
@@ -81,9 +81,11 @@ pub(crate) struct Site {
     /// Brokers that metadata does not reach.
     pub(crate) deaf: Watched<BTreeSet<BrokerId>>,
     pub(crate) delays: Arc<Delays>,
-    pub(crate) disk: Arc<Disk>,
-    /// Each broker's way to `disk`.
-    pub(crate) disks: BTreeMap<BrokerId, FailingDisk>,
+    /// That of all nodes.
+    pub(crate) page_cache: Arc<PageCache>,
+    pub(crate) disks: BTreeMap<BrokerId, Arc<FailingDisk>>,
+    /// The disk of the other nodes, which never fails.
+    sound_disk: Arc<FailingDisk>,
     pub(crate) directory: TempDir,
     setup: Setup,
 }
@@ -123,20 +125,25 @@ impl Site {
         let drawn = delays.clone();
         let in_memory = Path::new("/dev/shm");
         let directory = if in_memory.is_dir() { tempfile::tempdir_in(in_memory) } else { tempfile::tempdir() };
-        let disk = Arc::new(Disk::default());
         let disks = BROKERS.map(|broker_id| {
-            (broker_id, FailingDisk::new(disk.clone(), witness.clone(), fork(&mut setup.random), setup.bug))
+            (broker_id, Arc::new(FailingDisk::new(witness.clone(), fork(&mut setup.random), setup.bug)))
         });
         Site {
             network: MemoryNetwork::new(move || drawn.draw()),
             clock: Arc::new(ManualClock::new(BEGINNING_MS)),
             deaf: Watched::default(),
             delays,
-            disk,
+            page_cache: Arc::default(),
+            sound_disk: Arc::new(FailingDisk::new(witness.clone(), Random::default(), None)),
             disks: disks.into(),
             setup,
             directory: directory.expect("a directory"),
         }
+    }
+
+    pub(crate) fn file_system(&self, node_id: BrokerId) -> Arc<FaultyFileSystem<FailingDisk>> {
+        let faults = self.disks.get(&node_id).unwrap_or(&self.sound_disk).clone();
+        Arc::new(FaultyFileSystem { faults, page_cache: self.page_cache.clone() })
     }
 
     pub(crate) fn set_time(&self, now: Duration) {

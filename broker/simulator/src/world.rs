@@ -13,12 +13,12 @@ use std::{
     time::Duration,
 };
 
+use kedge_controller::Random;
 use kedge_log::{PartitionLog, TopicPartition};
 use kedge_metadata_state::{BrokerId, Image};
 use kedge_metadata_store::planted::{PlantedBug, with_bug};
 use kedge_protocol::batch::BatchIter;
 use kedge_server::services::Broker;
-use kedge_simulator::random::Random;
 use tracing::{
     Dispatch,
     subscriber::{DefaultGuard, NoSubscriber},
@@ -483,7 +483,8 @@ impl World {
                 self.befall(Event::Crash(broker_id));
                 self.committed.remove(&broker_id);
                 let directory = &self.site.config(broker_id).log_dirs[0];
-                let lost_bytes = self.site.disk.lose_power(directory, &mut self.random).expect("the files can be cut");
+                let lost_bytes = crate::failing_disk::lose_power(&self.site.page_cache, directory, &mut self.random)
+                    .expect("the files can be cut");
                 if lost_bytes > 0 {
                     self.witness.tell(format_args!("broker {broker_id} lost unsynced records: {lost_bytes} bytes"));
                 }

@@ -4,7 +4,6 @@
 //! A broker reaches the ensemble unless it is cut off from the addresses at which the controllers of a quorum would be.
 
 mod config_bugs;
-mod second_reader;
 mod session;
 
 use std::{
@@ -16,14 +15,14 @@ use std::{
     time::Duration,
 };
 
-use kedge_controller::SplitMix64;
+use kedge_controller::Random;
 use kedge_metadata_state::{BrokerId, Image};
 use kedge_raft::WriteThread;
+use kedge_rehearsal::ModelReader;
 use kedge_server::{
     node::{ControllerThreads, Ending, Environment},
     startup,
 };
-use kedge_simulator::random::Random;
 use kedge_zookeeper::{
     model_client::ModelCluster,
     tree::{read_controller, read_image},
@@ -32,7 +31,7 @@ use kedge_zookeeper::{
 };
 use parking_lot::Mutex;
 
-use self::{config_bugs::ConfigBugs, second_reader::ModelReader, session::Connector};
+use self::{config_bugs::ConfigBugs, session::Connector};
 use crate::{
     broker::{Exit, Status},
     planted::SeamBug,
@@ -140,15 +139,12 @@ impl Ensemble {
         let next_seed = AtomicU64::new(state.random.below(usize::MAX) as u64);
         Environment {
             clock: site.clock.clone(),
-            file_system: match site.disks.get(&node_id) {
-                Some(disk) => Arc::new(disk.clone()),
-                None => site.disk.clone(),
-            },
+            file_system: site.file_system(node_id),
             new_id,
-            new_random: Arc::new(move || Box::new(SplitMix64::new(next_seed.fetch_add(1, Ordering::Relaxed)))),
+            new_random: Arc::new(move || Box::new(Random::new(next_seed.fetch_add(1, Ordering::Relaxed)))),
             network: Some((site.network.clone(), ip(node_id))),
             zookeeper: Some(Arc::new(connector)),
-            second_reader: Some(Arc::new(ModelReader(self.cluster.clone()))),
+            second_reader: Some(Arc::new(ModelReader::new(self.cluster.clone()))),
             raft_write_thread: WriteThread::Caller,
         }
     }

@@ -5,6 +5,7 @@ use std::path::Path;
 use kedge_client::key_values::KeyValues;
 use kedge_config::client_keys;
 use kedge_net::connector::{self, SharedConnector};
+use kedge_security::ListenerKeys;
 
 use crate::{ToolError, read_properties};
 
@@ -18,8 +19,11 @@ pub(crate) fn read(file: Option<&Path>, flags: &[String]) -> Result<KeyValues, T
 
 /// Connects to nodes with the security settings of these properties.
 pub(crate) fn connector(values: &KeyValues) -> Result<SharedConnector, ToolError> {
-    let keys = client_keys(values.pairs()).map_err(ToolError::new)?;
-    connector::of_client(&keys, &std::env::var("KAFKA_OPTS").unwrap_or_default()).map_err(ToolError)
+    connector_with(&client_keys(values.pairs()).map_err(ToolError::new)?)
+}
+
+pub(crate) fn connector_with(keys: &ListenerKeys) -> Result<SharedConnector, ToolError> {
+    connector::of_client(keys, &std::env::var("KAFKA_OPTS").unwrap_or_default()).map_err(ToolError::new)
 }
 
 #[cfg(test)]

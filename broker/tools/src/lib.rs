@@ -34,10 +34,11 @@ pub mod transactions;
 use std::{future::Future, path::Path};
 
 use clap::Args;
-use kedge_client::{admin::AdminClient, java_class, key_values::KeyValues, peer::PeerError};
+use kedge_client::{admin::AdminClient, java_class, peer::PeerError};
 use kedge_config::Properties;
 use kedge_net::connector::SharedConnector;
 use kedge_protocol::ErrorCode;
+use kedge_security::ListenerKeys;
 
 /// Why a tool ends with exit code 1: a text for standard error.
 #[derive(Debug, thiserror::Error)]
@@ -111,7 +112,7 @@ impl Connection {
     fn client_or(&self, broker_list: Option<&str>, client_id: &str) -> Result<Option<AdminClient>, ToolError> {
         let file = self.command_config.as_deref();
         let values = client_properties::read(file, &[])?;
-        let connector = connector_of(&values, file)?;
+        let connector = client_properties::connector(&values).map_err(in_optional_file(file))?;
         let servers = self.bootstrap_server.as_deref().or(broker_list);
         let Some(servers) = servers else { return Ok(None) };
         let client = AdminClient::new(servers, client_id)?.by(connector);
@@ -122,17 +123,27 @@ impl Connection {
     }
 }
 
-/// The way to nodes that a client's properties file says, or that to plaintext listeners.
+/// Connects to nodes with the security settings of a client's properties file, or in plaintext without a file.
 pub fn connector_by(file: Option<&Path>) -> Result<SharedConnector, ToolError> {
-    connector_of(&client_properties::read(file, &[])?, file)
+    connector_with(&read_client_keys(file)?, file)
 }
 
-/// The same for a file that was read already.
-fn connector_of(values: &KeyValues, file: Option<&Path>) -> Result<SharedConnector, ToolError> {
-    client_properties::connector(values).map_err(|error| match file {
+/// The properties of a client's file, with the references to config providers resolved.
+pub fn read_client_keys(file: Option<&Path>) -> Result<ListenerKeys, ToolError> {
+    let Some(file) = file else { return Ok(ListenerKeys::default()) };
+    kedge_config::client_keys(read_properties(file)?.iter()).map_err(in_file(file))
+}
+
+/// [`connector_by`] for a file that was read already.
+pub fn connector_with(keys: &ListenerKeys, file: Option<&Path>) -> Result<SharedConnector, ToolError> {
+    client_properties::connector_with(keys).map_err(in_optional_file(file))
+}
+
+fn in_optional_file(file: Option<&Path>) -> impl Fn(ToolError) -> ToolError {
+    move |error| match file {
         Some(file) => in_file(file)(error),
         None => error,
-    })
+    }
 }
 
 /// Runs a tool's requests on this thread.

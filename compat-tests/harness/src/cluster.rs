@@ -55,8 +55,8 @@ pub fn broker_properties(n_brokers: usize) -> Properties {
         .with("leader.imbalance.per.broker.percentage", 0)
 }
 
-/// The dead are noticed after six seconds, on either side.
-fn short_sessions() -> Properties {
+/// A dead broker is noticed after six seconds, by ZooKeeper and by the quorum.
+pub fn short_sessions() -> Properties {
     Properties::new().with("zookeeper.session.timeout.ms", 6_000).with("broker.session.timeout.ms", 6_000)
 }
 

@@ -1,14 +1,17 @@
-//! A TCP link on loopback that a test can cut while the processes at both ends live.
+//! A TCP link on loopback that a test can delay, or cut while the processes at both ends live.
 
 use std::{
-    io,
+    io::{Read as _, Write as _},
     net::{Shutdown, TcpListener, TcpStream},
-    sync::Arc,
+    sync::{Arc, mpsc},
     thread,
+    time::{Duration, Instant},
 };
 
 use kedge_real_parts::TestSite;
 use parking_lot::Mutex;
+
+const BUFFER_BYTES: usize = 1 << 20;
 
 /// Forwards connections from [`Self::address`] to one target.
 pub struct Link {
@@ -19,6 +22,11 @@ pub struct Link {
 
 impl Link {
     pub fn to(site: &TestSite, target: String) -> Link {
+        Link::with_delay(site, target, Duration::ZERO)
+    }
+
+    /// Delays the bytes in each direction.
+    pub fn with_delay(site: &TestSite, target: String, delay: Duration) -> Link {
         let link = Link { address: format!("127.0.0.1:{}", site.next_port()), open: Arc::default() };
         link.heal();
         let listener = TcpListener::bind(&link.address).unwrap();
@@ -29,8 +37,8 @@ impl Link {
                 if let Some(open) = open.lock().as_mut()
                     && let Ok(server) = TcpStream::connect(&target).map(Arc::new)
                 {
-                    forward(client.clone(), server.clone());
-                    forward(server.clone(), client.clone());
+                    forward(client.clone(), server.clone(), delay);
+                    forward(server.clone(), client.clone(), delay);
                     open.extend([client, server]);
                 }
             }
@@ -59,10 +67,21 @@ impl Drop for Link {
     }
 }
 
-fn forward(from: Arc<TcpStream>, to: Arc<TcpStream>) {
+/// One thread notes when bytes arrive, and another passes them on. So a message in several pieces is delayed only once.
+fn forward(from: Arc<TcpStream>, to: Arc<TcpStream>, delay: Duration) {
+    let (arrived, due) = mpsc::channel::<(Instant, Vec<u8>)>();
+    thread::spawn(move || {
+        let mut buffer = vec![0; BUFFER_BYTES];
+        while let Ok(size @ 1..) = (&*from).read(&mut buffer)
+            && arrived.send((Instant::now() + delay, buffer[..size].to_vec())).is_ok()
+        {}
+    });
     thread::spawn(move || {
         let _ = to.set_nodelay(true);
-        let _ = io::copy(&mut &*from, &mut &*to);
+        let _ = due.iter().try_for_each(|(due_at, bytes)| {
+            thread::sleep(due_at.saturating_duration_since(Instant::now()));
+            (&*to).write_all(&bytes)
+        });
         let _ = to.shutdown(Shutdown::Both);
     });
 }

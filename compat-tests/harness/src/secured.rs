@@ -1,7 +1,8 @@
 //! What secured clusters of the tests share: certificates, an identity provider, log-ins, and real clients that use them.
 
-use std::{path::Path, process::Command};
+use std::process::Command;
 
+use crate::load::client_source;
 use kedge_real_parts::{
     ClassPath, GoClient, JavaProgram, KedgeProcess, Parts, Properties, Python, TestSite, ToolOutput,
 };
@@ -12,8 +13,6 @@ pub const PLAIN: &str = "org.apache.kafka.common.security.plain.PlainLoginModule
 pub const SCRAM: &str = "org.apache.kafka.common.security.scram.ScramLoginModule required";
 pub const BEARER: &str = "org.apache.kafka.common.security.oauthbearer.OAuthBearerLoginModule required";
 pub const STANDARD_AUTHORIZER: &str = "org.apache.kafka.metadata.authorizer.StandardAuthorizer";
-/// Where the programs of clients are.
-pub const CLIENTS: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../clients");
 /// Every password of these tests has it, so that one search finds any of them.
 pub const PLANTED: &str = "planted";
 pub const STORE_PASSWORD: &str = "planted-store";
@@ -220,7 +219,7 @@ impl Credentials {
 
     /// `LogIn.java`, compiled.
     pub fn java_client(&self) -> JavaProgram {
-        JavaProgram::compile(&self.site, &Path::new(CLIENTS).join("LogIn.java")).unwrap()
+        JavaProgram::compile(&self.site, &client_source("LogIn.java")).unwrap()
     }
 
     /// By each log-in, franz-go writes a record and reads it.
@@ -233,7 +232,7 @@ impl Credentials {
     /// What librdkafka and aiokafka say of a log-in, given as `PROTOCOL MECHANISM NAME PASSWORD`.
     pub fn told_by_python(&self, bootstrap: &str, topic: &str, login: &str) -> String {
         let args = [bootstrap, topic, &self.path(""), login];
-        Python::run(&self.site, &Path::new(CLIENTS).join("log_in.py"), args, SOON).unwrap().success().unwrap()
+        Python::run(&self.site, &client_source("log_in.py"), args, SOON).unwrap().success().unwrap()
     }
 
     /// By each log-in that it has, each client writes a record and reads it: Java's of 3.9 and 2.0, franz-go, librdkafka and aiokafka.

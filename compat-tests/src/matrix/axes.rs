@@ -1,6 +1,6 @@
 //! What the matrix varies, and the tours that cover it.
 
-use kedge_protocol::split_mix;
+use kedge_protocol::split_mix::Random;
 
 use super::{Cell, Outcome, Phase};
 
@@ -252,8 +252,8 @@ pub fn tours(seed: u64) -> Vec<Tour> {
         peer: Some(it),
         ..recent.clone()
     }));
-    let mut random = seed;
-    let mut draw = |n: usize| (split_mix::next(&mut random) % n as u64) as usize;
+    let mut random = Random::new(seed);
+    let mut draw = |n: usize| random.below(n);
     // Brokers are restarted under them: a reader without a group follows no leader.
     let mut left: Vec<&Client> = CLIENTS.iter().filter(|client| !client.lacks.contains(&GROUP_OF_TWO)).collect();
     let (mut zookeepers, mut peers) = (ZOOKEEPERS.to_vec(), PEERS.to_vec());

@@ -9,8 +9,8 @@ use kedge_metadata_state::{
     Uuid,
     acl::{Operation, PatternType, Permission, ResourceType},
     records::AccessControlEntryRecord,
-    split_mix,
 };
+use kedge_protocol::split_mix::Random;
 use kedge_real_parts::{JavaProgram, JavaTool, KedgeProcess, TEST_CLUSTER_ID, TestSite};
 
 const SOON: Duration = Duration::from_secs(60);
@@ -27,21 +27,9 @@ const PRINCIPALS: [&str; 6] = ["User:alice", "User:bob", "User:*", "Group:alice"
 const HOSTS: [&str; 6] = ["*", "10.0.0.1", "0:0:0:0:0:0:0:1", "::1", "2001:db8:0:0:0:0:0:1", "localhost"];
 const ADDRESSES: [&str; 5] = ["10.0.0.1", "10.0.0.2", "::1", "::ffff:10.0.0.1", "2001:db8::1"];
 
-struct Dice(u64);
-
-impl Dice {
-    fn below(&mut self, bound: u64) -> u64 {
-        split_mix::next(&mut self.0) % bound
-    }
-
-    fn one_of<T: Copy>(&mut self, all: &[T]) -> T {
-        all[self.below(all.len() as u64) as usize]
-    }
-}
-
 /// The lines for Apache's authorizer, and what Kedge's says to each question.
 fn generate() -> (String, Vec<(bool, String)>) {
-    let (mut dice, mut script, mut answers) = (Dice(SEED), String::new(), Vec::new());
+    let (mut dice, mut script, mut answers) = (Random::new(SEED), String::new(), Vec::new());
     for _ in 0..CLUSTERS {
         let (super_users, allow_everyone) =
             (dice.one_of(&["", "User:bob", "User:CN=x,O=y; Group:alice"]), dice.below(2) == 0);
@@ -95,7 +83,7 @@ fn generate() -> (String, Vec<(bool, String)>) {
     (script, answers)
 }
 
-fn acl(dice: &mut Dice, number: u64) -> AccessControlEntryRecord {
+fn acl(dice: &mut Random, number: u64) -> AccessControlEntryRecord {
     AccessControlEntryRecord {
         id: Uuid::from_bytes(u128::from(number).to_be_bytes()),
         resource_type: dice.one_of(&[ResourceType::Topic, ResourceType::Topic, ResourceType::Group]).code(),

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use kedge_harness::cluster::short_sessions;
 use kedge_harness::{
     Kedge, SOON,
     cluster::{CHROOT, Shape},
@@ -15,10 +16,6 @@ use kedge_real_parts::{KafkaConfig, KafkaNode, KedgeProcess, Properties, TestSit
 
 const SHAPE: Shape = Shape { n_zookeeper_servers: 1, n_controllers: 3, n_brokers: 3 };
 const CRASH_POINTS: &str = include_str!("../../../migration/src/runtime/crash_points.rs");
-
-fn short_sessions() -> Properties {
-    Properties::new().with("zookeeper.session.timeout.ms", 6_000).with("broker.session.timeout.ms", 6_000)
-}
 
 /// A finalized cluster under load.
 fn finalized(site: &TestSite, extra: &Properties) -> (MigrationCluster, Load) {

@@ -5,11 +5,12 @@ use std::{
     path::{Path, PathBuf},
 };
 
+use kedge_harness::load::client_source;
 use kedge_harness::{
     Kedge, SOON,
     cluster::{CHROOT, Shape, started, with_all},
     migration::MigrationCluster,
-    secured::{CLIENTS, Credentials, Login, PLAIN, PLANTED, SCRAM, STORE_PASSWORD},
+    secured::{Credentials, Login, PLAIN, PLANTED, SCRAM, STORE_PASSWORD},
 };
 use kedge_real_parts::{
     JavaTool, KafkaConfig, KedgeProcess, ManagedProcess, Properties, Python, TEST_CLUSTER_ID, TestSite,
@@ -136,8 +137,7 @@ fn a_thousand_that_stop_in_a_handshake_hold_up_nobody_and_are_gone_after_30_seco
     credentials.tool(&address, ALICE, "topics --create --topic orders");
     let open = || node.metric("kafka_server_socket_server_metrics_connection_count{listener=\"CLIENTS\"}");
 
-    let stall =
-        Python::command(&Path::new(CLIENTS).join("stall.py"), [&address, &credentials.path("ca.pem"), "alice", "1000"]);
+    let stall = Python::command(&client_source("stall.py"), [&address, &credentials.path("ca.pem"), "alice", "1000"]);
     let mut stall = ManagedProcess::spawn(&site, "stall", stall.unwrap()).unwrap();
     stall.wait_for_log_line(&["all wait"], SOON).unwrap();
     credentials.go_client_works(&address, "orders", &[ALICE, ALICE_BY_SCRAM]);

@@ -5,7 +5,7 @@ use kedge_metadata_state::{
     Uuid,
     acl::{Operation, PatternType, Permission, ResourceType},
     records::AccessControlEntryRecord,
-    split_mix,
+    split_mix::Random,
 };
 use proptest::prelude::*;
 
@@ -115,11 +115,11 @@ fn decide_for_any_slowly(
 
 #[test]
 fn among_thousands_no_acl_that_comes_or_goes_is_missed() {
-    let (policy, mut random) = (Policy::new("", false).unwrap(), 1);
+    let (policy, mut random) = (Policy::new("", false).unwrap(), Random::new(1));
     let asker = Asker { principal_type: "User", name: "a", address: "::1".parse().unwrap() };
     let (mut by_id, mut index) = (ById::new(), Acls::default());
     for _ in 0..2_000 {
-        let numbers: Vec<u64> = (0..20).map(|_| split_mix::next(&mut random) % 5_000).collect();
+        let numbers: Vec<u64> = (0..20).map(|_| random.next_u64() % 5_000).collect();
         for number in &numbers {
             let acl = AccessControlEntryRecord {
                 id: Uuid::from_u128((*number).into()),

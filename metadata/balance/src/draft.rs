@@ -3,7 +3,7 @@
 //! The goals change a [`Draft`] one move at a time. [`Draft::tie_breaker`] adds seeded randomness to their choices, so that different
 //! seeds produce different drafts.
 
-use kedge_metadata_state::split_mix;
+use kedge_metadata_state::split_mix::Random;
 
 use crate::{
     Goal, Move, Plan, Refusal, Why,
@@ -31,7 +31,7 @@ pub(crate) struct Draft<'a> {
     pub(crate) steps: u64,
     /// It takes what is second best now and then.
     pub(crate) is_wild: bool,
-    random: u64,
+    random: Random,
 }
 
 impl<'a> Draft<'a> {
@@ -58,7 +58,7 @@ impl<'a> Draft<'a> {
             refusals: Vec::new(),
             steps: 0,
             is_wild,
-            random: seed,
+            random: Random::new(seed),
         }
     }
 
@@ -67,7 +67,7 @@ impl<'a> Draft<'a> {
     }
 
     pub(crate) fn random(&mut self) -> u64 {
-        split_mix::next(&mut self.random)
+        self.random.next_u64()
     }
 
     /// From 0 up to `bound`.

@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use kedge_metadata_state::image::is_true;
 use kedge_metadata_state::{
     Authority, BrokerId, ErrorCode, Image, apache_4,
     image::{ConfigMap, ConfigResource, ConfigResourceType},
@@ -416,8 +417,4 @@ pub(crate) fn is_unclean_leader_election_enabled(image: &Image, settings: &Setti
 /// The same key, set to true in these overrides of a topic or a broker.
 pub(crate) fn allows_unclean_leader_election(configs: &ConfigMap) -> bool {
     configs.get(UNCLEAN_LEADER_ELECTION).is_some_and(|value| is_true(value))
-}
-
-fn is_true(value: &str) -> bool {
-    value.trim().eq_ignore_ascii_case("true")
 }

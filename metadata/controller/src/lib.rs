@@ -60,8 +60,9 @@ mod topic_name;
 use kedge_metadata_state::{Image, MonotonicTime, TimestampMs};
 
 pub use decision::{ApiError, ApiResult, Decision, DecisionUnit, Subject};
+pub use kedge_metadata_state::split_mix::Random;
 pub use partition_change::Election;
-pub use random::{RandomSource, SplitMix64};
+pub use random::RandomSource;
 pub use settings::Settings;
 
 /// What a decision is made on.

@@ -1,6 +1,6 @@
 //! Randomness as an argument: topic ids and placement draw from it, tests and the simulator seed it.
 
-use kedge_metadata_state::{Uuid, split_mix};
+use kedge_metadata_state::{Uuid, split_mix::Random};
 
 /// Where random numbers come from.
 pub trait RandomSource {
@@ -8,22 +8,10 @@ pub trait RandomSource {
     fn next_u64(&mut self) -> u64;
 }
 
-/// A small deterministic generator for tests and simulators. A real node does not use it, because equal seeds give equal IDs.
-#[derive(Clone, Debug)]
-pub struct SplitMix64 {
-    state: u64,
-}
-
-impl SplitMix64 {
-    /// The sequence of a seed.
-    pub fn new(seed: u64) -> SplitMix64 {
-        SplitMix64 { state: seed }
-    }
-}
-
-impl RandomSource for SplitMix64 {
+/// For tests and simulations. A real node does not use it, because equal seeds give equal IDs.
+impl RandomSource for Random {
     fn next_u64(&mut self) -> u64 {
-        split_mix::next(&mut self.state)
+        Random::next_u64(self)
     }
 }
 
@@ -70,7 +58,7 @@ mod tests {
 
     #[test]
     fn below_stays_below_and_reaches_every_value() {
-        let mut random = SplitMix64::new(7);
+        let mut random = Random::new(7);
         let mut seen = [0_u32; 5];
         for _ in 0..1_000 {
             seen[below(&mut random, 5)] += 1;
@@ -80,7 +68,7 @@ mod tests {
 
     #[test]
     fn ids_are_version_4_and_never_look_like_an_option() {
-        let mut random = SplitMix64::new(3);
+        let mut random = Random::new(3);
         for _ in 0..10_000 {
             let uuid = uuid(&mut random);
             assert_eq!(uuid.as_bytes()[6] >> 4, 4);

@@ -19,7 +19,7 @@ const UNLIMITED: i64 = -1;
 const SAME_AS_TOTAL: i64 = -2;
 
 fn is_true(value: Option<&str>) -> bool {
-    value.is_some_and(|value| value.trim().eq_ignore_ascii_case("true"))
+    value.is_some_and(kedge_metadata_state::image::is_true)
 }
 
 fn is_tiered(configs: &ConfigMap) -> bool {

@@ -8,7 +8,7 @@ use std::{
 
 use async_trait::async_trait;
 use bytes::Bytes;
-use kedge_metadata_state::split_mix;
+use kedge_metadata_state::split_mix::Random;
 use kedge_metadata_store::{
     FetchVerdict,
     handover::{Candidacy, VoterRequest, VoterResponse},
@@ -103,14 +103,14 @@ struct State {
     delay_ms_max: u64,
     lose_replies_in_100: u64,
     bytes_per_second: Option<u32>,
-    random: u64,
+    random: Random,
 }
 
 impl InProcessNetwork {
     /// A network without faults; `seed` draws delays and losses once they are switched on.
     pub fn new(seed: u64) -> Arc<InProcessNetwork> {
         let network = InProcessNetwork::default();
-        network.state().random = seed;
+        network.state().random = Random::new(seed);
         Arc::new(network)
     }
 
@@ -204,10 +204,8 @@ impl InProcessNetwork {
         if state.cut.contains(&(from, to)) {
             return None;
         }
-        let delay_ms =
-            if state.delay_ms_max > 0 { split_mix::next(&mut state.random) % (state.delay_ms_max + 1) } else { 0 };
-        let lost =
-            state.lose_replies_in_100 > 0 && split_mix::next(&mut state.random) % 100 < state.lose_replies_in_100;
+        let delay_ms = if state.delay_ms_max > 0 { state.random.next_u64() % (state.delay_ms_max + 1) } else { 0 };
+        let lost = state.lose_replies_in_100 > 0 && state.random.next_u64() % 100 < state.lose_replies_in_100;
         state.nodes.get(&to).cloned().map(|node| (node, delay_ms, lost))
     }
 

@@ -22,6 +22,7 @@ pub mod delta;
 pub mod dialect;
 pub mod diff;
 pub mod history;
+pub mod hosts;
 pub mod image;
 pub mod loader;
 pub mod metadata_version;

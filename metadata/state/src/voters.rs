@@ -26,8 +26,7 @@ impl VoterEndpoint {
 
     /// `host:port`, with an IPv6 address in brackets.
     pub fn address(&self) -> String {
-        let VoterEndpoint { host, port, .. } = self;
-        if host.contains(':') { format!("[{host}]:{port}") } else { format!("{host}:{port}") }
+        crate::hosts::address(&self.host, self.port)
     }
 }
 

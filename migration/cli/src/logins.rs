@@ -17,7 +17,8 @@ use kedge_net::{
     connector::{self, SharedConnector},
 };
 use kedge_report::view;
-use kedge_tools::{ToolError, connector_by};
+use kedge_security::ListenerKeys;
+use kedge_tools::{ToolError, connector_by, connector_with, read_client_keys};
 use parking_lot::{Mutex, MutexGuard};
 
 use crate::variables;
@@ -63,14 +64,17 @@ impl LoginArgs {
     /// The options as they were given, for a command that the operator can paste into a shell.
     pub(crate) fn options(&self) -> Vec<String> {
         let given = [(COMMAND_CONFIG, &self.command_config), (CONTROLLER_CONFIG, &self.controller_config)];
-        let option = |(option, file): (&str, &Option<PathBuf>)| Some(format!("{option} {}", quoted(file.as_ref()?)));
+        let option = |(option, file): (&str, &Option<PathBuf>)| {
+            Some(format!("{option} {}", view::quoted(&file.as_ref()?.to_string_lossy())))
+        };
         given.into_iter().filter_map(option).collect()
     }
 
     /// Reads the files.
     pub(crate) fn resolve(&self) -> Result<Logins, ToolError> {
         let command_config = self.command_config();
-        let for_brokers = connector_by(command_config.as_deref())?;
+        let client_keys = read_client_keys(command_config.as_deref())?;
+        let for_brokers = connector_with(&client_keys, command_config.as_deref())?;
         let brokers_option = describe_option(COMMAND_CONFIG, command_config.as_deref());
         let (for_controllers, controllers_option) = match (&self.controller_config(), &command_config) {
             (Some(file), _) => (connector_by(Some(file))?, describe_option(CONTROLLER_CONFIG, Some(file))),
@@ -81,17 +85,10 @@ impl LoginArgs {
         Ok(Logins {
             brokers: outcomes.record(for_brokers, BROKER, brokers_option.clone()),
             controllers: outcomes.record(for_controllers, CONTROLLER, controllers_option),
+            client_keys,
             brokers_option,
             outcomes,
         })
-    }
-}
-
-fn quoted(file: &Path) -> String {
-    let text = file.display().to_string();
-    match text.chars().all(|c| c.is_ascii_alphanumeric() || "._-/".contains(c)) {
-        true => text,
-        false => format!("'{}'", text.replace('\'', r"'\''")),
     }
 }
 
@@ -136,6 +133,8 @@ pub(crate) struct Logins {
     pub(crate) brokers: SharedConnector,
     /// For controller listeners.
     pub(crate) controllers: SharedConnector,
+    /// The properties of `--command-config`.
+    pub(crate) client_keys: ListenerKeys,
     brokers_option: String,
     outcomes: Outcomes,
 }

@@ -7,6 +7,7 @@ use std::collections::BTreeSet;
 use kedge_config::apache_4::ZooKeeperBroker;
 use kedge_controller::config_schema::{topic_config, validate_topic_config};
 use kedge_inspect::tree::findings;
+use kedge_metadata_state::image::is_true;
 use kedge_metadata_state::{
     BrokerId, Image,
     image::{ConfigResource, ConfigResourceType},
@@ -82,7 +83,7 @@ pub(crate) fn preflight(
 
 /// Apache Kafka does not start with a tiered topic unless tiered storage is enabled.
 fn without_tiered_storage(broker: &ZooKeeperBroker, topic: &str) -> Option<Problem> {
-    let is_enabled = broker.get(REMOTE_STORAGE_SYSTEM).is_some_and(|value| value.eq_ignore_ascii_case("true"));
+    let is_enabled = broker.get(REMOTE_STORAGE_SYSTEM).is_some_and(is_true);
     let reason = format!("{topic} has tiered storage, but the properties file lacks {REMOTE_STORAGE_SYSTEM}=true");
     (!is_enabled).then(|| settings_checks::unusable(reason))
 }
@@ -110,9 +111,8 @@ pub(crate) fn metadata(tree: &Image, converted: &Image, options: &ExportOptions)
         let is_known = it.resource_type == ConfigResourceType::Topic && topic_config(key).is_some();
         is_known && validate_topic_config(key, value).is_err()
     });
-    let unclean = configs(converted, |it, key, value| {
-        key == UNCLEAN_ELECTION && value.trim().eq_ignore_ascii_case("true") && has_followers(converted, it)
-    });
+    let unclean =
+        configs(converted, |it, key, value| key == UNCLEAN_ELECTION && is_true(value) && has_followers(converted, it));
     let mut problems = vec![
         Problem::new(codes::OFFLINE_CHANGED_CONFIGS, changed),
         Problem::new(codes::OFFLINE_DYNAMIC_LISTENERS, listeners),

@@ -1,16 +1,13 @@
 //! File operations that are durable when they return, and that can be repeated after a crash.
 
 use std::{
-    fs::{self, File, OpenOptions},
-    io::{self, ErrorKind, Write as _},
-    os::unix::fs::OpenOptionsExt as _,
+    fs::{self, File},
+    io::{self, ErrorKind},
     path::{Path, PathBuf},
 };
 
 use crate::OfflineError;
-
-/// The bundle and the properties file contain credentials.
-const OWNER_ONLY: u32 = 0o600;
+use kedge_config::create_private_file;
 
 /// Turns "not found" into None.
 pub(crate) fn optional<T>(result: io::Result<T>) -> io::Result<Option<T>> {
@@ -36,9 +33,7 @@ pub(crate) fn write_private(path: &Path, content: &[u8]) -> Result<(), OfflineEr
     let write = || {
         // A leftover file would keep its mode.
         optional(fs::remove_file(&temporary))?;
-        let mut file = OpenOptions::new().write(true).create_new(true).mode(OWNER_ONLY).open(&temporary)?;
-        file.write_all(content)?;
-        file.sync_all()?;
+        create_private_file(&temporary, content)?;
         fs::rename(&temporary, path)
     };
     write().map_err(OfflineError::io("write", path))?;

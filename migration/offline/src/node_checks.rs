@@ -76,21 +76,10 @@ pub(crate) struct Replicas {
     pub(crate) problems: Vec<Problem>,
 }
 
-impl Replicas {
-    fn report(&mut self, code: codes::Code, place: String) {
-        match self.problems.iter_mut().find(|problem| problem.code == code) {
-            Some(problem) => {
-                problem.count += 1;
-                problem.places.push(place);
-            }
-            None => self.problems.push(Problem::new(code, [place])),
-        }
-    }
-}
-
 /// Finds everything that a broker in KRaft mode would set aside, or would lead without having it.
 pub(crate) fn replicas(dirs: &[LogDir], node_id: BrokerId, image: &Image) -> Replicas {
     let mut result = Replicas::default();
+    let mut report = |code, place| result.problems.push(Problem::new(code, [place]));
     let mut found = BTreeSet::new();
     for dir in dirs {
         let mut missing_topic_ids = Vec::new();
@@ -100,32 +89,30 @@ pub(crate) fn replicas(dirs: &[LogDir], node_id: BrokerId, image: &Image) -> Rep
                 Some(DirectoryKind::Partition(partition)) => {
                     let topic_id = assigned_topic_id(image, partition, node_id).filter(|_| dir.holds_replicas);
                     match (topic_id, &entry.topic_id) {
-                        (None, _) => result.report(codes::OFFLINE_UNKNOWN_REPLICAS, path()),
+                        (None, _) => report(codes::OFFLINE_UNKNOWN_REPLICAS, path()),
                         _ if !found.insert(partition) => {
                             let place = format!("{} (also in another log directory)", path());
-                            result.report(codes::OFFLINE_UNKNOWN_REPLICAS, place);
+                            report(codes::OFFLINE_UNKNOWN_REPLICAS, place);
                         }
                         (Some(wanted), Ok(None)) => missing_topic_ids.push((entry.name.clone(), wanted)),
                         (Some(wanted), Ok(Some(stored))) if *stored == wanted => {}
                         (Some(wanted), Ok(Some(stored))) => {
                             let place = format!("{} (has {stored}, and the topic has {wanted})", path());
-                            result.report(codes::OFFLINE_OTHER_TOPIC_ID, place);
+                            report(codes::OFFLINE_OTHER_TOPIC_ID, place);
                         }
-                        (Some(_), Err(why)) => {
-                            result.report(codes::OFFLINE_OTHER_TOPIC_ID, format!("{} ({why})", path()))
-                        }
+                        (Some(_), Err(why)) => report(codes::OFFLINE_OTHER_TOPIC_ID, format!("{} ({why})", path())),
                     }
                 }
-                Some(DirectoryKind::Future(_)) => result.report(codes::OFFLINE_REASSIGNMENTS, path()),
+                Some(DirectoryKind::Future(_)) => report(codes::OFFLINE_REASSIGNMENTS, path()),
                 // In a directory with a journal, the metadata log is the one that the conversion has written.
                 Some(DirectoryKind::Foreign) if entry.name == METADATA_LOG_DIR && dir.identity.journal().is_none() => {
-                    result.report(codes::OFFLINE_STARTED, path());
+                    report(codes::OFFLINE_STARTED, path());
                 }
                 Some(DirectoryKind::Foreign) if entry.name == VOTER_DIR => {
                     let place = format!("{} (a controller's data; run kedge migrate dismiss first)", path());
-                    result.report(codes::OFFLINE_UNKNOWN_REPLICAS, place);
+                    report(codes::OFFLINE_UNKNOWN_REPLICAS, place);
                 }
-                None if dir.holds_replicas => result.report(codes::OFFLINE_UNKNOWN_REPLICAS, path()),
+                None if dir.holds_replicas => report(codes::OFFLINE_UNKNOWN_REPLICAS, path()),
                 Some(DirectoryKind::Foreign | DirectoryKind::Delete | DirectoryKind::Stray) | None => {}
             }
         }
@@ -137,7 +124,7 @@ pub(crate) fn replicas(dirs: &[LogDir], node_id: BrokerId, image: &Image) -> Rep
         if partition.isr.contains(&node_id) && partition.leader_epoch != NEVER_LED {
             let name = TopicPartition::new(&topic.name, at.partition_id);
             if !found.contains(&name) {
-                result.report(codes::OFFLINE_MISSING_REPLICAS, name.to_string());
+                report(codes::OFFLINE_MISSING_REPLICAS, name.to_string());
             }
         }
     }

@@ -101,13 +101,7 @@ impl Report {
             if let Some(fix) = offline_fix(problem.code) {
                 fix.clone_into(&mut view.fix);
             }
-            match self.problems.binary_search_by(|known| known.code.cmp(&view.code)) {
-                Ok(index) => {
-                    self.problems[index].count += view.count;
-                    self.problems[index].places.extend(view.places);
-                }
-                Err(index) => self.problems.insert(index, view),
-            }
+            view.add_to(&mut self.problems);
         }
     }
 

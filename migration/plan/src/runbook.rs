@@ -8,6 +8,7 @@ mod live;
 mod offline;
 
 use kedge_metadata_state::BrokerId;
+use kedge_report::view::quoted;
 
 use super::{
     controller_listener::Credentials,
@@ -62,14 +63,6 @@ pub fn runbook(layout: &Layout<'_>, plan: &Plan, files: &Files) -> String {
         _ => book.live(),
     }
     book.text
-}
-
-/// One word for a POSIX shell.
-fn quoted(word: &str) -> String {
-    match word.chars().all(|c| c.is_ascii_alphanumeric() || "._-:,/@".contains(c)) {
-        true => word.to_owned(),
-        false => format!("'{}'", word.replace('\'', r"'\''")),
-    }
 }
 
 impl Runbook<'_> {

@@ -20,6 +20,8 @@ mod round_trip;
 #[cfg(test)]
 mod tests;
 
+pub use reader::ModelReader;
+
 use std::{
     collections::BTreeSet,
     path::Path,

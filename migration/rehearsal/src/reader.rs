@@ -20,14 +20,16 @@ pub(crate) fn summarize(model: &TreeModel) -> Summary {
     kedge_tree_reader::summarize(&RawTree { nodes: nodes.collect() })
 }
 
-pub(crate) struct ModelReader {
+/// Reads a model of ZooKeeper, in a rehearsal or in a simulation.
+pub struct ModelReader {
     model: ModelCluster,
     /// The last summary, and the znodes that it was made of.
     last: parking_lot::Mutex<Option<(TreeModel, TreeSummary)>>,
 }
 
 impl ModelReader {
-    pub(crate) fn new(model: ModelCluster) -> ModelReader {
+    /// A reader of this model.
+    pub fn new(model: ModelCluster) -> ModelReader {
         ModelReader { model, last: Default::default() }
     }
 

@@ -51,9 +51,18 @@ pub fn command(indent: &str, command: &str) -> String {
     lines.join(" \\\n") + "\n"
 }
 
+/// One word for a POSIX shell.
+pub fn quoted(word: &str) -> String {
+    match word.chars().all(|c| c.is_ascii_alphanumeric() || "._-:,/@".contains(c)) {
+        true => word.to_owned(),
+        false => format!("'{}'", word.replace('\'', r"'\''")),
+    }
+}
+
 /// A problem: code and what, where, why, what to do.
 pub fn problem(problem: &ProblemView) -> String {
-    let command = if problem.code.starts_with("KM8") { "handover check --json" } else { "preflight --json" };
+    let is_of_handover = codes::find(&problem.code).is_some_and(|row| row.code.is_of_handover());
+    let command = if is_of_handover { "handover check --json" } else { "preflight --json" };
     problem_of(command, problem)
 }
 

@@ -24,7 +24,6 @@ mod findings;
 pub mod model_check;
 pub mod quorum;
 pub mod quorum_store;
-pub mod random;
 pub mod world;
 
 pub use kedge_metadata_store::planted::PlantedBug;

@@ -8,6 +8,7 @@ use std::{
 };
 
 use kedge_controller as controller;
+use kedge_controller::Random;
 use kedge_controller::liveness::Liveness;
 use kedge_metadata_state::{
     BrokerId, Image, Record,
@@ -44,7 +45,6 @@ use crate::{
     check,
     quorum::Quorum,
     quorum_store::{CommitFault, QuorumCluster, QuorumStore},
-    random::Random,
 };
 
 mod apache;

@@ -7,7 +7,7 @@ use std::{
     time::Duration,
 };
 
-use kedge_metadata_state::{BrokerId, TopicId, TopicIdPartition};
+use kedge_metadata_state::{BrokerId, TopicIdPartition};
 use kedge_net::{
     apache_probes::{self, ProbeError},
     blocking::may_block,
@@ -147,22 +147,20 @@ impl Worker {
             let Some(second) = self.exchange(connection, &request).await else { return Ok(()) };
             response = second;
         }
-        self.on_leader_and_isr(&request, &response);
+        let errors = partition_errors(&request, &response);
+        debug!(broker_id = self.broker_id, topics = request.topic_states.len(), "received a LeaderAndIsr response");
+        self.on_partition_errors(&errors);
         self.check(LeaderAndIsrRequest::NAME, response.error_code)?;
         if self.pusher.is_kraft_controller {
-            self.on_rejected_partitions(&request, &response, is_full);
+            self.on_rejected_partitions(&request, errors, is_full);
         }
         Ok(())
     }
 
     /// Reports the replicas that do not follow the quorum, and takes them out of their ISRs. A repeated request causes no such error,
     /// because a broker accepts an equal leader epoch from the quorum.
-    fn on_rejected_partitions(&self, request: &LeaderAndIsrRequest, response: &LeaderAndIsrResponse, is_full: bool) {
-        let answers = response.topics.iter().flat_map(|topic| {
-            let at = |partition_id| TopicIdPartition { topic_id: topic.topic_id, partition_id };
-            topic.partition_errors.iter().map(move |it| (at(it.partition_index), ErrorCode(it.error_code)))
-        });
-        let rejected: Vec<_> = answers.filter(|(_, error)| DIVERGED.contains(error)).collect();
+    fn on_rejected_partitions(&self, request: &LeaderAndIsrRequest, errors: PartitionErrors, is_full: bool) {
+        let rejected: PartitionErrors = errors.into_iter().filter(|(_, error)| DIVERGED.contains(error)).collect();
         if is_full && rejected.is_empty() {
             self.mailbox.set_partition_failure(None);
         }
@@ -267,33 +265,18 @@ impl Worker {
         Err(Rejected)
     }
 
-    fn on_leader_and_isr(&self, request: &LeaderAndIsrRequest, response: &LeaderAndIsrResponse) {
-        // Before version 5 an answer names topics.
-        let ids: BTreeMap<_, _> = match response.partition_errors.is_empty() {
-            true => BTreeMap::new(),
-            false => request.topic_states.iter().map(|topic| (topic.topic_name.clone(), topic.topic_id)).collect(),
-        };
+    fn on_partition_errors(&self, errors: &PartitionErrors) {
         let mut offline = Vec::new();
-        let mut take = |topic_id: TopicId, partition_id, error_code| match ErrorCode(error_code) {
-            // A resend finds its own leader epoch: noise.
-            ErrorCode::NONE | ErrorCode::STALE_CONTROLLER_EPOCH => {}
-            ErrorCode::KAFKA_STORAGE_ERROR => offline.push(TopicIdPartition { topic_id, partition_id }),
-            refused => {
-                let (broker_id, error) = (self.broker_id, refused.name());
-                warn!(
-                    broker_id, %topic_id, partition_id, error,
-                    "[Controller] a broker rejected LeaderAndIsr for a partition"
-                );
+        for &(at, error) in errors {
+            if error == ErrorCode::KAFKA_STORAGE_ERROR {
+                offline.push(at);
+                continue;
             }
-        };
-        for partition in &response.partition_errors {
-            let Some(topic_id) = ids.get(&partition.topic_name) else { continue };
-            take(*topic_id, partition.partition_index, partition.error_code);
+            warn!(
+                broker_id = self.broker_id, topic_id = %at.topic_id, partition_id = at.partition_id, error = error.name(),
+                "[Controller] a broker rejected LeaderAndIsr for a partition"
+            );
         }
-        for topic in &response.topics {
-            topic.partition_errors.iter().for_each(|it| take(topic.topic_id, it.partition_index, it.error_code));
-        }
-        debug!(broker_id = self.broker_id, topics = request.topic_states.len(), "received a LeaderAndIsr response");
         if !offline.is_empty() {
             (self.events)(PushEvent::ReplicasOffline { broker_id: self.broker_id, replicas: offline });
         }
@@ -326,4 +309,21 @@ impl Worker {
             (self.events)(PushEvent::ReplicasDeleted { broker_id: self.broker_id, replicas: deleted });
         }
     }
+}
+
+type PartitionErrors = Vec<(TopicIdPartition, ErrorCode)>;
+
+/// The partitions that a broker has not accepted. STALE_CONTROLLER_EPOCH does not count: it answers a repeated request.
+fn partition_errors(request: &LeaderAndIsrRequest, response: &LeaderAndIsrResponse) -> PartitionErrors {
+    // Before version 5, the response names the topics.
+    let ids: BTreeMap<_, _> = match response.partition_errors.is_empty() {
+        true => BTreeMap::new(),
+        false => request.topic_states.iter().map(|topic| (topic.topic_name.clone(), topic.topic_id)).collect(),
+    };
+    let by_name = response.partition_errors.iter().filter_map(|it| Some((*ids.get(&it.topic_name)?, it)));
+    let by_id = response.topics.iter().flat_map(|topic| topic.partition_errors.iter().map(|it| (topic.topic_id, it)));
+    let answers = by_name.chain(by_id).map(|(topic_id, answer)| {
+        (TopicIdPartition { topic_id, partition_id: answer.partition_index }, ErrorCode(answer.error_code))
+    });
+    answers.filter(|(_, error)| !matches!(*error, ErrorCode::NONE | ErrorCode::STALE_CONTROLLER_EPOCH)).collect()
 }

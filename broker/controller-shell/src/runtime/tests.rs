@@ -4,7 +4,7 @@ use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use async_trait::async_trait;
 use kedge_controller::{
-    ApiResult, Settings, SplitMix64,
+    ApiResult, Random, Settings,
     brokers::{self, HeartbeatReply, HeartbeatRequest, RegisterBrokerRequest},
     configs::{ConfigChange, ConfigOperation, ResourceChanges, incremental_alter_configs},
     topics,
@@ -190,7 +190,7 @@ async fn world_of(dialect: Dialect, state: ZkMigrationState, records: Vec<Metada
         rebalance_interval: Duration::from_secs(300),
         max_idle_interval: Duration::from_millis(500),
         clock: clock.clone(),
-        random: Box::new(SplitMix64::new(7)),
+        random: Box::new(Random::new(7)),
         listener: heard.clone(),
     });
     while handle.active_epoch().is_none() {

@@ -4,11 +4,13 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use crate::support::fault_file_system;
+use crate::support::lose_power;
 use bytes::Bytes;
 use kedge_log::{AppendOptions, AppendOrigin, CleanerMemory, Clock, FileCache, LogConfig, ManualClock, PartitionLog};
 use kedge_protocol::batch::{BatchBuilder, BatchHeader, BatchIter, ControlType, RecordIter, decompress, rewrite};
 
-use crate::support::{FaultFileSystem, Rng, fast_directory, open_log};
+use crate::support::{FaultFileSystem, Random, fast_directory, open_log};
 
 const START_MS: i64 = 1_700_000_000_000;
 const DELETE_RETENTION_MS: i64 = 500;
@@ -24,7 +26,7 @@ struct Written {
 }
 
 struct Run {
-    rng: Rng,
+    rng: Random,
     directory: tempfile::TempDir,
     file_system: Arc<FaultFileSystem>,
     cache: Arc<FileCache>,
@@ -45,9 +47,9 @@ struct Run {
 
 impl Run {
     fn new(seed: u64) -> Run {
-        let mut rng = Rng::new(seed);
+        let mut rng = Random::new(seed);
         let directory = fast_directory();
-        let file_system = FaultFileSystem::new();
+        let file_system = fault_file_system();
         let clock = Arc::new(ManualClock::new(START_MS));
         let cache = FileCache::new(file_system.clone(), clock.clone(), 3 + rng.below(20) as usize);
         let config = LogConfig {
@@ -85,7 +87,7 @@ impl Run {
             62..75 => self.append_in_transaction(),
             75..80 => self.log.roll().unwrap(),
             80..84 => {
-                let leader_epoch = self.leader_epochs.last().unwrap().0 + 1 + self.rng.below(2) as i32;
+                let leader_epoch = self.leader_epochs.last().unwrap().0 + 1 + self.rng.below(2);
                 self.leader_epochs.push((leader_epoch, self.log.log_end_offset()));
                 self.log.assign_leader_epoch(leader_epoch);
             }
@@ -97,7 +99,7 @@ impl Run {
     }
 
     fn append_data(&mut self) {
-        let producer_id = if self.rng.chance(50) { IDEMPOTENT_PRODUCER } else { -1 };
+        let producer_id = if self.rng.percent(50) { IDEMPOTENT_PRODUCER } else { -1 };
         self.append(producer_id, None);
     }
 
@@ -105,8 +107,8 @@ impl Run {
     fn append_in_transaction(&mut self) {
         let producer_id = 100 + self.rng.below(3) as i64;
         match self.open.get(&producer_id).copied() {
-            Some(transaction) if self.rng.chance(80) => {
-                let is_aborted = self.rng.chance(50);
+            Some(transaction) if self.rng.percent(80) => {
+                let is_aborted = self.rng.percent(50);
                 let control_type = if is_aborted { ControlType::Abort } else { ControlType::Commit };
                 let mut marker = BatchBuilder::new(0).producer(producer_id, 0, -1).transactional().control();
                 marker.append_control(self.clock.now_ms(), control_type, &[0, 0, 0, 0, 0, 3]);
@@ -125,7 +127,7 @@ impl Run {
 
     fn append(&mut self, producer_id: i64, transaction: Option<usize>) {
         let mut builder = BatchBuilder::new(0);
-        let count = 1 + self.rng.below(4) as i32;
+        let count = 1 + self.rng.below(4);
         if producer_id >= 0 {
             let sequence = self.sequences.entry(producer_id).or_default();
             builder = builder.producer(producer_id, 0, *sequence);
@@ -137,7 +139,7 @@ impl Run {
         let mut records = Vec::new();
         for _ in 0..count {
             let key = format!("key {}", self.rng.below(12));
-            let value = self.rng.chance(75).then(|| "v".repeat(self.rng.below(60) as usize));
+            let value = self.rng.percent(75).then(|| "v".repeat(self.rng.below(60) as usize));
             let timestamp_ms = self.clock.now_ms() - self.rng.below(20) as i64;
             let header = ("header", Some(key.as_bytes()));
             builder.append(timestamp_ms, Some(key.as_bytes()), value.as_ref().map(String::as_bytes), &[header]);
@@ -161,7 +163,7 @@ impl Run {
     }
 
     fn memory(&mut self) -> CleanerMemory {
-        let dedupe_buffer_bytes = if self.rng.chance(30) { 24 * self.rng.below(12) as usize } else { 1 << 20 };
+        let dedupe_buffer_bytes = if self.rng.percent(30) { 24 * self.rng.below(12) as usize } else { 1 << 20 };
         CleanerMemory { dedupe_buffer_bytes, load_factor: 0.9, io_buffer_bytes: 1 + self.rng.below(3_000) as usize }
     }
 
@@ -300,12 +302,12 @@ fn the_newest_record_of_every_key_outlives_any_death() {
             run.log.flush().unwrap();
             let memory = run.memory();
             // A cleaning of some segments changes files some fifty times.
-            run.file_system.die_after(run.rng.below(60) as i64);
+            run.file_system.faults.die_after(run.rng.below(60) as i64);
             let cleaned = run.log.clean(run.cleaned_to, memory, &|_| true);
-            if run.file_system.never_fail() {
+            if run.file_system.faults.never_fail() {
                 deaths += 1;
-                let mut rng = Rng::new(seed ^ round);
-                run.file_system.lose_power(&mut rng);
+                let mut rng = Random::new(seed ^ round);
+                lose_power(&run.file_system, &mut rng);
                 // The checkpoint may be as old as it likes.
                 let recovery_point = run.rng.below(run.log.recovery_point() as u64 + 1) as i64;
                 run.reopen(false, recovery_point);
@@ -477,9 +479,9 @@ fn failing_disks_lose_nothing() {
     for seed in 0..60 {
         let mut run = dirty_run(seed);
         run.log.flush().unwrap();
-        run.file_system.fail_after(seed as i64);
+        run.file_system.faults.fail_after(seed as i64);
         let cleaned = run.log.clean(None, CleanerMemory::default(), &|_| true);
-        run.file_system.never_fail();
+        run.file_system.faults.never_fail();
         if let Err(error) = cleaned {
             assert!(error.is_storage(), "{error}");
             failures += 1;

@@ -3,13 +3,14 @@
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicI64, Ordering};
 
+use crate::support::fault_file_system;
 use kedge_log::{
     AppendOptions, AppendOrigin, Clock, DirPath, FileCache, LogConfig, LogError, LogFile, ManualClock, OpenLog,
     OsFileSystem, PartitionLog, TopicPartition,
 };
 use kedge_protocol::{MonotonicTime, batch::BatchIter};
 
-use crate::support::{FaultFileSystem, batch, interrupt_after};
+use crate::support::{batch, interrupt_after};
 
 #[test]
 fn readers_see_whole_batches_in_order_while_everything_moves() {
@@ -75,7 +76,7 @@ fn what_is_appended_in_the_middle_of_a_read_stays_above_the_high_watermark() {
         let directory = tempfile::tempdir().unwrap();
         let clock = Arc::new(ManualClock::new(1_700_000_000_000));
         let open = || {
-            let cache = FileCache::new(FaultFileSystem::new(), clock.clone(), 6);
+            let cache = FileCache::new(fault_file_system(), clock.clone(), 6);
             let open = OpenLog::new(cache, directory.path().to_path_buf(), TopicPartition::new("orders", 0));
             PartitionLog::open(open).unwrap().0
         };

@@ -4,17 +4,19 @@
 
 use std::sync::Arc;
 
+use crate::support::fault_file_system;
+use crate::support::lose_power;
 use bytes::Bytes;
 use kedge_log::{AppendOptions, AppendOrigin, Clock, FileCache, LogConfig, ManualClock, PartitionLog};
 use kedge_protocol::batch::{BatchHeader, BatchIter};
 
-use crate::support::{FaultFileSystem, Rng, batch, fast_directory, open_log};
+use crate::support::{FaultFileSystem, Random, batch, fast_directory, open_log};
 
 const START_MS: i64 = 1_700_000_000_000;
 
 /// A log under test and what must be in it.
 struct Run {
-    rng: Rng,
+    rng: Random,
     directory: tempfile::TempDir,
     file_system: Arc<FaultFileSystem>,
     cache: Arc<FileCache>,
@@ -31,9 +33,9 @@ struct Run {
 
 impl Run {
     fn new(seed: u64) -> Run {
-        let mut rng = Rng::new(seed);
+        let mut rng = Random::new(seed);
         let directory = fast_directory();
-        let file_system = FaultFileSystem::new();
+        let file_system = fault_file_system();
         let clock = Arc::new(ManualClock::new(START_MS));
         let cache = FileCache::new(file_system.clone(), clock.clone(), 3 + rng.below(20) as usize);
         let config = LogConfig {
@@ -82,8 +84,8 @@ impl Run {
     }
 
     fn append(&mut self) -> kedge_log::Result<()> {
-        let count = 1 + self.rng.below(6) as i32;
-        let producer = self.rng.chance(50).then_some((7, 0, self.next_sequence));
+        let count = 1 + self.rng.below(6);
+        let producer = self.rng.percent(50).then_some((7, 0, self.next_sequence));
         let sent = batch(self.clock.now_ms(), count, self.rng.below(120) as usize, producer);
         let options =
             AppendOptions { leader_epoch: self.leader_epoch, origin: AppendOrigin::Client, zstd_allowed: true };
@@ -114,7 +116,7 @@ impl Run {
         for entry in std::fs::read_dir(self.directory.path()).unwrap() {
             let path = entry.unwrap().path();
             let extension = path.extension().and_then(|extension| extension.to_str());
-            if matches!(extension, Some("index" | "timeindex" | "snapshot")) && self.rng.chance(50) {
+            if matches!(extension, Some("index" | "timeindex" | "snapshot")) && self.rng.percent(50) {
                 let mut bytes = std::fs::read(&path).unwrap();
                 if !bytes.is_empty() {
                     let at = self.rng.below(bytes.len() as u64) as usize;
@@ -225,10 +227,10 @@ fn a_thousand_power_failures_lose_nothing_synced() {
             }
             // The checkpoint may be as old as it likes.
             let recovery_point = run.rng.below(run.log.recovery_point() as u64 + 1) as i64;
-            let recovery_point = if run.rng.chance(50) { run.log.recovery_point() } else { recovery_point };
+            let recovery_point = if run.rng.percent(50) { run.log.recovery_point() } else { recovery_point };
             run.log.release();
-            let mut rng = Rng::new(seed ^ 0xdead);
-            run.file_system.lose_power(&mut rng);
+            let mut rng = Random::new(seed ^ 0xdead);
+            lose_power(&run.file_system, &mut rng);
             run.flip_indexes();
             run.reopen(false, recovery_point);
             recovered_tails += i64::from(run.log.log_end_offset() > run.synced_offset);
@@ -272,30 +274,30 @@ fn failing_writes_and_syncs_lose_nothing_synced() {
     for seed in 0..500 {
         let mut run = Run::new(seed);
         for _ in 0..60 {
-            if run.rng.chance(10) {
-                run.file_system.fail_after(run.rng.below(6) as i64);
+            if run.rng.percent(10) {
+                run.file_system.faults.fail_after(run.rng.below(6) as i64);
             }
             if let Err(error) = run.step() {
                 assert!(error.is_storage(), "seed {seed}: {error}");
                 failures += 1;
-                if !run.log.is_offline() && run.rng.chance(70) {
+                if !run.log.is_offline() && run.rng.percent(70) {
                     // The log goes on, as it was before the failure.
-                    run.file_system.never_fail();
+                    run.file_system.faults.never_fail();
                     run.adopt();
                     run.verify(seed);
                     continue;
                 }
                 let recovery_point = run.log.recovery_point();
                 run.log.release();
-                run.file_system.never_fail();
-                let mut rng = Rng::new(seed ^ 0xbeef);
-                run.file_system.lose_power(&mut rng);
+                run.file_system.faults.never_fail();
+                let mut rng = Random::new(seed ^ 0xbeef);
+                lose_power(&run.file_system, &mut rng);
                 run.reopen(false, recovery_point);
                 run.verify(seed);
                 run.adopt();
             }
         }
-        run.file_system.never_fail();
+        run.file_system.faults.never_fail();
         run.verify(seed);
     }
     assert!(failures > 500, "{failures} failures were planted and met");

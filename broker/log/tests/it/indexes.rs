@@ -2,15 +2,16 @@
 
 use std::{fs, path::Path, sync::Arc};
 
+use crate::support::fault_file_system;
 use kedge_log::{AppendOptions, AppendOrigin, FileCache, LogConfig, ManualClock, PartitionLog};
 
-use crate::support::{FaultFileSystem, batch, fast_directory, open_log};
+use crate::support::{batch, fast_directory, open_log};
 
 const NOW_MS: i64 = 1_700_000_000_000;
 
 /// A log whose sealed segment has two expired batches, then a recent one with a damaged header, and no time index.
 fn damaged_log(directory: &Path) -> PartitionLog {
-    let cache = FileCache::new(FaultFileSystem::new(), Arc::new(ManualClock::new(NOW_MS)), 16);
+    let cache = FileCache::new(fault_file_system(), Arc::new(ManualClock::new(NOW_MS)), 16);
     let config = LogConfig { retention_ms: 1_000, ..Default::default() };
     let log = open_log(&cache, directory, &config, false, 0);
     let options = AppendOptions { leader_epoch: 0, origin: AppendOrigin::Client, zstd_allowed: true };

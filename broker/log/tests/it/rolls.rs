@@ -2,6 +2,7 @@
 
 use std::{fs, path::PathBuf, sync::Arc};
 
+use crate::support::fault_file_system;
 use kedge_log::{CleanerMemory, FileCache, LogConfig, ManualClock, PartitionLog};
 
 use crate::support::{FaultFileSystem, batch, fast_directory, open_log};
@@ -28,7 +29,7 @@ fn append(log: &PartitionLog, offsets: &[i64]) {
 impl Fixture {
     /// An unsynced log with two batches in each segment.
     fn with(offsets: &[i64]) -> (Fixture, PartitionLog) {
-        let file_system = FaultFileSystem::new();
+        let file_system = fault_file_system();
         let cache = FileCache::new(file_system.clone(), Arc::new(ManualClock::new(1_000)), 64);
         let fixture = Fixture { directory: fast_directory(), file_system, cache };
         let log = fixture.recover();
@@ -71,7 +72,7 @@ fn the_log_ends_where_a_rolled_segment_lost_whole_batches() {
 #[test]
 fn a_roll_does_not_sync_and_a_flush_leaves_only_kafkas_files() {
     let (fixture, log) = Fixture::with(&[0, 1, 2, 3, 4]);
-    assert_eq!(fixture.file_system.take_waits(), 0);
+    assert_eq!(fixture.file_system.faults.take_waits(), 0);
     log.flush().unwrap();
     assert!(fixture.temporary_files().is_empty());
 }
@@ -121,9 +122,9 @@ fn truncation_before_the_flush_is_not_taken_for_a_loss() {
 fn a_crash_during_a_truncation_leaves_no_gap() {
     for changes in 0.. {
         let (fixture, log) = Fixture::with(&[0, 1, 2, 3, 4, 5, 6]);
-        fixture.file_system.die_after(changes);
+        fixture.file_system.faults.die_after(changes);
         let truncated = log.truncate_to(1);
-        fixture.file_system.never_fail();
+        fixture.file_system.faults.never_fail();
         let log = fixture.recover();
         assert_eq!(log.size_bytes(), log.log_end_offset() as u64 * batch_bytes(), "after {changes} changes");
         if truncated.is_ok() {

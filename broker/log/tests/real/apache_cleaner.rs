@@ -13,7 +13,7 @@ use kedge_protocol::Uuid;
 use kedge_protocol::batch::{BatchBuilder, BatchHeader, BatchIter, ControlType, RecordIter, decompress, rewrite};
 use kedge_real_parts::{JavaTool, KafkaConfig, TEST_CLUSTER_ID, TestSite, eventually};
 
-use crate::support::{Rng, configure_all};
+use crate::support::{Random, configure_all};
 
 const TOPIC: &str = "table";
 const TIMEOUT: Duration = Duration::from_secs(60);
@@ -45,7 +45,7 @@ fn store(log: &PartitionLog, batch: &Bytes, origin: AppendOrigin) {
 /// Keys over and over, tombstones, every codec, plain and idempotent producers, transactions that end both ways: the same bytes from
 /// the same arguments.
 fn write(log: &PartitionLog, seed: u64, now_ms: i64) {
-    let mut rng = Rng::new(seed);
+    let mut rng = Random::new(seed);
     let mut sequences = [0; 4];
     for round in 0..300 {
         let producer = rng.below(4) as usize;
@@ -60,10 +60,10 @@ fn write(log: &PartitionLog, seed: u64, now_ms: i64) {
         let count = 1 + rng.below(4);
         for _ in 0..count {
             let key = format!("key {}", rng.below(40));
-            let value = rng.chance(85).then(|| format!("value {seed} {round} {}", "x".repeat(rng.below(50) as usize)));
+            let value = rng.percent(85).then(|| format!("value {seed} {round} {}", "x".repeat(rng.below(50) as usize)));
             builder.append(now_ms + round, Some(key.as_bytes()), value.as_ref().map(String::as_bytes), &[]);
         }
-        sequences[producer] += count as i32;
+        sequences[producer] += count;
         let plain = builder.build();
         let header = BatchHeader::parse(&plain).unwrap();
         let records: Vec<_> = RecordIter::new(header, &plain[61..]).map(Result::unwrap).collect();
@@ -71,7 +71,7 @@ fn write(log: &PartitionLog, seed: u64, now_ms: i64) {
         let batch = rewrite(&BatchHeader { attributes: header.attributes | codec, ..header }, &records, None);
         store(log, &Bytes::from(batch), AppendOrigin::Client);
         if producer > 1 {
-            let control_type = if rng.chance(50) { ControlType::Abort } else { ControlType::Commit };
+            let control_type = if rng.percent(50) { ControlType::Abort } else { ControlType::Commit };
             let mut marker = BatchBuilder::new(0).producer(producer_id, 0, -1).transactional().control();
             marker.append_control(now_ms + round, control_type, &[0; 6]);
             store(log, &marker.build(), AppendOrigin::Coordinator);

@@ -2,10 +2,11 @@
 
 use std::fmt::Write as _;
 
+use crate::split_mix::Random;
 use bytes::{Bytes, BytesMut};
 
 use super::*;
-use crate::{ErrorCode, sample::seeded};
+use crate::ErrorCode;
 
 fn sample() -> BatchBuilder {
     let mut builder = BatchBuilder::new(0).producer(7, 1, 40);
@@ -22,19 +23,6 @@ fn hex(bytes: &[u8]) -> String {
         writeln!(text, "{}", line.join(" ")).unwrap();
     }
     text
-}
-
-/// A small deterministic generator, so that a failing round can be replayed by its number.
-struct Rng(Box<dyn FnMut() -> u64>);
-
-impl Rng {
-    fn new(seed: u64) -> Rng {
-        Rng(Box::new(seeded(seed)))
-    }
-
-    fn below(&mut self, bound: usize) -> usize {
-        (self.0() % bound as u64) as usize
-    }
 }
 
 #[test]
@@ -266,7 +254,7 @@ fn walk(buffer: &[u8]) {
 fn random_damage_never_panics_and_never_passes_the_crc() {
     let clean = sample().build();
     for seed in 0..20_000 {
-        let mut rng = Rng::new(seed);
+        let mut rng = Random::new(seed);
         let mut bytes = clean.to_vec();
         for _ in 0..1 + rng.below(4) {
             let at = rng.below(bytes.len());
@@ -413,7 +401,7 @@ mod compressed {
         for (compression, code) in CODECS {
             let clean = compressed(compression, code);
             for seed in 0..1_000 {
-                let mut rng = Rng::new(seed);
+                let mut rng = Random::new(seed);
                 let mut bytes = clean.clone();
                 for _ in 0..1 + rng.below(3) {
                     let at = HEADER_SIZE_BYTES + rng.below(bytes.len() - HEADER_SIZE_BYTES);

@@ -280,13 +280,8 @@ fn metadata_settles_what_is_pending() {
 #[test]
 fn the_high_watermark_never_passes_the_maximal_isr() {
     for seed in 1..=200u64 {
-        let mut random = seed.wrapping_mul(0x9e37_79b9_7f4a_7c15);
-        let mut next = |bound: u64| {
-            random ^= random << 13;
-            random ^= random >> 7;
-            random ^= random << 17;
-            random % bound
-        };
+        let mut random = kedge_protocol::split_mix::Random::new(seed);
+        let mut next = |bound: u64| random.below(bound);
         let mut leader = leader(&[1, 2, 3]);
         let mut positions = BTreeMap::from([(2, 100i64), (3, 100i64)]);
         let (mut log_end_offset, mut now_ms, mut stood_at, mut partition_epoch) = (100i64, START_MS, 0i64, 10);

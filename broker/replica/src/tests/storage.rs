@@ -11,7 +11,8 @@ use std::{
     time::Duration,
 };
 
-use kedge_log::{FileSystem, OsFileSystem, RawFile};
+use kedge_log::faulty_files::{Faults, FaultyFileSystem, Operation};
+use kedge_log::{OsFileSystem, RawFile};
 use kedge_metadata_state::{
     Dialect, Record,
     records::{MetadataRecord, RemoveTopicRecord},
@@ -195,61 +196,34 @@ async fn what_a_start_does_not_find_is_not_taken_for_new() {
     assert_eq!(broker.append_to(1).await, Ok(0), "a topic that is created now has a place");
 }
 
-/// The real file system, which can run out of descriptors or stall.
+/// The file system runs out of descriptors, or stalls.
 #[derive(Default)]
-struct FaultyFileSystem {
+struct Trouble {
     is_exhausted: AtomicBool,
     /// The next sync of the directory `orders-0` waits until the sender is dropped.
     stall: Mutex<Option<mpsc::Receiver<()>>>,
 }
 
-impl FaultyFileSystem {
-    fn check(&self) -> io::Result<()> {
-        if self.is_exhausted.load(Ordering::SeqCst) { Err(rustix::io::Errno::MFILE.into()) } else { Ok(()) }
-    }
-}
-
-impl FileSystem for FaultyFileSystem {
-    fn open(&self, path: &Path, create: bool) -> io::Result<Arc<dyn RawFile>> {
-        self.check().and_then(|()| OsFileSystem.open(path, create))
-    }
-    fn read(&self, path: &Path) -> io::Result<Vec<u8>> {
-        self.check().and_then(|()| OsFileSystem.read(path))
-    }
-    fn stat(&self, path: &Path) -> io::Result<(u64, i64)> {
-        OsFileSystem.stat(path)
-    }
-    fn list(&self, path: &Path) -> io::Result<Vec<(String, bool)>> {
-        self.check().and_then(|()| OsFileSystem.list(path))
-    }
-    fn create_dir_all(&self, path: &Path) -> io::Result<()> {
-        OsFileSystem.create_dir_all(path)
-    }
-    fn rename(&self, from: &Path, to: &Path) -> io::Result<()> {
-        OsFileSystem.rename(from, to)
-    }
-    fn remove_file(&self, path: &Path) -> io::Result<()> {
-        OsFileSystem.remove_file(path)
-    }
-    fn remove_dir_all(&self, path: &Path) -> io::Result<()> {
-        OsFileSystem.remove_dir_all(path)
-    }
-    fn sync_dir(&self, path: &Path) -> io::Result<()> {
-        let stall = self.stall.lock().take_if(|_| path.ends_with("orders-0"));
+impl Faults for Trouble {
+    fn before(&self, operation: Operation, path: &Path) -> io::Result<()> {
+        let stall = self.stall.lock().take_if(|_| operation == Operation::SyncDir && path.ends_with("orders-0"));
         if let Some(stall) = stall {
             stall.recv().unwrap_err();
         }
-        self.check().and_then(|()| OsFileSystem.sync_dir(path))
+        let needs_descriptor =
+            matches!(operation, Operation::Open { .. } | Operation::ReadFile | Operation::List | Operation::SyncDir);
+        let is_refused = needs_descriptor && self.is_exhausted.load(Ordering::SeqCst);
+        if is_refused { Err(rustix::io::Errno::MFILE.into()) } else { Ok(()) }
     }
 }
 
 #[tokio::test]
 async fn a_partition_without_a_descriptor_is_opened_later() {
-    let file_system = Arc::new(FaultyFileSystem::default());
+    let file_system = Arc::new(FaultyFileSystem::<Trouble>::default());
     let dir = tempfile::tempdir().unwrap();
     let broker = TestBroker::start_in(dir, &["a"], ReplicaConfig::for_test(1), kraft(), file_system.clone());
     let broker = broker.with_cluster([0; 3]);
-    file_system.is_exhausted.store(true, Ordering::SeqCst);
+    file_system.faults.is_exhausted.store(true, Ordering::SeqCst);
     broker.learn([led(0, 0, 0), led(1, 0, 0), led(2, 0, 0)]);
     broker.manager.stop_replicas(&[id(2)], false);
     let ask_again = Err(ErrorCode::NOT_LEADER_OR_FOLLOWER);
@@ -259,7 +233,7 @@ async fn a_partition_without_a_descriptor_is_opened_later() {
     let mut progress = crate::directories::Progress::default();
     broker.manager.assign_directories(&mut progress).await;
     assert!(progress.complete_for.is_none(), "the controller is still to be told where it is");
-    file_system.is_exhausted.store(false, Ordering::SeqCst);
+    file_system.faults.is_exhausted.store(false, Ordering::SeqCst);
     broker.manager.host_again();
     assert_eq!((broker.append_to(0).await, broker.append_to(1).await), (Ok(0), Ok(0)));
     assert_eq!(broker.manager.gauges().partitions, 2, "what was stopped meanwhile stays so");
@@ -268,11 +242,11 @@ async fn a_partition_without_a_descriptor_is_opened_later() {
     broker.learn([with_replicas(&[1, 2], state(id(0), 2, 1, &[2], 1))]);
     let partition = broker.manager.find(id(0)).unwrap();
     partition.log().release();
-    file_system.is_exhausted.store(true, Ordering::SeqCst);
+    file_system.faults.is_exhausted.store(true, Ordering::SeqCst);
     partition.truncate_to_leader_end(1, 0).unwrap_err();
     broker.manager.host_again();
     assert_eq!(broker.manager.gauges().offline_partitions, 1);
-    file_system.is_exhausted.store(false, Ordering::SeqCst);
+    file_system.faults.is_exhausted.store(false, Ordering::SeqCst);
     broker.manager.host_again();
     broker.learn([led(0, 2, 2)]);
     assert_eq!(broker.append_to(0).await, Ok(1), "nothing was cut yet");
@@ -281,7 +255,7 @@ async fn a_partition_without_a_descriptor_is_opened_later() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
 async fn a_stalled_sync_delays_only_the_isr_change_of_its_partition() {
-    let file_system = Arc::new(FaultyFileSystem::default());
+    let file_system = Arc::new(FaultyFileSystem::<Trouble>::default());
     let config = ReplicaConfig { min_insync_replicas: 2, ..ReplicaConfig::for_test(1) };
     let broker = TestBroker::start_in(tempfile::tempdir().unwrap(), &["a"], config, kraft(), file_system.clone());
     let broker = broker.with_cluster([0; 3]);
@@ -290,7 +264,7 @@ async fn a_stalled_sync_delays_only_the_isr_change_of_its_partition() {
         broker.append_to(partition_id).await.unwrap();
     }
     let (release, stall) = mpsc::channel();
-    *file_system.stall.lock() = Some(stall);
+    *file_system.faults.stall.lock() = Some(stall);
     broker.clock.advance(60_000);
     broker.manager.online().iter().for_each(|partition| partition.shrink_isr_if_lagging());
     broker.manager.start_background();

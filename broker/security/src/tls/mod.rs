@@ -289,7 +289,7 @@ impl Server {
 
     /// Why clients and brokers that know this listener would not know `new`, unless the keys allow it.
     fn refuses(&self, new: &Server, keys: &ListenerKeys) -> Option<TlsError> {
-        let allows = |key: &str| keys.get(key).is_some_and(|value| value.eq_ignore_ascii_case("true"));
+        let allows = |key: &str| keys.is_true(key);
         let (old, new_one) = (&self.certificate, &new.certificate);
         if old.name != new_one.name && !allows("ssl.allow.dn.changes") {
             let problem = format!(

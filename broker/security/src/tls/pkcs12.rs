@@ -39,7 +39,8 @@ fn problem(error: Error) -> StoreProblem {
     }
 }
 
-/// Decrypts an EncryptedPrivateKeyInfo: it is what a store holds, so it is put into one.
+/// Decrypts an EncryptedPrivateKeyInfo by wrapping it in a PKCS12 store. The `pkcs8` crate decrypts only PBES2, but the store's library
+/// also has the older ciphers, such as SHA-1 with 3DES.
 pub(super) fn decrypt_key(encrypted: &[u8], password: &Secret) -> Result<PrivateKeyDer<'static>, StoreProblem> {
     const SEQUENCE: u8 = 0x30;
     const OCTETS: u8 = 0x04;

@@ -169,4 +169,7 @@ pub(super) const SAFE_TO_RESTART: &str = r"Example:
 
 This is the same command as kedge migrate safe-to-restart. It also serves rolling restarts and upgrades.
 
+It needs Describe on the cluster, and Describe and DescribeConfigs on all topics. If the node is a voter, the command
+also connects to the controller listeners.
+
 Exit codes: 0 safe, 3 not safe, 4 could not check.";

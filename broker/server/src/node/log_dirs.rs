@@ -1,8 +1,12 @@
 //! Reads the identity of the node and its cluster from `meta.properties`, and formats the log directories of a new node.
 
-use std::path::{Path, PathBuf};
+use std::{
+    io::ErrorKind,
+    path::{Path, PathBuf},
+};
 
 use kedge_config::KafkaConfig;
+use kedge_log::{FileSystem as _, LogError};
 use kedge_log::{MetaProperties, OsFileSystem};
 use kedge_net::random::random_uuid;
 use kedge_protocol::Uuid;
@@ -49,14 +53,23 @@ pub(crate) fn format_if_new(config: &KafkaConfig, wanted: Option<&str>) -> Resul
     Ok(())
 }
 
-/// Partitions lie in a log directory, whatever else is missing there.
+/// The names in a directory, and whether each is a directory. A directory that does not exist is empty.
+pub(crate) fn entries(dir: &Path) -> Result<Vec<(String, bool)>, LogError> {
+    match OsFileSystem.list(dir) {
+        Err(error) if matches!(error.kind(), ErrorKind::NotFound | ErrorKind::NotADirectory) => Ok(Vec::new()),
+        listed => listed.map_err(LogError::storage("list", dir)),
+    }
+}
+
+/// The names of the partition directories in a log directory, including that of the metadata log.
+pub(crate) fn partition_names(dir: &Path) -> Result<impl Iterator<Item = String>, LogError> {
+    let is_numbered = |name: &String| name.rsplit_once('-').is_some_and(|(_, number)| number.parse::<u32>().is_ok());
+    Ok(entries(dir)?.into_iter().filter_map(|(name, is_directory)| is_directory.then_some(name)).filter(is_numbered))
+}
+
+/// Whether a log directory has a partition. One that cannot be listed will be offline, so none of its partitions is used.
 pub(crate) fn holds_logs(dir: &Path) -> bool {
-    let is_partition = |entry: std::fs::DirEntry| {
-        let name = entry.file_name();
-        let number = name.to_str().and_then(|name| name.rsplit_once('-')).map(|(_, number)| number.parse::<u32>());
-        matches!(number, Some(Ok(_))) && entry.path().is_dir()
-    };
-    std::fs::read_dir(dir).is_ok_and(|entries| entries.flatten().any(is_partition))
+    partition_names(dir).is_ok_and(|mut names| names.next().is_some())
 }
 
 /// What log directories say of their node; nothing if they are new. One that cannot be read is named and left out: it will be offline.

@@ -4,7 +4,6 @@
 //! its metadata log and gets it back from the other voters.
 
 use std::{
-    io,
     path::{Path, PathBuf},
     time::Duration,
 };
@@ -23,7 +22,13 @@ use tokio::time::{sleep, timeout};
 use tracing::{debug, warn};
 
 use super::voters;
-use crate::{lifecycle::Lifecycle, node::log_dirs::meta_properties, settings, startup_error::StartupError};
+use crate::{
+    lifecycle::Lifecycle,
+    node::log_dirs::meta_properties,
+    node::log_dirs::{entries, partition_names},
+    settings,
+    startup_error::StartupError,
+};
 
 const METADATA_LOG: &str = "__cluster_metadata-0";
 /// The directory of a Kedge voter's Raft log, inside [`METADATA_LOG`].
@@ -112,20 +117,9 @@ fn is_unrelated(image: &Image, broker_id: BrokerId, logs: &LogManager) -> bool {
 }
 
 /// The names in a directory and whether each is a directory; none if there is no such directory.
-fn entries(dir: &Path) -> Result<Vec<(String, bool)>, LogError> {
-    match OsFileSystem.list(dir) {
-        Err(error) if matches!(error.kind(), io::ErrorKind::NotFound | io::ErrorKind::NotADirectory) => Ok(Vec::new()),
-        listed => listed.map_err(|source| LogError::Storage { operation: "list", path: dir.to_owned(), source }),
-    }
-}
-
 fn first_partition(dirs: &[PathBuf]) -> Result<Option<PathBuf>, LogError> {
-    let is_partition = |(name, is_directory): &(String, bool)| {
-        let is_numbered = name.rsplit_once('-').is_some_and(|(_, number)| number.parse::<u32>().is_ok());
-        *is_directory && is_numbered && name != METADATA_LOG
-    };
     for dir in dirs {
-        if let Some((name, _)) = entries(dir)?.into_iter().find(is_partition) {
+        if let Some(name) = partition_names(dir)?.find(|name| name != METADATA_LOG) {
             return Ok(Some(dir.join(name)));
         }
     }

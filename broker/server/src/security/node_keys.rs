@@ -118,14 +118,11 @@ pub(crate) fn files(config: &KafkaConfig, zookeeper: &ZooKeeperKeys) -> FileSecu
     let super_users = keys.get("super.users").unwrap_or_default().split(';').map(str::trim);
     FileSecurity {
         has_authorizer: keys.get("authorizer.class.name").is_some_and(|class| !class.is_empty()),
-        allows_without_acl: keys
-            .get("allow.everyone.if.no.acl.found")
-            .is_some_and(|value| value.eq_ignore_ascii_case("true")),
+        allows_without_acl: keys.is_true("allow.everyone.if.no.acl.found"),
         super_users: super_users.filter(|user| !user.is_empty()).map(str::to_owned).collect::<BTreeSet<_>>(),
         acl_place: zookeeper.place.acl_place(),
         // A node without `zookeeper.connect` has not read this key yet, but would after an undo.
-        owns_znodes: zookeeper.place.tree.access.owns_znodes
-            || keys.get("zookeeper.set.acl").is_some_and(|value| value.eq_ignore_ascii_case("true")),
+        owns_znodes: zookeeper.place.tree.access.owns_znodes || keys.is_true("zookeeper.set.acl"),
         secrets: SHARED_SECRETS.into_iter().filter_map(secret).collect(),
         users: plain_users(config, &sections),
         controller_settings: controller_settings(config),

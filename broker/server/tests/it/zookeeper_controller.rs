@@ -3,7 +3,7 @@
 use std::{sync::Arc, time::Duration};
 
 use kedge_controller::{
-    Settings, SplitMix64,
+    Random, Settings,
     deletion::{self, TopicSelector},
 };
 use kedge_controller_shell::runtime::{self, CommitListener, ControllerConfig, ControllerHandle};
@@ -57,7 +57,7 @@ impl Controller {
             rebalance_interval: Duration::from_secs(300),
             max_idle_interval: Duration::from_millis(500),
             clock: Arc::new(SystemClock),
-            random: Box::new(SplitMix64::new(7)),
+            random: Box::new(Random::new(7)),
             listener: Arc::new(Committed(committed, failed)),
         });
         Controller { handle, image, log_dir_failed }

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use kedge_controller::{
-    ApiResult, Context, Decision, Settings, SplitMix64, acls, client_quotas, configs, delegation_tokens, partitions,
+    ApiResult, Context, Decision, Random, Settings, acls, client_quotas, configs, delegation_tokens, partitions,
     reassignment, scram_users, topics,
 };
 use kedge_controller_shell::token_keys::IndexedTokenKey;
@@ -26,7 +26,7 @@ struct Cluster {
     initial: Image,
     image: Image,
     settings: Settings,
-    random: SplitMix64,
+    random: Random,
 }
 
 impl Cluster {
@@ -37,7 +37,7 @@ impl Cluster {
         image.features.zk_migration_state = state;
         let mut settings = Settings::for_cluster("cluster", 0);
         settings.token_key = Some(Arc::new(IndexedTokenKey::new(TokenKey::new(&Secret::new("key")))));
-        Cluster { initial: image.clone(), image, settings, random: SplitMix64::new(1) }
+        Cluster { initial: image.clone(), image, settings, random: Random::new(1) }
     }
 
     fn decide<T>(&mut self, decide: impl FnOnce(&mut Context<'_>) -> Decision<T>) -> T {

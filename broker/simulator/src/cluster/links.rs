@@ -2,9 +2,9 @@
 
 use std::{collections::BTreeSet, sync::Arc};
 
+use kedge_controller::Random;
 use kedge_metadata_state::BrokerId;
 use kedge_net::connector::memory::MemoryNetwork;
-use kedge_simulator::random::Random;
 
 use crate::{site::ip, witness::Witness};
 

@@ -2,10 +2,10 @@
 
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
+use kedge_controller::Random;
 use kedge_log::{PartitionLog, TopicPartition};
 use kedge_metadata_state::{BrokerId, TopicId};
 use kedge_protocol::batch::BatchIter;
-use kedge_simulator::random::Random;
 
 use super::{World, read_all};
 use crate::{

@@ -1,7 +1,7 @@
 //! The values that the load tools send. Pure.
 
 use fancy_regex::Regex;
-use kedge_protocol::split_mix;
+use kedge_protocol::split_mix::Random;
 
 use crate::ToolError;
 
@@ -9,7 +9,7 @@ use crate::ToolError;
 #[derive(Debug)]
 pub(super) struct Payloads {
     kind: Kind,
-    random: u64,
+    random: Random,
     value: Vec<u8>,
 }
 
@@ -25,24 +25,24 @@ enum Kind {
 
 impl Payloads {
     pub(super) fn letters(size_bytes: usize) -> Payloads {
-        Payloads { kind: Kind::Letters, random: 0, value: vec![0; size_bytes] }
+        Payloads { kind: Kind::Letters, random: Random::new(0), value: vec![0; size_bytes] }
     }
 
     /// 0, 1, 2 and so on, as text.
     pub(super) fn numbers() -> Payloads {
-        Payloads { kind: Kind::Numbers { next: 0 }, random: 0, value: Vec::new() }
+        Payloads { kind: Kind::Numbers { next: 0 }, random: Random::new(0), value: Vec::new() }
     }
 
     /// A random one of `values`, which must not be empty.
     pub(super) fn one_of(values: Vec<String>) -> Payloads {
-        Payloads { kind: Kind::OneOf(values), random: 0, value: Vec::new() }
+        Payloads { kind: Kind::OneOf(values), random: Random::new(0), value: Vec::new() }
     }
 
     pub(super) fn next(&mut self) -> &[u8] {
         match &mut self.kind {
             Kind::Letters => {
                 for chunk in self.value.chunks_mut(8) {
-                    let mut random = split_mix::next(&mut self.random);
+                    let mut random = self.random.next_u64();
                     for letter in chunk {
                         let scaled = u128::from(random) * 26;
                         *letter = b'A' + (scaled >> 64) as u8;
@@ -51,7 +51,7 @@ impl Payloads {
                 }
             }
             Kind::OneOf(values) => {
-                return values[(split_mix::next(&mut self.random) % values.len() as u64) as usize].as_bytes();
+                return values[self.random.below(values.len())].as_bytes();
             }
             Kind::Numbers { next } => {
                 self.value = next.to_string().into_bytes();

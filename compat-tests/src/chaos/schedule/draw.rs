@@ -2,7 +2,7 @@
 
 use std::{ops::Range, time::Duration};
 
-use kedge_protocol::split_mix;
+use kedge_protocol::split_mix::Random;
 
 use super::{Action, Cut, NODES_PER_ROLE, Node, Order, Step};
 
@@ -29,30 +29,8 @@ enum Kind {
 const KINDS: [Kind; 7] =
     [Kind::Drop, Kind::Reset, Kind::OneWay, Kind::Pause, Kind::Kill, Kind::PowerLoss, Kind::RollingRestart];
 
-struct Random(u64);
-
-impl Random {
-    fn within(&mut self, range: Range<u64>) -> u64 {
-        range.start + split_mix::next(&mut self.0) % (range.end - range.start)
-    }
-
-    fn one_in(&mut self, n: u64) -> bool {
-        self.within(0..n) == 0
-    }
-
-    fn pick<T: Copy>(&mut self, items: &[T]) -> T {
-        items[self.within(0..items.len() as u64) as usize]
-    }
-
-    fn shuffled<T>(&mut self, items: impl IntoIterator<Item = T>) -> Vec<T> {
-        let mut items: Vec<T> = items.into_iter().collect();
-        items.sort_by_cached_key(|_| split_mix::next(&mut self.0));
-        items
-    }
-}
-
 pub(super) fn rounds(seed: u64, n_rounds: usize) -> Vec<Vec<Step>> {
-    let mut random = Random(seed);
+    let mut random = Random::new(seed);
     let orders = orders(&mut random, n_rounds);
     // Every kind is the main fault once before any is repeated.
     let kinds: Vec<Kind> = (0..n_rounds.div_ceil(KINDS.len())).flat_map(|_| random.shuffled(KINDS)).collect();
@@ -121,8 +99,8 @@ impl Round<'_> {
         }
         if let Some(order) = order {
             // A migration of this size takes about a second. Most orders come just before a fault begins or ends.
-            let event_ms = self.random.pick(&[time.start, time.start, time.start, time.end]);
-            let longest_lead_ms = self.random.pick(&[150, 500, MAIN_FAULT_MS]);
+            let event_ms = self.random.one_of(&[time.start, time.start, time.start, time.end]);
+            let longest_lead_ms = self.random.one_of(&[150, 500, MAIN_FAULT_MS]);
             let lead_ms = self.random.within(0..longest_lead_ms);
             self.add(event_ms - lead_ms, Action::Order(order));
         }
@@ -140,7 +118,7 @@ impl Round<'_> {
     }
 
     fn later_fault_time(&mut self) -> Range<u64> {
-        let longest_delay_ms = self.random.pick(&[500, 9_000]);
+        let longest_delay_ms = self.random.one_of(&[500, 9_000]);
         let delay_ms = self.random.within(0..longest_delay_ms);
         self.fault_time(MAIN_FAULT_MS + delay_ms)
     }
@@ -149,7 +127,7 @@ impl Round<'_> {
     fn victim(&mut self, candidates: &[Node]) -> Node {
         let active = candidates.iter().filter(|node| matches!(node, Node::Broker(0) | Node::Controller(0)));
         let weighted: Vec<Node> = candidates.iter().chain(active).copied().collect();
-        self.random.pick(&weighted)
+        self.random.one_of(&weighted)
     }
 
     fn kedge_nodes(&self) -> Vec<Node> {
@@ -171,7 +149,7 @@ impl Round<'_> {
             let mut others = self.kedge_nodes();
             others.retain(|node| *node != broker);
             let other = self.victim(&others);
-            let kind = self.random.pick(&[Kind::Pause, Kind::Kill]);
+            let kind = self.random.one_of(&[Kind::Pause, Kind::Kill]);
             let time = self.later_fault_time();
             self.add_process_fault(kind, other, time);
         }
@@ -182,7 +160,8 @@ impl Round<'_> {
         let mut faults = vec![(main_kind, main_time)];
         let is_process_fault = |kind| matches!(kind, Kind::Pause | Kind::Kill);
         for _ in 0..self.random.within(0..3) {
-            let kind = self.random.pick(&[Kind::Drop, Kind::Reset, Kind::OneWay, Kind::Pause, Kind::Kill, Kind::Kill]);
+            let kind =
+                self.random.one_of(&[Kind::Drop, Kind::Reset, Kind::OneWay, Kind::Pause, Kind::Kill, Kind::Kill]);
             if is_process_fault(kind) || faults.iter().all(|(kind, _)| is_process_fault(*kind)) {
                 faults.push((kind, self.later_fault_time()));
             }
@@ -216,7 +195,7 @@ impl Round<'_> {
         let mut peers = self.nodes.clone();
         let node = self.victim(&peers);
         peers.retain(|peer| *peer != node);
-        let chosen = self.random.pick(&peers);
+        let chosen = self.random.one_of(&peers);
         match self.random.within(0..3) {
             0 => {}
             1 => peers.retain(|peer| has_same_role(*peer, chosen)),
@@ -228,7 +207,7 @@ impl Round<'_> {
             // ZooKeeper opens no connections.
             _ if node == Node::ZooKeeper => Cut::Inbound,
             _ if peers == [Node::ZooKeeper] => Cut::Outbound,
-            _ => self.random.pick(&[Cut::Inbound, Cut::Outbound]),
+            _ => self.random.one_of(&[Cut::Inbound, Cut::Outbound]),
         };
         self.add(time.start, Action::Partition(cut, node, peers));
         self.add(time.end, Action::Heal);

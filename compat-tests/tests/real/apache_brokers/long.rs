@@ -2,6 +2,7 @@
 
 use std::fs;
 
+use kedge_harness::cluster::short_sessions;
 use kedge_harness::{
     Kedge,
     cluster::{node_id, with_all, with_two_log_dirs},
@@ -14,11 +15,6 @@ use kedge_real_parts::{JavaTool, KedgeProcess, eventually};
 use serde_json::Value;
 
 use super::*;
-
-/// Sessions that a test can outwait.
-fn short_sessions() -> Properties {
-    Properties::new().with("zookeeper.session.timeout.ms", 6_000).with("broker.session.timeout.ms", 6_000)
-}
 
 fn contains(text: &Value, words: &str) -> bool {
     text.as_str().is_some_and(|text| text.contains(words))

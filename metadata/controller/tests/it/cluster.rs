@@ -3,7 +3,7 @@
 use std::{collections::BTreeMap, fmt::Debug, fmt::Write as _};
 
 use kedge_controller::{
-    Context, Decision, RandomSource, Settings, SplitMix64,
+    Context, Decision, Random, RandomSource, Settings,
     brokers::{self, HeartbeatRequest, RegisterBrokerRequest},
     liveness::Liveness,
     topics::{CreatableTopic, CreateTopicsRequest},
@@ -25,7 +25,7 @@ pub(crate) struct Cluster {
     pub(crate) liveness: Liveness,
     pub(crate) now_ms: i64,
     pub(crate) next_offset: i64,
-    pub(crate) random: SplitMix64,
+    pub(crate) random: Random,
     pub(crate) transcript: String,
 }
 
@@ -46,7 +46,7 @@ impl Cluster {
         let mut settings = Settings::for_cluster("cluster", 0);
         settings.broker_session_timeout_ms = SESSION_MS;
         let liveness = Liveness::activate(&image, SESSION_MS, MonotonicTime::from_ms(0), 99);
-        let random = SplitMix64::new(1);
+        let random = Random::new(1);
         Cluster { image, settings, liveness, now_ms: 0, next_offset: 100, random, transcript: String::new() }
     }
 
@@ -304,7 +304,7 @@ fn render(record: &Record, before: &Image, after: &Image) -> String {
 }
 
 /// A number below a bound, for the seeded tests.
-pub(crate) fn below(random: &mut SplitMix64, bound: usize) -> usize {
+pub(crate) fn below(random: &mut Random, bound: usize) -> usize {
     (random.next_u64() % bound as u64) as usize
 }
 

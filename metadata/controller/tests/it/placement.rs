@@ -6,7 +6,7 @@ use std::{
 };
 
 use kedge_controller::{
-    SplitMix64,
+    Random,
     placement::{PlacementError, place},
 };
 use kedge_metadata_state::{
@@ -38,7 +38,7 @@ fn leaders(assignments: &[Vec<BrokerId>]) -> BTreeMap<BrokerId, usize> {
 
 #[test]
 fn errors() {
-    let mut random = SplitMix64::new(1);
+    let mut random = Random::new(1);
     let three = image(&[(1, None, false), (2, None, false), (3, None, true)]);
     assert_eq!(place(&three, 1, 0, &mut random), Err(PlacementError::NotPositive(0)));
     assert_eq!(place(&three, 1, -3, &mut random), Err(PlacementError::NotPositive(-3)));
@@ -53,7 +53,7 @@ fn errors() {
 fn fenced_brokers_follow_but_never_lead_and_come_last_in_their_rack() {
     let image = image(&[(1, None, false), (2, None, true), (3, None, false)]);
     for seed in 0..50 {
-        let assignments = place(&image, 10, 3, &mut SplitMix64::new(seed)).expect("three brokers");
+        let assignments = place(&image, 10, 3, &mut Random::new(seed)).expect("three brokers");
         assert!(assignments.iter().all(|replicas| replicas[2] == 2), "{assignments:?}");
     }
 }
@@ -63,7 +63,7 @@ fn brokers_that_shut_down_get_nothing() {
     let mut image = image(&[(1, None, false), (2, None, false)]);
     let registration = image.cluster.brokers.get_mut(&2).expect("registered");
     std::sync::Arc::make_mut(registration).in_controlled_shutdown = true;
-    let mut random = SplitMix64::new(1);
+    let mut random = Random::new(1);
     assert_eq!(place(&image, 2, 1, &mut random), Ok(vec![vec![1], vec![1]]));
     assert!(place(&image, 1, 2, &mut random).is_err());
 }
@@ -74,7 +74,7 @@ fn cordoned_brokers_get_nothing() {
     let resource = ConfigResource { resource_type: ConfigResourceType::Broker, resource_name: "2".to_owned() };
     let configs = [(CORDONED_LOG_DIRS.to_owned(), "*".to_owned())].into_iter().collect();
     image.configs.by_resource.insert(resource, Arc::new(configs));
-    let mut random = SplitMix64::new(1);
+    let mut random = Random::new(1);
     assert_eq!(place(&image, 2, 1, &mut random), Ok(vec![vec![1], vec![1]]));
     let too_few = PlacementError::TooFewBrokers { replication_factor: 2, brokers: 1 };
     assert_eq!(place(&image, 1, 2, &mut random), Err(too_few));
@@ -87,7 +87,7 @@ fn replicas_are_spread_over_racks() {
     let rack_of = BTreeMap::from(racks);
     for seed in 0..50 {
         for replication_factor in 1..=6 {
-            let assignments = place(&image, 20, replication_factor, &mut SplitMix64::new(seed)).expect("six brokers");
+            let assignments = place(&image, 20, replication_factor, &mut Random::new(seed)).expect("six brokers");
             for replicas in &assignments {
                 let first: BTreeSet<_> = replicas.iter().take(3).map(|broker_id| rack_of[broker_id]).collect();
                 assert_eq!(first.len(), replicas.len().min(3), "{replicas:?}");
@@ -101,14 +101,14 @@ fn replicas_are_spread_over_racks() {
 #[test]
 fn a_rack_of_fenced_brokers_still_gets_its_share_of_followers() {
     let image = image(&[(1, Some("a"), false), (2, Some("a"), false), (3, Some("b"), true)]);
-    let assignments = place(&image, 8, 2, &mut SplitMix64::new(5)).expect("three brokers");
+    let assignments = place(&image, 8, 2, &mut Random::new(5)).expect("three brokers");
     assert!(assignments.iter().all(|replicas| replicas[1] == 3), "{assignments:?}");
     assert_eq!(leaders(&assignments), BTreeMap::from([(1, 4), (2, 4)]));
 }
 
 #[test]
 fn live_brokers_of_equal_racks_lead_equally_often() {
-    let mut random = SplitMix64::new(11);
+    let mut random = Random::new(11);
     for _ in 0..300 {
         let racks_count = 1 + below(&mut random, 4);
         let per_rack = 1 + below(&mut random, 4);
@@ -130,7 +130,7 @@ fn live_brokers_of_equal_racks_lead_equally_often() {
 #[test]
 fn followers_are_spread_too() {
     let image = image(&[(1, None, false), (2, None, false), (3, None, false), (4, None, false)]);
-    let assignments = place(&image, 400, 3, &mut SplitMix64::new(2)).expect("four brokers");
+    let assignments = place(&image, 400, 3, &mut Random::new(2)).expect("four brokers");
     let mut replicas: BTreeMap<BrokerId, usize> = BTreeMap::new();
     let mut sets = BTreeSet::new();
     for assignment in &assignments {
@@ -150,6 +150,6 @@ fn vectors() {
         (4, Some("b"), true),
         (5, None, false),
     ]);
-    let assignments = place(&image, 8, 3, &mut SplitMix64::new(42)).expect("five brokers");
+    let assignments = place(&image, 8, 3, &mut Random::new(42)).expect("five brokers");
     insta::assert_debug_snapshot!(assignments.iter().map(|it| format!("{it:?}")).collect::<Vec<_>>());
 }

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use kedge_controller::{
-    Context, Decision, Election, RandomSource, SplitMix64,
+    Context, Decision, Election, Random, RandomSource,
     activation::{LogState, activate},
     brokers::{broker_down, broker_up, controlled_shutdown, fence_one_stale_broker, heartbeat, register_broker},
     configs::{ConfigChange, ConfigOperation, ResourceChanges, incremental_alter_configs},
@@ -33,7 +33,7 @@ const SEEDS: u64 = 60;
 struct Watched {
     cluster: Cluster,
     deletions: TopicDeletions,
-    random: SplitMix64,
+    random: Random,
     czxid: i64,
 }
 
@@ -233,7 +233,7 @@ fn check_progress(before: &Image, after: &Image) {
 
 fn run(seed: u64, is_zookeeper: bool) -> usize {
     let cluster = if is_zookeeper { Cluster::zookeeper() } else { Cluster::kraft() };
-    let random = SplitMix64::new(seed);
+    let random = Random::new(seed);
     let mut watched = Watched { cluster, deletions: TopicDeletions::default(), random, czxid: 1 << 33 };
     for _ in 0..STEPS {
         watched.step(is_zookeeper);

@@ -3,7 +3,7 @@
 use std::{collections::BTreeSet, sync::Arc};
 
 use kedge_controller::{
-    RandomSource, SplitMix64,
+    Random, RandomSource,
     brokers::{broker_down, unregister_broker},
     deletion::{TopicSelector, delete_topics},
     election::{ElectLeadersRequest, elect_leaders},
@@ -227,13 +227,13 @@ fn the_preferred_leader_is_the_target_s() {
 #[test]
 fn whatever_is_ordered_a_partition_ends_with_it_or_with_its_origin() {
     for seed in 0..200 {
-        let mut random = SplitMix64::new(seed);
+        let mut random = Random::new(seed);
         let cluster = if seed % 2 == 0 { Cluster::kraft_with(0..8) } else { Cluster::zookeeper_with(0..8) };
         check_orders(cluster, &mut random, seed);
     }
 }
 
-fn check_orders(mut cluster: Cluster, random: &mut SplitMix64, seed: u64) {
+fn check_orders(mut cluster: Cluster, random: &mut Random, seed: u64) {
     let set = |replicas: &[BrokerId]| replicas.iter().copied().collect::<BTreeSet<_>>();
     let mut origin = vec![0, 1, 2];
     cluster.create("t", &[&origin]);

@@ -3,7 +3,7 @@
 use std::{collections::BTreeSet, sync::Arc};
 
 use kedge_controller::{
-    SplitMix64,
+    Random,
     acls::{AclFilter, create_acls, delete_acls, describe_acls},
     client_quotas::{QuotaAlteration, QuotaMatch, alter_client_quotas, describe_client_quotas},
     delegation_tokens::{
@@ -408,7 +408,7 @@ fn the_requester_of_a_token_may_describe_it_but_not_renew_it() {
 fn a_new_token_never_replaces_an_existing_one() {
     let mut cluster = Cluster::kraft();
     for _ in 0..2 {
-        cluster.random = SplitMix64::new(5);
+        cluster.random = Random::new(5);
         token(&mut cluster, HOUR);
     }
     assert_eq!(cluster.image.security.delegation_tokens.len(), 2);

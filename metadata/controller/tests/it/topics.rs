@@ -1,7 +1,7 @@
 //! CreateTopics, CreatePartitions, DeleteTopics under KRaft.
 
 use kedge_controller::{
-    SplitMix64,
+    Random,
     deletion::{TopicSelector, delete_topics},
     limits,
     partitions::{CreatePartitionsRequest, CreatePartitionsTopic, create_partitions},
@@ -266,9 +266,9 @@ fn deletions_that_are_refused() {
 #[test]
 fn a_controller_that_repeats_the_random_numbers_of_another_chooses_unused_topic_ids() {
     for mut cluster in [Cluster::kraft_with([1]), Cluster::zookeeper_with([1])] {
-        cluster.random = SplitMix64::new(5);
+        cluster.random = Random::new(5);
         let first = cluster.create("first", &[&[1]]);
-        cluster.random = SplitMix64::new(5);
+        cluster.random = Random::new(5);
         assert_ne!(cluster.create("second", &[&[1]]), first);
     }
 }

@@ -2,8 +2,7 @@
 //!
 //! That the controllers still reach the old endpoint is no reason to keep it: brokers use it too, and may not reach it.
 
-use std::net::IpAddr;
-
+use kedge_metadata_state::hosts::is_loopback;
 use kedge_metadata_state::voters::{Voter, VoterEndpoint};
 use kedge_metadata_store::voter_change::VoterChangeError;
 use tokio::time::{Instant, sleep};
@@ -14,13 +13,9 @@ use crate::{network::Target, rpc::ReconfigurationRpc};
 /// How many fetch timeouts pass between two attempts.
 const RETRY_TIMEOUTS: u32 = 3;
 
-fn is_loopback(endpoint: &VoterEndpoint) -> bool {
-    endpoint.host.eq_ignore_ascii_case("localhost") || endpoint.host.parse::<IpAddr>().is_ok_and(|ip| ip.is_loopback())
-}
-
 /// Whether a member's own endpoint replaces a recorded one that works. It does not if fewer hosts are likely to reach it.
 fn replaces(own: &VoterEndpoint, is_host_guessed: bool, recorded: &VoterEndpoint) -> bool {
-    !own.is_wildcard() && !is_host_guessed && (is_loopback(recorded) || !is_loopback(own))
+    !own.is_wildcard() && !is_host_guessed && (is_loopback(&recorded.host) || !is_loopback(&own.host))
 }
 
 impl Reconfiguration {

@@ -46,13 +46,19 @@ pub enum WriteThread {
     Caller,
 }
 
-/// The sending end. The thread ends when it is dropped.
-pub(crate) struct Writer {
-    commands: Option<mpsc::Sender<Command>>,
-    thread: Option<thread::JoinHandle<()>>,
-    /// Takes the place of both with [`WriteThread::Caller`].
-    disk: Option<Mutex<Disk>>,
+/// Takes the writes to the Raft log.
+pub(crate) struct Writer(Destination);
+
+enum Destination {
+    /// Fields are dropped in this order. So the channel closes first, and the thread finishes what is queued before it is joined.
+    Thread {
+        commands: mpsc::Sender<Command>,
+        _thread: JoinOnDrop,
+    },
+    Caller(Mutex<Disk>),
 }
+
+struct JoinOnDrop(Option<thread::JoinHandle<()>>);
 
 impl Writer {
     /// Starts the thread on recovered segments.
@@ -64,31 +70,33 @@ impl Writer {
     ) -> Result<Writer, WalError> {
         let mut disk = Disk::open(dir, segments, state)?;
         if write_thread == WriteThread::Caller {
-            return Ok(Writer { commands: None, thread: None, disk: Some(Mutex::new(disk)) });
+            return Ok(Writer(Destination::Caller(Mutex::new(disk))));
         }
         let (sender, receiver) = mpsc::channel();
         let thread = thread::Builder::new()
             .name("raft-log".to_owned())
             .spawn(move || disk.run(receiver))
             .map_err(WalError::io(dir))?;
-        Ok(Writer { commands: Some(sender), thread: Some(thread), disk: None })
+        Ok(Writer(Destination::Thread { commands: sender, _thread: JoinOnDrop(Some(thread)) }))
     }
 
     /// Queues a write.
     pub(crate) fn send(&self, command: Command) -> Result<(), WalError> {
-        if let Some(disk) = &self.disk {
-            disk.lock().complete(vec![command]);
-            return Ok(());
+        match &self.0 {
+            Destination::Thread { commands, .. } => {
+                commands.send(command).map_err(|_| WalError::Stopped("its thread has exited".to_owned()))
+            }
+            Destination::Caller(disk) => {
+                disk.lock().complete(vec![command]);
+                Ok(())
+            }
         }
-        let commands = self.commands.as_ref().expect("only drop takes the sender");
-        commands.send(command).map_err(|_| WalError::Stopped("its thread has exited".to_owned()))
     }
 }
 
-impl Drop for Writer {
+impl Drop for JoinOnDrop {
     fn drop(&mut self) {
-        self.commands.take();
-        if let Some(thread) = self.thread.take() {
+        if let Some(thread) = self.0.take() {
             // A panic of the thread has already failed every waiting write.
             let _ = thread.join();
         }

@@ -79,11 +79,8 @@ async fn damage_to_what_is_derived_heals() {
     let cluster = Cluster::start(&[1, 2, 3]).await;
     let (leader, store, term) = cluster.crown().await;
     let victim = [1, 2, 3].into_iter().find(|node_id| *node_id != leader).unwrap();
-    let mut random = 11_u64;
-    let mut draw = |below: usize| {
-        random = random.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1_442_695_040_888_963_407);
-        (random >> 33) as usize % below
-    };
+    let mut random = kedge_protocol::split_mix::Random::new(11);
+    let mut draw = |bound: usize| random.below(bound);
     for round in 0..12 {
         for number in 0..10 {
             commit(&store, &term, vec![topic_unit(round * 10 + number)]).await;

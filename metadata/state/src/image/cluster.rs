@@ -65,8 +65,7 @@ impl Endpoint {
 
     /// `host:port`, an IPv6 address in brackets.
     pub fn address(&self) -> String {
-        let Endpoint { host, port, .. } = self;
-        if host.contains(':') { format!("[{host}]:{port}") } else { format!("{host}:{port}") }
+        crate::hosts::address(&self.host, self.port)
     }
 }
 

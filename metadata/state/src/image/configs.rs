@@ -9,6 +9,11 @@ use crate::BrokerId;
 /// Log directories of a broker that get no new replicas; `*` for all of them (Kafka 4.3, KIP-1066).
 pub const CORDONED_LOG_DIRS: &str = "cordoned.log.dirs";
 
+/// Whether the value of a boolean config is true. Kafka ignores case and surrounding spaces.
+pub fn is_true(value: &str) -> bool {
+    value.trim().eq_ignore_ascii_case("true")
+}
+
 /// Kafka's ConfigResource.Type, the persisted ones.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[repr(i8)]

@@ -10,7 +10,7 @@ pub mod topics;
 pub(crate) mod writer;
 
 pub use cluster::{BrokerRegistration, ClusterImage, ControllerRegistration, Endpoint};
-pub use configs::{CORDONED_LOG_DIRS, ConfigMap, ConfigResource, ConfigResourceType, ConfigsImage};
+pub use configs::{CORDONED_LOG_DIRS, ConfigMap, ConfigResource, ConfigResourceType, ConfigsImage, is_true};
 pub use features::{FeaturesImage, ZkMigrationState};
 pub use security::SecurityImage;
 pub use topics::{LeaderRecoveryState, PartitionImage, TopicImage, TopicsImage};

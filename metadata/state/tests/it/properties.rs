@@ -3,6 +3,7 @@
 
 use std::collections::BTreeSet;
 
+use crate::common::some_of;
 use imbl::OrdMap;
 use kedge_metadata_state::{
     Delta, Image, Record, TopicIdPartition,
@@ -14,13 +15,13 @@ use kedge_protocol::metadata_records::{
     RemoveAccessControlEntryRecord, RemoveTopicRecord, TopicRecord, UnregisterBrokerRecord, ZkMigrationStateRecord,
 };
 
-use crate::common::{Rng, random_image};
+use crate::common::{Random, random_image};
 
 const SEEDS: u64 = 400;
 
 /// Two images; `to` differs from `from` only in ways that records can express.
 fn random_pair(seed: u64) -> (Image, Image) {
-    let mut rng = Rng(seed);
+    let mut rng = Random::new(seed);
     let (from, mut to) = (random_image(&mut rng), random_image(&mut rng));
     to.next_producer_id = to.next_producer_id.max(from.next_producer_id);
     for (controller_id, controller) in &from.cluster.controllers {
@@ -43,7 +44,7 @@ fn replayed(image: &Image, records: &[Record], seed: u64) -> (Image, Touched) {
 #[test]
 fn an_image_written_as_records_reads_back_as_itself() {
     for seed in 0..SEEDS {
-        let image = random_image(&mut Rng(seed));
+        let image = random_image(&mut Random::new(seed));
         let records = image.records();
         let read = Image::from_records(image.dialect, &records).unwrap_or_else(|error| panic!("seed {seed}: {error}"));
         assert_eq!(read, image, "seed {seed}");
@@ -54,7 +55,7 @@ fn an_image_written_as_records_reads_back_as_itself() {
 #[test]
 fn records_survive_the_log_byte_for_byte() {
     for seed in 0..SEEDS {
-        let mut image = random_image(&mut Rng(seed));
+        let mut image = random_image(&mut Random::new(seed));
         // No level that Kedge runs at carries an ELR.
         for topic in image.topics.by_id.clone().values() {
             let mut topic = topic.as_ref().clone();
@@ -77,7 +78,7 @@ fn records_survive_the_log_byte_for_byte() {
 
 #[test]
 fn an_elr_below_its_level_is_refused_not_dropped() {
-    let mut rng = Rng(1);
+    let mut rng = Random::new(1);
     let mut partition = crate::common::random_partition(&mut rng);
     partition.elr = vec![1];
     let record = MetadataRecord::Partition(partition.to_record(crate::common::uuid(1), 0)).into();
@@ -129,9 +130,9 @@ fn a_shared_diff_leaves_nothing_shared_and_keeps_the_local_class() {
 fn a_diff_without_what_cannot_be_held_still_replays() {
     for seed in 0..SEEDS {
         let (from, to) = random_pair(seed);
-        let mut refuse = Rng(seed ^ 0xdead);
+        let mut refuse = Random::new(seed ^ 0xdead);
         let refused_type = refuse.below(28) as i16;
-        let refused_topic = crate::common::uuid(1000 + u128::from(refuse.below(6)));
+        let refused_topic = crate::common::uuid(1000 + refuse.below(6));
         let can_hold = |record: &Record| match record {
             Record::Metadata(MetadataRecord::RemoveTopic(record)) => record.topic_id != refused_topic,
             Record::Metadata(MetadataRecord::Topic(record)) => record.topic_id != refused_topic,
@@ -194,7 +195,7 @@ fn changed_partitions(from: &Image, to: &Image) -> imbl::OrdSet<TopicIdPartition
 fn a_record_that_does_not_fit_changes_nothing() {
     let mut refused = 0;
     for seed in 0..SEEDS {
-        let mut rng = Rng(seed);
+        let mut rng = Random::new(seed);
         let mut delta = Delta::new(&random_image(&mut rng));
         for _ in 0..20 {
             let record = Record::from(random_record(&mut rng));
@@ -209,10 +210,10 @@ fn a_record_that_does_not_fit_changes_nothing() {
 }
 
 /// A record that may or may not fit.
-fn random_record(rng: &mut Rng) -> MetadataRecord {
-    let topic_id = crate::common::uuid(1000 + u128::from(rng.below(6)));
-    let partition_id = rng.below(5) as i32 - 1;
-    let (broker_id, broker_epoch) = (1 + rng.below(5) as i32, rng.below(4) as i64);
+fn random_record(rng: &mut Random) -> MetadataRecord {
+    let topic_id = crate::common::uuid(1000 + rng.below(6));
+    let partition_id = rng.below(5) - 1;
+    let (broker_id, broker_epoch) = (1 + rng.below(5), rng.below(4) as i64);
     match rng.below(9) {
         0 => MetadataRecord::Topic(TopicRecord { name: "a".to_owned(), topic_id }),
         1 => MetadataRecord::RemoveTopic(RemoveTopicRecord { topic_id }),
@@ -224,8 +225,8 @@ fn random_record(rng: &mut Rng) -> MetadataRecord {
         3 => MetadataRecord::PartitionChange(PartitionChangeRecord {
             topic_id,
             partition_id,
-            leader: rng.below(4) as i32 - 2,
-            replicas: rng.chance(2).then(|| rng.some_of(4)),
+            leader: rng.below(4) - 2,
+            replicas: rng.one_in(2).then(|| some_of(rng, 4)),
             leader_recovery_state: rng.below(4) as i8 - 1,
             ..Default::default()
         }),
@@ -243,7 +244,7 @@ fn random_record(rng: &mut Rng) -> MetadataRecord {
         }),
         7 => MetadataRecord::ZkMigrationState(ZkMigrationStateRecord { zk_migration_state: rng.below(7) as i8 - 1 }),
         _ => MetadataRecord::RemoveAccessControlEntry(RemoveAccessControlEntryRecord {
-            id: crate::common::uuid(2000 + u128::from(rng.below(5))),
+            id: crate::common::uuid(2000 + rng.below(5)),
         }),
     }
 }

@@ -70,7 +70,7 @@ impl Access {
     /// What is missing, or contradicts itself.
     pub fn read(keys: &ListenerKeys, jvm_options: &str) -> Result<Access, AccessError> {
         let login = Login::read(jvm_options)?;
-        let owns_znodes = keys.get("zookeeper.set.acl").is_some_and(|value| value.eq_ignore_ascii_case("true"));
+        let owns_znodes = keys.is_true("zookeeper.set.acl");
         let (tls, has_certificate) =
             tls(&with_system_properties(keys, jvm_options))?.map_or((None, false), |(tls, has)| (Some(tls), has));
         if owns_znodes && login.is_none() && !has_certificate {
@@ -174,11 +174,11 @@ fn tls(keys: &ListenerKeys) -> Result<Option<(TlsOptions, bool)>, AccessError> {
         "truststore.password",
         "truststore.type",
     ];
-    if !keys.get("zookeeper.ssl.client.enable").is_some_and(|value| value.eq_ignore_ascii_case("true")) {
+    if !keys.is_true("zookeeper.ssl.client.enable") {
         return Ok(None);
     }
     for check in ["zookeeper.ssl.crl.enable", "zookeeper.ssl.ocsp.enable"] {
-        if keys.get(check).is_some_and(|value| value.eq_ignore_ascii_case("true")) {
+        if keys.is_true(check) {
             let problem = "certificate revocation checks are not supported".to_owned();
             return Err(AccessError::Tls { key: check.to_owned(), problem });
         }

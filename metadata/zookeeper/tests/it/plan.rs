@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use kedge_metadata_state::split_mix::Random;
 use kedge_metadata_state::{
     Delta, Image, Record, SidecarRecord, TopicId,
     diff::{DiffScope, diff},
@@ -10,7 +11,6 @@ use kedge_metadata_state::{
         ConfigRecord, MetadataRecord, PartitionChangeRecord, PartitionRecord, ProducerIdsRecord, RemoveTopicRecord,
         TopicRecord,
     },
-    split_mix,
 };
 use kedge_zookeeper::{
     plan::{MULTI_BYTES_MAX, OPS_MAX, Plan, PlanError, PlanInput, PlanMode, Step, plan, steps_for_zookeeper_3_4},
@@ -357,7 +357,7 @@ fn the_document_is_first_when_a_move_begins_and_last_when_it_ends() {
 #[test]
 fn every_prefix_can_be_read_and_finished() {
     for seed in 0..25 {
-        let mut random = Random(seed);
+        let mut random = Random::new(seed);
         let mut world = World::new();
         for _ in 0..6 {
             let records = random_unit(&mut random, &world.image());
@@ -395,17 +395,17 @@ fn random_unit(random: &mut Random, image: &Image) -> Vec<Record> {
         let name = format!("topic-{number}");
         let partitions = scratch.topics.get(&name).map(|topic| topic.partitions.len() as i32);
         let more = match (random.below(7), partitions) {
-            (0..=3, None) => topic(number, 1 + random.below(80) as i32),
+            (0..=3, None) => topic(number, 1 + random.below(80)),
             (0, Some(_)) => {
                 let finished = SidecarRecord::TopicDeletionFinished { topic_id: topic_id(number) };
                 vec![remove(number), finished.into()]
             }
             (1, Some(count)) if count < 120 => vec![new_partition(number, count), new_partition(number, count + 1)],
-            (2 | 3, Some(count)) => vec![elect(number, random.below(count as u64) as i32, 1 + random.below(2) as i32)],
+            (2 | 3, Some(count)) => vec![elect(number, random.below(count as u64) as i32, 1 + random.below(2))],
             (4, Some(_)) => vec![config(ConfigResourceType::Topic, &name, "k", Some(&random.below(9).to_string()))],
             (6, Some(_)) => move_partitions(scratch.topics.get(&name).expect("matched")),
             (5, Some(_)) => vec![SidecarRecord::TopicDeletionQueued { topic_id: topic_id(number) }.into()],
-            _ => vec![config(ConfigResourceType::Broker, "1", "b", random.coin().then_some("v"))],
+            _ => vec![config(ConfigResourceType::Broker, "1", "b", random.one_in(2).then_some("v"))],
         };
         let mut delta = Delta::new(&scratch);
         delta.replay_all(&more).expect("made to fit");
@@ -413,20 +413,4 @@ fn random_unit(random: &mut Random, image: &Image) -> Vec<Record> {
         records.extend(more);
     }
     records
-}
-
-struct Random(u64);
-
-impl Random {
-    fn next(&mut self) -> u64 {
-        split_mix::next(&mut self.0)
-    }
-
-    fn below(&mut self, bound: u64) -> u64 {
-        self.next() % bound
-    }
-
-    fn coin(&mut self) -> bool {
-        self.below(2) == 0
-    }
 }

@@ -1,10 +1,11 @@
 //! Converts a node's properties file for KRaft mode, under Kedge or Apache Kafka 4. `kedge_config::apache_4` decides what it contains.
 
-use std::{fs::OpenOptions, io::Write as _, os::unix::fs::OpenOptionsExt as _, path::Path};
+use std::path::Path;
 
 use kedge_config::{
     Found,
     apache_4::{Converted, Node, NodeFile, ZooKeeperBroker},
+    create_private_file,
 };
 use kedge_inspect::converted_file;
 use kedge_log::{MetaProperties, OsFileSystem};
@@ -15,9 +16,6 @@ use kedge_tools::{ToolError, in_file, read_properties};
 use serde::Serialize;
 
 use super::jvm_options;
-
-/// The file may contain passwords.
-const OWNER_ONLY: u32 = 0o600;
 
 #[derive(Debug, Serialize)]
 pub(crate) struct WrittenFile {
@@ -78,8 +76,8 @@ pub(crate) fn write(converted: Converted, to: &Path) -> Result<WrittenFile, Tool
 }
 
 fn write_new_file(path: &Path, text: &str) -> Result<(), ToolError> {
-    match OpenOptions::new().write(true).create_new(true).mode(OWNER_ONLY).open(path) {
-        Ok(mut file) => file.write_all(text.as_bytes()).and_then(|()| file.sync_all()).map_err(in_file(path)),
+    match create_private_file(path, text.as_bytes()) {
+        Ok(()) => Ok(()),
         Err(error) if error.kind() != std::io::ErrorKind::AlreadyExists => Err(in_file(path)(error)),
         Err(_) if path.is_file() && std::fs::read(path).map_err(in_file(path))? == text.as_bytes() => Ok(()),
         Err(_) => Err(in_file(path)("the file exists and has other content; choose another name, or move it away")),
@@ -185,7 +183,7 @@ mod tests {
 
         convert_and_write(&cluster).unwrap();
         assert_eq!(read_properties(&to).unwrap().get("node.id"), Some("1001"));
-        assert_eq!(std::fs::metadata(&to).unwrap().permissions().mode() & 0o777, OWNER_ONLY);
+        assert_eq!(std::fs::metadata(&to).unwrap().permissions().mode() & 0o777, 0o600);
         convert_and_write(&cluster).expect("the same content again");
         std::fs::write(&to, "edited").unwrap();
         assert!(refusal("ours").contains("exists and has other content"));

@@ -190,8 +190,6 @@ pub struct Places {
     /// `zookeeper.connect` of the file. Without a file, the environment variable.
     pub zookeeper: Option<String>,
     pub(crate) logins: Logins,
-    /// What `--command-config` says.
-    client: ListenerKeys,
     /// What ZooKeeper is reached with: the node's file, or without one the client's.
     keys: ListenerKeys,
 }
@@ -228,18 +226,9 @@ impl ConnectionArgs {
 impl Places {
     /// Reads the client's files, and the node's file of `--from` if there is one.
     fn read(from: Option<&Path>, logins: &LoginArgs) -> Result<Places, ToolError> {
-        let mut places = Places {
-            controllers: Vec::new(),
-            voters: BTreeMap::new(),
-            zookeeper: None,
-            logins: logins.resolve()?,
-            client: ListenerKeys::default(),
-            keys: ListenerKeys::default(),
-        };
-        if let Some(file) = &logins.command_config() {
-            places.client = client_keys(read_properties(file)?.iter()).map_err(in_file(file))?;
-            places.keys = places.client.clone();
-        }
+        let logins = logins.resolve()?;
+        let keys = logins.client_keys.clone();
+        let mut places = Places { controllers: Vec::new(), voters: BTreeMap::new(), zookeeper: None, logins, keys };
         let Some(file) = from else {
             return Ok(Places { zookeeper: variables::get(variables::ZOOKEEPER), ..places });
         };
@@ -274,15 +263,15 @@ impl Places {
     /// without TLS.
     pub fn to_brokers(&self) -> Connectors {
         const PROTOCOL: &str = "security.protocol";
-        let has = |key| self.client.get(key).is_some();
+        let has = |key| self.logins.client_keys.get(key).is_some();
         let has_certificate = has("ssl.keystore.location") || has("ssl.keystore.key");
         let further = [("SASL_SSL", has("sasl.mechanism")), ("SSL", has_certificate), ("PLAINTEXT", true)];
         let further = further.into_iter().filter(|(_, has_keys)| *has_keys).filter_map(|(protocol, _)| {
-            let keys = self.client.changed([(PROTOCOL.to_owned(), Secret::new(protocol))]);
+            let keys = self.logins.client_keys.changed([(PROTOCOL.to_owned(), Secret::new(protocol))]);
             let connector = connector::of_client(&keys, &jvm_options()).ok()?;
             Some((protocol.to_owned(), self.logins.also_to_brokers(connector)))
         });
-        let named = self.client.get(PROTOCOL).unwrap_or("PLAINTEXT").to_uppercase();
+        let named = self.logins.client_keys.get(PROTOCOL).unwrap_or("PLAINTEXT").to_uppercase();
         [(named, self.logins.brokers.clone())].into_iter().chain(further).collect()
     }
 

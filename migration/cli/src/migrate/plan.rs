@@ -6,14 +6,12 @@ mod survey;
 
 use std::{
     collections::BTreeMap,
-    fs::OpenOptions,
     io::Write,
-    os::unix::fs::OpenOptionsExt as _,
     path::{Path, PathBuf},
 };
 
 use clap::Args;
-use kedge_config::{Properties, apache_4::NodeFile, quorum_voters};
+use kedge_config::{Properties, apache_4::NodeFile, create_private_file, quorum_voters};
 use kedge_inspect::converted_file;
 use kedge_metadata_state::BrokerId;
 use kedge_net::random::random_bytes;
@@ -33,7 +31,6 @@ use kedge_tools::{ToolError, in_file, read_properties};
 use super::{ZooKeeperArgs, jvm_options, kraft_properties::own_jaas_sections};
 
 const DEFAULT_BROKER_FILE: &str = "/etc/kafka/server.properties";
-const OWNER_ONLY: u32 = 0o600;
 /// The system properties that the runbook exports. None of them is a secret, whereas other options may be.
 const LOGIN_PROPERTIES: [&str; 5] = [
     "java.security.auth.login.config",
@@ -133,8 +130,7 @@ fn write_files(
     }
     if let Some(secret) = files.secret {
         let path = directory.join(files::SECRET_FILE_NAME);
-        let file = OpenOptions::new().write(true).create_new(true).mode(OWNER_ONLY).open(&path);
-        file.and_then(|mut file| file.write_all(secret.reveal().as_bytes())).map_err(in_file(&path))?;
+        create_private_file(&path, secret.reveal().as_bytes()).map_err(in_file(&path))?;
         plan.written.push(path.display().to_string());
     }
     plan.to_do = files.to_do;

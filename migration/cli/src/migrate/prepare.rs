@@ -20,7 +20,7 @@ use super::{
     Places,
     controllers::Controllers,
     order::broker_list,
-    role_orders::{Cluster, INCOMPLETE, ORDER_TIMEOUT, REFUSED, RoleArgs, blocked, merge, previewed},
+    role_orders::{Cluster, INCOMPLETE, ORDER_TIMEOUT, REFUSED, RoleArgs, blocked, previewed},
 };
 use crate::output::Output;
 
@@ -107,7 +107,7 @@ pub(super) async fn run(args: &PrepareArgs, out: &mut Output<'_>) -> Result<u8, 
             }
             let mut problems = vec![problem(codes::NO_QUORUM_LEADER, [why])];
             for closed in closed_connections(&cluster, &voters).await {
-                merge(&mut problems, closed);
+                closed.add_to(&mut problems);
             }
             out.problems(&problems)?;
             if cluster.nodes().any(|node| node.files.has_authorizer) {

@@ -60,9 +60,7 @@ impl Cluster {
     /// None if it is not the cluster of `--cluster`, which is then printed.
     pub(super) async fn read(args: &RoleArgs, out: &mut Output<'_>) -> Result<Option<Cluster>, ToolError> {
         let places = Places::read(args.from.as_deref(), &args.logins)?;
-        let connect = args.zookeeper.clone().or_else(|| places.zookeeper.clone()).ok_or_else(|| {
-            ToolError::new("no ZooKeeper specified: pass --zookeeper CONNECT, or --from FILE with zookeeper.connect")
-        })?;
+        let connect = places.zookeeper_or(args.zookeeper.clone())?;
         let summary = tree::read_brokers(&places.ensemble(&connect)?, TREE_TIMEOUT).await.map_err(ToolError::new)?;
         let cluster_id = summary
             .cluster_id
@@ -110,21 +108,10 @@ impl Cluster {
         for (id, change) in changes {
             match self.order(*id, change, false).await? {
                 Ok(facts) => drop(accepted.insert(*id, facts)),
-                Err(problems) => problems.into_iter().for_each(|problem| merge(&mut refusals, problem)),
+                Err(problems) => problems.into_iter().for_each(|problem| problem.add_to(&mut refusals)),
             }
         }
         Ok(if refusals.is_empty() { Ok(accepted) } else { Err(refusals) })
-    }
-}
-
-/// Shows each code once, with the places of all brokers.
-pub(super) fn merge(problems: &mut Vec<ProblemView>, problem: ProblemView) {
-    match problems.iter_mut().find(|known| known.code == problem.code) {
-        Some(known) => {
-            known.count += problem.count;
-            known.places.extend(problem.places);
-        }
-        None => problems.push(problem),
     }
 }
 

@@ -3,6 +3,7 @@
 use std::path::Path;
 
 use kedge_metadata_state::Image;
+use kedge_metadata_state::image::is_true;
 use kedge_migration::{codes, readiness::Problem, reconcile::assigned_brokers};
 use kedge_raft::initial_log;
 use kedge_zookeeper::offline::ClusterState;
@@ -161,7 +162,7 @@ impl Offline<'_> {
         let image = conversion::convert(&tree.image, options);
         report.add(cluster_checks::metadata(&tree.image, &image, options));
         drop(tree);
-        let is_unclean = self.broker.get(UNCLEAN_ELECTION).is_some_and(|value| value.eq_ignore_ascii_case("true"));
+        let is_unclean = self.broker.get(UNCLEAN_ELECTION).is_some_and(is_true);
         if is_unclean && cluster_checks::is_replicated(&image) {
             report.add([Problem::new(codes::OFFLINE_UNCLEAN_ELECTION, ["the properties file".to_owned()])]);
         }

@@ -1,7 +1,7 @@
 //! The cluster's metadata, and what a controller decides about it.
 
 use kedge_controller::{
-    Context, Decision, Settings, SplitMix64, activation,
+    Context, Decision, Random, Settings, activation,
     brokers::{HeartbeatRequest, RegisterBrokerRequest, heartbeat, register_broker},
     liveness::Liveness,
 };
@@ -113,7 +113,7 @@ fn decide(image: &Image, request: &Request) -> Option<Vec<Record>> {
     let settings = Settings { zookeeper_metadata_migration_enable: true, ..Settings::for_cluster(CLUSTER_ID, 100) };
     // A new process is refused while the old one's session lasts. That changes nothing, so every session has ended here.
     let mut liveness = Liveness::activate(&view, 0, MonotonicTime::from_ms(0), 0);
-    let mut random = SplitMix64::new(0);
+    let mut random = Random::new(0);
     let mut context = Context {
         image: &view,
         settings: &settings,

@@ -52,7 +52,7 @@ impl World {
         self.topics_made += 1;
         // Names come back with other ids, as after a delete and a create.
         let name = format!("t{}", self.topics_made % (TOPICS_MAX + 2));
-        let num_partitions = 1 + self.random.below(3) as i32;
+        let num_partitions = 1 + self.random.below(3);
         let topic = CreatableTopic { name, num_partitions, replication_factor: 3, ..Default::default() };
         let request = CreateTopicsRequest { topics: vec![topic], validate_only: false };
         let results = self.decide(|context| create_topics(context, &request))?.unwrap_or_default();

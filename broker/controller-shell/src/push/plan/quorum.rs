@@ -44,6 +44,11 @@ impl QuorumPlan {
         &self.pushed
     }
 
+    /// The committed image, with the withheld topics.
+    pub fn committed_image(&self) -> &Arc<Image> {
+        &self.committed
+    }
+
     /// The quorum has committed a change. A broker that it unfences gets nothing here: it needs a [`super::Resync`] of [`Self::image`].
     pub fn committed(&mut self, image: &Arc<Image>, touched: &Touched) -> Pushes {
         for topic_id in touched.topics_deleted.keys() {

@@ -8,7 +8,7 @@
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use bytes::Bytes;
-use kedge_metadata_state::split_mix;
+use kedge_metadata_state::split_mix::Random;
 use kedge_protocol::{ErrorCode, batch::BatchBuilder};
 
 use super::{
@@ -19,14 +19,6 @@ use super::{
     offset, settings,
 };
 use crate::machine::{Machine, WaiterId, Write};
-
-struct Random(u64);
-
-impl Random {
-    fn below(&mut self, limit: u64) -> u64 {
-        split_mix::next(&mut self.0) % limit
-    }
-}
 
 #[derive(Debug)]
 enum Parked {
@@ -78,7 +70,7 @@ impl World {
     fn new(seed: u64) -> World {
         let settings = Settings { max_size: 4, ..settings() };
         World {
-            random: Random(seed),
+            random: Random::new(seed),
             core: Core::new(settings),
             now_ms: 0,
             clients: (0..5).map(|_| Client::default()).collect(),
@@ -120,7 +112,7 @@ impl World {
                 self.core.tick(self.now_ms);
             }
             96 => {
-                let partition = self.random.below(3) as i32;
+                let partition = self.random.below(3);
                 let waiter = self.park(Parked::DeleteOffsets { partition });
                 self.core.delete_offsets(self.now_ms, "g", vec![("t".to_owned(), partition)], waiter);
             }
@@ -152,8 +144,8 @@ impl World {
             group_id: "g".to_owned(),
             member_id: self.clients[client].member_id.clone(),
             fresh_member_id: format!("m{}", waiter.0),
-            session_timeout_ms: 6_000 + self.random.below(10_000) as i32,
-            rebalance_timeout_ms: 1_000 + self.random.below(20_000) as i32,
+            session_timeout_ms: 6_000 + self.random.below(10_000),
+            rebalance_timeout_ms: 1_000 + self.random.below(20_000),
             protocol_type: "consumer".to_owned(),
             protocols,
             requires_known_member_id: self.random.below(2) == 0,
@@ -176,7 +168,7 @@ impl World {
 
     fn commit(&mut self, client: usize) {
         self.next_commit += 1;
-        let (partition, committed_offset) = (self.random.below(3) as i32, self.next_commit);
+        let (partition, committed_offset) = (self.random.below(3), self.next_commit);
         let waiter = self.park(Parked::Commit { partition, committed_offset });
         let is_simple = self.random.below(4) == 0;
         let request = CommitRequest {

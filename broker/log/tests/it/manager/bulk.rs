@@ -1,9 +1,11 @@
 //! Many logs that are made and closed together: what that costs, and that it leaves what one by one would.
 
+use crate::support::fault_file_system;
+use crate::support::lose_power;
 use kedge_log::WantedLog;
 
 use super::*;
-use crate::support::{FaultFileSystem, Rng, fast_directory};
+use crate::support::{FaultFileSystem, Random, fast_directory};
 
 const MANY: i32 = 400;
 
@@ -43,11 +45,11 @@ fn files_of(bench: &Bench) -> String {
 #[test]
 fn the_disk_is_waited_for_as_often_for_many_logs_as_for_twice_as_many() {
     let waits = |count| {
-        let (bench, disk) = (bench(), FaultFileSystem::new());
+        let (bench, disk) = (bench(), fault_file_system());
         let logs = filled(&bench, &disk, count);
-        let to_make = disk.take_waits();
+        let to_make = disk.faults.take_waits();
         assert!(logs.shutdown_clean(-1).is_empty());
-        (to_make, disk.take_waits())
+        (to_make, disk.faults.take_waits())
     };
     assert_eq!([waits(MANY), waits(2 * MANY)], [(2, 10); 2]);
 }
@@ -56,15 +58,15 @@ fn the_disk_is_waited_for_as_often_for_many_logs_as_for_twice_as_many() {
 fn a_log_that_is_linked_to_another_disk_is_synced_by_itself() {
     let waits = |is_linked| {
         let bench = bench();
-        let disk = FaultFileSystem::new();
+        let disk = fault_file_system();
         let logs = filled(&bench, &disk, MANY + 1);
         if is_linked {
             std::fs::rename(bench.path("a/orders-0"), bench.path("elsewhere")).unwrap();
             std::os::unix::fs::symlink(bench.path("elsewhere"), bench.path("a/orders-0")).unwrap();
         }
-        disk.take_waits();
+        disk.faults.take_waits();
         assert!(logs.shutdown_clean(-1).is_empty());
-        disk.take_waits()
+        disk.faults.take_waits()
     };
     assert!(waits(true) > waits(false));
 }
@@ -72,9 +74,9 @@ fn a_log_that_is_linked_to_another_disk_is_synced_by_itself() {
 #[test]
 fn together_they_leave_the_files_of_one_alone_and_all_of_them_durable() {
     let left = |count| {
-        let (bench, disk) = (bench(), FaultFileSystem::new());
+        let (bench, disk) = (bench(), fault_file_system());
         assert!(filled(&bench, &disk, count).shutdown_clean(-1).is_empty());
-        disk.lose_power(&mut Rng::new(1));
+        lose_power(&disk, &mut Random::new(1));
         let recovery_points = std::fs::read_to_string(bench.path("a/recovery-point-offset-checkpoint")).unwrap();
         assert!(recovery_points.contains("orders 0 3\n"), "{recovery_points}");
         files_of(&bench)
@@ -86,13 +88,13 @@ fn together_they_leave_the_files_of_one_alone_and_all_of_them_durable() {
 fn power_may_fail_at_any_point_of_a_stop() {
     // A log takes five changes, and one more for the rename.
     for (seed, changes) in (0..).zip((0..i64::from(MANY) * 6 + 100).step_by(271)) {
-        let (bench, disk) = (bench(), FaultFileSystem::new());
+        let (bench, disk) = (bench(), fault_file_system());
         let logs = filled(&bench, &disk, MANY);
         logs.get(&orders(0)).unwrap().flush().unwrap();
-        disk.die_after(changes);
+        disk.faults.die_after(changes);
         let is_clean = logs.shutdown_clean(-1).is_empty();
         drop(logs);
-        disk.lose_power(&mut Rng::new(seed));
+        lose_power(&disk, &mut Random::new(seed));
         let (logs, report) = bench.open(&["a"]);
         assert_eq!((report.partitions_count, logs.dirs()[0].clean_shutdown), (MANY as usize, is_clean), "{changes}");
         for (name, log) in logs.partitions() {
@@ -106,32 +108,32 @@ fn power_may_fail_at_any_point_of_a_stop() {
 #[test]
 fn no_power_failure_leaves_half_a_topic_id() {
     for (seed, changes) in (0..).zip((0..i64::from(MANY) * 3 + 10).step_by(150)) {
-        let (bench, disk) = (bench(), FaultFileSystem::new());
+        let (bench, disk) = (bench(), fault_file_system());
         let (logs, _) = bench.try_open_on(disk.clone(), bench.config(&["a"])).unwrap();
-        disk.die_after(changes);
+        disk.faults.die_after(changes);
         prepare(&logs, MANY);
         drop(logs);
-        disk.lose_power(&mut Rng::new(seed));
+        lose_power(&disk, &mut Random::new(seed));
         create(&bench.open(&["a"]).0, MANY);
     }
 }
 
 #[test]
 fn after_a_volume_has_failed_each_file_answers_for_itself() {
-    let (bench, disk) = (bench(), FaultFileSystem::new());
+    let (bench, disk) = (bench(), fault_file_system());
     let (logs, _) = bench.try_open_on(disk.clone(), bench.config(&["a"])).unwrap();
-    disk.fail_after(i64::from(MANY));
+    disk.faults.fail_after(i64::from(MANY));
     prepare(&logs, MANY);
     create(&logs, MANY);
-    assert!(disk.take_waits() >= i64::from(MANY));
+    assert!(disk.faults.take_waits() >= i64::from(MANY));
     assert!(logs.shutdown_clean(-1).is_empty());
-    assert!(disk.take_waits() >= i64::from(MANY), "the failure may have been about any of them");
+    assert!(disk.faults.take_waits() >= i64::from(MANY), "the failure may have been about any of them");
 }
 
 #[test]
 fn prepared_logs_are_spread_over_the_directories() {
     let bench = bench();
-    let (logs, _) = bench.try_open_on(FaultFileSystem::new(), bench.config(&["a", "b"])).unwrap();
+    let (logs, _) = bench.try_open_on(fault_file_system(), bench.config(&["a", "b"])).unwrap();
     create(&logs, 10);
     prepare(&logs, 2 * MANY + 10);
     create(&logs, 2 * MANY + 10);
@@ -166,7 +168,7 @@ fn a_flush_pass_that_has_rested_hears_of_a_roll_and_of_flush_ms() {
 
 #[test]
 fn a_prepared_log_does_not_begin_where_a_deleted_one_of_its_name_did() {
-    let (bench, disk) = (bench(), FaultFileSystem::new());
+    let (bench, disk) = (bench(), fault_file_system());
     let logs = filled(&bench, &disk, 1);
     let log = logs.get(&orders(0)).unwrap();
     log.set_high_watermark(3);

@@ -1,18 +1,19 @@
 //! Too few file descriptors: refused, done again later, and never taken for a failing disk.
 
+use crate::support::fault_file_system;
 use kedge_log::{AppendOptions, AppendOrigin};
 use kedge_protocol::Uuid;
 
 use super::{Bench, START_MS, TOPIC_ID, append, orders};
-use crate::support::{CreateWithDefaults, FaultFileSystem, batch};
+use crate::support::{CreateWithDefaults, batch};
 
 /// `ulimit -n`, or connections, may leave the logs with fewer descriptors than the cache may hold.
 #[test]
 fn running_out_of_descriptors_is_no_disk_error() {
     let bench = Bench::new();
-    let file_system = FaultFileSystem::new();
+    let file_system = fault_file_system();
     let (manager, _) = bench.try_open_on(file_system.clone(), bench.config(&["d1"])).unwrap();
-    file_system.add_descriptors(8 - (1 << 20));
+    file_system.faults.add_descriptors(8 - (1 << 20));
     for partition in 0..40 {
         manager.create_with_defaults(&orders(partition), Some(TOPIC_ID), None).unwrap();
     }
@@ -27,7 +28,7 @@ fn running_out_of_descriptors_is_no_disk_error() {
     let log = manager.get(&orders(0)).unwrap();
     append(&manager, 0, 1, 0, None);
     log.release();
-    file_system.add_descriptors(-8);
+    file_system.faults.add_descriptors(-8);
     let refused = |result: kedge_log::Result<()>| {
         let error = result.unwrap_err();
         assert!(error.is_out_of_descriptors() && !error.is_storage(), "{error}");
@@ -37,14 +38,14 @@ fn running_out_of_descriptors_is_no_disk_error() {
     refused(log.append_as_leader(&batch(START_MS, 1, 20, None), options).map(drop));
     refused(manager.create_with_defaults(&orders(99), None, None).map(drop));
     manager.delete(&orders(39)).unwrap();
-    file_system.add_descriptors(8);
+    file_system.faults.add_descriptors(8);
     assert!(!log.is_offline());
     let successor = manager.create_with_defaults(&orders(39), Some(Uuid::from_u128(999)), None).unwrap();
     assert_eq!(successor.log_end_offset(), 0, "a deleted partition is not in the way of the next of its name");
     append(&manager, 0, 1, 0, None);
     manager.create_with_defaults(&orders(99), None, None).unwrap();
     // The stop closes many logs at once.
-    file_system.add_descriptors(100);
+    file_system.faults.add_descriptors(100);
     assert!(manager.shutdown_clean(-1).is_empty());
     drop((log, manager));
     assert_eq!(bench.open(&["d1"]).0.get(&orders(0)).unwrap().log_end_offset(), 38);
@@ -56,14 +57,14 @@ fn a_truncation_without_descriptors_is_done_again() {
     for left in 0..6 {
         for starts_anew in [false, true] {
             let bench = Bench::new();
-            let file_system = FaultFileSystem::new();
+            let file_system = fault_file_system();
             let (manager, _) = bench.try_open_on(file_system.clone(), bench.config(&["d1"])).unwrap();
             let log = manager.create_with_defaults(&orders(0), Some(TOPIC_ID), None).unwrap();
             (0..10).for_each(|_| append(&manager, 0, 4, 0, None));
             log.flush().unwrap();
             assert!(manager.checkpoint_recovery_points().is_empty());
             log.release();
-            file_system.add_descriptors(left - (1 << 20));
+            file_system.faults.add_descriptors(left - (1 << 20));
             let cut = |log: &kedge_log::PartitionLog| match starts_anew {
                 true => log.truncate_fully_and_start_at(50),
                 false => log.truncate_to(12).map(drop),
@@ -76,7 +77,7 @@ fn a_truncation_without_descriptors_is_done_again() {
             } else {
                 assert!(left > 0);
             }
-            file_system.add_descriptors(1 << 20);
+            file_system.faults.add_descriptors(1 << 20);
             let log = manager.create_with_defaults(&orders(0), Some(TOPIC_ID), None).unwrap();
             cut(&log).unwrap();
             assert_eq!(log.log_end_offset(), end_offset, "{left} {starts_anew}");
@@ -95,13 +96,13 @@ fn a_truncation_without_descriptors_is_done_again() {
 #[test]
 fn a_partition_that_could_not_be_opened_stays_in_its_directory() {
     let bench = Bench::new();
-    let file_system = FaultFileSystem::new();
+    let file_system = fault_file_system();
     let (manager, _) = bench.try_open_on(file_system.clone(), bench.config(&["d1", "d2"])).unwrap();
-    file_system.add_descriptors(-(1 << 20));
+    file_system.faults.add_descriptors(-(1 << 20));
     for partition in 0..2 {
         assert!(manager.create_with_defaults(&orders(partition), None, None).is_err());
     }
-    file_system.add_descriptors(1 << 20);
+    file_system.faults.add_descriptors(1 << 20);
     for partition in 0..3 {
         manager.create_with_defaults(&orders(partition), None, None).unwrap();
     }
@@ -132,13 +133,13 @@ fn what_a_failed_append_left_does_not_cost_later_segments() {
 fn a_roll_without_descriptors_leaves_no_segment() {
     for extension in ["snapshot", "index", "timeindex", "log"] {
         let bench = Bench::new();
-        let file_system = FaultFileSystem::new();
+        let file_system = fault_file_system();
         let (manager, _) = bench.try_open_on(file_system.clone(), bench.config(&["d1"])).unwrap();
         let log = manager.create_with_defaults(&orders(0), None, None).unwrap();
         append(&manager, 0, 2, 0, None);
-        file_system.refuse_to_create(Some(extension));
+        file_system.faults.refuse_to_create(Some(extension));
         assert!(log.roll().unwrap_err().is_out_of_descriptors());
-        file_system.refuse_to_create(None);
+        file_system.faults.refuse_to_create(None);
         assert!(!bench.path("d1/orders-0/00000000000000000002.log").exists(), "{extension}");
         (0..19).for_each(|_| append(&manager, 0, 2, 0, None));
         drop((log, manager));
@@ -151,7 +152,7 @@ fn an_empty_segment_inside_another_costs_no_records() {
     for batches in [3, 20] {
         for stop in ["clean", "crash", "crash after a checkpoint"] {
             let bench = Bench::new();
-            let (manager, _) = bench.try_open_on(FaultFileSystem::new(), bench.config(&["d1"])).unwrap();
+            let (manager, _) = bench.try_open_on(fault_file_system(), bench.config(&["d1"])).unwrap();
             let log = manager.create_with_defaults(&orders(0), None, None).unwrap();
             (0..batches).for_each(|_| append(&manager, 0, 2, 0, None));
             let segments = log.segment_base_offsets();
@@ -172,11 +173,11 @@ fn an_empty_segment_inside_another_costs_no_records() {
 #[test]
 fn a_write_back_error_is_reported_before_an_idle_segment_is_closed() {
     let bench = Bench::new();
-    let file_system = FaultFileSystem::new();
+    let file_system = fault_file_system();
     let (manager, _) = bench.try_open_on(file_system.clone(), bench.config(&["d1"])).unwrap();
     let log = manager.create_with_defaults(&orders(0), None, None).unwrap();
     append(&manager, 0, 2, 0, None);
-    file_system.fail_after(0);
+    file_system.faults.fail_after(0);
     assert!(manager.idle_pass().is_empty(), "a segment in use is not synced");
     bench.clock.advance(60_000);
     assert!(matches!(&manager.idle_pass()[..], [(_, error)] if error.is_storage()));

@@ -3,11 +3,13 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use crate::support::fault_file_system;
+use crate::support::lose_power;
 use bytes::Bytes;
 use kedge_log::{CleanerMemory, LogManager, PartitionLog};
 
 use super::{Bench, TOPIC_ID, append, orders};
-use crate::support::{CreateWithDefaults, FaultFileSystem, Rng, batch, fast_directory, interrupt_after};
+use crate::support::{CreateWithDefaults, Random, batch, fast_directory, interrupt_after};
 
 fn fast_bench() -> Bench {
     Bench { root: fast_directory(), ..Bench::new() }
@@ -39,7 +41,7 @@ fn move_to(manager: &LogManager, dir: usize) -> kedge_log::Result<()> {
 fn a_crash_between_any_two_changes_loses_nothing() {
     let dirs = ["d1", "d2"];
     for changes in 0.. {
-        let (bench, files) = (fast_bench(), FaultFileSystem::new());
+        let (bench, files) = (fast_bench(), fault_file_system());
         let (manager, _) = bench.try_open_on(files.clone(), bench.config(&dirs)).unwrap();
         let log = manager.create_with_defaults(&orders(0), Some(TOPIC_ID), None).unwrap();
         for leader_epoch in [0, 0, 1, 3, 3, 3] {
@@ -48,12 +50,12 @@ fn a_crash_between_any_two_changes_loses_nothing() {
         log.set_high_watermark(24);
         log.flush().unwrap();
         let before = (content(&log), log.leader_epochs());
-        files.die_after(changes);
+        files.faults.die_after(changes);
         let moved = move_to(&manager, 1);
-        let has_died = files.never_fail();
+        let has_died = files.faults.never_fail();
         assert!(moved.is_ok() || has_died, "{changes}: {moved:?}");
         drop((log, manager));
-        files.lose_power(&mut Rng::new(changes as u64));
+        lose_power(&files, &mut Random::new(changes as u64));
 
         let (manager, _) = bench.open(&dirs);
         let log = manager.create_with_defaults(&orders(0), Some(TOPIC_ID), None).unwrap();
@@ -76,7 +78,7 @@ fn a_crash_between_any_two_changes_loses_nothing() {
 #[test]
 fn a_copy_ends_as_its_source_whatever_befalls_that() {
     for seed in 0..150 {
-        let (bench, mut rng) = (fast_bench(), Rng::new(seed));
+        let (bench, mut rng) = (fast_bench(), Random::new(seed));
         let (manager, _) = bench.open(&["d1", "d2"]);
         let source = manager.create_with_defaults(&orders(0), Some(TOPIC_ID), None).unwrap();
         manager.create_future(&orders(0), manager.dirs()[1].directory_id).unwrap();
@@ -84,11 +86,11 @@ fn a_copy_ends_as_its_source_whatever_befalls_that() {
         let mut leader_epoch = 0;
         for _ in 0..60 {
             match rng.below(10) {
-                0..5 => append(&manager, 0, 1 + rng.below(4) as i32, leader_epoch, None),
+                0..5 => append(&manager, 0, 1 + rng.below(4), leader_epoch, None),
                 5 => {
                     leader_epoch += 1;
                     let cut = cut(&source, rng.below(8) as i64, leader_epoch);
-                    if rng.chance(50) { interrupt_after(rng.below(6) as u32, cut) } else { cut() }
+                    if rng.percent(50) { interrupt_after(rng.below(6) as u32, cut) } else { cut() }
                 }
                 6 => {
                     source.set_high_watermark(source.log_end_offset() - rng.below(4) as i64);

@@ -9,7 +9,7 @@ use std::{
 
 use kedge_config::{Effect, effect, key_spec, keys, old_spellings, unlisted_keys};
 use kedge_controller::{
-    Context, SplitMix64,
+    Context, Random,
     config_schema::{ConfigKey, Conversion, TOPIC_CONFIGS, broker_config, topic_config},
     configs::{ConfigChange, ConfigOperation, ResourceChanges, incremental_alter_configs},
     group_configs::GROUP_CONFIGS,
@@ -48,7 +48,7 @@ fn try_dynamic(node: &TestNode, broker: &str, name: &str) -> Outcome {
         now_ms: 0,
         monotonic_now: MonotonicTime::from_ms(0),
         next_offset: 0,
-        random: &mut SplitMix64::new(0),
+        random: &mut Random::new(0),
     };
     let request = ResourceChanges {
         resource: ConfigResource { resource_type: ConfigResourceType::Broker, resource_name: broker.to_owned() },

@@ -18,7 +18,7 @@ use std::{sync::Arc, time::Duration};
 use async_trait::async_trait;
 use bytes::Bytes;
 use kedge_config::KafkaConfig;
-use kedge_controller::{Settings, SplitMix64};
+use kedge_controller::{Random, Settings};
 use kedge_controller_shell::{
     api::{self as controller_api, quorum::Quorum},
     runtime::{self as controller_runtime, CommitListener, ControllerConfig, ControllerHandle},
@@ -163,7 +163,7 @@ impl TestNode {
             rebalance_interval: Duration::from_secs(300),
             max_idle_interval: Duration::ZERO,
             clock: clock.clone(),
-            random: Box::new(SplitMix64::new(7)),
+            random: Box::new(Random::new(7)),
             listener: Arc::new(PublishAtOnce(image.clone())),
         });
         while controller.active_epoch().is_none() {

@@ -1,6 +1,6 @@
 //! Two ZooKeeper-mode brokers over loopback: one rules and pushes, both take in what it pushes; the tree is in memory.
 
-use kedge_controller::SplitMix64;
+use kedge_controller::Random;
 use kedge_controller_shell::{
     api as controller_api,
     push::{BrokerPush, DeletionFeedback, PushConfig},
@@ -220,7 +220,7 @@ async fn start_broker(
         rebalance_interval: Duration::from_secs(300),
         max_idle_interval: Duration::from_millis(500),
         clock: Arc::new(SystemClock),
-        random: Box::new(SplitMix64::new(7)),
+        random: Box::new(Random::new(7)),
         listener: push.clone(),
     });
     feedback.attach(controller.clone());

@@ -6,7 +6,7 @@ use kedge_balance::{BrokerLoad, DirectoryLoad, Load, Move, Room, Traffic};
 use kedge_metadata_state::{
     BrokerId, Dialect, Image, MetadataVersion, TopicId, TopicIdPartition, Uuid,
     image::{BrokerRegistration, LeaderRecoveryState, PartitionImage, TopicImage},
-    split_mix,
+    split_mix::{self, Random},
 };
 
 pub(crate) const GB: u64 = 1 << 30;
@@ -18,13 +18,13 @@ pub(crate) struct Site {
     pub(crate) partitions: BTreeMap<TopicIdPartition, (u64, Traffic)>,
     /// The disk of each broker.
     pub(crate) disks: BTreeMap<BrokerId, u64>,
-    random: u64,
+    random: Random,
 }
 
 impl Site {
     pub(crate) fn new(seed: u64) -> Site {
         let image = Image::empty(Dialect::kraft(MetadataVersion::LATEST));
-        Site { image, partitions: BTreeMap::new(), disks: BTreeMap::new(), random: seed }
+        Site { image, partitions: BTreeMap::new(), disks: BTreeMap::new(), random: Random::new(seed) }
     }
 
     /// A cluster without racks.
@@ -35,7 +35,7 @@ impl Site {
     }
 
     pub(crate) fn below(&mut self, bound: u64) -> u64 {
-        ((u128::from(split_mix::next(&mut self.random)) * u128::from(bound)) >> 64) as u64
+        ((u128::from(self.random.next_u64()) * u128::from(bound)) >> 64) as u64
     }
 
     pub(crate) fn join(&mut self, broker_id: BrokerId, rack: Option<&str>) {

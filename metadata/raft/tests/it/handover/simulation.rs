@@ -5,7 +5,7 @@
 
 use std::{collections::BTreeMap, time::Duration};
 
-use kedge_metadata_state::split_mix;
+use kedge_metadata_state::split_mix::Random;
 use kedge_raft::crash_points::HANDOVER_NAMES;
 use tokio::time::{sleep, timeout};
 
@@ -16,7 +16,7 @@ const STEPS: usize = 120;
 
 struct Run {
     mixed: Mixed,
-    random: u64,
+    random: Random,
     /// A `take` that was planned, and may reach a voter much later.
     generation: Option<i32>,
     /// How often each command succeeded.
@@ -25,7 +25,7 @@ struct Run {
 
 impl Run {
     fn below(&mut self, bound: usize) -> usize {
-        (split_mix::next(&mut self.random) % bound as u64) as usize
+        self.random.below(bound)
     }
 
     fn count(&mut self, what: &'static str, has_succeeded: bool) {
@@ -96,7 +96,7 @@ impl Run {
 
 async fn run(seed: u64) -> BTreeMap<&'static str, usize> {
     let mixed = Mixed::start(if seed.is_multiple_of(3) { 5 } else { 3 }).await;
-    let mut run = Run { mixed, random: seed, generation: None, counts: BTreeMap::new() };
+    let mut run = Run { mixed, random: Random::new(seed), generation: None, counts: BTreeMap::new() };
     for _ in 0..STEPS {
         run.step().await;
         sleep(Duration::from_millis([0, 10, 300, 1_500][run.below(4)])).await;

@@ -4,7 +4,7 @@
 
 use std::{collections::BTreeMap, time::Duration};
 
-use kedge_metadata_state::{split_mix, voters::Voter};
+use kedge_metadata_state::{split_mix::Random, voters::Voter};
 use kedge_metadata_store::voter_change::VoterChange;
 use tokio::{task::JoinSet, time::sleep};
 
@@ -15,7 +15,7 @@ const STEPS: usize = 100;
 
 struct Run {
     quorum: Quorum,
-    random: u64,
+    random: Random,
     /// Commands run while the faults go on. Each ends with its name if it has succeeded.
     commands: JoinSet<Option<&'static str>>,
     counts: BTreeMap<&'static str, usize>,
@@ -23,7 +23,7 @@ struct Run {
 
 impl Run {
     fn below(&mut self, bound: usize) -> usize {
-        (split_mix::next(&mut self.random) % bound as u64) as usize
+        self.random.below(bound)
     }
 
     fn count(&mut self, what: Option<&'static str>) {
@@ -111,7 +111,7 @@ async fn run(seed: u64) -> BTreeMap<&'static str, usize> {
         _ => Quorum::of_static_voters(first_ids).await,
     };
     eventually("the quorum is dynamic", async || quorum.upgrade().await.ok()).await;
-    let mut run = Run { quorum, random: seed, commands: JoinSet::new(), counts: BTreeMap::new() };
+    let mut run = Run { quorum, random: Random::new(seed), commands: JoinSet::new(), counts: BTreeMap::new() };
     run.settle().await;
     for _ in 0..STEPS {
         run.step().await;

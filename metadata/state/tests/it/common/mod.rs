@@ -10,7 +10,6 @@ use kedge_metadata_state::{
         PartitionImage, TopicImage, ZkMigrationState, security::client_quota_key,
     },
     sidecar::{MigrationFacts, MigrationPhase, ReassignmentRequest},
-    split_mix,
 };
 use kedge_protocol::{
     Uuid,
@@ -20,31 +19,13 @@ use kedge_protocol::{
     },
 };
 
-pub(crate) struct Rng(pub(crate) u64);
+pub(crate) use kedge_metadata_state::split_mix::Random;
 
-impl Rng {
-    pub(crate) fn next(&mut self) -> u64 {
-        split_mix::next(&mut self.0)
-    }
-
-    /// A number from 0 to `limit` - 1.
-    pub(crate) fn below(&mut self, limit: u64) -> u64 {
-        self.next() % limit
-    }
-
-    pub(crate) fn chance(&mut self, one_in: u64) -> bool {
-        self.below(one_in) == 0
-    }
-
-    /// Some of the numbers 1 to `max`, at least one, in random order.
-    pub(crate) fn some_of(&mut self, max: i32) -> Vec<i32> {
-        let mut all: Vec<i32> = (1..=max).collect();
-        for index in (1..all.len()).rev() {
-            all.swap(index, self.below(index as u64 + 1) as usize);
-        }
-        all.truncate(1 + self.below(max as u64) as usize);
-        all
-    }
+/// Some of the numbers 1 to `max`, at least one, in random order.
+pub(crate) fn some_of(rng: &mut Random, max: i32) -> Vec<i32> {
+    let mut all = rng.shuffled(1..=max);
+    all.truncate(1 + rng.below(all.len()));
+    all
 }
 
 pub(crate) fn uuid(number: u128) -> Uuid {
@@ -52,39 +33,39 @@ pub(crate) fn uuid(number: u128) -> Uuid {
 }
 
 /// A small universe, so that two random images share names and ids and differ in what stands behind them.
-pub(crate) fn random_image(rng: &mut Rng) -> Image {
+pub(crate) fn random_image(rng: &mut Random) -> Image {
     let metadata_version = MetadataVersion::from_level(17 + rng.below(5) as i16).expect("a supported level");
     let mut image = Image::empty(Dialect::kraft(metadata_version));
     image.features.metadata_version = Some(metadata_version);
     image.features.zk_migration_state = ZkMigrationState::from_value(rng.below(5) as i8).expect("a known state");
-    if rng.chance(2) {
+    if rng.one_in(2) {
         image.features.finalized_levels.insert("group.version".to_owned(), 1 + rng.below(2) as i16);
     }
-    for broker_id in rng.some_of(4) {
+    for broker_id in some_of(rng, 4) {
         image.cluster.brokers.insert(broker_id, Arc::new(random_broker(rng, broker_id)));
     }
-    if rng.chance(2) {
+    if rng.one_in(2) {
         image.cluster.controllers.insert(100, Arc::new(random_controller(rng)));
     }
     random_topics(rng, &mut image);
     random_configs(rng, &mut image);
     image.next_producer_id = 1000 * rng.below(4) as i64;
     random_security(rng, &mut image);
-    if rng.chance(2) {
-        image.sidecar.topic_deletions.insert(uuid(1000 + u128::from(rng.below(6))));
+    if rng.one_in(2) {
+        image.sidecar.topic_deletions.insert(uuid(1000 + rng.below(6)));
     }
-    if rng.chance(4) {
-        let replicas = rng.some_of(4);
-        let request = ReassignmentRequest { topic: "moved".to_owned(), partition: rng.below(3) as i32, replicas };
+    if rng.one_in(4) {
+        let replicas = some_of(rng, 4);
+        let request = ReassignmentRequest { topic: "moved".to_owned(), partition: rng.below(3), replicas };
         image.sidecar.reassignment_requests = Arc::new(vec![request]);
     }
-    if rng.chance(2) {
+    if rng.one_in(2) {
         image.sidecar.migration = Some(random_facts(rng));
     }
     image
 }
 
-fn random_endpoint(rng: &mut Rng, listener_name: &str) -> Endpoint {
+fn random_endpoint(rng: &mut Random, listener_name: &str) -> Endpoint {
     Endpoint {
         listener_name: listener_name.to_owned(),
         host: format!("host-{}", rng.below(3)),
@@ -93,71 +74,71 @@ fn random_endpoint(rng: &mut Rng, listener_name: &str) -> Endpoint {
     }
 }
 
-fn random_broker(rng: &mut Rng, broker_id: i32) -> BrokerRegistration {
+fn random_broker(rng: &mut Random, broker_id: i32) -> BrokerRegistration {
     BrokerRegistration {
         broker_id,
         broker_epoch: rng.below(3) as i64,
-        incarnation_id: uuid(u128::from(rng.below(3))),
+        incarnation_id: uuid(rng.below(3)),
         listeners: vec![random_endpoint(rng, "PLAINTEXT")],
         features: BTreeMap::from([("metadata.version".to_owned(), (1, 21 + rng.below(2) as i16))]),
-        rack: rng.chance(2).then(|| "rack-a".to_owned()),
-        fenced: rng.chance(2),
-        in_controlled_shutdown: rng.chance(4),
-        is_migrating_zk_broker: rng.chance(4),
-        directories: (0..rng.below(3)).map(|directory| uuid(500 + u128::from(directory))).collect(),
+        rack: rng.one_in(2).then(|| "rack-a".to_owned()),
+        fenced: rng.one_in(2),
+        in_controlled_shutdown: rng.one_in(4),
+        is_migrating_zk_broker: rng.one_in(4),
+        directories: (0..rng.below(3)).map(|directory| uuid(500 + directory)).collect(),
     }
 }
 
-fn random_controller(rng: &mut Rng) -> ControllerRegistration {
+fn random_controller(rng: &mut Random) -> ControllerRegistration {
     ControllerRegistration {
         controller_id: 100,
-        incarnation_id: uuid(u128::from(rng.below(3))),
-        zk_migration_ready: rng.chance(2),
+        incarnation_id: uuid(rng.below(3)),
+        zk_migration_ready: rng.one_in(2),
         listeners: vec![random_endpoint(rng, "CONTROLLER")],
         features: BTreeMap::new(),
     }
 }
 
-fn random_topics(rng: &mut Rng, image: &mut Image) {
+fn random_topics(rng: &mut Random, image: &mut Image) {
     for (index, name) in ["a", "b", "c", "d"].into_iter().enumerate() {
         // Mostly the same id under the same name, sometimes the topic was made again.
-        let topic_id = uuid(1000 + if rng.chance(4) { u128::from(rng.below(6)) } else { index as u128 });
-        if rng.chance(4) || image.topics.by_id.contains_key(&topic_id) {
+        let topic_id = uuid(1000 + if rng.one_in(4) { rng.below(6) } else { index as u128 });
+        if rng.one_in(4) || image.topics.by_id.contains_key(&topic_id) {
             continue;
         }
-        let partitions = (0..rng.below(4) as i32).map(|id| (id, Arc::new(random_partition(rng)))).collect();
+        let partitions = (0..rng.below(4)).map(|id| (id, Arc::new(random_partition(rng)))).collect();
         let topic = TopicImage { name: name.to_owned(), topic_id, partitions };
         image.topics.insert(Arc::new(topic));
     }
 }
 
-pub(crate) fn random_partition(rng: &mut Rng) -> PartitionImage {
-    let replicas = rng.some_of(4);
+pub(crate) fn random_partition(rng: &mut Random) -> PartitionImage {
+    let replicas = some_of(rng, 4);
     let isr: Vec<i32> = replicas.iter().copied().take(1 + rng.below(3) as usize).collect();
-    let directory = if rng.chance(2) { Uuid::ZERO } else { uuid(500 + u128::from(rng.below(3))) };
+    let directory = if rng.one_in(2) { Uuid::ZERO } else { uuid(500 + rng.below(3)) };
     PartitionImage {
         directories: vec![directory; replicas.len()],
-        leader: if rng.chance(5) { PartitionImage::NO_LEADER } else { isr[0] },
+        leader: if rng.one_in(5) { PartitionImage::NO_LEADER } else { isr[0] },
         isr,
-        removing_replicas: if rng.chance(4) { vec![replicas[0]] } else { vec![] },
-        adding_replicas: if rng.chance(4) { vec![replicas[0]] } else { vec![] },
-        elr: if rng.chance(4) { vec![replicas[0]] } else { vec![] },
-        last_known_elr: if rng.chance(4) { vec![replicas[0]] } else { vec![] },
+        removing_replicas: if rng.one_in(4) { vec![replicas[0]] } else { vec![] },
+        adding_replicas: if rng.one_in(4) { vec![replicas[0]] } else { vec![] },
+        elr: if rng.one_in(4) { vec![replicas[0]] } else { vec![] },
+        last_known_elr: if rng.one_in(4) { vec![replicas[0]] } else { vec![] },
         replicas,
         leader_recovery_state: LeaderRecoveryState::from_value(rng.below(2) as i8).expect("0 or 1"),
-        leader_epoch: rng.below(3) as i32,
-        partition_epoch: rng.below(3) as i32,
+        leader_epoch: rng.below(3),
+        partition_epoch: rng.below(3),
     }
 }
 
-fn random_configs(rng: &mut Rng, image: &mut Image) {
+fn random_configs(rng: &mut Random, image: &mut Image) {
     use ConfigResourceType::{Broker, ClientMetrics, Group, Topic};
     // "e" is never a topic: a config may outlive its topic in ZooKeeper.
     for (resource_type, name) in
         [(Topic, "a"), (Topic, "b"), (Topic, "e"), (Broker, ""), (Broker, "1"), (ClientMetrics, "m"), (Group, "g")]
     {
         for key in ["retention.ms", "ssl.keystore.password"] {
-            if rng.chance(2) {
+            if rng.one_in(2) {
                 let resource = ConfigResource { resource_type, resource_name: name.to_owned() };
                 let config = image.configs.by_resource.entry(resource).or_default();
                 Arc::make_mut(config).insert(key.to_owned(), rng.below(3).to_string());
@@ -166,9 +147,9 @@ fn random_configs(rng: &mut Rng, image: &mut Image) {
     }
 }
 
-fn random_security(rng: &mut Rng, image: &mut Image) {
+fn random_security(rng: &mut Random, image: &mut Image) {
     for number in 0..3u8 {
-        if rng.chance(2) {
+        if rng.one_in(2) {
             let acl = AccessControlEntryRecord {
                 id: uuid(2000 + u128::from(number)),
                 principal: format!("User:{}", rng.below(2)),
@@ -178,7 +159,7 @@ fn random_security(rng: &mut Rng, image: &mut Image) {
             };
             image.security.acls.insert(acl.id, acl);
         }
-        if rng.chance(2) {
+        if rng.one_in(2) {
             let scram = UserScramCredentialRecord {
                 name: format!("user-{number}"),
                 mechanism: 1,
@@ -188,8 +169,8 @@ fn random_security(rng: &mut Rng, image: &mut Image) {
             };
             image.security.scram.insert((scram.name.clone(), scram.mechanism), scram);
         }
-        if rng.chance(2) {
-            let entity_name = rng.chance(2).then(|| "alice".to_owned());
+        if rng.one_in(2) {
+            let entity_name = rng.one_in(2).then(|| "alice".to_owned());
             let quota = ClientQuotaRecord {
                 entity: vec![EntityData { entity_type: "user".to_owned(), entity_name }],
                 key: format!("quota-{number}"),
@@ -198,7 +179,7 @@ fn random_security(rng: &mut Rng, image: &mut Image) {
             };
             image.security.client_quotas.insert(client_quota_key(&quota), quota);
         }
-        if rng.chance(2) {
+        if rng.one_in(2) {
             let token_id = format!("token-{number}");
             let expiration_timestamp = rng.below(3) as i64;
             let token = DelegationTokenRecord { token_id, expiration_timestamp, ..Default::default() };
@@ -207,17 +188,17 @@ fn random_security(rng: &mut Rng, image: &mut Image) {
     }
 }
 
-pub(crate) fn random_facts(rng: &mut Rng) -> MigrationFacts {
+pub(crate) fn random_facts(rng: &mut Random) -> MigrationFacts {
     MigrationFacts {
         generation: 1 + rng.below(2) as u32,
-        phase: if rng.chance(2) { MigrationPhase::Dual } else { MigrationPhase::Joining },
+        phase: if rng.one_in(2) { MigrationPhase::Dual } else { MigrationPhase::Joining },
         migration_zk_version: None,
         successor: None,
         holding: None,
-        blocked: rng.chance(3).then(|| "KM011".to_owned()),
+        blocked: rng.one_in(3).then(|| "KM011".to_owned()),
         without_brokers: vec![],
         foreign_writes: Default::default(),
-        has_copied: rng.chance(2),
+        has_copied: rng.one_in(2),
         highest_zk_controller_epoch: None,
         undo: None,
         stored_topics_digest: None,
@@ -243,6 +224,6 @@ pub(crate) fn sidecar_records() -> Vec<SidecarRecord> {
         SidecarRecord::ReassignmentRequests {
             partitions: vec![ReassignmentRequest { topic: "t".to_owned(), partition: 3, replicas: vec![2, 1] }],
         },
-        SidecarRecord::Migration(random_facts(&mut Rng(7))),
+        SidecarRecord::Migration(random_facts(&mut Random::new(7))),
     ]
 }

@@ -5,6 +5,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use crate::node_api::NoAnswer;
 use kedge_metadata_state::image::is_true;
 use kedge_metadata_state::{BrokerId, MetadataVersion, oldest_peer_version::Release};
 
@@ -99,7 +100,7 @@ pub struct ApacheFindings {
     /// Its release and mode.
     pub broker: ApacheBroker,
     /// Its settings, or why they could not be read. None unless it [can migrate](ApacheBroker::can_migrate).
-    pub settings: Option<Result<ApacheSettings, String>>,
+    pub settings: Option<Result<ApacheSettings, NoAnswer>>,
 }
 
 impl ApacheFindings {
@@ -257,7 +258,7 @@ pub(crate) mod tests {
             of(BrokerKind::ApacheZooKeeper, Release(3, 9), fitting()),
             of(BrokerKind::ApacheMigration, Release(3, 6), None),
             of(BrokerKind::ApacheMigration, Release(3, 7), fitting()),
-            of(BrokerKind::ApacheMigration, Release(3, 9), Some(Err("not authorized".to_owned()))),
+            of(BrokerKind::ApacheMigration, Release(3, 9), Some(Err(NoAnswer::new("not authorized")))),
             migrating(&[("inter.broker.protocol.version", "3.3-IV3")], &[]),
             migrating(&[("inter.broker.protocol.version", "3.6"), ("log.dirs", "/a,/b")], &[]),
             migrating(&[("controller.quorum.voters", "")], &[]),

@@ -4,6 +4,7 @@
 
 use std::collections::BTreeMap;
 
+use crate::node_api::NoAnswer;
 use kedge_metadata_state::hosts;
 use kedge_metadata_state::{BrokerId, Image, sidecar::MigrationPhase};
 use serde::{Deserialize, Serialize};
@@ -65,14 +66,14 @@ pub struct RoleFacts {
 /// Every reason why these brokers cannot be the voters.
 pub fn voters(
     ports: &BTreeMap<BrokerId, u16>,
-    brokers: &BTreeMap<BrokerId, Result<NodeDescription, String>>,
+    brokers: &BTreeMap<BrokerId, Result<NodeDescription, NoAnswer>>,
 ) -> Result<Addresses, Problem> {
     let mut voters = Addresses::new();
     let mut places = Vec::new();
     for (id, port) in ports {
         let host = match brokers.get(id) {
             None => Err("it is not registered in ZooKeeper"),
-            Some(Err(why)) => Err(why.as_str()),
+            Some(Err(why)) => Err(why.0.as_str()),
             Some(Ok(node)) => node.inter_broker_host.clone().ok_or("it runs an older Kedge, or has process.roles set"),
         };
         match host.map(|host| hosts::address(&host, port)) {
@@ -137,13 +138,13 @@ mod tests {
 
     use super::*;
 
-    fn broker(node_id: BrokerId, host: &str) -> (BrokerId, Result<NodeDescription, String>) {
+    fn broker(node_id: BrokerId, host: &str) -> (BrokerId, Result<NodeDescription, NoAnswer>) {
         (node_id, Ok(NodeDescription { node_id, inter_broker_host: Some(host.to_owned()), ..Default::default() }))
     }
 
     #[test]
     fn a_voter_listens_on_the_host_of_its_inter_broker_listener() {
-        let brokers = [broker(1, "kafka1"), broker(2, "::1"), (3, Err("down".to_owned()))].into();
+        let brokers = [broker(1, "kafka1"), broker(2, "::1"), (3, Err(NoAnswer::new("down")))].into();
         let voters = voters(&[(1, 9093), (2, 19093)].into(), &brokers).unwrap();
         assert_eq!(voters, [(1, "kafka1:9093".to_owned()), (2, "[::1]:19093".to_owned())].into());
     }
@@ -151,7 +152,7 @@ mod tests {
     #[test]
     fn every_broker_that_cannot_be_a_voter_is_named() {
         let brokers =
-            [broker(1, "a"), broker(2, "a"), (3, Err("timeout".to_owned())), (4, Ok(NodeDescription::default()))];
+            [broker(1, "a"), broker(2, "a"), (3, Err(NoAnswer::new("timeout"))), (4, Ok(NodeDescription::default()))];
         let problem = voters(&(1..=5).map(|id| (id, 9093)).collect(), &brokers.into()).unwrap_err();
         let expected = [
             "broker 2 (broker 1 would use a:9093 too; pass ID:PORT)",
@@ -187,8 +188,12 @@ mod tests {
         for broker_id in [1, 2] {
             let mut broker = BrokerRegistration::from_record(&RegisterBrokerRecord { broker_id, ..Default::default() });
             let host = format!("Kafka{broker_id}");
-            broker.listeners =
-                vec![Endpoint { listener_name: "NODES".to_owned(), host, port: 1, security_protocol: 0 }];
+            broker.listeners = vec![kedge_metadata_state::image::Endpoint {
+                listener_name: "NODES".to_owned(),
+                host,
+                port: 1,
+                security_protocol: 0,
+            }];
             image.cluster.brokers.insert(broker_id, broker.into());
         }
         let voters = [(1, "kafka1:9093"), (2, "elsewhere:9093"), (3, "kafka1:9094")];

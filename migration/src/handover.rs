@@ -7,6 +7,7 @@ pub mod voters;
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use crate::node_api::NoAnswer;
 use kedge_metadata_state::{
     BrokerId, Image,
     apache_4::{self, READ_ONLY_RETENTION, SEGMENT_SIZE_KEYS},
@@ -198,7 +199,7 @@ pub fn voter_problems(silent: &BTreeMap<BrokerId, String>) -> Option<Problem> {
 }
 
 /// Judges what the Kedge brokers reported. An error is the reason why a broker could not be asked.
-pub fn broker_problems(reports: &BTreeMap<BrokerId, Result<BrokerFacts, String>>) -> Vec<Problem> {
+pub fn broker_problems(reports: &BTreeMap<BrokerId, Result<BrokerFacts, NoAnswer>>) -> Vec<Problem> {
     let mut found: BTreeMap<Code, Vec<String>> = BTreeMap::new();
     let mut add = |code: Code, place: String| found.entry(code).or_default().push(place);
     // Most clients talk to several brokers.
@@ -360,7 +361,7 @@ mod tests {
             ..Default::default()
         };
         let second = BrokerFacts { old_clients: vec![client], ..ready };
-        let problems = broker_problems(&[(1, Ok(first)), (2, Ok(second)), (3, Err("fenced".to_owned()))].into());
+        let problems = broker_problems(&[(1, Ok(first)), (2, Ok(second)), (3, Err(NoAnswer::new("fenced")))].into());
         let found: Vec<(u16, String)> = problems.iter().map(|it| (it.code.0, it.places.join(", "))).collect();
         let expected = [
             (804, "orders-0 on broker 1"),

@@ -262,6 +262,18 @@ pub struct ProblemView {
     pub places: Vec<String>,
 }
 
+/// Why a node or ZooKeeper gave no usable answer. The text is for the operator.
+#[derive(Clone, Debug, PartialEq, Eq, Hash, thiserror::Error)]
+#[error("{0}")]
+pub struct NoAnswer(pub String);
+
+impl NoAnswer {
+    /// Takes the text of an error.
+    pub fn new(why: impl ToString) -> NoAnswer {
+        NoAnswer(why.to_string())
+    }
+}
+
 impl ProblemView {
     /// Adds it to a list that has each code once, in the order of the codes.
     pub fn add_to(self, problems: &mut Vec<ProblemView>) {

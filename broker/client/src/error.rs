@@ -30,7 +30,7 @@ pub enum Error {
     #[error("{}", describe(*.code, .message.as_deref()))]
     Refused { code: ErrorCode, message: Option<String> },
     /// The metadata lacks the partition that a request is for.
-    #[error("{}: {}", java_class(*.0), .0.message())]
+    #[error("{}", exception_text(*.0, None))]
     UnknownPartition(ErrorCode),
     /// A record could not be sent.
     #[error("{0}")]
@@ -61,6 +61,11 @@ fn describe(code: ErrorCode, message: Option<&str>) -> String {
         Some(message) => message.to_owned(),
         None => format!("{}: {}", code.name(), code.message()),
     }
+}
+
+/// An error as Apache Kafka's tools print it: the Java class, and the node's message or else that of the code.
+pub fn exception_text(code: ErrorCode, message: Option<&str>) -> String {
+    format!("{}: {}", java_class(code), message.unwrap_or_else(|| code.message()))
 }
 
 /// The Java class that Apache's tools print for a code: `UNKNOWN_TOPIC_OR_PARTITION` is an `UnknownTopicOrPartitionException`.

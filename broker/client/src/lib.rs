@@ -13,4 +13,4 @@ pub mod producer;
 pub mod servers;
 pub mod topic_filter;
 
-pub use error::{Error, java_class};
+pub use error::{Error, exception_text, java_class};

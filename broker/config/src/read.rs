@@ -411,7 +411,7 @@ fn log_config(values: &Values) -> Result<LogConfig, ConfigError> {
         log.segment_ms = segment_ms;
     }
     if let Some(retention_ms) = duration_ms(values, "retention.ms", ANY)? {
-        if retention_ms == 0 {
+        if !kedge_controller::config_schema::is_valid_broker_retention(retention_ms) {
             return Err(ConfigError::new("log.retention.ms", "it must be -1 for no limit, or at least 1"));
         }
         log.retention_ms = retention_ms.max(-1);

@@ -245,7 +245,7 @@ impl Connection {
 
     /// Lets a request take effect.
     async fn begin(&mut self, frame: Bytes) -> Result<Begun, Ended> {
-        let (header, input) = read_header(frame.clone()).map_err(Ended::Refused)?;
+        let (header, input) = read_header(frame.clone()).map_err(|invalid| Ended::Refused(invalid.0))?;
         if header.api_key == ApiKey::API_VERSIONS {
             self.client_software = client_software(&header, &frame);
         }

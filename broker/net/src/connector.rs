@@ -34,7 +34,7 @@ use tokio::{
 pub use self::{
     observed::observed,
     of_client::of_client,
-    secured::{logging_in, to_provider},
+    secured::{ConnectorError, logging_in, to_provider},
 };
 use crate::kernel_tls::{KernelTls, Records};
 

@@ -197,12 +197,12 @@ impl ApiTable {
     pub fn serve_private<F, Fut>(&mut self, key: ApiKey, operation: Operation, handler: F)
     where
         F: Fn(RequestContext, Bytes) -> Fut + Send + Sync + 'static,
-        Fut: Future<Output = Result<Bytes, String>> + Send + 'static,
+        Fut: Future<Output = Result<Bytes, InvalidRequest>> + Send + 'static,
     {
         self.serve_private_checked_by_handler(key, move |context, body| {
             let answer = match context.authorize(operation, Resource::Cluster) {
                 true => Ok(handler(context, body)),
-                false => Err(format!("{key} needs the {operation:?} permission on the cluster")),
+                false => Err(InvalidRequest(format!("{key} needs the {operation:?} permission on the cluster"))),
             };
             async move { answer?.await }
         });
@@ -212,7 +212,7 @@ impl ApiTable {
     pub(crate) fn serve_private_checked_by_handler<F, Fut>(&mut self, key: ApiKey, handler: F)
     where
         F: Fn(RequestContext, Bytes) -> Fut + Send + Sync + 'static,
-        Fut: Future<Output = Result<Bytes, String>> + Send + 'static,
+        Fut: Future<Output = Result<Bytes, InvalidRequest>> + Send + 'static,
     {
         let handler: Handler = Box::new(move |context, mut input| {
             let correlation_id = context.correlation_id;
@@ -225,7 +225,7 @@ impl ApiTable {
                         out.raw(&body);
                         Handled::Reply(Reply::new(out, Vec::new()))
                     }
-                    Err(reason) => Handled::Close(reason),
+                    Err(InvalidRequest(reason)) => Handled::Close(reason),
                 })
             })
         });
@@ -505,11 +505,16 @@ where
     }
 }
 
+/// Why a request gets no response, and its connection is closed.
+#[derive(Debug, thiserror::Error)]
+#[error("{0}")]
+pub struct InvalidRequest(pub String);
+
 /// Reads the header of a request frame.
-pub fn read_header(frame: Bytes) -> Result<(RequestHeader, Decoder), String> {
+pub fn read_header(frame: Bytes) -> Result<(RequestHeader, Decoder), InvalidRequest> {
     let mut input = Decoder::new(frame);
     let header = header::decode_request_header(&mut input)
-        .map_err(|error| format!("cannot parse the request header: {error}"))?;
+        .map_err(|error| InvalidRequest(format!("cannot parse the request header: {error}")))?;
     Ok((header, input))
 }
 

@@ -32,6 +32,20 @@ const ANSWER_BYTES_MAX: usize = 1024 * 1024;
 const RETRY_MIN: Duration = Duration::from_millis(100);
 const RETRY_MAX: Duration = Duration::from_secs(10);
 
+/// Why an identity provider gave no keys or no token. It contains no secret.
+#[derive(Debug, thiserror::Error)]
+#[error("{url}: {problem}")]
+pub struct ProviderError {
+    url: String,
+    problem: String,
+}
+
+impl ProviderError {
+    fn new(url: &str, problem: impl ToString) -> ProviderError {
+        ProviderError { url: url.to_owned(), problem: problem.to_string() }
+    }
+}
+
 /// Checks tokens by the keys behind `url`, which are fetched now, anew every `refresh`, and when a token is signed by another key.
 ///
 /// # Errors
@@ -41,7 +55,7 @@ pub async fn bearer_tokens(
     url: String,
     rules: TokenRules,
     refresh: Duration,
-) -> Result<Arc<BearerTokens>, String> {
+) -> Result<Arc<BearerTokens>, ProviderError> {
     let tokens = Arc::new(BearerTokens::new(rules, fetch_keys(&connector, &url).await?));
     let known = Arc::downgrade(&tokens);
     tokio::spawn(async move {
@@ -64,9 +78,9 @@ pub async fn bearer_tokens(
     Ok(tokens)
 }
 
-async fn fetch_keys(connector: &SharedConnector, url: &str) -> Result<JwkSet, String> {
+async fn fetch_keys(connector: &SharedConnector, url: &str) -> Result<JwkSet, ProviderError> {
     let document = ask(connector, url, None).await?;
-    BearerTokens::parse_keys(&document).map_err(|problem| format!("{url}: {problem}"))
+    BearerTokens::parse_keys(&document).map_err(|problem| ProviderError::new(url, problem))
 }
 
 /// A token of this node's own, renewed when four fifths of its time have passed.
@@ -77,7 +91,7 @@ pub async fn own_token(
     connector: SharedConnector,
     request: TokenRequest,
     clock: SharedClock,
-) -> Result<watch::Receiver<ClientLogin>, String> {
+) -> Result<watch::Receiver<ClientLogin>, ProviderError> {
     let (sender, receiver) = watch::channel(ClientLogin::OauthBearer(fetch_token(&connector, &request).await?));
     tokio::spawn(async move {
         loop {
@@ -106,16 +120,17 @@ pub async fn own_token(
     Ok(receiver)
 }
 
-async fn fetch_token(connector: &SharedConnector, request: &TokenRequest) -> Result<Secret, String> {
+async fn fetch_token(connector: &SharedConnector, request: &TokenRequest) -> Result<Secret, ProviderError> {
     let TokenRequest { url, client_id, client_secret, scope } = request;
     let answer = ask(connector, url, Some((client_id, client_secret, scope.as_deref()))).await?;
-    let text = str::from_utf8(&answer).map_err(|_| format!("{url}: the response is not UTF-8 text"))?;
+    let text = str::from_utf8(&answer).map_err(|_| ProviderError::new(url, "the response is not UTF-8 text"))?;
     if url.starts_with("file:") {
         return Ok(Secret::new(text.trim()));
     }
     let answer: serde_json::Value =
-        serde_json::from_str(text).map_err(|_| format!("{url}: the response is not JSON"))?;
-    let token = answer["access_token"].as_str().ok_or_else(|| format!("{url}: the response has no access_token"))?;
+        serde_json::from_str(text).map_err(|_| ProviderError::new(url, "the response is not JSON"))?;
+    let token =
+        answer["access_token"].as_str().ok_or_else(|| ProviderError::new(url, "the response has no access_token"))?;
     Ok(Secret::new(token))
 }
 
@@ -126,8 +141,8 @@ async fn ask(
     connector: &SharedConnector,
     url: &str,
     credentials: Option<ClientCredentials<'_>>,
-) -> Result<Bytes, String> {
-    let failed = |problem: &dyn std::fmt::Display| format!("{url}: {problem}");
+) -> Result<Bytes, ProviderError> {
+    let failed = |problem: &dyn std::fmt::Display| ProviderError::new(url, problem);
     if let Some(path) = url.strip_prefix("file:") {
         let path = path.strip_prefix("//").unwrap_or(path);
         return tokio::fs::read(path).await.map(Bytes::from).map_err(|problem| failed(&problem));

@@ -75,7 +75,8 @@ where
     Fut: Future<Output = A> + Send + 'static,
 {
     table.serve_private_checked_by_handler(NODE_API, move |context, body| {
-        let answer = parse(&context, &body).map(|request| answer(context, request));
+        let answer =
+            parse(&context, &body).map_err(crate::dispatch::InvalidRequest).map(|request| answer(context, request));
         async move {
             let reply = answer?.await;
             Ok(Bytes::from(serde_json::to_vec(&reply).expect("a reply has string keys only")))

@@ -121,11 +121,19 @@ struct Line<'a> {
     words: Vec<&'a str>,
 }
 
+/// What is wrong with a schema file.
+#[derive(Debug, thiserror::Error)]
+#[error("line {line}: {problem}")]
+pub struct ParseError {
+    line: usize,
+    problem: String,
+}
+
 /// All messages of one file.
 ///
 /// # Errors
 /// What is wrong, and in which line.
-pub fn parse(text: &str) -> Result<Vec<Message>, String> {
+pub fn parse(text: &str) -> Result<Vec<Message>, ParseError> {
     let mut lines = Vec::new();
     for (index, raw) in text.lines().enumerate() {
         let content = raw.trim_start();
@@ -134,7 +142,7 @@ pub fn parse(text: &str) -> Result<Vec<Message>, String> {
         }
         let spaces = raw.len() - content.len();
         if spaces % 2 != 0 {
-            return Err(format!("line {}: odd indentation", index + 1));
+            return Err(ParseError { line: index + 1, problem: "odd indentation".to_owned() });
         }
         lines.push(Line { number: index + 1, indent: spaces / 2, words: content.split_whitespace().collect() });
     }
@@ -142,7 +150,7 @@ pub fn parse(text: &str) -> Result<Vec<Message>, String> {
     let mut rest = lines.as_slice();
     while let Some((head, after)) = rest.split_first() {
         let (body, next) = split_block(after, head.indent);
-        messages.push(parse_message(head, body).map_err(|error| format!("line {}: {error}", head.number))?);
+        messages.push(parse_message(head, body).map_err(|problem| ParseError { line: head.number, problem })?);
         rest = next;
     }
     Ok(messages)
@@ -357,7 +365,7 @@ mod tests {
 
     fn error(fields: &str) -> String {
         let text = format!("data A versions=0-3 flexible=2+\n{fields}");
-        parse(&text).expect_err("a bad schema")
+        parse(&text).expect_err("a bad schema").to_string()
     }
 
     #[test]

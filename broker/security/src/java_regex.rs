@@ -16,22 +16,27 @@ pub(crate) fn case(text: &str) -> (Case, &str) {
     }
 }
 
-pub(crate) fn compile(pattern: &str) -> Result<Regex, String> {
+/// A pattern that is malformed, or uses a construct that is not supported.
+#[derive(Debug, thiserror::Error)]
+#[error("the pattern {pattern:?} is invalid: {problem}")]
+pub struct PatternError {
+    pattern: String,
+    problem: String,
+}
+
+pub(crate) fn compile(pattern: &str) -> Result<Regex, PatternError> {
     compile_translated(pattern, &syntax::translate(pattern))
 }
 
 /// Compiles a Java pattern that has to match the whole text.
-///
-/// # Errors
-/// The pattern is malformed, or uses a construct that is not supported.
-pub fn compile_whole(pattern: &str) -> Result<Regex, String> {
+pub fn compile_whole(pattern: &str) -> Result<Regex, PatternError> {
     // By itself first: its parentheses must not close the added group.
     compile(pattern)?;
     compile_translated(pattern, &format!("^(?:{})$", syntax::translate(pattern)))
 }
 
-fn compile_translated(pattern: &str, translated: &str) -> Result<Regex, String> {
-    Regex::new(translated).map_err(|error| format!("the pattern {pattern:?} is invalid: {error}"))
+fn compile_translated(pattern: &str, translated: &str) -> Result<Regex, PatternError> {
+    Regex::new(translated).map_err(|error| PatternError { pattern: pattern.to_owned(), problem: error.to_string() })
 }
 
 /// Java's `replaceAll` for the first `times` matches. It finds an empty match at the end of a longer one too.

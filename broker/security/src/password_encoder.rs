@@ -77,13 +77,10 @@ impl Default for PasswordEncoderConfig {
 
 impl PasswordEncoderConfig {
     /// `password.encoder.*` of a node's keys.
-    ///
-    /// # Errors
-    /// A number is none.
-    pub fn read(keys: &ListenerKeys) -> Result<PasswordEncoderConfig, String> {
+    pub fn read(keys: &ListenerKeys) -> Result<PasswordEncoderConfig, NotANumber> {
         let default = PasswordEncoderConfig::default();
-        let number = |key: &str, default: u32| match keys.get(key) {
-            Some(text) => text.trim().parse().map_err(|_| format!("{key} is not a whole number: {text:?}")),
+        let number = |key: &'static str, default: u32| match keys.get(key) {
+            Some(text) => text.trim().parse().map_err(|_| NotANumber { key, text: text.to_owned() }),
             None => Ok(default),
         };
         let text = |key: &str, default: String| keys.get(key).map_or(default, str::to_owned);
@@ -96,6 +93,14 @@ impl PasswordEncoderConfig {
             iterations: number("password.encoder.iterations", default.iterations)?,
         })
     }
+}
+
+/// A `password.encoder.*` key whose value should be a number.
+#[derive(Debug, thiserror::Error)]
+#[error("{key} is not a whole number: {text:?}")]
+pub struct NotANumber {
+    key: &'static str,
+    text: String,
 }
 
 /// Why a password cannot be encoded or decoded. The password is not in it.

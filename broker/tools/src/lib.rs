@@ -77,8 +77,7 @@ pub fn refusal(error_code: i16, message: Option<String>) -> ToolError {
 
 /// The same as Apache's tools print it when a future of their client fails: the exception's class and its text.
 fn exception(error_code: i16, message: Option<String>) -> ToolError {
-    let code = ErrorCode(error_code);
-    ToolError(format!("{}: {}", java_class(code), message.as_deref().unwrap_or_else(|| code.message())))
+    ToolError(kedge_client::exception_text(ErrorCode(error_code), message.as_deref()))
 }
 
 /// Puts the name of a file before what is wrong with it.

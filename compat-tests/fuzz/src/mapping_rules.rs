@@ -9,9 +9,9 @@ pub(crate) fn run(input: &[u8]) -> bool {
     let is_kerberos = name.contains('@');
     let map = |rules: &str| {
         if is_kerberos {
-            kerberos::map_principal(rules, "REALM", name)
+            kerberos::map_principal(rules, "REALM", name).map_err(|error| error.to_string())
         } else {
-            tls::for_fuzzing::map_principal(rules, name)
+            tls::for_fuzzing::map_principal(rules, name).map_err(|error| error.to_string())
         }
     };
     let Ok(Some(mapped)) = map(rules) else { return false };

@@ -6,7 +6,7 @@ use kedge_metadata_state::image::SecurityImage;
 use kedge_zookeeper::{
     ops::Stat,
     tree::{Tree, read_image},
-    znodes::{self, Problem, ProducerIdBlockZnode, StateZnode, Subject, TopicZnode},
+    znodes::{self, Malformed, ProducerIdBlockZnode, StateZnode, Subject, TopicZnode},
 };
 
 /// The tree in which the input replaces or adds a znode.
@@ -129,7 +129,7 @@ fn decode_security(subject: &Subject, data: &[u8]) -> bool {
 
 fn round_trip<T: Debug + PartialEq>(
     data: &[u8],
-    decode: fn(&[u8]) -> Result<T, Problem>,
+    decode: fn(&[u8]) -> Result<T, Malformed>,
     encode: fn(&T) -> Vec<u8>,
 ) -> bool {
     let Ok(value) = decode(data) else { return false };

@@ -13,4 +13,4 @@ mod tests;
 
 pub use acls::{Acls, Asker, Decision, Rule};
 pub use host::host_text;
-pub use policy::Policy;
+pub use policy::{InvalidPrincipal, Policy};

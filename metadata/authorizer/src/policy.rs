@@ -9,15 +9,18 @@ pub struct Policy {
     pub(crate) allow_everyone_if_no_acl_found: bool,
 }
 
+/// An entry of `super.users` that has no type.
+#[derive(Debug, thiserror::Error)]
+#[error("`{0}` is not a valid principal: use the form type:name, for example User:{0}")]
+pub struct InvalidPrincipal(String);
+
 impl Policy {
-    /// Reads `super.users`: principals, parted by `;`.
-    pub fn new(super_users: &str, allow_everyone_if_no_acl_found: bool) -> Result<Policy, String> {
+    /// Reads `super.users`: principals, separated by `;`.
+    pub fn new(super_users: &str, allow_everyone_if_no_acl_found: bool) -> Result<Policy, InvalidPrincipal> {
         let named = super_users.split(';').map(str::trim).filter(|principal| !principal.is_empty());
         let parsed = named.map(|principal| match principal.split_once(':') {
             Some((principal_type, name)) => Ok((principal_type.to_owned(), name.to_owned())),
-            None => Err(format!(
-                "`{principal}` is not a valid principal: use the form type:name, for example User:{principal}"
-            )),
+            None => Err(InvalidPrincipal(principal.to_owned())),
         });
         Ok(Policy { super_users: parsed.collect::<Result<_, _>>()?, allow_everyone_if_no_acl_found })
     }
@@ -42,6 +45,6 @@ mod tests {
         let policy = Policy::new(" User:CN=broker1,O=x ;User:admin; ", false).unwrap();
         assert!(policy.is_super_user("User", "CN=broker1,O=x") && policy.is_super_user("User", "admin"));
         assert!(!policy.is_super_user("User", "User:admin") && !policy.is_super_user("Group", "admin"));
-        assert!(Policy::new("User:a;admin", false).unwrap_err().contains("`admin`"));
+        assert!(Policy::new("User:a;admin", false).unwrap_err().to_string().contains("`admin`"));
     }
 }

@@ -4,7 +4,10 @@
 //! Topic keys are complete: an unknown one is refused, as by Kafka. Broker keys are those that Kafka lets change at run time, but for
 //! JAAS text and listeners. A broker config that Kafka does not define is a plugin's: its name and value are stored as they are.
 
+use kedge_metadata_state::ErrorCode;
+
 use crate::kafka_definitions;
+use crate::{ApiError, ApiResult};
 
 /// A config value's type (Kafka's `ConfigDef.Type`).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -325,10 +328,15 @@ fn of_listener(name: &str) -> Option<&str> {
     name.strip_prefix("listener.name.")?.split_once('.').map(|(_, key)| key)
 }
 
-/// Checks one topic config; the error says what is wrong.
-pub fn validate_topic_config(name: &str, value: &str) -> Result<(), String> {
-    let key = topic_config(name).ok_or_else(|| format!("Unknown topic config name: {name}"))?;
-    validate(name, key, value)
+/// Checks one topic config.
+pub fn validate_topic_config(name: &str, value: &str) -> ApiResult<()> {
+    let key = topic_config(name).ok_or_else(|| format!("Unknown topic config name: {name}"));
+    key.and_then(|key| validate(name, key, value)).map_err(|why| ApiError::new(ErrorCode::INVALID_CONFIG, why))
+}
+
+/// Whether a broker can run with this `log.retention.ms`. A topic may have a retention of 0, but no broker starts with it.
+pub fn is_valid_broker_retention(retention_ms: i64) -> bool {
+    retention_ms != 0
 }
 
 /// Checks one dynamic broker config, of one broker or of all.
@@ -356,8 +364,7 @@ pub(crate) fn validate_broker_config(name: &str, value: &str, is_of_all: bool) -
         let problem = "Cannot update these configs at default cluster level, broker id must be specified";
         return Err(format!("{problem}: {name}"));
     }
-    // A topic may have a retention of 0, but no broker starts with it.
-    if name == "log.retention.ms" && value.trim().parse() == Ok(0_i64) {
+    if name == "log.retention.ms" && value.trim().parse().is_ok_and(|ms| !is_valid_broker_retention(ms)) {
         return Err("log.retention.ms must be unlimited (-1) or, greater than or equal to 1".to_owned());
     }
     match key {

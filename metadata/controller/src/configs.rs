@@ -159,7 +159,7 @@ fn alter_resource(
         }
         if let Some(value) = &value {
             apache_4::check_config(image, &change.name, value)
-                .map_err(|why| ApiError::new(ErrorCode::INVALID_CONFIG, why))?;
+                .map_err(|why| ApiError::new(ErrorCode::INVALID_CONFIG, why.to_string()))?;
         }
         if values.insert(&change.name, value.clone()).is_some() {
             let why = format!("config {} is named twice", change.name);
@@ -315,7 +315,7 @@ fn new_value(resource: &ConfigResource, present: Option<&str>, change: &ConfigCh
         return Err(invalid(why));
     }
     if is_topic {
-        config_schema::validate_topic_config(&change.name, &value).map_err(invalid)?;
+        config_schema::validate_topic_config(&change.name, &value)?;
     } else if resource.resource_type == ConfigResourceType::Group {
         if !GROUP_CONFIGS.contains(&change.name.as_str()) {
             return Err(invalid(format!("Unknown group config name: {}", change.name)));

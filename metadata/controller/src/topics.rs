@@ -186,8 +186,8 @@ fn validate_configs(image: &Image, topic: &CreatableTopic) -> ApiResult<BTreeMap
     let mut configs = BTreeMap::new();
     for (key, value) in &topic.configs {
         let value = value.as_ref().ok_or_else(|| invalid(format!("{key} has no value")))?;
-        config_schema::validate_topic_config(key, value).map_err(invalid)?;
-        apache_4::check_config(image, key, value).map_err(invalid)?;
+        config_schema::validate_topic_config(key, value)?;
+        apache_4::check_config(image, key, value).map_err(|why| invalid(why.to_string()))?;
         if configs.insert(key.clone(), value.clone()).is_some() {
             return Err(ApiError::new(ErrorCode::INVALID_REQUEST, format!("config {key} is named twice")));
         }

@@ -84,7 +84,7 @@ pub use core::Retention;
 pub use files::create_dir as create_private_dir;
 pub use handover::HandoverError;
 pub use metadata_log::{AppliedImage, MetadataLog, SnapshotChunk};
-pub use node::RaftNode;
+pub use node::{NotRunning, RaftNode};
 pub use state_machine::{Progress, StateMachine};
 pub use store::RaftStore;
 pub use transport::{KafkaBody, KafkaRequest, KafkaResponse, Peer, RaftRpc, RaftTransport, TransportError};

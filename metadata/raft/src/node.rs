@@ -59,6 +59,11 @@ struct Inner {
     has_reported_directory: AtomicBool,
 }
 
+/// The voter is passive, or has stopped.
+#[derive(Clone, Copy, Debug, thiserror::Error)]
+#[error("the voter is passive, or has stopped")]
+pub struct NotRunning;
+
 impl RaftNode {
     /// Opens the directory, recovers it, and joins the quorum. A first start of any voter forms the quorum of the initial or the
     /// configured voters: all of them write the same first entry. A node that has neither asks a dynamic quorum to let it observe.
@@ -180,18 +185,14 @@ impl RaftNode {
         failure.unwrap_or_else(|| "the task that supervises the voter has stopped".to_owned())
     }
 
-    fn running_openraft(&self) -> Result<Arc<OpenraftVoter>, String> {
-        self.openraft().ok_or_else(|| "this voter is passive".to_owned())
-    }
-
     /// Cuts a snapshot now, unless nothing has changed since the last one. Returns when it has been asked for.
-    pub async fn trigger_snapshot(&self) -> Result<(), String> {
-        self.running_openraft()?.raft.trigger().snapshot().await.map_err(|error| error.to_string())
+    pub async fn trigger_snapshot(&self) -> Result<(), NotRunning> {
+        self.openraft().ok_or(NotRunning)?.raft.trigger().snapshot().await.map_err(|_| NotRunning)
     }
 
     /// Lets go of Raft entries that a snapshot covers, up to this index; a voter that still needs them gets the snapshot.
-    pub async fn purge_raft_log(&self, upto_index: u64) -> Result<(), String> {
-        self.running_openraft()?.raft.trigger().purge_log(upto_index).await.map_err(|error| error.to_string())
+    pub async fn purge_raft_log(&self, upto_index: u64) -> Result<(), NotRunning> {
+        self.openraft().ok_or(NotRunning)?.raft.trigger().purge_log(upto_index).await.map_err(|_| NotRunning)
     }
 
     /// Index of the last Raft entry that has been let go of.

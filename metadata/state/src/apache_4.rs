@@ -1,7 +1,7 @@
 //! How to recognize an Apache Kafka 4 node, and the limit that such a broker puts on the cluster's configs.
 
 use crate::{
-    Image, MetadataVersion,
+    BrokerId, Image, MetadataVersion,
     image::{BrokerRegistration, ControllerRegistration},
     metadata_version::METADATA_VERSION_FEATURE,
 };
@@ -46,21 +46,28 @@ pub fn is_apache_kafka_4_controller(controller: &ControllerRegistration) -> bool
     })
 }
 
+/// A segment size that a registered Apache Kafka 4 broker would not accept. The message is for the client.
+#[derive(Debug, PartialEq, Eq, thiserror::Error)]
+#[error(
+    "Invalid value {value} for configuration {key}: Value must be at least {SEGMENT_BYTES_MIN}, because broker {broker_id} runs \
+     Apache Kafka 4"
+)]
+pub struct SegmentTooSmall {
+    key: String,
+    value: String,
+    broker_id: BrokerId,
+}
+
 /// Checks a topic or broker config against what the registered Apache Kafka 4 brokers accept. A fenced broker counts too, because it
 /// could not start again.
-///
-/// # Errors
-/// The message for the client.
-pub fn check_config(image: &Image, key: &str, value: &str) -> Result<(), String> {
+pub fn check_config(image: &Image, key: &str, value: &str) -> Result<(), SegmentTooSmall> {
     if !(SEGMENT_SIZE_KEYS.contains(&key) && is_segment_too_small(value)) {
         return Ok(());
     }
     match image.cluster.brokers.values().find(|broker| is_apache_kafka_4(broker)) {
-        Some(broker) => Err(format!(
-            "Invalid value {value} for configuration {key}: Value must be at least {SEGMENT_BYTES_MIN}, because broker {} \
-             runs Apache Kafka 4",
-            broker.broker_id
-        )),
+        Some(broker) => {
+            Err(SegmentTooSmall { key: key.to_owned(), value: value.to_owned(), broker_id: broker.broker_id })
+        }
         None => Ok(()),
     }
 }

@@ -247,7 +247,7 @@ impl Member for ZooKeeperMember {
                 Ok(config) => {
                     records.extend(config.into_iter().map(|(key, value)| config_record(&resource, &key, Some(value))))
                 }
-                Err(problem) => tracing::error!(path, problem, "ignoring a config znode that cannot be decoded"),
+                Err(problem) => tracing::error!(path, %problem, "ignoring a config znode that cannot be decoded"),
             }
         }
         Ok(records)
@@ -582,7 +582,7 @@ impl Actor {
             self.shadow.insert("/", Vec::new(), Default::default());
             match tree::read_controller(&self.shadow) {
                 Ok(controller) => self.tell(Notice::Controller(controller)),
-                Err(problem) => tracing::warn!(problem, "the /controller znode cannot be decoded"),
+                Err(problem) => tracing::warn!(%problem, "the /controller znode cannot be decoded"),
             }
         }
         Ok(())

@@ -342,7 +342,7 @@ impl Mirror for ZooKeeperMirror {
         create_top_level(&*zk).await.map_err(claim_error)?;
         let tree = read_control(&zk).await.map_err(claim_error)?;
         let (zk_controller_epoch, controller_epoch_zk_version) = epoch_of(&tree)?;
-        let controller = tree::read_controller(&tree).map_err(ClaimError::Refused)?;
+        let controller = tree::read_controller(&tree).map_err(|problem| ClaimError::Refused(problem.0))?;
         match (controller.controller_id, controller.kraft_controller_epoch) {
             (None, _) => {
                 return Err(ClaimError::Refused(

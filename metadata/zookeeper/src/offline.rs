@@ -65,7 +65,7 @@ pub async fn read_state(connector: &dyn ZkConnector) -> Result<ClusterState, Loa
         reader.list(znodes::BROKER_IDS).await
     });
     let brokers = brokers.await?;
-    let at = |path: &'static str| move |problem| LoadError::Bad(vec![BadContent { place: path.to_owned(), problem }]);
+    let at = |path: &'static str| move |problem: znodes::Malformed| LoadError::Bad(vec![problem.at(path)]);
     let cluster_id = tree.get(znodes::CLUSTER_ID).map(|node| znodes::decode_cluster_id(&node.data));
     Ok(ClusterState {
         cluster_id: cluster_id.transpose().map_err(at(znodes::CLUSTER_ID))?,
@@ -74,7 +74,7 @@ pub async fn read_state(connector: &dyn ZkConnector) -> Result<ClusterState, Loa
     })
 }
 
-fn holder(tree: &Tree) -> Result<Holder, znodes::Problem> {
+fn holder(tree: &Tree) -> Result<Holder, znodes::Malformed> {
     let Some(node) = tree.get(znodes::CONTROLLER) else { return Ok(Holder::Nobody) };
     if let Some(lock) = OfflineLock::decode(&node.data)? {
         return Ok(Holder::Conversion { lock, zk_version: node.stat.zk_version });

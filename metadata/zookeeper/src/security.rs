@@ -28,7 +28,7 @@ pub(crate) fn read(tree: &Tree) -> (SecurityImage, Vec<BadContent>) {
             Some(subject) => subject.decode(data, &mut security),
             None => Ok(()),
         });
-        bad.extend(decoded.err().map(|problem| BadContent { place: path, problem }));
+        bad.extend(decoded.err().map(|problem| problem.at(&path)));
     }
     (security, bad)
 }
@@ -43,7 +43,7 @@ pub(crate) fn first_undecodable(tree: &Tree, subjects: &BTreeSet<Subject>) -> Op
     subjects.iter().find_map(|subject| {
         let place = subject.path()?;
         let problem = subject.decode(&tree.get(&place)?.data, &mut SecurityImage::default()).err()?;
-        Some(BadContent { place, problem })
+        Some(problem.at(&place))
     })
 }
 
@@ -71,7 +71,7 @@ pub(crate) fn reread(known: &SecurityImage, tree: &Tree, subjects: &BTreeSet<Sub
             Err(problem) => {
                 tracing::error!(
                     path,
-                    problem,
+                    %problem,
                     "a changed znode cannot be decoded; its previous content remains in effect"
                 )
             }

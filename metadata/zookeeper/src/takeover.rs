@@ -40,7 +40,7 @@ pub(crate) async fn take_over(
             // An earlier attempt of ours whose reply was lost.
             return Ok((controller_epoch, zk_version));
         }
-        let controller = tree::read_controller(&tree).map_err(ClaimError::Refused)?;
+        let controller = tree::read_controller(&tree).map_err(|problem| ClaimError::Refused(problem.0))?;
         if controller.broker_id().is_some() {
             return Err(ClaimError::Raced(format!(
                 "broker {:?} is already the active controller",
@@ -96,7 +96,7 @@ pub(crate) async fn release(
     controller_epoch_zk_version: i32,
 ) -> Result<(), ClaimError> {
     let (controller_epoch, _) = epoch_of(control)?;
-    if tree::read_controller(control).map_err(ClaimError::Refused)?.kraft_controller_epoch < 0 {
+    if tree::read_controller(control).map_err(|problem| ClaimError::Refused(problem.0))?.kraft_controller_epoch < 0 {
         return Err(ClaimError::Raced("the quorum no longer holds /controller".to_owned()));
     }
     let epoch = znodes::encode_controller_epoch(controller_epoch.max(highest_stamp));

@@ -157,7 +157,7 @@ pub fn read_image(tree: &Tree) -> ReadTree {
         let path = format!("{}/{broker_id}", znodes::BROKER_IDS);
         let registration = broker_id
             .parse()
-            .map_err(|_| format!("{broker_id:?} is not a broker ID"))
+            .map_err(|_| znodes::Malformed(format!("{broker_id:?} is not a broker ID")))
             .and_then(|broker_id| read_broker(tree, broker_id));
         if let Some(registration) = reader.take(&path, registration) {
             image.cluster.brokers.insert(registration.broker.broker_id, Arc::new(registration.broker));
@@ -182,7 +182,7 @@ pub fn read_image(tree: &Tree) -> ReadTree {
             let path = format!("{parent}/{name}");
             let resource = znodes::config_resource(&format!("{kind}/{name}")).expect("both kinds have resources");
             let config = read_config(tree, &resource).unwrap_or_else(|problem| {
-                unusable.push(BadContent { place: path, problem });
+                unusable.push(problem.at(&path));
                 without_unclean_elections(BTreeMap::new())
             });
             // An orphan of a crashed creation says nothing about a topic that is not there.
@@ -258,7 +258,7 @@ pub fn highest_stamp(tree: &Tree) -> i32 {
 }
 
 /// What `/migration` holds. Empty data is no content, as a hand or a crash may leave it.
-pub fn read_migration(tree: &Tree) -> Result<MigrationZnode, znodes::Problem> {
+pub fn read_migration(tree: &Tree) -> Result<MigrationZnode, znodes::Malformed> {
     match tree.get(znodes::MIGRATION) {
         None => Ok(MigrationZnode::Absent),
         Some(node) if node.data.is_empty() => Ok(MigrationZnode::Empty),
@@ -270,7 +270,7 @@ pub fn read_migration(tree: &Tree) -> Result<MigrationZnode, znodes::Problem> {
 }
 
 /// Who rules, by `/controller`.
-pub fn read_controller(tree: &Tree) -> Result<ControllerZnode, znodes::Problem> {
+pub fn read_controller(tree: &Tree) -> Result<ControllerZnode, znodes::Malformed> {
     match tree.get(znodes::CONTROLLER) {
         Some(node) => znodes::decode_controller(&node.data),
         None => Ok(ControllerZnode { controller_id: None, kraft_controller_epoch: -1 }),
@@ -278,7 +278,7 @@ pub fn read_controller(tree: &Tree) -> Result<ControllerZnode, znodes::Problem> 
 }
 
 /// A broker's registration; its epoch is the czxid.
-pub fn read_broker(tree: &Tree, broker_id: i32) -> Result<kedge_metadata_store::Registration, znodes::Problem> {
+pub fn read_broker(tree: &Tree, broker_id: i32) -> Result<kedge_metadata_store::Registration, znodes::Malformed> {
     let node = tree.get(&znodes::broker_path(broker_id)).ok_or("the znode does not exist")?;
     znodes::decode_broker(broker_id, node.stat.czxid, &node.data)
 }
@@ -287,13 +287,13 @@ pub fn read_broker(tree: &Tree, broker_id: i32) -> Result<kedge_metadata_store::
 pub fn read_requests(tree: &Tree) -> Vec<ReassignmentRequest> {
     let Some(node) = tree.get(znodes::REASSIGN_PARTITIONS) else { return Vec::new() };
     znodes::decode_reassignment(&node.data).unwrap_or_else(|problem| {
-        tracing::warn!(path = znodes::REASSIGN_PARTITIONS, problem, "cannot decode a partition reassignment request");
+        tracing::warn!(path = znodes::REASSIGN_PARTITIONS, %problem, "cannot decode a partition reassignment request");
         Vec::new()
     })
 }
 
 /// The overrides of a topic or broker; none where there is no znode.
-pub fn read_config(tree: &Tree, resource: &ConfigResource) -> Result<BTreeMap<String, String>, znodes::Problem> {
+pub fn read_config(tree: &Tree, resource: &ConfigResource) -> Result<BTreeMap<String, String>, znodes::Malformed> {
     let path = znodes::config_path(resource).ok_or("configs of this resource type are not stored in ZooKeeper")?;
     tree.get(&path).map_or(Ok(BTreeMap::new()), |node| znodes::decode_config(&node.data))
 }
@@ -311,7 +311,7 @@ pub fn read_topic(tree: &Tree, topic_name: &str) -> Result<Option<TopicImage>, V
     let path = znodes::topic_path(topic_name);
     let bad = |place: &str, problem| BadContent { place: place.to_owned(), problem };
     let data = tree.get(&path).map(|node| node.data.as_slice()).unwrap_or_default();
-    let znode = TopicZnode::decode(data).map_err(|problem| vec![bad(&path, problem)])?;
+    let znode = TopicZnode::decode(data).map_err(|problem| vec![problem.at(&path)])?;
     let mut problems = Vec::new();
     let mut partitions = BTreeMap::new();
     for (&partition_id, replicas) in &znode.replicas {
@@ -324,7 +324,7 @@ pub fn read_topic(tree: &Tree, topic_name: &str) -> Result<Option<TopicImage>, V
             Some(node) => match StateZnode::decode(&node.data) {
                 Ok(state) => Some((state, node.stat.zk_version)),
                 Err(problem) => {
-                    problems.push(bad(&state_path, problem));
+                    problems.push(problem.at(&state_path));
                     continue;
                 }
             },
@@ -389,11 +389,11 @@ struct Reader<'a> {
 }
 
 impl Reader<'_> {
-    fn take<T>(&mut self, path: &str, result: Result<T, znodes::Problem>) -> Option<T> {
-        result.map_err(|problem| self.bad.push(BadContent { place: path.to_owned(), problem })).ok()
+    fn take<T>(&mut self, path: &str, result: Result<T, znodes::Malformed>) -> Option<T> {
+        result.map_err(|problem| self.bad.push(problem.at(path))).ok()
     }
 
-    fn decode<T>(&mut self, path: &str, decode: fn(&[u8]) -> Result<T, znodes::Problem>) -> Option<T> {
+    fn decode<T>(&mut self, path: &str, decode: fn(&[u8]) -> Result<T, znodes::Malformed>) -> Option<T> {
         let node = self.tree.get(path)?;
         self.take(path, decode(&node.data))
     }

@@ -42,7 +42,7 @@ async fn read_control(zk: &Arc<dyn Zk>) -> Result<Tree, UsersError> {
     for path in [znodes::CONTROLLER_EPOCH, znodes::CONTROLLER] {
         Reader { zk, armed: None }.read_paths(&mut found, &[(path.to_owned(), false)]).await?;
     }
-    match tree::read_controller(&found).map_err(UsersError::Other)?.kraft_controller_epoch {
+    match tree::read_controller(&found).map_err(|problem| UsersError::Other(problem.0))?.kraft_controller_epoch {
         ..0 => Ok(found),
         _ => Err(UsersError::QuorumRules),
     }

@@ -20,6 +20,7 @@ use kedge_metadata_state::{
     image::{BrokerRegistration, Endpoint, LeaderRecoveryState},
     sidecar::ReassignmentRequest,
 };
+use kedge_metadata_store::BadContent;
 use kedge_metadata_store::{ControllerZnode, Progress, Registration};
 use serde_json::{Map, Value};
 
@@ -27,7 +28,28 @@ use self::json::{array, int, ints, joined, object, string, table_order, text};
 pub use self::{offline_lock::OfflineLock, paths::*, security::Subject};
 
 /// What is wrong with a znode's content.
-pub type Problem = String;
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("{0}")]
+pub struct Malformed(pub String);
+
+impl Malformed {
+    /// The same problem, with the path of its znode.
+    pub fn at(self, path: &str) -> BadContent {
+        BadContent { place: path.to_owned(), problem: self.0 }
+    }
+}
+
+impl From<String> for Malformed {
+    fn from(problem: String) -> Malformed {
+        Malformed(problem)
+    }
+}
+
+impl From<&str> for Malformed {
+    fn from(problem: &str) -> Malformed {
+        Malformed(problem.to_owned())
+    }
+}
 
 // ---- /cluster/id, /controller, /controller_epoch ---------------------------------------------------------------------
 
@@ -37,7 +59,7 @@ pub fn encode_cluster_id(cluster_id: &str) -> Vec<u8> {
 }
 
 /// The cluster id.
-pub fn decode_cluster_id(data: &[u8]) -> Result<String, Problem> {
+pub fn decode_cluster_id(data: &[u8]) -> Result<String, Malformed> {
     let document = object(data)?;
     Ok(string(&document, "id")?.to_owned())
 }
@@ -51,7 +73,7 @@ pub fn encode_controller(controller_id: BrokerId, timestamp_ms: i64, kraft_contr
 }
 
 /// Who `/controller` names; version 1 has no KRaft epoch, which reads as −1.
-pub fn decode_controller(data: &[u8]) -> Result<ControllerZnode, Problem> {
+pub fn decode_controller(data: &[u8]) -> Result<ControllerZnode, Malformed> {
     let document = object(data)?;
     let kraft_controller_epoch =
         if document.contains_key("kraftControllerEpoch") { int(&document, "kraftControllerEpoch")? } else { -1 };
@@ -64,9 +86,9 @@ pub fn encode_controller_epoch(controller_epoch: i32) -> Vec<u8> {
 }
 
 /// The controller epoch.
-pub fn decode_controller_epoch(data: &[u8]) -> Result<i32, Problem> {
+pub fn decode_controller_epoch(data: &[u8]) -> Result<i32, Malformed> {
     let digits = std::str::from_utf8(data).map_err(|_| "not valid UTF-8".to_owned())?;
-    digits.trim().parse().map_err(|_| format!("not a number: {digits:?}"))
+    digits.trim().parse().map_err(|_| Malformed(format!("not a number: {digits:?}")))
 }
 
 // ---- /brokers/ids/<id> -----------------------------------------------------------------------------------------------
@@ -100,11 +122,11 @@ pub fn encode_broker(registration: &Registration, timestamp_ms: i64) -> Vec<u8> 
 }
 
 /// A broker's registration, versions 1 to 5 and whatever comes later. `broker_epoch` is the znode's czxid.
-pub fn decode_broker(broker_id: BrokerId, broker_epoch: i64, data: &[u8]) -> Result<Registration, Problem> {
+pub fn decode_broker(broker_id: BrokerId, broker_epoch: i64, data: &[u8]) -> Result<Registration, Malformed> {
     let document = object(data)?;
     let version = int(&document, "version")?;
     if version < 1 {
-        return Err(format!("version {version} is not a version that Kafka writes"));
+        return Err(Malformed(format!("version {version} is not a version that Kafka writes")));
     }
     let listeners = if version == 1 {
         vec![Endpoint {
@@ -120,7 +142,9 @@ pub fn decode_broker(broker_id: BrokerId, broker_epoch: i64, data: &[u8]) -> Res
     if let Some(Value::Object(ranges)) = document.get("features") {
         for (name, range) in ranges {
             let range = range.as_object().ok_or_else(|| format!("feature {name:?} has no version range"))?;
-            let level = |key| int(range, key).and_then(|level| i16::try_from(level).map_err(|error| error.to_string()));
+            let level = |key| {
+                int(range, key).and_then(|level| i16::try_from(level).map_err(|error| Malformed(error.to_string())))
+            };
             features.insert(name.clone(), (level("min_version")?, level("max_version")?));
         }
     }
@@ -140,7 +164,7 @@ pub fn decode_broker(broker_id: BrokerId, broker_epoch: i64, data: &[u8]) -> Res
     Ok(Registration { broker, jmx_port: int(&document, "jmx_port")?, previous_broker_epoch: None })
 }
 
-fn decode_endpoints(document: &Map<String, Value>) -> Result<Vec<Endpoint>, Problem> {
+fn decode_endpoints(document: &Map<String, Value>) -> Result<Vec<Endpoint>, Malformed> {
     let protocols = document.get("listener_security_protocol_map").and_then(Value::as_object);
     let mut names = BTreeSet::new();
     let mut listeners = Vec::new();
@@ -157,7 +181,7 @@ fn decode_endpoints(document: &Map<String, Value>) -> Result<Vec<Endpoint>, Prob
         let code = Endpoint::SECURITY_PROTOCOLS.iter().position(|known| *known == protocol);
         let code = code.ok_or_else(|| format!("{protocol:?} of endpoint {endpoint:?} is not a security protocol"))?;
         if !names.insert(listener_name.clone()) {
-            return Err(format!("two endpoints have the listener name {listener_name}"));
+            return Err(Malformed(format!("two endpoints have the listener name {listener_name}")));
         }
         listeners.push(Endpoint {
             listener_name,
@@ -169,8 +193,8 @@ fn decode_endpoints(document: &Map<String, Value>) -> Result<Vec<Endpoint>, Prob
     Ok(listeners)
 }
 
-fn port(port: i32) -> Result<u16, Problem> {
-    u16::try_from(port).map_err(|_| format!("{port} is not a port"))
+fn port(port: i32) -> Result<u16, Malformed> {
+    u16::try_from(port).map_err(|_| Malformed(format!("{port} is not a port")))
 }
 
 // ---- /brokers/topics/<T> ---------------------------------------------------------------------------------------------
@@ -205,7 +229,7 @@ impl TopicZnode {
     }
 
     /// Versions 1 to 3; `version` itself is not looked at, missing maps are empty.
-    pub fn decode(data: &[u8]) -> Result<TopicZnode, Problem> {
+    pub fn decode(data: &[u8]) -> Result<TopicZnode, Malformed> {
         let document = object(data)?;
         let topic_id = match document.get("topic_id") {
             None => None,
@@ -233,7 +257,7 @@ fn encode_assignment(assignment: &Assignment) -> String {
     format!("{{{}}}", entries.join(","))
 }
 
-fn decode_assignment(document: &Map<String, Value>, key: &str) -> Result<Assignment, Problem> {
+fn decode_assignment(document: &Map<String, Value>, key: &str) -> Result<Assignment, Malformed> {
     let Some(value) = document.get(key) else { return Ok(Assignment::new()) };
     let map = value.as_object().ok_or_else(|| format!("{key} is not an object"))?;
     let mut assignment = Assignment::new();
@@ -280,7 +304,7 @@ impl StateZnode {
     }
 
     /// Reads it.
-    pub fn decode(data: &[u8]) -> Result<StateZnode, Problem> {
+    pub fn decode(data: &[u8]) -> Result<StateZnode, Malformed> {
         let document = object(data)?;
         let recovery =
             if document.contains_key("leader_recovery_state") { int(&document, "leader_recovery_state")? } else { 0 };
@@ -311,7 +335,7 @@ pub fn encode_config<'a>(config: impl IntoIterator<Item = (&'a String, &'a Strin
 /// An entity's overrides. A znode without data, or with nothing but a version, has none.
 ///
 /// Kafka also reads malformed data as "no overrides", and may then delete records by the broker's defaults. Here it is an error.
-pub fn decode_config(data: &[u8]) -> Result<BTreeMap<String, String>, Problem> {
+pub fn decode_config(data: &[u8]) -> Result<BTreeMap<String, String>, Malformed> {
     if data.is_empty() {
         return Ok(BTreeMap::new());
     }
@@ -322,9 +346,9 @@ pub fn decode_config(data: &[u8]) -> Result<BTreeMap<String, String>, Problem> {
     let config = document.get("config").and_then(Value::as_object).ok_or("config is missing or not an object")?;
     let entry = |(key, value): (&String, &Value)| match value {
         Value::String(value) => Ok((key.clone(), value.clone())),
-        _ => Err(format!(
+        _ => Err(Malformed(format!(
             "the value of {key:?} is not a string, so Apache Kafka brokers cannot read any config in this znode"
-        )),
+        ))),
     };
     config.iter().map(entry).collect()
 }
@@ -351,7 +375,7 @@ pub fn decode_config_change(data: &[u8]) -> Option<String> {
 // ---- requests and notices as znodes ------------------------------------------------------------------------------------
 
 /// `/admin/preferred_replica_election`: partitions by topic name.
-pub fn decode_preferred_election(data: &[u8]) -> Result<Vec<(String, PartitionId)>, Problem> {
+pub fn decode_preferred_election(data: &[u8]) -> Result<Vec<(String, PartitionId)>, Malformed> {
     topic_partitions(&object(data)?)
 }
 
@@ -365,7 +389,7 @@ pub fn encode_reassignment(requests: &[ReassignmentRequest]) -> Vec<u8> {
 }
 
 /// What `/admin/reassign_partitions` asks for, by topic and partition; of a partition named twice the last word counts.
-pub fn decode_reassignment(data: &[u8]) -> Result<Vec<ReassignmentRequest>, Problem> {
+pub fn decode_reassignment(data: &[u8]) -> Result<Vec<ReassignmentRequest>, Malformed> {
     let document = object(data)?;
     let mut requests = BTreeMap::new();
     for (value, (topic, partition)) in array(&document, "partitions")?.iter().zip(topic_partitions(&document)?) {
@@ -386,7 +410,7 @@ pub fn encode_isr_notice<'a>(partitions: impl Iterator<Item = (&'a str, Partitio
 }
 
 /// An ISR notice: partitions by topic name.
-pub fn decode_isr_notice(data: &[u8]) -> Result<Vec<(String, PartitionId)>, Problem> {
+pub fn decode_isr_notice(data: &[u8]) -> Result<Vec<(String, PartitionId)>, Malformed> {
     topic_partitions(&object(data)?)
 }
 
@@ -399,11 +423,11 @@ pub fn encode_log_dir_notice(broker_id: BrokerId) -> Vec<u8> {
 }
 
 /// A log-directory notice: the broker that lost one.
-pub fn decode_log_dir_notice(data: &[u8]) -> Result<BrokerId, Problem> {
+pub fn decode_log_dir_notice(data: &[u8]) -> Result<BrokerId, Malformed> {
     int(&object(data)?, "broker")
 }
 
-fn topic_partitions(document: &Map<String, Value>) -> Result<Vec<(String, PartitionId)>, Problem> {
+fn topic_partitions(document: &Map<String, Value>) -> Result<Vec<(String, PartitionId)>, Malformed> {
     let entry = |value: &Value| {
         let entry = value.as_object().ok_or("a partition is not an object")?;
         Ok((string(entry, "topic")?.to_owned(), int(entry, "partition")?))
@@ -433,14 +457,14 @@ impl ProducerIdBlockZnode {
     }
 
     /// The block; none while no block has been handed out.
-    pub fn decode(data: &[u8]) -> Result<Option<ProducerIdBlockZnode>, Problem> {
+    pub fn decode(data: &[u8]) -> Result<Option<ProducerIdBlockZnode>, Malformed> {
         if data.is_empty() {
             return Ok(None);
         }
         let document = object(data)?;
         let bound = |key| {
             let digits = string(&document, key)?;
-            digits.parse().map_err(|_| format!("{key} {digits:?} is not a number"))
+            digits.parse().map_err(|_| Malformed(format!("{key} {digits:?} is not a number")))
         };
         let block = ProducerIdBlockZnode {
             broker_id: int(&document, "broker")?,
@@ -448,7 +472,7 @@ impl ProducerIdBlockZnode {
             block_end: bound("block_end")?,
         };
         if block.block_end == i64::MAX {
-            return Err(format!("block_end {} leaves no valid next producer ID", block.block_end));
+            return Err(Malformed(format!("block_end {} leaves no valid next producer ID", block.block_end)));
         }
         Ok(Some(block))
     }
@@ -460,11 +484,11 @@ pub fn encode_feature() -> Vec<u8> {
 }
 
 /// Finalized levels by name; versions 1 and 2.
-pub fn decode_feature(data: &[u8]) -> Result<BTreeMap<String, i16>, Problem> {
+pub fn decode_feature(data: &[u8]) -> Result<BTreeMap<String, i16>, Malformed> {
     let document = object(data)?;
     let version = int(&document, "version")?;
     if !(1..=2).contains(&version) {
-        return Err(format!("version {version} is not 1 or 2"));
+        return Err(Malformed(format!("version {version} is not 1 or 2")));
     }
     let mut levels = BTreeMap::new();
     if let Some(Value::Object(features)) = document.get("features") {
@@ -496,11 +520,11 @@ pub fn encode_migration(progress: &Progress) -> Vec<u8> {
 }
 
 /// What has been mirrored, and by whom. Its version must be 0.
-pub fn decode_migration(data: &[u8]) -> Result<Progress, Problem> {
+pub fn decode_migration(data: &[u8]) -> Result<Progress, Malformed> {
     let document = object(data)?;
     let version = int(&document, "version")?;
     if version != 0 {
-        return Err(format!("version {version} is not 0"));
+        return Err(Malformed(format!("version {version} is not 0")));
     }
     let offset = document.get("kraft_metadata_offset").and_then(Value::as_i64);
     Ok(Progress {

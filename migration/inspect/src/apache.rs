@@ -6,6 +6,7 @@ use std::{
 };
 
 use kedge_metadata_state::{BrokerId, image::ConfigResourceType, oldest_peer_version::Release};
+use kedge_migration::node_api::NoAnswer;
 use kedge_migration::{
     apache_brokers::{ApacheBroker, ApacheFindings, ApacheSettings},
     decide::BrokerKind,
@@ -66,7 +67,7 @@ pub async fn inspect(
         true => Some(settings(connector, broker_id, address).await.map_err(|error| format!("{address}: {error}"))),
         false => None,
     };
-    ApacheFindings { broker, settings }
+    ApacheFindings { broker, settings: settings.map(|read| read.map_err(NoAnswer)) }
 }
 
 /// The release and the settings of a broker from Kafka 0.11 on. It does not tell migration mode from ZooKeeper mode, nor Kedge from

@@ -3,6 +3,7 @@
 use std::{collections::BTreeMap, time::Duration};
 
 use kedge_metadata_state::BrokerId;
+use kedge_migration::node_api::NoAnswer;
 use kedge_migration::{
     apache_brokers::ApacheFindings,
     decide::BrokerKind,
@@ -29,7 +30,7 @@ pub struct AskedBroker {
     /// How and where it answered.
     pub way: Option<(SharedConnector, String)>,
     /// What it said, or why it could not be asked.
-    pub answer: Result<Box<NodeDescription>, String>,
+    pub answer: Result<Box<NodeDescription>, NoAnswer>,
     /// What is known of it, if it answered as Apache Kafka.
     pub apache: Option<ApacheFindings>,
 }
@@ -71,18 +72,20 @@ async fn ask_broker(connectors: &Connectors, broker_id: BrokerId, broker: &Broke
                 }
                 Err(Silence { why, apache: Some(broker), .. }) => {
                     let found = apache::inspect(connector, broker_id, &address, broker).await;
-                    return AskedBroker { way: None, answer: Err(why), apache: Some(found) };
+                    return AskedBroker { way: None, answer: Err(NoAnswer(why)), apache: Some(found) };
                 }
                 Err(silence) => silences.push(silence.why),
             }
         }
         if !silences.is_empty() {
-            return AskedBroker { way: None, answer: Err(silences.join("; ")), apache: None };
+            return AskedBroker { way: None, answer: Err(NoAnswer(silences.join("; "))), apache: None };
         }
     }
     AskedBroker {
         way: None,
-        answer: Err("the broker has no listener whose security protocol is configured in --command-config".to_owned()),
+        answer: Err(NoAnswer::new(
+            "the broker has no listener whose security protocol is configured in --command-config",
+        )),
         apache: None,
     }
 }
@@ -132,6 +135,20 @@ pub async fn describe(
     }
 }
 
+/// Why a broker did not get the migration settings.
+#[derive(Debug, thiserror::Error)]
+pub enum ArmError {
+    /// It has refused them, for these reasons.
+    #[error("broker {0} rejected the migration settings: {1}")]
+    Refused(BrokerId, String),
+    /// The broker at this address has answered something else.
+    #[error("broker {0} at {1} sent an unexpected response to the migration settings")]
+    UnexpectedResponse(BrokerId, String),
+    /// It could not be asked.
+    #[error("broker {0}: {1}")]
+    Call(BrokerId, kedge_net::node_api::NodeCallError),
+}
+
 /// Arms every broker, one after the other, and answers with those that were not armed for this quorum yet.
 ///
 /// # Errors
@@ -139,7 +156,7 @@ pub async fn describe(
 pub async fn arm_brokers(
     brokers: &BTreeMap<BrokerId, AskedBroker>,
     order: &ArmOrder,
-) -> Result<Vec<BrokerId>, Vec<String>> {
+) -> Result<Vec<BrokerId>, Vec<ArmError>> {
     let (mut armed, mut problems) = (Vec::new(), Vec::new());
     for (broker_id, asked) in brokers {
         let Some((connector, address)) = &asked.way else { continue };
@@ -148,11 +165,10 @@ pub async fn arm_brokers(
             Ok(NodeReply::Done { .. }) => armed.push(*broker_id),
             Ok(NodeReply::Refused { problems: why }) => {
                 let why: Vec<String> = why.iter().map(refusal).collect();
-                problems.push(format!("broker {broker_id} rejected the migration settings: {}", why.join("; ")));
+                problems.push(ArmError::Refused(*broker_id, why.join("; ")));
             }
-            Ok(_) => problems
-                .push(format!("broker {broker_id} at {address} sent an unexpected response to the migration settings")),
-            Err(error) => problems.push(format!("broker {broker_id}: {error}")),
+            Ok(_) => problems.push(ArmError::UnexpectedResponse(*broker_id, address.clone())),
+            Err(error) => problems.push(ArmError::Call(*broker_id, error)),
         }
     }
     if problems.is_empty() { Ok(armed) } else { Err(problems) }

@@ -21,7 +21,7 @@ pub enum OfflineError {
     Config(#[from] ConfigError),
     /// Its `password.encoder.*` settings cannot be used.
     #[error("{0}")]
-    PasswordEncoder(String),
+    PasswordEncoder(kedge_security::password_encoder::NotANumber),
     /// ZooKeeper cannot be reached, or the second reader failed.
     #[error(transparent)]
     Inspect(#[from] InspectError),

@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use async_trait::async_trait;
 use kedge_inspect::tree;
 use kedge_metadata_state::BrokerId;
+use kedge_migration::node_api::NoAnswer;
 use kedge_migration::{
     node_api::NodeDescription,
     readiness::{Findings, QuorumFindings},
@@ -44,7 +45,7 @@ impl SecondReader for ModelReader {
         &self,
         brokers: BTreeMap<BrokerId, Option<NodeDescription>>,
         quorum: QuorumFindings,
-    ) -> Result<Findings, String> {
+    ) -> Result<Findings, NoAnswer> {
         let mut findings = may_block(|| tree::findings(&summarize(&self.model.tree()), &brokers, Some(quorum)));
         // The outcome already lists these, and no replica of the copy will ever catch up.
         findings.under_replicated.clear();
@@ -54,12 +55,12 @@ impl SecondReader for ModelReader {
         Ok(findings)
     }
 
-    async fn tree_summary(&self) -> Result<TreeSummary, String> {
+    async fn tree_summary(&self) -> Result<TreeSummary, NoAnswer> {
         Ok(may_block(|| tree::tree_summary(&summarize(&self.model.tree()))))
     }
 
     /// The real reader does not decode everything again during a pause, so this one must not make the pause longer either.
-    async fn followed_summary(&self) -> Result<TreeSummary, String> {
+    async fn followed_summary(&self) -> Result<TreeSummary, NoAnswer> {
         let now = self.model.tree();
         let is_current = |(known, _): &(TreeModel, TreeSummary)| {
             now.changed_since(known).all(|path| path == kedge_zookeeper::znodes::MIGRATION)

@@ -4,6 +4,7 @@
 //! No clock says how long a freeze may last: the work grows with the cluster. It goes on for as long as ZooKeeper answers and
 //! nothing has to be begun anew again and again.
 
+use crate::node_api::NoAnswer;
 use kedge_metadata_state::MonotonicTime;
 
 use super::{Driver, Fleet, Listing, Work};
@@ -80,11 +81,11 @@ impl Driver {
         }
     }
 
-    pub(super) fn read_ahead(&mut self, read: Result<(), String>) {
+    pub(super) fn read_ahead(&mut self, read: Result<(), NoAnswer>) {
         match read {
             Ok(()) if self.ahead == Ahead::Outdated => self.ahead = Ahead::Padded { catch_ups: CATCH_UPS_MAX },
             Ok(()) => self.ahead = Ahead::Read,
-            Err(reason) => self.retry_later(reason),
+            Err(NoAnswer(reason)) => self.retry_later(reason),
         }
     }
 

@@ -2,6 +2,7 @@
 
 use std::{collections::BTreeSet, fmt, sync::Arc};
 
+use crate::node_api::NoAnswer;
 use kedge_metadata_state::{BrokerId, Image, Record, history::Monitoring, sidecar::ForeignWrite};
 use kedge_metadata_store::{
     Claim, ClaimError, Claimant, CommitError, CommitReply, ControllerZnode, KRaftEpoch, LoadError, MirrorPlan, Outcome,
@@ -224,7 +225,7 @@ pub enum Reply {
     /// To [`Work::Stage`].
     Staged(Result<Box<Staged>, LoadError>),
     /// To [`Work::Inspect`]; the error says why ZooKeeper could not be reached.
-    Inspected(Result<Inspection, String>),
+    Inspected(Result<Inspection, NoAnswer>),
     /// To [`Work::Confirm`]: this node leads the quorum, and did when it was asked.
     Confirmed(bool),
     /// To [`Work::Seize`] and [`Work::Adopt`].
@@ -244,7 +245,7 @@ pub enum Reply {
     /// To [`Work::Verify`], with what differs, or why the two cannot be compared.
     Verified(Verdict, Vec<String>),
     /// To [`Work::ReadAhead`]; the error says why the tree cannot be read.
-    ReadAhead(Result<(), String>),
+    ReadAhead(Result<(), NoAnswer>),
     /// To [`Work::ListPushes`]: the brokers that had accepted every push.
     PushesListed(BTreeSet<BrokerId>),
     /// To [`Work::HandOver`]; the tree, not this answer, says who rules.

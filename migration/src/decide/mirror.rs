@@ -1,5 +1,6 @@
 //! The claim, Fwd4, and the tree that follows the log. Pure.
 
+use crate::node_api::NoAnswer;
 use kedge_metadata_state::{
     SidecarRecord,
     records::{MetadataRecord, ProducerIdsRecord},
@@ -69,10 +70,10 @@ impl Driver {
         });
     }
 
-    pub(super) fn inspected(&mut self, inspected: Result<Inspection, String>) {
+    pub(super) fn inspected(&mut self, inspected: Result<Inspection, NoAnswer>) {
         let inspection = match inspected {
             Ok(inspection) => inspection,
-            Err(reason) => return self.retry_later(reason),
+            Err(NoAnswer(reason)) => return self.retry_later(reason),
         };
         let is_own = match self.is_filling_named_zookeeper() {
             true => self.is_destination_own(&inspection),

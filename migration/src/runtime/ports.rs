@@ -6,6 +6,7 @@ use std::{
     sync::Arc,
 };
 
+use crate::node_api::NoAnswer;
 use async_trait::async_trait;
 use kedge_metadata_state::{BrokerId, Image, Record, image::ZkMigrationState, undo::UndoFacts};
 use kedge_metadata_store::{ClaimError, CommitReply, KRaftEpoch, Mirror, Position, PushProgress, RefusedRegistration};
@@ -191,12 +192,12 @@ pub trait SecondReader: Send + Sync {
         &self,
         brokers: BTreeMap<BrokerId, Option<NodeDescription>>,
         quorum: QuorumFindings,
-    ) -> Result<Findings, String>;
+    ) -> Result<Findings, NoAnswer>;
     /// The tree, to be compared: all of it, read anew.
-    async fn tree_summary(&self) -> Result<TreeSummary, String>;
+    async fn tree_summary(&self) -> Result<TreeSummary, NoAnswer>;
     /// The same, but from the second call on only what has changed since is read, until [`Self::forget`]. For the proof in a
     /// freeze.
-    async fn followed_summary(&self) -> Result<TreeSummary, String> {
+    async fn followed_summary(&self) -> Result<TreeSummary, NoAnswer> {
         self.tree_summary().await
     }
     /// The client library through which [`Self::tree_summary`] reads; none if it uses no real ZooKeeper.

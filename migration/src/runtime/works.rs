@@ -2,6 +2,7 @@
 
 use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
+use crate::node_api::NoAnswer;
 use kedge_metadata_state::{BrokerId, Dialect, Image, image::ZkMigrationState};
 use kedge_metadata_store::{ClaimError, KRaftEpoch, LoadError, TreeControl, TreeListing, UncarriedCounts};
 use parking_lot::{Mutex, MutexGuard};
@@ -53,7 +54,7 @@ impl Worker {
         match work {
             Work::Stage => Reply::Staged(self.stage().await.map(Box::new)),
             Work::Inspect => {
-                let control = mirror.inspect().await.map_err(LoadError::into_cause);
+                let control = mirror.inspect().await.map_err(|error| NoAnswer(error.into_cause()));
                 Reply::Inspected(control.map(|control| self.inspection(control)))
             }
             Work::Confirm => Reply::Confirmed(quorum.confirm(self.kraft_epoch).await),
@@ -160,7 +161,7 @@ impl Worker {
         let described = described.into_iter().map(|(broker_id, answer)| (broker_id, answer.ok())).collect();
         let quorum = fleet::quorum_findings(&self.ports, &image, &self.cluster_id);
         let found = self.ports.second_reader.findings(described, quorum).await;
-        let mut findings = found.map_err(LoadError::Unavailable)?;
+        let mut findings = found.map_err(|why| LoadError::Unavailable(why.0))?;
         // Without the list of brokers their connections cannot be checked. Undecodable znodes may be the cause: they block the
         // migration too, and tell the operator more.
         if let Err(reason) = inspected
@@ -182,7 +183,7 @@ impl Worker {
         Some(Loaded { image: term.image, at: term.at })
     }
 
-    async fn read_ahead(&self, successor: Option<BrokerId>) -> Result<(), String> {
+    async fn read_ahead(&self, successor: Option<BrokerId>) -> Result<(), NoAnswer> {
         let address = successor.zip(self.term()).and_then(|(id, term)| fleet::address(&self.ports, &term.image, id));
         let by_successor = async {
             if let Some(address) = address {
@@ -230,9 +231,10 @@ impl Worker {
             // The driver drains the mirror before it compares in a freeze.
             let is_mirrored = is_frozen || self.board().has_mirrored(before.at.last_offset);
             let tree = match is_frozen {
-                true => self.ports.second_reader.followed_summary().await?,
-                false => self.ports.second_reader.tree_summary().await?,
+                true => self.ports.second_reader.followed_summary().await,
+                false => self.ports.second_reader.tree_summary().await,
             };
+            let tree = tree.map_err(|why| why.0)?;
             let after = self.term().ok_or("this controller is no longer active")?;
             let mut proof = verify::compare(&tree, &after.image, before.at != after.at);
             proof.zookeeper_client = self.ports.second_reader.client();

@@ -64,7 +64,7 @@ fn refused(error: ErrorCode) -> Answer<EnvelopeResponse> {
 /// The inner request's context and body: the original sender, not the broker in between.
 fn open(outer: &RequestContext, request: &EnvelopeRequest) -> Result<(RequestContext, Decoder), (ErrorCode, String)> {
     let (header, input) =
-        read_header(request.request_data.clone()).map_err(|error| (ErrorCode::UNSUPPORTED_VERSION, error))?;
+        read_header(request.request_data.clone()).map_err(|error| (ErrorCode::UNSUPPORTED_VERSION, error.0))?;
     let principal = match &request.request_principal {
         Some(bytes) => read_principal(bytes).map_err(|error| (ErrorCode::PRINCIPAL_DESERIALIZATION_FAILURE, error))?,
         None => {

@@ -95,7 +95,7 @@ impl Connection {
             let (header, token) = match framing {
                 Framing::Raw => (None, frame),
                 Framing::Requests => {
-                    let (header, mut input) = read_header(frame).map_err(Ended::Refused)?;
+                    let (header, mut input) = read_header(frame).map_err(|invalid| Ended::Refused(invalid.0))?;
                     if header.api_key != ApiKey::SASL_AUTHENTICATE {
                         return Err(Ended::Refused(format!(
                             "unexpected {} request during SASL authentication",
@@ -178,7 +178,7 @@ impl Connection {
                 Some(frame) => (frame, None),
                 None => self.read_frame(bounds).await?,
             };
-            let (header, mut input) = read_header(frame.clone()).map_err(Ended::Refused)?;
+            let (header, mut input) = read_header(frame.clone()).map_err(|invalid| Ended::Refused(invalid.0))?;
             match header.api_key {
                 ApiKey::API_VERSIONS => {
                     let handled = match self.begin(frame).await?.response {

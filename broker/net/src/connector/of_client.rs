@@ -1,4 +1,4 @@
-//! The way of a client, as its properties say.
+//! Builds a client's connector from its properties.
 
 use std::{io, sync::Arc};
 
@@ -10,25 +10,21 @@ use kedge_security::{
 };
 use tokio::sync::{OnceCell, watch};
 
-use super::{Connector, Opened, SharedConnector, log_in, mismatch::Diagnosing, plain, secured::provider_keys, tls};
+use super::{
+    Connector, ConnectorError, Opened, SharedConnector, log_in, mismatch::Diagnosing, plain, secured::provider_keys,
+    tls,
+};
 use crate::{clock::SystemClock, identity_provider};
 
 /// Connects as a client's `security.protocol` and the keys that belong to it say. The options of a JVM may name a JAAS file and a truststore.
-///
-/// # Errors
-/// A sentence that names the key at fault.
-pub fn of_client(keys: &ListenerKeys, jvm_options: &str) -> Result<SharedConnector, String> {
+pub fn of_client(keys: &ListenerKeys, jvm_options: &str) -> Result<SharedConnector, ConnectorError> {
     let protocol = keys.get("security.protocol").unwrap_or("PLAINTEXT").to_uppercase();
     let (is_tls, is_sasl) = match protocol.as_str() {
         "PLAINTEXT" => (false, false),
         "SSL" => (true, false),
         "SASL_PLAINTEXT" => (false, true),
         "SASL_SSL" => (true, true),
-        other => {
-            return Err(format!(
-                "security.protocol: {other:?} is not one of PLAINTEXT, SSL, SASL_PLAINTEXT and SASL_SSL"
-            ));
-        }
+        _ => return Err(ConnectorError::UnknownProtocol(protocol)),
     };
     let below = match is_tls {
         true => with_tls(keys, jvm_options)?,
@@ -38,12 +34,16 @@ pub fn of_client(keys: &ListenerKeys, jvm_options: &str) -> Result<SharedConnect
     Ok(Arc::new(Diagnosing { inner, is_tls, is_sasl }))
 }
 
-fn with_tls(keys: &ListenerKeys, jvm_options: &str) -> Result<SharedConnector, String> {
+fn with_tls(keys: &ListenerKeys, jvm_options: &str) -> Result<SharedConnector, ConnectorError> {
     let keys = with_jvm_truststore(keys, jvm_options)?;
-    Ok(tls(plain(), ClientTls::new(&keys).map_err(|error| error.to_string())?))
+    Ok(tls(plain(), ClientTls::new(&keys)?))
 }
 
-fn with_sasl(below: SharedConnector, keys: &ListenerKeys, jvm_options: &str) -> Result<SharedConnector, String> {
+fn with_sasl(
+    below: SharedConnector,
+    keys: &ListenerKeys,
+    jvm_options: &str,
+) -> Result<SharedConnector, ConnectorError> {
     let mechanism = chosen_mechanism(keys, "sasl.mechanism")?;
     let modules = client_modules(keys, &jaas_sections(jvm_options)?)?;
     Ok(match login_source(mechanism, &modules, keys)? {

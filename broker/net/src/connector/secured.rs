@@ -1,31 +1,52 @@
-//! The way to nodes that want to know who connects.
+//! Connects to nodes that require authentication.
 
 use kedge_security::{
     ListenerKeys,
     sasl::{
-        Mechanism,
+        Mechanism, SaslError,
         client::ClientLogin,
         jaas::LoginModule,
         keys::{LoginSource, login_source},
     },
-    tls::ClientTls,
+    tls::{ClientTls, JvmTruststoreError, TlsError},
 };
 use tokio::sync::watch;
 
 use super::{SharedConnector, log_in, plain, tls};
-use crate::{blocking::may_block, clock::SharedClock, identity_provider};
+use crate::{
+    blocking::may_block,
+    clock::SharedClock,
+    identity_provider::{self, ProviderError},
+};
 
-/// Logs in by a mechanism, as its login modules say, on what `below` opens.
-///
-/// # Errors
-/// A sentence that names the key or the module at fault, an identity provider that gives no token, or a KDC that gives no ticket.
+/// Why the security settings give no connector. The message names the key or the login module at fault.
+#[derive(Debug, thiserror::Error)]
+pub enum ConnectorError {
+    /// `security.protocol` has this value.
+    #[error("security.protocol: {0:?} is not one of PLAINTEXT, SSL, SASL_PLAINTEXT and SASL_SSL")]
+    UnknownProtocol(String),
+    /// A keystore or truststore cannot be used.
+    #[error(transparent)]
+    Tls(#[from] TlsError),
+    /// The JVM's truststore cannot be used.
+    #[error(transparent)]
+    JvmTruststore(#[from] JvmTruststoreError),
+    /// The SASL settings are invalid, or the KDC gives no ticket.
+    #[error(transparent)]
+    Sasl(#[from] SaslError),
+    /// The identity provider gives no token.
+    #[error(transparent)]
+    Provider(#[from] ProviderError),
+}
+
+/// Authenticates each connection that `below` opens, with this mechanism and its login modules.
 pub async fn logging_in(
     below: SharedConnector,
     mechanism: Mechanism,
     modules: &[LoginModule],
     keys: &ListenerKeys,
     clock: &SharedClock,
-) -> Result<SharedConnector, String> {
+) -> Result<SharedConnector, ConnectorError> {
     let login = match login_source(mechanism, modules, keys)? {
         LoginSource::Known(login) => {
             if let ClientLogin::Gssapi(kerberos) = &login {
@@ -40,12 +61,9 @@ pub async fn logging_in(
     Ok(log_in::over(below, login))
 }
 
-/// The way to an identity provider. As in Kafka, the keys `ssl.*` for it stand among the options of the login module.
-///
-/// # Errors
-/// A store cannot be read.
-pub fn to_provider(modules: &[LoginModule]) -> Result<SharedConnector, String> {
-    let client = ClientTls::new(&provider_keys(modules)).map_err(|problem| problem.to_string())?;
+/// Connects to an identity provider. As in Kafka, its `ssl.*` keys are options of the login module.
+pub fn to_provider(modules: &[LoginModule]) -> Result<SharedConnector, ConnectorError> {
+    let client = ClientTls::new(&provider_keys(modules))?;
     Ok(tls(plain(), client))
 }
 

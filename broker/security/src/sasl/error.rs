@@ -41,13 +41,6 @@ impl SaslError {
     }
 }
 
-/// For callers that report every kind of error in the same way, such as the startup of a node.
-impl From<SaslError> for String {
-    fn from(error: SaslError) -> String {
-        error.to_string()
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -332,7 +332,7 @@ mod tests {
             login_source(Mechanism::OauthBearer, &[], &provider).unwrap_err(),
         ];
         assert!(refusals.iter().all(|error| matches!(error, SaslError::Config(_))));
-        let told = refusals.map(String::from).join("\n");
+        let told = refusals.map(|error| error.to_string()).join("\n");
         assert!(!told.contains("tiger"), "{told}");
         insta::assert_snapshot!(told);
     }

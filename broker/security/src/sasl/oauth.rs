@@ -296,7 +296,7 @@ mod tests {
             check(&strict, json!({"iss": "other", "aud": "kafka"})),
             check(&strict, json!({"iss": "idp", "aud": ["x"]})),
         ];
-        insta::assert_snapshot!(refused.map(Result::unwrap_err).map(String::from).join("\n"));
+        insta::assert_snapshot!(refused.map(Result::unwrap_err).map(|error| error.to_string()).join("\n"));
     }
 
     /// The default of Apache Kafka believes the first of these.

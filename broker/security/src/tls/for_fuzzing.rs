@@ -10,7 +10,7 @@ use rustls::{
 };
 
 use super::{
-    chain,
+    TlsError, chain,
     principal::{PrincipalRules, java_name},
     verify::{ClientVerifier, ServerVerifier, Trust},
 };
@@ -19,8 +19,10 @@ use super::{
 ///
 /// # Errors
 /// The rules are malformed.
-pub fn map_principal(rules: &str, name: &str) -> Result<Option<String>, String> {
-    Ok(PrincipalRules::parse(rules)?.apply(name))
+pub fn map_principal(rules: &str, name: &str) -> Result<Option<String>, TlsError> {
+    Ok(PrincipalRules::parse(rules)
+        .map_err(|problem| TlsError::new("ssl.principal.mapping.rules", problem))?
+        .apply(name))
 }
 
 /// The subject of a client's certificate, or None if its chain is refused. `now` is the time since 1970.

@@ -9,11 +9,16 @@ const LOCATION: &str = "javax.net.ssl.trustStore";
 const PASSWORD: &str = "javax.net.ssl.trustStorePassword";
 const TYPE: &str = "javax.net.ssl.trustStoreType";
 
+/// Why the JVM's truststore cannot be read.
+#[derive(Debug, thiserror::Error)]
+#[error("{property} in KAFKA_OPTS: {problem}")]
+pub struct JvmTruststoreError {
+    property: &'static str,
+    problem: String,
+}
+
 /// A client's keys, with the JVM's truststore if they have none of their own. As in Java, a file that does not exist is skipped.
-///
-/// # Errors
-/// The store cannot be read. The sentence names the property.
-pub fn with_jvm_truststore(keys: &ListenerKeys, jvm_options: &str) -> Result<ListenerKeys, String> {
+pub fn with_jvm_truststore(keys: &ListenerKeys, jvm_options: &str) -> Result<ListenerKeys, JvmTruststoreError> {
     let property = |name| jvm_property(jvm_options, name).filter(|value| !value.is_empty());
     let is_set = |key| keys.get(key).is_some_and(|value| !value.is_empty());
     let has_own = is_set("ssl.truststore.location") || is_set("ssl.truststore.certificates");
@@ -21,7 +26,8 @@ pub fn with_jvm_truststore(keys: &ListenerKeys, jvm_options: &str) -> Result<Lis
     // Java reads JKS and PKCS12 whichever of the two is named. The other types belong to providers, such as PKCS11.
     let is_file_format = |name: &String| ["JKS", "PKCS12"].iter().any(|known| name.eq_ignore_ascii_case(known));
     if let Some(other) = property(TYPE).filter(|name| !is_file_format(name)) {
-        return Err(format!("{TYPE} in KAFKA_OPTS: {other} is not supported; set ssl.truststore.location instead"));
+        let problem = format!("{other} is not supported; set ssl.truststore.location instead");
+        return Err(JvmTruststoreError { property: TYPE, problem });
     }
     if !Path::new(&location).is_file() {
         return Ok(keys.clone());
@@ -32,8 +38,8 @@ pub fn with_jvm_truststore(keys: &ListenerKeys, jvm_options: &str) -> Result<Lis
     match trust_store(&keys) {
         Ok(_) => Ok(keys),
         Err(error) => {
-            let name = if error.key == "ssl.truststore.password" { PASSWORD } else { LOCATION };
-            Err(format!("{name} in KAFKA_OPTS: {}", error.problem))
+            let property = if error.key == "ssl.truststore.password" { PASSWORD } else { LOCATION };
+            Err(JvmTruststoreError { property, problem: error.problem })
         }
     }
 }
@@ -46,7 +52,8 @@ mod tests {
 
     /// How many certificates are trusted. None stands for those of the operating system.
     fn trusted(own: &str, options: &str) -> Result<Option<usize>, String> {
-        let keys = with_jvm_truststore(&keys(&own.replace("DIR", DIR)), &options.replace("DIR", DIR))?;
+        let keys = with_jvm_truststore(&keys(&own.replace("DIR", DIR)), &options.replace("DIR", DIR))
+            .map_err(|error| error.to_string())?;
         Ok(trust_store(&keys).unwrap().map(|certificates| certificates.len()))
     }
 

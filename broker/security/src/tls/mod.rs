@@ -38,7 +38,7 @@ pub use tokio_rustls::TlsStream;
 use tokio_rustls::{TlsAcceptor, TlsConnector};
 use x509_parser::{certificate::X509Certificate, prelude::FromDer};
 
-pub use self::jvm_truststore::with_jvm_truststore;
+pub use self::jvm_truststore::{JvmTruststoreError, with_jvm_truststore};
 use self::{
     explain::{End, explained},
     own::OwnCertificate,

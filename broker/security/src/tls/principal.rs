@@ -112,8 +112,8 @@ impl PrincipalRules {
                 let (case, behind) = java_regex::case(behind);
                 rest = behind;
                 rules.push(Some(Rule {
-                    pattern: java_regex::compile(pattern)?,
-                    whole: java_regex::compile_whole(pattern)?,
+                    pattern: java_regex::compile(pattern).map_err(|error| error.to_string())?,
+                    whole: java_regex::compile_whole(pattern).map_err(|error| error.to_string())?,
                     replacement: replacement.to_owned(),
                     case,
                 }));

@@ -5,6 +5,7 @@ use std::{collections::BTreeMap, sync::Arc, time::Duration};
 use async_trait::async_trait;
 use kedge_inspect::tree::{self, FollowedTree, Place};
 use kedge_metadata_state::BrokerId;
+use kedge_migration::node_api::NoAnswer;
 use kedge_migration::{
     node_api::NodeDescription,
     readiness::{Findings, QuorumFindings},
@@ -34,12 +35,12 @@ impl TreeReader {
         TreeReader { nodes, keys, encoder, followed: Mutex::default() }
     }
 
-    fn place(&self) -> Result<Place, String> {
-        Ok((self.keys)()?.place)
+    fn place(&self) -> Result<Place, NoAnswer> {
+        Ok((self.keys)().map_err(NoAnswer)?.place)
     }
 
-    fn agreed_place(&self) -> Result<Place, String> {
-        self.nodes.agreed_place(self.place()?)
+    fn agreed_place(&self) -> Result<Place, NoAnswer> {
+        self.nodes.agreed_place(self.place()?).map_err(NoAnswer)
     }
 
     fn decoded(&self, mut summary: TreeSummary) -> TreeSummary {
@@ -60,9 +61,9 @@ impl SecondReader for TreeReader {
         &self,
         brokers: BTreeMap<BrokerId, Option<NodeDescription>>,
         quorum: QuorumFindings,
-    ) -> Result<Findings, String> {
+    ) -> Result<Findings, NoAnswer> {
         let summary = self.followed.lock().await.inspect(&self.place()?, TREE_TIMEOUT).await;
-        let summary = summary.map_err(|error| error.to_string())?;
+        let summary = summary.map_err(NoAnswer::new)?;
         let mut findings = tree::findings(&summary, &brokers, Some(quorum));
         let of_brokers = summary.configs.iter().filter(|(entity, _)| entity.starts_with("brokers/"));
         let encoded = of_brokers.flat_map(|(_, config)| config.values()).filter(|value| is_encoded(value));
@@ -70,14 +71,14 @@ impl SecondReader for TreeReader {
         Ok(findings)
     }
 
-    async fn tree_summary(&self) -> Result<TreeSummary, String> {
+    async fn tree_summary(&self) -> Result<TreeSummary, NoAnswer> {
         let summary = tree::read_tree(&self.agreed_place()?, TREE_TIMEOUT).await;
-        Ok(self.decoded(tree::tree_summary(&summary.map_err(|error| error.to_string())?)))
+        Ok(self.decoded(tree::tree_summary(&summary.map_err(NoAnswer::new)?)))
     }
 
-    async fn followed_summary(&self) -> Result<TreeSummary, String> {
+    async fn followed_summary(&self) -> Result<TreeSummary, NoAnswer> {
         let summary = self.followed.lock().await.for_proof(&self.agreed_place()?, TREE_TIMEOUT).await;
-        Ok(self.decoded(summary.map_err(|error| error.to_string())?))
+        Ok(self.decoded(summary.map_err(NoAnswer::new)?))
     }
 
     fn client(&self) -> Option<ZooKeeperClient> {

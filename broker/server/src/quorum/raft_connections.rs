@@ -7,6 +7,7 @@ use std::{collections::BTreeMap, time::Duration};
 use async_trait::async_trait;
 use bytes::{BufMut, Bytes, BytesMut};
 use kedge_metadata_state::BrokerId;
+use kedge_net::dispatch::InvalidRequest;
 use kedge_net::{
     client::{ClientError, NodeConnection},
     connector::SharedConnector,
@@ -18,14 +19,14 @@ use parking_lot::Mutex;
 use self::kafka_requests::Sender;
 
 /// A body is one byte that says which RPC, then the RPC.
-pub(crate) async fn handle_raft_rpc(node: RaftNode, body: Bytes) -> Result<Bytes, String> {
+pub(crate) async fn handle_raft_rpc(node: RaftNode, body: Bytes) -> Result<Bytes, InvalidRequest> {
     let rpc = match body.first() {
         Some(0) => RaftRpc::Append,
         Some(1) => RaftRpc::Vote,
         Some(2) => RaftRpc::Snapshot,
         Some(3) => RaftRpc::Handover,
         Some(4) => RaftRpc::Reconfiguration,
-        kind => return Err(format!("Raft RPC of unknown kind {kind:?}")),
+        kind => return Err(InvalidRequest(format!("Raft RPC of unknown kind {kind:?}"))),
     };
     Ok(node.handle_rpc(rpc, body.slice(1..)).await)
 }

@@ -65,7 +65,8 @@ impl ZooKeeperKeys {
             None => Ok(ensemble(Access::default()).into()),
         };
         let place = place.map_err(|error| StartupError::Unsupported(error.to_string()))?;
-        let encoder = PasswordEncoderConfig::read(&keys).map_err(StartupError::Unsupported)?;
+        let encoder =
+            PasswordEncoderConfig::read(&keys).map_err(|error| StartupError::Unsupported(error.to_string()))?;
         Ok(ZooKeeperKeys { place, encoder: Arc::new(PasswordEncoder::new(encoder)) })
     }
 

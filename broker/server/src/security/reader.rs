@@ -45,6 +45,8 @@ enum Problem {
     Tls(#[from] TlsError),
     #[error(transparent)]
     Sasl(#[from] SaslError),
+    #[error(transparent)]
+    Connector(#[from] connector::ConnectorError),
     #[error("{0}")]
     Other(String),
 }
@@ -116,7 +118,7 @@ impl ListenerSettings {
                 Verification::Local(verifier) => verifier,
                 Verification::Tokens { provider, url, rules, refresh } => {
                     let tokens = identity_provider::bearer_tokens(provider, url, rules, refresh).await;
-                    Verifier::OauthBearer(tokens.map_err(|problem| Problem::Other(problem).of(&self.name))?)
+                    Verifier::OauthBearer(tokens.map_err(|problem| Problem::Connector(problem.into()).of(&self.name))?)
                 }
             };
             mechanisms.push((verifier, session_max));
@@ -139,7 +141,7 @@ impl OutgoingSettings {
         let below = self.tls.map_or_else(connector::plain, |client| connector::tls(connector::plain(), client));
         let Some((mechanism, modules)) = self.login else { return Ok(below) };
         let connector = connector::logging_in(below, mechanism, &modules, &self.keys, clock).await;
-        connector.map_err(|problem| Problem::Other(problem).of(&self.listener))
+        connector.map_err(|problem| Problem::Connector(problem).of(&self.listener))
     }
 }
 
@@ -213,7 +215,7 @@ impl<'a> Reader<'a> {
                 Mechanism::Gssapi => Verification::Local(Verifier::Gssapi(Arc::new(Acceptor::new(&modules, keys)?))),
                 Mechanism::OauthBearer => {
                     let (url, rules, refresh) = keys::token_rules(keys)?;
-                    let provider = connector::to_provider(&modules).map_err(Problem::Other)?;
+                    let provider = connector::to_provider(&modules)?;
                     Verification::Tokens { provider, url, rules, refresh }
                 }
             };
@@ -265,7 +267,7 @@ impl<'a> Reader<'a> {
         let modules = self.modules(keys, listener, mechanism)?;
         match keys::login_source(mechanism, &modules, keys) {
             Ok(LoginSource::Known(_)) => {}
-            Ok(LoginSource::Provider(_)) => drop(connector::to_provider(&modules).map_err(Problem::Other)?),
+            Ok(LoginSource::Provider(_)) => drop(connector::to_provider(&modules)?),
             Err(_) if modules.is_empty() => return Err(no_module("this node has no credentials", listener, mechanism)),
             Err(error) => return Err(error.into()),
         }

@@ -252,7 +252,7 @@ impl<'a> Brokers<'a> {
     /// One request on a connection of its own.
     fn ask<R: Request>(&self, at: Broker, login: Login<'_>, request: &R) -> Result<R::Response, String> {
         let keys = kedge_config::client_keys(self.credentials.client(login).iter()).unwrap();
-        let connector = connector::of_client(&keys, "")?;
+        let connector = connector::of_client(&keys, "").map_err(|error| error.to_string())?;
         let answer = self.runtime.block_on(async {
             let mut connection = NodeConnection::connect(&connector, &self.addresses[at], "test", SOON).await?;
             connection.call_newest(R::MIN_VERSION..=R::MAX_VERSION, request, SOON).await

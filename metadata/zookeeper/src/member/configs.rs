@@ -49,7 +49,7 @@ impl Actor {
             Err(problem) => {
                 tracing::error!(
                     path = znodes::config_path(&resource),
-                    problem,
+                    %problem,
                     "ignoring a config znode that cannot be decoded"
                 );
                 None

@@ -80,7 +80,7 @@ async fn replicated_partitions(
     Ok(partitions)
 }
 
-fn bad(path: &str, problem: &str) -> MemberError {
+fn bad(path: &str, problem: &znodes::Malformed) -> MemberError {
     MemberError::Bad(format!("{path}: {problem}"))
 }
 

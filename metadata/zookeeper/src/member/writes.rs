@@ -155,7 +155,7 @@ fn config_ops(present: &Tree, resource: &ConfigResource, changes: &[&ConfigRecor
     }
     // Starting from an empty map would drop every other override.
     let mut config = tree::read_config(present, resource).map_err(|problem| {
-        tracing::error!(path, problem, "refusing to overwrite a config znode that cannot be decoded");
+        tracing::error!(path, %problem, "refusing to overwrite a config znode that cannot be decoded");
         Outcome::Conflict { now: Vec::new() }
     })?;
     for change in changes {

@@ -40,7 +40,7 @@ pub(super) async fn inspect(zk: &Arc<dyn Zk>) -> Result<TreeControl, LoadError> 
     let brokers = names.iter().map(|name| format!("{}/{name}", znodes::BROKER_IDS));
     let paths: Vec<_> = brokers.chain([znodes::CLUSTER_ID.to_owned()]).map(|path| (path, false)).collect();
     reader.read_paths(&mut tree, &paths).await?;
-    let at = |path: &'static str| move |problem| LoadError::Bad(vec![BadContent { place: path.to_owned(), problem }]);
+    let at = |path: &'static str| move |problem: znodes::Malformed| LoadError::Bad(vec![problem.at(path)]);
     let controller_epoch = tree.get(znodes::CONTROLLER_EPOCH).map(|node| znodes::decode_controller_epoch(&node.data));
     let broker = |name: &String| name.parse().map(|broker_id| (broker_id, listeners(&tree, broker_id)));
     let brokers: Result<BTreeMap<BrokerId, Vec<Endpoint>>, std::num::ParseIntError> =
@@ -51,8 +51,9 @@ pub(super) async fn inspect(zk: &Arc<dyn Zk>) -> Result<TreeControl, LoadError> 
         controller_epoch: controller_epoch.transpose().map_err(at(znodes::CONTROLLER_EPOCH))?,
         controller_epoch_zk_version: tree.zk_version(znodes::CONTROLLER_EPOCH),
         migration: tree::read_migration(&tree).map_err(at(znodes::MIGRATION))?,
-        brokers: brokers
-            .map_err(|_| at(znodes::BROKER_IDS)(format!("the name of a child znode is not a broker ID: {names:?}")))?,
+        brokers: brokers.map_err(|_| {
+            at(znodes::BROKER_IDS)(format!("the name of a child znode is not a broker ID: {names:?}").into())
+        })?,
     })
 }
 
@@ -79,7 +80,7 @@ pub(super) async fn seize(
     for _ in 0..ATTEMPTS_MAX {
         let tree = read_control(zk).await.map_err(claim_error)?;
         let (controller_epoch, zk_version) = epoch_of(&tree)?;
-        let controller = tree::read_controller(&tree).map_err(ClaimError::Refused)?;
+        let controller = tree::read_controller(&tree).map_err(|problem| ClaimError::Refused(problem.0))?;
         let is_ours =
             controller.controller_id == Some(controller_id) && controller.kraft_controller_epoch == kraft_epoch.0;
         if is_ours {

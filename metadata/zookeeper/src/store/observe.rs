@@ -194,7 +194,7 @@ impl Actor {
         let known = self.image.configs.by_resource.get(resource).map_or(&empty, |known| &**known);
         let found = tree::read_config(&self.shadow, resource).unwrap_or_else(|problem| {
             let path = znodes::config_path(resource);
-            tracing::error!(path, problem, "a config znode cannot be decoded; repair it before changing these configs");
+            tracing::error!(path, %problem, "a config znode cannot be decoded; repair it before changing these configs");
             tree::without_unclean_elections(known.iter().map(|(key, value)| (key.clone(), value.clone())).collect())
         });
         let record = |name: &String, value: Option<String>| {
@@ -263,7 +263,7 @@ impl Actor {
                 Ok(registration) => {
                     after.brokers.insert(broker_id, registration.broker.into());
                 }
-                Err(problem) => tracing::warn!(broker_id, problem, "cannot read a broker registration"),
+                Err(problem) => tracing::warn!(broker_id, %problem, "cannot read a broker registration"),
             }
         }
         self.image.cluster.brokers = after.brokers.clone();
@@ -393,7 +393,7 @@ impl Actor {
         let Some(node) = self.shadow.get(path) else { return Ok(()) };
         match znodes::decode_preferred_election(&node.data) {
             Ok(partitions) => self.tell(Observed::AdminNode(AdminNodeRequest::PreferredElection(partitions))),
-            Err(problem) => tracing::warn!(path, problem, "cannot decode a preferred leader election request"),
+            Err(problem) => tracing::warn!(path, %problem, "cannot decode a preferred leader election request"),
         }
         // Kafka's controller removes it after the run, even a failed one.
         let _ = self.fenced_write(vec![Op::delete(path, None)]).await;
@@ -415,7 +415,7 @@ impl Actor {
                         topic_names.insert(topic_name);
                     }
                 }
-                Err(problem) => tracing::warn!(path, problem, "cannot decode an ISR change notification"),
+                Err(problem) => tracing::warn!(path, %problem, "cannot decode an ISR change notification"),
             }
         }
         if self.term.is_some() && !notices.is_empty() {
@@ -433,7 +433,7 @@ impl Actor {
         for (path, data) in &notices {
             match znodes::decode_log_dir_notice(data) {
                 Ok(broker_id) => self.tell(Observed::AdminNode(AdminNodeRequest::LogDirFailed(broker_id))),
-                Err(problem) => tracing::warn!(path, problem, "cannot decode a log directory event notification"),
+                Err(problem) => tracing::warn!(path, %problem, "cannot decode a log directory event notification"),
             }
         }
         self.remove_notices(notices).await;

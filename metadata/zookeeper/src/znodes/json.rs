@@ -2,7 +2,7 @@
 
 use serde_json::{Map, Value};
 
-use super::Problem;
+use super::Malformed;
 
 /// The order in which Kafka's hash maps hand their keys to the JSON writer: by the slot of a power-of-two table that is
 /// at most three quarters full. (Scala's mutable.HashMap and Java's ConcurrentHashMap agree on slots; keys that share
@@ -29,31 +29,31 @@ pub(super) fn joined(values: &[i32]) -> String {
     values.iter().map(i32::to_string).collect::<Vec<_>>().join(",")
 }
 
-pub(super) fn object(data: &[u8]) -> Result<Map<String, Value>, Problem> {
+pub(super) fn object(data: &[u8]) -> Result<Map<String, Value>, Malformed> {
     if data.is_empty() {
-        return Err("the znode has no data".to_owned());
+        return Err("the znode has no data".into());
     }
     match serde_json::from_slice(data) {
         Ok(Value::Object(document)) => Ok(document),
-        Ok(_) => Err("the JSON is not an object".to_owned()),
-        Err(error) => Err(format!("not JSON: {error}")),
+        Ok(_) => Err("the JSON is not an object".into()),
+        Err(error) => Err(Malformed(format!("not JSON: {error}"))),
     }
 }
 
-pub(super) fn int(document: &Map<String, Value>, key: &str) -> Result<i32, Problem> {
+pub(super) fn int(document: &Map<String, Value>, key: &str) -> Result<i32, Malformed> {
     let value = document.get(key).ok_or_else(|| format!("{key} is missing"))?;
     let number = value.as_i64().and_then(|number| i32::try_from(number).ok());
-    number.ok_or_else(|| format!("{key} is not a 32-bit integer: {value}"))
+    number.ok_or_else(|| Malformed(format!("{key} is not a 32-bit integer: {value}")))
 }
 
-pub(super) fn string<'a>(document: &'a Map<String, Value>, key: &str) -> Result<&'a str, Problem> {
+pub(super) fn string<'a>(document: &'a Map<String, Value>, key: &str) -> Result<&'a str, Malformed> {
     let value = document.get(key).ok_or_else(|| format!("{key} is missing"))?;
-    value.as_str().ok_or_else(|| format!("{key} is not a string: {value}"))
+    value.as_str().ok_or_else(|| Malformed(format!("{key} is not a string: {value}")))
 }
 
-pub(super) fn array<'a>(document: &'a Map<String, Value>, key: &str) -> Result<&'a Vec<Value>, Problem> {
+pub(super) fn array<'a>(document: &'a Map<String, Value>, key: &str) -> Result<&'a Vec<Value>, Malformed> {
     let value = document.get(key).ok_or_else(|| format!("{key} is missing"))?;
-    value.as_array().ok_or_else(|| format!("{key} is not a list"))
+    value.as_array().ok_or_else(|| Malformed(format!("{key} is not a list")))
 }
 
 pub(super) fn ints(value: &Value) -> Option<Vec<i32>> {

@@ -8,7 +8,7 @@ use kedge_metadata_state::BrokerId;
 use serde_json::{Value, json};
 
 use super::{
-    Problem,
+    Malformed,
     json::{ints, object},
 };
 
@@ -45,7 +45,7 @@ impl OfflineLock {
     }
 
     /// None if `/controller` belongs to a broker or a quorum.
-    pub fn decode(data: &[u8]) -> Result<Option<OfflineLock>, Problem> {
+    pub fn decode(data: &[u8]) -> Result<Option<OfflineLock>, Malformed> {
         let document = object(data)?;
         let Some(state) = document.get(FIELD) else { return Ok(None) };
         let nodes = |name: &str| ints(&state[name]).ok_or_else(|| format!("{FIELD}.{name} is not a list of node IDs"));

@@ -21,7 +21,7 @@ use serde_json::{Map, Value};
 
 use super::{
     ACL_CHANGES, ACLS, CLIENT_CONFIGS, CONFIG_CHANGE_PREFIX, CONFIG_CHANGES, DEFAULT_ENTITY, DELEGATION_TOKENS,
-    IP_CONFIGS, Problem, TOKEN_CHANGES, USER_CONFIGS, decode_config, decode_config_change, encode_config,
+    IP_CONFIGS, Malformed, TOKEN_CHANGES, USER_CONFIGS, decode_config, decode_config_change, encode_config,
     encode_config_change,
     json::{array, int, object, string, text},
 };
@@ -106,7 +106,7 @@ impl Subject {
     ///
     /// # Errors
     /// It is where such things are, and Kafka has no such thing.
-    pub fn at(path: &str) -> Result<Option<Subject>, Problem> {
+    pub fn at(path: &str) -> Result<Option<Subject>, Malformed> {
         let below = |parent: &str| path.strip_prefix(parent).and_then(|rest| rest.strip_prefix('/'));
         for (pattern_type, parent) in PatternType::ALL.iter().zip(ACLS) {
             let Some((kind, resource_name)) = below(parent).and_then(|rest| rest.split_once('/')) else { continue };
@@ -178,7 +178,7 @@ impl Subject {
     ///
     /// # Errors
     /// What is wrong with it.
-    pub fn decode(&self, data: &[u8], security: &mut SecurityImage) -> Result<(), Problem> {
+    pub fn decode(&self, data: &[u8], security: &mut SecurityImage) -> Result<(), Malformed> {
         match self {
             Subject::Acls { resource_type, pattern_type, resource_name } => {
                 let pattern = AccessControlEntryRecord {
@@ -193,7 +193,7 @@ impl Subject {
             Subject::Token(token_id) => {
                 let token = decode_token(data)?;
                 if token.token_id != *token_id {
-                    return Err(format!("the znode contains a different token ID, {:?}", token.token_id));
+                    return Err(Malformed(format!("the znode contains a different token ID, {:?}", token.token_id)));
                 }
                 security.delegation_tokens.insert(token_id.clone(), token);
             }
@@ -253,14 +253,14 @@ fn encode_acls<'a>(acls: impl Iterator<Item = &'a AccessControlEntryRecord>) -> 
     format!(r#"{{"acls":[{}],"version":1}}"#, entries.join(",")).into_bytes()
 }
 
-fn decode_acls(pattern: &AccessControlEntryRecord, data: &[u8]) -> Result<Vec<AccessControlEntryRecord>, Problem> {
+fn decode_acls(pattern: &AccessControlEntryRecord, data: &[u8]) -> Result<Vec<AccessControlEntryRecord>, Malformed> {
     if data.is_empty() {
         return Ok(Vec::new());
     }
     let document = object(data)?;
     let version = int(&document, "version")?;
     if version != 1 {
-        return Err(format!("version {version} is not 1"));
+        return Err(Malformed(format!("version {version} is not 1")));
     }
     let entry = |entry: &Value| {
         let entry = entry.as_object().ok_or("an ACL is not an object")?;
@@ -300,16 +300,16 @@ fn client_entity(entity: &Entity) -> Option<String> {
     })
 }
 
-fn client_of(path: &str) -> Result<Option<Subject>, Problem> {
+fn client_of(path: &str) -> Result<Option<Subject>, Malformed> {
     let name = |name: &str| match name {
         DEFAULT_ENTITY => Ok(None),
         name => match desanitize(name) {
             // Kafka looks a name up where it would write it.
             Some(plain) if sanitize(&plain) == name => Ok(Some(plain)),
-            _ => Err("the name is not escaped the way Kafka escapes it".to_owned()),
+            _ => Err(Malformed::from("the name is not escaped the way Kafka escapes it")),
         },
     };
-    let part = |kind: &str, plain: &str| Ok::<_, Problem>((kind.to_owned(), name(plain)?));
+    let part = |kind: &str, plain: &str| Ok::<_, Malformed>((kind.to_owned(), name(plain)?));
     let parts: Vec<&str> = path.split('/').collect();
     Ok(Some(Subject::Client(match parts.as_slice() {
         ["users", user] => vec![part(USER, user)?],
@@ -317,11 +317,11 @@ fn client_of(path: &str) -> Result<Option<Subject>, Problem> {
         ["ips", ip] => vec![part(IP, ip)?],
         ["users", user, "clients", client] => vec![part(CLIENT_ID, client)?, part(USER, user)?],
         ["users", _, "clients"] => return Ok(None),
-        _ => return Err("the path does not name a Kafka config entity".to_owned()),
+        _ => return Err("the path does not name a Kafka config entity".into()),
     })))
 }
 
-fn decode_client(entity: &Entity, data: &[u8], security: &mut SecurityImage) -> Result<(), Problem> {
+fn decode_client(entity: &Entity, data: &[u8], security: &mut SecurityImage) -> Result<(), Malformed> {
     let (mut quotas, mut credentials) = (Vec::new(), Vec::new());
     for (key, value) in decode_config(data)? {
         let mechanism = (1..).zip(SCRAM_MECHANISMS).find(|(_, name)| *name == key).map(|(code, _)| code);
@@ -330,7 +330,7 @@ fn decode_client(entity: &Entity, data: &[u8], security: &mut SecurityImage) -> 
                 let scram = decode_scram(user, mechanism, &value);
                 credentials.push(scram.ok_or_else(|| format!("{key} is not a valid SCRAM credential"))?);
             }
-            (Some(_), _) => return Err(format!("{key} can be set only for a named user")),
+            (Some(_), _) => return Err(Malformed(format!("{key} can be set only for a named user"))),
             (None, _) => {
                 let number = value.trim().parse().ok().filter(|number: &f64| number.is_finite());
                 let value = number.ok_or_else(|| format!("{key} is not a number: {value:?}"))?;
@@ -400,11 +400,11 @@ fn encode_token(token: &DelegationTokenRecord) -> Vec<u8> {
 }
 
 /// Versions 1 to 3. Before version 3 whoever asked for a token owned it.
-fn decode_token(data: &[u8]) -> Result<DelegationTokenRecord, Problem> {
+fn decode_token(data: &[u8]) -> Result<DelegationTokenRecord, Malformed> {
     let document = object(data)?;
     let version = int(&document, "version")?;
     if !(1..=3).contains(&version) {
-        return Err(format!("version {version} is not 1 to 3"));
+        return Err(Malformed(format!("version {version} is not 1 to 3")));
     }
     let plain = |name: &str| desanitize(name).ok_or_else(|| format!("{name:?} is not a valid principal"));
     let renewer = |renewer: &Value| plain(renewer.as_str().ok_or("a renewer is not a string")?);
@@ -424,8 +424,8 @@ fn decode_token(data: &[u8]) -> Result<DelegationTokenRecord, Problem> {
     })
 }
 
-fn timestamp(document: &Map<String, Value>, key: &str) -> Result<i64, Problem> {
-    document.get(key).and_then(Value::as_i64).ok_or_else(|| format!("{key} is missing or not an integer"))
+fn timestamp(document: &Map<String, Value>, key: &str) -> Result<i64, Malformed> {
+    document.get(key).and_then(Value::as_i64).ok_or_else(|| Malformed(format!("{key} is missing or not an integer")))
 }
 
 // ---- names --------------------------------------------------------------------------------------------------------------------

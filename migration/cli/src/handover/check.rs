@@ -6,6 +6,7 @@ use clap::Args;
 use futures_util::future::join_all;
 use kedge_inspect::brokers::Connectors;
 use kedge_metadata_state::BrokerId;
+use kedge_migration::node_api::NoAnswer;
 use kedge_migration::{
     handover::{self, BrokerFacts, ClusterFacts, RegisteredBroker},
     node_api::{NodeReply, NodeRequest, ProblemView},
@@ -60,7 +61,7 @@ pub(super) async fn run(args: &CheckArgs, out: &mut impl Write) -> Result<u8, To
     };
     let mut reports = ask_brokers(&places.to_brokers(), &cluster).await;
     let unregistered = cluster.unregistered_brokers.iter();
-    reports.extend(unregistered.map(|id| (*id, Err("it has replicas, but is not registered".to_owned()))));
+    reports.extend(unregistered.map(|id| (*id, Err(NoAnswer::new("it has replicas, but is not registered")))));
     let silent_voters = silent_voters(&places.to_controllers(), &cluster).await;
     places.logins.check_controllers()?;
     let listeners = cluster.brokers.values().map(|broker| broker.listeners.iter().map(|(_, address)| address.clone()));
@@ -106,16 +107,16 @@ pub(super) async fn run(args: &CheckArgs, out: &mut impl Write) -> Result<u8, To
 async fn ask_brokers(
     connectors: &Connectors,
     cluster: &ClusterFacts,
-) -> BTreeMap<BrokerId, Result<BrokerFacts, String>> {
+) -> BTreeMap<BrokerId, Result<BrokerFacts, NoAnswer>> {
     let kedge_brokers = cluster.brokers.iter().filter(|(_, broker)| !broker.is_apache_kafka);
     let asked = kedge_brokers.map(async |(id, broker)| (*id, ask_broker(connectors, *id, broker).await));
     join_all(asked).await.into_iter().collect()
 }
 
 /// Tries each listener for which the tool has credentials, until one answers.
-async fn ask_broker(connectors: &Connectors, id: BrokerId, broker: &RegisteredBroker) -> Result<BrokerFacts, String> {
+async fn ask_broker(connectors: &Connectors, id: BrokerId, broker: &RegisteredBroker) -> Result<BrokerFacts, NoAnswer> {
     if broker.is_fenced {
-        return Err("it is fenced".to_owned());
+        return Err(NoAnswer::new("it is fenced"));
     }
     let mut reasons = Vec::new();
     for (protocol, connector) in connectors {
@@ -132,7 +133,7 @@ async fn ask_broker(connectors: &Connectors, id: BrokerId, broker: &RegisteredBr
     if reasons.is_empty() {
         reasons.push("it has no listener whose security protocol is configured in --command-config".to_owned());
     }
-    Err(reasons.join("; "))
+    Err(NoAnswer(reasons.join("; ")))
 }
 
 async fn silent_voters(connector: &SharedConnector, cluster: &ClusterFacts) -> BTreeMap<BrokerId, String> {

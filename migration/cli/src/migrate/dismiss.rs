@@ -27,7 +27,7 @@ pub(super) async fn run(args: &RoleArgs, out: &mut Output<'_>) -> Result<u8, Too
     // Any Kedge broker that does not answer may be a voter.
     let silent = cluster.brokers.iter().filter(|(_, asked)| asked.apache.is_none());
     let mut unreached: BTreeMap<BrokerId, String> =
-        silent.filter_map(|(id, asked)| Some((*id, asked.answer.clone().err()?))).collect();
+        silent.filter_map(|(id, asked)| Some((*id, asked.answer.clone().err()?.0))).collect();
     for id in cluster.nodes().flat_map(|node| node.voters_on_brokers.keys()).filter(|id| !facts.contains_key(id)) {
         unreached.entry(*id).or_insert_with(|| "it is not running in ZooKeeper mode".to_owned());
     }

@@ -3,6 +3,7 @@
 use std::{future::ready, path::Path, sync::Arc};
 
 use clap::{CommandFactory, Parser};
+use kedge_migration::node_api::NoAnswer;
 use kedge_migration::node_api::{NodeReply, NodeRequest};
 use kedge_net::{
     connection::SaslListener,
@@ -143,7 +144,7 @@ async fn a_broker_may_reject_the_login_on_some_of_its_listeners() {
 
 #[test]
 fn start_needs_to_reach_only_the_brokers_without_the_settings() {
-    let silent = AskedBroker { way: None, answer: Err("connection refused".to_owned()), apache: None };
+    let silent = AskedBroker { way: None, answer: Err(NoAnswer::new("connection refused")), apache: None };
     let brokers = (1..=4).map(|id| (id, silent.clone())).collect();
     let mut status = status("prepared");
     for id in [2, 3] {

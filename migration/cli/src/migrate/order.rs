@@ -180,7 +180,8 @@ pub(super) async fn start(args: &StartArgs, out: &mut Output<'_>) -> Result<u8, 
         match brokers::arm_brokers(&brokers, &arm_order).await {
             Ok(armed) if armed.is_empty() => {}
             Ok(armed) => write!(out, "{}", view::wrapped("settings  ", &format!("sent to {}", broker_list(&armed))))?,
-            Err(problems) => {
+            Err(errors) => {
+                let problems: Vec<String> = errors.iter().map(ToString::to_string).collect();
                 for problem in &problems {
                     write!(out, "{}", view::wrapped("refused   ", problem))?;
                 }

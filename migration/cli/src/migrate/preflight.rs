@@ -402,7 +402,7 @@ pub(crate) mod tests {
             apache: None,
             answer: match brokers.contains(broker_id) {
                 true => Ok(Box::new(kedge(*broker_id))),
-                false => Err("a:2: the peer closed the connection".to_owned()),
+                false => Err(kedge_migration::node_api::NoAnswer::new("a:2: the peer closed the connection")),
             },
         };
         let brokers = summary.brokers.keys().map(|broker_id| (*broker_id, asked(broker_id))).collect();

@@ -89,7 +89,8 @@ pub(super) async fn run(args: &PrepareArgs, out: &mut Output<'_>) -> Result<u8, 
     let mut others = cluster.brokers.clone();
     others.retain(|id, asked| !voters.contains_key(id) && asked.is_ours());
     let order = ArmOrder { cluster_id: cluster.cluster_id.clone(), voters: voters.clone(), is_on_brokers: true };
-    if let Err(places) = brokers::arm_brokers(&others, &order).await {
+    if let Err(errors) = brokers::arm_brokers(&others, &order).await {
+        let places: Vec<String> = errors.iter().map(ToString::to_string).collect();
         return blocked(&[problem(codes::ARM_REFUSED, places)], INCOMPLETE, out);
     }
     match wait_for_quorum(&cluster.places, &voters).await {

@@ -92,7 +92,7 @@ pub(super) async fn run(args: &RehearseArgs, out: &mut impl Write) -> Result<u8,
 
 async fn rehearse(args: &RehearseArgs, begin: &dyn Fn(&str)) -> Result<Outcome, ToolError> {
     let (places, connect) = args.cluster.resolve()?;
-    let encoder = PasswordEncoder::new(PasswordEncoderConfig::read(&places.keys).map_err(ToolError)?);
+    let encoder = PasswordEncoder::new(PasswordEncoderConfig::read(&places.keys).map_err(ToolError::new)?);
     let place = Place::read(places.ensemble(&connect)?, &places.keys, &jvm_options()).map_err(ToolError::new)?;
     begin("read ZooKeeper");
     let began = Instant::now();

@@ -5,6 +5,7 @@ use kedge_metadata_store::{
     Claim, ClaimError, Claimant, CommitError, ControllerZnode, KRaftEpoch, LoadError, MigrationZnode, Outcome,
     PartitionPad, Position, Progress,
 };
+use kedge_migration::node_api::NoAnswer;
 use kedge_migration::{
     decide::{Fleet, Inspection, Listing, Reply, Staged, Work},
     readiness::Findings,
@@ -294,11 +295,11 @@ fn failure(work: &Work, delivery: Delivery) -> Option<Reply> {
         (Work::HandOver { .. }, _) => Reply::HandedOver(Err(claim_error())),
         (_, Delivery::ReplyLost) => return None,
         (Work::Stage, _) => Reply::Staged(Err(LoadError::Unavailable(cause()))),
-        (Work::Inspect, _) => Reply::Inspected(Err(cause())),
+        (Work::Inspect, _) => Reply::Inspected(Err(NoAnswer(cause()))),
         (Work::CheckUndo { .. }, _) => Reply::UndoChecked(undo_findings(Destination::Unreachable(cause()))),
         (Work::Confirm, _) => Reply::Confirmed(false),
         (Work::Relist { .. }, _) => Reply::Listed(Err(LoadError::Unavailable(cause()))),
-        (Work::ReadAhead { .. }, _) => Reply::ReadAhead(Err(cause())),
+        (Work::ReadAhead { .. }, _) => Reply::ReadAhead(Err(NoAnswer(cause()))),
         (Work::Verify, _) => Reply::Verified(Verdict::NotComparable, Vec::new()),
         (Work::Commit { .. } | Work::Reload, _) => unreachable!("{work:?} is for the log"),
         (Work::Release { .. } | Work::ListPushes, _) => unreachable!("the model has no Apache Kafka brokers"),

@@ -1,5 +1,6 @@
 //! What a controller's work does to the quorum and to the tree.
 
+use kedge_migration::node_api::NoAnswer;
 use kedge_migration::undo::{ClusterIdZnode, Destination};
 
 use super::*;
@@ -50,7 +51,7 @@ impl World {
                 Reply::Marked(marked.map(|()| claim.migration_zk_version))
             }
             Work::Pad { claim, pads } => Reply::Padded(self.runtime.block_on(mirror.pad(&claim, pads))),
-            Work::ReadAhead { .. } if !is_connected => Reply::ReadAhead(Err("ZooKeeper is down".to_owned())),
+            Work::ReadAhead { .. } if !is_connected => Reply::ReadAhead(Err(NoAnswer::new("ZooKeeper is down"))),
             Work::ReadAhead { .. } => Reply::ReadAhead(Ok(())),
             Work::Verify if !is_connected => Reply::Verified(Verdict::NotComparable, Vec::new()),
             Work::Verify => {
@@ -65,7 +66,8 @@ impl World {
             }
             Work::CheckUndo { .. } => {
                 let inspected = self.inspect(controller_id);
-                let destination = inspected.map_or_else(Destination::Unreachable, |it| Destination::of(&it));
+                let destination =
+                    inspected.map_or_else(|why| Destination::Unreachable(why.0), |it| Destination::of(&it));
                 Reply::UndoChecked(undo_findings(destination))
             }
             Work::Initialize(claimant) => {
@@ -143,9 +145,9 @@ impl World {
         Ok(Box::new(Staged { findings, tree: Some(staged.image) }))
     }
 
-    fn inspect(&self, controller_id: BrokerId) -> Result<Inspection, String> {
+    fn inspect(&self, controller_id: BrokerId) -> Result<Inspection, NoAnswer> {
         let mirror = &self.controllers[&controller_id].mirror;
-        let control = self.runtime.block_on(mirror.inspect()).map_err(LoadError::into_cause)?;
+        let control = self.runtime.block_on(mirror.inspect()).map_err(|error| NoAnswer(error.into_cause()))?;
         let log = self.log();
         Ok(Inspection {
             cluster_id: control.cluster_id.map_or(ClusterIdZnode::Absent, |_| ClusterIdZnode::Own),

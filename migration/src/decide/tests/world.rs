@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use crate::node_api::NoAnswer;
 use kedge_metadata_state::{
     BrokerId, Delta, Dialect, MetadataVersion,
     loader::{CommittedBatch, TransactionBuffer},
@@ -272,7 +273,7 @@ impl World {
                 let tree = Some(Arc::new(self.tree.clone()));
                 Reply::Staged(Ok(Box::new(Staged { findings: self.findings.clone(), tree })))
             }
-            Work::Inspect if self.zookeeper_is_down => Reply::Inspected(Err(down())),
+            Work::Inspect if self.zookeeper_is_down => Reply::Inspected(Err(NoAnswer(down()))),
             Work::Inspect => Reply::Inspected(Ok(self.inspection())),
             Work::CheckUndo { .. } => Reply::UndoChecked(Box::new(UndoFindings {
                 destination: Destination::of(&self.inspection()),
@@ -341,7 +342,7 @@ impl World {
                 Reply::Marked(Ok(zk_version + 1))
             }
             Work::Pad { .. } => Reply::Padded(Ok(())),
-            Work::ReadAhead { .. } if self.zookeeper_is_down => Reply::ReadAhead(Err(down())),
+            Work::ReadAhead { .. } if self.zookeeper_is_down => Reply::ReadAhead(Err(NoAnswer(down()))),
             Work::ReadAhead { .. } => Reply::ReadAhead(Ok(())),
             Work::Verify if !crate::reconcile::repair(&self.tree, &self.raft, holds_everything).is_empty() => {
                 Reply::Verified(Verdict::Different, Vec::new())

@@ -219,8 +219,8 @@ impl Initiating {
 ///
 /// # Errors
 /// The rules are malformed.
-pub fn map_principal(rules: &str, default_realm: &str, principal: &str) -> Result<Option<String>, String> {
-    Ok(LocalNames::parse(rules, Some(default_realm.to_owned()))?.of(principal))
+pub fn map_principal(rules: &str, default_realm: &str, principal: &str) -> Result<Option<String>, SaslError> {
+    Ok(LocalNames::parse(rules, Some(default_realm.to_owned())).map_err(SaslError::config)?.of(principal))
 }
 
 #[cfg(test)]

@@ -65,11 +65,11 @@ impl Rule {
             return Err(format!("{text:?} may refer only to $0 to ${n_parts}"));
         }
         let times = given("all").map_or(1, |_| usize::MAX);
-        let from = given("from").map(java_regex::compile).transpose()?;
+        let from = given("from").map(java_regex::compile).transpose().map_err(|error| error.to_string())?;
         Ok(Rule {
             n_parts,
             format: part("format").to_owned(),
-            filter: given("filter").map(java_regex::compile_whole).transpose()?,
+            filter: given("filter").map(java_regex::compile_whole).transpose().map_err(|error| error.to_string())?,
             substitution: from.map(|from| (from, part("to").to_owned(), times)),
             case: java_regex::case(part("case")).0,
         })

@@ -18,6 +18,7 @@ use kedge_metadata_state::{
     undo::UndoFacts,
 };
 use kedge_metadata_store::{ClaimError, CommitReply, KRaftEpoch, Mirror, Position, PushProgress, RefusedRegistration};
+use kedge_migration::node_api::NoAnswer;
 use kedge_migration::{
     apache_brokers::{ApacheBroker, ApacheFindings},
     decide::{Order, Settings},
@@ -295,7 +296,7 @@ impl SecondReader for Reader {
         &self,
         brokers: BTreeMap<BrokerId, Option<NodeDescription>>,
         quorum: QuorumFindings,
-    ) -> Result<Findings, String> {
+    ) -> Result<Findings, NoAnswer> {
         let broker = |description: Option<NodeDescription>| BrokerFindings {
             has_ephemeral: true,
             is_kedge_of_this_version: Some(description.is_some()),
@@ -313,10 +314,10 @@ impl SecondReader for Reader {
             ..Default::default()
         })
     }
-    async fn tree_summary(&self) -> Result<TreeSummary, String> {
+    async fn tree_summary(&self) -> Result<TreeSummary, NoAnswer> {
         if !self.0.zookeeper.is_available() {
             tokio::time::sleep(TREE_TIMEOUT).await;
-            return Err("ZooKeeper does not answer".to_owned());
+            return Err(NoAnswer::new("ZooKeeper does not answer"));
         }
         let pass = self.0.next_pass.lock().take();
         if let Some(pass) = pass {

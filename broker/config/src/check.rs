@@ -30,7 +30,7 @@ pub(super) fn check(config: &KafkaConfig) -> Checked {
 pub(super) const AUTHORIZERS: [&str; 3] = [
     "kafka.security.authorizer.AclAuthorizer",
     "kafka.security.auth.SimpleAclAuthorizer",
-    crate::apache_4::STANDARD_AUTHORIZER,
+    crate::kraft::STANDARD_AUTHORIZER,
 ];
 
 /// Kedge's own: what decides otherwise than the class that is named would open the cluster, or close it.

@@ -8,19 +8,18 @@
 //!    finds security keys that are set but not in force. `likely_mistakes` adds warnings. `--check-config` prints these verdicts.
 //! 4. `kafka_config` holds the typed result, and `check` rejects keys that contradict each other.
 //!
-//! [`apache_4`] converts a file for Apache Kafka 4. `added_controller` derives a controller's configuration from a ZooKeeper-mode broker's.
+//! [`kraft`] converts a file for Apache Kafka 4. `added_controller` derives a controller's configuration from a ZooKeeper-mode broker's.
 //!
 //! A new key goes into `kafka_config` or `keys`, and into `descriptions.txt`, from which `docs/configuration.md` is generated.
 
-mod added_controller;
 mod addresses;
-pub mod apache_4;
 mod check;
 mod directories;
 mod effective;
 mod kafka_config;
 mod key_spec;
 mod keys;
+pub mod kraft;
 mod likely_mistakes;
 mod listener_keys;
 mod listeners;

@@ -7,7 +7,7 @@ use std::{collections::BTreeMap, fs, path::Path};
 
 use kedge_config::{
     ConfigError, Properties,
-    apache_4::{Converted, Node, NodeFile, Review, Role, SHIPPED_CLASSES, ZooKeeperBroker},
+    kraft::{Converted, Node, NodeFile, Review, Role, SHIPPED_CLASSES, ZooKeeperBroker},
 };
 use kedge_harness::{SOON, load::client_source};
 use kedge_real_parts::{ClassPath, JavaProgram, TestSite};

@@ -1,6 +1,6 @@
 //! Gives the KM codes to what a converted properties file leaves to the operator. Pure.
 
-use kedge_config::apache_4::Review;
+use kedge_config::kraft::Review;
 use kedge_migration::{codes, readiness::Problem};
 
 /// The problems that Apache Kafka 4 would have with the file.

@@ -4,7 +4,7 @@
 
 use std::collections::BTreeSet;
 
-use kedge_config::apache_4::ZooKeeperBroker;
+use kedge_config::kraft::ZooKeeperBroker;
 use kedge_controller::config_schema::{topic_config, validate_topic_config};
 use kedge_inspect::tree::findings;
 use kedge_metadata_state::image::is_true;

@@ -5,9 +5,8 @@
 use std::{fs::File, io::ErrorKind};
 
 use kedge_config::{
-    SecurityProtocol,
-    apache_4::{ControllerLogin, SHIPPED_CLASSES},
-    host_and_port,
+    SecurityProtocol, host_and_port,
+    kraft::{ControllerLogin, SHIPPED_CLASSES},
 };
 use kedge_migration::readiness::Problem;
 use kedge_security::{

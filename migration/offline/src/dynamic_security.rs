@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use kedge_config::apache_4::{ZooKeeperBroker, listener_prefix};
+use kedge_config::kraft::{ZooKeeperBroker, listener_prefix};
 use kedge_migration::{codes, readiness::Problem};
 
 /// The security settings of the broker's listeners that its file has otherwise, or lacks. The values are not shown.

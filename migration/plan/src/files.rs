@@ -10,7 +10,7 @@ use std::collections::BTreeMap;
 
 use kedge_config::{
     Properties,
-    apache_4::{listener_prefix, property_line},
+    kraft::{listener_prefix, property_line},
 };
 use kedge_metadata_state::BrokerId;
 use kedge_security::{Secret, sasl::jaas};

@@ -1,6 +1,6 @@
 //! Plans for made-up clusters. `compat-tests` follows the runbooks on real ones.
 
-use kedge_config::{KafkaConfig, Properties, apache_4::NodeFile, quorum_voters};
+use kedge_config::{KafkaConfig, Properties, kraft::NodeFile, quorum_voters};
 use kedge_inspect::converted_file;
 use kedge_metadata_state::oldest_peer_version::Release;
 use kedge_migration::{codes, readiness::Problem};

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use kedge_config::{KafkaConfig, apache_4::TIMESTAMP_AFTER};
+use kedge_config::{KafkaConfig, kraft::TIMESTAMP_AFTER};
 use kedge_log::LogManager;
 use kedge_metadata_state::{BrokerId, Image, apache_4::is_apache_kafka_4_controller};
 use kedge_migration::{

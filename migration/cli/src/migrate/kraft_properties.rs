@@ -1,11 +1,10 @@
-//! Converts a node's properties file for KRaft mode, under Kedge or Apache Kafka 4. `kedge_config::apache_4` decides what it contains.
+//! Converts a node's properties file for KRaft mode, under Kedge or Apache Kafka 4. `kedge_config::kraft` decides what it contains.
 
 use std::path::Path;
 
 use kedge_config::{
-    Found,
-    apache_4::{Converted, Node, NodeFile, ZooKeeperBroker},
-    create_private_file,
+    Found, create_private_file,
+    kraft::{Converted, Node, NodeFile, ZooKeeperBroker},
 };
 use kedge_inspect::converted_file;
 use kedge_log::{MetaProperties, OsFileSystem};

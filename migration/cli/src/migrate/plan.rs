@@ -11,7 +11,7 @@ use std::{
 };
 
 use clap::Args;
-use kedge_config::{Properties, apache_4::NodeFile, create_private_file, quorum_voters};
+use kedge_config::{Properties, create_private_file, kraft::NodeFile, quorum_voters};
 use kedge_inspect::converted_file;
 use kedge_metadata_state::BrokerId;
 use kedge_net::random::random_bytes;

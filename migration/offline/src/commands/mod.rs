@@ -7,7 +7,7 @@ mod cancel;
 mod export;
 mod node;
 
-use kedge_config::{ConfigError, Found, Properties, apache_4::ZooKeeperBroker, client_keys};
+use kedge_config::{ConfigError, Found, Properties, client_keys, kraft::ZooKeeperBroker};
 use kedge_metadata_state::Uuid;
 use kedge_migration::{codes, readiness::Problem};
 use kedge_security::sasl::keys::{JaasSections, jaas_sections};

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use kedge_config::{
     KafkaConfig, Properties,
-    apache_4::{Role, ZooKeeperBroker},
+    kraft::{Role, ZooKeeperBroker},
 };
 use kedge_inspect::converted_file;
 use kedge_metadata_state::BrokerId;

@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 
 use kedge_config::{
-    apache_4::{is_reference, is_security_key, listener_prefix},
     is_sensitive, key_spec,
+    kraft::{is_reference, is_security_key, listener_prefix},
 };
 use kedge_metadata_state::BrokerId;
 

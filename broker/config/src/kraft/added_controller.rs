@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use super::{ConfigError, KafkaConfig, ListenerConfig, Roles, host_and_port};
+use crate::{ConfigError, KafkaConfig, ListenerConfig, Roles, host_and_port};
 
 /// The name of the controller listener, unless the file has `controller.listener.names`.
 pub(crate) const CONTROLLER_LISTENER: &str = "CONTROLLER";

@@ -9,11 +9,11 @@ use std::{collections::BTreeMap, path::PathBuf};
 use super::{Converted, MECHANISMS, listener_prefix};
 use crate::{
     ConfigError, KafkaConfig, ListenerConfig, Properties, SecurityProtocol,
-    added_controller::{CONTROLLER_LISTENER, CONTROLLER_MECHANISM, INTER_BROKER_MECHANISM, bind_host},
     addresses::address,
     directories::KEYS as DIRECTORY_KEYS,
     host_and_port,
     key_spec::list,
+    kraft::added_controller::{CONTROLLER_LISTENER, CONTROLLER_MECHANISM, INTER_BROKER_MECHANISM, bind_host},
     read::{Values, derive},
 };
 

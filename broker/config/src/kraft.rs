@@ -2,20 +2,21 @@
 //!
 //! References to config providers stay unresolved, so that the new file contains no secret that the old one did not.
 //!
-//! This module and `new_quorum` set the node's role and quorum. `updates` rewrites what Apache Kafka 4 would reject or read differently,
+//! This module and `zookeeper_broker` set the node's role and quorum. `updates` rewrites what Apache Kafka 4 would reject or read differently,
 //! and `review` names what is left to the operator.
 
-mod new_quorum;
+mod added_controller;
 mod review;
 mod updates;
+mod zookeeper_broker;
 
 use std::{collections::BTreeMap, path::PathBuf, sync::Arc};
 
 use kedge_security::{ListenerKeys, sasl::keys::JaasSections};
 
 pub use self::{
-    new_quorum::{ControllerLogin, Role, ZooKeeperBroker, is_security_key},
     review::{Review, SHIPPED_CLASSES},
+    zookeeper_broker::{ControllerLogin, Role, ZooKeeperBroker, is_security_key},
 };
 use super::{
     ConfigError, KafkaConfig, ListenerConfig, Properties, SecurityProtocol, Warning,

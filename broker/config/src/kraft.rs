@@ -1,11 +1,17 @@
-//! Converts a node's properties file to one on which both Apache Kafka 4 and Kedge run in KRaft mode.
+//! Derives the KRaft configuration of a node from a ZooKeeper-mode broker's, for every route of a migration.
 //!
-//! References to config providers stay unresolved, so that the new file contains no secret that the old one did not.
+//! Begin with [`ControllerListener`], and with `controller_keys`, which says what a controller takes from a broker's file.
 //!
-//! This module and `zookeeper_broker` set the node's role and quorum. `updates` rewrites what Apache Kafka 4 would reject or read differently,
-//! and `review` names what is left to the operator.
+//! A [`Converted`] file runs on both Apache Kafka 4 and Kedge. [`NodeFile`] makes one for a quorum that has its own files, and
+//! [`ZooKeeperBroker`] for one that has none yet. `updates` rewrites what Apache Kafka 4 would reject or read differently, and `review`
+//! names what is left to the operator. References to config providers stay unresolved, so that the new file contains no secret that the
+//! old one did not.
+//!
+//! `added_controller` derives the configuration in memory, for a controller that starts inside a running broker.
 
 mod added_controller;
+mod controller_keys;
+mod controller_listener;
 mod review;
 mod updates;
 mod zookeeper_broker;
@@ -15,8 +21,10 @@ use std::{collections::BTreeMap, path::PathBuf, sync::Arc};
 use kedge_security::{ListenerKeys, sasl::keys::JaasSections};
 
 pub use self::{
+    controller_keys::is_needed_by_controllers,
+    controller_listener::{ControllerListener, LISTENER_NAMES, PROTOCOL_MAP},
     review::{Review, SHIPPED_CLASSES},
-    zookeeper_broker::{ControllerLogin, Role, ZooKeeperBroker, is_security_key},
+    zookeeper_broker::{Role, ZooKeeperBroker},
 };
 use super::{
     ConfigError, KafkaConfig, ListenerConfig, Properties, SecurityProtocol, Warning,
@@ -35,7 +43,6 @@ pub(crate) const STANDARD_AUTHORIZER: &str = "org.apache.kafka.metadata.authoriz
 const OAUTH_PACKAGE: &str = "org.apache.kafka.common.security.oauthbearer";
 const JMX_REPORTER: &str = "org.apache.kafka.common.metrics.JmxReporter";
 const MECHANISMS: &str = "sasl.enabled.mechanisms";
-const PROTOCOL_MAP: &str = "listener.security.protocol.map";
 const VOTERS: &str = "controller.quorum.voters";
 /// Its default is unlimited in Kedge and Apache Kafka 3.9, and one hour in Apache Kafka 4.
 pub const TIMESTAMP_AFTER: &str = "log.message.timestamp.after.max.ms";
@@ -216,11 +223,17 @@ impl Converted {
         if !self.is_migrating_to(node.voters) {
             self.set_voters(node.voters);
         }
-        if !list(self.get("controller.listener.names").unwrap_or_default()).is_empty() {
+        if !list(self.get(LISTENER_NAMES).unwrap_or_default()).is_empty() {
             return Ok(());
         }
         // Without that key, the broker reaches the quorum by plaintext.
-        self.add_controller_listener_name(node.controller_listener_name, SecurityProtocol::Plaintext)
+        let name = node.controller_listener_name.to_owned();
+        self.name_listener(&ControllerListener {
+            name,
+            protocol: SecurityProtocol::Plaintext,
+            mechanism: None,
+            copies: None,
+        })
     }
 
     /// Whether the broker follows these voters at the addresses in its file, which may differ from those that the voters use. Any other
@@ -238,20 +251,18 @@ impl Converted {
         self.set(VOTERS, voters.join(","));
     }
 
-    fn add_controller_listener_name(&mut self, name: &str, protocol: SecurityProtocol) -> Result<(), ConfigError> {
-        let has_name = |entry: &String| entry.split(':').next().is_some_and(|it| it.eq_ignore_ascii_case(name));
-        if list(self.get("listeners").unwrap_or_default()).iter().any(has_name) {
+    fn name_listener(&mut self, listener: &ControllerListener) -> Result<(), ConfigError> {
+        let name = &listener.name;
+        if list(self.get("listeners").unwrap_or_default()).iter().any(|entry| listener.is_named_in(entry)) {
             let problem = format!(
                 "{name} is also the name of the controllers' listener, which KRaft mode does not allow; rename it"
             );
             return Err(ConfigError::new("listeners", problem));
         }
         let default_map = key_spec(PROTOCOL_MAP).and_then(|spec| spec.default);
-        let mut protocols = list(self.get(PROTOCOL_MAP).or(default_map).unwrap_or_default());
-        protocols.retain(|entry| !has_name(entry));
-        protocols.push(format!("{name}:{}", protocol.name()));
-        self.set("controller.listener.names", name);
-        self.set(PROTOCOL_MAP, protocols.join(","));
+        let protocols = listener.added_to_protocol_map(self.get(PROTOCOL_MAP).or(default_map).unwrap_or_default());
+        self.set(LISTENER_NAMES, name);
+        self.set(PROTOCOL_MAP, protocols);
         Ok(())
     }
 }

@@ -8,7 +8,7 @@
 //!    finds security keys that are set but not in force. `likely_mistakes` adds warnings. `--check-config` prints these verdicts.
 //! 4. `kafka_config` holds the typed result, and `check` rejects keys that contradict each other.
 //!
-//! [`kraft`] converts a file for Apache Kafka 4. `added_controller` derives a controller's configuration from a ZooKeeper-mode broker's.
+//! [`kraft`] derives KRaft properties from those of a ZooKeeper-mode broker, for Kedge and for Apache Kafka 4.
 //!
 //! A new key goes into `kafka_config` or `keys`, and into `descriptions.txt`, from which `docs/configuration.md` is generated.
 

@@ -36,6 +36,12 @@ impl SecurityProtocol {
         }
     }
 
+    /// The protocol with this name, in any case.
+    pub fn from_name(name: &str) -> Option<SecurityProtocol> {
+        use SecurityProtocol::{Plaintext, SaslPlaintext, SaslSsl, Ssl};
+        [Plaintext, Ssl, SaslPlaintext, SaslSsl].into_iter().find(|protocol| protocol.name().eq_ignore_ascii_case(name))
+    }
+
     /// Whether connections use TLS.
     pub fn has_tls(self) -> bool {
         matches!(self, SecurityProtocol::Ssl | SecurityProtocol::SaslSsl)
@@ -95,16 +101,6 @@ impl fmt::Display for ListenerConfig {
     }
 }
 
-pub(super) fn security_protocol(name: &str) -> Option<SecurityProtocol> {
-    match name.to_ascii_uppercase().as_str() {
-        "PLAINTEXT" => Some(SecurityProtocol::Plaintext),
-        "SSL" => Some(SecurityProtocol::Ssl),
-        "SASL_PLAINTEXT" => Some(SecurityProtocol::SaslPlaintext),
-        "SASL_SSL" => Some(SecurityProtocol::SaslSsl),
-        _ => None,
-    }
-}
-
 /// Reads `listener.security.protocol.map`.
 pub(super) fn protocol_map(text: &str) -> Result<BTreeMap<String, SecurityProtocol>, ConfigError> {
     const KEY: &str = "listener.security.protocol.map";
@@ -113,7 +109,7 @@ pub(super) fn protocol_map(text: &str) -> Result<BTreeMap<String, SecurityProtoc
         let (name, protocol) = entry
             .rsplit_once(':')
             .ok_or_else(|| ConfigError::new(KEY, format!("{entry:?} is not of the form NAME:PROTOCOL")))?;
-        let protocol = security_protocol(protocol.trim())
+        let protocol = SecurityProtocol::from_name(protocol.trim())
             .ok_or_else(|| ConfigError::new(KEY, format!("{:?} is not a security protocol", protocol.trim())))?;
         map.insert(name.trim().to_ascii_uppercase(), protocol);
     }

@@ -334,7 +334,7 @@ fn inter_broker_listener(values: &Values) -> Result<String, ConfigError> {
         (Some(name), None) => Ok(name.to_ascii_uppercase()),
         (None, protocol) => {
             let protocol = protocol.unwrap_or("PLAINTEXT").to_ascii_uppercase();
-            match listeners::security_protocol(&protocol) {
+            match SecurityProtocol::from_name(&protocol) {
                 Some(_) => Ok(protocol),
                 None => Err(ConfigError::new(PROTOCOL, format!("{protocol:?} is not a security protocol"))),
             }

@@ -6,7 +6,7 @@ use std::{fs::File, io::ErrorKind};
 
 use kedge_config::{
     SecurityProtocol, host_and_port,
-    kraft::{ControllerLogin, SHIPPED_CLASSES},
+    kraft::{ControllerListener, SHIPPED_CLASSES},
 };
 use kedge_migration::readiness::Problem;
 use kedge_security::{
@@ -31,13 +31,10 @@ use crate::{
 const BUFFER_BYTES: usize = 64 * 1024;
 
 /// The controller listener, as one node's new file configures it.
-pub(crate) struct ControllerListener<'a> {
-    pub(crate) name: &'a str,
-    pub(crate) login: &'a ControllerLogin,
+pub(crate) struct ListenerCheck<'a> {
+    pub(crate) listener: &'a ControllerListener,
     pub(crate) keys: ListenerKeys,
     pub(crate) jaas_sections: &'a JaasSections,
-    /// The operator has configured it, so nothing shows yet that its principal has any permission.
-    pub(crate) differs_from_inter_broker_listener: bool,
     /// None if the node is not a voter.
     pub(crate) own_address: Option<&'a str>,
     pub(crate) voter_count: usize,
@@ -54,9 +51,9 @@ enum Failure {
 /// The node's principal, if it can be known without Java classes, a KDC or an identity provider.
 type Principal = Option<String>;
 
-impl ControllerListener<'_> {
+impl ListenerCheck<'_> {
     pub(crate) async fn check(&self, host: &dyn Host) -> Vec<Problem> {
-        let about = |reason: String| format!("listener {}: {reason}", self.name);
+        let about = |reason: String| format!("listener {}: {reason}", self.listener.name);
         let login = match self.log_in().await {
             Ok(principal) => self.authorization(principal),
             Err(Failure::NeedsJava(reason)) if self.target == Target::ApacheKafka => Some(unchecked(about(reason))),
@@ -67,10 +64,10 @@ impl ControllerListener<'_> {
 
     async fn log_in(&self) -> Result<Principal, Failure> {
         let mut principal = Some(ANONYMOUS.to_owned());
-        if self.login.protocol.has_tls() {
+        if self.listener.protocol.has_tls() {
             principal = self.shake_hands().await?;
         }
-        if let Some(mechanism) = &self.login.mechanism {
+        if let Some(mechanism) = &self.listener.mechanism {
             principal = self.authenticate(mechanism)?;
         }
         Ok(principal.filter(|_| !self.has_plugin("principal.builder.class")))
@@ -88,7 +85,7 @@ impl ControllerListener<'_> {
         self.check_stores()?;
         let client = ClientTls::new(&self.keys).map_err(tls_failure)?;
         let Some((host, _)) = self.own_address.and_then(host_and_port) else { return Ok(None) };
-        let server = ServerTls::new(&self.keys, self.login.protocol.has_sasl(), false).map_err(tls_failure)?;
+        let server = ServerTls::new(&self.keys, self.listener.protocol.has_sasl(), false).map_err(tls_failure)?;
         let (server_end, client_end) = tokio::io::duplex(BUFFER_BYTES);
         let error = match tokio::join!(server.accept(server_end), client.connect(&host, client_end)) {
             (Ok((_, name)), Ok(_)) => {
@@ -130,10 +127,10 @@ impl ControllerListener<'_> {
             return Ok(None);
         };
         keys::refuse_callbacks(&self.keys, mechanism).map_err(|error| Failure::NeedsJava(error.to_string()))?;
-        let modules =
-            keys::server_modules(&self.keys, self.name, mechanism, self.jaas_sections).map_err(|it| broken(&it))?;
+        let modules = keys::server_modules(&self.keys, &self.listener.name, mechanism, self.jaas_sections)
+            .map_err(|it| broken(&it))?;
         if modules.is_empty() {
-            let listener = self.name.to_lowercase();
+            let listener = self.listener.name.to_lowercase();
             return Err(broken(&format!(
                 "it has no credentials; set listener.name.{listener}.{}.sasl.jaas.config, or run this command with \
                  KAFKA_OPTS naming a JAAS file that has the section {listener}.KafkaServer or KafkaServer",
@@ -168,11 +165,13 @@ impl ControllerListener<'_> {
         }
         let who = principal.as_deref().unwrap_or("this node's principal");
         if self.own_address.is_none() || self.voter_count == 1 {
-            let reason = format!("{who} must be in super.users, or have ClusterAction, on listener {}", self.name);
-            return self.differs_from_inter_broker_listener.then(|| unchecked(reason));
+            let reason =
+                format!("{who} must be in super.users, or have ClusterAction, on listener {}", self.listener.name);
+            // If the operator has configured the listener, nothing shows yet that its principal has any permission.
+            return self.listener.copies.is_none().then(|| unchecked(reason));
         }
         // The checks of the quorum, which need no login, report these two cases.
-        if super_users.is_none() || self.login.protocol == SecurityProtocol::Plaintext {
+        if super_users.is_none() || !self.listener.is_secured() {
             return None;
         }
         let reason = format!("super.users must contain {who} on every voter, because {WHY_SUPER_USERS}");

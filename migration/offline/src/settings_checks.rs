@@ -32,7 +32,8 @@ pub(crate) fn quorum(broker: &ZooKeeperBroker, manifest: &Manifest) -> Vec<Probl
 }
 
 fn scram_between_voters(broker: &ZooKeeperBroker) -> Option<Problem> {
-    let mechanism = broker.controller_login.mechanism.as_ref().filter(|it| it.starts_with("SCRAM-"))?;
+    let listener = &broker.controller_listener;
+    let mechanism = listener.mechanism.as_ref().filter(|_| listener.uses_scram())?;
     Some(unusable(format!(
         "the voters cannot authenticate to each other with {mechanism}; set controller.listener.names, and give that \
          listener TLS or another SASL mechanism"
@@ -46,7 +47,7 @@ fn super_users(broker: &ZooKeeperBroker) -> Option<Problem> {
             "super.users must contain the principal of every node, because {WHY_SUPER_USERS}"
         )));
     };
-    if broker.controller_login.protocol != SecurityProtocol::Plaintext {
+    if broker.controller_listener.is_secured() {
         // Each node compares its own principal, when it checks its controller listener.
         return None;
     }
@@ -57,8 +58,8 @@ fn super_users(broker: &ZooKeeperBroker) -> Option<Problem> {
 
 /// A single broker's voter is at `localhost` by default, which is not the name in its certificate or its Kerberos principal.
 pub(crate) fn default_voter(broker: &ZooKeeperBroker) -> Option<Problem> {
-    let login = &broker.controller_login;
-    (login.protocol.has_tls() || login.mechanism.as_deref() == Some("GSSAPI"))
+    let listener = &broker.controller_listener;
+    (listener.protocol.has_tls() || listener.mechanism.as_deref() == Some("GSSAPI"))
         .then(|| unusable("the controller listener uses TLS or Kerberos; pass --voters with the broker's host name"))
 }
 

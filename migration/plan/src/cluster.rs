@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use kedge_config::SecurityProtocol;
 use kedge_metadata_state::{BrokerId, oldest_peer_version::Release};
 use kedge_migration::{apache_brokers::ApacheSettings, readiness::Problem};
 
@@ -52,9 +53,11 @@ pub struct Endpoint {
 }
 
 impl Broker {
+    /// None if the broker has not registered it with one of Kafka's security protocols.
     pub fn inter_broker_endpoint(&self) -> Option<&Endpoint> {
         let named = self.settings.get("inter.broker.listener.name");
         let name = named.or(self.settings.get("security.inter.broker.protocol")).unwrap_or("PLAINTEXT");
-        self.endpoints.iter().find(|endpoint| endpoint.listener_name.eq_ignore_ascii_case(name))
+        let endpoint = self.endpoints.iter().find(|endpoint| endpoint.listener_name.eq_ignore_ascii_case(name));
+        endpoint.filter(|endpoint| SecurityProtocol::from_name(&endpoint.security_protocol).is_some())
     }
 }

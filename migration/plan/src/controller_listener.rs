@@ -1,17 +1,14 @@
-//! The name and the security of the controller listener in a plan. Pure.
+//! Chooses the controller listener of a plan: the one that the brokers' settings imply, unless a route cannot use it. Pure.
+
+use kedge_config::{
+    SecurityProtocol,
+    kraft::{ControllerListener, LISTENER_NAMES, PROTOCOL_MAP},
+};
 
 use super::{
     cluster::{Broker, Cluster},
     routes::Route,
 };
-
-pub const LISTENER_NAMES: &str = "controller.listener.names";
-pub const CONTROLLER_MECHANISM: &str = "sasl.mechanism.controller.protocol";
-pub const PROTOCOL_MAP: &str = "listener.security.protocol.map";
-pub const PLAINTEXT: &str = "PLAINTEXT";
-const INTER_BROKER_MECHANISM: &str = "sasl.mechanism.inter.broker.protocol";
-/// A voter on a broker has this name without any setting.
-const DEFAULT_NAME: &str = "CONTROLLER";
 
 /// Where the credentials for the controller listener come from.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -24,67 +21,52 @@ pub enum Credentials {
     Configured,
 }
 
-#[derive(Clone, Debug)]
-pub struct ControllerListener {
-    pub name: String,
-    pub protocol: String,
-    /// None if the protocol has no SASL.
-    pub mechanism: Option<String>,
-    pub credentials: Credentials,
+pub fn choose(cluster: &Cluster, route: Route) -> (ControllerListener, Credentials) {
+    let first = cluster.brokers.values().next().expect("a cluster has a broker");
+    let is_configured = cluster.brokers.values().all(|broker| broker.settings.get(LISTENER_NAMES).is_some());
+    if let Some(listener) = configured(first).filter(|_| is_configured && !route.has_separate_controllers()) {
+        return (listener, Credentials::Configured);
+    }
+    let mut listener = ControllerListener { name: free_name(cluster), ..like_inter_broker_listener(first) };
+    if listener.uses_scram() {
+        listener.mechanism = Some("PLAIN".to_owned());
+        return (listener, Credentials::Generated);
+    }
+    (listener, Credentials::InterBroker)
 }
 
-impl ControllerListener {
-    pub fn new(cluster: &Cluster, route: Route) -> ControllerListener {
-        let first = cluster.brokers.values().next().expect("a cluster has a broker");
-        let is_configured = cluster.brokers.values().all(|broker| broker.settings.get(LISTENER_NAMES).is_some());
-        if let Some(listener) = configured(first).filter(|_| is_configured && !route.has_separate_controllers()) {
-            return listener;
-        }
-        // A broker without this endpoint is refused when the layout is made.
-        let protocol = first.inter_broker_endpoint().map_or(PLAINTEXT, |endpoint| &endpoint.security_protocol);
-        let (mechanism, credentials) = match mechanism(first, protocol, INTER_BROKER_MECHANISM) {
-            Some(name) if name.starts_with("SCRAM") => (Some("PLAIN".to_owned()), Credentials::Generated),
-            other => (other, Credentials::InterBroker),
-        };
-        ControllerListener { name: free_name(cluster), protocol: protocol.to_owned(), mechanism, credentials }
-    }
-
-    pub fn is_secured(&self) -> bool {
-        self.protocol != PLAINTEXT
-    }
-
-    /// Whether a broker needs lines that its file lacks.
-    pub fn needs_additions(&self, broker: &Broker, route: Route) -> bool {
-        match route {
-            Route::ApacheBrokers if broker.apache_release.is_some() => true,
-            // A running Kedge broker is sent the voters, but no credentials.
-            Route::ApacheBrokers | Route::Kedge => self.is_secured(),
-            Route::Combined | Route::Offline => match self.credentials {
-                Credentials::InterBroker => self.name != DEFAULT_NAME,
-                Credentials::Generated => true,
-                Credentials::Configured => false,
-            },
-        }
-    }
-
-    /// Whether a broker must restart before a live migration can start.
-    pub fn restarts_first(&self, broker: &Broker, route: Route) -> bool {
-        broker.apache_release.is_some() || self.needs_additions(broker, route)
+/// Whether a broker needs lines that its file lacks.
+pub fn needs_additions(listener: &ControllerListener, credentials: Credentials, broker: &Broker, route: Route) -> bool {
+    match route {
+        Route::ApacheBrokers if broker.apache_release.is_some() => true,
+        // A running Kedge broker is sent the voters, but no credentials.
+        Route::ApacheBrokers | Route::Kedge => listener.is_secured(),
+        Route::Combined | Route::Offline => match credentials {
+            Credentials::InterBroker => listener.name != ControllerListener::DEFAULT_NAME,
+            Credentials::Generated => true,
+            Credentials::Configured => false,
+        },
     }
 }
 
-fn mechanism(broker: &Broker, protocol: &str, key: &str) -> Option<String> {
-    protocol.starts_with("SASL").then(|| broker.settings.get(key).unwrap_or("GSSAPI").to_ascii_uppercase())
+fn like_inter_broker_listener(broker: &Broker) -> ControllerListener {
+    // A broker without this endpoint is refused when the layout is made. Until then, the routes are only compared.
+    let (name, protocol) =
+        broker.inter_broker_endpoint().map_or(("", "PLAINTEXT"), |it| (&it.listener_name, &it.security_protocol));
+    let setting = |_: &str, key: &str| broker.settings.get(key).map(str::to_owned);
+    ControllerListener::derive(None, name, |_| SecurityProtocol::from_name(protocol), setting)
+        .expect("an inter-broker endpoint has a known protocol")
 }
 
 fn configured(broker: &Broker) -> Option<ControllerListener> {
     let name = broker.settings.get(LISTENER_NAMES)?.split(',').next()?.trim().to_ascii_uppercase();
-    let mut protocols = broker.settings.get(PROTOCOL_MAP)?.split(',').filter_map(|entry| entry.split_once(':'));
-    let (_, protocol) = protocols.find(|(listener, _)| listener.trim().eq_ignore_ascii_case(&name))?;
-    let protocol = protocol.trim().to_ascii_uppercase();
-    let mechanism = mechanism(broker, &protocol, CONTROLLER_MECHANISM);
-    let is_scram = mechanism.as_ref().is_some_and(|it| it.starts_with("SCRAM"));
-    (!is_scram).then_some(ControllerListener { name, protocol, mechanism, credentials: Credentials::Configured })
+    let protocol_of = |name: &str| {
+        let mut protocols = broker.settings.get(PROTOCOL_MAP)?.split(',').filter_map(|entry| entry.split_once(':'));
+        let (_, protocol) = protocols.find(|(listener, _)| listener.trim().eq_ignore_ascii_case(name))?;
+        SecurityProtocol::from_name(protocol.trim())
+    };
+    let setting = |_: &str, key: &str| broker.settings.get(key).map(str::to_owned);
+    ControllerListener::derive(Some(&name), "", protocol_of, setting).ok().filter(|listener| !listener.uses_scram())
 }
 
 /// Kafka's own example of a control plane listener has the default name.
@@ -96,6 +78,6 @@ fn free_name(cluster: &Cluster) -> String {
         bound.chain(advertised).any(|taken| taken.eq_ignore_ascii_case(name))
     };
     let numbered = (2..usize::MAX).map(|number| format!("QUORUM{number}"));
-    let mut names = [DEFAULT_NAME, "QUORUM"].map(str::to_owned).into_iter().chain(numbered);
+    let mut names = [ControllerListener::DEFAULT_NAME, "QUORUM"].map(str::to_owned).into_iter().chain(numbered);
     names.find(|name| !cluster.brokers.values().any(|broker| has_listener(broker, name))).expect("a name is free")
 }

@@ -16,12 +16,7 @@ use kedge_metadata_state::BrokerId;
 use kedge_security::{Secret, sasl::jaas};
 
 use self::writer::{Values, Writer};
-use super::{
-    cluster::Broker,
-    controller_listener::{Credentials, PLAINTEXT},
-    layout::Layout,
-    routes::Route,
-};
+use super::{cluster::Broker, controller_listener::Credentials, layout::Layout, routes::Route};
 
 /// The file for `--controller-config`.
 pub const CLIENT_FILE_NAME: &str = "controller-client.properties";
@@ -104,7 +99,7 @@ pub fn files(layout: &Layout<'_>, inputs: &Inputs<'_>) -> Result<Files, NeedsBro
     if needs_client_file(&writer, inputs) {
         files.texts.insert(CLIENT_FILE_NAME.to_owned(), text("The file for --controller-config", &writer.client()));
     }
-    if layout.listener.credentials == Credentials::Generated {
+    if layout.credentials == Credentials::Generated {
         let values = Values::from([(PASSWORD_KEY.to_owned(), inputs.login.password.reveal().to_owned())]);
         files.secret = Some(Secret::new(text("The password for the controller listener", &values)));
     }
@@ -140,7 +135,7 @@ fn suits_controllers(layout: &Layout<'_>, client_file: Option<&Properties>) -> b
     let has = |key, default, wanted: &str| {
         client_file.and_then(|file| file.get(key)).unwrap_or(default).trim().eq_ignore_ascii_case(wanted)
     };
-    has("security.protocol", PLAINTEXT, &layout.listener.protocol)
+    has("security.protocol", "PLAINTEXT", layout.listener.protocol.name())
         && layout.listener.mechanism.as_ref().is_none_or(|mechanism| has("sasl.mechanism", "GSSAPI", mechanism))
 }
 
@@ -161,22 +156,16 @@ fn needs_jaas_file(broker: &Broker, source: &Values) -> bool {
         || (settings.is_true("zookeeper.set.acl") && !settings.is_true("zookeeper.ssl.client.enable"))
 }
 
-/// A section of the JAAS file applies only to the listener in its name.
 fn jaas_section(writer: &Writer<'_>) -> Option<String> {
-    let listener = &writer.layout.listener;
-    (listener.credentials == Credentials::InterBroker && writer.uses_jaas_file()).then(|| {
-        format!(
-            "If your JAAS file has a section `{}.KafkaServer`, copy it to `{}.KafkaServer`.",
-            writer.secured_like().to_ascii_lowercase(),
-            listener.name.to_ascii_lowercase()
-        )
-    })
+    let [section, copy] = writer.layout.listener.jaas_sections();
+    (writer.layout.credentials == Credentials::InterBroker && writer.uses_jaas_file())
+        .then(|| format!("If your JAAS file has a section `{section}`, copy it to `{copy}`."))
 }
 
 /// A voter knows no ACLs until the quorum has a leader. The generated user is added to `super.users` by the plan itself.
 fn super_user(writer: &Writer<'_>, broker: &Broker) -> Option<String> {
     let listener = &writer.layout.listener;
-    if broker.settings.get(AUTHORIZER).is_none() || listener.credentials == Credentials::Generated {
+    if broker.settings.get(AUTHORIZER).is_none() || writer.layout.credentials == Credentials::Generated {
         return None;
     }
     let module = writer.jaas_key().and_then(|key| jaas::parse_property(&writer.source[&key]).ok());

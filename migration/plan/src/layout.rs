@@ -2,12 +2,13 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use kedge_config::kraft::ControllerListener;
 use kedge_config::{address, host_and_port};
 use kedge_metadata_state::BrokerId;
 
 use super::{
     cluster::{Cluster, Endpoint},
-    controller_listener::ControllerListener,
+    controller_listener::{self, Credentials},
     routes::Route,
 };
 
@@ -58,6 +59,7 @@ pub struct Layout<'a> {
     pub voters: BTreeMap<BrokerId, String>,
     pub inter_broker: BTreeMap<BrokerId, &'a Endpoint>,
     pub listener: ControllerListener,
+    pub credentials: Credentials,
     pub paths: Paths,
 }
 
@@ -97,7 +99,7 @@ impl<'a> Layout<'a> {
                 return Err(LayoutError::NotOnBroker(*id));
             }
         }
-        let listener = ControllerListener::new(cluster, route);
+        let (listener, credentials) = controller_listener::choose(cluster, route);
         // Most of these come from ZooKeeper, where anyone may have written them, and the operator will paste them into a shell.
         let addresses = cluster.brokers.values().map(|broker| &broker.address).chain(voters.values());
         let of_listeners = inter_broker.values().flat_map(|it| [&it.host, &it.listener_name, &it.security_protocol]);
@@ -106,7 +108,7 @@ impl<'a> Layout<'a> {
         if let Some(text) = of_cluster.chain(addresses).chain(of_listeners).find(|text| !is_plain(text)) {
             return Err(LayoutError::UnsafeText(text.clone()));
         }
-        Ok(Layout { cluster, route, voters, inter_broker, listener, paths })
+        Ok(Layout { cluster, route, voters, inter_broker, listener, credentials, paths })
     }
 
     /// As in `controller.quorum.voters`.
@@ -138,7 +140,12 @@ impl<'a> Layout<'a> {
     }
 
     pub fn needs_additions(&self, broker_id: BrokerId) -> bool {
-        self.listener.needs_additions(&self.cluster.brokers[&broker_id], self.route)
+        controller_listener::needs_additions(
+            &self.listener,
+            self.credentials,
+            &self.cluster.brokers[&broker_id],
+            self.route,
+        )
     }
 
     /// The broker's own file, or the copy with the additions if it needs any.

@@ -16,7 +16,7 @@ use kedge_report::{
 };
 use serde::Serialize;
 
-use super::{cluster::Cluster, controller_listener::ControllerListener};
+use super::{cluster::Cluster, controller_listener};
 
 /// Up to this many brokers, three more machines for the controllers are out of proportion.
 const SMALL_CLUSTER: usize = 5;
@@ -221,8 +221,15 @@ fn recommend(cluster: &Cluster, is_possible: impl Fn(Route) -> bool) -> (Route, 
 
 fn compare(cluster: &Cluster, route: Route) -> Comparison {
     let apache = cluster.brokers.values().filter(|broker| broker.apache_release.is_some()).count();
-    let listener = ControllerListener::new(cluster, route);
-    let restarted = cluster.brokers.values().filter(|broker| listener.restarts_first(broker, route)).count();
+    let (listener, credentials) = controller_listener::choose(cluster, route);
+    let restarted = cluster
+        .brokers
+        .values()
+        .filter(|broker| {
+            broker.apache_release.is_some()
+                || controller_listener::needs_additions(&listener, credentials, broker, route)
+        })
+        .count();
     let (summary, restarts, way_back) = match route {
         Route::ApacheBrokers => (
             "Keep the Apache Kafka brokers. Kedge runs only the controllers. The second restart of each broker can go \

@@ -146,8 +146,8 @@ impl Runbook<'_> {
         let layout = self.layout;
         let listener = &layout.listener;
         let first = layout.first_broker();
-        if listener.credentials == Credentials::Generated {
-            let clear_text = match listener.protocol.ends_with("SSL") {
+        if layout.credentials == Credentials::Generated {
+            let clear_text = match listener.protocol.has_tls() {
                 true => "",
                 false => {
                     " **Without TLS, PLAIN sends this password unencrypted**, so keep the listener on a private network."

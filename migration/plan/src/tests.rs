@@ -1,6 +1,10 @@
 //! Plans for made-up clusters. `compat-tests` follows the runbooks on real ones.
 
-use kedge_config::{KafkaConfig, Properties, kraft::NodeFile, quorum_voters};
+use kedge_config::{
+    KafkaConfig, Properties,
+    kraft::{NodeFile, Role, ZooKeeperBroker},
+    quorum_voters,
+};
 use kedge_inspect::converted_file;
 use kedge_metadata_state::oldest_peer_version::Release;
 use kedge_migration::{codes, readiness::Problem};
@@ -200,6 +204,39 @@ fn scram_brokers_get_a_complete_controller_listener_with_a_generated_password() 
     files.texts.retain(|name, _| !name.starts_with("broker-") || name.starts_with("broker-1"));
     insta::assert_snapshot!("plan_scram_files", all_texts(&files));
     insta::assert_snapshot!("plan_scram_runbook", runbook);
+}
+
+#[test]
+fn the_nodes_of_every_route_agree_on_the_controller_listener_with_every_protocol() {
+    let listener_of = |config: &KafkaConfig| {
+        let name = config.controller_listener_names[0].clone();
+        (config.listener_security_protocol_map[&name].name(), name)
+    };
+    let load = |text: &str| KafkaConfig::from_properties(&Properties::parse(text).unwrap(), &[]).unwrap().0;
+    for protocol in ["PLAINTEXT", "SSL", "SASL_PLAINTEXT", "SASL_SSL"] {
+        let cluster = cluster_of(1, Some(Release(3, 9)), ("NODES", protocol));
+        let original = format!(
+            "broker.id=1\nzookeeper.connect=zk1:2181\nlisteners=NODES://kafka1:9092\ninter.broker.listener.name=NODES\n\
+             listener.security.protocol.map=NODES:{protocol}\nsasl.enabled.mechanisms=PLAIN\n\
+             sasl.mechanism.inter.broker.protocol=PLAIN\n"
+        );
+        for route in [Route::Kedge, Route::ApacheBrokers, Route::Combined, Route::Offline] {
+            let voters = if route.has_separate_controllers() { "3001@ctl1:9093" } else { "1@kafka1:9093" };
+            let layout = layout(&cluster, route, voters).unwrap();
+            let files = files_of(&layout, Some(&original)).unwrap();
+            let broker = original.clone() + files.texts.get("broker-1-additions.properties").map_or("", String::as_str);
+            let zookeeper_broker = ZooKeeperBroker::read(&Properties::parse(&broker).unwrap()).unwrap();
+            let controller = match route {
+                Route::Kedge | Route::ApacheBrokers => load(&files.texts["controller-3001.properties"]),
+                Route::Combined => load(&broker).added_controller(&layout.voters).unwrap(),
+                Route::Offline => load(&zookeeper_broker.convert(1, &Role::Broker, &layout.voters).unwrap().text()),
+            };
+            assert_eq!(listener_of(&controller), (protocol, "CONTROLLER".to_owned()), "{route:?}");
+            let of_broker = &zookeeper_broker.controller_listener;
+            assert_eq!((of_broker.protocol.name(), of_broker.name.clone()), listener_of(&controller), "{route:?}");
+            assert_eq!(of_broker.mechanism, layout.listener.mechanism, "{route:?} with {protocol}");
+        }
+    }
 }
 
 #[test]

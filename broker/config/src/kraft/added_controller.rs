@@ -2,12 +2,8 @@
 
 use std::collections::BTreeMap;
 
+use super::ControllerListener;
 use crate::{ConfigError, KafkaConfig, ListenerConfig, Roles, host_and_port};
-
-/// The name of the controller listener, unless the file has `controller.listener.names`.
-pub(crate) const CONTROLLER_LISTENER: &str = "CONTROLLER";
-pub(crate) const CONTROLLER_MECHANISM: &str = "sasl.mechanism.controller.protocol";
-pub(crate) const INTER_BROKER_MECHANISM: &str = "sasl.mechanism.inter.broker.protocol";
 
 /// The host to which the controller listener is bound: that of the inter-broker listener, so that the same networks can reach both.
 pub(crate) fn bind_host<'a>(listeners: &'a [ListenerConfig], inter_broker_listener_name: &str) -> &'a str {
@@ -51,8 +47,13 @@ impl KafkaConfig {
     }
 
     fn added_listener(&self, port: u16) -> Result<ListenerConfig, ConfigError> {
-        let named = self.controller_listener_names.first();
-        let name = named.map_or(CONTROLLER_LISTENER, String::as_str);
+        let controller = ControllerListener::derive(
+            self.controller_listener_names.first().map(String::as_str),
+            &self.inter_broker_listener_name,
+            |listener| self.listener_security_protocol_map.get(listener).copied(),
+            |listener, key| self.listener_keys(listener).get(key).map(str::to_owned),
+        )?;
+        let name = controller.name.as_str();
         if self.listeners.iter().any(|listener| listener.name == name) {
             let problem = format!(
                 "it has a listener named {name}, which is the name of the controller listener; remove or rename it, \
@@ -63,27 +64,21 @@ impl KafkaConfig {
         if let Some(listener) = self.listeners.iter().find(|listener| listener.port == port) {
             return Err(ConfigError::new("listeners", format!("{listener} uses port {port}; choose another port")));
         }
-        let secured_like = named.unwrap_or(&self.inter_broker_listener_name);
-        // Both names were checked when the configuration was read.
-        let security_protocol = self.listener_security_protocol_map[secured_like];
-        let mechanism_key = if named.is_some() { CONTROLLER_MECHANISM } else { INTER_BROKER_MECHANISM };
-        let keys = self.listener_keys(secured_like);
-        let is_scram = keys.get(mechanism_key).is_some_and(|it| it.to_ascii_uppercase().starts_with("SCRAM"));
-        if security_protocol.has_sasl() && is_scram {
+        if controller.uses_scram() {
             let problem = "controllers cannot authenticate with SCRAM, because its credentials are unavailable until \
                            the quorum has a leader; set controller.listener.names to a listener that uses PLAIN, \
                            Kerberos or client certificates";
-            return Err(ConfigError::new(mechanism_key, problem));
+            return Err(ConfigError::new(controller.mechanism_key(), problem));
         }
         let host = bind_host(&self.listeners, &self.inter_broker_listener_name).to_owned();
-        Ok(ListenerConfig { name: name.to_owned(), host, port, security_protocol })
+        Ok(ListenerConfig { name: name.to_owned(), host, port, security_protocol: controller.protocol })
     }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::{Properties, SecurityProtocol};
+    use crate::{Properties, SecurityProtocol, kraft::controller_listener::INTER_BROKER_MECHANISM};
 
     const BROKER: &str = "\
         broker.id=1

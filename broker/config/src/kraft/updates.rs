@@ -5,7 +5,7 @@ use super::{
     listener_prefix, without_listener,
 };
 use crate::{
-    Kind, ListenerConfig, check::AUTHORIZERS, key_spec, key_spec::list, listeners::security_protocol, properties::trim,
+    Kind, ListenerConfig, SecurityProtocol, check::AUTHORIZERS, key_spec, key_spec::list, properties::trim,
     verdict::is_default,
 };
 
@@ -182,7 +182,7 @@ impl Converted {
     fn write_protocol_in_upper_case(&mut self) {
         const PROTOCOL: &str = "security.inter.broker.protocol";
         let upper_case = self.get(PROTOCOL).map(str::to_ascii_uppercase);
-        if let Some(protocol) = upper_case.filter(|name| security_protocol(name).is_some()) {
+        if let Some(protocol) = upper_case.filter(|name| SecurityProtocol::from_name(name).is_some()) {
             self.set(PROTOCOL, protocol);
         }
     }

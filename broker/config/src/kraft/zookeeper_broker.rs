@@ -6,19 +6,14 @@
 
 use std::{collections::BTreeMap, path::PathBuf};
 
-use super::{Converted, MECHANISMS, listener_prefix};
+use super::{ControllerListener, Converted, added_controller::bind_host, controller_keys::broker_keys};
 use crate::{
     ConfigError, KafkaConfig, ListenerConfig, Properties, SecurityProtocol,
     addresses::address,
-    directories::KEYS as DIRECTORY_KEYS,
     host_and_port,
     key_spec::list,
-    kraft::added_controller::{CONTROLLER_LISTENER, CONTROLLER_MECHANISM, INTER_BROKER_MECHANISM, bind_host},
     read::{Values, derive},
 };
-
-const LISTENER_NAMES: &str = "controller.listener.names";
-const DEFAULT_MECHANISM: &str = "GSSAPI";
 
 /// What the node is in KRaft mode.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -29,22 +24,12 @@ pub enum Role {
     Controller(String),
 }
 
-/// How nodes authenticate on the controller listener.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct ControllerLogin {
-    /// The listener's security protocol.
-    pub protocol: SecurityProtocol,
-    /// The SASL mechanism, if the protocol has SASL.
-    pub mechanism: Option<String>,
-}
-
 /// The properties file of a ZooKeeper-mode broker.
 pub struct ZooKeeperBroker {
     properties: Properties,
     /// With references to config providers resolved.
     values: Values,
     inter_broker_listener: String,
-    controller_listener: Option<String>,
     /// `broker.id`, unless it is generated.
     pub broker_id: Option<i32>,
     /// `listeners`.
@@ -55,8 +40,8 @@ pub struct ZooKeeperBroker {
     pub metadata_log_dir: PathBuf,
     /// `zookeeper.connect`.
     pub zookeeper_connect: String,
-    /// By default that of the inter-broker listener, so that the quorum is secured like the traffic between brokers.
-    pub controller_login: ControllerLogin,
+    /// The controller listener of the new files.
+    pub controller_listener: ControllerListener,
 }
 
 impl ZooKeeperBroker {
@@ -79,16 +64,12 @@ impl ZooKeeperBroker {
             return Err(ConfigError::new(key, problem));
         }
         let derived = derive(&values)?;
-        let controller_listener = derived.controller_listener_names.first().cloned();
-        let secured_like = controller_listener.as_ref().unwrap_or(&derived.inter_broker_listener_name);
-        let mechanism_key = if controller_listener.is_some() { CONTROLLER_MECHANISM } else { INTER_BROKER_MECHANISM };
-        let protocol = *derived.listener_security_protocol_map.get(secured_like).ok_or_else(|| {
-            ConfigError::new(
-                super::PROTOCOL_MAP,
-                format!("no security protocol is defined for listener {secured_like}"),
-            )
-        })?;
-        let mechanism = values.non_empty(mechanism_key).unwrap_or(DEFAULT_MECHANISM).to_owned();
+        let controller_listener = ControllerListener::derive(
+            derived.controller_listener_names.first().map(String::as_str),
+            &derived.inter_broker_listener_name,
+            |listener| derived.listener_security_protocol_map.get(listener).copied(),
+            |_, key| values.non_empty(key).map(str::to_owned),
+        )?;
         Ok(ZooKeeperBroker {
             properties: properties.clone(),
             listeners: derived.listeners,
@@ -100,7 +81,6 @@ impl ZooKeeperBroker {
             zookeeper_connect: derived
                 .zookeeper_connect
                 .ok_or_else(|| ConfigError::new("zookeeper.connect", "it is not set"))?,
-            controller_login: ControllerLogin { protocol, mechanism: protocol.has_sasl().then_some(mechanism) },
             values,
         })
     }
@@ -108,11 +88,6 @@ impl ZooKeeperBroker {
     /// The value of a key, unless it is missing or empty.
     pub fn get(&self, key: &str) -> Option<&str> {
         self.values.non_empty(key)
-    }
-
-    /// The name of the controller listener in the new file.
-    pub fn controller_listener_name(&self) -> &str {
-        self.controller_listener.as_deref().unwrap_or(CONTROLLER_LISTENER)
     }
 
     /// The file of a node in the quorum of these voters.
@@ -143,9 +118,9 @@ impl ZooKeeperBroker {
         let mut file = Converted::read(&self.properties)?;
         // The file does not say which program has run with it, so no listener is left open to unsigned tokens.
         file.update_old_keys(&self.all_listeners(), false);
-        let name = self.controller_listener_name();
-        if file.get(LISTENER_NAMES).is_none() {
-            file.add_controller_listener_name(name, self.controller_login.protocol)?;
+        let name = &self.controller_listener.name;
+        if self.controller_listener.copies.is_some() {
+            file.name_listener(&self.controller_listener)?;
             self.copy_inter_broker_security(&mut file);
         }
         file.set_voters(voters);
@@ -162,8 +137,7 @@ impl ZooKeeperBroker {
                 file.set("listeners", listeners.join(","));
             }
             (Role::Controller(log_dir), Some(own_listener)) => {
-                let others = ["advertised.listeners", "broker.rack", "early.start.listeners", "kedge.admin.listen"];
-                for key in DIRECTORY_KEYS.into_iter().filter(|key| *key != "log.dirs").chain(others) {
+                for key in broker_keys() {
                     file.remove(key);
                 }
                 file.set("process.roles", "controller");
@@ -182,45 +156,37 @@ impl ZooKeeperBroker {
 
     fn all_listeners(&self) -> Vec<ListenerConfig> {
         // The file's own controller listener is not in `listeners` yet.
-        let controller = self.controller_listener.clone().map(|name| ListenerConfig {
+        let ControllerListener { name, protocol, copies, .. } = self.controller_listener.clone();
+        let controller = copies.is_none().then(|| ListenerConfig {
             name,
             host: String::new(),
             port: 0,
-            security_protocol: self.controller_login.protocol,
+            security_protocol: protocol,
         });
         self.listeners.iter().cloned().chain(controller).collect()
     }
 
     fn copy_inter_broker_security(&self, file: &mut Converted) {
-        let from = listener_prefix(&self.inter_broker_listener);
-        let to = listener_prefix(CONTROLLER_LISTENER);
+        let listener = &self.controller_listener;
         for (key, value) in file.values.clone() {
-            if let Some(name) = key.strip_prefix(&from).filter(|name| is_security_key(name)) {
+            if let Some(copy) = listener.copy_of(&key) {
                 // The value may be a secret, so the change does not show it.
-                file.changes.push(format!("copied {key} to {to}{name}"));
-                file.values.insert(format!("{to}{name}"), value);
+                file.changes.push(format!("copied {key} to {copy}"));
+                file.values.insert(copy, value);
             }
         }
-        if let Some(mechanism) = &self.controller_login.mechanism {
-            file.set(CONTROLLER_MECHANISM, mechanism);
-            // Only nodes connect to this listener.
-            file.set(&format!("{to}{MECHANISMS}"), mechanism);
-            if file.get(&format!("{to}{}.sasl.jaas.config", mechanism.to_ascii_lowercase())).is_none() {
-                let section = format!("{}.KafkaServer", self.inter_broker_listener.to_ascii_lowercase());
-                file.changes.push(format!("to do: if the JAAS file has {section}, copy it to controller.KafkaServer"));
-            }
+        listener.mechanism_settings().iter().for_each(|(key, value)| file.set(key, value));
+        if listener.jaas_key().is_some_and(|key| file.get(&key).is_none()) {
+            let [section, copy] = listener.jaas_sections();
+            file.changes.push(format!("to do: if the JAAS file has {section}, copy it to {copy}"));
         }
     }
-}
-
-/// Whether a listener's key, without its prefix, also suits the controller listener. Connection limits do not.
-pub fn is_security_key(name: &str) -> bool {
-    !name.starts_with("max.connection") && name != "num.network.threads"
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::kraft::LISTENER_NAMES;
 
     const SECURED: &str = "\
         broker.id=1

@@ -126,37 +126,8 @@ pub(crate) fn files(config: &KafkaConfig, zookeeper: &ZooKeeperKeys) -> FileSecu
         owns_znodes: zookeeper.place.tree.access.owns_znodes || keys.is_true("zookeeper.set.acl"),
         secrets: SHARED_SECRETS.into_iter().filter_map(secret).collect(),
         users: plain_users(config, &sections),
-        controller_settings: controller_settings(config),
+        controller_settings: config.controller_settings(),
     }
-}
-
-/// The settings that the active controller takes from its own file: a broker's before a migration, a voter's after it.
-fn controller_settings(config: &KafkaConfig) -> BTreeMap<String, String> {
-    const UNCLEAN_ELECTION: &str = "unclean.leader.election.enable";
-    let is_unclean =
-        config.static_configs.get(UNCLEAN_ELECTION).is_some_and(|value| value.trim().eq_ignore_ascii_case("true"));
-    let values = [
-        (UNCLEAN_ELECTION, is_unclean.to_string()),
-        ("num.partitions", config.num_partitions.to_string()),
-        ("default.replication.factor", config.default_replication_factor.to_string()),
-        ("delete.topic.enable", config.delete_topic_enable.to_string()),
-        ("auto.leader.rebalance.enable", config.auto_leader_rebalance_enable.to_string()),
-        ("leader.imbalance.check.interval.seconds", config.leader_imbalance_check_interval_seconds.to_string()),
-        ("leader.imbalance.per.broker.percentage", config.leader_imbalance_per_broker_percentage.to_string()),
-        ("delegation.token.max.lifetime.ms", config.delegation_token_max_lifetime_ms.to_string()),
-        ("delegation.token.expiry.time.ms", config.delegation_token_expiry_time_ms.to_string()),
-        ("delegation.token.expiry.check.interval.ms", config.delegation_token_expiry_check_interval_ms.to_string()),
-        ("controller.quota.window.num", config.controller_quota_window_num.to_string()),
-        ("controller.quota.window.size.seconds", config.controller_quota_window_size_seconds.to_string()),
-        ("kedge.fast.failover.enable", config.kedge_fast_failover_enable.to_string()),
-        ("kedge.balance.enable", config.kedge_balance_enable.to_string()),
-        ("kedge.balance.margin.percent", config.kedge_balance_margin_percent.to_string()),
-        ("kedge.balance.disk.max.percent", config.kedge_balance_disk_max_percent.to_string()),
-        ("kedge.balance.moves.per.broker", config.kedge_balance_moves_per_broker.to_string()),
-        ("kedge.balance.lost.after.ms", config.kedge_balance_lost_after_ms.to_string()),
-        ("kedge.balance.stuck.after.ms", config.kedge_balance_stuck_after_ms.to_string()),
-    ];
-    values.into_iter().map(|(key, value)| (key.to_owned(), value)).collect()
 }
 
 /// Users of PLAIN, which only files name, each with a digest of its password.
@@ -173,29 +144,4 @@ fn plain_users(config: &KafkaConfig, sections: &JaasSections) -> BTreeMap<String
         }
     }
     users
-}
-
-#[cfg(test)]
-mod tests {
-    use kedge_config::Properties;
-
-    use super::*;
-
-    #[test]
-    fn each_controller_setting_is_reported_under_its_own_key() {
-        let file = Properties::parse("broker.id=1\nlog.dirs=/data\nzookeeper.connect=zk:2181\n").unwrap();
-        let reported = |overrides: &[(String, String)]| {
-            controller_settings(&KafkaConfig::from_properties(&file, overrides).unwrap().0)
-        };
-        let defaults = reported(&[]);
-        for (key, default) in &defaults {
-            let other = match default.parse::<bool>() {
-                Ok(flag) => (!flag).to_string(),
-                Err(_) => (default.parse::<i64>().unwrap() + 1).to_string(),
-            };
-            let mut expected = defaults.clone();
-            expected.insert(key.clone(), other.clone());
-            assert_eq!(reported(&[(key.clone(), other)]), expected);
-        }
-    }
 }

@@ -14,7 +14,7 @@ use super::{Halt, Offline, export::Converted, refuse};
 use crate::{
     DedicatedController, ExportOptions, NodeReport, OfflineError, Report, Target,
     bundle::{Bundle, Manifest},
-    controller_listener::ControllerListener,
+    controller_listener::ListenerCheck,
     disk_space::{self, Writes},
     dynamic_security,
     log_dirs::LogDir,
@@ -123,13 +123,10 @@ impl Offline<'_> {
             configs.iter().for_each(|(key, value)| review.add_dynamic_config(key, value));
             report.add(converted_file::problems(review));
         }
-        let name = self.broker.controller_listener_name();
-        let listener = ControllerListener {
-            name,
-            login: &self.broker.controller_login,
-            keys: file.listener_keys(name),
+        let listener = ListenerCheck {
+            listener: &self.broker.controller_listener,
+            keys: file.listener_keys(&self.broker.controller_listener.name),
             jaas_sections: &self.jaas_sections,
-            differs_from_inter_broker_listener: self.broker.get("controller.listener.names").is_some(),
             own_address: manifest.options.voters.get(&node_id).map(String::as_str),
             voter_count: manifest.options.voters.len(),
             target: manifest.options.target,

@@ -4,16 +4,12 @@ use std::collections::BTreeMap;
 
 use kedge_config::{
     is_sensitive, key_spec,
-    kraft::{is_reference, is_security_key, listener_prefix},
+    kraft::{LISTENER_NAMES, PROTOCOL_MAP, is_needed_by_controllers, is_reference, listener_prefix},
 };
 use kedge_metadata_state::BrokerId;
 
 use super::{AUTHORIZER, CLIENT_FILE_NAME, JAAS, PASSWORD_KEY, SECRET_FILE_NAME, SUPER_USERS};
-use crate::{
-    controller_listener::{CONTROLLER_MECHANISM, Credentials, LISTENER_NAMES, PROTOCOL_MAP},
-    layout::Layout,
-    routes::Route,
-};
+use crate::{controller_listener::Credentials, layout::Layout, routes::Route};
 
 /// The names of the config providers that read a broker's file, and the file with the generated password.
 const BROKER_PROVIDER: &str = "brokerfile";
@@ -21,26 +17,6 @@ const SECRET_PROVIDER: &str = "secretfile";
 const PROVIDERS: &str = "config.providers";
 const PROVIDER_PACKAGE: &str = "org.apache.kafka.common.config.provider.";
 const PLAIN_MODULE: &str = "org.apache.kafka.common.security.plain.PlainLoginModule";
-/// The beginnings of the keys that a controller must have like the brokers. docs/runbook.md lists them too.
-const CONTROLLER_KEYS: [&str; 17] = [
-    "allow.everyone.if.no.acl.found",
-    "authorizer.",
-    "auto.leader.rebalance.enable",
-    "controller.quota.window.",
-    "default.replication.factor",
-    "delegation.token.",
-    "delete.topic.enable",
-    "kedge.balance.",
-    "kedge.fast.failover.enable",
-    "leader.imbalance.",
-    "min.insync.replicas",
-    "num.partitions",
-    "password.encoder.",
-    "super.users",
-    "unclean.leader.election.enable",
-    "zookeeper.set.acl",
-    "zookeeper.ssl.",
-];
 /// The beginnings of the keys with which a node connects to a listener, other than its login module.
 const CLIENT_KEYS: [&str; 9] = [
     "sasl.kerberos.service.name",
@@ -78,21 +54,19 @@ impl Writer<'_> {
         let layout = self.layout;
         let listener = &layout.listener;
         let inter_broker = layout.inter_broker[&layout.first_broker()];
-        let own_prefix = listener_prefix(&inter_broker.listener_name);
         let file = layout.broker_file(layout.first_broker());
         let mut values = Values::new();
         for key in self.source.clone().into_keys() {
-            let is_of_listener = key.strip_prefix(&own_prefix).is_some_and(is_security_key);
+            let is_of_listener = listener.copy_of(&key).is_some();
             let secures_listener = is_of_listener || key.starts_with("ssl.") || key.starts_with("sasl.");
-            if CONTROLLER_KEYS.iter().any(|start| key.starts_with(start)) || (secures_listener && listener.is_secured())
-            {
+            if is_needed_by_controllers(&key) || (secures_listener && listener.is_secured()) {
                 values.extend(self.value_or_reference(&file, &key, &key));
             }
         }
         values.extend(self.controller_listener(&file));
         values.extend(self.super_users(self.source.get(SUPER_USERS).cloned()));
         values.extend(self.providers());
-        let protocol = &listener.protocol;
+        let protocol = listener.protocol.name();
         let own = [
             ("process.roles", "controller".to_owned()),
             ("node.id", node_id.to_string()),
@@ -121,12 +95,8 @@ impl Writer<'_> {
             _ => Some(format!("${{{BROKER_PROVIDER}:{file}:{SUPER_USERS}}}")),
         };
         values.extend(self.super_users(present));
-        let is_other = |entry: &&str| entry.split(':').next().is_none_or(|it| !it.eq_ignore_ascii_case(&listener.name));
-        let shown = broker.settings.get(PROTOCOL_MAP).unwrap_or_default().split(',').map(str::trim);
-        let mut protocols: Vec<String> =
-            shown.filter(|it| !it.is_empty()).filter(is_other).map(str::to_owned).collect();
-        protocols.push(format!("{}:{}", listener.name, listener.protocol));
-        values.insert(PROTOCOL_MAP.to_owned(), protocols.join(","));
+        let protocols = listener.added_to_protocol_map(broker.settings.get(PROTOCOL_MAP).unwrap_or_default());
+        values.insert(PROTOCOL_MAP.to_owned(), protocols);
         if layout.route == Route::ApacheBrokers && broker.apache_release.is_some() {
             // In migration mode, Apache Kafka does not take the ID from meta.properties.
             values.insert("broker.id".to_owned(), broker_id.to_string());
@@ -140,12 +110,12 @@ impl Writer<'_> {
     pub(super) fn client(&mut self) -> Values {
         let layout = self.layout;
         let listener = &layout.listener;
-        let mut values = Values::from([("security.protocol".to_owned(), listener.protocol.clone())]);
+        let mut values = Values::from([("security.protocol".to_owned(), listener.protocol.name().to_owned())]);
         if !listener.is_secured() {
             return values;
         }
         let file = layout.broker_file(layout.first_broker());
-        let of_listener = listener_prefix(self.secured_like());
+        let of_listener = listener_prefix(listener.secured_like());
         let of_mechanism = listener.mechanism.as_ref().map(|it| format!("{of_listener}{}.", it.to_ascii_lowercase()));
         // A later prefix takes precedence.
         for prefix in [String::new(), of_listener].into_iter().chain(of_mechanism) {
@@ -158,7 +128,7 @@ impl Writer<'_> {
         if let Some(mechanism) = &listener.mechanism {
             values.insert("sasl.mechanism".to_owned(), mechanism.clone());
             match self.jaas_key() {
-                _ if listener.credentials == Credentials::Generated => {
+                _ if self.layout.credentials == Credentials::Generated => {
                     values.insert(JAAS.to_owned(), self.generated_module(false));
                 }
                 Some(key) => values.extend(self.reference(&file, &key, JAAS)),
@@ -172,45 +142,31 @@ impl Writer<'_> {
         self.with_providers(values)
     }
 
-    /// The listener whose keys in a broker's file the controller listener has.
-    pub(super) fn secured_like(&self) -> &str {
-        match self.layout.listener.credentials {
-            Credentials::Configured => &self.layout.listener.name,
-            _ => &self.layout.inter_broker[&self.layout.first_broker()].listener_name,
-        }
-    }
-
     /// The key of a broker's file that has the login module for the controller listener's mechanism, if there is one.
     pub(super) fn jaas_key(&self) -> Option<String> {
-        let mechanism = self.layout.listener.mechanism.as_ref()?.to_ascii_lowercase();
-        let key = format!("{}{mechanism}.{JAAS}", listener_prefix(self.secured_like()));
-        self.source.contains_key(&key).then_some(key)
+        self.layout.listener.jaas_key().filter(|key| self.source.contains_key(key))
     }
 
     /// Whether the credentials for the controller listener are in the JAAS file.
     pub(super) fn uses_jaas_file(&self) -> bool {
         let listener = &self.layout.listener;
-        listener.mechanism.is_some() && listener.credentials != Credentials::Generated && self.jaas_key().is_none()
+        listener.mechanism.is_some() && self.layout.credentials != Credentials::Generated && self.jaas_key().is_none()
     }
 
     /// Secures the controller listener like the inter-broker listener, with the values in `file`.
     fn controller_listener(&mut self, file: &str) -> Values {
         let listener = &self.layout.listener;
-        let is_generated = listener.credentials == Credentials::Generated;
-        let from = listener_prefix(self.secured_like());
-        let to = listener_prefix(&listener.name);
+        let is_generated = self.layout.credentials == Credentials::Generated;
+        let prefix = listener_prefix(&listener.name);
         let mut values = Values::from([(LISTENER_NAMES.to_owned(), listener.name.clone())]);
         for key in self.source.clone().into_keys() {
-            let is_shared = |name: &&str| is_security_key(name) && !(is_generated && name.contains("sasl."));
-            let Some(name) = key.strip_prefix(&from).filter(is_shared) else { continue };
-            values.extend(self.reference(file, &key, &format!("{to}{name}")));
+            let is_replaced = |copy: &String| is_generated && copy[prefix.len()..].contains("sasl.");
+            let Some(copy) = listener.copy_of(&key).filter(|copy| !is_replaced(copy)) else { continue };
+            values.extend(self.reference(file, &key, &copy));
         }
-        if let Some(mechanism) = &listener.mechanism {
-            values.insert(CONTROLLER_MECHANISM.to_owned(), mechanism.clone());
-            values.insert(format!("{to}sasl.enabled.mechanisms"), mechanism.clone());
-        }
+        values.extend(listener.mechanism_settings());
         if is_generated {
-            values.insert(format!("{to}plain.{JAAS}"), self.generated_module(true));
+            values.insert(format!("{prefix}plain.{JAAS}"), self.generated_module(true));
         }
         values
     }
@@ -227,7 +183,7 @@ impl Writer<'_> {
     fn super_users(&self, present: Option<String>) -> Option<(String, String)> {
         let has_authorizer = self.source.get(AUTHORIZER).is_some_and(|class| !class.is_empty());
         let users: Vec<String> = present.into_iter().chain([format!("User:{}", self.user)]).collect();
-        (has_authorizer && self.layout.listener.credentials == Credentials::Generated)
+        (has_authorizer && self.layout.credentials == Credentials::Generated)
             .then(|| (SUPER_USERS.to_owned(), users.join(";")))
     }
 

@@ -1,10 +1,11 @@
-//! The producer of the load tools: it keeps several requests in flight to each leader of one topic.
+//! The producer of `kedge produce` and of the load tools. It keeps several requests in flight to each leader of one topic.
 //!
 //! After a failure that may pass, it sends nothing until all requests in flight have ended. It then refreshes the
 //! metadata and sends the failed batches again, in their original order.
 
 pub mod accumulator;
-pub mod partitioner;
+mod leaders;
+mod partitioner;
 pub mod settings;
 mod transactions;
 
@@ -30,7 +31,8 @@ use kedge_protocol::{
 use tokio::time::{Instant, sleep, timeout_at};
 
 use self::{
-    accumulator::{Accumulator, Batch},
+    accumulator::{Accumulator, Batch, Record},
+    leaders::{Leader, Leaders},
     settings::ProducerSettings,
     transactions::{Transaction, init_producer_id},
 };
@@ -40,8 +42,6 @@ use crate::{
     peer::{Peer, PeerError},
 };
 
-/// From version 12 on, a Produce request adds its partitions to the transaction (KIP-890).
-const PRODUCE_VERSION_MAX: i16 = 11;
 /// A response may come this long after the broker's own timeout.
 const RESPONSE_GRACE: Duration = Duration::from_secs(1);
 
@@ -58,25 +58,6 @@ pub struct Counts {
     pub retried_records: u64,
 }
 
-/// A broker that leads some of the partitions.
-struct Leader {
-    connection: PipelinedConnection,
-    partitions: VecDeque<usize>,
-    /// Requests, oldest first, each with its deadline.
-    in_flight: VecDeque<(Instant, Vec<Batch>)>,
-    /// Until then it reads no request, because a quota was exceeded.
-    throttled_until: Instant,
-}
-
-impl Leader {
-    fn throttle(&mut self, throttle_time_ms: i32) {
-        let Ok(throttle_time_ms @ 1..) = u64::try_from(throttle_time_ms) else { return };
-        let throttle_time = Duration::from_millis(throttle_time_ms);
-        self.throttled_until = Instant::now() + throttle_time;
-        self.in_flight.iter_mut().for_each(|(deadline, _)| *deadline += throttle_time);
-    }
-}
-
 /// A response, or without one the end of the write of an `acks=0` request.
 type Outcome = Result<Option<ProduceResponse>, ClientError>;
 
@@ -88,11 +69,13 @@ pub struct Producer {
     began: Instant,
     accumulator: Accumulator,
     transaction: Option<Transaction>,
-    leaders: Vec<Leader>,
+    leaders: Leaders,
     /// Batches to send again, and why the last one failed.
     failed: Vec<Batch>,
     failure: String,
-    /// The connections have to be replaced.
+    /// Batches that were given up, each with the reason.
+    given_up: Vec<(Batch, String)>,
+    /// The leaders have to be looked up again.
     is_stale: bool,
     counts: Counts,
 }
@@ -103,10 +86,27 @@ impl Producer {
         client: AdminClient,
         client_id: &str,
         topic: &str,
-        settings: ProducerSettings,
+        mut settings: ProducerSettings,
     ) -> Result<Producer, Error> {
+        if settings.skips_failed_batches {
+            settings.in_flight_max = 1;
+        }
         let mut client = client.with_timeout(settings.max_block);
-        let (leaders, partitions) = connect(&mut client, client_id, topic, None).await?;
+        let give_up_at = Instant::now() + settings.max_block;
+        let mut leaders = Leaders::default();
+        loop {
+            leaders.refresh(&mut client, client_id, topic).await?;
+            let problem = match &leaders.problem {
+                _ if leaders.partition_count == 0 => format!("Topic {topic} not present in metadata"),
+                // A measurement must not include the election of a new topic's leaders.
+                Some(problem) if !settings.skips_failed_batches => problem.clone(),
+                _ => break,
+            };
+            if Instant::now() >= give_up_at {
+                return Err(Error::Produce(format!("{problem} after {} ms.", settings.max_block.as_millis())));
+            }
+            sleep(RETRY_PAUSE).await;
+        }
         let id = if settings.is_idempotent { Some(init_producer_id(&mut client, &settings).await?) } else { None };
         let transaction = settings.transactional_id.clone().zip(id).map(|(name, id)| Transaction::new(name, id));
         Ok(Producer {
@@ -114,12 +114,13 @@ impl Producer {
             client_id: client_id.to_owned(),
             topic: topic.to_owned(),
             began: Instant::now(),
-            accumulator: Accumulator::new(settings.clone(), id, partitions),
+            accumulator: Accumulator::new(settings.clone(), id, leaders.partition_count),
             settings,
             transaction,
             leaders,
             failed: Vec::new(),
             failure: String::new(),
+            given_up: Vec::new(),
             is_stale: false,
             counts: Counts::default(),
         })
@@ -138,14 +139,25 @@ impl Producer {
         self.accumulator.has_room()
     }
 
-    pub fn append(&mut self, value: &[u8], now: Duration) {
-        let partition = self.accumulator.append(value, now, SystemClock.now_ms());
+    /// See [`Accumulator::stick_to`].
+    pub fn stick_to(&mut self, partition: usize) {
+        self.accumulator.stick_to(partition);
+    }
+
+    /// The batches that have failed for good since the last call, each with the reason. See
+    /// [`ProducerSettings::skips_failed_batches`].
+    pub fn take_failures(&mut self) -> Vec<(Batch, String)> {
+        std::mem::take(&mut self.given_up)
+    }
+
+    pub fn append(&mut self, record: Record<'_>, now: Duration) {
+        let partition = self.accumulator.append(record, now, SystemClock.now_ms());
         if let Some(transaction) = &mut self.transaction {
             transaction.writes_to(partition as i32);
         }
     }
 
-    /// Waits until every record is acknowledged, and commits the transaction if there is one.
+    /// Waits until every record is acknowledged or given up, and commits the transaction if there is one.
     pub async fn flush(&mut self, on_acknowledged: OnAcknowledged<'_>) -> Result<(), Error> {
         self.accumulator.close_all();
         while !self.accumulator.is_empty() {
@@ -159,8 +171,8 @@ impl Producer {
 
     /// Sends what is due, and takes the responses. Returns after some have come, and at `until` at the latest.
     pub async fn step(&mut self, until: Option<Duration>, on_acknowledged: OnAcknowledged<'_>) -> Result<(), Error> {
-        self.is_stale |= self.leaders.iter().any(|leader| leader.connection.is_session_over());
-        if self.is_stale && self.leaders.iter().all(|leader| leader.in_flight.is_empty()) {
+        self.is_stale |= self.leaders.connected.iter().any(|leader| leader.connection.is_session_over());
+        if self.is_stale && self.leaders.connected.iter().all(|leader| leader.in_flight.is_empty()) {
             self.recover().await?;
         }
         let mut wake_at = until;
@@ -169,8 +181,10 @@ impl Producer {
                 transaction.add_partitions(&mut self.client, &self.topic).await?;
             }
             wake_at = wake_at.into_iter().chain(self.send_due()?).min();
+            // Only after the sending, so that a partition without a leader does not hold up the others.
+            self.is_stale = self.accumulator.ready_at(&self.leaders.offline).is_some();
         }
-        let deadlines = self.leaders.iter().filter_map(|leader| leader.in_flight.front()).map(|(at, _)| *at);
+        let deadlines = self.leaders.connected.iter().filter_map(|leader| leader.in_flight.front()).map(|(at, _)| *at);
         let Some(wake_at) = deadlines.chain(wake_at.map(|at| self.began + at)).min() else { return Ok(()) };
         let mut outcomes = Vec::new();
         if wake_at > Instant::now() {
@@ -191,7 +205,7 @@ impl Producer {
     fn send_due(&mut self) -> Result<Option<Duration>, Error> {
         let now = self.now();
         let mut next_at: Option<Duration> = None;
-        for leader in &mut self.leaders {
+        for leader in &mut self.leaders.connected {
             while leader.in_flight.len() < self.settings.in_flight_max
                 && let Some(ready_at) = self.accumulator.ready_at(&leader.partitions)
             {
@@ -213,7 +227,7 @@ impl Producer {
     /// Collects the requests that have ended. A leader whose connection fails is dropped.
     fn poll_outcomes(&mut self, context: &mut Context<'_>, outcomes: &mut Vec<(Vec<Batch>, Outcome)>) -> Poll<()> {
         let settings = &self.settings;
-        self.leaders.retain_mut(|leader| {
+        self.leaders.connected.retain_mut(|leader| {
             while let Some((deadline, _)) = leader.in_flight.front() {
                 let polled = match settings.acks {
                     0 => leader.connection.poll_flush(context).map_ok(|()| None),
@@ -230,6 +244,7 @@ impl Producer {
                     Poll::Ready(Err(error)) => error,
                 };
                 outcomes.push((leader.in_flight.drain(..).flat_map(|(_, batches)| batches).collect(), Err(error)));
+                self.is_stale = true;
                 return false;
             }
             true
@@ -270,7 +285,7 @@ impl Producer {
             } else if code.is_retriable() {
                 self.fail(batch, Error::refused(code.0, message).to_string())?;
             } else {
-                return Err(self.gave_up(&batch, &Error::refused(code.0, message).to_string()));
+                self.give_up(vec![batch], &Error::refused(code.0, message).to_string())?;
             }
         }
         Ok(())
@@ -281,7 +296,7 @@ impl Producer {
         batch.failures += 1;
         if batch.failures > self.settings.retries || self.now() >= batch.records[0].at + self.settings.delivery_timeout
         {
-            return Err(self.gave_up(&batch, &failure));
+            return self.give_up(vec![batch], &failure);
         }
         if failure != self.failure {
             eprintln!("WARN Retrying a batch for {}-{}: {failure}", self.topic, batch.partition);
@@ -292,19 +307,31 @@ impl Producer {
         Ok(())
     }
 
-    fn gave_up(&self, batch: &Batch, failure: &str) -> Error {
-        Error::Produce(format!("Failed to send records to {}-{}: {failure}", self.topic, batch.partition))
+    /// The batches belong to one partition.
+    fn give_up(&mut self, batches: Vec<Batch>, failure: &str) -> Result<(), Error> {
+        let Some(partition) = batches.first().map(|batch| batch.partition) else { return Ok(()) };
+        if !self.settings.skips_failed_batches {
+            return Err(Error::Produce(format!("Failed to send records to {}-{partition}: {failure}", self.topic)));
+        }
+        self.accumulator.give_up(partition, &batches)?;
+        self.given_up.extend(batches.into_iter().map(|batch| (batch, failure.to_owned())));
+        Ok(())
     }
 
     async fn recover(&mut self) -> Result<(), Error> {
-        if !self.failed.is_empty() {
+        if !self.failed.is_empty() || !self.leaders.offline.is_empty() {
             sleep(self.settings.retry_backoff).await;
         }
         self.counts.retried_records += self.failed.iter().map(|batch| batch.records.len() as u64).sum::<u64>();
         self.accumulator.retry(std::mem::take(&mut self.failed));
-        let partitions = Some(self.accumulator.partitions());
-        self.leaders = connect(&mut self.client, &self.client_id, &self.topic, partitions).await?.0;
+        self.leaders.refresh(&mut self.client, &self.client_id, &self.topic).await?;
         self.is_stale = false;
+        let Some(expired_until) = self.now().checked_sub(self.settings.delivery_timeout) else { return Ok(()) };
+        let problem = self.leaders.problem.clone().unwrap_or_default();
+        for partition in self.leaders.offline.clone() {
+            let expired = self.accumulator.take_older(partition, expired_until);
+            self.give_up(expired, &problem)?;
+        }
         Ok(())
     }
 }
@@ -323,66 +350,4 @@ fn request(settings: &ProducerSettings, topic: &str, batches: &[Batch]) -> Produ
             partition_data: batches.iter().map(data).collect(),
         }],
     }
-}
-
-/// Connects to the leaders of the topic's partitions, or of its first `partitions`, and returns them with the number of
-/// partitions. It tries until all of them can be reached, for as long as the client's timeout.
-async fn connect(
-    client: &mut AdminClient,
-    client_id: &str,
-    topic: &str,
-    partitions: Option<usize>,
-) -> Result<(Vec<Leader>, usize), Error> {
-    let give_up_at = Instant::now() + client.timeout;
-    let mut told = BTreeSet::new();
-    loop {
-        let metadata = client.metadata_that_may_create(Some(&[topic.to_owned()]), true).await?;
-        let found = metadata.topics.into_iter().next().unwrap_or_default();
-        let code = ErrorCode(found.error_code);
-        if code != ErrorCode::NONE && !code.is_retriable() {
-            return Err(Error::Produce(format!("{}: {topic}", code.name())));
-        }
-        let count = partitions.unwrap_or(found.partitions.len());
-        let mut by_leader: BTreeMap<i32, VecDeque<usize>> = BTreeMap::new();
-        for partition in found.partitions.iter().filter(|partition| (partition.partition_index as usize) < count) {
-            by_leader.entry(partition.leader_id).or_default().push_back(partition.partition_index as usize);
-        }
-        let problem = if found.partitions.len() < count.max(1) {
-            format!("Topic {topic} not present in metadata")
-        } else {
-            match connect_to_each(client, client_id, by_leader).await? {
-                Ok(leaders) => return Ok((leaders, count)),
-                Err(problem) => problem,
-            }
-        };
-        if Instant::now() >= give_up_at {
-            return Err(Error::Produce(format!("{problem} after {} ms.", client.timeout.as_millis())));
-        }
-        if told.insert(problem.clone()) {
-            eprintln!("WARN {problem}; retrying");
-        }
-        sleep(RETRY_PAUSE).await;
-    }
-}
-
-/// The inner error is a problem that may pass.
-async fn connect_to_each(
-    client: &AdminClient,
-    client_id: &str,
-    by_leader: BTreeMap<i32, VecDeque<usize>>,
-) -> Result<Result<Vec<Leader>, String>, Error> {
-    let mut leaders = Vec::new();
-    for (leader_id, partitions) in by_leader {
-        let Some(address) = client.brokers().get(&leader_id) else {
-            return Ok(Err(format!("Partition {} has no leader", partitions[0])));
-        };
-        let connection = match Peer::connect(&client.connector, address, client_id).await {
-            Err(PeerError::Connection(error)) if !error.is_refusal() => {
-                return Ok(Err(format!("Node {leader_id} ({address}) cannot be reached ({error})")));
-            }
-            peer => peer?.into_pipelined(PRODUCE_VERSION_MAX)?,
-        };
-        leaders.push(Leader { connection, partitions, in_flight: VecDeque::new(), throttled_until: Instant::now() });
-    }
-    Ok(Ok(leaders))
 }

@@ -4,7 +4,6 @@
 //! are sent uncompressed; and the exit code is 1 when a record was not acknowledged, where Apache logs it and ends with 0.
 
 use std::{
-    collections::BTreeMap,
     io::{BufRead, IsTerminal, Write},
     path::PathBuf,
     process::ExitCode,
@@ -12,21 +11,30 @@ use std::{
 };
 
 use clap::Args;
-use kedge_client::admin::AdminClient;
-use kedge_net::connector::SharedConnector;
+use kedge_client::{
+    admin::{AdminClient, Target},
+    key_values::KeyValues,
+    producer::{
+        Producer,
+        accumulator::{self, Sent},
+        settings::ProducerSettings,
+    },
+};
+use kedge_net::{connector::SharedConnector, random::random_seed};
+use kedge_protocol::{batch::HEADER_SIZE_BYTES, messages::InitProducerIdRequest};
 use tokio::sync::mpsc;
 
 use super::{ToolError, block_on, usage};
 use crate::client_properties;
 use line_reader::{LineReader, Record};
-use sender::{Sender, SenderConfig};
 
 mod line_reader;
-mod sender;
 
 const TOOL: &str = "produce";
 /// Lines that are read ahead of what is sent.
 const READ_AHEAD: usize = 1024;
+/// Once this much is read, reading waits until it is sent.
+const UNSENT_MAX_BYTES: usize = 1024 * 1024;
 
 /// Arguments of `kedge produce`.
 #[derive(Debug, Args)]
@@ -102,12 +110,13 @@ pub struct ProduceArgs {
 
 /// What the flags ask for.
 #[derive(Debug)]
-struct Order {
+struct Options {
     servers: String,
     connector: SharedConnector,
     client_id: String,
     reader: LineReader,
-    sender: SenderConfig,
+    topic: String,
+    settings: ProducerSettings,
 }
 
 /// Sends standard input. Its own thread prompts, so nobody holds standard output's lock.
@@ -122,22 +131,22 @@ pub fn main(args: &ProduceArgs) -> ExitCode {
 }
 
 fn run(args: &ProduceArgs) -> Result<(), ToolError> {
-    let order = args.order()?;
+    let options = args.options()?;
     if let Some(codec) = args.compression_codec.as_deref().filter(|codec| *codec != "none") {
         eprintln!("WARN --compression-codec {codec} has no effect: records are sent uncompressed");
     }
-    let client = AdminClient::new(&order.servers, &order.client_id)?.by(order.connector);
+    let client = AdminClient::new(&options.servers, &options.client_id)?.by(options.connector.clone());
     // Apache asks whether it has a console: standard input and output are terminals.
     let prompt = std::io::stdin().is_terminal() && std::io::stdout().is_terminal();
     let (lines, records) = mpsc::channel(READ_AHEAD);
-    let reader = order.reader;
+    let reader = options.reader.clone();
     // Reading blocks and cannot be interrupted: the thread ends with the process.
     std::thread::spawn(move || read_lines(&reader, prompt, &lines));
-    block_on(send_all(Sender::new(client, order.sender), records, args.sync))
+    block_on(send_all(client, &options, records, args.sync))
 }
 
 impl ProduceArgs {
-    fn order(&self) -> Result<Order, ToolError> {
+    fn options(&self) -> Result<Options, ToolError> {
         let Some(servers) = self.bootstrap_server.as_ref().or(self.broker_list.as_ref()) else {
             return Err(usage(TOOL, "Missing required option(s) [bootstrap-server]"));
         };
@@ -163,23 +172,26 @@ impl ProduceArgs {
             }
         };
         let batch_bytes = self.max_partition_memory_bytes.or(self.batch_size).or(producer.number("batch.size")?);
-        let sender = SenderConfig {
-            topic: topic.clone(),
+        let settings = ProducerSettings {
             acks: if needs_all { -1 } else { 1 },
-            idempotent: needs_all && producer.flag("enable.idempotence") != Some(false),
+            is_idempotent: needs_all && producer.flag("enable.idempotence") != Some(false),
             batch_bytes: batch_bytes.unwrap_or(16 * 1024).max(1),
             request_max_bytes: producer.number("max.request.size")?.unwrap_or(1024 * 1024),
             request_timeout: millis(self.request_timeout_ms, "request.timeout.ms", 30_000)?,
             max_block: millis(self.max_block_ms, "max.block.ms", 60_000)?,
             delivery_timeout: millis(None, "delivery.timeout.ms", 120_000)?,
+            buffer_bytes: UNSENT_MAX_BYTES,
+            skips_failed_batches: true,
+            ..ProducerSettings::of(&KeyValues::default(), None)?
         };
         let client_id = producer.get("client.id").unwrap_or("console-producer").to_owned();
-        Ok(Order {
+        Ok(Options {
             servers: servers.clone(),
             connector: client_properties::connector(&producer)?,
             client_id,
             reader,
-            sender,
+            topic: topic.clone(),
+            settings,
         })
     }
 }
@@ -217,32 +229,74 @@ fn show_prompt() {
 }
 
 async fn send_all(
-    mut sender: Sender,
+    client: AdminClient,
+    options: &Options,
     mut records: mpsc::Receiver<Result<Record, ToolError>>,
     one_at_a_time: bool,
 ) -> Result<(), ToolError> {
-    let mut unsent = BTreeMap::new();
-    let mut bad_line = None;
-    while let Some(record) = records.recv().await {
-        let mut next = Some(record);
-        while let Some(record) = next {
-            match record {
-                Ok(record) => sender.place(record, &mut unsent).await?,
-                Err(error) => bad_line = Some(error),
+    // Empty input neither needs the cluster nor creates the topic.
+    let Some(first) = records.recv().await.transpose()? else { return Ok(()) };
+    let mut producer = start_producer(client, options).await?;
+    let mut failed_count = 0;
+    let mut report = |record: &Sent, error: &str| {
+        let [key, value] = [record.key_bytes, record.value_bytes]
+            .map(|size| size.map_or("null".to_owned(), |size| format!("{size} bytes")));
+        let topic = &options.topic;
+        eprintln!(
+            "ERROR Error when sending message to topic {topic} with key: {key}, value: {value} with error: {error}"
+        );
+        failed_count += 1;
+    };
+    let mut next = Some(Ok(first));
+    while matches!(next, Some(Ok(_))) {
+        producer.stick_to(random_seed() as usize);
+        let mut failures = Vec::new();
+        while let Some(Ok(record)) = next.take_if(|read| read.is_ok()) {
+            failures.extend(append(&mut producer, &record, options.settings.request_max_bytes).err());
+            if !one_at_a_time && producer.has_room() {
+                next = records.try_recv().ok();
             }
-            let is_enough = one_at_a_time || sender.is_enough(&unsent);
-            next = if is_enough { None } else { records.try_recv().ok() };
         }
-        sender.send(std::mem::take(&mut unsent)).await;
-        if one_at_a_time && sender.failed_count() > 0 {
-            break;
+        let flushed = producer.flush(&mut |_, _, _| {}).await;
+        for (batch, error) in producer.take_failures() {
+            failures.extend(batch.records.iter().map(|record| (*record, error.clone())));
+        }
+        failures.iter().for_each(|(record, error)| report(record, error));
+        flushed?;
+        if next.is_none() && (failures.is_empty() || !one_at_a_time) {
+            next = records.recv().await;
         }
     }
-    match (bad_line, sender.failed_count()) {
-        (Some(error), _) => Err(error),
-        (None, 0) => Ok(()),
-        (None, failed) => Err(ToolError(format!("{failed} records were not acknowledged"))),
+    match (next, failed_count) {
+        (Some(Err(bad_line)), _) => Err(bad_line),
+        (_, 0) => Ok(()),
+        (_, failed) => Err(ToolError(format!("{failed} records were not acknowledged"))),
     }
+}
+
+async fn start_producer(mut client: AdminClient, options: &Options) -> Result<Producer, ToolError> {
+    let mut settings = options.settings.clone();
+    // The metadata comes first, because its errors say best why a broker cannot be used.
+    client.metadata(Some(&[])).await?;
+    settings.is_idempotent &= client.is_served::<InitProducerIdRequest>(Target::Any).await?;
+    Ok(Producer::start(client, &options.client_id, &options.topic, settings).await?)
+}
+
+/// Refuses a record that no request could carry.
+fn append(producer: &mut Producer, record: &Record, request_max_bytes: usize) -> Result<(), (Sent, String)> {
+    let headers: Vec<(&str, Option<&[u8]>)> =
+        record.headers.iter().map(|(key, value)| (key.as_str(), value.as_deref())).collect();
+    let record = accumulator::Record { key: record.key.as_deref(), value: record.value.as_deref(), headers: &headers };
+    let size_bytes = HEADER_SIZE_BYTES + record.size_bytes();
+    if size_bytes > request_max_bytes {
+        let error = format!(
+            "The message is {size_bytes} bytes when serialized which is larger than {request_max_bytes}, which is the value \
+             of the max.request.size configuration."
+        );
+        return Err((record.sent_at(producer.now()), error));
+    }
+    producer.append(record, producer.now());
+    Ok(())
 }
 
 #[cfg(test)]

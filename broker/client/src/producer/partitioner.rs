@@ -4,7 +4,7 @@
 ///
 /// # Panics
 /// If there is no partition.
-pub fn partition_of(key: &[u8], partitions_count: u32) -> i32 {
+pub(super) fn partition_of(key: &[u8], partitions_count: u32) -> i32 {
     // toPositive of Kafka: the sign bit is cleared, not the value negated.
     let positive = (murmur2(key) & 0x7fff_ffff) as u32;
     (positive % partitions_count) as i32

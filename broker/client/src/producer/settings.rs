@@ -1,4 +1,4 @@
-//! The producer properties that the load tools honour, with the defaults of Kafka 3.9's Java producer. Pure.
+//! The producer properties that the tools honour, with the defaults of Kafka 3.9's Java producer. Pure.
 
 use std::time::Duration;
 
@@ -51,6 +51,9 @@ pub struct ProducerSettings {
     pub request_timeout: Duration,
     pub delivery_timeout: Duration,
     pub max_block: Duration,
+    /// A batch that fails for good is reported by `Producer::take_failures`, and is no error. At most one request is then in flight
+    /// to a leader, so that no later batch of that partition has been sent.
+    pub skips_failed_batches: bool,
 }
 
 impl ProducerSettings {
@@ -110,6 +113,7 @@ impl ProducerSettings {
             request_timeout: values.millis("request.timeout.ms", 30_000)?,
             delivery_timeout: values.millis("delivery.timeout.ms", 120_000)?,
             max_block: values.millis("max.block.ms", 60_000)?,
+            skips_failed_batches: false,
         })
     }
 

@@ -30,8 +30,8 @@ pub use control::{ControlKey, ControlType};
 #[cfg(feature = "compression")]
 pub use conversion::{down_convert, up_convert};
 pub use header::{
-    BatchError, BatchHeader, Compression, TimestampType, patch, patch_timestamps, patch_timestamps_of_header,
-    validate_crc,
+    BatchError, BatchHeader, Compression, TimestampType, patch, patch_sequence, patch_timestamps,
+    patch_timestamps_of_header, validate_crc,
 };
 pub use iter::{BatchIter, BatchView};
 pub use produce::{ProduceError, ProduceLimits, ProducedBatch, RecordFault, validate_produced};

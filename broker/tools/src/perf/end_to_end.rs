@@ -9,7 +9,7 @@ use clap::Args;
 use kedge_client::{
     admin::{ANY_VERSION, AdminClient, Target, is_not_controller},
     consumer::{FETCH_FROM_LEADER, fetched::visit_records, settings::PARTITION_MAX_BYTES},
-    producer::{Producer, settings::ProducerSettings},
+    producer::{Producer, accumulator::Record, settings::ProducerSettings},
 };
 use kedge_protocol::{
     ErrorCode,
@@ -70,7 +70,7 @@ pub fn run(args: &EndToEndLatencyArgs, out: &mut impl Write) -> Result<(), ToolE
         for number in 0..args.num_messages {
             let value = payloads.next();
             let began = producer.now();
-            producer.append(value, began);
+            producer.append(Record::of(value), began);
             let mut written = (0, -1);
             producer.flush(&mut |batch, base_offset, _| written = (batch.partition as i32, base_offset)).await?;
             let read = fetch(&mut consumer, &args.topic, written).await?;

@@ -8,7 +8,7 @@ use kedge_client::{
     key_values::KeyValues,
     producer::{
         Counts, Producer,
-        accumulator::Batch,
+        accumulator::{Batch, Record},
         settings::{ProducerSettings, ignored_keys},
     },
 };
@@ -154,7 +154,7 @@ impl ProducerPerfTestArgs {
                     break;
                 }
                 let value = payloads.next();
-                producer.append(value, producer.now());
+                producer.append(Record::of(value), producer.now());
                 burst_bytes += value.len();
                 sent_count += 1;
                 if !transaction_duration.is_zero() {
@@ -162,7 +162,10 @@ impl ProducerPerfTestArgs {
                 }
             }
             let mut count = |batch: &Batch, _: i64, now: Duration| {
-                batch.records.iter().for_each(|record| statistics.add(now - record.at, record.size_bytes));
+                batch
+                    .records
+                    .iter()
+                    .for_each(|record| statistics.add(now - record.at, record.value_bytes.unwrap_or(0)));
                 if let Some(line) = statistics.progress(now) {
                     // If the output is closed, writing the last line fails too.
                     let _ = writeln!(out, "{line}").and_then(|()| out.flush());

@@ -5,11 +5,11 @@ use std::{collections::VecDeque, time::Duration};
 use kedge_client::{
     key_values::KeyValues,
     producer::{
-        accumulator::{Accumulator, Batch},
+        accumulator::{Accumulator, Batch, Record},
         settings::{ProducerSettings, ignored_keys},
     },
 };
-use kedge_protocol::batch::{BatchHeader, Compression};
+use kedge_protocol::batch::{BatchHeader, Compression, validate_crc};
 
 use super::{
     consumer_test::Progress,
@@ -71,9 +71,9 @@ fn a_batch_waits_until_it_is_full_or_has_lingered() {
     let mut accumulator = accumulator("batch.size=500 linger.ms=5", 2);
     let mut partitions = VecDeque::from([0, 1]);
     assert_eq!(accumulator.ready_at(&partitions), None);
-    accumulator.append(&[0; 100], ms(10), 0);
+    accumulator.append(Record::of(&[0; 100]), ms(10), 0);
     assert_eq!(accumulator.ready_at(&partitions), Some(ms(15)));
-    let placed: Vec<usize> = (0..5).map(|_| accumulator.append(&[0; 100], ms(11), 0)).collect();
+    let placed: Vec<usize> = (0..5).map(|_| accumulator.append(Record::of(&[0; 100]), ms(11), 0)).collect();
     assert_eq!(placed, [0, 0, 1, 1, 1]);
     assert_eq!(accumulator.ready_at(&partitions), Some(Duration::ZERO));
     let batches = accumulator.drain(&mut partitions);
@@ -86,7 +86,7 @@ fn failed_batches_are_sent_again_in_their_order_and_hold_their_memory() {
     let mut accumulator = accumulator("batch.size=0 buffer.memory=300 compression.type=lz4", 1);
     let mut partitions = VecDeque::from([0]);
     while accumulator.has_room() {
-        accumulator.append(&[0; 100], ms(0), 0);
+        accumulator.append(Record::of(&[0; 100]), ms(0), 0);
     }
     let mut failed: Vec<Batch> = (0..2).flat_map(|_| accumulator.drain(&mut partitions)).collect();
     failed.reverse();
@@ -100,10 +100,39 @@ fn failed_batches_are_sent_again_in_their_order_and_hold_their_memory() {
 }
 
 #[test]
+fn batches_end_at_their_size_and_a_key_keeps_its_partition_and_order() {
+    let mut accumulator = accumulator("batch.size=250", 7);
+    for size in [10, 20, 30, 1_000, 1] {
+        accumulator.append(Record { key: Some(b"21"), ..Record::of(&vec![0; size]) }, ms(0), 0);
+    }
+    let mut partitions: VecDeque<usize> = (0..7).collect();
+    let batches: Vec<Batch> = (0..9).flat_map(|_| accumulator.drain(&mut partitions)).collect();
+    // Java's murmur2 of this key is -973,932,308.
+    assert_eq!(described(&batches), [(3, 0, 3), (3, 3, 1), (3, 4, 1)]);
+}
+
+#[test]
+fn a_batch_that_is_given_up_leaves_no_gap_in_its_partition_and_changes_no_other() {
+    let mut accumulator = accumulator("batch.size=0", 2);
+    let mut partitions = VecDeque::from([0, 1]);
+    (0..4).for_each(|_| _ = accumulator.append(Record::of(&[0; 100]), ms(0), 0));
+    let mut first = accumulator.drain(&mut partitions);
+    accumulator.acknowledged(&first.pop().unwrap());
+    accumulator.give_up(0, &first).unwrap();
+    accumulator.append(Record::of(&[0; 100]), ms(0), 0);
+    let rest: Vec<Batch> = (0..9).flat_map(|_| accumulator.drain(&mut partitions)).collect();
+    assert_eq!(described(&rest), [(0, 0, 1), (1, 1, 1), (0, 1, 1)]);
+    let epochs: Vec<i16> = rest.iter().map(|batch| validate_crc(&batch.bytes).unwrap().producer_epoch).collect();
+    assert_eq!(epochs, [1, 0, 1]);
+    rest.iter().for_each(|batch| accumulator.acknowledged(batch));
+    assert!(accumulator.is_empty());
+}
+
+#[test]
 fn partitions_that_do_not_fit_into_a_request_come_first_in_the_next() {
     let mut accumulator = accumulator("batch.size=0 max.request.size=400", 3);
     let mut partitions = VecDeque::from([0, 1, 2]);
-    (0..6).for_each(|_| _ = accumulator.append(&[0; 100], ms(0), 0));
+    (0..6).for_each(|_| _ = accumulator.append(Record::of(&[0; 100]), ms(0), 0));
     let requests = [(); 3].map(|()| described(&accumulator.drain(&mut partitions)));
     assert_eq!(requests, [[(0, 0, 1), (1, 0, 1)], [(2, 0, 1), (0, 1, 1)], [(1, 1, 1), (2, 1, 1)]]);
 }

@@ -3,26 +3,26 @@
 use super::{super::parsed, *};
 use crate::client_properties;
 
-fn order(line: &str) -> Result<Order, ToolError> {
-    parsed::<ProduceArgs>("produce", line).order()
+fn options(line: &str) -> Result<Options, ToolError> {
+    parsed::<ProduceArgs>("produce", line).options()
 }
 
 fn problem(line: &str) -> String {
-    order(line).err().map_or_else(|| format!("{line} is taken"), |error| error.to_string())
+    options(line).err().map_or_else(|| format!("{line} is taken"), |error| error.to_string())
 }
 
 #[test]
 fn flags_of_every_era_are_taken() {
-    let old = order("--broker-list a:1,b:2 --topic t --request-required-acks 1").unwrap();
+    let old = options("--broker-list a:1,b:2 --topic t --request-required-acks 1").unwrap();
     assert_eq!((old.servers.as_str(), old.client_id.as_str()), ("a:1,b:2", "console-producer"));
-    assert_eq!((old.sender.acks, old.sender.idempotent), (1, false));
+    assert_eq!((old.settings.acks, old.settings.is_idempotent), (1, false));
     let new =
-        order("--bootstrap-server a:1 --broker-list b:2 --topic t --request-required-acks -1 --compression-codec")
+        options("--bootstrap-server a:1 --broker-list b:2 --topic t --request-required-acks -1 --compression-codec")
             .unwrap();
-    assert_eq!((new.servers.as_str(), new.sender.acks, new.sender.idempotent), ("a:1", -1, true));
-    let tuned =
-        order("--bootstrap-server a:1 --topic t --producer-property acks=1 --producer-property batch.size=9").unwrap();
-    assert_eq!((tuned.sender.acks, tuned.sender.batch_bytes), (1, 9));
+    assert_eq!((new.servers.as_str(), new.settings.acks, new.settings.is_idempotent), ("a:1", -1, true));
+    let tuned = options("--bootstrap-server a:1 --topic t --producer-property acks=1 --producer-property batch.size=9")
+        .unwrap();
+    assert_eq!((tuned.settings.acks, tuned.settings.batch_bytes), (1, 9));
 }
 
 #[test]

@@ -101,8 +101,7 @@ impl ApacheMove {
         for config in &self.configs {
             let [from, to] =
                 [config.write().unwrap(), kraft_file(self.site(), config)].map(|it| it.display().to_string());
-            let output = self.operator.run("handover", "check", &["--from", &from, "--write", &to]);
-            assert!(matches!(output.exit_code(), Some(0 | 2)), "{}{}", output.stdout, output.stderr);
+            self.operator.command("config", &["--from", &from, "--write", &to]).success().unwrap();
         }
     }
 

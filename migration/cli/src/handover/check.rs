@@ -71,7 +71,7 @@ pub(super) async fn run(args: &CheckArgs, out: &mut impl Write) -> Result<u8, To
     problems.extend_from_slice(&cluster.problems);
     // Without --write, the file may be any node's, and may serve only to find the controllers.
     let from = args.places.node_file().filter(|_| args.write.is_some());
-    let converted = from.map(|from| kraft_properties::convert(from, &cluster)).transpose()?;
+    let converted = from.map(|from| kraft_properties::convert(from, &cluster)).transpose()?.map(|node| node.converted);
     if let Some(converted) = &converted {
         problems.extend(kraft_properties::problems(converted));
     }

@@ -1,4 +1,7 @@
-//! `kedge migrate config`: a node's properties for KRaft mode, once the migration is finalized.
+//! `kedge migrate config`: a node's properties for KRaft mode.
+//!
+//! A Kedge node gets them once the migration is finalized. An Apache Kafka broker needs them before that, because it must restart in
+//! KRaft mode first.
 
 use std::{io::Write, path::PathBuf};
 
@@ -31,21 +34,36 @@ pub(super) async fn run(args: &ConfigArgs, out: &mut impl Write) -> Result<u8, T
     let from = args.places.node_file().expect("--from is required");
     let controllers = args.places.controllers()?;
     let status = controllers.find_active().await?.status;
-    if status.state != MigrationState::Final && !status.is_created_in_kraft {
+    let is_final = status.state == MigrationState::Final || status.is_created_in_kraft;
+    let too_early = || {
         let place = format!("the state is {}; run kedge migrate finalize first", status.state);
         eprint!("{}", view::problems(&[ProblemView::from(&Problem::new(codes::WRONG_STATE, [place]))]));
-        return Ok(BLOCKED);
+        Ok(BLOCKED)
+    };
+    if !is_final && status.state != MigrationState::Dual {
+        return too_early();
     }
     let cluster = match controllers.ask(&NodeRequest::HandoverCluster).await? {
         NodeReply::HandoverCluster(cluster) => cluster,
         other => return Err(unexpected(&other)),
     };
-    let converted = kraft_properties::convert(from, &cluster)?;
+    let node = kraft_properties::convert(from, &cluster)?;
+    if !is_final && !node.is_apache_kafka {
+        return too_early();
+    }
+    let converted = node.converted;
     let mut problems = kraft_properties::problems(&converted);
-    if !problems.is_empty() {
+    if is_final {
         // The node may stay on Kedge, so none of them keeps the file from being written.
         problems.iter_mut().for_each(|problem| problem.is_blocking = false);
-        eprint!("If you start Apache Kafka 4 with the new file:\n{}", view::own_problems(&problems));
+    } else {
+        problems.extend(cluster.problems);
+    }
+    if !problems.is_empty() {
+        eprint!("If you start Apache Kafka 4 with the new file:\n{}", view::problems(&problems));
+    }
+    if problems.iter().any(|problem| problem.is_blocking) {
+        return Ok(BLOCKED);
     }
     if let Some(to) = &args.write {
         write!(out, "{}", kraft_properties::write(converted, to)?.screen())?;

@@ -68,6 +68,9 @@ pub(super) const CONFIG: &str = "Examples:
 
 Run it on the node's own host. Settings from --override or from environment variables are not included.
 
+For a Kedge node, the migration must be finalized. For an Apache Kafka broker, the state dual is enough, but the command
+then refuses if Apache Kafka 4 would reject the new file or the cluster's configs.
+
 Exit codes: 0 success, 3 refused, 4 no answer or a file could not be read or written.";
 
 pub(super) const START: &str = r"Examples:

@@ -31,19 +31,26 @@ impl WrittenFile {
     }
 }
 
+pub(crate) struct ConvertedNode {
+    pub(crate) converted: Converted,
+    /// The node is registered as an Apache Kafka broker.
+    pub(crate) is_apache_kafka: bool,
+}
+
 /// Converts the file `from`.
-pub(crate) fn convert(from: &Path, cluster: &ClusterFacts) -> Result<Converted, ToolError> {
+pub(crate) fn convert(from: &Path, cluster: &ClusterFacts) -> Result<ConvertedNode, ToolError> {
     let mut properties = read_properties(from)?;
     properties.settle_directories(Found::under).map_err(in_file(from))?;
     let file = NodeFile::read(&properties).map_err(in_file(from))?;
     let node_id = node_id(&file, &cluster.cluster_id).map_err(in_file(from))?;
+    let is_apache_kafka = cluster.brokers.get(&node_id).is_some_and(|broker| broker.is_apache_kafka);
     // Only `kedge migrate prepare` gives a ZooKeeper-mode broker a quorum whose voters are brokers.
     let converted = if !file.is_kraft && cluster.voters.keys().any(|id| cluster.brokers.contains_key(id)) {
         ZooKeeperBroker::read(&properties).and_then(|broker| broker.convert_prepared(node_id, &cluster.voters))
     } else {
         file.convert(Node {
             node_id,
-            is_apache_kafka: cluster.brokers.get(&node_id).is_some_and(|broker| broker.is_apache_kafka),
+            is_apache_kafka,
             voters: &cluster.voters,
             controller_listener_name: &cluster.controller_listener_name,
         })
@@ -52,7 +59,7 @@ pub(crate) fn convert(from: &Path, cluster: &ClusterFacts) -> Result<Converted, 
     for (key, value) in cluster.startup_configs.get(&node_id).into_iter().flatten() {
         converted.set(key, value);
     }
-    Ok(converted)
+    Ok(ConvertedNode { converted, is_apache_kafka })
 }
 
 /// The problems that Apache Kafka 4 would have with a converted file.
@@ -125,7 +132,7 @@ mod tests {
         let from = dir.path().join("server.properties");
         let text = format!("broker.id=1\nzookeeper.connect=zk:2181\nlog.dirs={}\n{lines}\n", dir.path().display());
         std::fs::write(&from, text).unwrap();
-        convert(&from, &cluster_with(&[3001])).unwrap().text()
+        convert(&from, &cluster_with(&[3001])).unwrap().converted.text()
     }
 
     #[test]
@@ -170,7 +177,7 @@ mod tests {
         let to = dir.path().join("apache-4.properties");
         std::fs::write(&from, format!("zookeeper.connect=zk:2181\nlog.dirs={}\n", dir.path().display())).unwrap();
         let cluster = cluster_with(&[3001]);
-        let convert_and_write = |cluster: &ClusterFacts| write(convert(&from, cluster)?, &to);
+        let convert_and_write = |cluster: &ClusterFacts| write(convert(&from, cluster)?.converted, &to);
         let refusal =
             |id: &str| convert_and_write(&ClusterFacts { cluster_id: id.to_owned(), ..cluster.clone() }).unwrap_err().0;
         assert!(refusal("ours").contains("broker.id is not set"));
@@ -197,7 +204,7 @@ mod tests {
             .unwrap();
         let retention = |value: &str| [("log.retention.ms".to_owned(), value.to_owned())].into();
         let startup_configs = [(1, retention("-1")), (2, retention("5"))].into();
-        let converted = convert(&from, &ClusterFacts { startup_configs, ..cluster_with(&[3001]) }).unwrap();
+        let converted = convert(&from, &ClusterFacts { startup_configs, ..cluster_with(&[3001]) }).unwrap().converted;
         assert!(converted.text().contains("\nlog.retention.ms=-1\n"), "{}", converted.text());
     }
 }

@@ -115,7 +115,7 @@ pub enum MigrateCommand {
     /// Writes the migration's commands, comparisons and canary figures as HTML and JSON. Changes nothing in the cluster.
     #[command(after_help = help::REPORT)]
     Report(report::ReportArgs),
-    /// Prints a node's properties for KRaft mode, once the migration is finalized. Changes nothing in the cluster.
+    /// Converts a node's properties file for KRaft mode. Changes nothing in the cluster.
     #[command(after_help = help::CONFIG)]
     Config(config::ConfigArgs),
     /// Returns a finalized cluster to dual-write, from where it can be rolled back. During dual-write, replaces a

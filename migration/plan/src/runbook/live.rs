@@ -73,8 +73,12 @@ impl Runbook<'_> {
 
     fn restart_brokers(&mut self) {
         let layout = self.layout;
-        let brokers: Vec<_> =
-            layout.cluster.brokers.iter().filter(|(_, it)| layout.listener.restarts_first(it, layout.route)).collect();
+        let brokers: Vec<_> = layout
+            .cluster
+            .brokers
+            .iter()
+            .filter(|(id, it)| it.apache_release.is_some() || layout.needs_additions(**id))
+            .collect();
         if brokers.is_empty() {
             return;
         }
@@ -142,7 +146,7 @@ impl Runbook<'_> {
             let file = quoted(&layout.sibling_file(broker_id, "kraft"));
             let files = format!("--from {} --write {file}", quoted(&layout.migration_file(broker_id)));
             self.on(broker_id);
-            self.kedge_with_controllers("exit=0,2", &format!("handover check {CONTROLLERS} \\\n    {files}"));
+            self.kedge_with_controllers("", &format!("migrate config {CONTROLLERS} \\\n    {files}"));
             self.restart(broker_id, Program::Apache, Program::Apache4, &file);
         }
     }

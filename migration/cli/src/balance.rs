@@ -11,10 +11,8 @@ use kedge_client::servers;
 use kedge_metadata_state::BrokerId;
 use kedge_migration::node_api::{NodeReply, NodeRequest};
 use kedge_net::node_api::call;
-use kedge_report::{
-    exit_code::{BLOCKED, NO_ANSWER},
-    view,
-};
+use kedge_report::exit_code::Exit;
+use kedge_report::view;
 use kedge_tools::ToolError;
 use serde::Serialize;
 
@@ -111,12 +109,12 @@ pub fn main(command: &BalanceCommand) -> ExitCode {
         (Ok(_), Err(_)) => ExitCode::FAILURE,
         (Err(error), _) => {
             eprintln!("{error}");
-            ExitCode::from(NO_ANSWER)
+            ExitCode::from(Exit::NoAnswer)
         }
     }
 }
 
-async fn run(command: &BalanceCommand, out: &mut impl Write) -> Result<u8, ToolError> {
+async fn run(command: &BalanceCommand, out: &mut impl Write) -> Result<Exit, ToolError> {
     let (way, ask, is_json) = match command {
         BalanceCommand::Plan(PlanArgs { show, drain }) => (&show.way, Ask::Plan { drain: drain.clone() }, show.json),
         BalanceCommand::Status(show) => (&show.way, Ask::Status, show.json),
@@ -137,10 +135,10 @@ async fn run(command: &BalanceCommand, out: &mut impl Write) -> Result<u8, ToolE
         Told::Traffic(_) => return Err(ToolError::new("unexpected response: the node sent traffic counters")),
         Told::Refused(why) => {
             write!(out, "{}", view::wrapped("refused: ", &why))?;
-            return Ok(BLOCKED);
+            return Ok(Exit::Blocked);
         }
     }
-    Ok(0)
+    Ok(Exit::Success)
 }
 
 fn json(out: &mut impl Write, document: &impl Serialize) -> Result<(), ToolError> {

@@ -4,7 +4,8 @@ use std::io::{self, Write};
 
 use clap::Args;
 use kedge_migration::node_api::ProblemView;
-use kedge_report::{exit_code::NO_ANSWER, view};
+use kedge_report::exit_code::Exit;
+use kedge_report::view;
 use kedge_tools::ToolError;
 use serde::Serialize;
 
@@ -24,7 +25,7 @@ pub(crate) struct CommandResult {
     cluster_id: Option<String>,
     /// The command was run without `--execute`.
     is_preview: bool,
-    exit_code: u8,
+    exit_code: Exit,
     /// What the command would do. Only a preview has steps.
     steps: Vec<String>,
     problems: Vec<ProblemView>,
@@ -44,8 +45,8 @@ impl OutputArgs {
         self,
         is_preview: bool,
         stdout: &mut impl Write,
-        command: impl AsyncFnOnce(&mut Output<'_>) -> Result<u8, ToolError>,
-    ) -> Result<u8, ToolError> {
+        command: impl AsyncFnOnce(&mut Output<'_>) -> Result<Exit, ToolError>,
+    ) -> Result<Exit, ToolError> {
         let mut stderr = io::stderr();
         let text: &mut dyn Write = if self.json { &mut stderr } else { stdout };
         let mut output = Output { text, result: CommandResult::default() };
@@ -54,7 +55,7 @@ impl OutputArgs {
             let result = CommandResult {
                 schema_version: 1,
                 is_preview,
-                exit_code: ended.as_ref().map_or(NO_ANSWER, |exit_code| *exit_code),
+                exit_code: ended.as_ref().map_or(Exit::NoAnswer, |exit_code| *exit_code),
                 error: ended.as_ref().err().map(ToString::to_string).or(output.result.error),
                 steps: if is_preview { output.result.steps } else { Vec::new() },
                 ..output.result

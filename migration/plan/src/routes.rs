@@ -10,10 +10,8 @@ use kedge_migration::{
     node_api::ProblemView,
     readiness::Problem,
 };
-use kedge_report::{
-    exit_code::{BLOCKED, WARNINGS_ONLY},
-    format::thousands,
-};
+use kedge_report::exit_code::Exit;
+use kedge_report::format::thousands;
 use serde::Serialize;
 
 use super::{cluster::Cluster, controller_listener};
@@ -92,8 +90,8 @@ impl Comparison {
 /// The result, as `--json` prints it.
 #[derive(Clone, Debug, Serialize)]
 pub struct Plan {
-    schema_version: u32,
-    pub exit_code: u8,
+    #[serde(skip)]
+    pub exit_code: Exit,
     pub cluster_id: String,
     pub zookeeper: String,
     /// Each broker's program, or `down`.
@@ -120,16 +118,11 @@ impl Plan {
         let mut problems: Vec<ProblemView> =
             problems_of(cluster, route).iter().map(|it| problem_view(it, route)).collect();
         problems.extend(dynamic_security(cluster));
-        let exit_code = match problems.iter().any(|problem| problem.is_blocking) || !is_possible(route) {
-            true => BLOCKED,
-            false if problems.is_empty() => 0,
-            false => WARNINGS_ONLY,
-        };
+        let exit_code = if is_possible(route) { Exit::of(&problems) } else { Exit::Blocked };
         let program =
             |release: Option<_>| release.map_or_else(|| "Kedge".to_owned(), |it| format!("Apache Kafka {it}"));
         let running = cluster.brokers.iter().map(|(id, broker)| (*id, program(broker.apache_release)));
         Plan {
-            schema_version: 1,
             exit_code,
             cluster_id: cluster.id.clone(),
             zookeeper: cluster.zookeeper.clone(),
@@ -147,7 +140,7 @@ impl Plan {
     }
 
     pub fn is_blocked(&self) -> bool {
-        self.exit_code == BLOCKED
+        self.exit_code == Exit::Blocked
     }
 
     pub fn comparison(&self) -> &Comparison {

@@ -119,13 +119,13 @@ fn the_recommendation_follows_the_release_the_size_and_the_obstacles() {
 
     let mut with_plugin = cluster(3, 3, 9);
     with_plugin.problems.push(Problem::new(codes::UNSUPPORTED_SETTINGS, ["broker 1".to_owned()]));
-    let exit_codes = [None, Some(Route::Kedge)].map(|route| Plan::new(&with_plugin, route).exit_code);
+    let exit_codes = [None, Some(Route::Kedge)].map(|route| Plan::new(&with_plugin, route).exit_code.code());
     assert_eq!((recommended(&with_plugin), exit_codes), (Route::Offline, [0, 3]));
 
     let mut with_dead_broker = Cluster { down_brokers: vec![4], ..cluster(1, 3, 9) };
     with_dead_broker.problems.push(Problem::new(codes::DEAD_BROKER, ["broker 4".to_owned()]));
     let plan = Plan::new(&with_dead_broker, None);
-    assert_eq!((plan.recommended, plan.exit_code), (Route::ApacheBrokers, 3));
+    assert_eq!((plan.recommended, plan.exit_code.code()), (Route::ApacheBrokers, 3));
 }
 
 #[test]
@@ -277,7 +277,7 @@ fn a_control_plane_listener_is_an_obstacle_only_for_apache_brokers() {
     cluster.problems.push(Problem::new(codes::UNSUPPORTED_SETTINGS, [place.to_owned()]));
     assert!(obstacles(&cluster, Route::ApacheBrokers).contains(place));
     let plan = Plan::new(&cluster, None);
-    assert_eq!((plan.recommended, plan.exit_code), (Route::Combined, 0));
+    assert_eq!((plan.recommended, plan.exit_code.code()), (Route::Combined, 0));
     let files = files_of(&layout(&cluster, Route::Combined, "").unwrap(), None).unwrap();
     assert!(files.texts["broker-2-additions.properties"].contains("\ncontroller.listener.names=QUORUM\n"), "{files:?}");
 }
@@ -313,7 +313,7 @@ fn a_value_that_apache_kafka_4_rejects_blocks_only_the_routes_that_cannot_end_on
     {
         let plan = Plan::new(&cluster, Some(route));
         let codes: Vec<&str> = plan.problems.iter().map(|problem| problem.code.as_str()).collect();
-        assert_eq!((plan.exit_code, codes), (exit_code, vec!["KM930", "KM933"]), "{route:?}");
+        assert_eq!((plan.exit_code.code(), codes), (exit_code, vec!["KM930", "KM933"]), "{route:?}");
     }
 }
 
@@ -323,9 +323,9 @@ fn a_dynamic_keystore_is_a_warning() {
     let dynamic = ["listener.name.client.ssl.keystore.location", "num.replica.fetchers"];
     cluster.brokers.get_mut(&2).unwrap().settings.dynamic = dynamic.map(str::to_owned).into();
     let plan = Plan::new(&cluster, Some(Route::Offline));
-    assert_eq!((plan.exit_code, plan.problems[0].code.as_str()), (2, "KM921"));
+    assert_eq!((plan.exit_code.code(), plan.problems[0].code.as_str()), (2, "KM921"));
     let layout = layout(&cluster, Route::Offline, "1@kafka1:9094").unwrap();
     assert!(runbook::runbook(&layout, &plan, &Files::default()).contains("- **KM921**, dynamic TLS"));
     assert_eq!(plan.problems[0].places, ["broker 2 (listener.name.client.ssl.keystore.location)"]);
-    assert_eq!(Plan::new(&cluster, Some(Route::Combined)).exit_code, 2);
+    assert_eq!(Plan::new(&cluster, Some(Route::Combined)).exit_code.code(), 2);
 }

@@ -3,6 +3,7 @@
 use std::{collections::BTreeMap, time::Duration};
 
 use kedge_migration::{codes, node_api::ProblemView, readiness::Problem, verify::Proof};
+use kedge_report::exit_code::Exit;
 use serde::Serialize;
 
 /// How many times slower than the rehearsal a busy cluster is assumed to be, at most.
@@ -85,14 +86,14 @@ impl Step {
 }
 
 impl Outcome {
-    /// 0 passed, 2 passed with warnings, 3 the migration would be blocked or would change something.
-    pub fn exit_code(&self) -> u8 {
+    /// A rehearsal also fails if the migration would change something.
+    pub fn exit_code(&self) -> Exit {
         let is_blocked = self.problems.iter().any(|problem| problem.is_blocking);
         if is_blocked || !self.is_complete || !self.changed_znodes.is_empty() {
-            return 3;
+            return Exit::Blocked;
         }
         let has_warnings = !self.problems.is_empty() || !self.uncopied_znodes.is_empty();
-        if has_warnings || self.unchecked_passwords > 0 { 2 } else { 0 }
+        if has_warnings || self.unchecked_passwords > 0 { Exit::WarningsOnly } else { Exit::Success }
     }
 
     /// Adds the measured time of a read, as often as each command reads all znodes, to the time of the rehearsal's own step.

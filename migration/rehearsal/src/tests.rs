@@ -55,7 +55,7 @@ fn codes(outcome: &Outcome) -> Vec<&str> {
 async fn an_old_cluster_on_an_old_zookeeper_passes() {
     let without_id = ("/brokers/topics/orders", r#"{"version":1,"partitions":{"0":[1,2],"1":[1,2]}}"#);
     let outcome = outcome(&[without_id], false).await;
-    assert_eq!((outcome.exit_code(), outcome.topics_without_id, outcome.steps.len()), (0, 1, 7), "{outcome:#?}");
+    assert_eq!((outcome.exit_code().code(), outcome.topics_without_id, outcome.steps.len()), (0, 1, 7), "{outcome:#?}");
     assert_eq!(["topics", "partitions", "topic-configs", "acls"].map(|class| outcome.objects[class]), [1, 2, 1, 1]);
     let estimates = outcome.estimates();
     assert_eq!(estimates.iter().map(|it| it.command).collect::<Vec<_>>(), ["start", "rollback", "finalize"]);
@@ -73,7 +73,7 @@ async fn every_znode_that_does_not_survive_is_named() {
     ];
     let outcome = outcome(&changes, true).await;
     assert_eq!(
-        (outcome.exit_code(), outcome.is_complete, codes(&outcome)),
+        (outcome.exit_code().code(), outcome.is_complete, codes(&outcome)),
         (3, true, vec!["KM205", "KM207"]),
         "{outcome:#?}"
     );
@@ -89,21 +89,21 @@ async fn every_znode_that_does_not_survive_is_named() {
 async fn a_lost_field_without_information_is_no_change() {
     let state = STATE.replace("\"isr\"", "\"confluent_is_unclean_leader\":false,\"observers\":[],\"isr\"");
     let outcome = outcome(&[("/brokers/topics/orders/partitions/1/state", &state)], true).await;
-    assert_eq!(outcome.exit_code(), 0, "{outcome:#?}");
+    assert_eq!(outcome.exit_code().code(), 0, "{outcome:#?}");
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_tiered_topic_is_rehearsed_with_a_warning() {
     let tiered = r#"{"version":1,"config":{"remote.storage.enable":"true"}}"#;
     let outcome = outcome(&[("/config/topics/orders", tiered)], true).await;
-    assert_eq!((outcome.exit_code(), codes(&outcome)), (2, vec!["KM434"]), "{outcome:#?}");
+    assert_eq!((outcome.exit_code().code(), codes(&outcome)), (2, vec!["KM434"]), "{outcome:#?}");
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_broker_that_is_down_can_be_left_out() {
     let with_broker_3 = ORDERS.replace(r#""0":[1,2]"#, r#""0":[1,2,3]"#);
     let input = Input { without_brokers: [3].into(), ..input(&[("/brokers/topics/orders", &with_broker_3)], true) };
-    assert_eq!(run(input).await.unwrap().exit_code(), 0);
+    assert_eq!(run(input).await.unwrap().exit_code().code(), 0);
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -119,7 +119,10 @@ async fn an_interrupted_rehearsal_leaves_no_file() {
 async fn a_state_without_a_partition_is_found_by_the_comparison() {
     let outcome = outcome(&[("/brokers/topics/orders/partitions/7/state", STATE)], true).await;
     let last = outcome.problems.last().unwrap();
-    assert_eq!((outcome.exit_code(), last.code.as_str(), last.places[0].as_str()), (3, "KM603", "partitions orders-7"));
+    assert_eq!(
+        (outcome.exit_code().code(), last.code.as_str(), last.places[0].as_str()),
+        (3, "KM603", "partitions orders-7")
+    );
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -132,7 +135,7 @@ async fn a_problem_in_the_znodes_ends_the_rehearsal_with_its_code() {
         (("/config/topics/orders", r#"{"version":1,"config":{"confluent.tier.enable":"true"}}"#), "KM431"),
     ] {
         let outcome = outcome(&[change], true).await;
-        assert_eq!((outcome.exit_code(), outcome.steps.len(), codes(&outcome)), (3, 0, vec![code]));
+        assert_eq!((outcome.exit_code().code(), outcome.steps.len(), codes(&outcome)), (3, 0, vec![code]));
     }
     let without_id = ("/brokers/topics/orders", r#"{"version":1,"partitions":{"0":[1,2],"1":[1,2]}}"#);
     let without_port = BROKER.replace(r#""jmx_port":-1,"#, "");

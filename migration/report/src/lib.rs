@@ -5,7 +5,7 @@
 //! - [`document`]: what `kedge migrate report` writes.
 //! - [`summary`]: the sentences that both share with `kedge migrate status`.
 //! - [`format`]: numbers and times. [`view`]: problems and wrapped text for a terminal.
-//! - [`exit_code`]: what the commands exit with.
+//! - [`exit_code`]: the exit codes, and the report of a command that checks something.
 //!
 //! All HTML comes from `maud` templates, which escape every value.
 

@@ -184,7 +184,7 @@ pub fn main() -> ExitCode {
             let _ = error.print();
             let has_own_codes =
                 matches!(std::env::args().nth(1).as_deref(), Some("migrate" | "handover" | "safe-to-restart"));
-            let usage = if has_own_codes { kedge_report::exit_code::USAGE } else { 1 };
+            let usage = if has_own_codes { kedge_report::exit_code::Exit::Usage.code() } else { 1 };
             return if is_error { ExitCode::from(usage) } else { ExitCode::SUCCESS };
         }
     };

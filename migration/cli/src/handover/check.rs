@@ -12,10 +12,8 @@ use kedge_migration::{
     node_api::{NodeReply, NodeRequest, ProblemView},
 };
 use kedge_net::{connector::SharedConnector, node_api};
-use kedge_report::{
-    exit_code::{BLOCKED, WARNINGS_ONLY},
-    view,
-};
+use kedge_report::exit_code::{CheckReport, Exit};
+use kedge_report::view;
 use kedge_tools::ToolError;
 use serde::Serialize;
 
@@ -43,8 +41,6 @@ pub struct CheckArgs {
 
 #[derive(Debug, Serialize)]
 struct Report {
-    schema_version: u32,
-    exit_code: u8,
     cluster_id: String,
     kedge_brokers: Vec<BrokerId>,
     apache_kafka_brokers: Vec<BrokerId>,
@@ -53,7 +49,7 @@ struct Report {
     written: Option<WrittenFile>,
 }
 
-pub(super) async fn run(args: &CheckArgs, out: &mut impl Write) -> Result<u8, ToolError> {
+pub(super) async fn run(args: &CheckArgs, out: &mut impl Write) -> Result<Exit, ToolError> {
     let places = args.places.resolve()?;
     let cluster = match places.find_controllers()?.ask(&NodeRequest::HandoverCluster).await? {
         NodeReply::HandoverCluster(cluster) => cluster,
@@ -77,18 +73,12 @@ pub(super) async fn run(args: &CheckArgs, out: &mut impl Write) -> Result<u8, To
     }
     problems.sort_by(|a, b| a.code.cmp(&b.code));
 
-    let exit_code = match problems.iter().any(|problem| problem.is_blocking) {
-        true => BLOCKED,
-        false if problems.is_empty() => 0,
-        false => WARNINGS_ONLY,
-    };
+    let exit_code = Exit::of(&problems);
     let written = match converted.zip(args.write.as_deref()) {
-        Some((converted, to)) if exit_code != BLOCKED => Some(kraft_properties::write(converted, to)?),
+        Some((converted, to)) if exit_code != Exit::Blocked => Some(kraft_properties::write(converted, to)?),
         _ => None,
     };
     let report = Report {
-        schema_version: 1,
-        exit_code,
         cluster_id: cluster.cluster_id,
         apache_kafka_brokers: cluster.brokers.keys().copied().filter(|id| !reports.contains_key(id)).collect(),
         kedge_brokers: reports.into_keys().collect(),
@@ -96,10 +86,8 @@ pub(super) async fn run(args: &CheckArgs, out: &mut impl Write) -> Result<u8, To
         problems,
         written,
     };
-    match args.json {
-        true => writeln!(out, "{}", serde_json::to_string_pretty(&report).expect("string keys only"))?,
-        false => write!(out, "{}", screen(&report, args.write.is_some()))?,
-    }
+    let screen = |report: &Report| screen(report, args.write.is_some());
+    write!(out, "{}", CheckReport::new(exit_code, report).text(args.json, screen))?;
     Ok(exit_code)
 }
 
@@ -158,10 +146,11 @@ fn screen(report: &Report, was_file_requested: bool) -> String {
         None if was_file_requested => text += "No file was written.\n",
         None => {}
     }
-    let verdict = match report.exit_code {
-        BLOCKED => "fix the blocking problems before you start Apache Kafka 4",
-        WARNINGS_ONLY => "Apache Kafka 4 can replace the brokers; read the warnings first",
+    let exit_code = Exit::of(&report.problems);
+    let verdict = match exit_code {
+        Exit::Blocked => "fix the blocking problems before you start Apache Kafka 4",
+        Exit::WarningsOnly => "Apache Kafka 4 can replace the brokers; read the warnings first",
         _ => "Apache Kafka 4 can replace the brokers",
     };
-    text + &format!("exit {}  {verdict}\n", report.exit_code)
+    text + &format!("exit {exit_code}  {verdict}\n")
 }

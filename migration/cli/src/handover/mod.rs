@@ -15,7 +15,7 @@ use std::{process::ExitCode, time::Duration};
 
 use clap::Subcommand;
 use kedge_migration::handover::voters::Voters;
-use kedge_report::exit_code::NO_ANSWER;
+use kedge_report::exit_code::Exit;
 use kedge_tools::ToolError;
 
 use crate::output::Output;
@@ -88,12 +88,12 @@ pub fn main(command: &HandoverCommand) -> ExitCode {
         Ok(code) => ExitCode::from(code),
         Err(error) => {
             eprintln!("{error}");
-            ExitCode::from(NO_ANSWER)
+            ExitCode::from(Exit::NoAnswer)
         }
     }
 }
 
-async fn dispatch(command: &HandoverCommand, out: &mut Output<'_>) -> Result<u8, ToolError> {
+async fn dispatch(command: &HandoverCommand, out: &mut Output<'_>) -> Result<Exit, ToolError> {
     match command {
         HandoverCommand::Check(args) => check::run(args, out).await,
         // A release needs no election.

@@ -11,7 +11,8 @@ use kedge_migration::{
     readiness::Problem,
 };
 use kedge_net::node_api;
-use kedge_report::{exit_code::BLOCKED, view};
+use kedge_report::exit_code::Exit;
+use kedge_report::view;
 use kedge_tools::ToolError;
 use tokio::time::Instant;
 
@@ -86,10 +87,10 @@ fn steps(order: VoterOrder, to: &[BrokerId]) -> Vec<String> {
     }
 }
 
-fn refused(problems: &[ProblemView], out: &mut Output<'_>) -> Result<u8, ToolError> {
+fn refused(problems: &[ProblemView], out: &mut Output<'_>) -> Result<Exit, ToolError> {
     out.problems(problems)?;
-    writeln!(out, "exit {BLOCKED}  refused")?;
-    Ok(BLOCKED)
+    writeln!(out, "exit {}  refused", Exit::Blocked)?;
+    Ok(Exit::Blocked)
 }
 
 /// Shows or carries out what `plan` makes of the voters' current state.
@@ -98,18 +99,18 @@ pub(super) async fn run(
     election_timeout: Duration,
     plan: impl Fn(&Voters) -> Result<Plan, Problem>,
     out: &mut Output<'_>,
-) -> Result<u8, ToolError> {
+) -> Result<Exit, ToolError> {
     let places = args.places.resolve()?;
     let quorum = Quorum::find(&places).await?;
     if !args.confirmation.allows(&quorum.cluster_id, out)? {
-        return Ok(BLOCKED);
+        return Ok(Exit::Blocked);
     }
     let survey = quorum.survey().await;
     let (order, to) = match plan(&survey.voters) {
         Ok(Plan::Send { order, to }) => (order, to),
         Ok(Plan::Nothing(text)) => {
             writeln!(out, "Nothing to do: {text}.")?;
-            return Ok(0);
+            return Ok(Exit::Success);
         }
         Err(problem) => {
             places.logins.check()?;
@@ -128,7 +129,7 @@ pub(super) async fn run(
         }
         let cluster_id = view::printable(&quorum.cluster_id);
         writeln!(out, "Nothing was changed. To run it, add: --execute --cluster {cluster_id}")?;
-        return Ok(0);
+        return Ok(Exit::Success);
     }
     let problems = send(&quorum, order, &to, out).await?;
     if !problems.is_empty() {
@@ -137,11 +138,11 @@ pub(super) async fn run(
     let (survey, is_complete) = wait_for_leader(&quorum, order, election_timeout).await;
     write!(out, "\n{}", status::screen(&quorum, &survey))?;
     if !is_complete {
-        write!(out, "exit {BLOCKED}  ")?;
+        write!(out, "exit {}  ", Exit::Blocked)?;
         out.failure(format!("the new leader was not elected within {election_timeout:?}"))?;
-        return Ok(BLOCKED);
+        return Ok(Exit::Blocked);
     }
-    Ok(0)
+    Ok(Exit::Success)
 }
 
 /// Sends the order to all its voters at once, and returns their refusals.

@@ -6,7 +6,8 @@ use clap::Args;
 use kedge_metadata_state::BrokerId;
 use kedge_metadata_store::handover::VoterMode;
 use kedge_migration::handover::voters::{Leader, Voter};
-use kedge_report::{exit_code::BLOCKED, view};
+use kedge_report::exit_code::Exit;
+use kedge_report::view;
 use kedge_tools::ToolError;
 use serde::Serialize;
 
@@ -142,7 +143,7 @@ pub(super) fn screen(quorum: &Quorum, survey: &Survey) -> String {
     text + &format!("next     {}\n", report.next_step)
 }
 
-pub(super) async fn run(args: &StatusArgs, out: &mut impl Write) -> Result<u8, ToolError> {
+pub(super) async fn run(args: &StatusArgs, out: &mut impl Write) -> Result<Exit, ToolError> {
     let places = args.places.resolve()?;
     let quorum = Quorum::find(&places).await?;
     let survey = quorum.survey().await;
@@ -153,5 +154,5 @@ pub(super) async fn run(args: &StatusArgs, out: &mut impl Write) -> Result<u8, T
         }
         false => write!(out, "{}", screen(&quorum, &survey))?,
     }
-    Ok(if survey.voters.leader().is_some() { 0 } else { BLOCKED })
+    Ok(if survey.voters.leader().is_some() { Exit::Success } else { Exit::Blocked })
 }

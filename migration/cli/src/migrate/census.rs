@@ -14,6 +14,7 @@ use kedge_net::{
     node_api,
 };
 use kedge_protocol::messages::MetadataRequest;
+use kedge_report::exit_code::Exit;
 use kedge_report::view;
 use kedge_tools::ToolError;
 use serde::Serialize;
@@ -71,7 +72,7 @@ struct ZooKeeperUsers {
 }
 
 /// Exit code 0 if no old client and no consumer in ZooKeeper was found, else 2.
-pub(super) async fn run(args: &CensusArgs, out: &mut impl Write) -> Result<u8, ToolError> {
+pub(super) async fn run(args: &CensusArgs, out: &mut impl Write) -> Result<Exit, ToolError> {
     let places = Places::read(None, &LoginArgs::for_brokers(args.command_config.clone()))?;
     let connector = places.logins.brokers.clone();
     let brokers = brokers(&places.logins, &args.bootstrap_server).await?;
@@ -101,7 +102,7 @@ pub(super) async fn run(args: &CensusArgs, out: &mut impl Write) -> Result<u8, T
         false => write!(out, "{}", screen(&report, SystemClock.now_ms()))?,
     }
     let has_consumers = report.zookeeper.is_some_and(|users| !(users.members.is_empty() && users.offsets.is_empty()));
-    Ok(if has_consumers || !report.clients.is_empty() { 2 } else { 0 })
+    Ok(if has_consumers || !report.clients.is_empty() { Exit::WarningsOnly } else { Exit::Success })
 }
 
 /// Where the brokers are, by the first server that answers.

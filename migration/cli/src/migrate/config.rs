@@ -12,7 +12,8 @@ use kedge_migration::{
     readiness::Problem,
     state::MigrationState,
 };
-use kedge_report::{exit_code::BLOCKED, view};
+use kedge_report::exit_code::Exit;
+use kedge_report::view;
 use kedge_tools::ToolError;
 
 use super::{ConnectionArgs, controllers::unexpected, kraft_properties};
@@ -30,7 +31,7 @@ pub struct ConfigArgs {
 }
 
 /// Refusals go to standard error, because standard output may be redirected to the new file.
-pub(super) async fn run(args: &ConfigArgs, out: &mut impl Write) -> Result<u8, ToolError> {
+pub(super) async fn run(args: &ConfigArgs, out: &mut impl Write) -> Result<Exit, ToolError> {
     let from = args.places.node_file().expect("--from is required");
     let controllers = args.places.controllers()?;
     let status = controllers.find_active().await?.status;
@@ -38,7 +39,7 @@ pub(super) async fn run(args: &ConfigArgs, out: &mut impl Write) -> Result<u8, T
     let too_early = || {
         let place = format!("the state is {}; run kedge migrate finalize first", status.state);
         eprint!("{}", view::problems(&[ProblemView::from(&Problem::new(codes::WRONG_STATE, [place]))]));
-        Ok(BLOCKED)
+        Ok(Exit::Blocked)
     };
     if !is_final && status.state != MigrationState::Dual {
         return too_early();
@@ -63,19 +64,19 @@ pub(super) async fn run(args: &ConfigArgs, out: &mut impl Write) -> Result<u8, T
         eprint!("If you start Apache Kafka 4 with the new file:\n{}", view::problems(&problems));
     }
     if problems.iter().any(|problem| problem.is_blocking) {
-        return Ok(BLOCKED);
+        return Ok(Exit::Blocked);
     }
     if let Some(to) = &args.write {
         write!(out, "{}", kraft_properties::write(converted, to)?.screen())?;
-        return Ok(0);
+        return Ok(Exit::Success);
     }
     if let Some(key) = converted.secret_keys().next() {
         eprintln!(
             "The properties contain secrets, such as {}, which are not printed. Pass --write FILE.",
             view::printable(key)
         );
-        return Ok(BLOCKED);
+        return Ok(Exit::Blocked);
     }
     write!(out, "{}", converted.text())?;
-    Ok(0)
+    Ok(Exit::Success)
 }

@@ -7,14 +7,15 @@ use kedge_migration::{
     controller_role::{self, RoleChange},
     node_api::NodeDescription,
 };
-use kedge_report::{exit_code::BLOCKED, view};
+use kedge_report::exit_code::Exit;
+use kedge_report::view;
 use kedge_tools::ToolError;
 
 use super::role_orders::{Cluster, INCOMPLETE, REFUSED, RoleArgs, blocked, previewed};
 use crate::output::Output;
 
-pub(super) async fn run(args: &RoleArgs, out: &mut Output<'_>) -> Result<u8, ToolError> {
-    let Some(cluster) = Cluster::read(args, out).await? else { return Ok(BLOCKED) };
+pub(super) async fn run(args: &RoleArgs, out: &mut Output<'_>) -> Result<Exit, ToolError> {
+    let Some(cluster) = Cluster::read(args, out).await? else { return Ok(Exit::Blocked) };
     let removal = |node: &NodeDescription| {
         let has_lost_majority = controller_role::has_lost_its_majority(&node.voters_on_brokers, cluster.nodes());
         (node.node_id, RoleChange::Remove { has_lost_majority })
@@ -45,7 +46,7 @@ pub(super) async fn run(args: &RoleArgs, out: &mut Output<'_>) -> Result<u8, Too
     }
     if facts.is_empty() && unreached.is_empty() {
         writeln!(out, "Nothing to do: no running broker has the controller role.")?;
-        return Ok(0);
+        return Ok(Exit::Success);
     }
     if !args.confirmation.execute {
         return previewed(&cluster, out);
@@ -59,8 +60,8 @@ pub(super) async fn run(args: &RoleArgs, out: &mut Output<'_>) -> Result<u8, Too
     }
     if !unreached.is_empty() {
         out.failure("Not completed. Run the command again when the skipped brokers answer.".to_owned())?;
-        return Ok(BLOCKED);
+        return Ok(Exit::Blocked);
     }
     writeln!(out, "Done. No running broker has the controller role.")?;
-    Ok(0)
+    Ok(Exit::Success)
 }

@@ -46,7 +46,7 @@ fn client_file(directory: &Path, name: &str, protocol: &str, password: &str) -> 
 async fn outcome(words: &str) -> Result<u8, String> {
     let cli = Cli::try_parse_from(format!("kedge {words}").split_whitespace()).unwrap();
     let ended = timeout(SEARCH_TIMEOUT / 2, run(&cli.command, |_| (), &mut Vec::new())).await;
-    ended.unwrap_or_else(|_| panic!("{words} keeps trying")).map_err(|error| one_line(&error))
+    ended.unwrap_or_else(|_| panic!("{words} keeps trying")).map(u8::from).map_err(|error| one_line(&error))
 }
 
 fn one_line(error: &ToolError) -> String {

@@ -50,7 +50,7 @@ use kedge_inspect::{
 };
 use kedge_metadata_state::BrokerId;
 use kedge_net::connector::{self, SharedConnector};
-use kedge_report::exit_code::NO_ANSWER;
+use kedge_report::exit_code::Exit;
 use kedge_security::{ListenerKeys, Secret};
 use kedge_tools::{ToolError, in_file, read_properties};
 use kedge_tree_reader::{EndpointSummary, Summary};
@@ -362,19 +362,19 @@ pub fn main(command: &MigrateCommand, crash_point: fn(&str)) -> ExitCode {
         (Err(error), _) => {
             eprintln!("{error}");
             // Verify has a code of its own for "could not be compared".
-            ExitCode::from(if matches!(command, MigrateCommand::Verify(_)) { 2 } else { NO_ANSWER })
+            ExitCode::from(if matches!(command, MigrateCommand::Verify(_)) { Exit::Answer(2) } else { Exit::NoAnswer })
         }
     }
 }
 
 /// Runs a command and returns its exit code; an error means that nobody could be asked.
-async fn run(command: &MigrateCommand, crash_point: fn(&str), out: &mut impl Write) -> Result<u8, ToolError> {
+async fn run(command: &MigrateCommand, crash_point: fn(&str), out: &mut impl Write) -> Result<Exit, ToolError> {
     let (confirmation, output) = command.change_options();
     let is_preview = confirmation.is_some_and(|confirmation| !confirmation.execute);
     output.run(is_preview, out, async |out| dispatch(command, crash_point, out).await).await
 }
 
-async fn dispatch(command: &MigrateCommand, crash_point: fn(&str), out: &mut Output<'_>) -> Result<u8, ToolError> {
+async fn dispatch(command: &MigrateCommand, crash_point: fn(&str), out: &mut Output<'_>) -> Result<Exit, ToolError> {
     match command {
         MigrateCommand::Plan(args) => plan::run(args, out).await,
         MigrateCommand::Rehearse(args) => rehearse::run(args, out).await,

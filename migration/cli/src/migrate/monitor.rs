@@ -8,7 +8,7 @@ use kedge_migration::{
     decide::{MonitoringChange, Order},
     state::MigrationState,
 };
-use kedge_report::exit_code::BLOCKED;
+use kedge_report::exit_code::Exit;
 use kedge_tools::ToolError;
 use tokio::time::{Instant, sleep};
 
@@ -51,7 +51,7 @@ pub struct MonitorArgs {
     pub(super) output: OutputArgs,
 }
 
-pub(super) async fn run(args: &MonitorArgs, out: &mut Output<'_>) -> Result<u8, ToolError> {
+pub(super) async fn run(args: &MonitorArgs, out: &mut Output<'_>) -> Result<Exit, ToolError> {
     let is_on = |switch: Option<Switch>| switch.map(|switch| switch == Switch::On);
     let change = MonitoringChange {
         canary: is_on(args.canary),
@@ -78,7 +78,7 @@ pub(super) async fn run(args: &MonitorArgs, out: &mut Output<'_>) -> Result<u8, 
             if !is_ready {
                 out.failure(format!("The canary cannot use all partitions of {TOPIC}. It keeps trying."))?;
             }
-            return Ok(if is_ready { 0 } else { BLOCKED });
+            return Ok(if is_ready { Exit::Success } else { Exit::Blocked });
         }
         sleep(POLL_INTERVAL).await;
     }

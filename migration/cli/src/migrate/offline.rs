@@ -14,10 +14,8 @@ use kedge_net::{
 use kedge_offline::{
     Action, AdoptOptions, DedicatedController, ExportOptions, Observer, Offline, Report, Source, Target,
 };
-use kedge_report::{
-    exit_code::{BLOCKED, WARNINGS_ONLY},
-    view,
-};
+use kedge_report::exit_code::{CheckReport, Exit};
+use kedge_report::view;
 use kedge_tools::{ToolError, in_file, read_properties};
 use serde::Serialize;
 
@@ -239,20 +237,11 @@ impl Observer for Progress {
     }
 }
 
-/// What `--json` prints.
-#[derive(Serialize)]
-struct Document<'a> {
-    schema_version: u32,
-    exit_code: u8,
-    #[serde(flatten)]
-    report: &'a Report,
-}
-
 pub(super) async fn run(
     command: &OfflineCommand,
     crash_point: fn(&str),
     out: &mut impl Write,
-) -> Result<u8, ToolError> {
+) -> Result<Exit, ToolError> {
     use OfflineCommand::{Adopt, Cancel, Export, Plan};
     let (Plan(PlanArgs { common, .. })
     | Export(ExportArgs { common, .. })
@@ -272,17 +261,13 @@ pub(super) async fn run(
         }
     };
     let report = report.map_err(ToolError::new)?;
-    let exit_code = match command {
-        _ if report.is_blocked() => BLOCKED,
-        Plan(_) if !report.problems.is_empty() => WARNINGS_ONLY,
-        _ => 0,
+    let exit_code = match Exit::of(&report.problems) {
+        // Warnings do not fail a command that changes something.
+        Exit::WarningsOnly if !matches!(command, Plan(_)) => Exit::Success,
+        exit => exit,
     };
-    if common.json {
-        let document = Document { schema_version: 1, exit_code, report: &report };
-        writeln!(out, "{}", serde_json::to_string_pretty(&document).expect("only strings and numbers are keys"))?;
-    } else {
-        write!(out, "{}", screen::screen(command, &report, exit_code))?;
-    }
+    let screen = |report: &Report| screen::screen(command, report, exit_code);
+    write!(out, "{}", CheckReport::new(exit_code, report).text(common.json, screen))?;
     Ok(exit_code)
 }
 

@@ -17,7 +17,8 @@ use kedge_migration::{
     rollback::RollbackOrder,
     state::MigrationState,
 };
-use kedge_report::{exit_code::BLOCKED, view};
+use kedge_report::exit_code::Exit;
+use kedge_report::view;
 use kedge_tools::ToolError;
 
 use super::{
@@ -133,7 +134,7 @@ pub struct AcknowledgeArgs {
 }
 
 /// Forward: arms the brokers, then orders the move.
-pub(super) async fn start(args: &StartArgs, out: &mut Output<'_>) -> Result<u8, ToolError> {
+pub(super) async fn start(args: &StartArgs, out: &mut Output<'_>) -> Result<Exit, ToolError> {
     let places = args.act.places.resolve()?;
     let controllers = places.find_controllers()?;
     let active = preflight::settled(&controllers).await?;
@@ -146,7 +147,7 @@ pub(super) async fn start(args: &StartArgs, out: &mut Output<'_>) -> Result<u8, 
             let summary = tree::read_brokers(&ensemble, TREE_TIMEOUT).await.map_err(ToolError::new)?;
             if let Some(other) = summary.cluster_id.as_ref().filter(|id| **id != active.status.cluster_id) {
                 out.failure(format!("refused: ZooKeeper at {connect} belongs to cluster {other}; nothing was done"))?;
-                return Ok(BLOCKED);
+                return Ok(Exit::Blocked);
             }
             places.ask_brokers(&summary, &args.without_broker).await?
         }
@@ -187,7 +188,7 @@ pub(super) async fn start(args: &StartArgs, out: &mut Output<'_>) -> Result<u8, 
                 }
                 out.record_problem(ProblemView::from(&Problem::new(codes::ARM_REFUSED, problems)));
                 out.failure("The migration was not started.".to_owned())?;
-                return Ok(BLOCKED);
+                return Ok(Exit::Blocked);
             }
         }
     }
@@ -209,7 +210,7 @@ pub(super) fn unreached_brokers(
 }
 
 /// Back, from every state before `final`.
-pub(super) async fn rollback(args: &RollbackArgs, out: &mut Output<'_>) -> Result<u8, ToolError> {
+pub(super) async fn rollback(args: &RollbackArgs, out: &mut Output<'_>) -> Result<Exit, ToolError> {
     let order = Order::Rollback(RollbackOrder {
         without_brokers: args.without_broker.iter().copied().collect(),
         accept_loss: args.accept_loss,
@@ -219,12 +220,12 @@ pub(super) async fn rollback(args: &RollbackArgs, out: &mut Output<'_>) -> Resul
 }
 
 /// The end.
-pub(super) async fn finalize(args: &FinalizeArgs, out: &mut Output<'_>) -> Result<u8, ToolError> {
+pub(super) async fn finalize(args: &FinalizeArgs, out: &mut Output<'_>) -> Result<Exit, ToolError> {
     show_or_act(&args.act, Order::Finalize, Target::FINALIZE, out).await
 }
 
 /// From `final` back to `dual`.
-pub(super) async fn undo(args: &UndoArgs, out: &mut Output<'_>) -> Result<u8, ToolError> {
+pub(super) async fn undo(args: &UndoArgs, out: &mut Output<'_>) -> Result<Exit, ToolError> {
     match args.zookeeper.clone().filter(|_| !args.cancel) {
         Some(zookeeper_connect) => show_or_act(&args.act, Order::Undo { zookeeper_connect }, Target::UNDO, out).await,
         None => show_or_act(&args.act, Order::CancelUndo, Target::FINALIZE, out).await,
@@ -232,26 +233,26 @@ pub(super) async fn undo(args: &UndoArgs, out: &mut Output<'_>) -> Result<u8, To
 }
 
 /// A hold acts at once: it changes nothing but what may come next.
-pub(super) async fn hold(args: &HoldArgs, out: &mut Output<'_>) -> Result<u8, ToolError> {
+pub(super) async fn hold(args: &HoldArgs, out: &mut Output<'_>) -> Result<Exit, ToolError> {
     act_at_once(&args.places.controllers()?, Order::Hold { reason: args.reason.clone() }, out).await
 }
 
 /// As [`hold`].
-pub(super) async fn resume(args: &ResumeArgs, out: &mut Output<'_>) -> Result<u8, ToolError> {
+pub(super) async fn resume(args: &ResumeArgs, out: &mut Output<'_>) -> Result<Exit, ToolError> {
     act_at_once(&args.places.controllers()?, Order::Resume, out).await
 }
 
 /// As [`hold`].
-pub(super) async fn acknowledge(args: &AcknowledgeArgs, out: &mut Output<'_>) -> Result<u8, ToolError> {
+pub(super) async fn acknowledge(args: &AcknowledgeArgs, out: &mut Output<'_>) -> Result<Exit, ToolError> {
     act_at_once(&args.places.controllers()?, Order::Acknowledge, out).await
 }
 
 /// Gives an order that needs no `--execute`, and prints the confirmation.
-async fn act_at_once(controllers: &Controllers, order: Order, out: &mut Output<'_>) -> Result<u8, ToolError> {
+async fn act_at_once(controllers: &Controllers, order: Order, out: &mut Output<'_>) -> Result<Exit, ToolError> {
     match give(controllers, order, out).await? {
         Ok(confirmation) => {
             writeln!(out, "{confirmation}")?;
-            Ok(0)
+            Ok(Exit::Success)
         }
         Err(problems) => refused(&problems, out),
     }
@@ -276,7 +277,7 @@ pub(super) async fn give(
     }
 }
 
-async fn show_or_act(act: &ActArgs, order: Order, target: Target, out: &mut Output<'_>) -> Result<u8, ToolError> {
+async fn show_or_act(act: &ActArgs, order: Order, target: Target, out: &mut Output<'_>) -> Result<Exit, ToolError> {
     let controllers = act.places.controllers()?;
     let active = controllers.find_active().await?;
     if let Some(code) = refuse_wrong_cluster(act, &active, out)? {
@@ -288,9 +289,9 @@ async fn show_or_act(act: &ActArgs, order: Order, target: Target, out: &mut Outp
     }
 }
 
-fn refuse_wrong_cluster(act: &ActArgs, active: &Active, out: &mut Output<'_>) -> Result<Option<u8>, ToolError> {
+fn refuse_wrong_cluster(act: &ActArgs, active: &Active, out: &mut Output<'_>) -> Result<Option<Exit>, ToolError> {
     if !act.confirmation.allows(&active.status.cluster_id, out)? {
-        return Ok(Some(BLOCKED));
+        return Ok(Some(Exit::Blocked));
     }
     no_migration(&active.status).map(|problem| refused(&[problem], out)).transpose()
 }
@@ -339,7 +340,7 @@ async fn preview(
     order: Order,
     own_part: OwnPart,
     out: &mut Output<'_>,
-) -> Result<u8, ToolError> {
+) -> Result<Exit, ToolError> {
     let cluster_id = active.status.cluster_id.clone();
     let name = order_name(&order);
     // What an undo cannot bring back matters more than its steps.
@@ -366,10 +367,10 @@ async fn preview(
     let is_blocked = problems.iter().any(|problem| problem.is_blocking);
     if is_blocked {
         writeln!(out, "{name} is blocked by the problems above. Nothing was done.")?;
-        return Ok(BLOCKED);
+        return Ok(Exit::Blocked);
     }
     writeln!(out, "Nothing was done. To proceed, add: --execute --cluster {cluster_id}")?;
-    Ok(0)
+    Ok(Exit::Success)
 }
 
 fn order_name(order: &Order) -> &'static str {
@@ -393,7 +394,7 @@ async fn execute(
     order: Order,
     target: Target,
     out: &mut Output<'_>,
-) -> Result<u8, ToolError> {
+) -> Result<Exit, ToolError> {
     let name = order_name(&order);
     let request = NodeRequest::Order { cluster_id: active.status.cluster_id.clone(), execute: true, order };
     match controllers.order(&request).await? {
@@ -410,14 +411,14 @@ async fn execute(
     let target = Target { awaits_controller: target.awaits_controller && was_claimed, ..target };
     match act.wait {
         true => follow(controllers, target, Duration::from_secs(act.wait_timeout), out).await,
-        false => Ok(0),
+        false => Ok(Exit::Success),
     }
 }
 
-pub(super) fn refused(problems: &[ProblemView], out: &mut Output<'_>) -> Result<u8, ToolError> {
+pub(super) fn refused(problems: &[ProblemView], out: &mut Output<'_>) -> Result<Exit, ToolError> {
     writeln!(out, "refused, nothing was done:")?;
     out.problems(problems)?;
-    Ok(BLOCKED)
+    Ok(Exit::Blocked)
 }
 
 fn arm_steps(brokers: &BTreeMap<BrokerId, AskedBroker>) -> Vec<String> {

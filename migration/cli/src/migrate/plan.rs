@@ -25,6 +25,7 @@ use kedge_plan::{
     routes::{Plan, Route},
     runbook, screen,
 };
+use kedge_report::exit_code::{CheckReport, Exit};
 use kedge_security::{Secret, sasl::jaas::jvm_property};
 use kedge_tools::{ToolError, in_file, read_properties};
 
@@ -67,7 +68,7 @@ pub struct PlanArgs {
     json: bool,
 }
 
-pub(super) async fn run(args: &PlanArgs, out: &mut impl Write) -> Result<u8, ToolError> {
+pub(super) async fn run(args: &PlanArgs, out: &mut impl Write) -> Result<Exit, ToolError> {
     let (places, connect) = args.cluster.resolve()?;
     let mut cluster = survey::survey(&places, &connect).await?;
     let from = args.cluster.from.as_deref();
@@ -83,10 +84,7 @@ pub(super) async fn run(args: &PlanArgs, out: &mut impl Write) -> Result<u8, Too
     if let Some(directory) = args.out.as_deref().filter(|_| !plan.is_blocked()) {
         write_files(args, directory, &cluster, broker_file.as_ref(), &mut plan)?;
     }
-    match args.json {
-        true => writeln!(out, "{}", serde_json::to_string_pretty(&plan).expect("string keys only"))?,
-        false => write!(out, "{}", screen::screen(&plan))?,
-    }
+    write!(out, "{}", CheckReport::new(plan.exit_code, &plan).text(args.json, |plan| screen::screen(plan)))?;
     Ok(plan.exit_code)
 }
 

@@ -20,7 +20,8 @@ use kedge_migration::{
     state::MigrationState,
 };
 use kedge_net::connector::SharedConnector;
-use kedge_report::{exit_code::BLOCKED, view};
+use kedge_report::exit_code::{CheckReport, Exit};
+use kedge_report::view;
 use kedge_tools::ToolError;
 use kedge_tree_reader::Summary;
 use serde::Serialize;
@@ -77,8 +78,6 @@ struct Scanned {
 /// The result, as it is shown.
 #[derive(Clone, Debug, Serialize)]
 struct Report {
-    schema_version: u32,
-    exit_code: i32,
     cluster_id: String,
     zookeeper: String,
     /// Version of each registered broker's program; null if it is no Kedge or did not answer.
@@ -96,7 +95,7 @@ struct Report {
 }
 
 /// Looks, judges and shows. Exit code 0 ready, 2 warnings only, 3 blocked.
-pub(super) async fn run(args: &PreflightArgs, out: &mut impl Write) -> Result<u8, ToolError> {
+pub(super) async fn run(args: &PreflightArgs, out: &mut impl Write) -> Result<Exit, ToolError> {
     let started = Instant::now();
     let places = args.places.resolve()?;
     let connect = places.zookeeper_or(args.zookeeper.clone())?;
@@ -136,11 +135,9 @@ pub(super) async fn run(args: &PreflightArgs, out: &mut impl Write) -> Result<u8
     findings.migration_is_ours = active.as_ref().is_some_and(|active| active.status.zk_controller_epoch.is_some());
     let elapsed_ms = u64::try_from(started.elapsed().as_millis()).unwrap_or(u64::MAX);
     let report = report(connect, &summary, &brokers, &findings, active.as_ref(), elapsed_ms);
-    match args.json {
-        true => writeln!(out, "{}", serde_json::to_string_pretty(&report).expect("string keys only"))?,
-        false => write!(out, "{}", screen(&report))?,
-    }
-    Ok(u8::try_from(report.exit_code).unwrap_or(BLOCKED))
+    let exit = Exit::of(&report.problems);
+    write!(out, "{}", CheckReport::new(exit, report).text(args.json, screen))?;
+    Ok(exit)
 }
 
 /// A broker for whose listeners the command has no settings is not a broker that must be replaced.
@@ -271,18 +268,11 @@ fn report(
         }
     }
     problems.sort_by(|a, b| a.code.cmp(&b.code));
-    let exit_code = match () {
-        () if problems.iter().any(|problem| problem.is_blocking) => 3,
-        () if !problems.is_empty() => 2,
-        () => 0,
-    };
     let version = |asked: &AskedBroker| asked.answer.as_ref().ok().map(|node| node.kedge_version.clone());
     let is_quorum_checked = findings.quorum.is_some();
     let looked_at = codes::TABLE.iter().filter(|row| is_looked_at(row.code, is_quorum_checked));
     let passed = looked_at.filter(|row| problems.iter().all(|problem| problem.code != row.code.to_string()));
     Report {
-        schema_version: 1,
-        exit_code,
         cluster_id: findings.cluster_id.clone(),
         zookeeper,
         brokers: brokers.iter().map(|(broker_id, asked)| (*broker_id, version(asked))).collect(),
@@ -359,7 +349,7 @@ fn screen(report: &Report) -> String {
     if !report.problems.is_empty() {
         text.push_str(view::EXPLAIN_HINT);
     }
-    let exit_code = report.exit_code;
+    let exit_code = Exit::of(&report.problems);
     text.push_str(&format!("exit {exit_code}  (0 ready · 2 warnings only · 3 blocked · 4 could not check)\n"));
     text
 }
@@ -387,12 +377,13 @@ pub(crate) mod tests {
 
     /// What `--json` prints, with a problem in it.
     pub(crate) fn document() -> serde_json::Value {
-        serde_json::to_value(reported(&nodes(), &[1], Some(&active("d")))).expect("string keys only")
+        let report = reported(&nodes(), &[1], Some(&active("d")));
+        serde_json::to_value(CheckReport::new(Exit::of(&report.problems), report)).expect("string keys only")
     }
 
-    fn shown(nodes: &[(&str, &str)], brokers: &[BrokerId], active: Option<&Active>) -> (i32, String) {
+    fn shown(nodes: &[(&str, &str)], brokers: &[BrokerId], active: Option<&Active>) -> (u8, String) {
         let report = reported(nodes, brokers, active);
-        (report.exit_code, screen(&report))
+        (Exit::of(&report.problems).code(), screen(&report))
     }
 
     fn reported(nodes: &[(&str, &str)], brokers: &[BrokerId], active: Option<&Active>) -> Report {

@@ -12,7 +12,8 @@ use kedge_migration::{
     readiness::Problem,
 };
 use kedge_net::node_api::call;
-use kedge_report::{exit_code::BLOCKED, view};
+use kedge_report::exit_code::Exit;
+use kedge_report::view;
 use kedge_tools::ToolError;
 use tokio::time::Instant;
 
@@ -61,8 +62,8 @@ fn problem(code: Code, places: impl IntoIterator<Item = String>) -> ProblemView 
     ProblemView::from(&Problem::new(code, places))
 }
 
-pub(super) async fn run(args: &PrepareArgs, out: &mut Output<'_>) -> Result<u8, ToolError> {
-    let Some(cluster) = Cluster::read(&args.role, out).await? else { return Ok(BLOCKED) };
+pub(super) async fn run(args: &PrepareArgs, out: &mut Output<'_>) -> Result<Exit, ToolError> {
+    let Some(cluster) = Cluster::read(&args.role, out).await? else { return Ok(Exit::Blocked) };
     let described = cluster.brokers.iter().map(|(id, asked)| (*id, asked.answer.clone().map(|node| *node)));
     let voters = match controller_role::voters(&args.on_brokers, &described.collect()) {
         Ok(voters) => voters,
@@ -98,7 +99,7 @@ pub(super) async fn run(args: &PrepareArgs, out: &mut Output<'_>) -> Result<u8, 
             let addresses = voters.into_values().collect::<Vec<_>>().join(",");
             writeln!(out, "quorum   ready; the migration state is {}", view::printable(&status.state))?;
             writeln!(out, "Pass this to the other commands: --bootstrap-controller {}", view::printable(addresses))?;
-            Ok(0)
+            Ok(Exit::Success)
         }
         Err(why) => {
             if let Err(rejected) = cluster.places.logins.check_at(voters.values()) {
@@ -115,7 +116,7 @@ pub(super) async fn run(args: &PrepareArgs, out: &mut Output<'_>) -> Result<u8, 
                 write!(out, "{}", view::wrapped("hint     ", SUPER_USER_HINT))?;
             }
             writeln!(out, "The brokers have the controller role. To remove it, run kedge migrate dismiss.")?;
-            Ok(BLOCKED)
+            Ok(Exit::Blocked)
         }
     }
 }

@@ -139,7 +139,7 @@ fn documents() -> Vec<(&'static str, Value)> {
         ("offline", offline::tests::document()),
         ("census", document(&census::tests::report())),
         ("plan", plan_document()),
-        ("rehearse", document(&rehearse::Document::new(&rehearse::tests::outcome()))),
+        ("rehearse", document(&rehearse::report(&rehearse::tests::outcome()))),
         ("safe-to-restart", document(&safe_to_restart::verdict::tests::broker_1(&[1], &[1], 1).verdict(false))),
         ("report", document(&Report::new(&status, "", 0))),
     ];
@@ -187,5 +187,6 @@ fn tagged(request: Value) -> Value {
 fn plan_document() -> Value {
     let mut cluster = example_clusters::cluster(3, 2, 0);
     cluster.problems.push(Problem::new(codes::DEAD_BROKER, ["broker 4".to_owned()]));
-    serde_json::to_value(Plan::new(&cluster, None)).unwrap()
+    let plan = Plan::new(&cluster, None);
+    serde_json::to_value(kedge_report::exit_code::CheckReport::new(plan.exit_code, plan)).unwrap()
 }

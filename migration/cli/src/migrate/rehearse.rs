@@ -13,6 +13,7 @@ use kedge_rehearsal::{
     Input,
     outcome::{Estimate, Outcome, Znode},
 };
+use kedge_report::exit_code::{CheckReport, Exit};
 use kedge_report::{format::millis, view};
 use kedge_security::password_encoder::{PasswordEncoder, PasswordEncoderConfig};
 use kedge_tools::ToolError;
@@ -45,23 +46,18 @@ pub struct RehearseArgs {
     json: bool,
 }
 
-/// What `--json` prints.
 #[derive(Debug, Serialize)]
-pub(super) struct Document<'a> {
-    schema_version: u32,
-    exit_code: u8,
+pub(super) struct Findings<'a> {
     #[serde(flatten)]
     outcome: &'a Outcome,
     estimates: Vec<Estimate>,
 }
 
-impl Document<'_> {
-    pub(super) fn new(outcome: &Outcome) -> Document<'_> {
-        Document { schema_version: 1, exit_code: outcome.exit_code(), outcome, estimates: outcome.estimates() }
-    }
+pub(super) fn report(outcome: &Outcome) -> CheckReport<Findings<'_>> {
+    CheckReport::new(outcome.exit_code(), Findings { outcome, estimates: outcome.estimates() })
 }
 
-pub(super) async fn run(args: &RehearseArgs, out: &mut impl Write) -> Result<u8, ToolError> {
+pub(super) async fn run(args: &RehearseArgs, out: &mut impl Write) -> Result<Exit, ToolError> {
     let began = Instant::now();
     let step = RefCell::new(String::new());
     // The terminal may be gone, which must not end the process before it has cleaned up.
@@ -83,10 +79,7 @@ pub(super) async fn run(args: &RehearseArgs, out: &mut impl Write) -> Result<u8,
         outcome = rehearse(args, &begin) => outcome?,
         never = progress => never,
     };
-    match args.json {
-        true => writeln!(out, "{}", serde_json::to_string_pretty(&Document::new(&outcome)).expect("string keys only"))?,
-        false => write!(out, "{}", screen(&outcome))?,
-    }
+    write!(out, "{}", report(&outcome).text(args.json, |_| screen(&outcome)))?;
     Ok(outcome.exit_code())
 }
 

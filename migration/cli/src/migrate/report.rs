@@ -14,6 +14,7 @@ use kedge_net::{
     clock::{Clock as _, SystemClock},
     node_api::KEDGE_VERSION,
 };
+use kedge_report::exit_code::Exit;
 use kedge_report::{document::Report, view};
 use kedge_tools::{ToolError, in_file};
 use tokio::time::{Instant, sleep};
@@ -41,7 +42,7 @@ pub struct ReportArgs {
     sign: Option<PathBuf>,
 }
 
-pub(super) async fn run(args: &ReportArgs, out: &mut Output<'_>) -> Result<u8, ToolError> {
+pub(super) async fn run(args: &ReportArgs, out: &mut Output<'_>) -> Result<Exit, ToolError> {
     let name = base_name(&args.out)?;
     let status = status_with_hashes(&args.places.controllers()?).await?;
     if let Some(problem) = order::no_migration(&status) {
@@ -69,7 +70,7 @@ pub(super) async fn run(args: &ReportArgs, out: &mut Output<'_>) -> Result<u8, T
             writeln!(out, "wrote    {}", view::printable(path.display()))?;
         }
     }
-    Ok(0)
+    Ok(Exit::Success)
 }
 
 async fn status_with_hashes(controllers: &Controllers) -> Result<MigrationStatus, ToolError> {

@@ -10,7 +10,8 @@ use kedge_migration::{
     node_api::{NodeDescription, NodeReply, NodeRequest, ProblemView},
 };
 use kedge_net::node_api::call;
-use kedge_report::{exit_code::BLOCKED, view};
+use kedge_report::exit_code::Exit;
+use kedge_report::view;
 use kedge_tools::ToolError;
 
 use super::Places;
@@ -115,13 +116,13 @@ impl Cluster {
     }
 }
 
-pub(super) fn blocked(problems: &[ProblemView], outcome: &str, out: &mut Output<'_>) -> Result<u8, ToolError> {
+pub(super) fn blocked(problems: &[ProblemView], outcome: &str, out: &mut Output<'_>) -> Result<Exit, ToolError> {
     out.problems(problems)?;
     writeln!(out, "{outcome}")?;
-    Ok(BLOCKED)
+    Ok(Exit::Blocked)
 }
 
-pub(super) fn previewed(cluster: &Cluster, out: &mut Output<'_>) -> Result<u8, ToolError> {
+pub(super) fn previewed(cluster: &Cluster, out: &mut Output<'_>) -> Result<Exit, ToolError> {
     writeln!(out, "Nothing was done. To proceed, add: --execute --cluster {}", view::printable(&cluster.cluster_id))?;
-    Ok(0)
+    Ok(Exit::Success)
 }

@@ -13,7 +13,8 @@ use std::{io::Write, time::Duration};
 use clap::Args;
 use kedge_client::servers;
 use kedge_metadata_state::BrokerId;
-use kedge_report::{exit_code::BLOCKED, view};
+use kedge_report::exit_code::Exit;
+use kedge_report::view;
 use kedge_tools::ToolError;
 use tokio::time::{Instant, sleep};
 
@@ -56,7 +57,7 @@ pub struct SafeToRestartArgs {
     json: bool,
 }
 
-pub(super) async fn run(args: &SafeToRestartArgs, out: &mut impl Write) -> Result<u8, ToolError> {
+pub(super) async fn run(args: &SafeToRestartArgs, out: &mut impl Write) -> Result<Exit, ToolError> {
     let logins = args.logins.resolve()?;
     let brokers = servers::resolve(&args.bootstrap_server)?;
     let controllers = args.bootstrap_controller.as_deref().map(servers::resolve).transpose()?.unwrap_or_default();
@@ -87,7 +88,7 @@ pub(super) async fn run(args: &SafeToRestartArgs, out: &mut impl Write) -> Resul
         true => writeln!(out, "{}", serde_json::to_string_pretty(&verdict).expect("string keys only"))?,
         false => write!(out, "{}", screen(&verdict))?,
     }
-    Ok(if verdict.is_safe { 0 } else { BLOCKED })
+    Ok(if verdict.is_safe { Exit::Success } else { Exit::Blocked })
 }
 
 /// None if the cluster does not know the node.

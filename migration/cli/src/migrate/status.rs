@@ -15,7 +15,8 @@ use kedge_migration::{
     state::{CREATED_IN_KRAFT, MigrationState},
 };
 use kedge_net::clock::{Clock as _, SystemClock};
-use kedge_report::{exit_code::NO_ANSWER, summary, view};
+use kedge_report::exit_code::Exit;
+use kedge_report::{summary, view};
 use kedge_tools::ToolError;
 
 use super::ConnectionArgs;
@@ -57,7 +58,7 @@ pub struct StatusArgs {
 }
 
 /// Asks the active controller and shows what it says.
-pub(super) async fn run(args: &StatusArgs, out: &mut impl Write) -> Result<u8, ToolError> {
+pub(super) async fn run(args: &StatusArgs, out: &mut impl Write) -> Result<Exit, ToolError> {
     let places = args.places.resolve()?;
     let controllers = places.find_controllers()?;
     let options = args.places.logins.options();
@@ -81,7 +82,11 @@ pub(super) async fn run(args: &StatusArgs, out: &mut impl Write) -> Result<u8, T
             (false, _) => write!(out, "{}", screen_with(&status, now_ms, usize::MAX, &options))?,
         }
         if !args.watch || status.state == MigrationState::Final || status.is_created_in_kraft {
-            return Ok(if args.exit_code { u8::try_from(status.exit_code).unwrap_or(NO_ANSWER) } else { 0 });
+            return Ok(if args.exit_code {
+                u8::try_from(status.exit_code).map_or(Exit::NoAnswer, Exit::Answer)
+            } else {
+                Exit::Success
+            });
         }
         if !args.json {
             writeln!(out)?;

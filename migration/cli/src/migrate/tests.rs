@@ -152,7 +152,7 @@ async fn kedge_migrate(node: &FakeNode, words: &str) -> (u8, String) {
     let cli = Cli::try_parse_from(words.split(' ')).unwrap_or_else(|error| panic!("{error}"));
     let mut out = Vec::new();
     let code = match run(&cli.command, |_| (), &mut out).await {
-        Ok(code) => code,
+        Ok(exit) => exit.code(),
         Err(error) => panic!("{error}"),
     };
     let text = String::from_utf8(out).expect("text").replace(&node.address, "NODE");
@@ -451,7 +451,7 @@ async fn verify_shows_the_proof_and_ends_with_its_verdict() {
         let cli = format!("kedge verify {options} {} --bootstrap-controller {}", file.display(), node.address);
         let cli = Cli::try_parse_from(cli.split(' ')).expect("words");
         let mut out = Vec::new();
-        assert_eq!(run(&cli.command, |_| (), &mut out).await.expect("asked"), 0);
+        assert_eq!(run(&cli.command, |_| (), &mut out).await.expect("asked").code(), 0);
         assert_eq!(serde_json::from_slice::<serde_json::Value>(&out).is_ok(), prints_json, "{options}");
         assert!(std::fs::read_to_string(&file).expect("written").contains("\"verdict\": \"equal\""));
         std::fs::remove_file(file).expect("removed");
@@ -470,7 +470,7 @@ async fn an_unsigned_report_says_that_it_removes_the_earlier_signatures() {
     std::fs::write(format!("{name}.json.sig"), "old").expect("written");
     let cli = Cli::try_parse_from(["kedge", "report", "--out", &name, "--bootstrap-controller", &node.address]);
     let mut out = Vec::new();
-    assert_eq!(run(&cli.expect("words").command, |_| (), &mut out).await.expect("asked"), 0);
+    assert_eq!(run(&cli.expect("words").command, |_| (), &mut out).await.expect("asked").code(), 0);
     let text = String::from_utf8(out).expect("text");
     assert!(text.contains(&format!("removed  {name}.json.sig: ")) && !text.contains(".html.sig"), "{text}");
 }

@@ -7,6 +7,7 @@ use kedge_migration::{
     node_api::{NodeReply, NodeRequest, ProblemView},
     verify::{Proof, Verdict, ZooKeeperClient},
 };
+use kedge_report::exit_code::Exit;
 use kedge_report::view;
 use kedge_tools::{ToolError, in_file};
 use serde_json::Value;
@@ -30,7 +31,7 @@ pub struct VerifyArgs {
 }
 
 /// Lets the active controller compare, and shows what came out.
-pub(super) async fn run(args: &VerifyArgs, out: &mut impl Write) -> Result<u8, ToolError> {
+pub(super) async fn run(args: &VerifyArgs, out: &mut impl Write) -> Result<Exit, ToolError> {
     let controllers = args.places.controllers()?;
     if let Some(problem) = no_migration(&controllers.find_active().await?.status) {
         return not_comparable(&[problem], out);
@@ -42,12 +43,12 @@ pub(super) async fn run(args: &VerifyArgs, out: &mut impl Write) -> Result<u8, T
     }
 }
 
-fn not_comparable(problems: &[ProblemView], out: &mut impl Write) -> Result<u8, ToolError> {
+fn not_comparable(problems: &[ProblemView], out: &mut impl Write) -> Result<Exit, ToolError> {
     write!(out, "verdict  {}\n{}", Verdict::NotComparable, view::problems(problems))?;
-    Ok(Verdict::NotComparable.exit_code())
+    Ok(Exit::Answer(Verdict::NotComparable.exit_code()))
 }
 
-fn show(proof: &Proof, args: &VerifyArgs, out: &mut impl Write) -> Result<u8, ToolError> {
+fn show(proof: &Proof, args: &VerifyArgs, out: &mut impl Write) -> Result<Exit, ToolError> {
     let prints_json = args.json == Some(None);
     match prints_json {
         true => writeln!(out, "{}", proof.to_json())?,
@@ -59,7 +60,7 @@ fn show(proof: &Proof, args: &VerifyArgs, out: &mut impl Write) -> Result<u8, To
             writeln!(out, "proof    {}", file.display())?;
         }
     }
-    Ok(proof.verdict.exit_code())
+    Ok(Exit::Answer(proof.verdict.exit_code()))
 }
 
 fn screen(proof: &Proof) -> String {

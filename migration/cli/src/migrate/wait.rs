@@ -4,7 +4,8 @@ use std::{io::Write as _, time::Duration};
 
 use kedge_migration::{codes, node_api::MigrationStatus, state::MigrationState};
 use kedge_net::clock::{Clock as _, SystemClock};
-use kedge_report::{exit_code::BLOCKED, view};
+use kedge_report::exit_code::Exit;
+use kedge_report::view;
 use kedge_tools::ToolError;
 use tokio::time::Instant;
 
@@ -104,7 +105,7 @@ pub(super) async fn follow(
     target: Target,
     timeout: Duration,
     out: &mut Output<'_>,
-) -> Result<u8, ToolError> {
+) -> Result<Exit, ToolError> {
     let deadline = Instant::now() + timeout;
     let mut last_line = String::new();
     let (mut has_left, mut looks_at_home, mut looks_at_blocked) = (false, 0, 0);
@@ -118,7 +119,7 @@ pub(super) async fn follow(
             last_line = line;
         }
         if target.is_reached(&status) {
-            return Ok(0);
+            return Ok(Exit::Success);
         }
         let is_back = target.gone_back.as_ref() == Some(&status.state_without_hold());
         looks_at_home = if is_back { looks_at_home + 1 } else { 0 };
@@ -126,7 +127,7 @@ pub(super) async fn follow(
             out.failure(format!("The operation was abandoned. The state is {} again.", status.state))?;
             let problems: Vec<_> = status.given_up.iter().chain(&status.blocked).cloned().collect();
             out.problems(&problems)?;
-            return Ok(BLOCKED);
+            return Ok(Exit::Blocked);
         }
         has_left |= !is_back;
         looks_at_blocked = if matches!(status.state, MigrationState::Blocked(_)) { looks_at_blocked + 1 } else { 0 };
@@ -135,7 +136,7 @@ pub(super) async fn follow(
             let next = if has_ended { "then run start again" } else { "the operation then continues" };
             writeln!(out, "{}: fix the problems below; {next}", status.state)?;
             out.problems(&status.blocked)?;
-            return Ok(BLOCKED);
+            return Ok(Exit::Blocked);
         }
         if Instant::now() >= deadline {
             if status.state_without_hold() == target.arrived {
@@ -149,7 +150,7 @@ pub(super) async fn follow(
                 ))?;
             }
             out.problems(&status.blocked)?;
-            return Ok(BLOCKED);
+            return Ok(Exit::Blocked);
         }
         tokio::time::sleep(LOOK_PAUSE).await;
     }

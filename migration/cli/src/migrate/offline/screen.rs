@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use kedge_metadata_state::BrokerId;
 use kedge_migration::verify::ZooKeeperClient;
 use kedge_offline::{Counts, Report, Target};
+use kedge_report::exit_code::Exit;
 use kedge_report::view::{self, thousands, wrapped};
 
 use super::OfflineCommand;
@@ -17,7 +18,7 @@ const OLD_CLIENTS: &str = "Apache Kafka 4 rejects Java clients, Streams and Conn
 const NO_WAY_BACK: &str = "cancel undoes the conversion until the first node starts with its new properties file. \
     After that, only a backup of the log directories leads back to ZooKeeper.";
 
-pub(super) fn screen(command: &OfflineCommand, report: &Report, exit_code: u8) -> String {
+pub(super) fn screen(command: &OfflineCommand, report: &Report, exit_code: Exit) -> String {
     let mut text = wrapped("cluster  ", &report.cluster_id);
     if let Some(target) = report.target {
         let voters: Vec<String> = report.voters.iter().map(|(id, address)| format!("{id}@{address}")).collect();

@@ -36,7 +36,7 @@ fn report() -> Report {
 
 /// What `--json` prints.
 pub(in crate::migrate) fn document() -> serde_json::Value {
-    let mut document = serde_json::to_value(Document { schema_version: 1, exit_code: 0, report: &report() }).unwrap();
+    let mut document = serde_json::to_value(CheckReport::new(Exit::Success, report())).unwrap();
     // Its keys are node IDs, not field names.
     document["voters"] = serde_json::json!({});
     document
@@ -46,9 +46,12 @@ pub(in crate::migrate) fn document() -> serde_json::Value {
 fn a_preview_names_the_rejected_clients_and_the_point_of_no_return() {
     let adopt = parse("adopt --from a --write b --bundle c").unwrap();
     let mut report = report();
-    insta::assert_snapshot!(screen::screen(&adopt, &report, 0));
+    insta::assert_snapshot!(screen::screen(&adopt, &report, Exit::Success));
     report.is_executed = true;
-    assert!(screen::screen(&adopt, &report, 0).ends_with("exit 0   run adopt on node 2 before you start any node\n"));
+    assert!(
+        screen::screen(&adopt, &report, Exit::Success)
+            .ends_with("exit 0   run adopt on node 2 before you start any node\n")
+    );
 }
 
 #[test]

@@ -16,8 +16,8 @@ pub type Addresses = BTreeMap<BrokerId, String>;
 
 /// A request to a ZooKeeper-mode broker.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct RoleOrder {
-    /// The cluster meant. An order for another one is refused.
+pub struct RoleCommand {
+    /// The cluster meant. A command for another one is refused.
     pub cluster_id: String,
     /// Without it, the broker only checks.
     pub execute: bool,
@@ -25,7 +25,7 @@ pub struct RoleOrder {
     pub change: RoleChange,
 }
 
-/// See [`RoleOrder`].
+/// See [`RoleCommand`].
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum RoleChange {
@@ -43,7 +43,7 @@ pub enum RoleChange {
     },
 }
 
-/// What a broker says when it accepts a [`RoleOrder`]. It describes the broker before the change.
+/// What a broker says when it accepts a [`RoleCommand`]. It describes the broker before the change.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RoleFacts {
     /// It is a voter.

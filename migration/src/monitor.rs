@@ -15,7 +15,7 @@ use kedge_metadata_state::{
 use crate::{
     canary::{CanaryReport, CanaryView, Window},
     codes,
-    decide::Order,
+    decide::Command,
     guard_rails::{GuardRails, MirrorLag, Observation, PartitionHealth},
     readiness::Problem,
     reconcile::CanHold,
@@ -92,7 +92,7 @@ impl Monitor {
     pub(crate) fn stamp(
         &mut self,
         facts: &mut MigrationFacts,
-        command: Option<(&Order, &Issuer)>,
+        command: Option<(&Command, &Issuer)>,
         at_ms: TimestampMs,
         now: MonotonicTime,
     ) {
@@ -104,7 +104,7 @@ impl Monitor {
                 at_ms,
                 generation: facts.generation,
                 state: facts.phase,
-                command: command.map(|(order, _)| cut(&order.to_string())),
+                command: command.map(|(command, _)| cut(&command.to_string())),
                 issuer: command.map(|(_, it)| issuer(it)),
                 problem: facts.blocked.clone().filter(|code| Some(code) != known_problem),
             });
@@ -267,10 +267,10 @@ mod tests {
             Term { monitor: Monitor::new(&image, at(0)), image }
         }
 
-        fn commit(&mut self, order: Option<&Order>, now: TimestampMs, change: impl FnOnce(&mut MigrationFacts)) {
+        fn commit(&mut self, command: Option<&Command>, now: TimestampMs, change: impl FnOnce(&mut MigrationFacts)) {
             let facts = self.image.sidecar.migration.as_mut().unwrap();
             change(facts);
-            self.monitor.stamp(facts, order.zip(Some(&Issuer::default())), now, at(now));
+            self.monitor.stamp(facts, command.zip(Some(&Issuer::default())), now, at(now));
             self.monitor.follow(&self.image);
         }
 
@@ -290,7 +290,7 @@ mod tests {
         term.commit(None, 0, |facts| facts.holding = Some("lunch".to_owned()));
         term.lose(2);
         assert_eq!(term.check(), None);
-        term.commit(Some(&Order::Resume), 0, |facts| facts.holding = None);
+        term.commit(Some(&Command::Resume), 0, |facts| facts.holding = None);
         term.monitor = Monitor::new(&term.image, at(0));
         assert_eq!(term.check().as_deref(), Some("lost canary records: 2"));
         term.commit(None, 0, |_| {});
@@ -303,7 +303,7 @@ mod tests {
         let mut term = Term::new();
         term.monitor.found_equal("rollback", Arc::new(term.image.clone()), 0);
         let proof = verify::compare(&verify::summarize(&term.image), &term.image, false);
-        let hold = Order::Hold { reason: "é".repeat(100_000) };
+        let hold = Command::Hold { reason: "é".repeat(100_000) };
         for now in 0..150 {
             term.monitor.verified("verify", &proof, now);
             term.commit(Some(&hold), now, |_| {});

@@ -17,13 +17,13 @@ use serde::{Deserialize, Serialize};
 use crate::{
     canary::CanaryView,
     codes,
-    controller_role::{RoleFacts, RoleOrder},
-    decide::{BrokerStatus, Order},
+    controller_role::{RoleCommand, RoleFacts},
+    decide::{BrokerStatus, Command},
     files::{ClosedWay, FileSecurity},
     guard_rails::PartitionHealth,
     handover::{
         BrokerFacts, ClusterFacts,
-        voters::{VoterFacts, VoterOrder},
+        voters::{VoterCommand, VoterFacts},
     },
     readiness::Problem,
     state::MigrationState,
@@ -41,9 +41,9 @@ pub enum NodeRequest {
     /// Any node of a move: log in to others as it would then, and say who does not let it.
     Try(Ways),
     /// A ZooKeeper-mode broker: learn the voters, register with the quorum, follow a move.
-    Arm(ArmOrder),
+    Arm(ArmCommand),
     /// A ZooKeeper-mode broker: take the controller role in its own process, or give it up.
-    ControllerRole(RoleOrder),
+    ControllerRole(RoleCommand),
     /// An armed broker (Back1): read the tree, since a take-over is to come.
     ReadAhead,
     /// An armed broker (Back5): take the tree's `/controller` over in its own session.
@@ -69,18 +69,20 @@ pub enum NodeRequest {
     },
     /// A controller: the state of the move.
     Status,
-    /// The active controller: what stands in the way of an order, or carry it out.
-    Order {
-        /// The cluster meant; an order for another one is refused.
+    /// The active controller: what stands in the way of a command, or carry it out.
+    #[serde(rename = "order")]
+    Command {
+        /// The cluster meant; a command for another one is refused.
         cluster_id: String,
         /// Nothing is done without it: the answer says what would be.
         execute: bool,
-        /// The order.
-        order: Order,
+        /// The command.
+        #[serde(rename = "order")]
+        command: Command,
     },
     /// The active controller: let the second reader compare tree and quorum.
     Verify,
-    /// The active controller, whoever rules: what it does to spread the partitions, and orders for that.
+    /// The active controller, whoever rules: what it does to spread the partitions, and commands for that.
     Balance(Ask),
     /// The active controller: what in the cluster's metadata would break under Apache Kafka 4.
     HandoverCluster,
@@ -89,11 +91,13 @@ pub enum NodeRequest {
     /// A controller: its part in the quorum.
     HandoverVoter,
     /// A controller: carry out one step of the quorum's handover.
-    HandoverOrder {
-        /// The cluster meant. An order for another one is refused.
+    #[serde(rename = "handover-order")]
+    HandoverCommand {
+        /// The cluster meant. A command for another one is refused.
         cluster_id: String,
         /// The step.
-        order: VoterOrder,
+        #[serde(rename = "order")]
+        command: VoterCommand,
     },
 }
 
@@ -115,11 +119,11 @@ impl NodeRequest {
             | NodeRequest::HandoverBroker
             | NodeRequest::HandoverVoter
             | NodeRequest::Balance(Ask::Status | Ask::Plan { .. }) => &[Operation::Describe],
-            // What an order would do is as much as its problems say of every node.
+            // What a command would do is as much as its problems say of every node.
             NodeRequest::Arm(_)
             | NodeRequest::ControllerRole(_)
-            | NodeRequest::Order { .. }
-            | NodeRequest::HandoverOrder { .. }
+            | NodeRequest::Command { .. }
+            | NodeRequest::HandoverCommand { .. }
             | NodeRequest::Balance(Ask::Start { .. } | Ask::Stop { .. }) => &[Operation::Alter],
         }
     }
@@ -145,7 +149,7 @@ pub struct OldClient {
 
 /// What a broker must know to follow a move.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct ArmOrder {
+pub struct ArmCommand {
     /// The cluster meant.
     pub cluster_id: String,
     /// `controller.quorum.voters`.
@@ -201,7 +205,7 @@ pub enum NodeReply {
         /// What was done.
         text: String,
     },
-    /// What an order would do, and what stands in its way.
+    /// What a command would do, and what stands in its way.
     Preview {
         /// One line each.
         steps: Vec<String>,
@@ -226,7 +230,7 @@ pub enum NodeReply {
         /// Its node id and address, if known.
         leader: Option<(BrokerId, String)>,
     },
-    /// An order whose outcome is not known: it may be a fact, become one, or be lost with its leader. It may be given again.
+    /// A command whose outcome is not known: it may be a fact, become one, or be lost with its leader. It may be given again.
     Unknown {
         /// Why.
         text: String,
@@ -560,14 +564,14 @@ mod tests {
     /// Maps with integer keys must survive both ways, whatever carries them.
     #[test]
     fn requests_and_answers_survive_the_wire() {
-        let arm = NodeRequest::Arm(ArmOrder {
+        let arm = NodeRequest::Arm(ArmCommand {
             cluster_id: "c".to_owned(),
             voters: BTreeMap::from([(3000, "a:1".to_owned())]),
             is_on_brokers: true,
         });
-        let start = Order::Start { without_brokers: BTreeSet::from([4]) };
-        let order = NodeRequest::Order { cluster_id: "c".to_owned(), execute: true, order: start };
-        for request in [NodeRequest::Describe, arm, NodeRequest::Status, order, NodeRequest::Verify] {
+        let start = Command::Start { without_brokers: BTreeSet::from([4]) };
+        let command = NodeRequest::Command { cluster_id: "c".to_owned(), execute: true, command: start };
+        for request in [NodeRequest::Describe, arm, NodeRequest::Status, command, NodeRequest::Verify] {
             let text = serde_json::to_string(&request).expect("string keys only");
             assert_eq!(serde_json::from_str::<NodeRequest>(&text).expect("read back"), request, "{text}");
         }

@@ -97,7 +97,7 @@ pub struct Findings {
     pub quorum: Option<QuorumFindings>,
     /// Dead brokers that the operator accepts.
     pub without_brokers: BTreeSet<BrokerId>,
-    /// Brokers need not be armed yet: `start` does it (preflight before the order).
+    /// Brokers need not be armed yet: `start` does it (preflight before the command).
     pub arming_follows: bool,
 }
 

@@ -26,7 +26,7 @@ pub const BATCH_RECORDS_MAX: usize = 10_000;
 pub const BATCH_BYTES_MAX: usize = 8 * 1024 * 1024 - 16 * 1024;
 /// Producer ids of a block, as Kafka hands them out.
 pub const PRODUCER_ID_BLOCK_SIZE: i64 = 1000;
-/// Blocks left out at each hand-over: `/latest_producer_id_block` has no epoch check, so a deposed controller may still
+/// Blocks left out at each transfer: `/latest_producer_id_block` has no epoch check, so a deposed controller may still
 /// take blocks after it was read.
 pub const PRODUCER_ID_BLOCKS_SKIPPED: i64 = 1000;
 /// The name that Kafka gives the copy's transaction.
@@ -305,7 +305,7 @@ impl MirrorQueue {
     }
 
     /// The tree holds everything that was committed, and `/migration` says so.
-    pub fn is_drained(&self) -> bool {
+    pub fn is_flushed(&self) -> bool {
         let latest = self.latest.as_ref().map(|(_, at)| *at);
         self.base.is_some()
             && self.in_flight.is_none()
@@ -358,7 +358,7 @@ fn in_both<'a>(
     })
 }
 
-/// What is committed before the last drain of a rollback: one leader-epoch bump for every uneven partition, so that the
+/// What is committed before the last flush of a rollback: one leader-epoch bump for every uneven partition, so that the
 /// next LeaderAndIsr is news to every replica, and the producer ids that nobody may hand out again.
 pub fn evening(raft: &Image, uneven: &[(TopicId, PartitionId)]) -> Vec<Vec<Record>> {
     let mut records: Vec<Record> = vec![
@@ -622,16 +622,16 @@ pub(crate) mod tests {
         let plan = queue.next_plan(|_| true).expect("something differs");
         assert_eq!(plan.records, [partition(1, 0, 2, 2)].map(with_migrating_directories));
         queue.applied();
-        assert!(!queue.is_drained());
+        assert!(!queue.is_flushed());
         assert_eq!(queue.to_mark(), Some(at(9)));
         queue.marked(at(9));
-        assert!(queue.is_drained() && queue.lag() == Some(0));
+        assert!(queue.is_flushed() && queue.lag() == Some(0));
         // Only the local class moved: no write, but the position follows.
         queue.offer(Arc::new(raft(&[topic("a", 1), partition(1, 0, 2, 3)])), at(12));
         assert_eq!(queue.lag(), Some(3));
         assert!(queue.next_plan(|_| true).is_none() && queue.lag() == Some(0));
         queue.distrust();
-        assert!(queue.needs_listing() && !queue.is_drained());
+        assert!(queue.needs_listing() && !queue.is_flushed());
     }
 
     fn with_migrating_directories(record: Record) -> Record {

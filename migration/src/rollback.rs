@@ -15,10 +15,10 @@ use crate::{
     reconcile::CanHold,
 };
 
-/// What the order to roll back says.
+/// What the command to roll back says.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
-pub struct RollbackOrder {
+pub struct RollbackCommand {
     /// Dead brokers that are accepted.
     pub without_brokers: BTreeSet<BrokerId>,
     /// What [`losses`] lists is accepted.
@@ -27,11 +27,11 @@ pub struct RollbackOrder {
     pub successor: Option<BrokerId>,
 }
 
-/// What is known when the order arrives.
+/// What is known when the command arrives.
 #[derive(Clone, Copy, Debug)]
 pub struct RollbackInput<'a> {
-    /// The order.
-    pub order: &'a RollbackOrder,
+    /// The command.
+    pub command: &'a RollbackCommand,
     /// Brokers and controllers.
     pub fleet: &'a Fleet,
     /// The quorum's image.
@@ -47,14 +47,14 @@ pub fn problems(input: RollbackInput<'_>) -> Vec<Problem> {
         .fleet
         .brokers
         .iter()
-        .filter(|(broker_id, broker)| !broker.is_kraft_only && !input.order.without_brokers.contains(broker_id));
+        .filter(|(broker_id, broker)| !broker.is_kraft_only && !input.command.without_brokers.contains(broker_id));
     let missing = required.filter_map(|(broker_id, broker)| missing_registration(*broker_id, broker));
     problems.push(Problem::new(codes::EPHEMERAL_MISSING, missing));
-    if !input.order.accept_loss {
+    if !input.command.accept_loss {
         problems.push(Problem::new(codes::WOULD_BE_LOST, losses(input.image, input.can_hold)));
     }
     let can_be_elected = |broker: &BrokerStatus| broker.kind.is_apache_on_zookeeper() && broker.has_ephemeral;
-    if successor(input.fleet, input.order.successor, None).is_none()
+    if successor(input.fleet, input.command.successor, None).is_none()
         && !input.fleet.brokers.values().any(can_be_elected)
     {
         problems.push(Problem::new(codes::NO_SUCCESSOR, ["no live broker".to_owned()]));
@@ -91,7 +91,7 @@ fn missing_registration(broker_id: BrokerId, broker: &BrokerStatus) -> Option<St
     }
 }
 
-/// What is missing after the hand-over until the new controller is known to work: every broker registered in ZooKeeper must have
+/// What is missing after the transfer until the new controller is known to work: every broker registered in ZooKeeper must have
 /// accepted a request from it. A controller below `lowest_epoch` is one from before the migration.
 pub fn pending(fleet: &Fleet, without_brokers: &[BrokerId], lowest_epoch: Option<i32>) -> Vec<String> {
     let controller = fleet.zookeeper_controller.filter(|(broker_id, epoch)| {
@@ -128,7 +128,7 @@ pub fn losses(image: &Image, can_hold: CanHold) -> Vec<String> {
 /// The Kedge broker to take over: the wanted one if it can, else the lowest that can. `failed` has just been tried in vain.
 ///
 /// It has to answer. A fenced broker, or one without a znode, is only a worse choice: a frozen controller lifts no fence, a broker
-/// that restarted during the rollback registers only after the hand-over, and somebody has to take over.
+/// that restarted during the rollback registers only after the transfer, and somebody has to take over.
 pub fn successor(fleet: &Fleet, wanted: Option<BrokerId>, failed: Option<BrokerId>) -> Option<BrokerId> {
     // Only a broker that is registered somewhere has an address, and so has been asked.
     let answers =
@@ -160,10 +160,10 @@ mod tests {
         !matches!(record, Record::Metadata(MetadataRecord::UserScramCredential(_)))
     }
 
-    fn shown(order: &RollbackOrder, fleet: &Fleet) -> Vec<String> {
+    fn shown(command: &RollbackCommand, fleet: &Fleet) -> Vec<String> {
         let scram = UserScramCredentialRecord { name: "ann".to_owned(), mechanism: 1, ..Default::default() };
         let image = image(Dialect::ZOOKEEPER, &[topic("a", 1), MetadataRecord::UserScramCredential(scram).into()]);
-        let input = RollbackInput { order, fleet, image: &image, can_hold: holds_no_scram };
+        let input = RollbackInput { command, fleet, image: &image, can_hold: holds_no_scram };
         problems(input).iter().map(ToString::to_string).collect()
     }
 
@@ -172,7 +172,7 @@ mod tests {
         let mut fleet = fleet();
         fleet.brokers.get_mut(&2).expect("there").has_ephemeral = false;
         assert_eq!(
-            shown(&RollbackOrder::default(), &fleet),
+            shown(&RollbackCommand::default(), &fleet),
             [
                 "KM601 brokers without a znode under /brokers/ids (1): broker 2",
                 "KM604 metadata that ZooKeeper cannot store (1): UserScramCredential(ann, mechanism 1)",
@@ -184,11 +184,14 @@ mod tests {
     fn a_dead_broker_and_a_loss_can_be_accepted() {
         let mut fleet = fleet();
         fleet.brokers.get_mut(&2).expect("there").has_ephemeral = false;
-        let order =
-            RollbackOrder { without_brokers: BTreeSet::from([2]), accept_loss: true, ..RollbackOrder::default() };
-        assert!(shown(&order, &fleet).is_empty());
+        let command =
+            RollbackCommand { without_brokers: BTreeSet::from([2]), accept_loss: true, ..RollbackCommand::default() };
+        assert!(shown(&command, &fleet).is_empty());
         let nobody = Fleet::default();
-        assert_eq!(shown(&order, &nobody), ["KM605 no broker can become the ZooKeeper controller (1): no live broker"]);
+        assert_eq!(
+            shown(&command, &nobody),
+            ["KM605 no broker can become the ZooKeeper controller (1): no live broker"]
+        );
     }
 
     #[test]
@@ -215,15 +218,15 @@ mod tests {
     fn the_znode_of_an_earlier_process_is_no_registration() {
         let mut fleet = fleet();
         fleet.brokers.get_mut(&1).expect("there").lacks_zookeeper_registration = true;
-        let mut order = RollbackOrder { accept_loss: true, ..RollbackOrder::default() };
+        let mut command = RollbackCommand { accept_loss: true, ..RollbackCommand::default() };
         assert_eq!(
-            shown(&order, &fleet),
+            shown(&command, &fleet),
             [
                 "KM601 brokers without a znode under /brokers/ids (1): broker 1 (its znode belongs to an earlier process)"
             ]
         );
-        order.without_brokers.insert(1);
-        assert!(shown(&order, &fleet).is_empty());
+        command.without_brokers.insert(1);
+        assert!(shown(&command, &fleet).is_empty());
         assert_eq!(successor(&fleet, Some(1), None), Some(2));
         fleet.brokers.retain(|broker_id, _| *broker_id == 1);
         assert_eq!(successor(&fleet, Some(1), None), Some(1), "a rollback under way needs a successor");
@@ -252,8 +255,8 @@ mod tests {
         {
             let mut fleet = fleet();
             fleet.brokers.insert(2, BrokerStatus { is_kraft_only: true, has_ephemeral, ..Default::default() });
-            let order = RollbackOrder { without_brokers, accept_loss: true, successor: None };
-            assert_eq!(shown(&order, &fleet), ["KM613 brokers that run in KRaft mode (1): broker 2"]);
+            let command = RollbackCommand { without_brokers, accept_loss: true, successor: None };
+            assert_eq!(shown(&command, &fleet), ["KM613 brokers that run in KRaft mode (1): broker 2"]);
         }
     }
 }

@@ -6,23 +6,23 @@
 //!
 //! ```text
 //!                        start            ready             clean            Fwd2          Fwd2
-//! Standby ──> Prepared ────────> Joining ───────> Staging ───────> Ordering ────> Seizing ────> Relisting
+//! Standby ──> Prepared ────────> Joining ───────> Staging ───────> Starting ────> Seizing ────> Relisting
 //!    ^ │         ^                ^  │ ^             │                 │             │              │
 //!    │ │         │                │  │ └── blocked ──┘                 │  (PRE)      │     refused  │  Fwd3
 //!    │ │         │      rollback  │  v                                 └─> GoingBack <──────────────┤
-//!    │ │         └────────────────── Ending <── HandingOver <──────────────────┘                    v
+//!    │ │         └────────────────── Ending <── Transferring <─────────────────┘                    v
 //!    │ │                                 Back7       ^ Back5                                   Committing
 //!    │ └─ elected: resume from the facts             │                                              │
 //!    │                                           Returning  Back4                              Fwd4 v  Fwd5, Fwd6
 //!  deposed, from anywhere                            ^                        Back1                Dual <─────────┐
 //!                                                    │  ReadingAhead <─ GoingBack <────────────────┘ │            │
-//!  outcome unknown:                    Proving <── Padding <── Evening <──> Draining  Back2, Back3   │ finalize   │
+//!  outcome unknown:                    Proving <── Padding <── Evening <──> Flushing  Back2, Back3   │ finalize   │
 //!  any commit ──> Settling ──> resume     │ too long, or different: Abandoning ──> Dual              v            │
-//!                                         └──────────────^        ClosingAhead ─> ClosingDrain <─> ClosingProof ───┘
+//!                                         └──────────────^        ClosingAhead ─> ClosingFlush <─> ClosingProof ───┘
 //!                                                                     Final <── Finalizing <───────┘ equal
 //!
 //!         undo                             ZooKeeper is up to date
-//! Final ────────> OrderingUndo ──> Undoing ───────────────────────> Reopening ──> Dual
+//! Final ────────> StartingUndo ──> Undoing ───────────────────────> Reopening ──> Dual
 //!   ^                                 │ undo --cancel
 //!   └───────────── CancelingUndo <────┘
 //!
@@ -40,14 +40,14 @@ use serde::{Deserialize, Deserializer, Serialize, Serializer, de::Error as _};
 pub enum DriverState {
     /// Not the active controller, or nothing to drive: writes nothing anywhere.
     Standby,
-    /// The quorum exists (PRE_MIGRATION); waits for the order to start. Fwd0.
+    /// The quorum exists (PRE_MIGRATION); waits for the command to start. Fwd0.
     Prepared,
     /// Ordered; waits for brokers and controllers to be ready, and for no hold. Fwd1.
     Joining,
     /// Reads the tree while the ZooKeeper controller still rules.
     Staging,
     /// Commits the facts that say the claim may be made.
-    Ordering,
+    Starting,
     /// Claims `/controller`. Fwd2.
     Seizing,
     /// Reads under the claim. Fwd2.
@@ -63,7 +63,7 @@ pub enum DriverState {
     /// The quorum still decides: the second reader reads everything, dataVersions are raised. Back1.
     ReadingAhead,
     /// Frozen; waits until the tree holds everything. Back2, Back3.
-    Draining,
+    Flushing,
     /// Bumps the leader epoch of partitions whose partition epoch and dataVersion differ. Back3.
     Evening,
     /// Raises dataVersions to the partition epochs. Back3.
@@ -73,7 +73,7 @@ pub enum DriverState {
     /// Commits PRE_MIGRATION: the tree's content counts from here on. Back4.
     Returning,
     /// A broker's own session takes `/controller`. Back5, Back6.
-    HandingOver,
+    Transferring,
     /// Commits `prepared`: the attempt is over. Back7.
     Ending,
     /// The way back could not be finished in time: commits `dual` again.
@@ -81,7 +81,7 @@ pub enum DriverState {
     /// The second reader reads everything while the quorum still decides.
     ClosingAhead,
     /// Frozen for the end; waits until the tree holds everything.
-    ClosingDrain,
+    ClosingFlush,
     /// The second reader compares everything a last time.
     ClosingProof,
     /// Commits POST_MIGRATION.
@@ -89,7 +89,7 @@ pub enum DriverState {
     /// The mirror is closed.
     Final,
     /// Commits the start of an undo.
-    OrderingUndo,
+    StartingUndo,
     /// Claims the ZooKeeper that the undo names, and writes the metadata to it. The log still says POST_MIGRATION.
     Undoing,
     /// Commits MIGRATION.
@@ -107,34 +107,34 @@ use DriverState::*;
 pub const MOVES: &[(DriverState, &[DriverState])] = &[
     (Prepared, &[Joining, Settling]),
     (Joining, &[Staging, Ending, Settling]),
-    (Staging, &[Joining, Ordering, Ending]),
-    (Ordering, &[Seizing, Settling]),
+    (Staging, &[Joining, Starting, Ending]),
+    (Starting, &[Seizing, Settling]),
     (Seizing, &[Relisting, GoingBack]),
     (Relisting, &[Seizing, Committing, GoingBack]),
     (Committing, &[Dual, Settling]),
     (Dual, &[GoingBack, ClosingAhead, ReplacingZooKeeper]),
     (ReplacingZooKeeper, &[Dual, Settling]),
-    (GoingBack, &[ReadingAhead, HandingOver, Settling]),
-    (ReadingAhead, &[Draining, Abandoning]),
-    (Draining, &[Evening, Padding, Abandoning]),
-    (Evening, &[Draining, Settling, Abandoning]),
-    (Padding, &[Draining, Proving, Abandoning]),
-    (Proving, &[Draining, Returning, Abandoning]),
-    (Returning, &[HandingOver, Settling]),
-    (HandingOver, &[Ending, Settling]),
+    (GoingBack, &[ReadingAhead, Transferring, Settling]),
+    (ReadingAhead, &[Flushing, Abandoning]),
+    (Flushing, &[Evening, Padding, Abandoning]),
+    (Evening, &[Flushing, Settling, Abandoning]),
+    (Padding, &[Flushing, Proving, Abandoning]),
+    (Proving, &[Flushing, Returning, Abandoning]),
+    (Returning, &[Transferring, Settling]),
+    (Transferring, &[Ending, Settling]),
     (Ending, &[Prepared, Settling]),
     (Abandoning, &[Dual, Settling]),
-    (ClosingAhead, &[ClosingDrain, Dual]),
-    (ClosingDrain, &[ClosingProof, Dual]),
-    (ClosingProof, &[Finalizing, ClosingDrain, Dual]),
+    (ClosingAhead, &[ClosingFlush, Dual]),
+    (ClosingFlush, &[ClosingProof, Dual]),
+    (ClosingProof, &[Finalizing, ClosingFlush, Dual]),
     (Finalizing, &[Final, Dual, Settling]),
-    (Final, &[OrderingUndo]),
-    (OrderingUndo, &[Undoing, Settling]),
+    (Final, &[StartingUndo]),
+    (StartingUndo, &[Undoing, Settling]),
     (Undoing, &[Reopening, CancelingUndo]),
     (Reopening, &[Dual, Settling]),
     (CancelingUndo, &[Final, Settling]),
-    (Standby, &[Prepared, Joining, Seizing, Dual, ReadingAhead, HandingOver, Final, Undoing]),
-    (Settling, &[Prepared, Joining, Seizing, Dual, ReadingAhead, HandingOver, Final, Undoing]),
+    (Standby, &[Prepared, Joining, Seizing, Dual, ReadingAhead, Transferring, Final, Undoing]),
+    (Settling, &[Prepared, Joining, Seizing, Dual, ReadingAhead, Transferring, Final, Undoing]),
 ];
 
 impl DriverState {
@@ -153,14 +153,14 @@ impl DriverState {
             Seizing
                 | Relisting
                 | Committing
-                | Draining
+                | Flushing
                 | Evening
                 | Padding
                 | Proving
                 | Returning
-                | HandingOver
+                | Transferring
                 | Abandoning
-                | ClosingDrain
+                | ClosingFlush
                 | ClosingProof
                 | Finalizing
         )
@@ -172,8 +172,8 @@ impl DriverState {
     }
 
     /// On the way back, and the quorum may still keep the cluster.
-    pub fn is_before_hand_over(self) -> bool {
-        matches!(self, ReadingAhead | Draining | Evening | Padding | Proving)
+    pub fn is_before_transfer(self) -> bool {
+        matches!(self, ReadingAhead | Flushing | Evening | Padding | Proving)
     }
 
     /// What is being done, for the timeline.
@@ -183,7 +183,7 @@ impl DriverState {
             Prepared => "the quorum is ready for a migration",
             Joining => "waiting for brokers and controllers",
             Staging => "reading and checking the metadata in ZooKeeper",
-            Ordering => "recording the start of the copy in the metadata log",
+            Starting => "recording the start of the copy in the metadata log",
             Seizing => "claiming the controller role in ZooKeeper",
             Relisting => "reading the latest metadata from ZooKeeper",
             Committing => "copying the metadata to the metadata log",
@@ -191,20 +191,20 @@ impl DriverState {
             Dual => "the quorum is in control and writes every change to ZooKeeper",
             GoingBack => "recording the start of the rollback in the metadata log",
             ReadingAhead => "reading ZooKeeper to prepare the rollback",
-            Draining => "writing the remaining changes to ZooKeeper",
+            Flushing => "writing the remaining changes to ZooKeeper",
             Evening => "raising leader epochs for the rollback",
             Padding => "raising znode data versions to the partition epochs",
             Proving => "comparing ZooKeeper with the quorum",
             Returning => "returning control to ZooKeeper",
-            HandingOver => "making a broker the ZooKeeper controller",
+            Transferring => "making a broker the ZooKeeper controller",
             Ending => "ending the migration attempt",
             Abandoning => "abandoning the rollback",
             ClosingAhead => "reading ZooKeeper to prepare the finalization",
-            ClosingDrain => "writing the last changes to ZooKeeper",
+            ClosingFlush => "writing the last changes to ZooKeeper",
             ClosingProof => "comparing ZooKeeper with the quorum before finalizing",
             Finalizing => "finalizing the migration",
             Final => "the migration is finalized",
-            OrderingUndo => "recording the start of the undo in the metadata log",
+            StartingUndo => "recording the start of the undo in the metadata log",
             Undoing => "writing the metadata to ZooKeeper for the undo",
             Reopening => "returning to dual-write",
             CancelingUndo => "canceling the undo",
@@ -217,15 +217,15 @@ impl DriverState {
         match self {
             Standby => MigrationState::Zk,
             Prepared => MigrationState::Prepared,
-            Joining | Staging | Ordering => MigrationState::Joining,
+            Joining | Staging | Starting => MigrationState::Joining,
             Seizing | Relisting | Committing | Settling => MigrationState::Copying,
-            Dual | ClosingAhead | ClosingDrain | ClosingProof | Finalizing | Abandoning | ReplacingZooKeeper => {
+            Dual | ClosingAhead | ClosingFlush | ClosingProof | Finalizing | Abandoning | ReplacingZooKeeper => {
                 MigrationState::Dual
             }
-            GoingBack | ReadingAhead | Draining | Evening | Padding | Proving | Returning | HandingOver | Ending => {
+            GoingBack | ReadingAhead | Flushing | Evening | Padding | Proving | Returning | Transferring | Ending => {
                 MigrationState::RollingBack
             }
-            Final | OrderingUndo => MigrationState::Final,
+            Final | StartingUndo => MigrationState::Final,
             Undoing | Reopening | CancelingUndo => MigrationState::Undoing,
         }
     }
@@ -249,7 +249,7 @@ fn resumed_in(phase: Option<MigrationPhase>, zk_migration_state: ZkMigrationStat
         (Some(P::Copying), Z::PreMigration) => Some(Seizing),
         (Some(P::Dual), Z::Migration) => Some(Dual),
         (Some(P::RollingBack), Z::Migration) => Some(ReadingAhead),
-        (Some(P::RollingBack), Z::PreMigration) => Some(HandingOver),
+        (Some(P::RollingBack), Z::PreMigration) => Some(Transferring),
         (Some(P::Final), Z::PostMigration) => Some(Final),
         _ => None,
     }
@@ -405,7 +405,7 @@ mod tests {
         PreMigration Some(Prepared) -> Prepared
         PreMigration Some(Joining) -> Joining
         PreMigration Some(Copying) -> Seizing
-        PreMigration Some(RollingBack) -> HandingOver
+        PreMigration Some(RollingBack) -> Transferring
         PreMigration None -> Prepared
         PostMigration Some(Final) -> Final
         Zk None -> Standby

@@ -32,7 +32,7 @@ use self::{
     fetched::visit_records,
     membership::Membership,
     positions::{Positions, TopicPartition},
-    settings::{Begin, Order, Subscription},
+    settings::{Begin, ConsumerOptions, Subscription},
 };
 use crate::Error;
 use crate::{
@@ -82,7 +82,7 @@ struct Fetched {
 
 /// A running consumer.
 pub struct Consumer<'a> {
-    order: Order,
+    options: ConsumerOptions,
     client: AdminClient,
     sink: &'a mut dyn Sink,
     consumed_count: u64,
@@ -98,10 +98,10 @@ pub struct Consumer<'a> {
 }
 
 impl<'a> Consumer<'a> {
-    pub fn new(order: Order, sink: &'a mut dyn Sink) -> Result<Consumer<'a>, Error> {
-        let client = AdminClient::new(&order.servers, &order.client_id)?.by(order.connector.clone());
+    pub fn new(options: ConsumerOptions, sink: &'a mut dyn Sink) -> Result<Consumer<'a>, Error> {
+        let client = AdminClient::new(&options.servers, &options.client_id)?.by(options.connector.clone());
         Ok(Consumer {
-            order,
+            options,
             client,
             sink,
             consumed_count: 0,
@@ -120,7 +120,7 @@ impl<'a> Consumer<'a> {
     pub async fn run(&mut self) -> Result<Ended, Error> {
         let mut interrupt = signal(SignalKind::interrupt()).map_err(Error::consume)?;
         let mut terminate = signal(SignalKind::terminate()).map_err(Error::consume)?;
-        if self.order.max_messages == Some(0) {
+        if self.options.max_messages == Some(0) {
             return Ok(Ended::Enough);
         }
         let ended = tokio::select! {
@@ -146,7 +146,7 @@ impl<'a> Consumer<'a> {
     async fn work(&mut self) -> Result<Ended, Error> {
         let mut fetches: JoinSet<Fetched> = JoinSet::new();
         let mut fetching: BTreeSet<i32> = BTreeSet::new();
-        let group = &self.order.group;
+        let group = &self.options.group;
         let mut beat = interval(group.heartbeat_interval);
         let mut commit = interval(group.commit_interval.unwrap_or(Duration::from_secs(3600)));
         let mut look = interval(LOOK_AGAIN);
@@ -181,7 +181,7 @@ impl<'a> Consumer<'a> {
 
     /// When it has waited long enough for a record.
     fn idle_at(&self) -> Option<Instant> {
-        self.order.timeout.and_then(|timeout| self.last_record_at.get().checked_add(timeout))
+        self.options.timeout.and_then(|timeout| self.last_record_at.get().checked_add(timeout))
     }
 
     /// False if no broker answered before it had waited long enough for a record.
@@ -201,7 +201,7 @@ impl<'a> Consumer<'a> {
         if !is_missing && self.looked_at.is_some_and(|at| at.elapsed() < LOOK_ANYWAY) {
             return Ok(());
         }
-        let metadata = match &self.order.subscription {
+        let metadata = match &self.options.subscription {
             Subscription::Pattern(_) => self.client.metadata(None).await?,
             Subscription::Topic(topic) | Subscription::Partition(topic, _) => {
                 let topics = [topic.clone()];
@@ -214,7 +214,7 @@ impl<'a> Consumer<'a> {
         let mut counts = BTreeMap::new();
         for topic in metadata.topics.iter().filter(|topic| !topic.partitions.is_empty()) {
             let name = topic.name.as_deref().unwrap_or_default();
-            let is_wanted = match &self.order.subscription {
+            let is_wanted = match &self.options.subscription {
                 Subscription::Pattern(pattern) => !is_internal(name) && pattern.names(name)?,
                 Subscription::Topic(topic) | Subscription::Partition(topic, _) => topic == name,
             };
@@ -231,14 +231,14 @@ impl<'a> Consumer<'a> {
 
     /// Takes its one partition, or asks for a place in the group.
     fn subscribe(&mut self, metadata: &MetadataResponse) {
-        let Subscription::Partition(topic, partition) = &self.order.subscription else {
+        let Subscription::Partition(topic, partition) = &self.options.subscription else {
             self.needs_join = true;
             return;
         };
         let partition = (topic.clone(), *partition);
         if self.positions.partitions() != [partition.clone()] {
             self.positions = Positions::of(&Assignment::from([(partition.0.clone(), vec![partition.1])]));
-            if let Begin::At(offset) = self.order.begin {
+            if let Begin::At(offset) = self.options.begin {
                 self.positions.set(&partition, offset);
             }
         }
@@ -262,7 +262,7 @@ impl<'a> Consumer<'a> {
         let idle_at = self.idle_at();
         let membership = match &mut self.membership {
             Some(membership) => membership,
-            none => none.insert(Membership::new(self.order.group.clone())),
+            none => none.insert(Membership::new(self.options.group.clone())),
         };
         let topics: Vec<String> = self.partitions_count.keys().cloned().collect();
         let joining = async {
@@ -305,7 +305,7 @@ impl<'a> Consumer<'a> {
 
     /// Asks leaders for the end of the log where a partition has no offset.
     async fn look_up_offsets(&mut self) -> Result<(), Error> {
-        let timestamp = match self.order.begin {
+        let timestamp = match self.options.begin {
             Begin::Earliest => EARLIEST,
             // An offset that was asked for and is out of range now, as Java has it.
             Begin::Latest | Begin::At(_) => LATEST,
@@ -319,7 +319,7 @@ impl<'a> Consumer<'a> {
             },
         };
         for (leader, partitions) in self.positions.unset_by_leader() {
-            let request = list_offsets(&partitions, timestamp, self.order.read_committed);
+            let request = list_offsets(&partitions, timestamp, self.options.read_committed);
             let answer = self.client.once(Target::Broker(leader), ANY_VERSION, |_| request, REQUEST_DEADLINE).await;
             let Ok(answer) = answer else {
                 self.positions.lose_broker(leader);
@@ -348,9 +348,9 @@ impl<'a> Consumer<'a> {
             if !fetching.insert(broker) {
                 continue;
             }
-            let request = self.positions.fetch(broker, self.order.read_committed, self.order.partition_max_bytes);
+            let request = self.positions.fetch(broker, self.options.read_committed, self.options.partition_max_bytes);
             let idle = self.idle_peers.remove(&broker);
-            let (connector, client_id) = (self.client.connector.clone(), self.order.client_id.clone());
+            let (connector, client_id) = (self.client.connector.clone(), self.options.client_id.clone());
             fetches.spawn(async move {
                 let answer = async {
                     let mut peer = match idle {
@@ -416,7 +416,7 @@ impl<'a> Consumer<'a> {
             code => return Err(Error::refused(code.0, None)),
         }
         let Some(position) = self.positions.get(at) else { return Ok(None) };
-        let aborted = match self.order.read_committed {
+        let aborted = match self.options.read_committed {
             true => data.aborted_transactions.as_deref().unwrap_or_default(),
             false => &[],
         };
@@ -424,9 +424,9 @@ impl<'a> Consumer<'a> {
             Some(kedge_protocol::wire::Records::Bytes(bytes)) => bytes.clone(),
             _ => return Ok(None),
         };
-        let max = self.order.max_messages;
+        let max = self.options.max_messages;
         let before = self.consumed_count;
-        let next = visit_records(&bytes, position, aborted, self.order.checks_crcs, |record, timestamp_type| {
+        let next = visit_records(&bytes, position, aborted, self.options.checks_crcs, |record, timestamp_type| {
             self.sink.record(at.1, record, timestamp_type);
             self.consumed_count += 1;
             max.is_none_or(|max| self.consumed_count < max)

@@ -10,14 +10,14 @@ pub mod settings;
 mod transactions;
 
 use std::{
-    collections::{BTreeMap, BTreeSet, VecDeque},
+    collections::BTreeMap,
     future::poll_fn,
     task::{Context, Poll},
     time::Duration,
 };
 
 use kedge_net::{
-    client::{ClientError, PipelinedConnection},
+    client::ClientError,
     clock::{Clock as _, SystemClock},
 };
 use kedge_protocol::{
@@ -32,14 +32,14 @@ use tokio::time::{Instant, sleep, timeout_at};
 
 use self::{
     accumulator::{Accumulator, Batch, Record},
-    leaders::{Leader, Leaders},
+    leaders::Leaders,
     settings::ProducerSettings,
     transactions::{Transaction, init_producer_id},
 };
 use crate::Error;
 use crate::{
     admin::{AdminClient, RETRY_PAUSE},
-    peer::{Peer, PeerError},
+    peer::PeerError,
 };
 
 /// A response may come this long after the broker's own timeout.

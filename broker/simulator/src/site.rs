@@ -14,7 +14,6 @@ use std::{
 
 use kedge_config::{KafkaConfig, Properties};
 use kedge_controller::Random;
-use kedge_controller::RandomSource;
 use kedge_log::ManualClock;
 use kedge_log::faulty_files::{FaultyFileSystem, PageCache};
 use kedge_metadata_state::BrokerId;

@@ -9,7 +9,7 @@ use clap::Args;
 use kedge_client::{
     consumer::{
         Consumer, Ended,
-        settings::{Begin, GroupSettings, Order, PARTITION_MAX_BYTES, Subscription, is_read_committed},
+        settings::{Begin, ConsumerOptions, GroupSettings, PARTITION_MAX_BYTES, Subscription, is_read_committed},
     },
     key_values::KeyValues,
     topic_filter::TopicFilter,
@@ -100,7 +100,7 @@ pub struct ConsumeArgs {
 
 /// Runs the consumer; 130 and 143 after SIGINT and SIGTERM, as Java's.
 pub fn main(args: &ConsumeArgs) -> ExitCode {
-    let (order, formatter) = match args.order() {
+    let (options, formatter) = match args.options() {
         Ok(parsed) => parsed,
         Err(error) => {
             eprintln!("{error}");
@@ -110,7 +110,7 @@ pub fn main(args: &ConsumeArgs) -> ExitCode {
     let mut out = std::io::BufWriter::new(std::io::stdout().lock());
     let mut printer = Printer::new(formatter, &mut out);
     let ended = super::block_on(async {
-        let mut consumer = Consumer::new(order, &mut printer)?;
+        let mut consumer = Consumer::new(options, &mut printer)?;
         let ended = consumer.run().await;
         consumer.close().await;
         Ok(ended?)
@@ -132,7 +132,7 @@ pub fn main(args: &ConsumeArgs) -> ExitCode {
 }
 
 impl ConsumeArgs {
-    fn order(&self) -> Result<(Order, Formatter), ToolError> {
+    fn options(&self) -> Result<(ConsumerOptions, Formatter), ToolError> {
         let subscription = self.subscription()?;
         let Some(servers) = &self.bootstrap_server else {
             return Err(usage(TOOL, "Missing required argument \"[bootstrap-server]\""));
@@ -141,7 +141,7 @@ impl ConsumeArgs {
         let group = self.group_settings(&consumer)?;
         let begin = self.begin(&consumer, &subscription)?;
         let read_committed = is_read_committed(self.isolation_level.as_deref().or(consumer.get("isolation.level")))?;
-        let order = Order {
+        let options = ConsumerOptions {
             servers: servers.clone(),
             connector: client_properties::connector(&consumer)?,
             client_id: consumer.get("client.id").unwrap_or("console-consumer").to_owned(),
@@ -154,7 +154,7 @@ impl ConsumeArgs {
             partition_max_bytes: PARTITION_MAX_BYTES,
             checks_crcs: true,
         };
-        Ok((order, self.formatter()?))
+        Ok((options, self.formatter()?))
     }
 
     fn subscription(&self) -> Result<Subscription, ToolError> {

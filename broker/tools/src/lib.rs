@@ -34,7 +34,7 @@ pub mod transactions;
 use std::{future::Future, path::Path};
 
 use clap::Args;
-use kedge_client::{admin::AdminClient, java_class, peer::PeerError};
+use kedge_client::{admin::AdminClient, peer::PeerError};
 use kedge_config::Properties;
 use kedge_net::connector::SharedConnector;
 use kedge_protocol::ErrorCode;

@@ -382,7 +382,7 @@ pub trait Mirror: Send + Sync {
     /// Takes over the claim of a former leader of this quorum as it stands: `/controller` and `/controller_epoch` stay,
     /// `/migration` is written once, which fences the former leader's mirror. [`ClaimError::Refused`] if no quorum's claim
     /// stands.
-    async fn adopt(&self, controller_id: BrokerId, kraft_epoch: KRaftEpoch) -> Result<Claim, ClaimError>;
+    async fn inherit_claim(&self, controller_id: BrokerId, kraft_epoch: KRaftEpoch) -> Result<Claim, ClaimError>;
 
     /// Re-reads under the claim, with a second listing of `/brokers/topics`: Apache's topic creation is not fenced.
     async fn barrier_and_relist(&self, claim: &Claim) -> Result<TreeListing, LoadError>;
@@ -406,7 +406,7 @@ pub trait Mirror: Send + Sync {
     async fn close(&self);
 }
 
-/// The successor broker's half of a rollback's hand-over, in its own session.
+/// The successor broker's half of a rollback's transfer, in its own session.
 #[async_trait]
 pub trait Takeover: Send + Sync {
     /// One multi: `/controller_epoch` above `highest_stamp`, the persistent `/controller` replaced by an ephemeral of ours,

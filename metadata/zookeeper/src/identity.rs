@@ -128,7 +128,7 @@ mod tests {
             assert_eq!(mirror.set_progress(&mut claim, znodes::NO_PROGRESS).await, Err(CommitError::Fenced));
             assert_eq!(mirror.pad(&claim, Vec::new()).await, Err(CommitError::Fenced));
             assert!(mirror.barrier_and_relist(&claim).await.is_err());
-            assert!(mirror.adopt(101, KRaftEpoch(2)).await.is_err());
+            assert!(mirror.inherit_claim(101, KRaftEpoch(2)).await.is_err());
             assert!(mirror.seize(101, KRaftEpoch(2), claim.controller_epoch_zk_version).await.is_err());
             assert!(mirror.release(Some(1), claim.controller_epoch_zk_version).await.is_err());
             assert!(cluster.tree().known() == before);

@@ -336,7 +336,7 @@ impl Mirror for ZooKeeperMirror {
         Ok(claim)
     }
 
-    async fn adopt(&self, controller_id: BrokerId, kraft_epoch: KRaftEpoch) -> Result<Claim, ClaimError> {
+    async fn inherit_claim(&self, controller_id: BrokerId, kraft_epoch: KRaftEpoch) -> Result<Claim, ClaimError> {
         let mut state = self.state.lock().await;
         let zk = self.session(&mut state).await?;
         create_top_level(&*zk).await.map_err(claim_error)?;
@@ -362,7 +362,7 @@ impl Mirror for ZooKeeperMirror {
         if let Ok(MigrationZnode::Content { progress, .. }) = tree::read_migration(&tree)
             && progress.kraft_controller_epoch > kraft_epoch.0
         {
-            // A later leader of this quorum has adopted it already.
+            // A later leader of this quorum has inherited it already.
             return Err(ClaimError::Superseded { kraft_controller_epoch: progress.kraft_controller_epoch });
         }
         let mut claim = Claim {

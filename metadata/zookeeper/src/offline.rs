@@ -5,7 +5,7 @@
 use std::sync::Arc;
 
 use kedge_metadata_state::BrokerId;
-use kedge_metadata_store::{BadContent, LoadError};
+use kedge_metadata_store::LoadError;
 
 use crate::{
     reader::Reader,

@@ -7,7 +7,7 @@ use kedge_migration::node_api::NoAnswer;
 use kedge_migration::{
     apache_brokers::ApacheFindings,
     decide::BrokerKind,
-    node_api::{ARMED_ALREADY, ArmOrder, NodeDescription, NodeReply, NodeRequest, ProblemView},
+    node_api::{ARMED_ALREADY, ArmCommand, NodeDescription, NodeReply, NodeRequest, ProblemView},
     runtime::ports::Silence,
 };
 use kedge_net::{
@@ -155,12 +155,12 @@ pub enum ArmError {
 /// What every broker that refused, or could not be asked, said; the others are armed.
 pub async fn arm_brokers(
     brokers: &BTreeMap<BrokerId, AskedBroker>,
-    order: &ArmOrder,
+    command: &ArmCommand,
 ) -> Result<Vec<BrokerId>, Vec<ArmError>> {
     let (mut armed, mut problems) = (Vec::new(), Vec::new());
     for (broker_id, asked) in brokers {
         let Some((connector, address)) = &asked.way else { continue };
-        match call(connector, address, &NodeRequest::Arm(order.clone()), ARM_TIMEOUT).await {
+        match call(connector, address, &NodeRequest::Arm(command.clone()), ARM_TIMEOUT).await {
             Ok(NodeReply::Done { text }) if text == ARMED_ALREADY => {}
             Ok(NodeReply::Done { .. }) => armed.push(*broker_id),
             Ok(NodeReply::Refused { problems: why }) => {

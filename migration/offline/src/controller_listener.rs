@@ -5,7 +5,7 @@
 use std::{fs::File, io::ErrorKind};
 
 use kedge_config::{
-    SecurityProtocol, host_and_port,
+    host_and_port,
     kraft::{ControllerListener, SHIPPED_CLASSES},
 };
 use kedge_migration::readiness::Problem;

@@ -1,6 +1,6 @@
 //! The checks of the quorum that the operator has chosen, and of a node's new properties file. Pure.
 
-use kedge_config::{SecurityProtocol, host_and_port, kraft::ZooKeeperBroker};
+use kedge_config::{host_and_port, kraft::ZooKeeperBroker};
 use kedge_metadata_state::BrokerId;
 use kedge_migration::{codes, readiness::Problem};
 

@@ -8,7 +8,6 @@ mod live;
 mod offline;
 
 use kedge_metadata_state::BrokerId;
-use kedge_report::exit_code::Exit;
 use kedge_report::view::quoted;
 
 use super::{

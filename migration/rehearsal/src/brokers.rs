@@ -164,7 +164,7 @@ impl FleetPort for Brokers {
         }
     }
 
-    async fn hand_over(
+    async fn transfer(
         &self,
         address: &str,
         _: &str,

@@ -31,9 +31,9 @@ use std::{
 
 use kedge_metadata_state::BrokerId;
 use kedge_migration::{
-    decide::Order,
+    decide::Command,
     node_api::{NodeReply, NodeRequest, ProblemView},
-    rollback::RollbackOrder,
+    rollback::RollbackCommand,
     state::MigrationState,
     verify::Verdict,
 };
@@ -155,7 +155,7 @@ impl Rehearsal<'_> {
         })
         .await?;
         self.step("migrate again", async |it| it.migrate().await).await?;
-        self.step("finalize", async |it| it.quorum.order(Order::Finalize).await).await
+        self.step("finalize", async |it| it.quorum.command(Command::Finalize).await).await
     }
 
     async fn step(
@@ -171,7 +171,7 @@ impl Rehearsal<'_> {
     }
 
     async fn migrate(&mut self) -> Result<(), Stop> {
-        self.quorum.order(Order::Start { without_brokers: self.copy.dead_brokers.clone() }).await?;
+        self.quorum.command(Command::Start { without_brokers: self.copy.dead_brokers.clone() }).await?;
         self.quorum.wait_for(|status| status.state == MigrationState::Dual).await?;
         self.brokers.register(self.quorum, false).await?;
         let live = self.copy.live_brokers.len();
@@ -191,8 +191,8 @@ impl Rehearsal<'_> {
     }
 
     async fn roll_back(&mut self) -> Result<(), Stop> {
-        let order = RollbackOrder { without_brokers: self.copy.dead_brokers.clone(), ..RollbackOrder::default() };
-        self.quorum.order(Order::Rollback(order)).await?;
+        let command = RollbackCommand { without_brokers: self.copy.dead_brokers.clone(), ..RollbackCommand::default() };
+        self.quorum.command(Command::Rollback(command)).await?;
         self.quorum.wait_for(|status| status.state == MigrationState::Prepared).await?;
         self.quorum.add_pause(self.brokers.load_as_controller().await?);
         self.brokers.register(self.quorum, true).await

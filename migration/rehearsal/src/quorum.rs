@@ -22,7 +22,7 @@ use kedge_metadata_state::{
 };
 use kedge_metadata_store::{CommitReply, Held, KRaftEpoch, Mirror, Position, RefusedRegistration};
 use kedge_migration::{
-    decide::{Order, Settings},
+    decide::{Command, Settings},
     node_api::{MigrationStatus, NodeReply, NodeRequest},
     runtime::{
         self, MigrationConfig, MigrationHandle,
@@ -148,8 +148,8 @@ impl Quorum {
         }
     }
 
-    pub(crate) async fn order(&self, order: Order) -> Result<(), Stop> {
-        match self.ask(NodeRequest::Order { cluster_id: self.cluster_id.clone(), execute: true, order }).await? {
+    pub(crate) async fn command(&self, command: Command) -> Result<(), Stop> {
+        match self.ask(NodeRequest::Command { cluster_id: self.cluster_id.clone(), execute: true, command }).await? {
             NodeReply::Done { .. } => Ok(()),
             other => Err(RehearsalError::Failed(format!("a command was answered with {other:?}")).into()),
         }

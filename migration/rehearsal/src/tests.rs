@@ -10,7 +10,7 @@ const ORDERS: &str = r#"{"version":3,"topic_id":"MkU3OEVBNTcwNTJENDM2Qg","partit
 const ACL: &str =
     r#"{"version":1,"acls":[{"principal":"User:a","host":"*","operation":"Read","permissionType":"Allow"}]}"#;
 
-/// Two brokers and the topic `orders`. `changes` replace or add znodes.
+/// Two brokers and the topic `commands`. `changes` replace or add znodes.
 fn input(changes: &[(&str, &str)], reports_changes: bool) -> Input {
     let usual = [
         ("/brokers/ids/1", BROKER),

@@ -24,12 +24,12 @@ use kedge_metadata_store::{
 };
 use kedge_migration::{
     decide::{
-        Action, BrokerKind, BrokerStatus, Driver, Event, Fleet, Inspection, Listing, Loaded, Order, Reply, Settings,
+        Action, BrokerKind, BrokerStatus, Command, Driver, Event, Fleet, Inspection, Listing, Loaded, Reply, Settings,
         Staged, Ticket, Work,
     },
     readiness::{Findings, QuorumFindings},
     reconcile::LogPosition,
-    rollback::RollbackOrder,
+    rollback::RollbackCommand,
     state::DriverState,
     verify::{self, Verdict},
 };
@@ -124,7 +124,7 @@ struct World {
     push_epochs: Vec<i32>,
     /// No broker handles a push, although all send heartbeats.
     are_pushes_stalled: bool,
-    goals: VecDeque<Order>,
+    goals: VecDeque<Command>,
     /// The ruling image after the last change that somebody was entitled to.
     agreed: Image,
     /// Who wrote in each epoch.
@@ -239,10 +239,10 @@ impl World {
             push_epochs: Vec::new(),
             are_pushes_stalled: false,
             goals: VecDeque::from([
-                Order::Start { without_brokers: BTreeSet::new() },
-                Order::Rollback(RollbackOrder::default()),
-                Order::Start { without_brokers: BTreeSet::new() },
-                Order::Finalize,
+                Command::Start { without_brokers: BTreeSet::new() },
+                Command::Rollback(RollbackCommand::default()),
+                Command::Start { without_brokers: BTreeSet::new() },
+                Command::Finalize,
             ]),
             writers: BTreeMap::new(),
             producer_ids_given: 0,
@@ -394,30 +394,30 @@ impl World {
         let (leader, state) = (self.log().leader, self.leader().driver.state());
         let is_reached = match self.goals.front() {
             None => return,
-            Some(Order::Rollback(_)) => state == DriverState::Prepared,
-            Some(Order::Finalize) => state == DriverState::Final,
+            Some(Command::Rollback(_)) => state == DriverState::Prepared,
+            Some(Command::Finalize) => state == DriverState::Final,
             Some(_) => state == DriverState::Dual,
         };
         if is_reached {
             self.goals.pop_front();
-        } else if let Some(order @ Order::Undo { .. }) = self.goals.front().cloned() {
-            self.operate_undo(order);
-        } else if let Some(order) = self.goals.front().cloned() {
-            if order == Order::Finalize && state == DriverState::Dual {
+        } else if let Some(command @ Command::Undo { .. }) = self.goals.front().cloned() {
+            self.operate_undo(command);
+        } else if let Some(command) = self.goals.front().cloned() {
+            if command == Command::Finalize && state == DriverState::Dual {
                 self.restart_one_in_kraft_mode();
             }
             // Who is dead has to be accepted by name.
             let without_brokers = self.dead_brokers();
-            let (order, is_due) = match order {
-                Order::Start { .. } => (Order::Start { without_brokers }, state == DriverState::Prepared),
-                Order::Rollback(order) => {
-                    (Order::Rollback(RollbackOrder { without_brokers, ..order }), state == DriverState::Dual)
+            let (command, is_due) = match command {
+                Command::Start { .. } => (Command::Start { without_brokers }, state == DriverState::Prepared),
+                Command::Rollback(command) => {
+                    (Command::Rollback(RollbackCommand { without_brokers, ..command }), state == DriverState::Dual)
                 }
-                order => (order, state == DriverState::Dual),
+                command => (command, state == DriverState::Dual),
             };
             if is_due {
-                self.note(format!("ordered: {order:?}"));
-                self.tell(leader, Event::Order { order_number: 1, order });
+                self.note(format!("ordered: {command:?}"));
+                self.tell(leader, Event::Command { command_number: 1, command });
             }
         }
     }
@@ -445,7 +445,7 @@ impl World {
                 }
             }
             // On the way back it mostly stays away for as long as it takes to give up.
-            3 if self.is_up || !self.leader().driver.state().is_before_hand_over() || self.random.one_in(5) => {
+            3 if self.is_up || !self.leader().driver.state().is_before_transfer() || self.random.one_in(5) => {
                 let is_up = !self.is_up;
                 self.note(if is_up { "ZooKeeper is back" } else { "ZooKeeper is down" });
                 self.set_up(is_up);

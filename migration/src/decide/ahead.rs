@@ -17,7 +17,7 @@ use crate::{
 
 /// Longest silence of ZooKeeper, ms: in a freeze nobody can decide meanwhile.
 const SILENCE_MS_MAX: i64 = 5_000;
-/// What may have to be begun anew after one order.
+/// What may have to be begun anew after one command.
 const SETBACKS_MAX: u32 = 50;
 /// Writes of the mirror before the freeze, at most: on a cluster that never rests the last changes are written under it.
 const CATCH_UPS_MAX: u8 = 3;
@@ -37,7 +37,7 @@ pub(super) enum Ahead {
 }
 
 impl Driver {
-    /// An order begins.
+    /// A command begins.
     pub(super) fn begin_ahead(&mut self) {
         self.ahead = Ahead::Nothing;
         self.setbacks = 0;
@@ -55,7 +55,7 @@ impl Driver {
         match self.ahead {
             Ahead::Nothing | Ahead::Outdated => self.send_zk(Work::ReadAhead { successor: self.facts().successor }),
             Ahead::Read => self.send_zk(Work::Relist { claim }),
-            Ahead::Padded { catch_ups } => self.catch_up(catch_ups, Draining),
+            Ahead::Padded { catch_ups } => self.catch_up(catch_ups, Flushing),
         }
     }
 
@@ -66,8 +66,8 @@ impl Driver {
         }
         match self.ahead {
             Ahead::Nothing | Ahead::Outdated => self.send_zk(Work::ReadAhead { successor: None }),
-            Ahead::Read => self.catch_up(CATCH_UPS_MAX, ClosingDrain),
-            Ahead::Padded { catch_ups } => self.catch_up(catch_ups, ClosingDrain),
+            Ahead::Read => self.catch_up(CATCH_UPS_MAX, ClosingFlush),
+            Ahead::Padded { catch_ups } => self.catch_up(catch_ups, ClosingFlush),
         }
     }
 
@@ -75,7 +75,7 @@ impl Driver {
     fn catch_up(&mut self, catch_ups: u8, frozen: DriverState) {
         self.pump_mirror();
         self.ahead = Ahead::Padded { catch_ups: catch_ups.saturating_sub(1) };
-        if catch_ups == 0 || self.is_drained() {
+        if catch_ups == 0 || self.is_flushed() {
             self.go(frozen);
             self.pump();
         }
@@ -128,8 +128,8 @@ impl Driver {
 
     /// When a way back or an end that ZooKeeper does not answer is given up.
     pub(super) fn given_up_at(&self) -> Option<MonotonicTime> {
-        let is_closing = matches!(self.state, ClosingAhead | ClosingDrain | ClosingProof);
-        let silent_since = self.silent_since.filter(|_| is_closing || self.state.is_before_hand_over())?;
+        let is_closing = matches!(self.state, ClosingAhead | ClosingFlush | ClosingProof);
+        let silent_since = self.silent_since.filter(|_| is_closing || self.state.is_before_transfer())?;
         Some(silent_since + SILENCE_MS_MAX)
     }
 
@@ -145,8 +145,8 @@ impl Driver {
         };
         let problem = Problem { code, count: 1, places: reason.into_iter().collect() };
         match self.state {
-            ClosingAhead | ClosingDrain | ClosingProof => self.finalize_failed(problem),
-            state if state.is_before_hand_over() => self.abandon(problem),
+            ClosingAhead | ClosingFlush | ClosingProof => self.finalize_failed(problem),
+            state if state.is_before_transfer() => self.abandon(problem),
             _ => {}
         }
     }

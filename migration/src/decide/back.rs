@@ -13,7 +13,7 @@ use crate::{
     codes,
     readiness::Problem,
     reconcile,
-    rollback::{self, RollbackInput, RollbackOrder},
+    rollback::{self, RollbackCommand, RollbackInput},
     state::{DriverState, MigrationState},
     verify::Verdict,
 };
@@ -44,50 +44,52 @@ impl RollbackState {
 
 impl Driver {
     /// Back0, from any state before `final`.
-    pub(super) fn order_rollback(&mut self, order_number: u64, order: RollbackOrder) {
+    pub(super) fn command_rollback(&mut self, command_number: u64, command: RollbackCommand) {
         use DriverState::*;
         self.hand_back.restarts = false;
         if self.facts().phase == MigrationPhase::RollingBack {
-            return self.accept(order_number, "a rollback is already in progress");
+            return self.accept(command_number, "a rollback is already in progress");
         }
         match self.state {
-            // Nothing was claimed: the order is forgotten.
+            // Nothing was claimed: the command is forgotten.
             Joining | Staging => {
                 self.zk_work = None;
                 self.end_attempt();
-                self.state_order = Some((order_number, "migration canceled; the ZooKeeper controller remains active"));
+                self.state_command =
+                    Some((command_number, "migration canceled; the ZooKeeper controller remains active"));
             }
             Seizing if self.must_claim_before_rollback() => {
                 let why = self.why_stuck().unwrap_or_default();
                 let reason =
                     format!("the quorum's claim of /controller may be in progress; retry when it completes ({why})");
-                self.refuse(order_number, vec![wrong_state(&reason)]);
+                self.refuse(command_number, vec![wrong_state(&reason)]);
             }
             Seizing | Relisting => {
                 self.zk_work = None;
-                self.begin_rollback(&order);
-                self.state_order =
-                    Some((order_number, "nothing was copied yet; a broker will become the ZooKeeper controller"));
+                self.begin_rollback(&command);
+                self.state_command =
+                    Some((command_number, "nothing was copied yet; a broker will become the ZooKeeper controller"));
             }
-            Dual | ClosingAhead | ClosingDrain | ClosingProof => {
-                let problems = self.problems_of_rollback(&order);
+            Dual | ClosingAhead | ClosingFlush | ClosingProof => {
+                let problems = self.problems_of_rollback(&command);
                 if !problems.is_empty() {
-                    return self.refuse(order_number, problems);
+                    return self.refuse(command_number, problems);
                 }
                 if self.state != Dual {
                     self.zk_work = None;
                     self.finalize_failed(wrong_state("a rollback was requested"));
                 }
-                self.begin_rollback(&order);
-                self.state_order = Some((order_number, "rolling back"));
+                self.begin_rollback(&command);
+                self.state_command = Some((command_number, "rolling back"));
             }
-            Final => self.refuse(order_number, vec![needs_undo()]),
-            _ => self.refuse(order_number, vec![wrong_state(&format!("the state is {}", self.status().word))]),
+            Final => self.refuse(command_number, vec![needs_undo()]),
+            _ => self.refuse(command_number, vec![wrong_state(&format!("the state is {}", self.status().word))]),
         }
     }
 
-    fn problems_of_rollback(&self, order: &RollbackOrder) -> Vec<Problem> {
-        let input = RollbackInput { order, fleet: &self.fleet, image: self.latest(), can_hold: self.settings.can_hold };
+    fn problems_of_rollback(&self, command: &RollbackCommand) -> Vec<Problem> {
+        let input =
+            RollbackInput { command, fleet: &self.fleet, image: self.latest(), can_hold: self.settings.can_hold };
         rollback::problems(input).into_iter().chain(self.mirror_problem()).collect()
     }
 
@@ -97,7 +99,7 @@ impl Driver {
         match self.state.word() {
             MigrationState::Joining | MigrationState::Copying => Some(Vec::new()),
             MigrationState::Dual => {
-                Some(self.problems_of_rollback(&RollbackOrder { accept_loss: true, ..Default::default() }))
+                Some(self.problems_of_rollback(&RollbackCommand { accept_loss: true, ..Default::default() }))
             }
             MigrationState::Final | MigrationState::Undoing => Some(vec![needs_undo()]),
             _ => None,
@@ -129,9 +131,9 @@ impl Driver {
     }
 
     /// Back1.
-    fn begin_rollback(&mut self, order: &RollbackOrder) {
-        let successor = rollback::successor(&self.fleet, order.successor, None);
-        let without = order.without_brokers.iter().copied().collect();
+    fn begin_rollback(&mut self, command: &RollbackCommand) {
+        let successor = rollback::successor(&self.fleet, command.successor, None);
+        let without = command.without_brokers.iter().copied().collect();
         self.begin_ahead();
         self.rollback.forget_evening();
         self.rollback.proofs_failed = 0;
@@ -148,18 +150,18 @@ impl Driver {
     }
 
     /// Back2 and Back3: frozen, everything that was committed goes into the tree.
-    pub(super) fn pump_draining(&mut self) {
+    pub(super) fn pump_flushing(&mut self) {
         self.pump_mirror();
-        if self.is_drained() {
+        if self.is_flushed() {
             self.go(if self.rollback.is_evened { DriverState::Padding } else { DriverState::Evening });
             self.pump();
         }
     }
 
     /// The mirror has nothing to do, and nothing that others wrote waits to be told.
-    pub(super) fn is_drained(&self) -> bool {
+    pub(super) fn is_flushed(&self) -> bool {
         let is_idle = self.zk_work.is_none() && self.wake_at.is_none() && !self.has_untold_foreign_writes();
-        is_idle && self.mirror.is_drained()
+        is_idle && self.mirror.is_flushed()
     }
 
     pub(super) fn pump_evening(&mut self) {
@@ -170,19 +172,19 @@ impl Driver {
         }
         match self.has_migrating_apache_brokers() && self.rollback.up_to_date_brokers.is_none() {
             true => self.send_zk(Work::ListPushes),
-            false => self.relist_or_drain(),
+            false => self.relist_or_flush(),
         }
     }
 
     pub(super) fn pump_padding(&mut self) {
-        self.relist_or_drain();
+        self.relist_or_flush();
     }
 
-    fn relist_or_drain(&mut self) {
+    fn relist_or_flush(&mut self) {
         match self.claim.clone() {
             Some(claim) => self.send_zk(Work::Relist { claim }),
-            // Only [`DriverState::Draining`] takes a claim up again.
-            None => self.go(DriverState::Draining),
+            // Only [`DriverState::Flushing`] takes a claim up again.
+            None => self.go(DriverState::Flushing),
         }
     }
 
@@ -207,7 +209,7 @@ impl Driver {
                 self.report(format!("raising the data version of {} partition state znodes", pads.len()));
                 self.send_zk(Work::Pad { claim, pads });
             }
-            None => self.go(DriverState::Draining),
+            None => self.go(DriverState::Flushing),
         }
     }
 
@@ -217,7 +219,7 @@ impl Driver {
             Err(error) if self.state == DriverState::ReadingAhead => self.mirror_failed(error),
             Ok(()) => self.go(DriverState::Proving),
             Err(error) => {
-                self.go(DriverState::Draining);
+                self.go(DriverState::Flushing);
                 self.mirror_failed(error);
             }
         }
@@ -238,7 +240,7 @@ impl Driver {
                     return self.abandon(not_proved(verdict, why));
                 }
                 self.mirror.distrust();
-                self.go(DriverState::Draining);
+                self.go(DriverState::Flushing);
             }
             (DriverState::ClosingProof, verdict) => self.closing_verified(verdict, why),
             _ => {}
@@ -260,13 +262,13 @@ impl Driver {
     }
 
     /// Back5: the tree says who rules; until a broker does, the successor is asked.
-    pub(super) fn pump_hand_over(&mut self) {
+    pub(super) fn pump_transfer(&mut self) {
         if self.log_work.is_none() {
             self.send_zk(Work::Inspect);
         }
     }
 
-    pub(super) fn hand_over_inspected(&mut self, inspection: &Inspection) {
+    pub(super) fn transfer_inspected(&mut self, inspection: &Inspection) {
         let controller = &inspection.controller;
         self.blocked.retain(|problem| ![codes::CONTROLLER_EPOCH_TOO_LOW, codes::CONTROL_LOST].contains(&problem.code));
         match controller.controller_id {
@@ -316,7 +318,7 @@ impl Driver {
             Some(successor) if named == Some(successor) => {
                 self.rollback.successor_failed = false;
                 let highest_stamp = self.highest_zk_controller_epoch();
-                self.send_zk(Work::HandOver { successor, highest_stamp, controller_epoch_zk_version });
+                self.send_zk(Work::Transfer { successor, highest_stamp, controller_epoch_zk_version });
             }
             // A hold is being committed. ZooKeeper is inspected again afterwards.
             Some(_) if self.log_work.is_some() => {}
@@ -328,7 +330,7 @@ impl Driver {
         }
     }
 
-    pub(super) fn handed_over(&mut self, result: Result<(), ClaimError>) {
+    pub(super) fn transferred(&mut self, result: Result<(), ClaimError>) {
         if let Err(error) = result {
             self.rollback.successor_failed = true;
             self.retry_later(error.to_string());

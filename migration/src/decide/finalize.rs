@@ -1,4 +1,4 @@
-//! The end: last drain, last proof, POST_MIGRATION, the mirror closed. Pure.
+//! The end: last flush, last proof, POST_MIGRATION, the mirror closed. Pure.
 
 use std::collections::BTreeSet;
 
@@ -18,28 +18,28 @@ const PRODUCER_IDS_DIFFER: &str = "producer-ids next";
 #[derive(Clone, Debug, Default)]
 pub(super) struct FinalizeState {
     /// The commands that wait for the outcome: the one that began the finalization, and its repetitions.
-    pub(super) orders: Vec<u64>,
+    pub(super) commands: Vec<u64>,
     /// Comparisons that had to be repeated.
     proofs_failed: u32,
 }
 
 impl Driver {
     /// Refused with everything that is missing.
-    pub(super) fn order_finalize(&mut self, order_number: u64) {
+    pub(super) fn command_finalize(&mut self, command_number: u64) {
         if self.state == DriverState::Final {
-            return self.accept(order_number, "the migration is already finalized");
+            return self.accept(command_number, "the migration is already finalized");
         }
-        if !self.finalize.orders.is_empty() {
-            return self.finalize.orders.push(order_number);
+        if !self.finalize.commands.is_empty() {
+            return self.finalize.commands.push(command_number);
         }
         if self.state != DriverState::Dual {
-            return self.refuse(order_number, vec![wrong_state(&format!("the state is {}", self.status().word))]);
+            return self.refuse(command_number, vec![wrong_state(&format!("the state is {}", self.status().word))]);
         }
         let problems = self.finalize_problems();
         if !problems.is_empty() {
-            return self.refuse(order_number, problems);
+            return self.refuse(command_number, problems);
         }
-        self.finalize = FinalizeState { orders: vec![order_number], proofs_failed: 0 };
+        self.finalize = FinalizeState { commands: vec![command_number], proofs_failed: 0 };
         self.begin_ahead();
         self.go(DriverState::ClosingAhead);
     }
@@ -73,7 +73,7 @@ impl Driver {
 
     pub(super) fn pump_closing(&mut self) {
         self.pump_mirror();
-        if self.is_drained() {
+        if self.is_flushed() {
             self.go(DriverState::ClosingProof);
             self.pump();
         }
@@ -94,10 +94,10 @@ impl Driver {
                 let deletion = kedge_metadata_state::undo::zookeeper_connect_deletion(self.latest());
                 self.to_commit[0].extend(deletion);
             }
-            // A change that was in flight when the freeze began has been committed since the drain.
-            _ if !self.mirror.is_drained() && self.finalize.proofs_failed + 1 < PROOFS_FAILED_MAX => {
+            // A change that was in flight when the freeze began has been committed since the flush.
+            _ if !self.mirror.is_flushed() && self.finalize.proofs_failed + 1 < PROOFS_FAILED_MAX => {
                 self.finalize.proofs_failed += 1;
-                self.go(DriverState::ClosingDrain);
+                self.go(DriverState::ClosingFlush);
             }
             // They were taken after ZooKeeper was last read. The next read makes the quorum skip them.
             Verdict::Different
@@ -105,7 +105,7 @@ impl Driver {
             {
                 self.finalize.proofs_failed += 1;
                 self.mirror.distrust();
-                self.go(DriverState::ClosingDrain);
+                self.go(DriverState::ClosingFlush);
             }
             Verdict::Different | Verdict::NotComparable => self.finalize_failed(not_proved(verdict, why)),
         }
@@ -120,13 +120,13 @@ impl Driver {
         }
     }
 
-    /// The quorum rules on and the tree follows, as before the order.
+    /// The quorum rules on and the tree follows, as before the command.
     pub(super) fn finalize_failed(&mut self, problem: Problem) {
         self.zk_work = None;
         self.mirror.distrust();
         self.go(DriverState::Dual);
-        for order_number in std::mem::take(&mut self.finalize.orders) {
-            self.refuse(order_number, vec![problem.clone()]);
+        for command_number in std::mem::take(&mut self.finalize.commands) {
+            self.refuse(command_number, vec![problem.clone()]);
         }
     }
 
@@ -134,8 +134,8 @@ impl Driver {
         self.actions.push(Action::CloseMirror);
         self.claim = None;
         self.mirror.forget();
-        for order_number in std::mem::take(&mut self.finalize.orders) {
-            self.accept(order_number, "finalized");
+        for command_number in std::mem::take(&mut self.finalize.commands) {
+            self.accept(command_number, "finalized");
         }
     }
 }

@@ -13,7 +13,7 @@ use crate::{
     state::DriverState,
 };
 
-/// Attempts begun without a new order. Each costs a controller failover, so they are limited.
+/// Attempts begun without a new command. Each costs a controller failover, so they are limited.
 const RESTARTS_MAX: u32 = 3;
 
 /// What this leader remembers of giving the cluster back between the claim and the copy.
@@ -27,11 +27,11 @@ pub(super) struct HandBack {
 
 impl Driver {
     /// Fwd0 to Fwd1.
-    pub(super) fn order_start(&mut self, order_number: u64, without_brokers: &BTreeSet<BrokerId>) {
+    pub(super) fn command_start(&mut self, command_number: u64, without_brokers: &BTreeSet<BrokerId>) {
         let facts = self.facts();
         let is_same = facts.without_brokers.iter().eq(without_brokers);
         if is_same && matches!(facts.phase, MigrationPhase::Joining | MigrationPhase::Copying) {
-            return self.accept(order_number, "the migration has already started");
+            return self.accept(command_number, "the migration has already started");
         }
         let without_brokers: Vec<BrokerId> = without_brokers.iter().copied().collect();
         if matches!(self.state, DriverState::Joining | DriverState::Staging) {
@@ -41,17 +41,17 @@ impl Driver {
                 self.go(DriverState::Joining);
             }
             self.wake_at = None;
-            return self.commit_facts(Some(order_number), |facts| facts.without_brokers = without_brokers);
+            return self.commit_facts(Some(command_number), |facts| facts.without_brokers = without_brokers);
         }
         if self.state != DriverState::Prepared {
-            return self.refuse(order_number, vec![wrong_state(&format!("the state is {}", self.status().word))]);
+            return self.refuse(command_number, vec![wrong_state(&format!("the state is {}", self.status().word))]);
         }
         self.hand_back = HandBack::default();
-        self.begin_attempt(Some(order_number), without_brokers);
+        self.begin_attempt(Some(command_number), without_brokers);
     }
 
-    fn begin_attempt(&mut self, order_number: Option<u64>, without_brokers: Vec<BrokerId>) {
-        self.commit_facts(order_number, |facts| {
+    fn begin_attempt(&mut self, command_number: Option<u64>, without_brokers: Vec<BrokerId>) {
+        self.commit_facts(command_number, |facts| {
             facts.generation += 1;
             facts.phase = MigrationPhase::Joining;
             facts.blocked = None;
@@ -154,7 +154,7 @@ impl Driver {
         if self.facts().holding.is_some() || !self.missing().is_empty() {
             return self.go(DriverState::Joining);
         }
-        self.commit_and_go(DriverState::Ordering, None, |facts| facts.phase = MigrationPhase::Copying);
+        self.commit_and_go(DriverState::Starting, None, |facts| facts.phase = MigrationPhase::Copying);
         // What cannot be written is said by the copy.
         let ahead = tree.and_then(|tree| reconcile::copy_ahead(self.latest(), &tree).ok()).unwrap_or_default();
         self.to_commit.splice(..0, ahead);

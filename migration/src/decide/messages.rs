@@ -14,7 +14,7 @@ use crate::{
     fleet::Fleet,
     readiness::{Findings, MigrationZnode, Problem, UncarriedCounts},
     reconcile::{CanHold, LogPosition},
-    rollback::RollbackOrder,
+    rollback::RollbackCommand,
     undo::{ClusterIdZnode, UndoFindings},
     verify::Verdict,
 };
@@ -51,10 +51,10 @@ impl Settings {
     }
 }
 
-/// What an operator orders.
+/// What an operator asks for.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(tag = "order", rename_all = "kebab-case")]
-pub enum Order {
+pub enum Command {
     /// `kedge migrate start`.
     Start {
         /// Dead brokers that are accepted.
@@ -62,7 +62,7 @@ pub enum Order {
         without_brokers: BTreeSet<BrokerId>,
     },
     /// `kedge migrate rollback`.
-    Rollback(RollbackOrder),
+    Rollback(RollbackCommand),
     /// `kedge migrate finalize`.
     Finalize,
     /// `kedge migrate undo`.
@@ -123,17 +123,17 @@ impl fmt::Display for MonitoringChange {
 }
 
 /// As an operator would say it.
-impl fmt::Display for Order {
+impl fmt::Display for Command {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let without = |f: &mut fmt::Formatter<'_>, brokers: &BTreeSet<BrokerId>| {
             brokers.iter().try_for_each(|broker_id| write!(f, ", without broker {broker_id}"))
         };
         match self {
-            Order::Start { without_brokers } => {
+            Command::Start { without_brokers } => {
                 f.write_str("start")?;
                 without(f, without_brokers)
             }
-            Order::Rollback(RollbackOrder { without_brokers, accept_loss, successor }) => {
+            Command::Rollback(RollbackCommand { without_brokers, accept_loss, successor }) => {
                 f.write_str("rollback")?;
                 without(f, without_brokers)?;
                 if *accept_loss {
@@ -141,13 +141,13 @@ impl fmt::Display for Order {
                 }
                 successor.map_or(Ok(()), |successor| write!(f, ", with broker {successor} as the successor"))
             }
-            Order::Finalize => f.write_str("finalize"),
-            Order::Undo { zookeeper_connect } => write!(f, "undo, with ZooKeeper at {zookeeper_connect}"),
-            Order::CancelUndo => f.write_str("cancel the undo"),
-            Order::Hold { reason } => write!(f, "hold: {reason}"),
-            Order::Resume => f.write_str("resume"),
-            Order::Acknowledge => f.write_str("acknowledge"),
-            Order::Monitor(change) => write!(f, "monitor: {change}"),
+            Command::Finalize => f.write_str("finalize"),
+            Command::Undo { zookeeper_connect } => write!(f, "undo, with ZooKeeper at {zookeeper_connect}"),
+            Command::CancelUndo => f.write_str("cancel the undo"),
+            Command::Hold { reason } => write!(f, "hold: {reason}"),
+            Command::Resume => f.write_str("resume"),
+            Command::Acknowledge => f.write_str("acknowledge"),
+            Command::Monitor(change) => write!(f, "monitor: {change}"),
         }
     }
 }
@@ -228,7 +228,7 @@ pub enum Reply {
     Inspected(Result<Inspection, NoAnswer>),
     /// To [`Work::Confirm`]: this node leads the quorum, and did when it was asked.
     Confirmed(bool),
-    /// To [`Work::Seize`] and [`Work::Adopt`].
+    /// To [`Work::Seize`] and [`Work::InheritClaim`].
     Claimed(Result<Claim, ClaimError>),
     /// To [`Work::Relist`].
     Listed(Result<Listing, LoadError>),
@@ -248,8 +248,8 @@ pub enum Reply {
     ReadAhead(Result<(), NoAnswer>),
     /// To [`Work::ListPushes`]: the brokers that had accepted every push.
     PushesListed(BTreeSet<BrokerId>),
-    /// To [`Work::HandOver`]; the tree, not this answer, says who rules.
-    HandedOver(Result<(), ClaimError>),
+    /// To [`Work::Transfer`]; the tree, not this answer, says who rules.
+    Transferred(Result<(), ClaimError>),
     /// To [`Work::Release`].
     Released(Result<(), ClaimError>),
     /// To [`Work::CheckUndo`].
@@ -283,12 +283,12 @@ pub enum Event {
     },
     /// Brokers and controllers, absolutely.
     Fleet(Fleet),
-    /// An operator's order.
-    Order {
+    /// An operator's command.
+    Command {
         /// Names the order in its [`Action::Answer`].
-        order_number: u64,
-        /// The order.
-        order: Order,
+        command_number: u64,
+        /// The command.
+        command: Command,
     },
     /// A work has ended.
     Reply {
@@ -321,7 +321,7 @@ pub enum Work {
     },
     /// Takes over the claim of a former leader of this quorum as it stands: `/controller` and `/controller_epoch` stay,
     /// `/migration` is written once, which fences the former leader's mirror.
-    Adopt {
+    InheritClaim {
         /// Leader epoch of this leader.
         kraft_epoch: KRaftEpoch,
     },
@@ -366,7 +366,7 @@ pub enum Work {
     /// Lets the second reader compare tree and quorum.
     Verify,
     /// Lets a broker's own session take over.
-    HandOver {
+    Transfer {
         /// The broker.
         successor: BrokerId,
         /// Highest controller epoch in any `state` or known to brokers. If none is known, the broker reads
@@ -377,7 +377,7 @@ pub enum Work {
     },
     /// Ends the claim without a successor, because Apache Kafka cannot be asked to take over. The brokers then elect a controller.
     Release {
-        /// As for [`Work::HandOver`].
+        /// As for [`Work::Transfer`].
         highest_stamp: Option<i32>,
         /// The dataVersion of `/controller_epoch` under the claim that may be ended.
         controller_epoch_zk_version: i32,
@@ -404,7 +404,7 @@ impl Reply {
             Reply::Applied(reply) => reply.is_err(),
             Reply::Marked(reply) => reply.is_err(),
             Reply::Padded(reply) => reply.is_err(),
-            Reply::HandedOver(reply) | Reply::Released(reply) | Reply::Initialized(reply) => reply.is_err(),
+            Reply::Transferred(reply) | Reply::Released(reply) | Reply::Initialized(reply) => reply.is_err(),
             Reply::Verified(verdict, _) => *verdict == Verdict::NotComparable,
             Reply::ReadAhead(read) => read.is_err(),
             Reply::Commit(reply) => *reply != CommitReply::Committed,
@@ -421,16 +421,16 @@ impl Work {
     }
 }
 
-/// What became of an order. A change of leader takes nothing along that was answered [`Answer::Done`].
+/// What became of a command. A change of leader takes nothing along that was answered [`Answer::Done`].
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Answer {
-    /// What was ordered is a fact that the quorum committed, or already was.
+    /// What was requested is a fact that the quorum committed, or already was.
     Done(&'static str),
     /// Nothing was done: what stands in its way.
     Refused(Vec<Problem>),
     /// Nothing was done: this controller is not active any more. The next one may be asked.
     NotActive,
-    /// Its commit was begun, and whether it applied is not known. Every order may be given again: one that is a fact
+    /// Its commit was begun, and whether it applied is not known. Every command may be given again: one that is a fact
     /// already is answered [`Answer::Done`], or refused with the state that it led to.
     Unknown,
 }
@@ -450,10 +450,10 @@ pub enum Action {
         /// The work.
         work: Work,
     },
-    /// An order's answer.
+    /// A command's answer.
     Answer {
-        /// The order.
-        order_number: u64,
+        /// The command.
+        command_number: u64,
         /// The answer.
         answer: Answer,
     },

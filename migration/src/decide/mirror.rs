@@ -46,14 +46,14 @@ pub(super) struct ClaimState {
 }
 
 impl Driver {
-    /// Inspect, confirm, seize. From Back1 on nobody claims: the claim that stands is adopted.
+    /// Inspect, confirm, seize. From Back1 on nobody claims: the claim that stands is inherited.
     pub(super) fn pump_claim(&mut self) {
         if self.zk_work.is_some() {
             return;
         }
         let kraft_epoch = self.kraft_epoch.expect("only a leader claims");
         if self.facts().phase == MigrationPhase::RollingBack {
-            return self.send_zk(Work::Adopt { kraft_epoch });
+            return self.send_zk(Work::InheritClaim { kraft_epoch });
         }
         // The copy depends on the state of the brokers, which a new leader has not seen yet.
         if self.state == DriverState::Seizing && self.fleet.brokers.is_empty() {
@@ -82,8 +82,8 @@ impl Driver {
         if !is_own {
             return;
         }
-        if self.state == DriverState::HandingOver {
-            return self.hand_over_inspected(&inspection);
+        if self.state == DriverState::Transferring {
+            return self.transfer_inspected(&inspection);
         }
         let stale = match &inspection.migration {
             MigrationZnode::Absent | MigrationZnode::Empty => None,
@@ -267,7 +267,7 @@ impl Driver {
     /// back, because producers may use them. So the quorum skips them instead.
     pub(super) fn raise_producer_ids(&mut self) {
         let is_mirroring =
-            matches!(self.state, DriverState::Dual | DriverState::ClosingAhead | DriverState::ClosingDrain);
+            matches!(self.state, DriverState::Dual | DriverState::ClosingAhead | DriverState::ClosingFlush);
         if !is_mirroring || self.log_work.is_some() {
             return;
         }

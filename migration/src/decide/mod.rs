@@ -9,14 +9,14 @@
 //!   [`mod@pushes`]: metadata for Apache Kafka brokers in migration mode. [`mod@stored_topics`]: which topics they may get.
 //!   [`mod@status`]: what an operator sees.
 //!
-//! **What the shell owes.** It runs the [`Work`] of each kind in the order it was given, one at a time, also when the
+//! **What the shell owes.** It runs the [`Work`] of each kind in the command it was given, one at a time, also when the
 //! driver no longer waits for the first. It delivers [`Event::Committed`] in the order of the log, and before the reply
 //! to the commit that made it. It does not answer a work that a crash took along.
 //!
 //! **How a claim is fenced.** A leader that was deposed without knowing could claim a cluster that was handed back
 //! meanwhile. So it is: inspect `/controller_epoch`, *then* confirm with the quorum that this leader still leads, *then*
-//! claim at the version that was inspected. A hand-over ordered by a later leader raises that version.
-//! A rollback needs no hand-over while a broker still holds `/controller`, so it first lets this leader's own claim raise it.
+//! claim at the version that was inspected. A transfer ordered by a later leader raises that version.
+//! A rollback needs no transfer while a broker still holds `/controller`, so it first lets this leader's own claim raise it.
 
 mod ahead;
 mod back;
@@ -44,7 +44,8 @@ use kedge_metadata_store::{Claim, CommitReply, KRaftEpoch};
 
 pub use crate::fleet::{BrokerKind, BrokerProcess, BrokerStatus, Fleet};
 pub use messages::{
-    Action, Answer, Event, Inspection, Listing, Loaded, MonitoringChange, Order, Reply, Settings, Staged, Ticket, Work,
+    Action, Answer, Command, Event, Inspection, Listing, Loaded, MonitoringChange, Reply, Settings, Staged, Ticket,
+    Work,
 };
 pub use status::Status;
 
@@ -64,7 +65,7 @@ use crate::{
 enum LogWork {
     /// The state waits for it.
     State,
-    /// Facts beside the state, and the order that asked for them.
+    /// Facts beside the state, and the command that asked for them.
     Facts(Option<u64>),
     Reload,
 }
@@ -95,9 +96,9 @@ pub struct Driver {
     log_work: Option<(Ticket, LogWork)>,
     /// What the state commits next.
     to_commit: Vec<Vec<Record>>,
-    orders: VecDeque<(u64, Order)>,
-    /// The order that the state's commit makes a fact, and what it is answered then.
-    state_order: Option<(u64, &'static str)>,
+    commands: VecDeque<(u64, Command)>,
+    /// The command that the state's commit makes a fact, and what it is answered then.
+    state_command: Option<(u64, &'static str)>,
     /// Problems that stop the move now.
     blocked: Vec<Problem>,
     /// Why nothing happens, for the status.
@@ -112,7 +113,7 @@ pub struct Driver {
     zk_work_since: MonotonicTime,
     /// Since when ZooKeeper answers nothing; none while it does.
     silent_since: Option<MonotonicTime>,
-    /// How often something had to be begun again since the order.
+    /// How often something had to be begun again since the command.
     setbacks: u32,
     retry_ms: i64,
     wake_at: Option<MonotonicTime>,
@@ -146,8 +147,8 @@ impl Driver {
             zk_work: None,
             log_work: None,
             to_commit: Vec::new(),
-            orders: VecDeque::new(),
-            state_order: None,
+            commands: VecDeque::new(),
+            state_command: None,
             blocked: Vec::new(),
             waiting: None,
             given_up: None,
@@ -178,7 +179,7 @@ impl Driver {
             Event::Deposed => self.stand_by(),
             Event::Committed { image, at } => self.mirror.offer(image, at),
             Event::Fleet(fleet) => self.look_at(fleet),
-            Event::Order { order_number, order } => self.orders.push_back((order_number, order)),
+            Event::Command { command_number, command } => self.commands.push_back((command_number, command)),
             Event::Reply { ticket, reply } => self.replied(ticket, reply),
             Event::SaveHistory => self.save_history(),
             Event::Tick => {}
@@ -212,18 +213,18 @@ impl Driver {
         self.state
     }
 
-    /// The order that the commit in flight carries out, if it is for one.
-    pub fn order_being_committed(&self) -> Option<u64> {
+    /// The command that the commit in flight carries out, if it is for one.
+    pub fn command_being_committed(&self) -> Option<u64> {
         match self.log_work?.1 {
-            LogWork::Facts(order) => order,
+            LogWork::Facts(command) => command,
             LogWork::State => {
-                self.state_order.map(|(order_number, _)| order_number).or(self.finalize.orders.first().copied())
+                self.state_command.map(|(command_number, _)| command_number).or(self.finalize.commands.first().copied())
             }
             LogWork::Reload => None,
         }
     }
 
-    /// A copy on which to try an order. It does not wait for a commit that changes no state.
+    /// A copy on which to try a command. It does not wait for a commit that changes no state.
     pub fn for_preview(&self) -> Driver {
         let log_work = self.log_work.filter(|(_, work)| *work != LogWork::Facts(None));
         Driver { log_work, ..self.clone() }
@@ -237,7 +238,7 @@ impl Driver {
 
     /// Everything this process only remembered is void. What was begun elsewhere may still be answered: nobody listens.
     fn stand_by(&mut self) {
-        self.answer_orders_of_an_ended_term();
+        self.answer_commands_of_an_ended_term();
         let fresh = Driver::new(self.settings);
         let driver = std::mem::replace(self, fresh);
         self.fleet = driver.fleet;
@@ -248,17 +249,17 @@ impl Driver {
     }
 
     /// What was handed to the log may be a fact or become one; the rest was not begun.
-    fn answer_orders_of_an_ended_term(&mut self) {
-        let sent = self.log_work.map(|(_, log_work)| self.orders_of(log_work)).unwrap_or_default();
-        let of_state = self.state_order.take().map(|(order_number, _)| order_number);
-        let queued = std::mem::take(&mut self.orders).into_iter().map(|(order_number, _)| order_number);
-        let of_undo = self.undo_command.take().map(|command| command.order_number);
-        let kept = of_state.into_iter().chain(std::mem::take(&mut self.finalize.orders)).chain(of_undo).chain(queued);
-        let unknown = sent.into_iter().map(|order_number| (order_number, Answer::Unknown));
-        for (order_number, answer) in
-            unknown.chain(kept.map(|order_number| (order_number, Answer::NotActive))).collect::<Vec<_>>()
+    fn answer_commands_of_an_ended_term(&mut self) {
+        let sent = self.log_work.map(|(_, log_work)| self.commands_of(log_work)).unwrap_or_default();
+        let of_state = self.state_command.take().map(|(command_number, _)| command_number);
+        let queued = std::mem::take(&mut self.commands).into_iter().map(|(command_number, _)| command_number);
+        let of_undo = self.undo_command.take().map(|command| command.command_number);
+        let kept = of_state.into_iter().chain(std::mem::take(&mut self.finalize.commands)).chain(of_undo).chain(queued);
+        let unknown = sent.into_iter().map(|command_number| (command_number, Answer::Unknown));
+        for (command_number, answer) in
+            unknown.chain(kept.map(|command_number| (command_number, Answer::NotActive))).collect::<Vec<_>>()
         {
-            self.actions.push(Action::Answer { order_number, answer });
+            self.actions.push(Action::Answer { command_number, answer });
         }
     }
 
@@ -319,7 +320,7 @@ impl Driver {
     fn pump(&mut self) {
         use DriverState::*;
         if self.log_work.is_none() {
-            self.serve_orders();
+            self.serve_commands();
         }
         if self.log_work.is_none() {
             self.give_up_if_nothing_comes_of_it();
@@ -327,9 +328,9 @@ impl Driver {
         }
         if self.log_work.is_none() && !self.to_commit.is_empty() {
             // What goes ahead of the claim may be much, and nobody is frozen: heartbeats come in between.
-            let count = if self.state == Ordering { 1 } else { self.to_commit.len() };
+            let count = if self.state == Starting { 1 } else { self.to_commit.len() };
             let batches: Vec<Vec<Record>> = self.to_commit.drain(..count).collect();
-            let batches = batches.into_iter().map(|records| self.with_orders_kept(records)).collect();
+            let batches = batches.into_iter().map(|records| self.with_commands_kept(records)).collect();
             self.send_log(LogWork::State, Work::Commit { batches });
         }
         self.remember_foreign_writes();
@@ -345,13 +346,13 @@ impl Driver {
             Relisting => self.pump_relisting(),
             Dual => self.pump_dual(),
             ReadingAhead => self.pump_reading_ahead(),
-            Draining => self.pump_draining(),
+            Flushing => self.pump_flushing(),
             Evening => self.pump_evening(),
             Padding => self.pump_padding(),
             Proving | ClosingProof => self.send_zk(Work::Verify),
-            HandingOver => self.pump_hand_over(),
+            Transferring => self.pump_transfer(),
             ClosingAhead => self.pump_closing_ahead(),
-            ClosingDrain => self.pump_closing(),
+            ClosingFlush => self.pump_closing(),
             Settling => {
                 if self.log_work.is_none() {
                     self.send_log(LogWork::Reload, Work::Reload);
@@ -359,8 +360,8 @@ impl Driver {
             }
             Final => self.pump_undo_checks(),
             Undoing => self.pump_undoing(),
-            Standby | Prepared | Ordering | Committing | GoingBack | Returning | Ending | Abandoning | Finalizing
-            | OrderingUndo | Reopening | CancelingUndo | ReplacingZooKeeper => {}
+            Standby | Prepared | Starting | Committing | GoingBack | Returning | Ending | Abandoning | Finalizing
+            | StartingUndo | Reopening | CancelingUndo | ReplacingZooKeeper => {}
         }
     }
 
@@ -390,7 +391,7 @@ impl Driver {
             Reply::Verified(verdict, why) => self.verified(verdict, why),
             Reply::ReadAhead(read) => self.read_ahead(read),
             Reply::PushesListed(up_to_date) => self.rollback.up_to_date_brokers = Some(up_to_date),
-            Reply::HandedOver(result) => self.handed_over(result),
+            Reply::Transferred(result) => self.transferred(result),
             Reply::Released(result) => self.released(result),
             Reply::UndoChecked(findings) => self.undo_checked(&findings),
             Reply::Initialized(result) => self.initialized(result),
@@ -401,20 +402,20 @@ impl Driver {
     fn log_replied(&mut self, log_work: LogWork, reply: Reply) {
         match (log_work, reply) {
             (LogWork::State, Reply::Commit(CommitReply::Committed)) => self.state_committed(),
-            (LogWork::Facts(order), Reply::Commit(CommitReply::Committed)) => {
-                if let Some(order_number) = order {
-                    self.accept(order_number, "done");
+            (LogWork::Facts(command), Reply::Commit(CommitReply::Committed)) => {
+                if let Some(command_number) = command {
+                    self.accept(command_number, "done");
                 }
             }
             (LogWork::State | LogWork::Facts(_), Reply::Commit(reply)) => {
                 let outcome = if reply == CommitReply::Refused { "was rejected" } else { "has an unknown outcome" };
                 self.report(format!("a commit {outcome} ({}); reloading the metadata log", self.state.doing()));
                 let refused = reply == CommitReply::Refused;
-                for order_number in self.orders_of(log_work) {
+                for command_number in self.commands_of(log_work) {
                     let answer = if refused { Answer::NotActive } else { Answer::Unknown };
-                    self.actions.push(Action::Answer { order_number, answer });
+                    self.actions.push(Action::Answer { command_number, answer });
                 }
-                // The order to start shows itself as `Joining` before its facts are in the log.
+                // The command to start shows itself as `Joining` before its facts are in the log.
                 if log_work == LogWork::State || self.state == DriverState::Joining {
                     // The rest of the state's entries must not follow one that may be missing.
                     self.to_commit.clear();
@@ -427,13 +428,13 @@ impl Driver {
         }
     }
 
-    /// The orders that this commit was to make facts; they wait for it no longer.
-    fn orders_of(&mut self, log_work: LogWork) -> Vec<u64> {
+    /// The commands that this commit was to make facts; they wait for it no longer.
+    fn commands_of(&mut self, log_work: LogWork) -> Vec<u64> {
         match log_work {
-            LogWork::Facts(order) => order.into_iter().collect(),
+            LogWork::Facts(command) => command.into_iter().collect(),
             LogWork::State => {
-                let of_state = self.state_order.take().map(|(order_number, _)| order_number);
-                of_state.into_iter().chain(std::mem::take(&mut self.finalize.orders)).collect()
+                let of_state = self.state_command.take().map(|(command_number, _)| command_number);
+                of_state.into_iter().chain(std::mem::take(&mut self.finalize.commands)).collect()
             }
             LogWork::Reload => Vec::new(),
         }
@@ -446,21 +447,21 @@ impl Driver {
             return;
         }
         let next = match self.state {
-            Ordering => Seizing,
+            Starting => Seizing,
             Committing => Dual,
             GoingBack if self.latest().features.zk_migration_state == ZkMigrationState::Migration => ReadingAhead,
-            GoingBack | Returning => HandingOver,
-            Evening => Draining,
+            GoingBack | Returning => Transferring,
+            Evening => Flushing,
             Ending => Prepared,
             Abandoning | Reopening | ReplacingZooKeeper => Dual,
             Finalizing | CancelingUndo => Final,
-            OrderingUndo => Undoing,
+            StartingUndo => Undoing,
             state => panic!("{state:?} commits nothing"),
         };
         self.go(next);
         self.report(next.doing().to_owned());
-        if let Some((order_number, answer)) = self.state_order.take() {
-            self.accept(order_number, answer);
+        if let Some((command_number, answer)) = self.state_command.take() {
+            self.accept(command_number, answer);
         }
         match next {
             Seizing => self.claiming = ClaimState::default(),
@@ -515,8 +516,8 @@ impl Driver {
         self.to_commit = vec![state_record.into_iter().chain([SidecarRecord::Migration(facts).into()]).collect()];
     }
 
-    /// Facts of a change of state were made before what an operator ordered, or others wrote, may have become a fact.
-    fn with_orders_kept(&self, mut records: Vec<Record>) -> Vec<Record> {
+    /// Facts of a change of state were made before what an operator requested, or others wrote, may have become a fact.
+    fn with_commands_kept(&self, mut records: Vec<Record>) -> Vec<Record> {
         let present = self.facts();
         for record in &mut records {
             if let Record::Sidecar(SidecarRecord::Migration(facts)) = record {
@@ -546,18 +547,18 @@ impl Driver {
 
     /// Commits the facts unchanged, so that the runtime can add to their history. Does nothing if that could delay anything else.
     fn save_history(&mut self) {
-        let is_free = self.log_work.is_none() && self.to_commit.is_empty() && self.orders.is_empty();
+        let is_free = self.log_work.is_none() && self.to_commit.is_empty() && self.commands.is_empty();
         if self.state.is_steady() && is_free && self.latest().sidecar.migration.is_some() {
             self.commit_facts(None, |_| {});
         }
     }
 
     /// Commits facts without a change of state. The log must be free.
-    fn commit_facts(&mut self, order: Option<u64>, change: impl FnOnce(&mut MigrationFacts)) {
+    fn commit_facts(&mut self, command: Option<u64>, change: impl FnOnce(&mut MigrationFacts)) {
         let mut facts = self.facts();
         change(&mut facts);
         let batches = vec![vec![SidecarRecord::Migration(facts).into()]];
-        self.send_log(LogWork::Facts(order), Work::Commit { batches });
+        self.send_log(LogWork::Facts(command), Work::Commit { batches });
     }
 
     fn send_zk(&mut self, work: Work) {
@@ -594,64 +595,66 @@ impl Driver {
         self.actions.push(Action::Report(text));
     }
 
-    fn accept(&mut self, order_number: u64, answer: &'static str) {
-        self.actions.push(Action::Answer { order_number, answer: Answer::Done(answer) });
+    fn accept(&mut self, command_number: u64, answer: &'static str) {
+        self.actions.push(Action::Answer { command_number, answer: Answer::Done(answer) });
     }
 
-    fn refuse(&mut self, order_number: u64, problems: Vec<Problem>) {
-        self.actions.push(Action::Answer { order_number, answer: Answer::Refused(problems) });
+    fn refuse(&mut self, command_number: u64, problems: Vec<Problem>) {
+        self.actions.push(Action::Answer { command_number, answer: Answer::Refused(problems) });
     }
 
-    /// Orders in the order they came, as long as the log is free and the state can be left.
-    fn serve_orders(&mut self) {
+    /// Commands in the command they came, as long as the log is free and the state can be left.
+    fn serve_commands(&mut self) {
         while self.log_work.is_none() && self.to_commit.is_empty() && self.state != DriverState::Settling {
-            let is_for_the_tree = matches!(self.orders.front(), Some((_, Order::Rollback(_) | Order::Finalize)));
+            let is_for_the_tree = matches!(self.commands.front(), Some((_, Command::Rollback(_) | Command::Finalize)));
             // An undo in `dual` may be about to replace the ZooKeeper that these commands would use.
             let is_replacing = self.state == DriverState::Dual && self.undo_command.is_some();
-            let is_undo = matches!(self.orders.front(), Some((_, Order::Undo { .. })));
+            let is_undo = matches!(self.commands.front(), Some((_, Command::Undo { .. })));
             if (is_for_the_tree && is_replacing) || ((is_for_the_tree || is_undo) && self.is_mirror_beginning()) {
                 return;
             }
             // The rollback waits for the claim, and is refused if that fails.
-            let is_rollback = matches!(self.orders.front(), Some((_, Order::Rollback(_))));
+            let is_rollback = matches!(self.commands.front(), Some((_, Command::Rollback(_))));
             if is_rollback && self.must_claim_before_rollback() && self.wake_at.is_none() {
                 return;
             }
-            let Some((order_number, order)) = self.orders.pop_front() else { return };
+            let Some((command_number, command)) = self.commands.pop_front() else { return };
             if self.kraft_epoch.is_none() {
-                self.actions.push(Action::Answer { order_number, answer: Answer::NotActive });
+                self.actions.push(Action::Answer { command_number, answer: Answer::NotActive });
                 continue;
             }
             if self.state == DriverState::Standby {
-                self.refuse(order_number, vec![wrong_state("this cluster has no migration")]);
+                self.refuse(command_number, vec![wrong_state("this cluster has no migration")]);
                 continue;
             }
-            match order {
-                Order::Start { without_brokers } => self.order_start(order_number, &without_brokers),
-                Order::Rollback(order) => self.order_rollback(order_number, order),
-                Order::Finalize => self.order_finalize(order_number),
-                Order::Undo { zookeeper_connect } => self.order_undo(order_number, zookeeper_connect),
-                Order::CancelUndo => self.order_cancel_undo(order_number),
-                Order::Hold { reason } => self.commit_facts(Some(order_number), |facts| facts.holding = Some(reason)),
-                Order::Monitor(change) => {
-                    self.commit_facts(Some(order_number), |facts| change.apply_to(&mut facts.monitoring));
+            match command {
+                Command::Start { without_brokers } => self.command_start(command_number, &without_brokers),
+                Command::Rollback(command) => self.command_rollback(command_number, command),
+                Command::Finalize => self.command_finalize(command_number),
+                Command::Undo { zookeeper_connect } => self.command_undo(command_number, zookeeper_connect),
+                Command::CancelUndo => self.command_cancel_undo(command_number),
+                Command::Hold { reason } => {
+                    self.commit_facts(Some(command_number), |facts| facts.holding = Some(reason))
                 }
-                Order::Acknowledge if self.facts().foreign_writes.unacknowledged == 0 => {
-                    self.accept(order_number, "there are no external writes to acknowledge");
+                Command::Monitor(change) => {
+                    self.commit_facts(Some(command_number), |facts| change.apply_to(&mut facts.monitoring));
                 }
-                Order::Acknowledge => {
-                    self.commit_facts(Some(order_number), |facts| facts.foreign_writes.acknowledge());
+                Command::Acknowledge if self.facts().foreign_writes.unacknowledged == 0 => {
+                    self.accept(command_number, "there are no external writes to acknowledge");
                 }
-                Order::Resume => {
+                Command::Acknowledge => {
+                    self.commit_facts(Some(command_number), |facts| facts.foreign_writes.acknowledge());
+                }
+                Command::Resume => {
                     self.wake_at = None;
-                    self.commit_facts(Some(order_number), |facts| facts.holding = None);
+                    self.commit_facts(Some(command_number), |facts| facts.holding = None);
                 }
             }
         }
     }
 }
 
-/// An order that does not fit.
+/// A command that does not fit.
 fn wrong_state(reason: &str) -> Problem {
     Problem::new(codes::WRONG_STATE, [reason.to_owned()])
 }

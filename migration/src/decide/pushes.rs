@@ -35,9 +35,9 @@ impl Driver {
     /// A broker must not see the leader epochs that a rollback raises. It would ignore the same epochs from the ZooKeeper controller.
     fn wants_pushes(&self) -> bool {
         let is_in_control = match self.state {
-            Dual | GoingBack | ReadingAhead | ClosingAhead | ClosingDrain | ClosingProof | Finalizing
+            Dual | GoingBack | ReadingAhead | ClosingAhead | ClosingFlush | ClosingProof | Finalizing
             | ReplacingZooKeeper => true,
-            Draining | Evening => !self.rollback.is_evened && self.rollback.up_to_date_brokers.is_none(),
+            Flushing | Evening => !self.rollback.is_evened && self.rollback.up_to_date_brokers.is_none(),
             _ => false,
         };
         is_in_control

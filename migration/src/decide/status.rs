@@ -113,7 +113,7 @@ impl Driver {
         let is_long = self.state.is_frozen()
             || matches!(
                 self.state,
-                DriverState::ReadingAhead | DriverState::ClosingAhead | DriverState::Ordering | DriverState::Undoing
+                DriverState::ReadingAhead | DriverState::ClosingAhead | DriverState::Starting | DriverState::Undoing
             );
         is_long.then(|| self.state.doing().to_owned())
     }

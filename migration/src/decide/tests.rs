@@ -2,10 +2,10 @@
 
 mod apache_brokers;
 mod cluster_id;
+mod commands;
 mod finalize;
 mod foreign;
 mod late_requests;
-mod orders;
 mod restored;
 mod undo;
 mod world;
@@ -17,7 +17,7 @@ use kedge_metadata_store::Progress;
 
 use self::world::World;
 use super::*;
-use crate::{readiness::MigrationZnode, rollback::RollbackOrder, state::MigrationState, verify::Verdict};
+use crate::{readiness::MigrationZnode, rollback::RollbackCommand, state::MigrationState, verify::Verdict};
 
 #[test]
 fn forward_to_dual() {
@@ -42,7 +42,7 @@ fn back_from_dual_and_forward_again_and_finalized() {
     world.start();
     assert_eq!(world.driver.status().generation, 2);
     world.transcript.clear();
-    world.order(Order::Finalize);
+    world.command(Command::Finalize);
     world.run();
     assert_eq!(world.driver.state(), DriverState::Final);
     assert_eq!(world.raft.features.zk_migration_state, ZkMigrationState::PostMigration);
@@ -50,7 +50,7 @@ fn back_from_dual_and_forward_again_and_finalized() {
     insta::assert_snapshot!("finalized", world.transcript);
 }
 
-/// Forward, back and forward to the end with one crash, at every work in turn, before and after it. Orders that the
+/// Forward, back and forward to the end with one crash, at every work in turn, before and after it. Commands that the
 /// crash took along are given again, as an operator would.
 #[test]
 fn a_crash_at_any_point_changes_nothing_but_the_time() {
@@ -73,11 +73,11 @@ fn a_crash_at_any_point_changes_nothing_but_the_time() {
         assert_eq!(world.driver.state(), DriverState::Prepared, "{}", world.transcript);
         assert!(world.controller.kraft_controller_epoch < 0 && world.migration == MigrationZnode::Absent);
         world.assert_agreed();
-        for order in [Order::Start { without_brokers: BTreeSet::new() }, Order::Finalize] {
+        for command in [Command::Start { without_brokers: BTreeSet::new() }, Command::Finalize] {
             for _ in 0..2 {
-                let wanted = if order == Order::Finalize { DriverState::Dual } else { DriverState::Prepared };
+                let wanted = if command == Command::Finalize { DriverState::Dual } else { DriverState::Prepared };
                 if world.driver.state() == wanted {
-                    world.order(order.clone());
+                    world.command(command.clone());
                     world.run();
                 }
             }
@@ -99,10 +99,10 @@ fn rollback_from_every_state_before_final() {
     let mut shown = String::new();
     let mut works = 0;
     loop {
-        // So many works forward, then the order to go back.
+        // So many works forward, then the command to go back.
         let mut world = World::new();
         world.elect();
-        world.order(Order::Start { without_brokers: BTreeSet::new() });
+        world.command(Command::Start { without_brokers: BTreeSet::new() });
         for _ in 0..works {
             if world.works.is_empty() {
                 break;
@@ -154,17 +154,17 @@ fn a_foreign_migration_znode_blocks_and_the_tree_stays_untouched() {
 fn a_hold_stops_at_the_gate_and_resume_passes_it() {
     let mut world = World::new();
     world.elect();
-    world.order(Order::Hold { reason: "change freeze".to_owned() });
+    world.command(Command::Hold { reason: "change freeze".to_owned() });
     world.run();
     world.start();
     assert_eq!(world.driver.status().word.to_string(), "holding(change freeze)");
     assert_eq!(world.controller.controller_id, Some(1));
-    world.order(Order::Resume);
+    world.command(Command::Resume);
     world.run();
     assert_eq!(world.driver.state(), DriverState::Dual);
-    world.order(Order::Hold { reason: "soak".to_owned() });
+    world.command(Command::Hold { reason: "soak".to_owned() });
     world.run();
-    world.order(Order::Finalize);
+    world.command(Command::Finalize);
     world.run();
     assert!(world.answers.last().is_some_and(|answer| answer.contains("KM607")), "{:?}", world.answers);
     assert_eq!(world.driver.state(), DriverState::Dual);
@@ -208,13 +208,13 @@ fn joining_waits_for_every_broker_and_controller_and_names_who_is_missing() {
         assert_eq!((world.driver.state(), world.driver.status().waiting), (DriverState::Dual, None));
     }
     insta::assert_snapshot!(shown);
-    // Whom the order leaves out by name is not waited for.
+    // Whom the command leaves out by name is not waited for.
     let mut world = World::new();
     world.elect();
     let mut fleet = world.driver.fleet.clone();
     fleet.brokers.get_mut(&2).expect("broker 2 is there").is_alive = false;
     world.tell(Event::Fleet(fleet));
-    world.order(Order::Start { without_brokers: BTreeSet::from([2]) });
+    world.command(Command::Start { without_brokers: BTreeSet::from([2]) });
     world.run();
     assert_eq!(world.driver.state(), DriverState::Dual);
 }
@@ -222,7 +222,7 @@ fn joining_waits_for_every_broker_and_controller_and_names_who_is_missing() {
 fn deletion_queued_at_the_claim() -> World {
     let mut world = World::new();
     world.elect();
-    world.order(Order::Start { without_brokers: BTreeSet::new() });
+    world.command(Command::Start { without_brokers: BTreeSet::new() });
     while world.driver.state() != DriverState::Seizing {
         world.work();
     }
@@ -234,12 +234,12 @@ fn deletion_queued_at_the_claim() -> World {
 fn a_rollback_or_a_failover_during_a_hand_back_ends_the_migration_with_a_reason() {
     for fails_over in [false, true] {
         let mut world = deletion_queued_at_the_claim();
-        while world.driver.state() != DriverState::HandingOver {
+        while world.driver.state() != DriverState::Transferring {
             world.work();
         }
         match fails_over {
             true => world.elect(),
-            false => world.order(Order::Rollback(RollbackOrder::default())),
+            false => world.command(Command::Rollback(RollbackCommand::default())),
         }
         world.run();
         let status = world.driver.status();
@@ -272,7 +272,7 @@ fn finalize_lists_what_is_missing() {
     fleet.brokers.get_mut(&2).expect("there").follows_log = false;
     fleet.controllers.insert(101, false);
     world.tell(Event::Fleet(fleet));
-    world.order(Order::Finalize);
+    world.command(Command::Finalize);
     world.run();
     insta::assert_snapshot!(world.answers.last().expect("answered"), @"KM606 brokers that have not switched to the metadata log (1): broker 2; KM302 controllers that are not ready for a migration (1): controller 101");
 }
@@ -288,7 +288,7 @@ fn with_zookeeper_down_a_new_leader_rules_and_the_rollback_is_refused() {
     // Dual and not frozen: the controller decides, the mirror waits.
     assert_eq!(world.driver.state(), DriverState::Dual);
     assert!(!world.driver.is_frozen && world.driver.status().mirror_lag.is_none());
-    world.order(Order::Rollback(RollbackOrder::default()));
+    world.command(Command::Rollback(RollbackCommand::default()));
     world.run();
     assert!(world.answers.last().is_some_and(|answer| answer.contains("KM602")), "{:?}", world.answers);
     assert!(world.driver.status().waiting.is_some());
@@ -318,7 +318,7 @@ fn a_rollback_whose_sides_never_agree_is_given_up_and_says_why() {
         (code.as_deref(), why.as_str()),
         (Some("KM603"), "KM603 the metadata in ZooKeeper and in the quorum differs (1): partitions a-0")
     );
-    // A new leader knows the code, and the next order forgets it.
+    // A new leader knows the code, and the next command forgets it.
     world.elect();
     world.run();
     assert!(given_up(&world).1.starts_with("KM603 "), "{:?}", given_up(&world));
@@ -350,7 +350,7 @@ fn a_freeze_lasts_as_long_as_zookeeper_answers() {
         let mut world = World::new();
         world.elect();
         world.start();
-        world.order(Order::Rollback(RollbackOrder::default()));
+        world.command(Command::Rollback(RollbackCommand::default()));
         while world.driver.state() != DriverState::Proving {
             world.now += 60_000;
             world.work();
@@ -400,7 +400,7 @@ fn only_what_changed_is_left_for_the_freeze() {
 fn a_late_reply_of_another_term_is_not_heard() {
     let mut world = World::new();
     world.elect();
-    world.order(Order::Start { without_brokers: BTreeSet::new() });
+    world.command(Command::Start { without_brokers: BTreeSet::new() });
     let (ticket, _) = world.works.pop_front().expect("the facts are being committed");
     world.tell(Event::Deposed);
     let before = world.driver.state();

@@ -26,7 +26,7 @@ use crate::{
 /// An undo that waits for the result of its checks.
 #[derive(Clone, Debug)]
 pub(super) struct UndoCommand {
-    pub(super) order_number: u64,
+    pub(super) command_number: u64,
     zookeeper_connect: String,
 }
 
@@ -57,12 +57,12 @@ impl Destination {
 }
 
 impl Driver {
-    pub(super) fn order_undo(&mut self, order_number: u64, zookeeper_connect: String) {
+    pub(super) fn command_undo(&mut self, command_number: u64, zookeeper_connect: String) {
         let running = undo::facts(self.latest()).filter(|undo| undo.is_in_progress);
         let is_stalled = self.state == DriverState::Dual && self.mirror_problem().is_some();
         let reason = match running {
             Some(undo) if undo.zookeeper_connect == zookeeper_connect => {
-                return self.accept(order_number, "the undo is already in progress");
+                return self.accept(command_number, "the undo is already in progress");
             }
             Some(undo) if !is_stalled => {
                 format!("an undo to {} is in progress; cancel it first", undo.zookeeper_connect)
@@ -73,11 +73,11 @@ impl Driver {
             _ if self.undo_command.is_some() => "another undo is being checked".to_owned(),
             _ => {
                 self.wake_at = None;
-                self.undo_command = Some(UndoCommand { order_number, zookeeper_connect });
+                self.undo_command = Some(UndoCommand { command_number, zookeeper_connect });
                 return;
             }
         };
-        self.refuse(order_number, vec![wrong_state(&reason)]);
+        self.refuse(command_number, vec![wrong_state(&reason)]);
     }
 
     pub(super) fn pump_undo_checks(&mut self) {
@@ -87,17 +87,17 @@ impl Driver {
     }
 
     pub(super) fn undo_checked(&mut self, findings: &UndoFindings) {
-        let Some(UndoCommand { order_number, zookeeper_connect }) = self.undo_command.take() else { return };
+        let Some(UndoCommand { command_number, zookeeper_connect }) = self.undo_command.take() else { return };
         let problems = findings.problems(self.latest(), self.settings.can_hold);
         if problems.iter().any(Problem::is_blocking) {
-            return self.refuse(order_number, problems);
+            return self.refuse(command_number, problems);
         }
         let is_dual = self.state == DriverState::Dual;
         let (next, configs) = match is_dual {
             true => {
                 (DriverState::ReplacingZooKeeper, vec![undo::zookeeper_connect_record(Some(zookeeper_connect.clone()))])
             }
-            false => (DriverState::OrderingUndo, first_records(self.latest(), &zookeeper_connect)),
+            false => (DriverState::StartingUndo, first_records(self.latest(), &zookeeper_connect)),
         };
         // The claim belongs to the former ZooKeeper, but brokers may have seen its epoch.
         let highest_epoch = self.highest_zk_controller_epoch().max(findings.highest_zk_controller_epoch());
@@ -119,7 +119,7 @@ impl Driver {
             facts.highest_zk_controller_epoch = highest_epoch;
         });
         self.to_commit[0].extend(configs);
-        self.state_order = Some((order_number, "writing the metadata to ZooKeeper"));
+        self.state_command = Some((command_number, "writing the metadata to ZooKeeper"));
     }
 
     /// Whether ZooKeeper is one that an undo has named, and that may still be empty.
@@ -204,15 +204,15 @@ impl Driver {
     }
 
     /// What was written to ZooKeeper stays there, under the quorum's claim.
-    pub(super) fn order_cancel_undo(&mut self, order_number: u64) {
+    pub(super) fn command_cancel_undo(&mut self, command_number: u64) {
         if self.state != DriverState::Undoing {
             let reason = format!("no undo is in progress; the state is {}", self.status().word);
-            return self.refuse(order_number, vec![wrong_state(&reason)]);
+            return self.refuse(command_number, vec![wrong_state(&reason)]);
         }
         self.zk_work = None;
         self.blocked.clear();
         self.commit_and_go(DriverState::CancelingUndo, None, |facts| facts.undo = None);
         self.to_commit[0].push(undo::zookeeper_connect_record(None));
-        self.state_order = Some((order_number, "the undo was canceled, and the migration stays finalized"));
+        self.state_command = Some((command_number, "the undo was canceled, and the migration stays finalized"));
     }
 }

@@ -30,7 +30,7 @@ pub struct VoterFacts {
 /// A command for one voter.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-pub enum VoterOrder {
+pub enum VoterCommand {
     /// For a follower: leave openraft, so that Apache Kafka can start on its directory.
     Release,
     /// For the leader: seal the log, and let an Apache Kafka voter become the leader.
@@ -76,10 +76,10 @@ pub enum Leader {
 pub enum Plan {
     /// Its goal is already reached. The text says so.
     Nothing(String),
-    /// Send this order to these voters.
+    /// Send this command to these voters.
     Send {
-        /// The order.
-        order: VoterOrder,
+        /// The command.
+        command: VoterCommand,
         /// The voters.
         to: Vec<BrokerId>,
     },
@@ -163,7 +163,7 @@ impl Voters {
         } else if remaining < self.majority() {
             Err(refuse(&format!("is needed: Kedge must keep {} of the {} voters", self.majority(), self.0.len())))
         } else {
-            Ok(Plan::Send { order: VoterOrder::Release, to: vec![voter_id] })
+            Ok(Plan::Send { command: VoterCommand::Release, to: vec![voter_id] })
         }
     }
 
@@ -186,7 +186,7 @@ impl Voters {
         if self.kedge().count() == self.0.len() {
             return Err(Problem::new(codes::HANDOVER_NO_SUCCESSOR, ["every voter runs Kedge".to_owned()]));
         }
-        Ok(Plan::Send { order: VoterOrder::Start, to: vec![leader_id] })
+        Ok(Plan::Send { command: VoterCommand::Start, to: vec![leader_id] })
     }
 
     /// Plans the change of the leader from Apache Kafka to Kedge.
@@ -214,8 +214,8 @@ impl Voters {
             return Err(Problem::new(codes::HANDOVER_NO_MAJORITY, [count].into_iter().chain(reasons)));
         }
         let statuses: Vec<VoterStatus> = ready.iter().map(|(_, status)| **status).collect();
-        let order = VoterOrder::Take { generation: generation_for_take(&statuses) };
-        Ok(Plan::Send { order, to: ready.into_iter().map(|(id, _)| id).collect() })
+        let command = VoterCommand::Take { generation: generation_for_take(&statuses) };
+        Ok(Plan::Send { command, to: ready.into_iter().map(|(id, _)| id).collect() })
     }
 }
 

@@ -110,7 +110,7 @@ impl Board {
                 );
                 self.note(text, now);
             }
-            (_, state) if !matches!(state, DriverState::Ordering | DriverState::Relisting | Committing) => {
+            (_, state) if !matches!(state, DriverState::Starting | DriverState::Relisting | Committing) => {
                 (self.claiming_since, self.staging_since) = (None, None);
             }
             _ => {}

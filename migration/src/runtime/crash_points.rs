@@ -1,4 +1,4 @@
-//! Named places of the move on the active controller, in the order a migration forward and back passes them. A build with
+//! Named places of the move on the active controller, in the command a migration forward and back passes them. A build with
 //! the server's feature `crash-points` can be made to die at each. Pure.
 
 use crate::{
@@ -73,8 +73,8 @@ pub fn at_work(state: DriverState, work: &Work, side: Side) -> Option<&'static s
         (Joining, Work::Commit { .. }, After) => "fwd1-ordered",
         (_, Work::Stage, Before) => "fwd2-before-staging",
         (_, Work::Stage, After) => "fwd2-staged",
-        (Ordering, Work::Commit { .. }, Before) => "fwd2-before-intent",
-        (Ordering, Work::Commit { .. }, After) => "fwd2-intent",
+        (Starting, Work::Commit { .. }, Before) => "fwd2-before-intent",
+        (Starting, Work::Commit { .. }, After) => "fwd2-intent",
         (Seizing, Work::Seize { .. }, Before) => "fwd2-before-claim",
         (Seizing, Work::Seize { .. }, After) => "fwd2-claimed",
         (Relisting, Work::Relist { .. }, After) => "fwd2-relisted",
@@ -94,14 +94,14 @@ pub fn at_work(state: DriverState, work: &Work, side: Side) -> Option<&'static s
         (Proving, Work::Verify, After) => "back3-proved",
         (Returning, Work::Commit { .. }, Before) => "back4-before-return",
         (Returning, Work::Commit { .. }, After) => "back4-returned",
-        (HandingOver, Work::HandOver { .. } | Work::Release { .. }, Before) => "back5-before-hand-over",
-        (HandingOver, Work::HandOver { .. } | Work::Release { .. }, After) => "back5-handed-over",
+        (Transferring, Work::Transfer { .. } | Work::Release { .. }, Before) => "back5-before-hand-over",
+        (Transferring, Work::Transfer { .. } | Work::Release { .. }, After) => "back5-handed-over",
         (Ending, Work::Commit { .. }, Before) => "back7-before-end",
         (Ending, Work::Commit { .. }, After) => "back7-ended",
         (Finalizing, Work::Commit { .. }, Before) => "end-before-final",
         (Finalizing, Work::Commit { .. }, After) => "end-final",
-        (OrderingUndo, Work::Commit { .. }, Before) => "undo-before-order",
-        (OrderingUndo, Work::Commit { .. }, After) => "undo-ordered",
+        (StartingUndo, Work::Commit { .. }, Before) => "undo-before-order",
+        (StartingUndo, Work::Commit { .. }, After) => "undo-ordered",
         (Undoing, Work::Initialize(_), After) => "undo-initialized",
         (Undoing, Work::Seize { .. }, After) => "undo-claimed",
         (Undoing, Work::Apply { .. }, After) => "undo-written",
@@ -114,9 +114,9 @@ pub fn at_work(state: DriverState, work: &Work, side: Side) -> Option<&'static s
 /// The place at a change of state; `freezes` says that the controller was frozen with it.
 pub fn at_change(before: DriverState, after: DriverState, freezes: bool) -> Option<&'static str> {
     match (before, after) {
-        (_, Draining | Evening) if freezes => Some("back2-frozen"),
+        (_, Flushing | Evening) if freezes => Some("back2-frozen"),
         (before, Prepared) if before != Prepared => Some("fwd0-prepared"),
-        (HandingOver, Ending) => Some("back6-broker-rules"),
+        (Transferring, Ending) => Some("back6-broker-rules"),
         _ => None,
     }
 }

@@ -1,4 +1,4 @@
-//! The way to a running migration runtime ([`super::start`]): status, orders, comparisons.
+//! The way to a running migration runtime ([`super::start`]): status, commands, comparisons.
 
 use std::{sync::Arc, time::Duration};
 
@@ -8,27 +8,27 @@ use tokio::sync::{mpsc, oneshot};
 
 use super::{
     board::{Board, NodeFacts},
-    orders,
+    commands,
     ports::Ports,
 };
 use crate::{
     canary::CanaryReport,
     codes,
-    decide::{Answer, Order},
+    decide::{Answer, Command},
     node_api::{MigrationStatus, NodeReply, NodeRequest, ProblemView},
     readiness::{self, Findings, Problem},
     verify::Proof,
 };
 
-/// How long the commit of an order is waited for. After it the outcome is not known.
-const ORDER_TIMEOUT: Duration = Duration::from_secs(40);
+/// How long the commit of a command is waited for. After it the outcome is not known.
+const COMMAND_TIMEOUT: Duration = Duration::from_secs(40);
 
 /// What the runtime is asked.
-pub(super) enum Command {
-    /// Carry an order out.
-    Order { order: Order, issuer: Issuer, answer: oneshot::Sender<Answer> },
+pub(super) enum Request {
+    /// Carry a command out.
+    Command { command: Command, issuer: Issuer, answer: oneshot::Sender<Answer> },
     /// What the driver would refuse it with; none while this controller is not active.
-    Preview { order: Order, answer: oneshot::Sender<Option<Vec<Problem>>> },
+    Preview { command: Command, answer: oneshot::Sender<Option<Vec<Problem>>> },
     /// What is found before a start.
     Findings { answer: oneshot::Sender<Result<Box<Findings>, String>> },
     /// The steps and the problems of an undo to this ZooKeeper; none while this controller is not active.
@@ -40,7 +40,7 @@ pub(super) enum Command {
 /// See the module. Cheap to clone.
 #[derive(Clone)]
 pub struct MigrationHandle {
-    pub(super) commands: mpsc::Sender<Command>,
+    pub(super) requests: mpsc::Sender<Request>,
     pub(super) board: Arc<Mutex<Board>>,
     pub(super) ports: Ports,
     pub(super) cluster_id: String,
@@ -86,22 +86,24 @@ impl MigrationHandle {
         self.board().monitor.canary_reported(report, (self.ports.clock)());
     }
 
-    /// Answers [`NodeRequest::Status`], [`NodeRequest::Order`] and [`NodeRequest::Verify`]; none for anything else.
+    /// Answers [`NodeRequest::Status`], [`NodeRequest::Command`] and [`NodeRequest::Verify`]; none for anything else.
     pub async fn answer(&self, request: NodeRequest, issuer: Issuer) -> Option<NodeReply> {
         let status = self.status();
         let not_active = NodeReply::NotActive { leader: status.leader.clone() };
         match request {
             NodeRequest::Status => Some(NodeReply::Status(Box::new(status))),
-            NodeRequest::Order { .. } | NodeRequest::Verify if !status.is_active => Some(not_active),
-            NodeRequest::Order { cluster_id, .. } if cluster_id != self.cluster_id => {
+            NodeRequest::Command { .. } | NodeRequest::Verify if !status.is_active => Some(not_active),
+            NodeRequest::Command { cluster_id, .. } if cluster_id != self.cluster_id => {
                 let ids = format!("this is cluster {}, but the command is for cluster {cluster_id}", self.cluster_id);
                 Some(refused(&[Problem::new(codes::CLUSTER_ID, [ids])]))
             }
-            NodeRequest::Order { execute: true, order, .. } => {
-                Some(self.execute(order, issuer).await.unwrap_or(not_active))
+            NodeRequest::Command { execute: true, command, .. } => {
+                Some(self.execute(command, issuer).await.unwrap_or(not_active))
             }
-            NodeRequest::Order { execute: false, order, .. } => Some(self.preview(order).await.unwrap_or(not_active)),
-            NodeRequest::Verify => Some(match self.ask(|answer| Command::Verify { answer }).await {
+            NodeRequest::Command { execute: false, command, .. } => {
+                Some(self.preview(command).await.unwrap_or(not_active))
+            }
+            NodeRequest::Verify => Some(match self.ask(|answer| Request::Verify { answer }).await {
                 None => not_active,
                 Some(Ok(proof)) => NodeReply::Verified { proof: Box::new(proof) },
                 Some(Err(reason)) => refused(&[Problem::new(codes::NOT_COMPARABLE, [reason])]),
@@ -116,23 +118,23 @@ impl MigrationHandle {
             | NodeRequest::TakeOver { .. }
             | NodeRequest::HandoverCluster
             | NodeRequest::HandoverVoter
-            | NodeRequest::HandoverOrder { .. }
+            | NodeRequest::HandoverCommand { .. }
             | NodeRequest::HandoverBroker
             | NodeRequest::Balance(_) => None,
         }
     }
 
     /// None if the runtime has ended.
-    async fn ask<T>(&self, command: impl FnOnce(oneshot::Sender<T>) -> Command) -> Option<T> {
+    async fn ask<T>(&self, request: impl FnOnce(oneshot::Sender<T>) -> Request) -> Option<T> {
         let (answer, answered) = oneshot::channel();
-        self.commands.send(command(answer)).await.ok()?;
+        self.requests.send(request(answer)).await.ok()?;
         answered.await.ok()
     }
 
-    async fn execute(&self, order: Order, issuer: Issuer) -> Option<NodeReply> {
+    async fn execute(&self, command: Command, issuer: Issuer) -> Option<NodeReply> {
         // A finalization reads the whole tree first. The driver gives it up if ZooKeeper is silent, or its term ends.
-        let time_limit = if order == Order::Finalize { Duration::MAX } else { ORDER_TIMEOUT };
-        let answered = self.ask(|answer| Command::Order { order, issuer, answer });
+        let time_limit = if command == Command::Finalize { Duration::MAX } else { COMMAND_TIMEOUT };
+        let answered = self.ask(|answer| Request::Command { command, issuer, answer });
         Some(match tokio::time::timeout(time_limit, answered).await {
             Ok(answered) => match answered? {
                 Answer::Done(text) => NodeReply::Done { text: text.to_owned() },
@@ -143,29 +145,29 @@ impl MigrationHandle {
                 },
             },
             Err(_) => {
-                let seconds = ORDER_TIMEOUT.as_secs();
+                let seconds = COMMAND_TIMEOUT.as_secs();
                 NodeReply::Unknown { text: format!("the command was received but not committed within {seconds} s") }
             }
         })
     }
 
-    async fn preview(&self, order: Order) -> Option<NodeReply> {
-        let asked = order.clone();
-        let mut problems = self.ask(|answer| Command::Preview { order: asked, answer }).await??;
-        if let (Order::Start { without_brokers }, true) = (&order, problems.is_empty()) {
-            match self.ask(|answer| Command::Findings { answer }).await? {
+    async fn preview(&self, command: Command) -> Option<NodeReply> {
+        let asked = command.clone();
+        let mut problems = self.ask(|answer| Request::Preview { command: asked, answer }).await??;
+        if let (Command::Start { without_brokers }, true) = (&command, problems.is_empty()) {
+            match self.ask(|answer| Request::Findings { answer }).await? {
                 Ok(mut findings) => {
                     findings.without_brokers = without_brokers.clone();
-                    // The order arms them first.
+                    // The command arms them first.
                     findings.arming_follows = true;
                     problems = readiness::check(&findings);
                 }
                 Err(reason) => problems.push(Problem::new(codes::NOT_COMPARABLE, [reason])),
             }
         }
-        let mut steps = orders::steps(&order);
-        if let (Order::Undo { zookeeper_connect }, true) = (order, problems.is_empty()) {
-            (steps, problems) = self.ask(|answer| Command::PreviewUndo { zookeeper_connect, answer }).await??;
+        let mut steps = commands::steps(&command);
+        if let (Command::Undo { zookeeper_connect }, true) = (command, problems.is_empty()) {
+            (steps, problems) = self.ask(|answer| Request::PreviewUndo { zookeeper_connect, answer }).await??;
         }
         Some(NodeReply::Preview { steps, problems: problems.iter().map(ProblemView::from).collect() })
     }

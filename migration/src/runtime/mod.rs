@@ -1,19 +1,19 @@
 //! The driver's shell: one task per controller process that feeds [`crate::decide::Driver`] and carries out what it says.
 //!
 //! - [`ports`]: what it needs of the process. [`handle`]: how it is asked. [`crash_points`]: where a test lets it die.
-//! - `works`: one work carried out. `fleet`: who takes part. `board`: the status and its timeline, with `progress`. `orders`:
+//! - `works`: one work carried out. `fleet`: who takes part. `board`: the status and its timeline, with `progress`. `commands`:
 //!   previews. `undo`: the checks before an undo. `monitoring`: the history and the guard rails.
 //!
-//! What the driver is owed ([`crate::decide`]): works of each kind run one at a time in the order they were given, each in
+//! What the driver is owed ([`crate::decide`]): works of each kind run one at a time in the command they were given, each in
 //! a task of its own, so that a slow ZooKeeper never keeps the runtime from hearing of a deposition. What the quorum
 //! committed is told before any reply: the feed holds it by then, and is looked at first.
 
 mod board;
+mod commands;
 pub mod crash_points;
 mod fleet;
 pub mod handle;
 mod monitoring;
-mod orders;
 pub mod ports;
 mod progress;
 mod undo;
@@ -42,12 +42,12 @@ pub use handle::MigrationHandle;
 use self::{
     board::Board,
     crash_points::Side,
-    handle::Command,
+    handle::Request,
     ports::{Feed, Ports},
     works::Worker,
 };
 use crate::{
-    decide::{Action, Answer, Driver, Event, Fleet, Loaded, Order, Reply, Settings, Ticket, Work},
+    decide::{Action, Answer, Command, Driver, Event, Fleet, Loaded, Reply, Settings, Ticket, Work},
     monitor::Monitor,
     reconcile::CanHold,
     state::{DriverState, MigrationState},
@@ -57,7 +57,7 @@ use crate::{
 const COMMANDS_MAX: usize = 64;
 /// Pause between two looks at the fleet.
 const FLEET_INTERVAL: Duration = Duration::from_secs(1);
-/// How long what a preview has read of the tree is kept for the order that may follow.
+/// How long what a preview has read of the tree is kept for the command that may follow.
 const PREVIEW_KEPT: Duration = Duration::from_secs(120);
 /// Shortest sleep before a tick: a driver that is overdue and waits for a commit asks for one at once.
 const TICK_MIN: Duration = Duration::from_millis(20);
@@ -67,7 +67,7 @@ const TICK_MAX: Duration = Duration::from_secs(3600);
 /// What a runtime is made of.
 #[derive(Clone)]
 pub struct MigrationConfig {
-    /// The cluster; orders for another one are refused.
+    /// The cluster; commands for another one are refused.
     pub cluster_id: String,
     /// The driver's settings.
     pub settings: Settings,
@@ -80,11 +80,11 @@ pub struct MigrationConfig {
 /// Starts the runtime. The task ends when every handle and the feed's sender are gone; if it panics, the driver met what it
 /// must not live with, and the process has to go.
 pub fn start(config: MigrationConfig) -> (MigrationHandle, JoinHandle<()>) {
-    let (sender, commands) = mpsc::channel(COMMANDS_MAX);
+    let (sender, requests) = mpsc::channel(COMMANDS_MAX);
     let driver = Driver::new(config.settings);
     let board = Arc::new(Mutex::new(Board::new(&driver, (config.ports.clock)())));
     let handle = MigrationHandle {
-        commands: sender,
+        requests: sender,
         board: board.clone(),
         ports: config.ports.clone(),
         cluster_id: config.cluster_id.clone(),
@@ -108,7 +108,7 @@ pub fn start(config: MigrationConfig) -> (MigrationHandle, JoinHandle<()>) {
         undo: None,
         terms: 0,
         heard: None,
-        commands,
+        requests,
         board,
         zookeeper: Lane::default(),
         log: Lane::default(),
@@ -123,8 +123,8 @@ pub fn start(config: MigrationConfig) -> (MigrationHandle, JoinHandle<()>) {
         followers: 0,
         previewed_at: None,
         started: Instant::now(),
-        last_order: 0,
-        orders: BTreeMap::new(),
+        last_command: 0,
+        commands: BTreeMap::new(),
     };
     (handle, tokio::spawn(runtime.run()))
 }
@@ -148,9 +148,9 @@ struct Done {
     reply: Option<(Ticket, Reply)>,
 }
 
-/// An order that the driver has not answered yet.
-struct PendingOrder {
-    order: Order,
+/// A command that the driver has not answered yet.
+struct PendingCommand {
+    command: Command,
     issuer: Issuer,
     /// None for the guard rails.
     answer: Option<oneshot::Sender<Answer>>,
@@ -168,7 +168,7 @@ struct MigrationRuntime {
     terms: u64,
     /// How many changes of the term the driver has heard of; none while it does not lead.
     heard: Option<u64>,
-    commands: mpsc::Receiver<Command>,
+    requests: mpsc::Receiver<Request>,
     board: Arc<Mutex<Board>>,
     zookeeper: Lane,
     log: Lane,
@@ -190,8 +190,8 @@ struct MigrationRuntime {
     previewed_at: Option<Instant>,
     /// The start of the driver's clock.
     started: Instant,
-    last_order: u64,
-    orders: BTreeMap<u64, PendingOrder>,
+    last_command: u64,
+    commands: BTreeMap<u64, PendingCommand>,
 }
 
 impl MigrationRuntime {
@@ -217,9 +217,9 @@ impl MigrationRuntime {
                     self.follow_feed().await;
                     self.done(done).await;
                 }
-                command = self.commands.recv() => match command {
+                request = self.requests.recv() => match request {
                     None => return,
-                    Some(command) => self.obey(command).await,
+                    Some(request) => self.obey(request).await,
                 },
                 Some(gathered) = self.gathering.join_next() => {
                     if let Ok(fleet) = gathered {
@@ -396,7 +396,7 @@ impl MigrationRuntime {
                 let lane = if work.is_for_the_log() { &mut self.log } else { &mut self.zookeeper };
                 lane.waiting.push_back(Job::Work(ticket, work));
             }
-            Action::Answer { order_number, answer } => {
+            Action::Answer { command_number, answer } => {
                 let now = self.now();
                 match &answer {
                     Answer::Done(text) => self.board().note(format!("command accepted: {text}"), now),
@@ -409,7 +409,7 @@ impl MigrationRuntime {
                     }
                     Answer::Unknown => self.board().note("the outcome of the command is unknown", now),
                 }
-                if let Some(waiting) = self.orders.remove(&order_number).and_then(|pending| pending.answer) {
+                if let Some(waiting) = self.commands.remove(&command_number).and_then(|pending| pending.answer) {
                     // Whoever asked may have given up.
                     let _ = waiting.send(answer);
                 }
@@ -530,31 +530,31 @@ impl MigrationRuntime {
         self.monitor().await;
     }
 
-    async fn order(&mut self, order: Order, issuer: Issuer, answer: Option<oneshot::Sender<Answer>>) {
-        self.last_order += 1;
-        let order_number = self.last_order;
+    async fn command(&mut self, command: Command, issuer: Issuer, answer: Option<oneshot::Sender<Answer>>) {
+        self.last_command += 1;
+        let command_number = self.last_command;
         let source = if issuer.is_guard_rail { " from the guard rails" } else { "" };
         let now = self.now();
-        self.board().note(format!("command received{source}: {order}"), now);
-        self.orders.insert(order_number, PendingOrder { order: order.clone(), issuer, answer });
-        self.tell(Event::Order { order_number, order }).await;
+        self.board().note(format!("command received{source}: {command}"), now);
+        self.commands.insert(command_number, PendingCommand { command: command.clone(), issuer, answer });
+        self.tell(Event::Command { command_number, command }).await;
     }
 
-    async fn obey(&mut self, command: Command) {
-        match command {
-            Command::Order { order, issuer, answer } => {
+    async fn obey(&mut self, request: Request) {
+        match request {
+            Request::Command { command, issuer, answer } => {
                 self.follow_feed().await;
                 // After a `resume`, the guard rails may not have looked again yet.
-                if order == Order::Finalize {
+                if command == Command::Finalize {
                     self.monitor().await;
                 }
-                self.order(order, issuer, Some(answer)).await;
+                self.command(command, issuer, Some(answer)).await;
             }
-            Command::Preview { order, answer } => {
-                let refusal = self.heard.map(|_| orders::refusal(&self.driver, order, self.monotonic_now()));
+            Request::Preview { command, answer } => {
+                let refusal = self.heard.map(|_| commands::refusal(&self.driver, command, self.monotonic_now()));
                 let _ = answer.send(refusal);
             }
-            Command::Findings { answer } => {
+            Request::Findings { answer } => {
                 self.previewed_at = Some(Instant::now());
                 let worker = self.worker.clone();
                 tokio::spawn(async move {
@@ -562,7 +562,7 @@ impl MigrationRuntime {
                     let _ = answer.send(found.map(Box::new).map_err(|error| error.to_string()));
                 });
             }
-            Command::PreviewUndo { zookeeper_connect, answer } => {
+            Request::PreviewUndo { zookeeper_connect, answer } => {
                 let worker = self.worker.clone();
                 let can_hold = self.can_hold;
                 tokio::spawn(async move {
@@ -571,7 +571,7 @@ impl MigrationRuntime {
                     let _ = answer.send(Some((findings.steps(&term.image), findings.problems(&term.image, can_hold))));
                 });
             }
-            Command::Verify { answer } => {
+            Request::Verify { answer } => {
                 let worker = self.worker.clone();
                 tokio::spawn(async move {
                     let _ = answer.send(worker.verify(false).await);

@@ -1,21 +1,22 @@
-//! Connects the [`Monitor`](crate::monitor::Monitor) to the driver's commits and orders.
+//! Connects the [`Monitor`](crate::monitor::Monitor) to the driver's commits and commands.
 
 use kedge_metadata_state::{Record, SidecarRecord, history::Issuer};
 
 use super::{MigrationRuntime, fleet};
 use crate::{
-    decide::{Event, Order},
+    decide::{Command, Event},
     verify,
 };
 
 impl MigrationRuntime {
     /// Adds the history to a commit of the driver.
     pub(super) fn stamp(&self, batches: &mut [Vec<Record>]) {
-        let pending = self.driver.order_being_committed().and_then(|order_number| self.orders.get(&order_number));
-        let command = pending.map(|pending| (&pending.order, &pending.issuer));
+        let pending =
+            self.driver.command_being_committed().and_then(|command_number| self.commands.get(&command_number));
+        let request = pending.map(|pending| (&pending.command, &pending.issuer));
         for record in batches.iter_mut().flatten() {
             if let Record::Sidecar(SidecarRecord::Migration(facts)) = record {
-                self.board().monitor.stamp(facts, command, self.now(), self.monotonic_now());
+                self.board().monitor.stamp(facts, request, self.now(), self.monotonic_now());
             }
         }
     }
@@ -48,14 +49,14 @@ impl MigrationRuntime {
         self.board().broker_addresses = addresses.into_values().collect();
         self.check_rollback();
         // The outcome of a hold or a resume that is being committed decides whether another hold is needed.
-        if self.orders.values().any(|pending| matches!(pending.order, Order::Hold { .. } | Order::Resume)) {
+        if self.commands.values().any(|pending| matches!(pending.command, Command::Hold { .. } | Command::Resume)) {
             return;
         }
         let mirror_lag = self.board().mirror_lag();
         let reason = self.board().monitor.check_health(&term.image, mirror_lag, now);
         if let Some(reason) = reason {
             let issuer = Issuer { is_guard_rail: true, ..Issuer::default() };
-            self.order(Order::Hold { reason }, issuer, None).await;
+            self.command(Command::Hold { reason }, issuer, None).await;
         } else if self.board().monitor.needs_saving(now) {
             self.tell(Event::SaveHistory).await;
         }

@@ -174,7 +174,7 @@ pub trait FleetPort: Send + Sync {
     /// [`crate::node_api::NodeRequest::ReadAhead`] to one of them. Ends when it has read, or does not answer.
     async fn read_ahead(&self, address: &str);
     /// [`crate::node_api::NodeRequest::TakeOver`] to one of them.
-    async fn hand_over(
+    async fn transfer(
         &self,
         address: &str,
         cluster_id: &str,

@@ -30,7 +30,7 @@ const LAST_PUSHES_INTERVAL: Duration = Duration::from_millis(10);
 /// have been writing.
 const VERIFY_ATTEMPTS_MAX: u32 = 5;
 const VERIFY_PAUSE: Duration = Duration::from_millis(300);
-/// Differences that an order is answered with; `kedge migrate verify` lists more.
+/// Differences that a command is answered with; `kedge migrate verify` lists more.
 const DIFFERENCES_TOLD_MAX: usize = 20;
 
 /// What a work is done with.
@@ -61,7 +61,9 @@ impl Worker {
             Work::Seize { kraft_epoch, controller_epoch_zk_version } => {
                 Reply::Claimed(mirror.seize(self.controller_id, kraft_epoch, controller_epoch_zk_version).await)
             }
-            Work::Adopt { kraft_epoch } => Reply::Claimed(mirror.adopt(self.controller_id, kraft_epoch).await),
+            Work::InheritClaim { kraft_epoch } => {
+                Reply::Claimed(mirror.inherit_claim(self.controller_id, kraft_epoch).await)
+            }
             Work::Relist { claim } => Reply::Listed(mirror.barrier_and_relist(&claim).await.map(Listing::from)),
             Work::Commit { batches } => Reply::Commit(quorum.commit(self.kraft_epoch, batches).await),
             Work::Reload => Reply::Loaded(self.reload()),
@@ -77,8 +79,8 @@ impl Worker {
                 Ok(proof) => Reply::Verified(proof.verdict, why(&proof)),
                 Err(reason) => Reply::Verified(Verdict::NotComparable, vec![reason]),
             },
-            Work::HandOver { successor, highest_stamp, controller_epoch_zk_version } => {
-                Reply::HandedOver(self.hand_over(successor, highest_stamp, controller_epoch_zk_version).await)
+            Work::Transfer { successor, highest_stamp, controller_epoch_zk_version } => {
+                Reply::Transferred(self.transfer(successor, highest_stamp, controller_epoch_zk_version).await)
             }
             Work::Release { highest_stamp, controller_epoch_zk_version } => {
                 Reply::Released(mirror.release(highest_stamp, controller_epoch_zk_version).await)
@@ -202,8 +204,8 @@ impl Worker {
         }
         let Some(term) = self.term().filter(|term| verify::are_equal(&tree, &term.image)) else { return false };
         let mut board = self.board();
-        let command = board.comparing_command();
-        board.monitor.found_equal(command, term.image, (self.ports.clock)());
+        let request = board.comparing_command();
+        board.monitor.found_equal(request, term.image, (self.ports.clock)());
         true
     }
 
@@ -228,7 +230,7 @@ impl Worker {
                         .to_owned());
                 }
             }
-            // The driver drains the mirror before it compares in a freeze.
+            // The driver flushes the mirror before it compares in a freeze.
             let is_mirrored = is_frozen || self.board().has_mirrored(before.at.last_offset);
             let tree = match is_frozen {
                 true => self.ports.second_reader.followed_summary().await,
@@ -242,15 +244,15 @@ impl Worker {
                 let proof = if is_mirrored { proof } else { proof.with_lagging_mirror() };
                 let proof = proof.for_cluster(tree.cluster_id.as_deref(), &self.cluster_id);
                 let mut board = self.board();
-                let command = if is_frozen { board.comparing_command() } else { "verify" };
-                board.monitor.verified(command, &proof, (self.ports.clock)());
+                let request = if is_frozen { board.comparing_command() } else { "verify" };
+                board.monitor.verified(request, &proof, (self.ports.clock)());
                 return Ok(proof);
             }
             sleep(VERIFY_PAUSE).await;
         }
     }
 
-    async fn hand_over(
+    async fn transfer(
         &self,
         successor: BrokerId,
         highest_stamp: Option<i32>,
@@ -259,7 +261,7 @@ impl Worker {
         let unknown = || ClaimError::Unavailable(format!("the address of broker {successor} is unknown"));
         let image = self.term().ok_or_else(unknown)?.image;
         let address = fleet::address(&self.ports, &image, successor).ok_or_else(unknown)?;
-        self.ports.fleet.hand_over(&address, &self.cluster_id, highest_stamp, controller_epoch_zk_version).await
+        self.ports.fleet.transfer(&address, &self.cluster_id, highest_stamp, controller_epoch_zk_version).await
     }
 }
 

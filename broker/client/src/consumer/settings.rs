@@ -31,7 +31,7 @@ pub enum Subscription {
 
 /// What the flags ask for.
 #[derive(Debug)]
-pub struct Order {
+pub struct ConsumerOptions {
     pub servers: String,
     pub connector: SharedConnector,
     pub client_id: String,

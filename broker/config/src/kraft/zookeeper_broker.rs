@@ -8,7 +8,7 @@ use std::{collections::BTreeMap, path::PathBuf};
 
 use super::{ControllerListener, Converted, added_controller::bind_host, controller_keys::broker_keys};
 use crate::{
-    ConfigError, KafkaConfig, ListenerConfig, Properties, SecurityProtocol,
+    ConfigError, KafkaConfig, ListenerConfig, Properties,
     addresses::address,
     host_and_port,
     key_spec::list,

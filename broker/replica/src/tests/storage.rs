@@ -11,8 +11,8 @@ use std::{
     time::Duration,
 };
 
+use kedge_log::OsFileSystem;
 use kedge_log::faulty_files::{Faults, FaultyFileSystem, Operation};
-use kedge_log::{OsFileSystem, RawFile};
 use kedge_metadata_state::{
     Dialect, Record,
     records::{MetadataRecord, RemoveTopicRecord},

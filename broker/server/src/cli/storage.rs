@@ -106,7 +106,7 @@ pub(super) fn run(command: &StorageCommand, out: &mut impl Write) -> Result<(), 
                 config.advertise_host(canonical_host_name);
             }
             let metadata_version = metadata_version(args.release_version.as_deref(), &config)?;
-            let order = FormatOrder {
+            let options = FormatOptions {
                 cluster_id: &args.cluster_id,
                 ignore_formatted: args.ignore_formatted,
                 bootstrap: Bootstrap {
@@ -115,7 +115,7 @@ pub(super) fn run(command: &StorageCommand, out: &mut impl Write) -> Result<(), 
                 },
                 initial_voters: args.quorum.initial_voters(&config, metadata_version, kraft_version, random_uuid())?,
             };
-            format(&config, &order, SystemClock.now_ms(), out)
+            format(&config, &options, SystemClock.now_ms(), out)
         }
         StorageCommand::Info(args) => {
             let (config, _) = load_config(Some(&args.config), &[])?;
@@ -125,7 +125,7 @@ pub(super) fn run(command: &StorageCommand, out: &mut impl Write) -> Result<(), 
 }
 
 /// What to format with.
-pub(crate) struct FormatOrder<'a> {
+pub(crate) struct FormatOptions<'a> {
     cluster_id: &'a str,
     ignore_formatted: bool,
     bootstrap: Bootstrap,
@@ -150,11 +150,11 @@ fn metadata_version(release: Option<&str>, config: &KafkaConfig) -> Result<Metad
 /// Writes `meta.properties` and `bootstrap.checkpoint` into every directory that has none.
 pub(crate) fn format(
     config: &KafkaConfig,
-    order: &FormatOrder<'_>,
+    options: &FormatOptions<'_>,
     now_ms: i64,
     out: &mut impl Write,
 ) -> Result<(), ToolError> {
-    let FormatOrder { cluster_id, ignore_formatted, ref bootstrap, ref initial_voters } = *order;
+    let FormatOptions { cluster_id, ignore_formatted, ref bootstrap, ref initial_voters } = *options;
     let metadata_version = bootstrap.metadata_version;
     if !config.is_kraft() {
         return Err(ToolError::new(
@@ -344,9 +344,9 @@ mod tests {
         let root = tempfile::tempdir().unwrap();
         let (root, config) = (root.path(), node(root.path(), 1));
         let format_as = |cluster_id: &str, config: &KafkaConfig, ignore_formatted| {
-            let order =
-                FormatOrder { cluster_id, ignore_formatted, bootstrap: Bootstrap::default(), initial_voters: None };
-            outcome(root, |out| format(config, &order, 7, out))
+            let options =
+                FormatOptions { cluster_id, ignore_formatted, bootstrap: Bootstrap::default(), initial_voters: None };
+            outcome(root, |out| format(config, &options, 7, out))
         };
         assert_eq!(
             outcome(root, |out| info(&config, out)),
@@ -393,10 +393,11 @@ mod tests {
         assert_eq!(version(None).unwrap().name(), "3.8-IV0", "as Kafka takes it from the file");
         let metadata_version = version(Some("3.7-IV4")).unwrap();
         let bootstrap = Bootstrap { metadata_version, ..Default::default() };
-        let order = FormatOrder { cluster_id: CLUSTER_ID, ignore_formatted: false, bootstrap, initial_voters: None };
+        let options =
+            FormatOptions { cluster_id: CLUSTER_ID, ignore_formatted: false, bootstrap, initial_voters: None };
         let formatting =
             "Formatting ROOT/d1 with metadata.version 3.7-IV4.\nFormatting ROOT/d2 with metadata.version 3.7-IV4.\n";
-        assert_eq!(outcome(root, |out| format(&config, &order, 7, out)), (formatting.to_owned(), Ok(())));
+        assert_eq!(outcome(root, |out| format(&config, &options, 7, out)), (formatting.to_owned(), Ok(())));
         assert_eq!(Bootstrap::read(&config.metadata_log_dir).unwrap().metadata_version, metadata_version);
         assert_eq!(
             version(Some("3.6")).unwrap_err(),

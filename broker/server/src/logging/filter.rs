@@ -23,6 +23,7 @@ const RENAMED_LOGGERS: &[(&str, &str)] = &[
     ("kedge_server::startup::renewal", "kedge_server::security::renewal"),
     ("kedge_server::startup::threads", "kedge_server::node::threads"),
     ("kedge_server::startup::voters", "kedge_server::quorum::voters"),
+    ("kedge_server::startup::zookeeper::role_orders", "kedge_server::zookeeper_mode::role_commands"),
     ("kedge_server::startup::zookeeper", "kedge_server::zookeeper_mode"),
 ];
 

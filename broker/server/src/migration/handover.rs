@@ -9,7 +9,7 @@ use kedge_migration::{
     codes,
     handover::{
         BrokerFacts, ClusterFacts, blocking_problems,
-        voters::{VoterFacts, VoterOrder},
+        voters::{VoterCommand, VoterFacts},
     },
     node_api::NodeReply,
     readiness::Problem,
@@ -76,7 +76,7 @@ pub(crate) fn voter_facts(node: &ControllerNodeApi) -> NodeReply {
     })
 }
 
-pub(crate) async fn carry_out(node: &ControllerNodeApi, cluster_id: &str, order: VoterOrder) -> NodeReply {
+pub(crate) async fn carry_out(node: &ControllerNodeApi, cluster_id: &str, command: VoterCommand) -> NodeReply {
     let refused = |code, why: &dyn std::fmt::Display| {
         NodeReply::refused(&Problem::new(code, [format!("controller {} ({why})", node.node_id)]))
     };
@@ -84,19 +84,19 @@ pub(crate) async fn carry_out(node: &ControllerNodeApi, cluster_id: &str, order:
         return refused(codes::HANDOVER_REFUSED, &format!("it belongs to cluster {}", node.cluster_id));
     }
     let image = node.raft.metadata_log().image();
-    if matches!(order, VoterOrder::Release | VoterOrder::Start) {
+    if matches!(command, VoterCommand::Release | VoterCommand::Start) {
         let problems = may_block(|| blocking_problems(&image));
         if !problems.is_empty() {
             return NodeReply::Refused { problems };
         }
     }
-    let outcome = match order {
-        VoterOrder::Release => node.raft.release().await.map(|()| format!("controller {} is released", node.node_id)),
-        VoterOrder::Start => {
+    let outcome = match command {
+        VoterCommand::Release => node.raft.release().await.map(|()| format!("controller {} is released", node.node_id)),
+        VoterCommand::Start => {
             let successor = node.raft.hand_over(&apache_4_controllers(&image)).await;
             successor.map(|id| format!("the metadata log is sealed, and controller {id} is asked to become the leader"))
         }
-        VoterOrder::Take { generation } => {
+        VoterCommand::Take { generation } => {
             node.raft.take(generation).await.map(|()| format!("controller {} has converted its log", node.node_id))
         }
     };

@@ -29,7 +29,7 @@ use kedge_metadata_store::{ClaimError, CommitReply, Held, KRaftEpoch, RefusedReg
 use kedge_migration::{
     apache_brokers::{ApacheBroker, ApacheFindings},
     codes,
-    decide::{Order, Settings},
+    decide::{Command, Settings},
     files::{ClosedWay, FileSecurity, Files, acl_places},
     node_api::{MigrationStatus, NodeDescription, NodeReply, NodeRequest, Ways},
     readiness::Problem,
@@ -390,7 +390,7 @@ impl FleetPort for Nodes {
         }
     }
 
-    async fn hand_over(
+    async fn transfer(
         &self,
         address: &str,
         cluster_id: &str,
@@ -444,7 +444,7 @@ impl ControllerNodeApi {
             return NodeReply::refused(&problem);
         }
         let migration = match &request {
-            NodeRequest::Order { order: Order::Undo { .. }, .. } => self.migration.get_for_undo(),
+            NodeRequest::Command { command: Command::Undo { .. }, .. } => self.migration.get_for_undo(),
             _ => self.migration.get(),
         };
         match (migration, request) {
@@ -466,20 +466,20 @@ impl ControllerNodeApi {
             },
             (_, NodeRequest::HandoverCluster) => handover::cluster_facts(self),
             (_, NodeRequest::HandoverVoter) => handover::voter_facts(self),
-            (_, NodeRequest::HandoverOrder { cluster_id, order }) => {
-                handover::carry_out(self, &cluster_id, order).await
+            (_, NodeRequest::HandoverCommand { cluster_id, command }) => {
+                handover::carry_out(self, &cluster_id, command).await
             }
             (Some(migration), request) => match migration.answer(request, issuer).await {
                 Some(reply) => reply,
                 None => self.wrong_role(),
             },
             (None, NodeRequest::Status) => NodeReply::Status(Box::new(self.status())),
-            (None, NodeRequest::Order { order: Order::Undo { .. } | Order::CancelUndo, .. }) => {
+            (None, NodeRequest::Command { command: Command::Undo { .. } | Command::CancelUndo, .. }) => {
                 let reason =
                     "only a migration that kedge migrate finalize has ended can be undone, and no undo is running";
                 NodeReply::refused(&Problem::new(codes::WRONG_STATE, [reason.to_owned()]))
             }
-            (None, NodeRequest::Order { .. } | NodeRequest::Verify) => {
+            (None, NodeRequest::Command { .. } | NodeRequest::Verify) => {
                 let place = format!("controller {}", self.node_id);
                 NodeReply::refused(&Problem::new(codes::NO_MOVE_HERE, [place]))
             }
@@ -639,8 +639,8 @@ mod tests {
         let incoming = network.listen(([10, 0, 0, 2], 9092).into()).expect("free");
         let _broker = listener::start(incoming, ListenerShared::for_test("L", table)).expect("it serves");
         let nodes = Nodes { to_brokers: network.connector([10, 0, 0, 1].into()), ..nodes() };
-        nodes.hand_over("10.0.0.2:9092", "cluster", None, None).await.expect("it is alive");
-        nodes.hand_over("10.0.0.2:9092", "cluster", Some(1), None).await.expect_err("it has next to nothing to do");
+        nodes.transfer("10.0.0.2:9092", "cluster", None, None).await.expect("it is alive");
+        nodes.transfer("10.0.0.2:9092", "cluster", Some(1), None).await.expect_err("it has next to nothing to do");
     }
 
     /// A successor that was killed and is just starting kept the cluster without a controller for half a minute.
@@ -655,7 +655,7 @@ mod tests {
             }
         });
         let began = Instant::now();
-        let handed_over = nodes().hand_over(&address, "cluster", None, None).await;
+        let handed_over = nodes().transfer(&address, "cluster", None, None).await;
         assert!(matches!(handed_over, Err(ClaimError::Unavailable(_))), "{handed_over:?}");
         assert!(began.elapsed() <= 2 * DESCRIBE_TIMEOUT, "{:?}", began.elapsed());
         accepting.abort();

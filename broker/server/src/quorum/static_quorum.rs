@@ -10,7 +10,7 @@ use std::sync::{
 
 use kedge_metadata_state::{Image, undo};
 use kedge_metadata_store::voter_change::VoterChangeError;
-use kedge_migration::{decide::Order, node_api::NodeRequest};
+use kedge_migration::{decide::Command, node_api::NodeRequest};
 
 /// The upgrades that are in progress on this controller. Clones share the count.
 #[derive(Clone, Debug, Default)]
@@ -46,8 +46,8 @@ impl Drop for Upgrade {
 pub(crate) fn needs_static_quorum(request: &NodeRequest) -> bool {
     matches!(
         request,
-        NodeRequest::HandoverOrder { .. }
-            | NodeRequest::Order { order: Order::Start { .. } | Order::Rollback(_) | Order::Undo { .. }, .. }
+        NodeRequest::HandoverCommand { .. }
+            | NodeRequest::Command { command: Command::Start { .. } | Command::Rollback(_) | Command::Undo { .. }, .. }
     )
 }
 
@@ -79,12 +79,16 @@ mod tests {
     #[test]
     fn a_dynamic_quorum_can_still_resume_and_finalize() {
         let is_refused =
-            |order| needs_static_quorum(&NodeRequest::Order { cluster_id: String::new(), execute: true, order });
-        for order in
-            [Order::Resume, Order::Acknowledge, Order::Monitor(Default::default()), Order::Finalize, Order::CancelUndo]
-        {
-            assert!(!is_refused(order.clone()), "{order}");
+            |command| needs_static_quorum(&NodeRequest::Command { cluster_id: String::new(), execute: true, command });
+        for command in [
+            Command::Resume,
+            Command::Acknowledge,
+            Command::Monitor(Default::default()),
+            Command::Finalize,
+            Command::CancelUndo,
+        ] {
+            assert!(!is_refused(command.clone()), "{command}");
         }
-        assert!(is_refused(Order::Undo { zookeeper_connect: "zk:2181".to_owned() }));
+        assert!(is_refused(Command::Undo { zookeeper_connect: "zk:2181".to_owned() }));
     }
 }

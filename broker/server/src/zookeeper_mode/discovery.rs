@@ -7,7 +7,6 @@ use std::{sync::Arc, time::Duration};
 use kedge_inspect::brokers::describe;
 use kedge_log::LogManager;
 use kedge_metadata_state::BrokerId;
-use kedge_metadata_store::Member;
 use kedge_migration::controller_role::Addresses;
 use kedge_zookeeper::{read_as_it_is, zk::ZkConnector, znodes};
 use tokio::time::timeout;

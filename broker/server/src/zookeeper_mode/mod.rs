@@ -5,7 +5,7 @@
 //! - `address` knows which ZooKeeper it uses, and `tree` opens and closes that connection.
 //! - `admission` performs its first registration. `session` manages its ZooKeeper sessions, and decides when it may campaign.
 //! - `node` answers the node API: it describes the node, accepts the migration settings and takes the controller role in a rollback.
-//! - `added_controller` runs a voter in the same process, `role_orders` adds and removes it, `voter_directory` has its files, and
+//! - `added_controller` runs a voter in the same process, `role_commands` adds and removes it, `voter_directory` has its files, and
 //!   `discovery` finds such a quorum at startup.
 
 mod added_controller;
@@ -18,7 +18,7 @@ mod discovery;
 mod finalized_log;
 mod former;
 mod node;
-mod role_orders;
+mod role_commands;
 mod session;
 mod source_file;
 mod tree;

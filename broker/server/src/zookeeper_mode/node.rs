@@ -13,7 +13,7 @@ use kedge_migration::{
     controller_role::{self, Addresses, OTHER_QUORUM},
     files::FileSecurity,
     node_api::{
-        ARMED_ALREADY, ArmOrder, MetadataAuthority, NodeDescription, NodeReply, NodeRequest, ProblemView, Ways,
+        ARMED_ALREADY, ArmCommand, MetadataAuthority, NodeDescription, NodeReply, NodeRequest, ProblemView, Ways,
     },
     readiness::Problem,
 };
@@ -87,8 +87,8 @@ impl NodeServices {
                 handover::broker_facts(&self.config, &self.image.load().image, &self.logs, &self.census)
             }
             NodeRequest::Try(asked) => self.try_ways(&asked).await,
-            NodeRequest::Arm(order) => self.arm(order),
-            NodeRequest::ControllerRole(order) => self.change_role(order).await,
+            NodeRequest::Arm(command) => self.arm(command),
+            NodeRequest::ControllerRole(command) => self.change_role(command).await,
             NodeRequest::ReadAhead => {
                 self.store.read_ahead(self.ensemble.clone()).await;
                 NodeReply::Done { text: "read".to_owned() }
@@ -102,11 +102,11 @@ impl NodeServices {
                 None => NodeReply::NotActive { leader: self.ruling_broker(listener_name) },
             },
             NodeRequest::Status
-            | NodeRequest::Order { .. }
+            | NodeRequest::Command { .. }
             | NodeRequest::Verify
             | NodeRequest::Announce { .. }
             | NodeRequest::HandoverVoter
-            | NodeRequest::HandoverOrder { .. }
+            | NodeRequest::HandoverCommand { .. }
             | NodeRequest::HandoverCluster => NodeReply::NotActive { leader: None },
         }
     }
@@ -188,21 +188,21 @@ impl NodeServices {
 
     /// Learns the voters. Voters that it knows already change nothing. Other voters replace them, but only while a ZooKeeper-mode
     /// broker is the active controller.
-    fn arm(&self, order: ArmOrder) -> NodeReply {
-        if order.cluster_id != self.cluster_id {
-            let place = format!("this broker belongs to cluster {}, not {}", self.cluster_id, order.cluster_id);
+    fn arm(&self, command: ArmCommand) -> NodeReply {
+        if command.cluster_id != self.cluster_id {
+            let place = format!("this broker belongs to cluster {}, not {}", self.cluster_id, command.cluster_id);
             return refused(codes::ARM_REFUSED, place);
         }
         let done = |text: &str| NodeReply::Done { text: text.to_owned() };
         let known = boot::voters(&self.config, &self.files);
         if self.controller.is_voter() {
-            return match order.is_on_brokers && known.keys().eq(order.voters.keys()) {
+            return match command.is_on_brokers && known.keys().eq(command.voters.keys()) {
                 true => done(ARMED_ALREADY),
                 false => refused(codes::ARM_REFUSED, OTHER_QUORUM.to_owned()),
             };
         }
-        if order.voters.is_empty() || order.voters.contains_key(&self.config.node_id) {
-            let place = match order.is_on_brokers {
+        if command.voters.is_empty() || command.voters.contains_key(&self.config.node_id) {
+            let place = match command.is_on_brokers {
                 true => "this broker is one of the voters, but has lost that role; run kedge migrate prepare again",
                 false => "the list of voters must not be empty or contain this broker's ID",
             };
@@ -210,7 +210,7 @@ impl NodeServices {
         }
         if self.config.zookeeper_metadata_migration_enable {
             // The file may name the same voters by other addresses.
-            return match known.keys().eq(order.voters.keys()) {
+            return match known.keys().eq(command.voters.keys()) {
                 true => done(ARMED_ALREADY),
                 false => refused(
                     codes::ARM_REFUSED,
@@ -219,7 +219,7 @@ impl NodeServices {
             };
         }
         if self.arming.is_armed() {
-            if known == order.voters {
+            if known == command.voters {
                 return done(ARMED_ALREADY);
             }
             let follows_log = self.link.load().broker_epoch.authority == Authority::KRaft;
@@ -231,15 +231,15 @@ impl NodeServices {
                 return refused(codes::ARM_REFUSED, place);
             }
         }
-        if order.is_on_brokers
-            && let Err(why) = self.check_voters_are_brokers(&order.voters)
+        if command.is_on_brokers
+            && let Err(why) = self.check_voters_are_brokers(&command.voters)
         {
             return refused(codes::ARM_REFUSED, why);
         }
-        if let Err(problem) = self.arming.store_voters(&self.logs, &order.voters, order.is_on_brokers) {
+        if let Err(problem) = self.arming.store_voters(&self.logs, &command.voters, command.is_on_brokers) {
             return refused(codes::ARM_REFUSED, format!("meta.properties cannot be written: {problem}"));
         }
-        self.arming.connect(order.voters);
+        self.arming.connect(command.voters);
         info!(
             "received the migration settings; this broker will register with the quorum and take part in the migration"
         );

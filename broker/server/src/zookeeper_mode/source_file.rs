@@ -24,7 +24,7 @@ pub(super) struct Remembered {
     /// The broker has seen the migration finalized.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(super) is_final: bool,
-    /// Voters given by an order to arm; empty if the properties name them.
+    /// Voters given by a command to arm; empty if the properties name them.
     #[serde(default)]
     pub(super) voters: BTreeMap<BrokerId, String>,
     /// Those voters run in the brokers' processes. If this broker is one of them, it has the controller role.

@@ -3,9 +3,9 @@
 use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
 use kedge_migration::{
-    decide::Order,
+    decide::Command,
     node_api::{NodeReply, NodeRequest},
-    rollback::RollbackOrder,
+    rollback::RollbackCommand,
     state::MigrationState,
 };
 use kedge_net::{connector::SharedConnector, node_api};
@@ -58,30 +58,30 @@ pub(super) async fn create_topics(mut client: Client, witness: Arc<Witness>, pre
 }
 
 pub(super) async fn migrate(connector: SharedConnector, witness: Arc<Witness>) {
-    let order = Order::Start { without_brokers: BTreeSet::new() };
-    carry_out(&connector, &witness, order, MigrationState::Prepared, MigrationState::Dual).await;
+    let command = Command::Start { without_brokers: BTreeSet::new() };
+    carry_out(&connector, &witness, command, MigrationState::Prepared, MigrationState::Dual).await;
 }
 
 pub(super) async fn roll_back(connector: SharedConnector, witness: Arc<Witness>) {
     carry_out(
         &connector,
         &witness,
-        Order::Rollback(RollbackOrder::default()),
+        Command::Rollback(RollbackCommand::default()),
         MigrationState::Dual,
         MigrationState::Prepared,
     )
     .await;
 }
 
-/// Gives the order whenever the migration is in the state `from`, until it is in the state `to`.
+/// Gives the command whenever the migration is in the state `from`, until it is in the state `to`.
 async fn carry_out(
     connector: &SharedConnector,
     witness: &Witness,
-    order: Order,
+    command: Command,
     from: MigrationState,
     to: MigrationState,
 ) {
-    let order = NodeRequest::Order { cluster_id: CLUSTER_ID.to_owned(), execute: true, order };
+    let command = NodeRequest::Command { cluster_id: CLUSTER_ID.to_owned(), execute: true, command };
     let mut last_state = None;
     loop {
         if let Some((active, state)) = active_controller(connector).await {
@@ -92,7 +92,7 @@ async fn carry_out(
                 return witness.ends();
             }
             if state == from {
-                let reply = node_api::call::<_, NodeReply>(connector, &active, &order, REQUEST_TIMEOUT).await;
+                let reply = node_api::call::<_, NodeReply>(connector, &active, &command, REQUEST_TIMEOUT).await;
                 if let Ok(NodeReply::Refused { problems }) = reply {
                     let codes: Vec<_> = problems.iter().map(|problem| &problem.code).collect();
                     witness.tell(format_args!("the order is refused: {codes:?}"));

@@ -5,8 +5,8 @@ use kedge_protocol::batch::{BatchBuilder, BatchIter, TimestampType};
 use super::{super::parsed, *};
 use crate::client_properties;
 
-fn order(line: &str) -> Result<Order, ToolError> {
-    parsed::<ConsumeArgs>("consume", &format!("--bootstrap-server h:1 {line}")).order().map(|(order, _)| order)
+fn options(line: &str) -> Result<ConsumerOptions, ToolError> {
+    parsed::<ConsumeArgs>("consume", &format!("--bootstrap-server h:1 {line}")).options().map(|(options, _)| options)
 }
 
 #[test]
@@ -31,7 +31,7 @@ fn wrong_combinations_are_refused_in_kafkas_words() {
     let told: Vec<String> = lines
         .iter()
         .map(|line| {
-            let error = order(line).map_or_else(|error| error.to_string(), |_| "taken".to_owned());
+            let error = options(line).map_or_else(|error| error.to_string(), |_| "taken".to_owned());
             format!("{line}\n    {}", error.lines().next().unwrap_or_default())
         })
         .collect();
@@ -40,19 +40,19 @@ fn wrong_combinations_are_refused_in_kafkas_words() {
 
 #[test]
 fn only_a_named_group_keeps_offsets() {
-    let alone = order("--topic t").unwrap();
+    let alone = options("--topic t").unwrap();
     assert!(alone.group.name.starts_with("console-consumer-") && alone.group.commit_interval.is_none());
     assert_eq!((alone.begin, alone.max_messages, alone.timeout), (Begin::Latest, None, None));
-    let named = order("--topic t --group g --from-beginning --max-messages 3 --timeout-ms 500").unwrap();
+    let named = options("--topic t --group g --from-beginning --max-messages 3 --timeout-ms 500").unwrap();
     assert_eq!((named.group.name.as_str(), named.group.commit_interval), ("g", Some(Duration::from_secs(5))));
     assert_eq!(
         (named.begin, named.max_messages, named.timeout),
         (Begin::Earliest, Some(3), Some(Duration::from_millis(500)))
     );
-    let unkept = order("--topic t --group g --consumer-property enable.auto.commit=false").unwrap();
+    let unkept = options("--topic t --group g --consumer-property enable.auto.commit=false").unwrap();
     assert_eq!(unkept.group.commit_interval, None);
-    assert_eq!(order("--topic t --partition 2 --offset 7").unwrap().begin, Begin::At(7));
-    assert_eq!(order("--topic t --max-messages -1 --timeout-ms -1").unwrap().max_messages, None);
+    assert_eq!(options("--topic t --partition 2 --offset 7").unwrap().begin, Begin::At(7));
+    assert_eq!(options("--topic t --max-messages -1 --timeout-ms -1").unwrap().max_messages, None);
 }
 
 #[test]
@@ -97,10 +97,10 @@ fn records_are_printed_as_kafka_prints_them() {
 #[tokio::test]
 async fn it_waits_no_longer_for_a_broker_than_for_a_record() {
     let port = std::net::TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap().port();
-    let mut order = order("--topic t --timeout-ms 200").unwrap();
-    order.servers = format!("127.0.0.1:{port}");
+    let mut options = options("--topic t --timeout-ms 200").unwrap();
+    options.servers = format!("127.0.0.1:{port}");
     let mut printer = Printer::new(Formatter::configured(&KeyValues::default()).unwrap(), Vec::new());
-    let mut consumer = Consumer::new(order, &mut printer).unwrap();
+    let mut consumer = Consumer::new(options, &mut printer).unwrap();
     let ended = tokio::time::timeout(Duration::from_secs(20), consumer.run()).await.expect("it ends");
     assert!(matches!(ended, Ok(Ended::TimedOut)));
 }

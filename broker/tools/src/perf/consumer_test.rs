@@ -11,7 +11,7 @@ use chrono::{DateTime, Local};
 use clap::Args;
 use kedge_client::consumer::{
     Consumer, Ended, Sink,
-    settings::{Begin, GroupSettings, Order, PARTITION_MAX_BYTES, Subscription, is_read_committed},
+    settings::{Begin, ConsumerOptions, GroupSettings, PARTITION_MAX_BYTES, Subscription, is_read_committed},
 };
 use kedge_net::random::random_seed;
 use kedge_protocol::batch::{RecordView, TimestampType};
@@ -85,8 +85,8 @@ pub struct ConsumerPerfTestArgs {
 
 /// Runs the test.
 pub fn run(args: &ConsumerPerfTestArgs, out: &mut impl Write) -> Result<(), ToolError> {
-    let order = args.order()?;
-    let client_id = order.client_id.clone();
+    let options = args.options()?;
+    let client_id = options.client_id.clone();
     let format = date_format::to_strftime(&args.date_format)?;
     if args.threads.is_some() || args.num_fetch_threads.is_some() {
         let warning = "option [threads] and [num-fetch-threads] have been deprecated and will be ignored by the test";
@@ -100,7 +100,7 @@ pub fn run(args: &ConsumerPerfTestArgs, out: &mut impl Write) -> Result<(), Tool
     let interval = args.show_detailed_stats.then(|| Duration::from_millis(args.reporting_interval));
     let mut meter = Meter::start(out, format, interval);
     let (ended, ended_at) = block_on(async {
-        let mut consumer = Consumer::new(order, &mut meter)?;
+        let mut consumer = Consumer::new(options, &mut meter)?;
         let ended = consumer.run().await;
         let ended_at = Instant::now();
         consumer.close().await;
@@ -129,13 +129,13 @@ pub fn run(args: &ConsumerPerfTestArgs, out: &mut impl Write) -> Result<(), Tool
 }
 
 impl ConsumerPerfTestArgs {
-    fn order(&self) -> Result<Order, ToolError> {
+    fn options(&self) -> Result<ConsumerOptions, ToolError> {
         let Some(servers) = self.bootstrap_server.as_ref().or(self.broker_list.as_ref()) else {
             return Err(usage(TOOL, "Missing required option(s) [bootstrap-server]"));
         };
         let consumer = client_properties::read(self.consumer_config.as_deref(), &[])?;
         let group = self.group.clone().unwrap_or_else(|| format!("perf-consumer-{}", random_seed() % 100_000));
-        Ok(Order {
+        Ok(ConsumerOptions {
             servers: servers.clone(),
             connector: client_properties::connector(&consumer)?,
             client_id: consumer.get("client.id").unwrap_or("perf-consumer-client").to_owned(),

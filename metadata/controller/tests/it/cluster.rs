@@ -3,7 +3,7 @@
 use std::{collections::BTreeMap, fmt::Debug, fmt::Write as _};
 
 use kedge_controller::{
-    Context, Decision, Random, RandomSource, Settings,
+    Context, Decision, Random, Settings,
     brokers::{self, HeartbeatRequest, RegisterBrokerRequest},
     liveness::Liveness,
     topics::{CreatableTopic, CreateTopicsRequest},

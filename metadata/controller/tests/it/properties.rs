@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use kedge_controller::{
-    Context, Decision, Election, Random, RandomSource,
+    Context, Decision, Election, Random,
     activation::{LogState, activate},
     brokers::{broker_down, broker_up, controlled_shutdown, fence_one_stale_broker, heartbeat, register_broker},
     configs::{ConfigChange, ConfigOperation, ResourceChanges, incremental_alter_configs},

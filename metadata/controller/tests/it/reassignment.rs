@@ -3,7 +3,7 @@
 use std::{collections::BTreeSet, sync::Arc};
 
 use kedge_controller::{
-    Random, RandomSource,
+    Random,
     brokers::{broker_down, unregister_broker},
     deletion::{TopicSelector, delete_topics},
     election::{ElectLeadersRequest, elect_leaders},

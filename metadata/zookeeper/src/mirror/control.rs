@@ -3,7 +3,7 @@
 use std::{collections::BTreeMap, sync::Arc};
 
 use kedge_metadata_state::{BrokerId, image::Endpoint};
-use kedge_metadata_store::{BadContent, Claim, ClaimError, KRaftEpoch, LoadError, Progress, TreeControl};
+use kedge_metadata_store::{Claim, ClaimError, KRaftEpoch, LoadError, Progress, TreeControl};
 
 use super::{ATTEMPTS_MAX, claim_error, fences};
 use crate::{

@@ -448,7 +448,7 @@ async fn a_former_leader_s_claim_is_replaced_or_adopted() {
     for creates_in_multi in [true, false] {
         let (cluster, broker, term) = ruled(creates_in_multi).await;
         let (former, leader) = (mirror(&cluster, 3000), mirror(&cluster, 3001));
-        let refused = leader.adopt(3001, KRaftEpoch(2)).await;
+        let refused = leader.inherit_claim(3001, KRaftEpoch(2)).await;
         assert!(matches!(refused, Err(ClaimError::Refused(_))), "a broker rules: {refused:?}");
 
         let mut old_claim = seize(&former, 3000, 2).await.expect("seized");
@@ -463,7 +463,7 @@ async fn a_former_leader_s_claim_is_replaced_or_adopted() {
         let claim = seize(&leader, 3001, 3).await.expect("the older claim is replaced");
         assert_eq!(claim.zk_controller_epoch, term.controller_epoch + 2);
         assert_eq!(former.set_progress(&mut old_claim, progress).await, Err(CommitError::Fenced));
-        let superseded = former.adopt(3000, KRaftEpoch(2)).await;
+        let superseded = former.inherit_claim(3000, KRaftEpoch(2)).await;
         assert_eq!(superseded, Err(ClaimError::Superseded { kraft_controller_epoch: 3 }));
         let again = seize(&leader, 3001, 3).await.expect("our own stands");
         assert_eq!(again.zk_controller_epoch, claim.zk_controller_epoch, "one leader claims once per epoch");
@@ -472,7 +472,7 @@ async fn a_former_leader_s_claim_is_replaced_or_adopted() {
         let next = mirror(&cluster, 3002);
         let fault = WriteFault::LoseReply { path_prefix: znodes::MIGRATION.to_owned() };
         cluster.fail_write(3002, fault);
-        let mut adopted = next.adopt(3002, KRaftEpoch(4)).await.expect("adopted");
+        let mut adopted = next.inherit_claim(3002, KRaftEpoch(4)).await.expect("adopted");
         assert_eq!(adopted.zk_controller_epoch, claim.zk_controller_epoch);
         assert_eq!(adopted.controller_epoch_zk_version, claim.controller_epoch_zk_version);
         assert!(data_at(&cluster, znodes::CONTROLLER).expect("there").contains("\"brokerid\":3001"), "it stays");
@@ -481,13 +481,13 @@ async fn a_former_leader_s_claim_is_replaced_or_adopted() {
         assert_eq!(leader.set_progress(&mut stale, progress).await, Err(CommitError::Fenced));
         let listed = leader.barrier_and_relist(&stale).await;
         assert!(matches!(listed, Err(LoadError::Unavailable(_))), "the barrier does not hold: {listed:?}");
-        let late = leader.adopt(3001, KRaftEpoch(3)).await;
+        let late = leader.inherit_claim(3001, KRaftEpoch(3)).await;
         assert_eq!(late, Err(ClaimError::Superseded { kraft_controller_epoch: 4 }), "a later leader has adopted");
         next.set_progress(&mut adopted, progress).await.expect("the new leader marks");
 
-        // After the hand-over there is nothing left to adopt, and no claim of before leaves a trace.
+        // After the transfer there is nothing left to inherit, and no claim of before leaves a trace.
         broker.take_over(1, 0, None).await.expect("taken over");
-        let refused = next.adopt(3002, KRaftEpoch(4)).await;
+        let refused = next.inherit_claim(3002, KRaftEpoch(4)).await;
         assert!(matches!(refused, Err(ClaimError::Refused(_))), "{refused:?}");
         assert_eq!(data_at(&cluster, znodes::MIGRATION), None);
     }

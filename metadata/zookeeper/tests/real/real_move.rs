@@ -1,5 +1,5 @@
 //! The whole way of a move on a real ZooKeeper, the newest and the oldest: a tree that the store wrote is staged, seized,
-//! listed, mirrored, marked, padded, adopted and taken back.
+//! listed, mirrored, marked, padded, inherited and taken back.
 
 use std::{sync::Arc, time::Duration};
 
@@ -168,10 +168,10 @@ async fn move_there_and_back(version: ZooKeeperVersion) {
     let read = member.configs(Vec::from_iter(znodes::config_resource("topics/orders"))).await.unwrap();
     assert_eq!(read[0].overrides, [("retention.ms".to_owned(), "10".to_owned())].into());
 
-    // Back: the next leader adopts, and the broker's own session takes over.
+    // Back: the next leader inherits, and the broker's own session takes over.
     leader.close().await;
     let next = ZooKeeperMirror::new(ensemble.clone());
-    let mut adopted = next.adopt(3002, KRaftEpoch(6)).await.unwrap();
+    let mut adopted = next.inherit_claim(3002, KRaftEpoch(6)).await.unwrap();
     assert_eq!(adopted.zk_controller_epoch, claim_of_5.zk_controller_epoch);
     assert_eq!(leader.set_progress(&mut claim_of_5, progress).await, Err(CommitError::Fenced));
     broker.read_ahead(ensemble.clone()).await;

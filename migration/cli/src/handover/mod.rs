@@ -1,13 +1,13 @@
 //! `kedge handover`: replacing Kedge with Apache Kafka 4.
 //!
 //! - `check` reports what would break, and writes a node's properties for Apache Kafka 4.
-//! - `order` has `release`, `start` and `take`, which hand the quorum over and take it back. `status` shows the voters.
+//! - `command` has `release`, `start` and `take`, which hand the quorum over and take it back. `status` shows the voters.
 //! - `quorum` asks the voters for those four commands.
 //!
 //! The commands print problems and exit as those of [`crate::migrate`] do.
 
 mod check;
-mod order;
+mod command;
 mod quorum;
 mod status;
 
@@ -59,30 +59,30 @@ pub enum HandoverCommand {
     Check(check::CheckArgs),
     /// Releases one follower of the quorum, so that Apache Kafka 4 can start on its directory. Without --execute, only shows the steps.
     #[command(after_help = RELEASE_HELP)]
-    Release(order::ReleaseArgs),
+    Release(command::ReleaseArgs),
     /// Makes the Apache Kafka 4 voter the leader of the quorum. Without --execute, only shows the steps.
     #[command(after_help = START_HELP)]
-    Start(order::ElectionArgs),
+    Start(command::ElectionArgs),
     /// Shows what runs on each voter, which one leads, and the next step.
     #[command(after_help = STATUS_HELP)]
     Status(status::StatusArgs),
     /// Makes Kedge the leader of a quorum that Apache Kafka 4 leads. Without --execute, only shows the steps.
     #[command(after_help = TAKE_HELP)]
-    Take(order::ElectionArgs),
+    Take(command::ElectionArgs),
 }
 
 /// Runs a command; its exit code is that of the process.
 pub fn main(command: &HandoverCommand) -> ExitCode {
-    let order = match command {
-        HandoverCommand::Release(args) => Some(&args.order),
-        HandoverCommand::Start(args) | HandoverCommand::Take(args) => Some(&args.order),
+    let change = match command {
+        HandoverCommand::Release(args) => Some(&args.command),
+        HandoverCommand::Start(args) | HandoverCommand::Take(args) => Some(&args.command),
         HandoverCommand::Check(_) | HandoverCommand::Status(_) => None,
     };
-    let executes = order.is_some_and(|order| order.confirmation.execute);
+    let executes = change.is_some_and(|change| change.confirmation.execute);
     if executes {
         crate::interrupt::explain_on_interrupt("kedge handover status");
     }
-    let output = order.map(|order| order.output).unwrap_or_default();
+    let output = change.map(|change| change.output).unwrap_or_default();
     let stdout = &mut std::io::stdout().lock();
     match kedge_tools::block_on(output.run(!executes, stdout, async |out| dispatch(command, out).await)) {
         Ok(code) => ExitCode::from(code),
@@ -98,10 +98,10 @@ async fn dispatch(command: &HandoverCommand, out: &mut Output<'_>) -> Result<Exi
         HandoverCommand::Check(args) => check::run(args, out).await,
         // A release needs no election.
         HandoverCommand::Release(args) => {
-            order::run(&args.order, Duration::ZERO, |voters| voters.release(args.voter), out).await
+            command::run(&args.command, Duration::ZERO, |voters| voters.release(args.voter), out).await
         }
-        HandoverCommand::Start(args) => order::run(&args.order, args.wait_timeout(), Voters::start, out).await,
+        HandoverCommand::Start(args) => command::run(&args.command, args.wait_timeout(), Voters::start, out).await,
         HandoverCommand::Status(args) => status::run(args, out).await,
-        HandoverCommand::Take(args) => order::run(&args.order, args.wait_timeout(), Voters::take, out).await,
+        HandoverCommand::Take(args) => command::run(&args.command, args.wait_timeout(), Voters::take, out).await,
     }
 }

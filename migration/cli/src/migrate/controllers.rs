@@ -22,7 +22,7 @@ use crate::logins::Logins;
 
 /// One question about who is active, or how things stand.
 const ASK_TIMEOUT: Duration = Duration::from_secs(5);
-/// How long a controller may give no sign of life while it reads the tree for a question or an order.
+/// How long a controller may give no sign of life while it reads the tree for a question or a command.
 const SILENCE_MAX: Duration = Duration::from_secs(30);
 /// Between two rounds over all controllers.
 const ROUND_PAUSE: Duration = Duration::from_millis(300);
@@ -100,12 +100,12 @@ impl Controllers {
         }
     }
 
-    /// Gives an order, which is answered once it is a committed fact. It is never sent a second time unless it was certainly
+    /// Gives a command, which is answered once it is a committed fact. It is never sent a second time unless it was certainly
     /// not carried out.
     ///
     /// # Errors
-    /// As [`Self::find_active`], or the outcome is not known: the order may then be given again.
-    pub async fn order(&self, request: &NodeRequest) -> Result<NodeReply, ToolError> {
+    /// As [`Self::find_active`], or the outcome is not known: the command may then be given again.
+    pub async fn command(&self, request: &NodeRequest) -> Result<NodeReply, ToolError> {
         let deadline = Instant::now() + self.timeout;
         loop {
             let active = self.find_active().await?;
@@ -173,7 +173,7 @@ pub(crate) async fn search<T>(
     }
 }
 
-/// Every order may be given again: one that is a fact already does nothing the second time.
+/// Every command may be given again: one that is a fact already does nothing the second time.
 fn outcome_unknown(why: &str) -> String {
     format!(
         "{why}\nThe outcome of the command is unknown. Check kedge migrate status. It is safe to run the command again."

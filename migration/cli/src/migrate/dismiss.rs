@@ -11,7 +11,7 @@ use kedge_report::exit_code::Exit;
 use kedge_report::view;
 use kedge_tools::ToolError;
 
-use super::role_orders::{Cluster, INCOMPLETE, REFUSED, RoleArgs, blocked, previewed};
+use super::role_commands::{Cluster, INCOMPLETE, REFUSED, RoleArgs, blocked, previewed};
 use crate::output::Output;
 
 pub(super) async fn run(args: &RoleArgs, out: &mut Output<'_>) -> Result<Exit, ToolError> {
@@ -54,7 +54,7 @@ pub(super) async fn run(args: &RoleArgs, out: &mut Output<'_>) -> Result<Exit, T
     // The voters come first. If one of them refuses, the other brokers still know the quorum.
     let (voters, others): (Vec<_>, Vec<_>) = facts.iter().partition(|(_, facts)| facts.is_voter);
     for (id, _) in voters.into_iter().chain(others) {
-        if let Err(problems) = cluster.order(*id, &changes[id], true).await? {
+        if let Err(problems) = cluster.command(*id, &changes[id], true).await? {
             return blocked(&problems, INCOMPLETE, out);
         }
     }

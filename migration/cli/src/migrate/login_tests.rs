@@ -150,8 +150,8 @@ fn start_needs_to_reach_only_the_brokers_without_the_settings() {
     for id in [2, 3] {
         status.brokers.insert(id, Default::default());
     }
-    let problem = order::unreached_brokers(&brokers, &status, &[3]).unwrap();
+    let problem = command::unreached_brokers(&brokers, &status, &[3]).unwrap();
     assert_eq!(problem.code, "KM711");
     assert_eq!(problem.places, ["broker 2 (connection refused)", "broker 4 (connection refused)"]);
-    assert!(order::unreached_brokers(&brokers, &status, &[2, 3, 4]).is_none());
+    assert!(command::unreached_brokers(&brokers, &status, &[2, 3, 4]).is_none());
 }

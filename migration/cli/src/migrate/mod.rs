@@ -3,9 +3,9 @@
 //! - [`plan`] recommends a route, and writes its runbook. [`rehearse`] migrates a copy of the znodes.
 //! - [`preflight`] checks whether a cluster can be migrated. [`census`] lists old clients.
 //! - [`safe_to_restart`] says whether a node can be restarted now.
-//! - [`prepare`] makes running brokers the voters, and `dismiss` undoes that. Both use [`role_orders`].
+//! - [`prepare`] makes running brokers the voters, and `dismiss` undoes that. Both use [`role_commands`].
 //! - [`config`] converts a properties file after the migration.
-//! - [`order`] has start, rollback, finalize, undo, hold, resume and acknowledge. [`wait`] implements their `--wait`.
+//! - [`command`] has start, rollback, finalize, undo, hold, resume and acknowledge. [`wait`] implements their `--wait`.
 //! - [`status`] shows the state. [`verify`] compares ZooKeeper with the quorum.
 //! - [`monitor`] switches the canary and the guard rails. [`report`] writes the record of the migration.
 //! - [`offline`] converts a stopped cluster instead.
@@ -14,6 +14,7 @@
 //! `help.rs` has the examples and exit codes of each command. An invalid command line exits with 64.
 
 pub mod census;
+pub mod command;
 pub mod config;
 pub mod controllers;
 mod dismiss;
@@ -21,13 +22,12 @@ mod help;
 pub(crate) mod kraft_properties;
 pub mod monitor;
 pub mod offline;
-pub mod order;
 pub mod plan;
 pub mod preflight;
 pub mod prepare;
 pub mod rehearse;
 pub mod report;
-pub mod role_orders;
+pub mod role_commands;
 pub mod safe_to_restart;
 pub mod status;
 pub mod verify;
@@ -92,13 +92,13 @@ pub enum MigrateCommand {
     /// Takes the controller role away from the brokers, and deletes the quorum's metadata log. The cluster must be
     /// running on ZooKeeper. Without --execute, only shows the steps.
     #[command(after_help = help::DISMISS)]
-    Dismiss(role_orders::RoleArgs),
+    Dismiss(role_commands::RoleArgs),
     /// Turns the canary and the guard rails on or off. Without such an option, shows their settings.
     #[command(after_help = help::MONITOR)]
     Monitor(monitor::MonitorArgs),
     /// Starts the migration from ZooKeeper to the KRaft quorum. Without --execute, only shows the steps.
     #[command(after_help = help::START)]
-    Start(order::StartArgs),
+    Start(command::StartArgs),
     /// Shows the state of the migration and what it is waiting for.
     #[command(after_help = help::STATUS)]
     Status(status::StatusArgs),
@@ -107,11 +107,11 @@ pub enum MigrateCommand {
     Verify(verify::VerifyArgs),
     /// Rolls the cluster back to ZooKeeper. Without --execute, only shows the steps.
     #[command(after_help = help::ROLLBACK)]
-    Rollback(order::RollbackArgs),
+    Rollback(command::RollbackArgs),
     /// Ends the migration and stops writing to ZooKeeper. Afterwards, a rollback needs an undo first.
     /// Without --execute, only shows the steps.
     #[command(after_help = help::FINALIZE)]
-    Finalize(order::FinalizeArgs),
+    Finalize(command::FinalizeArgs),
     /// Writes the migration's commands, comparisons and canary figures as HTML and JSON. Changes nothing in the cluster.
     #[command(after_help = help::REPORT)]
     Report(report::ReportArgs),
@@ -121,16 +121,16 @@ pub enum MigrateCommand {
     /// Returns a finalized cluster to dual-write, from where it can be rolled back. During dual-write, replaces a
     /// ZooKeeper whose data is lost. Without --execute, only shows the steps.
     #[command(after_help = help::UNDO)]
-    Undo(order::UndoArgs),
+    Undo(command::UndoArgs),
     /// Puts the migration on hold: the copy does not begin, and finalize is refused. A rollback remains possible.
     #[command(after_help = help::HOLD)]
-    Hold(order::HoldArgs),
+    Hold(command::HoldArgs),
     /// Releases a hold.
     #[command(after_help = help::RESUME)]
-    Resume(order::ResumeArgs),
+    Resume(command::ResumeArgs),
     /// Clears the warning about external writes to ZooKeeper (KM508).
     #[command(after_help = help::ACKNOWLEDGE)]
-    Acknowledge(order::AcknowledgeArgs),
+    Acknowledge(command::AcknowledgeArgs),
     /// Converts a stopped cluster to KRaft in place, for Apache Kafka 4 or Kedge.
     #[command(subcommand, after_help = offline::HELP)]
     Offline(offline::OfflineCommand),
@@ -318,7 +318,7 @@ fn jvm_options() -> String {
 impl MigrateCommand {
     /// The `--execute` and `--json` options of a command that changes a running cluster.
     fn change_options(&self) -> (Option<&ExecuteArgs>, OutputArgs) {
-        use order::{FinalizeArgs, RollbackArgs, StartArgs, UndoArgs};
+        use command::{FinalizeArgs, RollbackArgs, StartArgs, UndoArgs};
         match self {
             MigrateCommand::Prepare(prepare::PrepareArgs { role, .. }) | MigrateCommand::Dismiss(role) => {
                 (Some(&role.confirmation), role.output)
@@ -386,15 +386,15 @@ async fn dispatch(command: &MigrateCommand, crash_point: fn(&str), out: &mut Out
         MigrateCommand::Prepare(args) => prepare::run(args, out).await,
         MigrateCommand::Dismiss(args) => dismiss::run(args, out).await,
         MigrateCommand::Config(args) => config::run(args, out).await,
-        MigrateCommand::Start(args) => order::start(args, out).await,
+        MigrateCommand::Start(args) => command::start(args, out).await,
         MigrateCommand::Status(args) => status::run(args, out).await,
         MigrateCommand::Verify(args) => verify::run(args, out).await,
-        MigrateCommand::Rollback(args) => order::rollback(args, out).await,
-        MigrateCommand::Finalize(args) => order::finalize(args, out).await,
-        MigrateCommand::Undo(args) => order::undo(args, out).await,
-        MigrateCommand::Hold(args) => order::hold(args, out).await,
-        MigrateCommand::Resume(args) => order::resume(args, out).await,
-        MigrateCommand::Acknowledge(args) => order::acknowledge(args, out).await,
+        MigrateCommand::Rollback(args) => command::rollback(args, out).await,
+        MigrateCommand::Finalize(args) => command::finalize(args, out).await,
+        MigrateCommand::Undo(args) => command::undo(args, out).await,
+        MigrateCommand::Hold(args) => command::hold(args, out).await,
+        MigrateCommand::Resume(args) => command::resume(args, out).await,
+        MigrateCommand::Acknowledge(args) => command::acknowledge(args, out).await,
         MigrateCommand::Offline(command) => offline::run(command, crash_point, out).await,
     }
 }

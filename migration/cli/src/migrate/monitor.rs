@@ -5,7 +5,7 @@ use std::{io::Write as _, time::Duration};
 use clap::{Args, ValueEnum};
 use kedge_migration::{
     canary::{CanaryView, TOPIC},
-    decide::{MonitoringChange, Order},
+    decide::{Command, MonitoringChange},
     state::MigrationState,
 };
 use kedge_report::exit_code::Exit;
@@ -13,7 +13,7 @@ use kedge_tools::ToolError;
 use tokio::time::{Instant, sleep};
 
 use super::{
-    ConnectionArgs, order,
+    ConnectionArgs, command,
     status::health::{canary_lines, guard_rails_line},
 };
 use crate::output::{Output, OutputArgs};
@@ -62,8 +62,8 @@ pub(super) async fn run(args: &MonitorArgs, out: &mut Output<'_>) -> Result<Exit
     let controllers = args.places.controllers()?;
     if change != MonitoringChange::default() {
         // The settings below say more than its confirmation.
-        if let Err(problems) = order::give(&controllers, Order::Monitor(change), out).await? {
-            return order::refused(&problems, out);
+        if let Err(problems) = command::give(&controllers, Command::Monitor(change), out).await? {
+            return command::refused(&problems, out);
         }
     }
     let deadline = Instant::now() + CANARY_TIMEOUT;

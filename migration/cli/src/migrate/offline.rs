@@ -17,7 +17,6 @@ use kedge_offline::{
 use kedge_report::exit_code::{CheckReport, Exit};
 use kedge_report::view;
 use kedge_tools::{ToolError, in_file, read_properties};
-use serde::Serialize;
 
 use super::jvm_options;
 use crate::execute::ExecuteArgs;

@@ -14,7 +14,7 @@ use kedge_inspect::{
 use kedge_metadata_state::{BrokerId, image::ZkMigrationState};
 use kedge_migration::{
     codes,
-    decide::Order,
+    decide::Command,
     node_api::{MigrationStatus, ProblemView},
     readiness::{self, Findings, QuorumFindings},
     state::MigrationState,
@@ -28,9 +28,9 @@ use serde::Serialize;
 use tokio::time::Instant;
 
 use super::{
-    ConnectionArgs, Places,
+    ConnectionArgs, Places, command,
     controllers::{self, Active, Controllers},
-    jvm_options, order,
+    jvm_options,
 };
 
 /// How long the tree may take to be read.
@@ -184,8 +184,8 @@ pub(super) async fn inspect(
 
 /// What only nodes can find, with their own keys: the quorum looks as it does before a start.
 async fn tried_by_nodes(places: &Places, active: &Active, findings: &Findings) -> Result<Vec<ProblemView>, ToolError> {
-    let order = Order::Start { without_brokers: findings.without_brokers.clone() };
-    let (_, mut problems) = order::ask_preview(&places.find_controllers()?, active, order, true).await?;
+    let command = Command::Start { without_brokers: findings.without_brokers.clone() };
+    let (_, mut problems) = command::ask_preview(&places.find_controllers()?, active, command, true).await?;
     let is_theirs = |code: codes::Code| {
         (codes::PASSWORDS_UNREADABLE..=codes::NODES_UNCHECKED).contains(&code)
             || [codes::APACHE_BROKER_UNFIT, codes::NOT_COMPARABLE, codes::NOT_AUTHORIZED].contains(&code)

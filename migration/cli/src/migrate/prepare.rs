@@ -8,7 +8,7 @@ use kedge_metadata_state::BrokerId;
 use kedge_migration::{
     codes::{self, Code},
     controller_role::{self, Addresses, RoleChange, RoleFacts},
-    node_api::{ArmOrder, MigrationStatus, NodeReply, NodeRequest, ProblemView, Ways},
+    node_api::{ArmCommand, MigrationStatus, NodeReply, NodeRequest, ProblemView, Ways},
     readiness::Problem,
 };
 use kedge_net::node_api::call;
@@ -19,9 +19,9 @@ use tokio::time::Instant;
 
 use super::{
     Places,
+    command::broker_list,
     controllers::Controllers,
-    order::broker_list,
-    role_orders::{Cluster, INCOMPLETE, ORDER_TIMEOUT, REFUSED, RoleArgs, blocked, previewed},
+    role_commands::{COMMAND_TIMEOUT, Cluster, INCOMPLETE, REFUSED, RoleArgs, blocked, previewed},
 };
 use crate::output::Output;
 
@@ -83,14 +83,14 @@ pub(super) async fn run(args: &PrepareArgs, out: &mut Output<'_>) -> Result<Exit
     }
     let change = add(controller_role::may_form_quorum(facts.values()));
     for id in voters.keys() {
-        if let Err(problems) = cluster.order(*id, &change, true).await? {
+        if let Err(problems) = cluster.command(*id, &change, true).await? {
             return blocked(&problems, INCOMPLETE, out);
         }
     }
     let mut others = cluster.brokers.clone();
     others.retain(|id, asked| !voters.contains_key(id) && asked.is_ours());
-    let order = ArmOrder { cluster_id: cluster.cluster_id.clone(), voters: voters.clone(), is_on_brokers: true };
-    if let Err(errors) = brokers::arm_brokers(&others, &order).await {
+    let command = ArmCommand { cluster_id: cluster.cluster_id.clone(), voters: voters.clone(), is_on_brokers: true };
+    if let Err(errors) = brokers::arm_brokers(&others, &command).await {
         let places: Vec<String> = errors.iter().map(ToString::to_string).collect();
         return blocked(&[problem(codes::ARM_REFUSED, places)], INCOMPLETE, out);
     }
@@ -163,7 +163,9 @@ async fn closed_connections(cluster: &Cluster, voters: &Addresses) -> Vec<Proble
     let mut problems = Vec::new();
     for id in voters.keys() {
         let Some((connector, address)) = &cluster.brokers[id].way else { continue };
-        let Ok(NodeReply::Tried { closed }) = call(connector, address, &request, ORDER_TIMEOUT).await else { continue };
+        let Ok(NodeReply::Tried { closed }) = call(connector, address, &request, COMMAND_TIMEOUT).await else {
+            continue;
+        };
         problems.extend(closed.into_iter().map(|way| {
             let code = if way.is_denied { codes::BROKERS_REFUSED } else { codes::WAY_CLOSED };
             problem(code, [format!("broker {id} at {} ({})", way.to, way.why)])

@@ -8,13 +8,13 @@ use kedge_metadata_state::{
 };
 use kedge_migration::{
     codes,
-    controller_role::{RoleChange, RoleOrder},
-    decide::{MonitoringChange, Order},
+    controller_role::{RoleChange, RoleCommand},
+    decide::{Command, MonitoringChange},
     node_api::{
-        ArmOrder, CopyView, MigrationStatus, NodeDescription, NodeReply, NodeRequest, ProblemView, ProgressView,
+        ArmCommand, CopyView, MigrationStatus, NodeDescription, NodeReply, NodeRequest, ProblemView, ProgressView,
     },
     readiness::Problem,
-    rollback::RollbackOrder,
+    rollback::RollbackCommand,
     state::MigrationState,
     verify::{ClassProof, ObjectDifference, Proof, Verdict},
 };
@@ -95,29 +95,29 @@ fn documents() -> Vec<(&'static str, Value)> {
     };
     let description = NodeDescription { blocked: problems.clone(), ..Default::default() };
     let (cluster_id, text) = (String::new(), String::new());
-    let order = |order| NodeRequest::Order { cluster_id: String::new(), execute: true, order };
-    let role_order =
-        |change| NodeRequest::ControllerRole(RoleOrder { cluster_id: String::new(), execute: true, change });
+    let command = |command| NodeRequest::Command { cluster_id: String::new(), execute: true, command };
+    let role_command =
+        |change| NodeRequest::ControllerRole(RoleCommand { cluster_id: String::new(), execute: true, change });
     let requests = [
         NodeRequest::Describe,
         NodeRequest::Try(Default::default()),
-        NodeRequest::Arm(ArmOrder { cluster_id: String::new(), voters: BTreeMap::new(), is_on_brokers: true }),
-        role_order(RoleChange::Add { voters: BTreeMap::new(), may_form_quorum: true }),
-        role_order(RoleChange::Remove { has_lost_majority: true }),
+        NodeRequest::Arm(ArmCommand { cluster_id: String::new(), voters: BTreeMap::new(), is_on_brokers: true }),
+        role_command(RoleChange::Add { voters: BTreeMap::new(), may_form_quorum: true }),
+        role_command(RoleChange::Remove { has_lost_majority: true }),
         NodeRequest::ReadAhead,
         NodeRequest::TakeOver { cluster_id, highest_stamp: Some(1), controller_epoch_zk_version: Some(1) },
         NodeRequest::Status,
         NodeRequest::Census,
         NodeRequest::Verify,
-        order(Order::Start { without_brokers: BTreeSet::new() }),
-        order(Order::Rollback(RollbackOrder::default())),
-        order(Order::Finalize),
-        order(Order::Undo { zookeeper_connect: String::new() }),
-        order(Order::CancelUndo),
-        order(Order::Hold { reason: String::new() }),
-        order(Order::Resume),
-        order(Order::Acknowledge),
-        order(Order::Monitor(MonitoringChange::default())),
+        command(Command::Start { without_brokers: BTreeSet::new() }),
+        command(Command::Rollback(RollbackCommand::default())),
+        command(Command::Finalize),
+        command(Command::Undo { zookeeper_connect: String::new() }),
+        command(Command::CancelUndo),
+        command(Command::Hold { reason: String::new() }),
+        command(Command::Resume),
+        command(Command::Acknowledge),
+        command(Command::Monitor(MonitoringChange::default())),
     ];
     let replies = [
         NodeReply::Described(Box::new(description)),
@@ -169,14 +169,14 @@ fn document(value: &impl Serialize) -> Value {
     serde_json::to_value(value).expect("string keys only")
 }
 
-/// A request without content is its name alone, and an order says in a field which one it is: both are part of the path.
+/// A request without content is its name alone, and a command says in a field which one it is: both are part of the path.
 fn tagged(request: Value) -> Value {
     match request {
         Value::String(name) => json!({ name: null }),
         Value::Object(mut fields) => {
-            if let Some(order) = fields.get_mut("order").and_then(|request| request.get_mut("order")) {
-                let name = order["order"].as_str().expect("its name").to_owned();
-                *order = json!({ name: order.clone() });
+            if let Some(command) = fields.get_mut("order").and_then(|request| request.get_mut("order")) {
+                let name = command["order"].as_str().expect("its name").to_owned();
+                *command = json!({ name: command.clone() });
             }
             Value::Object(fields)
         }

@@ -19,7 +19,7 @@ use kedge_report::{document::Report, view};
 use kedge_tools::{ToolError, in_file};
 use tokio::time::{Instant, sleep};
 
-use super::{ConnectionArgs, controllers::Controllers, order};
+use super::{ConnectionArgs, command, controllers::Controllers};
 use crate::output::Output;
 
 /// A signature is valid only for the purpose that it was made for. `ssh-keygen -Y verify` needs this with `-n`.
@@ -45,8 +45,8 @@ pub struct ReportArgs {
 pub(super) async fn run(args: &ReportArgs, out: &mut Output<'_>) -> Result<Exit, ToolError> {
     let name = base_name(&args.out)?;
     let status = status_with_hashes(&args.places.controllers()?).await?;
-    if let Some(problem) = order::no_migration(&status) {
-        return order::refused(&[problem], out);
+    if let Some(problem) = command::no_migration(&status) {
+        return command::refused(&[problem], out);
     }
     let report = Report::new(&status, KEDGE_VERSION, SystemClock.now_ms());
     // Nothing is replaced unless both files could be signed.

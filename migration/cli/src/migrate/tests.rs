@@ -6,12 +6,12 @@ use std::{
     sync::Arc,
 };
 
-use clap::{Command, CommandFactory, Parser};
+use clap::{CommandFactory, Parser};
 use kedge_migration::{
     codes,
-    decide::{BrokerStatus, Order},
+    decide::{BrokerStatus, Command},
     node_api::{MigrationStatus, NodeReply, NodeRequest, ProblemView, TimelineEntry},
-    rollback::RollbackOrder,
+    rollback::RollbackCommand,
     state::MigrationState,
     verify,
 };
@@ -113,8 +113,8 @@ impl FakeNode {
         FakeNode { address: listener.local_address.to_string(), asked, _listener: listener }
     }
 
-    /// An active controller in one state after another; orders and verify are answered with `reply`. Nothing stands in the way of
-    /// an order that is done.
+    /// An active controller in one state after another; commands and verify are answered with `reply`. Nothing stands in the way of
+    /// a command that is done.
     async fn active(states: &[&str], reply: NodeReply) -> FakeNode {
         let states: Mutex<VecDeque<String>> = Mutex::new(states.iter().map(|state| (*state).to_owned()).collect());
         FakeNode::start(move |request| match request {
@@ -128,7 +128,7 @@ impl FakeNode {
                 status.brokers.values_mut().for_each(|broker| broker.follows_log = switched);
                 NodeReply::Status(Box::new(status))
             }
-            NodeRequest::Order { execute: false, .. } if matches!(reply, NodeReply::Done { .. }) => {
+            NodeRequest::Command { execute: false, .. } if matches!(reply, NodeReply::Done { .. }) => {
                 steps(&[], Vec::new())
             }
             _ => reply.clone(),
@@ -136,13 +136,13 @@ impl FakeNode {
         .await
     }
 
-    fn orders(&self) -> Vec<(bool, Order)> {
+    fn commands(&self) -> Vec<(bool, Command)> {
         let asked = self.asked.lock();
-        let order = |request: &NodeRequest| match request {
-            NodeRequest::Order { execute, order, .. } => Some((*execute, order.clone())),
+        let command = |request: &NodeRequest| match request {
+            NodeRequest::Command { execute, command, .. } => Some((*execute, command.clone())),
             _ => None,
         };
-        asked.iter().filter_map(order).collect()
+        asked.iter().filter_map(command).collect()
     }
 }
 
@@ -183,7 +183,7 @@ fn the_command_line_is_consistent() {
 #[test]
 fn the_help_texts_are_true() {
     // Without wrapping, which depends on the terminal.
-    let help = |command: Command| command.term_width(0).render_long_help();
+    let help = |command: clap::Command| command.term_width(0).render_long_help();
     let mut text = help(Cli::command()).to_string();
     for command in Cli::command().get_subcommands() {
         text.push_str(&format!("\n----- {}\n{}", command.get_name(), help(command.clone())));
@@ -226,7 +226,7 @@ async fn a_cluster_created_in_kraft_mode_says_so_and_takes_no_command() {
         let (code, text) = kedge_migrate(&node, words).await;
         assert!(code == expected && text.contains("KM301"), "{words}: {text}");
     }
-    assert_eq!(node.orders(), []);
+    assert_eq!(node.commands(), []);
 }
 
 #[tokio::test]
@@ -247,13 +247,13 @@ async fn verify_names_the_client_that_read_zookeeper() {
 }
 
 #[tokio::test]
-async fn an_order_is_only_shown_without_execute() {
+async fn a_command_is_only_shown_without_execute() {
     let reply = steps(&["claim /controller in ZooKeeper", "copy 200 topics with 1,000 partitions"], Vec::new());
     let node = FakeNode::active(&["prepared"], reply).await;
     let (code, text) = kedge_migrate(&node, "start").await;
     assert_eq!(code, 0);
     insta::assert_snapshot!("start_preview", text);
-    assert_eq!(node.orders(), [(false, Order::Start { without_brokers: Default::default() })]);
+    assert_eq!(node.commands(), [(false, Command::Start { without_brokers: Default::default() })]);
 }
 
 #[tokio::test]
@@ -263,20 +263,20 @@ async fn what_stands_in_the_way_is_shown_and_blocks() {
     let (code, text) = kedge_migrate(&node, "rollback --successor 3 --without-broker 2 --accept-loss").await;
     assert_eq!(code, 3);
     insta::assert_snapshot!("rollback_blocked", text);
-    let (_, order) = node.orders().remove(0);
-    let wanted = RollbackOrder { without_brokers: [2].into(), accept_loss: true, successor: Some(3) };
-    assert_eq!(order, Order::Rollback(wanted));
+    let (_, command) = node.commands().remove(0);
+    let wanted = RollbackCommand { without_brokers: [2].into(), accept_loss: true, successor: Some(3) };
+    assert_eq!(command, Command::Rollback(wanted));
 }
 
 #[tokio::test]
-async fn an_order_for_another_cluster_does_nothing() {
+async fn a_command_for_another_cluster_does_nothing() {
     let node = FakeNode::active(&["dual"], NodeReply::Done { text: "done".to_owned() }).await;
-    for order in ["start", "rollback", "finalize"] {
-        let (code, text) = kedge_migrate(&node, &format!("{order} --execute --cluster other")).await;
+    for command in ["start", "rollback", "finalize"] {
+        let (code, text) = kedge_migrate(&node, &format!("{command} --execute --cluster other")).await;
         assert_eq!(code, 3);
         assert!(text.contains("refused: this is cluster MkU3OEVBNTcwNTJENDM2Qg, not other"), "{text}");
     }
-    assert_eq!(node.orders(), []);
+    assert_eq!(node.commands(), []);
 }
 
 /// The exit code, and what `--json` prints.
@@ -311,7 +311,7 @@ async fn json_says_whether_a_command_was_carried_out() {
 }
 
 #[tokio::test]
-async fn an_order_is_followed_until_it_is_through() {
+async fn a_command_is_followed_until_it_is_through() {
     let states = ["prepared", "prepared", "prepared", "joining", "copying", "dual", "dual"];
     let node = FakeNode::active(&states, NodeReply::Done { text: "the migration has begun".to_owned() }).await;
     let (code, text) = kedge_migrate(&node, &format!("start --execute --wait --cluster {CLUSTER}")).await;
@@ -319,8 +319,8 @@ async fn an_order_is_followed_until_it_is_through() {
         text.lines().map(|line| line.split_once("  ").map_or(line, |(_, rest)| rest)).collect();
     insta::assert_snapshot!("start_followed", without_times.join("\n"));
     assert_eq!(code, 0);
-    let start = Order::Start { without_brokers: Default::default() };
-    assert_eq!(node.orders(), [(false, start.clone()), (true, start)]);
+    let start = Command::Start { without_brokers: Default::default() };
+    assert_eq!(node.commands(), [(false, start.clone()), (true, start)]);
 
     let states = ["prepared", "joining", "blocked(KM202)"];
     let node = FakeNode::active(&states, NodeReply::Done { text: "the migration has begun".to_owned() }).await;
@@ -343,12 +343,12 @@ async fn a_start_that_is_not_possible_is_not_ordered() {
     let node = FakeNode::active(&["prepared"], reply).await;
     let (code, text) = kedge_migrate(&node, &format!("start --execute --cluster {CLUSTER}")).await;
     assert!(code == 3 && text.starts_with("refused, nothing was done:") && text.contains("KM406"), "{text}");
-    assert_eq!(node.orders().iter().map(|(execute, _)| *execute).collect::<Vec<_>>(), [false]);
+    assert_eq!(node.commands().iter().map(|(execute, _)| *execute).collect::<Vec<_>>(), [false]);
 
-    // One that is a fact already is no fault: the order itself answers that.
+    // One that is a fact already is no fault: the command itself answers that.
     let node = FakeNode::start(|request| match request {
         NodeRequest::Status => NodeReply::Status(Box::new(status("joining"))),
-        NodeRequest::Order { execute: true, .. } => NodeReply::Done { text: "started already".to_owned() },
+        NodeRequest::Command { execute: true, .. } => NodeReply::Done { text: "started already".to_owned() },
         _ => steps(&[], vec![problem(codes::WRONG_STATE, "started already")]),
     })
     .await;
@@ -371,13 +371,13 @@ async fn hold_and_resume_act_at_once() {
     assert_eq!(kedge_migrate(&node, "hold lunch").await, (0, "held\n".to_owned()));
     assert_eq!(kedge_migrate(&node, "resume").await.0, 0);
     assert_eq!(kedge_migrate(&node, "acknowledge").await.0, 0);
-    let wanted = [Order::Hold { reason: "lunch".to_owned() }, Order::Resume, Order::Acknowledge];
-    assert_eq!(node.orders(), wanted.map(|order| (true, order)));
+    let wanted = [Command::Hold { reason: "lunch".to_owned() }, Command::Resume, Command::Acknowledge];
+    assert_eq!(node.commands(), wanted.map(|command| (true, command)));
 }
 
-/// It is neither done nor refused; it is sent once, and whoever ordered decides.
+/// It is neither done nor refused; it is sent once, and whoever requested decides.
 #[tokio::test]
-async fn an_unknown_outcome_is_an_error_that_says_that_the_order_may_be_given_again() {
+async fn an_unknown_outcome_is_an_error_that_says_that_the_command_may_be_given_again() {
     let reply = NodeReply::Unknown { text: "the active controller changed while it was committed".to_owned() };
     let node = FakeNode::active(&["dual"], reply).await;
     let words = format!("kedge rollback --execute --cluster {CLUSTER} --bootstrap-controller {}", node.address);
@@ -387,7 +387,7 @@ async fn an_unknown_outcome_is_an_error_that_says_that_the_order_may_be_given_ag
         error.to_string().contains("is unknown") && error.to_string().contains("safe to run the command again"),
         "{error}"
     );
-    assert_eq!(node.orders().len(), 1);
+    assert_eq!(node.commands().len(), 1);
 }
 
 #[tokio::test]

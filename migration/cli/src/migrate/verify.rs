@@ -12,7 +12,7 @@ use kedge_report::view;
 use kedge_tools::{ToolError, in_file};
 use serde_json::Value;
 
-use super::{ConnectionArgs, controllers::unexpected, order::no_migration};
+use super::{ConnectionArgs, command::no_migration, controllers::unexpected};
 
 /// Differences shown; the JSON has more.
 const DIFFERENCES_SHOWN: usize = 20;

@@ -1,4 +1,4 @@
-//! Follows an order until the move has arrived, or has gone back.
+//! Follows a command until the move has arrived, or has gone back.
 
 use std::{io::Write as _, time::Duration};
 
@@ -15,11 +15,11 @@ use crate::output::Output;
 /// Between two looks.
 const LOOK_PAUSE: Duration = Duration::from_millis(if cfg!(test) { 1 } else { 500 });
 
-/// So many looks in a row at the state that the order should have left, and it has come back there unseen; so many at a move that
+/// So many looks in a row at the state that the command should have left, and it has come back there unseen; so many at a move that
 /// is blocked, and it does not clear by itself.
 const LOOKS_MAX: u32 = 20;
 
-/// Where an order leads.
+/// Where a command leads.
 #[derive(Clone, Debug)]
 pub struct Target {
     /// The word of its success.

@@ -10,7 +10,7 @@ pub struct Bounds {
     /// Migrations that the operator starts. `rollback` can be given in every state of each, any number of times.
     ///
     /// One more migration runs without faults, changes or commands, to show that `dual` is reachable after the last rollback.
-    /// Its steps have a fixed order, and only those of a former controller and a late request are interleaved with them.
+    /// Its steps have a fixed command, and only those of a former controller and a late request are interleaved with them.
     pub migrations: u8,
     /// Whether `finalize` can be given too, in the same way.
     pub has_finalize: bool,
@@ -28,7 +28,7 @@ pub struct Bounds {
     /// Brokers that lose power, and with it the end of their logs. Each starts again at any later time.
     pub power_losses: u8,
     /// Requests to ZooKeeper, to the quorum or to a broker that are refused, get lost, apply in part or lose their reply.
-    /// A claim or a hand-over can also take effect at any time after its sender has given it up.
+    /// A claim or a transfer can also take effect at any time after its sender has given it up.
     pub lost_replies: u8,
     /// Times that ZooKeeper is silent for so long that the driver gives up a rollback or a finalization.
     pub zookeeper_stalls: u8,

@@ -6,8 +6,8 @@ use kedge_metadata_state::{Authority, BrokerId, Image, MonotonicTime, Uuid};
 use kedge_metadata_store::{CommitReply, KRaftEpoch};
 use kedge_migration::decide::BrokerProcess;
 use kedge_migration::{
-    decide::{Action, BrokerStatus, Driver, Event, Fleet, Loaded, Order, Reply, Settings, Ticket, Work},
-    rollback::RollbackOrder,
+    decide::{Action, BrokerStatus, Command, Driver, Event, Fleet, Loaded, Reply, Settings, Ticket, Work},
+    rollback::RollbackCommand,
 };
 
 use super::{
@@ -15,7 +15,7 @@ use super::{
     broker::Broker,
     intern::{Interned, Interner, Memo},
     quorum::{self, Log},
-    step::{Command, Delivery},
+    step::{Delivery, OperatorStep},
 };
 
 /// Longer than the driver waits for a silent ZooKeeper, and shorter than the interval of its full comparison.
@@ -35,7 +35,7 @@ pub(super) struct Controller {
     pub(super) fleet: Interned<Fleet>,
     pub(super) zookeeper_works: VecDeque<(Ticket, Interned<Work>)>,
     pub(super) log_works: VecDeque<(Ticket, Interned<Work>)>,
-    pub(super) unanswered: BTreeSet<Command>,
+    pub(super) unanswered: BTreeSet<OperatorStep>,
     pub(super) is_frozen: bool,
     /// The driver's status says that ZooKeeper has everything.
     pub(super) reports_no_lag: bool,
@@ -45,7 +45,7 @@ pub(super) struct Controller {
 #[derive(Clone, PartialEq, Eq, Hash)]
 pub(super) enum Input {
     Fleet(Interned<Fleet>),
-    Command(Command),
+    OperatorStep(OperatorStep),
     /// The controller itself has decided something.
     Committed(Log),
     /// The first work for ZooKeeper has ended.
@@ -88,17 +88,21 @@ impl Controller {
     }
 
     /// The operator accepts the brokers that are down by name.
-    fn order(&self, command: Command) -> Order {
+    fn command(&self, command: OperatorStep) -> Command {
         let down = self.fleet.brokers.iter().filter(|(_, broker)| broker.unreachable.is_some());
         let without_brokers = down.map(|(broker_id, _)| *broker_id).collect();
         match command {
-            Command::Start => Order::Start { without_brokers },
-            Command::Rollback => Order::Rollback(RollbackOrder { without_brokers, ..RollbackOrder::default() }),
-            Command::Finalize => Order::Finalize,
-            Command::Undo | Command::UndoInDual => Order::Undo { zookeeper_connect: "zookeeper".to_owned() },
-            Command::CancelUndo => Order::CancelUndo,
-            Command::Hold => Order::Hold { reason: "test".to_owned() },
-            Command::Resume => Order::Resume,
+            OperatorStep::Start => Command::Start { without_brokers },
+            OperatorStep::Rollback => {
+                Command::Rollback(RollbackCommand { without_brokers, ..RollbackCommand::default() })
+            }
+            OperatorStep::Finalize => Command::Finalize,
+            OperatorStep::Undo | OperatorStep::UndoInDual => {
+                Command::Undo { zookeeper_connect: "zookeeper".to_owned() }
+            }
+            OperatorStep::CancelUndo => Command::CancelUndo,
+            OperatorStep::Hold => Command::Hold { reason: "test".to_owned() },
+            OperatorStep::Resume => Command::Resume,
         }
     }
 
@@ -111,8 +115,8 @@ impl Controller {
                     let queue = if work.is_for_the_log() { &mut self.log_works } else { &mut self.zookeeper_works };
                     queue.push_back((ticket, works.intern(work)));
                 }
-                Action::Answer { order_number, .. } => {
-                    self.unanswered.retain(|command| *command as u64 != order_number)
+                Action::Answer { command_number, .. } => {
+                    self.unanswered.retain(|command| *command as u64 != command_number)
                 }
                 Action::CloseMirror | Action::Report(_) => {}
                 Action::StartPushes { .. } | Action::StopPushes | Action::Mirrored(_) => {
@@ -132,9 +136,13 @@ impl Controller {
                 self.handle(Event::Fleet(Fleet::clone(&fleet)), START, works);
                 self.fleet = fleet;
             }
-            Input::Command(command) => {
+            Input::OperatorStep(command) => {
                 self.unanswered.insert(command);
-                self.handle(Event::Order { order_number: command as u64, order: self.order(command) }, START, works);
+                self.handle(
+                    Event::Command { command_number: command as u64, command: self.command(command) },
+                    START,
+                    works,
+                );
             }
             Input::Committed(log) => self.handle(committed(&log), START, works),
             Input::ZooKeeperReply(reply) => {

@@ -12,7 +12,7 @@ use super::{
     intern::{Interned, Memo},
     metadata::PARTITION,
     state::State,
-    step::{BrokerStep, Command, Step},
+    step::{BrokerStep, OperatorStep, Step},
     zookeeper::Holder,
 };
 use crate::check::{self, is_in_sync_with_others};
@@ -101,9 +101,9 @@ impl Goal {
     /// Whether a path to the goal may take this step.
     pub(super) fn may_take(self, step: Step) -> bool {
         match step {
-            Step::Command(Command::Start) => self == Goal::Dual,
-            Step::Command(Command::Rollback) => self == Goal::ZooKeeper,
-            Step::Command(Command::Finalize | Command::CancelUndo) | Step::ReplaceZooKeeper => false,
+            Step::OperatorStep(OperatorStep::Start) => self == Goal::Dual,
+            Step::OperatorStep(OperatorStep::Rollback) => self == Goal::ZooKeeper,
+            Step::OperatorStep(OperatorStep::Finalize | OperatorStep::CancelUndo) | Step::ReplaceZooKeeper => false,
             step => !step.is_bounded(),
         }
     }
@@ -143,7 +143,7 @@ impl Model {
         let is_finalized =
             state.log.state() == ZkMigrationState::PostMigration && !undo::is_in_progress(&state.log.image);
         let is_finalizing =
-            [Command::Finalize, Command::CancelUndo].iter().any(|it| state.active.unanswered.contains(it));
+            [OperatorStep::Finalize, OperatorStep::CancelUndo].iter().any(|it| state.active.unanswered.contains(it));
         // The bounds allow no rollback of the extra migration.
         let is_outside_bounds = goal == Goal::ZooKeeper && self.is_in_extra_migration(state);
         !(is_finalized || is_finalizing || is_outside_bounds)

@@ -12,7 +12,7 @@ use super::{
     intern::Interned,
     metadata::{initial_log, initial_tree},
     quorum::Log,
-    step::{BrokerStep, Command, Step},
+    step::{BrokerStep, OperatorStep, Step},
     zookeeper::ZooKeeper,
 };
 
@@ -77,11 +77,11 @@ impl State {
     fn finalized(mut self, model: &Model) -> State {
         let steps = Step::all(&model.bounds).into_iter();
         let steps: Vec<Step> = steps
-            .filter(|step| !step.is_bounded() && !matches!(step, Step::Command(_) | Step::Timer(_)))
+            .filter(|step| !step.is_bounded() && !matches!(step, Step::OperatorStep(_) | Step::Timer(_)))
             .filter(|step| *step != Step::ReplaceZooKeeper)
             .collect();
-        for command in [Command::Start, Command::Finalize] {
-            self.active = model.tell(&self.active, Input::Command(command));
+        for command in [OperatorStep::Start, OperatorStep::Finalize] {
+            self.active = model.tell(&self.active, Input::OperatorStep(command));
             while let Some(next) = steps.iter().find_map(|step| model.next(&self, *step).expect("nothing goes wrong")) {
                 self = next;
             }
@@ -101,7 +101,7 @@ impl State {
 
     pub(super) fn started_migrations(&self) -> u32 {
         let committed = self.log.facts().map_or(0, |facts| facts.generation);
-        committed + u32::from(self.active.unanswered.contains(&Command::Start))
+        committed + u32::from(self.active.unanswered.contains(&OperatorStep::Start))
     }
 
     pub(super) fn brokers_with_znode(&self) -> impl Iterator<Item = BrokerId> {

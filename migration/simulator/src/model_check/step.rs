@@ -21,7 +21,7 @@ use crate::check::is_in_sync_with_others;
 
 /// An operator's command.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub(super) enum Command {
+pub(super) enum OperatorStep {
     Start,
     Rollback,
     Finalize,
@@ -76,13 +76,13 @@ pub(super) enum BrokerStep {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Step {
-    Command(Command),
+    OperatorStep(OperatorStep),
     /// A client changes the topic's config, and gets an acknowledgement.
     ChangeConfig,
     /// The controller in charge reacts to brokers that have come or gone.
     UpdateIsr,
     ZooKeeperWork(Role, Delivery),
-    /// A claim or a hand-over that its sender has given up takes effect.
+    /// A claim or a transfer that its sender has given up takes effect.
     LateRequest,
     LogWork(Delivery),
     Timer(Role),
@@ -102,7 +102,7 @@ impl Step {
     /// All steps, whether they are possible in a given state or not. The driver's come last: it can retry for ever, so the extra
     /// migration, which takes the first possible step, would never get past them.
     pub(super) fn all(bounds: &Bounds) -> Vec<Step> {
-        use {BrokerStep::*, Command::*, Delivery::*};
+        use {BrokerStep::*, Delivery::*, OperatorStep::*};
         let mut steps = Vec::new();
         for index in 0..bounds.brokers {
             let broker_steps = [
@@ -126,7 +126,7 @@ impl Step {
         steps.extend([Step::UpdateIsr, Step::ChangeConfig, Step::ZooKeeperStall, Step::Failover]);
         steps.extend([Step::StopFormer, Step::LateRequest]);
         steps.extend([Step::ReplaceZooKeeper, Step::LoseZooKeeper]);
-        steps.extend([Start, Rollback, Finalize, Undo, UndoInDual, CancelUndo, Hold, Resume].map(Step::Command));
+        steps.extend([Start, Rollback, Finalize, Undo, UndoInDual, CancelUndo, Hold, Resume].map(Step::OperatorStep));
         steps.extend([Complete, RequestLost, ReplyLost].map(Step::LogWork));
         for role in [Role::Active, Role::Former] {
             let deliveries = [Complete, Refused, RequestLost, Partial, ReplyLost, Late];
@@ -147,8 +147,8 @@ impl Step {
     /// What the step adds to [`Used`].
     fn count(self, used: &mut Used) {
         match self {
-            Step::Command(Command::Hold) => used.holds += 1,
-            Step::Command(Command::Undo) => used.undos += 1,
+            Step::OperatorStep(OperatorStep::Hold) => used.holds += 1,
+            Step::OperatorStep(OperatorStep::Undo) => used.undos += 1,
             Step::LoseZooKeeper => used.zookeeper_losses += 1,
             Step::ChangeConfig => used.changes += 1,
             Step::Failover => used.failovers += 1,
@@ -189,7 +189,8 @@ impl Model {
 
     fn is_within_bounds(&self, state: &State, step: Step, used: Used) -> bool {
         let bounds = &self.bounds;
-        let is_counted = used != state.used || matches!(step, Step::Command(Command::Rollback | Command::Finalize));
+        let is_counted =
+            used != state.used || matches!(step, Step::OperatorStep(OperatorStep::Rollback | OperatorStep::Finalize));
         used.holds <= bounds.holds
             && used.undos <= bounds.undos
             && used.zookeeper_losses <= bounds.zookeeper_losses
@@ -221,7 +222,7 @@ impl Model {
 
     fn take(&self, state: &mut State, step: Step) -> Result<(), Violation> {
         match step {
-            Step::Command(command) => self.command(state, command),
+            Step::OperatorStep(command) => self.command(state, command),
             Step::ChangeConfig => {
                 let request = Request::SetConfig(state.used.changes + 1);
                 self.decide_in_zookeeper(state, request.clone());
@@ -307,22 +308,22 @@ impl Model {
         }
     }
 
-    fn command(&self, state: &mut State, command: Command) {
+    fn command(&self, state: &mut State, command: OperatorStep) {
         let is_held = state.log.facts().is_some_and(|facts| facts.holding.is_some());
         let is_sensible = match command {
-            Command::Start if state.started_migrations() < self.bounds.migrations.into() => {
+            OperatorStep::Start if state.started_migrations() < self.bounds.migrations.into() => {
                 state.active.driver.state() == DriverState::Prepared
             }
-            Command::Start => Goal::ZooKeeper.is_reached(state),
-            Command::Finalize => self.bounds.has_finalize,
-            Command::Undo => state.active.driver.state() == DriverState::Final,
-            Command::UndoInDual => state.used.zookeeper_losses > 0 && !state.zookeeper.has_cluster,
-            Command::CancelUndo => state.active.driver.state().word() == MigrationState::Undoing,
-            Command::Resume => is_held,
-            Command::Rollback | Command::Hold => true,
+            OperatorStep::Start => Goal::ZooKeeper.is_reached(state),
+            OperatorStep::Finalize => self.bounds.has_finalize,
+            OperatorStep::Undo => state.active.driver.state() == DriverState::Final,
+            OperatorStep::UndoInDual => state.used.zookeeper_losses > 0 && !state.zookeeper.has_cluster,
+            OperatorStep::CancelUndo => state.active.driver.state().word() == MigrationState::Undoing,
+            OperatorStep::Resume => is_held,
+            OperatorStep::Rollback | OperatorStep::Hold => true,
         };
         if is_sensible && !state.active.unanswered.contains(&command) {
-            state.active = self.tell(&state.active, Input::Command(command));
+            state.active = self.tell(&state.active, Input::OperatorStep(command));
         }
     }
 

@@ -21,7 +21,7 @@ pub(super) fn describe(before: &State, step: Step, after: &State) -> String {
 
 fn action(state: &State, step: Step) -> String {
     match step {
-        Step::Command(command) => format!("the operator runs {command:?}"),
+        Step::OperatorStep(command) => format!("the operator runs {command:?}"),
         Step::ChangeConfig => "a client changes the config".to_owned(),
         Step::UpdateIsr => "the controller updates the ISR".to_owned(),
         Step::ZooKeeperWork(role, delivery) => {

@@ -280,7 +280,7 @@ fn failure(work: &Work, delivery: Delivery) -> Option<Reply> {
     let claim_error = || ClaimError::Unavailable(cause());
     Some(match (work, delivery) {
         (Work::Seize { .. }, Delivery::Late) => Reply::Claimed(Err(claim_error())),
-        (Work::HandOver { .. }, Delivery::Late) => Reply::HandedOver(Err(claim_error())),
+        (Work::Transfer { .. }, Delivery::Late) => Reply::Transferred(Err(claim_error())),
         (Work::Initialize(_), Delivery::Late | Delivery::Refused | Delivery::ReplyLost) => {
             Reply::Initialized(Err(claim_error()))
         }
@@ -291,8 +291,8 @@ fn failure(work: &Work, delivery: Delivery) -> Option<Reply> {
         (Work::Mark { .. }, _) => Reply::Marked(Err(write_error())),
         (Work::Pad { .. }, _) => Reply::Padded(Err(write_error())),
         (_, Delivery::RequestLost) => return None,
-        (Work::Seize { .. } | Work::Adopt { .. }, _) => Reply::Claimed(Err(claim_error())),
-        (Work::HandOver { .. }, _) => Reply::HandedOver(Err(claim_error())),
+        (Work::Seize { .. } | Work::InheritClaim { .. }, _) => Reply::Claimed(Err(claim_error())),
+        (Work::Transfer { .. }, _) => Reply::Transferred(Err(claim_error())),
         (_, Delivery::ReplyLost) => return None,
         (Work::Stage, _) => Reply::Staged(Err(LoadError::Unavailable(cause()))),
         (Work::Inspect, _) => Reply::Inspected(Err(NoAnswer(cause()))),
@@ -338,7 +338,7 @@ impl Model {
                     seized => seized.map(|()| zookeeper.own_migration_znode(*kraft_epoch)),
                 })
             }
-            Work::Adopt { kraft_epoch } => {
+            Work::InheritClaim { kraft_epoch } => {
                 let checked = zookeeper.check_adoption(kraft_epoch.0);
                 Reply::Claimed(checked.map(|()| zookeeper.own_migration_znode(*kraft_epoch)))
             }
@@ -356,9 +356,9 @@ impl Model {
                 let is_equal = verify::are_equal(&verify::summarize(&zookeeper.image), &call.log.image);
                 Reply::Verified(if is_equal { Verdict::Equal } else { Verdict::Different }, Vec::new())
             }
-            Work::HandOver { successor, highest_stamp, controller_epoch_zk_version } => {
+            Work::Transfer { successor, highest_stamp, controller_epoch_zk_version } => {
                 let answers = call.fleet.brokers.get(successor).is_some_and(|broker| broker.unreachable.is_none());
-                Reply::HandedOver(match answers {
+                Reply::Transferred(match answers {
                     true => zookeeper.take_over(*successor, *highest_stamp, *controller_epoch_zk_version),
                     false => Err(ClaimError::Unavailable("the successor is down".to_owned())),
                 })

@@ -140,7 +140,7 @@ impl World {
 
     /// The brokers miss the last changes before a rollback. Random faults rarely lead to that.
     pub(super) fn roll_back_while_pushes_stall(&mut self) -> Checked {
-        let is_rollback_next = |world: &World| matches!(world.goals.front(), Some(Order::Rollback(_)));
+        let is_rollback_next = |world: &World| matches!(world.goals.front(), Some(Command::Rollback(_)));
         self.run_until(is_rollback_next)?;
         let goals = std::mem::take(&mut self.goals);
         self.run_until(|world| world.leader().pushes.up_to_date().len() > 1)?;

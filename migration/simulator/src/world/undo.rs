@@ -10,9 +10,9 @@ const STEPS_WHILE_FINAL: usize = 60;
 /// Runs a migration to its end without faults, and then an undo, a rollback and a second migration with the faults of
 /// [`run_with_partitions`]. In odd seeds, ZooKeeper is replaced by an empty one before the undo.
 pub fn run_with_undo(seed: u64, bug: Option<PlantedBug>) -> Result<Vec<String>, Box<Failure>> {
-    let start = || Order::Start { without_brokers: BTreeSet::new() };
+    let start = || Command::Start { without_brokers: BTreeSet::new() };
     let mut world = World::new(seed);
-    world.goals = [start(), Order::Finalize].into();
+    world.goals = [start(), Command::Finalize].into();
     let result = with_bug(bug, || {
         world.run(|world| {
             world.run_until(|world| world.goals.is_empty())?;
@@ -20,8 +20,8 @@ pub fn run_with_undo(seed: u64, bug: Option<PlantedBug>) -> Result<Vec<String>, 
             if seed % 2 == 1 {
                 world.replace_zookeeper();
             }
-            let undo = Order::Undo { zookeeper_connect: "zookeeper".to_owned() };
-            world.goals = [undo, Order::Rollback(RollbackOrder::default()), start(), Order::Finalize].into();
+            let undo = Command::Undo { zookeeper_connect: "zookeeper".to_owned() };
+            world.goals = [undo, Command::Rollback(RollbackCommand::default()), start(), Command::Finalize].into();
             world.disturb_with_partitions()
         })
     });
@@ -45,14 +45,14 @@ impl World {
     }
 
     /// The operator gives the command, and now and then thinks better of it.
-    pub(super) fn operate_undo(&mut self, order: Order) {
-        let order = match self.leader().driver.state() {
-            DriverState::Final => order,
-            DriverState::Undoing if self.random.one_in(6) => Order::CancelUndo,
+    pub(super) fn operate_undo(&mut self, command: Command) {
+        let command = match self.leader().driver.state() {
+            DriverState::Final => command,
+            DriverState::Undoing if self.random.one_in(6) => Command::CancelUndo,
             _ => return,
         };
-        self.note(format!("ordered: {order:?}"));
-        self.tell(self.log().leader, Event::Order { order_number: 1, order });
+        self.note(format!("ordered: {command:?}"));
+        self.tell(self.log().leader, Event::Command { command_number: 1, command });
     }
 
     /// As the runtime does, a controller opens a new mirror when it learns of an undo.

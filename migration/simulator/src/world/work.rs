@@ -36,8 +36,8 @@ impl World {
                 let seized = mirror.seize(controller_id, kraft_epoch, controller_epoch_zk_version);
                 Reply::Claimed(self.runtime.block_on(seized))
             }
-            Work::Adopt { kraft_epoch } => {
-                Reply::Claimed(self.runtime.block_on(mirror.adopt(controller_id, kraft_epoch)))
+            Work::InheritClaim { kraft_epoch } => {
+                Reply::Claimed(self.runtime.block_on(mirror.inherit_claim(controller_id, kraft_epoch)))
             }
             Work::Relist { claim } => {
                 let listed = self.runtime.block_on(mirror.barrier_and_relist(&claim));
@@ -58,8 +58,8 @@ impl World {
                 let tree = verify::summarize(&self.tree());
                 Reply::Verified(verify::compare(&tree, &self.log().image, false).verdict, Vec::new())
             }
-            Work::HandOver { successor, highest_stamp, .. } => {
-                Reply::HandedOver(self.take_over(controller_id, successor, highest_stamp))
+            Work::Transfer { successor, highest_stamp, .. } => {
+                Reply::Transferred(self.take_over(controller_id, successor, highest_stamp))
             }
             Work::Release { highest_stamp, controller_epoch_zk_version } => {
                 Reply::Released(self.runtime.block_on(mirror.release(highest_stamp, controller_epoch_zk_version)))

@@ -7,9 +7,9 @@ use std::{sync::atomic::Ordering, time::Duration};
 
 use kedge_metadata_state::MetadataVersion;
 use kedge_migration::{
-    decide::Order,
+    decide::Command,
     node_api::{NodeReply, NodeRequest, ProblemView},
-    rollback::RollbackOrder,
+    rollback::RollbackCommand,
     runtime,
     state::MigrationState,
     verify::Verdict,
@@ -36,7 +36,7 @@ async fn forward_back_forward_to_the_end_and_undone() {
     world.make_topic(2);
     world.until("dual").await;
     tokio::time::sleep(Duration::from_secs(3)).await;
-    let reply = world.order(Order::Finalize).await;
+    let reply = world.command(Command::Finalize).await;
     assert!(matches!(reply, NodeReply::Done { .. }), "{reply:?}");
     world.until("final").await;
     world.check_equal();
@@ -50,7 +50,7 @@ async fn forward_back_forward_to_the_end_and_undone() {
     assert!(status.timeline.iter().any(|line| line.text.contains("joining -> copying")), "{:#?}", status.timeline);
     world.make_topic(3);
     world.empty_zookeeper();
-    let reply = world.order(undo()).await;
+    let reply = world.command(undo()).await;
     assert!(matches!(reply, NodeReply::Done { .. }), "{reply:?}");
     world.until("dual").await;
     world.check_equal();
@@ -61,15 +61,15 @@ async fn forward_back_forward_to_the_end_and_undone() {
     assert_eq!(missed, [&"fwd3-after-begin", &"fwd3-mid-copy", &"fwd5-first-broker-follows"]);
 }
 
-fn undo() -> Order {
-    Order::Undo { zookeeper_connect: "zk:2181".to_owned() }
+fn undo() -> Command {
+    Command::Undo { zookeeper_connect: "zk:2181".to_owned() }
 }
 
 async fn finalized() -> World {
     let world = World::dual().await;
     world.make_topic(1);
     tokio::time::sleep(Duration::from_secs(3)).await;
-    assert!(matches!(world.order(Order::Finalize).await, NodeReply::Done { .. }));
+    assert!(matches!(world.command(Command::Finalize).await, NodeReply::Done { .. }));
     world
 }
 
@@ -84,7 +84,7 @@ async fn an_undo_reports_only_those_differences_as_external_that_the_log_does_no
     )]);
     world.elect(CONTROLLERS[1]);
     world.until("final").await;
-    assert!(matches!(world.order(undo()).await, NodeReply::Done { .. }));
+    assert!(matches!(world.command(undo()).await, NodeReply::Done { .. }));
     world.until("dual").await;
     world.check_equal();
     let found: Vec<String> = world.unacknowledged().iter().map(|line| without_zxid(line)).collect();
@@ -106,7 +106,7 @@ async fn an_undo_leaves_the_metadata_of_others_untouched() {
         };
         let before = znodes();
         for execute in [false, true] {
-            let request = NodeRequest::Order { cluster_id: CLUSTER.to_owned(), execute, order: undo() };
+            let request = NodeRequest::Command { cluster_id: CLUSTER.to_owned(), execute, command: undo() };
             let reply = world.leader().answer(request, Default::default()).await.unwrap();
             let (NodeReply::Preview { problems, .. } | NodeReply::Refused { problems }) = reply else {
                 panic!("{reply:?}")
@@ -134,7 +134,7 @@ async fn a_finalization_is_answered_however_long_the_tree_takes_to_read() {
     let world = World::dual().await;
     tokio::time::sleep(Duration::from_secs(3)).await;
     *world.shared.next_pass.lock() = Some(Duration::from_secs(300));
-    let reply = world.order(Order::Finalize).await;
+    let reply = world.command(Command::Finalize).await;
     assert!(matches!(reply, NodeReply::Done { .. }), "{reply:?}");
 }
 
@@ -178,19 +178,19 @@ async fn zookeeper_may_go_and_come_while_the_quorum_rules() {
     world.check_equal();
 }
 
-/// `kill -9` of ZooKeeper in `dual`, and an order half a minute before the mirror would have noticed: the controller was frozen for as
+/// `kill -9` of ZooKeeper in `dual`, and a command half a minute before the mirror would have noticed: the controller was frozen for as
 /// long as a freeze may last.
 #[tokio::test(start_paused = true)]
-async fn an_order_that_needs_zookeeper_is_refused_while_it_does_not_answer() {
+async fn a_command_that_needs_zookeeper_is_refused_while_it_does_not_answer() {
     let world = World::dual().await;
     tokio::time::sleep(Duration::from_secs(3)).await;
     assert_eq!(world.leader().status().zookeeper_silence, None);
     world.shared.zookeeper.set_available(false);
     tokio::time::sleep(Duration::from_secs(3)).await;
     assert!(world.leader().status().zookeeper_silence.is_some());
-    let rollback = Order::Rollback(RollbackOrder { accept_loss: true, ..Default::default() });
-    for order in [rollback, Order::Finalize] {
-        let reply = world.order(order).await;
+    let rollback = Command::Rollback(RollbackCommand { accept_loss: true, ..Default::default() });
+    for command in [rollback, Command::Finalize] {
+        let reply = world.command(command).await;
         let NodeReply::Refused { problems } = reply else { panic!("{reply:?}") };
         assert_eq!(problems.iter().map(|problem| problem.code.as_str()).collect::<Vec<_>>(), ["KM611"]);
         assert!(!world.shared.is_frozen.load(Ordering::SeqCst));
@@ -198,7 +198,7 @@ async fn an_order_that_needs_zookeeper_is_refused_while_it_does_not_answer() {
     world.shared.zookeeper.set_available(true);
     tokio::time::sleep(Duration::from_secs(3)).await;
     assert_eq!(world.leader().status().zookeeper_silence, None);
-    assert!(matches!(world.order(Order::Finalize).await, NodeReply::Done { .. }));
+    assert!(matches!(world.command(Command::Finalize).await, NodeReply::Done { .. }));
 }
 
 /// The look of a second before counted, though the whole copy had been made since.
@@ -211,24 +211,24 @@ async fn a_zookeeper_that_has_answered_since_is_not_called_silent() {
         tokio::time::sleep(Duration::from_millis(10)).await;
     }
     world.shared.zookeeper.set_available(true);
-    let reply = world.order(Order::Start { without_brokers: [].into() }).await;
+    let reply = world.command(Command::Start { without_brokers: [].into() }).await;
     assert!(matches!(reply, NodeReply::Done { .. }), "{reply:?}");
     world.until("dual").await;
-    let reply = world.order(Order::Rollback(RollbackOrder { accept_loss: true, ..Default::default() })).await;
+    let reply = world.command(Command::Rollback(RollbackCommand { accept_loss: true, ..Default::default() })).await;
     assert!(matches!(reply, NodeReply::Done { .. }), "{reply:?}");
 }
 
-/// It goes right after the order: nobody waits for it long, and the order is answered by what became of it.
+/// It goes right after the command: nobody waits for it long, and the command is answered by what became of it.
 #[tokio::test(start_paused = true)]
 async fn a_freeze_is_short_when_zookeeper_goes_in_it() {
-    for order in [Order::Rollback(RollbackOrder { accept_loss: true, ..Default::default() }), Order::Finalize] {
+    for command in [Command::Rollback(RollbackCommand { accept_loss: true, ..Default::default() }), Command::Finalize] {
         let world = World::dual().await;
         tokio::time::sleep(Duration::from_secs(3)).await;
         world.shared.zookeeper.set_available(false);
         let began = tokio::time::Instant::now();
-        let reply = world.order(order.clone()).await;
-        match order {
-            Order::Finalize => assert!(matches!(reply, NodeReply::Refused { .. }), "{reply:?}"),
+        let reply = world.command(command.clone()).await;
+        match command {
+            Command::Finalize => assert!(matches!(reply, NodeReply::Refused { .. }), "{reply:?}"),
             _ => assert!(matches!(reply, NodeReply::Done { .. }), "{reply:?}"),
         }
         let mut frozen_looks = 0;
@@ -291,20 +291,20 @@ async fn a_leader_may_go_in_every_state() {
             world.elect(CONTROLLERS[next]);
             next = 1 - next;
         }
-        // The order was answered, so it is a fact whatever becomes of its leader.
+        // The command was answered, so it is a fact whatever becomes of its leader.
         world.until("prepared").await;
         assert_eq!(world.shared.controller().kraft_controller_epoch, -1, "after {delay_ms} ms");
         world.check_equal();
     }
 }
 
-/// A leader that dies between an order and its commit answers what is known of the order; given again it goes through.
+/// A leader that dies between a command and its commit answers what is known of the command; given again it goes through.
 #[tokio::test(start_paused = true)]
-async fn an_order_whose_leader_goes_is_answered_by_what_is_known_of_it() {
+async fn a_command_whose_leader_goes_is_answered_by_what_is_known_of_it() {
     let world = World::dual().await;
     tokio::time::sleep(Duration::from_secs(3)).await;
-    let rollback = || Order::Rollback(RollbackOrder { accept_loss: true, ..Default::default() });
-    let (reply, ()) = tokio::join!(world.order(rollback()), async {
+    let rollback = || Command::Rollback(RollbackCommand { accept_loss: true, ..Default::default() });
+    let (reply, ()) = tokio::join!(world.command(rollback()), async {
         // The commit takes three milliseconds.
         tokio::time::sleep(Duration::from_millis(1)).await;
         world.elect(CONTROLLERS[1]);
@@ -312,7 +312,7 @@ async fn an_order_whose_leader_goes_is_answered_by_what_is_known_of_it() {
     assert!(matches!(reply, NodeReply::Unknown { .. }), "{reply:?}");
     world.until("dual").await;
     tokio::time::sleep(Duration::from_secs(3)).await;
-    assert!(matches!(world.order(rollback()).await, NodeReply::Done { .. }));
+    assert!(matches!(world.command(rollback()).await, NodeReply::Done { .. }));
     assert_eq!(world.leader().status().state, MigrationState::RollingBack);
     world.elect(CONTROLLERS[0]);
     world.until("prepared").await;
@@ -398,7 +398,7 @@ async fn what_an_old_tool_writes_is_found_named_and_put_right() {
     world.until("dual").await;
     assert_eq!(world.leader().status().foreign_writes.unacknowledged, 3 + found.len() as u64);
     world.check_equal();
-    assert!(matches!(world.order(Order::Acknowledge).await, NodeReply::Done { .. }));
+    assert!(matches!(world.command(Command::Acknowledge).await, NodeReply::Done { .. }));
     let status = world.leader().status();
     assert!(status.foreign_writes.listed.is_empty() && status.blocked.is_empty(), "{status:#?}");
     tokio::time::sleep(Duration::from_secs(120)).await;
@@ -428,19 +428,22 @@ fn without_zxid(line: &str) -> String {
 }
 
 #[tokio::test(start_paused = true)]
-async fn orders_are_previewed_and_checked() {
+async fn commands_are_previewed_and_checked() {
     let world = World::new().await;
     world.until("prepared").await;
     tokio::time::sleep(Duration::from_secs(3)).await;
-    let ask =
-        |cluster_id: &str, execute, order| NodeRequest::Order { cluster_id: cluster_id.to_owned(), execute, order };
-    let start = Order::Start { without_brokers: [].into() };
+    let ask = |cluster_id: &str, execute, command| NodeRequest::Command {
+        cluster_id: cluster_id.to_owned(),
+        execute,
+        command,
+    };
+    let start = Command::Start { without_brokers: [].into() };
     let reply = world.leader().answer(ask("another", true, start.clone()), Default::default()).await.unwrap();
     assert!(matches!(reply, NodeReply::Refused { .. }), "{reply:?}");
     let reply = world.leader().answer(ask(CLUSTER, false, start.clone()), Default::default()).await.unwrap();
     let NodeReply::Preview { steps, problems } = reply else { panic!("{reply:?}") };
     assert!(steps.len() > 3 && problems.is_empty(), "{problems:?}");
-    let reply = world.leader().answer(ask(CLUSTER, false, Order::Finalize), Default::default()).await.unwrap();
+    let reply = world.leader().answer(ask(CLUSTER, false, Command::Finalize), Default::default()).await.unwrap();
     let NodeReply::Preview { problems, .. } = reply else { panic!("{reply:?}") };
     assert_eq!(problems.len(), 1, "{problems:?}");
     assert_eq!(world.leader().status().state, MigrationState::Prepared, "nothing was done");
@@ -451,20 +454,20 @@ async fn orders_are_previewed_and_checked() {
     let reply = world.leader().answer(NodeRequest::Verify, Default::default()).await.unwrap();
     let NodeReply::Refused { problems } = reply else { panic!("{reply:?}") };
     assert_eq!(problems[0].code, "KM610");
-    assert!(matches!(world.order(Order::Hold { reason: "lunch".to_owned() }).await, NodeReply::Done { .. }));
+    assert!(matches!(world.command(Command::Hold { reason: "lunch".to_owned() }).await, NodeReply::Done { .. }));
     world.until("holding(lunch)").await;
     world.start().await;
     tokio::time::sleep(Duration::from_secs(10)).await;
     assert_eq!(world.leader().status().state, MigrationState::Holding("lunch".to_owned()));
-    assert!(matches!(world.order(Order::Resume).await, NodeReply::Done { .. }));
+    assert!(matches!(world.command(Command::Resume).await, NodeReply::Done { .. }));
     world.until("dual").await;
     let reply = world.leader().answer(NodeRequest::Verify, Default::default()).await.unwrap();
     assert!(matches!(reply, NodeReply::Verified { .. }), "{reply:?}");
 }
 
 async fn problems_of_start(world: &World) -> Vec<ProblemView> {
-    let order = Order::Start { without_brokers: [].into() };
-    let request = NodeRequest::Order { cluster_id: CLUSTER.to_owned(), execute: false, order };
+    let command = Command::Start { without_brokers: [].into() };
+    let request = NodeRequest::Command { cluster_id: CLUSTER.to_owned(), execute: false, command };
     let reply = world.leader().answer(request, Default::default()).await.unwrap();
     let NodeReply::Preview { problems, .. } = reply else { panic!("{reply:?}") };
     problems
@@ -540,13 +543,13 @@ async fn an_undo_fills_a_zookeeper_that_has_lost_its_data_in_dual() {
         world.empty_zookeeper();
         world.make_topic(number);
         world.until("blocked(KM631)").await;
-        assert!(matches!(world.order(undo()).await, NodeReply::Done { .. }));
+        assert!(matches!(world.command(undo()).await, NodeReply::Done { .. }));
         world.until("dual").await;
         world.check_equal();
     }
     // The controller has to see that the brokers have switched.
     tokio::time::sleep(Duration::from_secs(3)).await;
-    let reply = world.order(Order::Finalize).await;
+    let reply = world.command(Command::Finalize).await;
     assert!(matches!(reply, NodeReply::Done { .. }), "{reply:?}");
 }
 
@@ -566,7 +569,7 @@ async fn the_quorum_skips_producer_ids_that_an_old_broker_has_taken() {
     assert_eq!(verdict(&world).await, Verdict::Equal);
     assert_eq!(world.shared.quorum().image.next_producer_id, next);
     let next = take_producer_ids(&world);
-    let reply = world.order(Order::Finalize).await;
+    let reply = world.command(Command::Finalize).await;
     assert!(matches!(reply, NodeReply::Done { .. }), "{reply:?}");
     assert_eq!(world.shared.quorum().image.next_producer_id, next);
 }

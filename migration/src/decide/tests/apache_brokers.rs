@@ -103,11 +103,11 @@ fn the_pushes_stay_ahead_of_a_controller_epoch_that_was_raised() {
 #[test]
 fn finalize_waits_for_a_broker_in_migration_mode_even_if_the_fleet_does_not_show_it() {
     let mut world = migrated();
-    world.order(Order::Finalize);
+    world.command(Command::Finalize);
     let mut outdated = world.driver.fleet.clone();
     outdated.brokers.values_mut().for_each(|broker| broker.follows_log = true);
     world.tell(Event::Fleet(outdated));
-    world.order(Order::Finalize);
+    world.command(Command::Finalize);
     world.run();
     let refusal = "KM606 brokers that have not switched to the metadata log (3): broker 1, broker 2, broker 3";
     assert_eq!(world.answers[1..], [refusal, refusal]);

@@ -7,13 +7,13 @@ use crate::undo::ClusterIdZnode;
 fn no_state_claims_or_trusts_a_zookeeper_without_this_cluster() {
     let wrong = [(ClusterIdZnode::Other("x".to_owned()), "blocked(KM630)"), (ClusterIdZnode::Absent, "blocked(KM631)")];
     for (found, word) in wrong {
-        for state in [DriverState::Seizing, DriverState::Dual, DriverState::HandingOver] {
+        for state in [DriverState::Seizing, DriverState::Dual, DriverState::Transferring] {
             let mut world = World::new();
             world.elect();
-            world.order(Order::Start { without_brokers: BTreeSet::new() });
-            if state == DriverState::HandingOver {
+            world.command(Command::Start { without_brokers: BTreeSet::new() });
+            if state == DriverState::Transferring {
                 world.run();
-                world.order(Order::Rollback(RollbackOrder::default()));
+                world.command(Command::Rollback(RollbackCommand::default()));
             }
             while world.driver.state() != state {
                 world.work();
@@ -30,7 +30,7 @@ fn no_state_claims_or_trusts_a_zookeeper_without_this_cluster() {
             world.cluster_id = ClusterIdZnode::Own;
             world.tell(Event::Tick);
             world.run();
-            let end = if state == DriverState::HandingOver { MigrationState::Prepared } else { MigrationState::Dual };
+            let end = if state == DriverState::Transferring { MigrationState::Prepared } else { MigrationState::Dual };
             assert_eq!(world.driver.status().word, end);
         }
     }

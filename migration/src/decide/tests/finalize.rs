@@ -1,6 +1,6 @@
 //! What a finalization meets on its way.
 
-use super::{orders::dual, *};
+use super::{commands::dual, *};
 
 #[test]
 fn a_repeated_finalize_gets_the_outcome_of_the_running_one() {
@@ -8,11 +8,11 @@ fn a_repeated_finalize_gets_the_outcome_of_the_running_one() {
         for state in [DriverState::ClosingAhead, DriverState::ClosingProof] {
             let mut world = dual();
             world.verdict = verdict;
-            world.order(Order::Finalize);
+            world.command(Command::Finalize);
             while world.driver.state() != state {
                 world.work();
             }
-            world.tell(Event::Order { order_number: 2, order: Order::Finalize });
+            world.tell(Event::Command { command_number: 2, command: Command::Finalize });
             world.run();
             assert_eq!(world.answers.len(), 2);
             assert!(world.answers.iter().all(|answer| answer.starts_with(outcome)), "{:?}", world.answers);

@@ -67,9 +67,9 @@ fn what_others_wrote_is_a_fact_before_it_is_put_right() {
     world.elect();
     world.run();
     assert_eq!(world.driver.status().foreign_writes.unacknowledged, 1);
-    world.order(Order::Acknowledge);
+    world.command(Command::Acknowledge);
     world.run();
-    world.order(Order::Acknowledge);
+    world.command(Command::Acknowledge);
     assert_eq!(world.answers, ["done", "there are no external writes to acknowledge"]);
     let writes = world.driver.status().foreign_writes;
     assert_eq!((writes.unacknowledged, writes.total), (0, 1));
@@ -79,11 +79,11 @@ fn what_others_wrote_is_a_fact_before_it_is_put_right() {
 #[test]
 fn a_change_of_state_keeps_what_became_a_fact_before_it() {
     let mut world = dual();
-    world.order(Order::Rollback(RollbackOrder::default()));
+    world.command(Command::Rollback(RollbackCommand::default()));
     while world.driver.state() != DriverState::Proving {
         world.work();
     }
-    world.tell(Event::Order { order_number: 2, order: Order::Hold { reason: "wait".to_owned() } });
+    world.tell(Event::Command { command_number: 2, command: Command::Hold { reason: "wait".to_owned() } });
     world.foreign_writes.clear();
     // The proof is answered while the hold is being committed.
     let verify = world.works.iter().position(|(_, work)| matches!(work, Work::Verify)).expect("proving");
@@ -98,7 +98,7 @@ fn a_change_of_state_keeps_what_became_a_fact_before_it() {
 fn a_topic_without_an_id_under_the_claim_gives_the_cluster_back() {
     let mut world = World::new();
     world.elect();
-    world.order(Order::Start { without_brokers: BTreeSet::new() });
+    world.command(Command::Start { without_brokers: BTreeSet::new() });
     while world.driver.state() != DriverState::Seizing {
         world.work();
     }

@@ -14,7 +14,7 @@ fn work_until(world: &mut World, is_wanted: fn(&Work) -> bool) {
 fn claiming() -> World {
     let mut world = World::new();
     world.elect();
-    world.order(Order::Start { without_brokers: BTreeSet::new() });
+    world.command(Command::Start { without_brokers: BTreeSet::new() });
     work_until(&mut world, |work| matches!(work, Work::Seize { .. }));
     world.answers.clear();
     world
@@ -24,7 +24,7 @@ fn claiming() -> World {
 fn a_broker_that_restarts_while_zookeeper_is_read_delays_the_claim() {
     let mut world = World::new();
     world.elect();
-    world.order(Order::Start { without_brokers: BTreeSet::new() });
+    world.command(Command::Start { without_brokers: BTreeSet::new() });
     work_until(&mut world, |work| matches!(work, Work::Stage));
     let ready = world.driver.fleet.clone();
     world.tell(Event::Fleet(with_restarted(&ready, &[2])));
@@ -105,7 +105,7 @@ fn a_rollback_after_a_failover_fences_the_claim_of_the_former_controller() {
 #[test]
 fn a_rollback_is_refused_while_the_outcome_of_the_claim_is_unknown() {
     let mut world = claiming();
-    world.order(Order::Rollback(RollbackOrder::default()));
+    world.command(Command::Rollback(RollbackCommand::default()));
     time_out_claim(&mut world);
     assert_eq!(world.driver.state(), DriverState::Seizing);
     assert!(world.answers[0].contains("KM608") && world.answers[0].contains("timed out"), "{:?}", world.answers);
@@ -117,7 +117,7 @@ fn a_rollback_is_refused_while_the_outcome_of_the_claim_is_unknown() {
 #[test]
 fn a_rollback_does_not_wait_for_a_claim_that_zookeeper_refuses() {
     let mut world = claiming();
-    world.order(Order::Rollback(RollbackOrder::default()));
+    world.command(Command::Rollback(RollbackCommand::default()));
     let (ticket, _) = world.works.pop_front().expect("the claim is sent");
     world.tell(Event::Reply { ticket, reply: Reply::Claimed(Err(ClaimError::Refused("NoAuth".to_owned()))) });
     world.run();
@@ -147,7 +147,7 @@ fn a_rollback_waits_for_a_claim_only_if_nothing_blocks_it() {
     world.migration = MigrationZnode::Absent;
     world.tell(Event::Tick);
     work_until(&mut world, |work| matches!(work, Work::Seize { .. }));
-    world.order(Order::Rollback(RollbackOrder::default()));
+    world.command(Command::Rollback(RollbackCommand::default()));
     assert_eq!(world.driver.state(), DriverState::Seizing);
     world.run();
     assert_eq!(world.driver.state(), DriverState::Prepared);
@@ -157,15 +157,15 @@ fn handing_over() -> World {
     let mut world = World::new();
     world.elect();
     world.start();
-    world.order(Order::Rollback(RollbackOrder::default()));
-    while world.driver.state() != DriverState::HandingOver {
+    world.command(Command::Rollback(RollbackCommand::default()));
+    while world.driver.state() != DriverState::Transferring {
         world.work();
     }
     world
 }
 
 #[test]
-fn a_former_controller_does_not_hand_over_the_claim_of_a_later_one() {
+fn a_former_controller_does_not_transfer_the_claim_of_a_later_one() {
     let mut world = handing_over();
     let later = ControllerZnode { controller_id: Some(101), kraft_controller_epoch: 2 };
     world.controller = later.clone();

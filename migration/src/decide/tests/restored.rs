@@ -21,9 +21,9 @@ fn restore_backup(world: &mut World) {
     world.migration = MigrationZnode::Absent;
 }
 
-fn roll_back_until_hand_over(world: &mut World) {
-    world.order(Order::Rollback(RollbackOrder::default()));
-    while world.driver.state() != DriverState::HandingOver {
+fn roll_back_until_transfer(world: &mut World) {
+    world.command(Command::Rollback(RollbackCommand::default()));
+    while world.driver.state() != DriverState::Transferring {
         world.work();
     }
 }
@@ -40,7 +40,7 @@ fn the_successor_gets_a_higher_epoch_than_brokers_have_seen() {
         restore_backup(&mut world);
         world.elect();
         world.run();
-        roll_back_until_hand_over(&mut world);
+        roll_back_until_transfer(&mut world);
         if fails_over {
             world.elect();
         }
@@ -53,7 +53,7 @@ fn the_successor_gets_a_higher_epoch_than_brokers_have_seen() {
 #[test]
 fn a_controller_elected_with_an_outdated_epoch_does_not_end_the_rollback() {
     let mut world = migrated();
-    roll_back_until_hand_over(&mut world);
+    roll_back_until_transfer(&mut world);
     restore_backup(&mut world);
     world.run();
     assert_eq!(world.driver.status().word.to_string(), "blocked(KM612)");

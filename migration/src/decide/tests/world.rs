@@ -14,7 +14,7 @@ use super::super::*;
 use crate::{
     readiness::{BrokerFindings, Findings, MigrationZnode, QuorumFindings},
     reconcile::tests::{config, image, partition, topic},
-    rollback::RollbackOrder,
+    rollback::RollbackCommand,
     undo::{ClusterIdZnode, Destination, UndoFindings},
     verify::Verdict,
 };
@@ -151,15 +151,15 @@ impl World {
         Loaded { image: Arc::new(self.raft.clone()), at: self.at() }
     }
 
-    pub(super) fn order(&mut self, order: Order) {
-        self.tell(Event::Order { order_number: 1, order });
+    pub(super) fn command(&mut self, command: Command) {
+        self.tell(Event::Command { command_number: 1, command });
     }
 
     pub(super) fn tell(&mut self, event: Event) {
         let name = match &event {
             Event::Committed { .. } => None,
             Event::Reply { reply, .. } => Some(format!("{reply:?}").chars().take_while(|c| *c != '(').collect()),
-            Event::Order { order, .. } => Some(format!("{order:?}")),
+            Event::Command { command, .. } => Some(format!("{command:?}")),
             Event::Elected { kraft_epoch, .. } => Some(format!("Elected({})", kraft_epoch.0)),
             Event::Deposed => Some("Deposed".to_owned()),
             Event::Fleet(_) | Event::SaveHistory => None,
@@ -302,7 +302,7 @@ impl World {
                 }
                 Reply::Claimed(Ok(self.claim(*kraft_epoch)))
             }
-            Work::Adopt { kraft_epoch } => {
+            Work::InheritClaim { kraft_epoch } => {
                 assert!(self.controller.kraft_controller_epoch > 0, "there is a claim to adopt");
                 Reply::Claimed(Ok(self.claim(*kraft_epoch)))
             }
@@ -360,13 +360,13 @@ impl World {
                 self.migration = MigrationZnode::Absent;
                 Reply::Released(Ok(()))
             }
-            Work::HandOver { successor, highest_stamp, controller_epoch_zk_version } => {
+            Work::Transfer { successor, highest_stamp, controller_epoch_zk_version } => {
                 assert_eq!(*controller_epoch_zk_version, Some(self.zk_controller_epoch));
                 let highest_stamp = highest_stamp.unwrap_or(self.findings.highest_stamp);
                 self.zk_controller_epoch = self.zk_controller_epoch.max(highest_stamp) + 1;
                 self.controller = ControllerZnode { controller_id: Some(*successor), kraft_controller_epoch: -1 };
                 self.migration = MigrationZnode::Absent;
-                Reply::HandedOver(match self.successor_dies {
+                Reply::Transferred(match self.successor_dies {
                     true => Err(ClaimError::Unavailable("connection reset".to_owned())),
                     false => Ok(()),
                 })
@@ -411,12 +411,12 @@ impl World {
     }
 
     pub(super) fn start(&mut self) {
-        self.order(Order::Start { without_brokers: BTreeSet::new() });
+        self.command(Command::Start { without_brokers: BTreeSet::new() });
         self.run();
     }
 
     pub(super) fn rollback(&mut self) {
-        self.order(Order::Rollback(RollbackOrder::default()));
+        self.command(Command::Rollback(RollbackCommand::default()));
         self.run();
     }
 
@@ -442,13 +442,13 @@ fn show(work: &Work) -> String {
         }
         Work::Seize { controller_epoch_zk_version, .. } => format!("seize at version {controller_epoch_zk_version}"),
         Work::Pad { pads, .. } => format!("pad {} partitions", pads.len()),
-        Work::HandOver { successor, .. } => format!("hand over to {successor}"),
+        Work::Transfer { successor, .. } => format!("hand over to {successor}"),
         Work::Release { .. } => "release the claim".to_owned(),
         Work::ListPushes => "list the pushes".to_owned(),
         Work::CheckUndo { zookeeper_connect } => format!("check the nodes and {zookeeper_connect}"),
         Work::Initialize(claimant) => format!("initialize with epoch {}", claimant.zk_controller_epoch),
         Work::Relist { .. } => "relist".to_owned(),
-        Work::Adopt { .. } => "adopt the claim".to_owned(),
+        Work::InheritClaim { .. } => "adopt the claim".to_owned(),
         Work::ReadAhead { successor: None } => "read ahead".to_owned(),
         Work::ReadAhead { successor: Some(successor) } => format!("read ahead, and let {successor}"),
         Work::Stage | Work::Inspect | Work::Confirm | Work::Reload | Work::Verify => format!("{work:?}").to_lowercase(),

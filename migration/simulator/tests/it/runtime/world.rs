@@ -21,11 +21,11 @@ use kedge_metadata_store::{ClaimError, CommitReply, KRaftEpoch, Mirror, Position
 use kedge_migration::node_api::NoAnswer;
 use kedge_migration::{
     apache_brokers::{ApacheBroker, ApacheFindings},
-    decide::{Order, Settings},
+    decide::{Command, Settings},
     files::Files,
     node_api::{MetadataAuthority, NodeDescription, NodeReply, NodeRequest},
     readiness::{BrokerFindings, Findings, MigrationZnode, QuorumFindings},
-    rollback::RollbackOrder,
+    rollback::RollbackCommand,
     runtime::{
         self, MigrationConfig, MigrationHandle,
         ports::{Described, FeedSender, FleetPort, Ports, PushPort, QuorumPort, SecondReader, Silence, UndoPort, feed},
@@ -234,7 +234,7 @@ impl FleetPort for Brokers {
         self.0.hits.lock().push("the successor reads");
     }
 
-    async fn hand_over(
+    async fn transfer(
         &self,
         address: &str,
         _: &str,
@@ -444,8 +444,8 @@ impl World {
         &self.controllers[&leader].1
     }
 
-    pub(super) async fn order(&self, order: Order) -> NodeReply {
-        let request = NodeRequest::Order { cluster_id: CLUSTER.to_owned(), execute: true, order };
+    pub(super) async fn command(&self, command: Command) -> NodeReply {
+        let request = NodeRequest::Command { cluster_id: CLUSTER.to_owned(), execute: true, command };
         self.leader().answer(request, Default::default()).await.unwrap()
     }
 
@@ -470,13 +470,13 @@ impl World {
     pub(super) async fn start(&self) {
         // A look at the fleet comes first.
         tokio::time::sleep(Duration::from_millis(2_500)).await;
-        let reply = self.order(Order::Start { without_brokers: [].into() }).await;
+        let reply = self.command(Command::Start { without_brokers: [].into() }).await;
         assert!(matches!(reply, NodeReply::Done { .. }), "{reply:?}");
     }
 
     pub(super) async fn rollback(&self) -> NodeReply {
         tokio::time::sleep(Duration::from_millis(2_500)).await;
-        self.order(Order::Rollback(RollbackOrder { accept_loss: true, ..Default::default() })).await
+        self.command(Command::Rollback(RollbackCommand { accept_loss: true, ..Default::default() })).await
     }
 
     /// The quorum's controller makes a topic.

@@ -6,7 +6,7 @@ use clap::Args;
 use kedge_inspect::{brokers::AskedBroker, tree};
 use kedge_metadata_state::BrokerId;
 use kedge_migration::{
-    controller_role::{RoleChange, RoleFacts, RoleOrder},
+    controller_role::{RoleChange, RoleCommand, RoleFacts},
     node_api::{NodeDescription, NodeReply, NodeRequest, ProblemView},
 };
 use kedge_net::node_api::call;
@@ -25,7 +25,7 @@ use crate::{
 /// How long ZooKeeper may take to list the brokers.
 const TREE_TIMEOUT: Duration = Duration::from_secs(60);
 /// How long a broker may take to start or stop its controller.
-pub(super) const ORDER_TIMEOUT: Duration = Duration::from_secs(60);
+pub(super) const COMMAND_TIMEOUT: Duration = Duration::from_secs(60);
 
 pub(super) const REFUSED: &str = "Refused. Nothing was done.";
 pub(super) const INCOMPLETE: &str = "Not completed. Fix the problems above, and run the command again.";
@@ -76,15 +76,15 @@ impl Cluster {
     }
 
     /// Returns the broker's answer, or its reasons for a refusal.
-    pub(super) async fn order(
+    pub(super) async fn command(
         &self,
         id: BrokerId,
         change: &RoleChange,
         execute: bool,
     ) -> Result<Answer<RoleFacts>, ToolError> {
         let (connector, address) = self.brokers[&id].way.as_ref().expect("only brokers that have answered are asked");
-        let order = RoleOrder { cluster_id: self.cluster_id.clone(), execute, change: change.clone() };
-        let why = match call(connector, address, &NodeRequest::ControllerRole(order), ORDER_TIMEOUT).await {
+        let command = RoleCommand { cluster_id: self.cluster_id.clone(), execute, change: change.clone() };
+        let why = match call(connector, address, &NodeRequest::ControllerRole(command), COMMAND_TIMEOUT).await {
             Ok(NodeReply::ControllerRole(facts)) => return Ok(Ok(facts)),
             Ok(NodeReply::Refused { problems }) => return Ok(Err(problems)),
             Ok(NodeReply::Unknown { text }) => text,
@@ -107,7 +107,7 @@ impl Cluster {
         let mut accepted = BTreeMap::new();
         let mut refusals: Vec<ProblemView> = Vec::new();
         for (id, change) in changes {
-            match self.order(*id, change, false).await? {
+            match self.command(*id, change, false).await? {
                 Ok(facts) => drop(accepted.insert(*id, facts)),
                 Err(problems) => problems.into_iter().for_each(|problem| problem.add_to(&mut refusals)),
             }

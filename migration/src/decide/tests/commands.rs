@@ -1,14 +1,14 @@
-//! What an order is answered, and when: once it is a committed fact, or what is known of it if its leader is gone.
+//! What a command is answered, and when: once it is a committed fact, or what is known of it if its leader is gone.
 
 use super::*;
 use crate::reconcile::tests::config;
 
-fn start() -> Order {
-    Order::Start { without_brokers: BTreeSet::new() }
+fn start() -> Command {
+    Command::Start { without_brokers: BTreeSet::new() }
 }
 
-fn rollback() -> Order {
-    Order::Rollback(RollbackOrder::default())
+fn rollback() -> Command {
+    Command::Rollback(RollbackCommand::default())
 }
 
 /// A world in `dual`, without answers.
@@ -21,19 +21,23 @@ pub(super) fn dual() -> World {
 }
 
 #[test]
-fn an_order_is_answered_once_it_is_a_committed_fact() {
-    let hold = Order::Hold { reason: "soak".to_owned() };
-    for order in [rollback(), hold, Order::Resume] {
+fn a_command_is_answered_once_it_is_a_committed_fact() {
+    let hold = Command::Hold { reason: "soak".to_owned() };
+    for command in [rollback(), hold, Command::Resume] {
         let mut world = dual();
-        world.order(order.clone());
-        assert!(matches!(world.works.front(), Some((_, Work::Commit { .. }))), "{order:?}: {}", world.transcript);
-        assert!(world.answers.is_empty(), "{order:?} is answered before its facts are in the log: {:?}", world.answers);
+        world.command(command.clone());
+        assert!(matches!(world.works.front(), Some((_, Work::Commit { .. }))), "{command:?}: {}", world.transcript);
+        assert!(
+            world.answers.is_empty(),
+            "{command:?} is answered before its facts are in the log: {:?}",
+            world.answers
+        );
         world.work();
-        assert_eq!(world.answers.len(), 1, "{order:?}");
+        assert_eq!(world.answers.len(), 1, "{command:?}");
     }
     let mut world = World::new();
     world.elect();
-    world.order(start());
+    world.command(start());
     assert!(world.answers.is_empty());
     world.work();
     assert_eq!(
@@ -43,19 +47,19 @@ fn an_order_is_answered_once_it_is_a_committed_fact() {
     // Back while nothing was claimed is a commit too.
     world.works.clear();
     world.driver.zk_work = None;
-    world.order(rollback());
+    world.command(rollback());
     assert_eq!(world.answers.len(), 1);
     world.run();
     assert_eq!(world.answers[1..], ["migration canceled; the ZooKeeper controller remains active"]);
 }
 
-/// The leader goes between the order and the commit: whoever asked hears that the outcome is not known, and an order that was
+/// The leader goes between the command and the commit: whoever asked hears that the outcome is not known, and a command that was
 /// not begun may be given to the next leader.
 #[test]
-fn an_order_whose_leader_goes_is_answered_by_what_is_known_of_it() {
+fn a_command_whose_leader_goes_is_answered_by_what_is_known_of_it() {
     let mut world = dual();
-    world.order(rollback());
-    world.tell(Event::Order { order_number: 2, order: Order::Finalize });
+    world.command(rollback());
+    world.tell(Event::Command { command_number: 2, command: Command::Finalize });
     world.tell(Event::Deposed);
     assert_eq!(world.answers, ["outcome unknown", "not active"]);
     // It died with its leader: given again, it goes through.
@@ -65,15 +69,15 @@ fn an_order_whose_leader_goes_is_answered_by_what_is_known_of_it() {
     world.rollback();
     assert_eq!(world.driver.state(), DriverState::Prepared);
 
-    // It was committed, and only the answer was lost: the next leader goes on, and to order it again is no fault.
+    // It was committed, and only the answer was lost: the next leader goes on, and to command it again is no fault.
     let mut world = dual();
-    world.order(rollback());
+    world.command(rollback());
     let (_, work) = world.works.pop_front().expect("the facts are being committed");
     world.perform(&work, false);
     world.tell(Event::Deposed);
     assert_eq!(world.answers, ["outcome unknown"]);
     world.elect();
-    world.order(rollback());
+    world.command(rollback());
     assert_eq!(world.answers[1..], ["a rollback is already in progress"]);
     world.run();
     assert_eq!(world.driver.state(), DriverState::Prepared);
@@ -82,15 +86,15 @@ fn an_order_whose_leader_goes_is_answered_by_what_is_known_of_it() {
 #[test]
 fn a_commit_that_is_refused_or_unknown_says_so() {
     for (reply, expected) in [(CommitReply::Refused, "not active"), (CommitReply::Unknown, "outcome unknown")] {
-        for order in [rollback(), Order::Hold { reason: "soak".to_owned() }] {
+        for command in [rollback(), Command::Hold { reason: "soak".to_owned() }] {
             let mut world = dual();
-            world.order(order.clone());
+            world.command(command.clone());
             let (ticket, _) = world.works.pop_front().expect("the facts are being committed");
             world.tell(Event::Reply { ticket, reply: Reply::Commit(reply) });
-            assert_eq!(world.answers, [expected], "{order:?}");
+            assert_eq!(world.answers, [expected], "{command:?}");
         }
         let mut world = dual();
-        world.order(Order::Finalize);
+        world.command(Command::Finalize);
         while world.driver.state() != DriverState::Finalizing {
             world.work();
         }
@@ -105,8 +109,8 @@ fn no_entry_of_the_copy_follows_one_that_may_be_missing() {
     for reply in [CommitReply::Refused, CommitReply::Unknown] {
         let mut world = World::new();
         world.elect();
-        world.order(start());
-        while world.driver.state() != DriverState::Ordering {
+        world.command(start());
+        while world.driver.state() != DriverState::Starting {
             world.work();
         }
         let (ticket, _) = world.works.pop_front().expect("the first entry is being committed");
@@ -126,7 +130,7 @@ fn a_mirror_write_may_end_after_the_log_was_reloaded() {
     let Loaded { image, at } = world.loaded();
     world.tell(Event::Committed { image, at });
     let write = world.works.pop_front().expect("the change is being mirrored");
-    world.order(rollback());
+    world.command(rollback());
     let (ticket, _) = world.works.pop_front().expect("the facts are being committed");
     world.tell(Event::Reply { ticket, reply: Reply::Commit(CommitReply::Unknown) });
     world.work();
@@ -140,15 +144,15 @@ fn a_mirror_write_may_end_after_the_log_was_reloaded() {
 #[test]
 fn a_finalization_that_was_not_committed_yet_was_not_begun() {
     let mut world = dual();
-    world.order(Order::Finalize);
+    world.command(Command::Finalize);
     assert_eq!(world.driver.state(), DriverState::ClosingAhead);
     world.tell(Event::Deposed);
     assert_eq!(world.answers, ["not active"]);
     world.elect();
     world.run();
-    world.order(Order::Finalize);
+    world.command(Command::Finalize);
     world.run();
-    world.order(Order::Finalize);
+    world.command(Command::Finalize);
     assert_eq!(world.answers[1..], ["finalized", "the migration is already finalized"]);
 }
 
@@ -156,13 +160,13 @@ fn a_finalization_that_was_not_committed_yet_was_not_begun() {
 fn a_hold_that_is_committed_during_a_finalization_prevents_it() {
     for (steps, is_hold_slow) in (0..).flat_map(|steps| [(steps, false), (steps, true)]) {
         let mut world = dual();
-        world.order(Order::Finalize);
+        world.command(Command::Finalize);
         (0..steps).for_each(|_| world.work());
         if world.driver.state() == DriverState::Finalizing {
             assert!(steps > 1);
             return;
         }
-        world.order(Order::Hold { reason: "offline partitions: 1".to_owned() });
+        world.command(Command::Hold { reason: "offline partitions: 1".to_owned() });
         let hold = world.works.pop_back().expect("the hold is being committed");
         while is_hold_slow && !world.works.is_empty() {
             world.work();
@@ -178,15 +182,15 @@ fn a_hold_that_is_committed_during_a_finalization_prevents_it() {
 #[test]
 fn the_successor_can_be_replaced_while_a_hold_is_being_committed() {
     let mut world = dual();
-    world.order(rollback());
-    while world.driver.state() != DriverState::HandingOver {
+    world.command(rollback());
+    while world.driver.state() != DriverState::Transferring {
         world.work();
     }
     let successor = world.driver.facts().successor.expect("it is chosen");
     let mut fleet = world.driver.fleet.clone();
     fleet.brokers.remove(&successor);
     world.tell(Event::Fleet(fleet));
-    world.order(Order::Hold { reason: "lost canary records: 1".to_owned() });
+    world.command(Command::Hold { reason: "lost canary records: 1".to_owned() });
     world.run();
     assert_eq!(world.driver.state(), DriverState::Prepared);
 }
@@ -195,24 +199,24 @@ fn the_successor_can_be_replaced_while_a_hold_is_being_committed() {
 fn a_start_given_again_is_started_already_and_other_brokers_may_be_left_out() {
     let mut world = World::new();
     world.elect();
-    world.order(start());
+    world.command(start());
     world.work();
-    world.order(start());
+    world.command(start());
     assert_eq!(world.answers, ["done", "the migration has already started"]);
-    // It reads the tree by now; what comes of that is for the order before.
+    // It reads the tree by now; what comes of that is for the command before.
     assert_eq!(world.driver.state(), DriverState::Staging);
-    world.order(Order::Start { without_brokers: BTreeSet::from([3]) });
+    world.command(Command::Start { without_brokers: BTreeSet::from([3]) });
     world.run();
     assert_eq!(world.answers[2..], ["done"]);
     assert_eq!((world.driver.state(), world.driver.facts().without_brokers), (DriverState::Dual, vec![3]));
-    world.order(start());
+    world.command(start());
     assert!(world.answers[3].contains("KM608"), "it is too late: {:?}", world.answers);
     world.tell(Event::Deposed);
-    world.order(start());
+    world.command(start());
     assert_eq!(world.answers[4..], ["not active"]);
 }
 
-/// KM205's own advice: the dead broker is named in a second order.
+/// KM205's own advice: the dead broker is named in a second command.
 #[test]
 fn a_start_that_a_dead_broker_blocks_goes_on_once_it_is_named() {
     let mut world = World::new();
@@ -220,7 +224,7 @@ fn a_start_that_a_dead_broker_blocks_goes_on_once_it_is_named() {
     world.elect();
     world.start();
     assert_eq!(world.driver.status().word.to_string(), "blocked(KM205)");
-    world.order(Order::Start { without_brokers: BTreeSet::from([4]) });
+    world.command(Command::Start { without_brokers: BTreeSet::from([4]) });
     // The world shows every finding anew; the driver says whom it leaves out.
     world.run();
     assert_eq!((world.driver.state(), world.driver.status().word.to_string().as_str()), (DriverState::Dual, "dual"));
@@ -229,7 +233,7 @@ fn a_start_that_a_dead_broker_blocks_goes_on_once_it_is_named() {
 #[test]
 fn finalize_mirrors_a_change_that_was_in_flight_when_the_freeze_began() {
     let mut world = dual();
-    world.order(Order::Finalize);
+    world.command(Command::Finalize);
     while world.driver.state() != DriverState::ClosingProof {
         world.work();
     }
@@ -244,20 +248,20 @@ fn finalize_mirrors_a_change_that_was_in_flight_when_the_freeze_began() {
 /// On a cluster in use something was always committed just now, and a new leader claims ZooKeeper within moments.
 #[test]
 fn the_way_back_and_the_end_are_taken_while_the_mirror_works() {
-    for (order, arrived) in [(rollback(), DriverState::Prepared), (Order::Finalize, DriverState::Final)] {
+    for (command, arrived) in [(rollback(), DriverState::Prepared), (Command::Finalize, DriverState::Final)] {
         let mut world = dual();
         world.append(vec![config("a", "99")]);
         let Loaded { image, at } = world.loaded();
         world.tell(Event::Committed { image, at });
         assert!(world.driver.status().mirror_lag > Some(0), "{}", world.transcript);
-        world.order(order.clone());
+        world.command(command.clone());
         world.run();
         assert_eq!(world.driver.state(), arrived, "{:?}", world.answers);
         world.assert_agreed();
 
         let mut world = dual();
         world.elect();
-        world.order(order);
+        world.command(command);
         assert!(world.answers.is_empty(), "{:?}", world.answers);
         world.run();
         assert_eq!(world.driver.state(), arrived, "{:?}", world.answers);

@@ -1,4 +1,4 @@
-//! `kedge migrate start | rollback | finalize | undo | hold | resume | acknowledge`: what an order would do, and the order itself.
+//! `kedge migrate start | rollback | finalize | undo | hold | resume | acknowledge`: what a command would do, and the command itself.
 
 use std::{collections::BTreeMap, io::Write as _, time::Duration};
 
@@ -11,10 +11,10 @@ use kedge_inspect::{
 use kedge_metadata_state::BrokerId;
 use kedge_migration::{
     codes,
-    decide::Order,
-    node_api::{ArmOrder, MigrationStatus, NodeReply, NodeRequest, ProblemView},
+    decide::Command,
+    node_api::{ArmCommand, MigrationStatus, NodeReply, NodeRequest, ProblemView},
     readiness::Problem,
-    rollback::RollbackOrder,
+    rollback::RollbackCommand,
     state::MigrationState,
 };
 use kedge_report::exit_code::Exit;
@@ -133,7 +133,7 @@ pub struct AcknowledgeArgs {
     pub(super) output: OutputArgs,
 }
 
-/// Forward: arms the brokers, then orders the move.
+/// Forward: arms the brokers, then commands the move.
 pub(super) async fn start(args: &StartArgs, out: &mut Output<'_>) -> Result<Exit, ToolError> {
     let places = args.act.places.resolve()?;
     let controllers = places.find_controllers()?;
@@ -153,22 +153,22 @@ pub(super) async fn start(args: &StartArgs, out: &mut Output<'_>) -> Result<Exit
         }
         None => BTreeMap::new(),
     };
-    let order = Order::Start { without_brokers: args.without_broker.iter().copied().collect() };
+    let command = Command::Start { without_brokers: args.without_broker.iter().copied().collect() };
     let will_arm = !brokers.is_empty() && brokers.values().all(|asked| asked.is_ours() || asked.is_migrating_apache());
     let unreached = unreached_brokers(&brokers, &active.status, &args.without_broker);
     if !args.act.confirmation.execute {
         let own_part = OwnPart { steps: arm_steps(&brokers), problem: unreached, will_arm };
-        return preview(&controllers, &active, order, own_part, out).await;
+        return preview(&controllers, &active, command, own_part, out).await;
     }
-    // The quorum would find it too, but only once the brokers are armed and the order is a fact.
-    let (_, mut problems) = ask_preview(&controllers, &active, order.clone(), will_arm).await?;
+    // The quorum would find it too, but only once the brokers are armed and the command is a fact.
+    let (_, mut problems) = ask_preview(&controllers, &active, command.clone(), will_arm).await?;
     // Not everybody runs preflight first, and nothing later would show this.
     let warnings =
         [codes::SETTINGS_DIFFER, codes::NODES_UNCHECKED, codes::SETTINGS_UNCOMPARED].map(|code| code.to_string());
     for warning in problems.iter().filter(|problem| warnings.contains(&problem.code)) {
         out.problems(std::slice::from_ref(warning))?;
     }
-    // Whether it fits the state the order itself is answered: one that was given before is no fault.
+    // Whether it fits the state the command itself is answered: one that was given before is no fault.
     problems.retain(|problem| problem.is_blocking && problem.code != codes::WRONG_STATE.to_string());
     problems.extend(unreached);
     if !problems.is_empty() {
@@ -177,8 +177,8 @@ pub(super) async fn start(args: &StartArgs, out: &mut Output<'_>) -> Result<Exit
     if brokers.values().any(AskedBroker::is_ours) {
         let voters = controllers::voters(&places.to_controllers(), &active.address).await?;
         let is_on_brokers = active.status.is_on_brokers;
-        let arm_order = ArmOrder { cluster_id: active.status.cluster_id.clone(), voters, is_on_brokers };
-        match brokers::arm_brokers(&brokers, &arm_order).await {
+        let arm_command = ArmCommand { cluster_id: active.status.cluster_id.clone(), voters, is_on_brokers };
+        match brokers::arm_brokers(&brokers, &arm_command).await {
             Ok(armed) if armed.is_empty() => {}
             Ok(armed) => write!(out, "{}", view::wrapped("settings  ", &format!("sent to {}", broker_list(&armed))))?,
             Err(errors) => {
@@ -192,7 +192,7 @@ pub(super) async fn start(args: &StartArgs, out: &mut Output<'_>) -> Result<Exit
             }
         }
     }
-    execute(&controllers, &args.act, &active, order, Target::START, out).await
+    execute(&controllers, &args.act, &active, command, Target::START, out).await
 }
 
 /// The brokers that need the migration settings, and to which this command cannot send them.
@@ -211,45 +211,45 @@ pub(super) fn unreached_brokers(
 
 /// Back, from every state before `final`.
 pub(super) async fn rollback(args: &RollbackArgs, out: &mut Output<'_>) -> Result<Exit, ToolError> {
-    let order = Order::Rollback(RollbackOrder {
+    let command = Command::Rollback(RollbackCommand {
         without_brokers: args.without_broker.iter().copied().collect(),
         accept_loss: args.accept_loss,
         successor: args.successor,
     });
-    show_or_act(&args.act, order, Target::ROLLBACK, out).await
+    show_or_act(&args.act, command, Target::ROLLBACK, out).await
 }
 
 /// The end.
 pub(super) async fn finalize(args: &FinalizeArgs, out: &mut Output<'_>) -> Result<Exit, ToolError> {
-    show_or_act(&args.act, Order::Finalize, Target::FINALIZE, out).await
+    show_or_act(&args.act, Command::Finalize, Target::FINALIZE, out).await
 }
 
 /// From `final` back to `dual`.
 pub(super) async fn undo(args: &UndoArgs, out: &mut Output<'_>) -> Result<Exit, ToolError> {
     match args.zookeeper.clone().filter(|_| !args.cancel) {
-        Some(zookeeper_connect) => show_or_act(&args.act, Order::Undo { zookeeper_connect }, Target::UNDO, out).await,
-        None => show_or_act(&args.act, Order::CancelUndo, Target::FINALIZE, out).await,
+        Some(zookeeper_connect) => show_or_act(&args.act, Command::Undo { zookeeper_connect }, Target::UNDO, out).await,
+        None => show_or_act(&args.act, Command::CancelUndo, Target::FINALIZE, out).await,
     }
 }
 
 /// A hold acts at once: it changes nothing but what may come next.
 pub(super) async fn hold(args: &HoldArgs, out: &mut Output<'_>) -> Result<Exit, ToolError> {
-    act_at_once(&args.places.controllers()?, Order::Hold { reason: args.reason.clone() }, out).await
+    act_at_once(&args.places.controllers()?, Command::Hold { reason: args.reason.clone() }, out).await
 }
 
 /// As [`hold`].
 pub(super) async fn resume(args: &ResumeArgs, out: &mut Output<'_>) -> Result<Exit, ToolError> {
-    act_at_once(&args.places.controllers()?, Order::Resume, out).await
+    act_at_once(&args.places.controllers()?, Command::Resume, out).await
 }
 
 /// As [`hold`].
 pub(super) async fn acknowledge(args: &AcknowledgeArgs, out: &mut Output<'_>) -> Result<Exit, ToolError> {
-    act_at_once(&args.places.controllers()?, Order::Acknowledge, out).await
+    act_at_once(&args.places.controllers()?, Command::Acknowledge, out).await
 }
 
-/// Gives an order that needs no `--execute`, and prints the confirmation.
-async fn act_at_once(controllers: &Controllers, order: Order, out: &mut Output<'_>) -> Result<Exit, ToolError> {
-    match give(controllers, order, out).await? {
+/// Gives a command that needs no `--execute`, and prints the confirmation.
+async fn act_at_once(controllers: &Controllers, command: Command, out: &mut Output<'_>) -> Result<Exit, ToolError> {
+    match give(controllers, command, out).await? {
         Ok(confirmation) => {
             writeln!(out, "{confirmation}")?;
             Ok(Exit::Success)
@@ -258,10 +258,10 @@ async fn act_at_once(controllers: &Controllers, order: Order, out: &mut Output<'
     }
 }
 
-/// Gives an order that needs no `--execute`. Returns the controller's confirmation, or its reasons for a refusal.
+/// Gives a command that needs no `--execute`. Returns the controller's confirmation, or its reasons for a refusal.
 pub(super) async fn give(
     controllers: &Controllers,
-    order: Order,
+    command: Command,
     out: &mut Output<'_>,
 ) -> Result<Result<String, Vec<ProblemView>>, ToolError> {
     let status = controllers.find_active().await?.status;
@@ -269,23 +269,23 @@ pub(super) async fn give(
     if let Some(problem) = no_migration(&status) {
         return Ok(Err(vec![problem]));
     }
-    let request = NodeRequest::Order { cluster_id: status.cluster_id, execute: true, order };
-    match controllers.order(&request).await? {
+    let request = NodeRequest::Command { cluster_id: status.cluster_id, execute: true, command };
+    match controllers.command(&request).await? {
         NodeReply::Done { text } => Ok(Ok(text)),
         NodeReply::Refused { problems } => Ok(Err(problems)),
         reply => Err(unexpected(&reply)),
     }
 }
 
-async fn show_or_act(act: &ActArgs, order: Order, target: Target, out: &mut Output<'_>) -> Result<Exit, ToolError> {
+async fn show_or_act(act: &ActArgs, command: Command, target: Target, out: &mut Output<'_>) -> Result<Exit, ToolError> {
     let controllers = act.places.controllers()?;
     let active = controllers.find_active().await?;
     if let Some(code) = refuse_wrong_cluster(act, &active, out)? {
         return Ok(code);
     }
     match act.confirmation.execute {
-        true => execute(&controllers, act, &active, order, target, out).await,
-        false => preview(&controllers, &active, order, OwnPart::default(), out).await,
+        true => execute(&controllers, act, &active, command, target, out).await,
+        false => preview(&controllers, &active, command, OwnPart::default(), out).await,
     }
 }
 
@@ -302,14 +302,14 @@ pub(super) fn no_migration(status: &MigrationStatus) -> Option<ProblemView> {
     status.is_created_in_kraft.then(|| ProblemView::from(&problem))
 }
 
-/// Asks the quorum what an order would do, and what stands in its way.
+/// Asks the quorum what a command would do, and what stands in its way.
 pub(super) async fn ask_preview(
     controllers: &Controllers,
     active: &Active,
-    order: Order,
+    command: Command,
     will_arm: bool,
 ) -> Result<(Vec<String>, Vec<ProblemView>), ToolError> {
-    let request = NodeRequest::Order { cluster_id: active.status.cluster_id.clone(), execute: false, order };
+    let request = NodeRequest::Command { cluster_id: active.status.cluster_id.clone(), execute: false, command };
     let (steps, mut problems) = match controllers.ask(&request).await? {
         NodeReply::Preview { steps, problems } => (steps, problems),
         NodeReply::Refused { problems } => (Vec::new(), problems),
@@ -324,7 +324,7 @@ pub(super) async fn ask_preview(
     Ok((steps, problems))
 }
 
-/// What the command does itself, before it gives the order.
+/// What the command does itself, before it gives the command.
 #[derive(Default)]
 struct OwnPart {
     steps: Vec<String>,
@@ -333,19 +333,19 @@ struct OwnPart {
     will_arm: bool,
 }
 
-/// Shows what an order would do, and what stands in its way. Exit code 0, or 3 if something does.
+/// Shows what a command would do, and what stands in its way. Exit code 0, or 3 if something does.
 async fn preview(
     controllers: &Controllers,
     active: &Active,
-    order: Order,
+    command: Command,
     own_part: OwnPart,
     out: &mut Output<'_>,
 ) -> Result<Exit, ToolError> {
     let cluster_id = active.status.cluster_id.clone();
-    let name = order_name(&order);
+    let name = command_name(&command);
     // What an undo cannot bring back matters more than its steps.
-    let lists_problems_first = matches!(order, Order::Undo { .. });
-    let (steps, mut problems) = ask_preview(controllers, active, order, own_part.will_arm).await?;
+    let lists_problems_first = matches!(command, Command::Undo { .. });
+    let (steps, mut problems) = ask_preview(controllers, active, command, own_part.will_arm).await?;
     problems.extend(own_part.problem);
     writeln!(
         out,
@@ -373,17 +373,17 @@ async fn preview(
     Ok(Exit::Success)
 }
 
-fn order_name(order: &Order) -> &'static str {
-    match order {
-        Order::Start { .. } => "start",
-        Order::Rollback(_) => "rollback",
-        Order::Finalize => "finalize",
-        Order::Undo { .. } => "undo",
-        Order::CancelUndo => "cancel",
-        Order::Hold { .. } => "hold",
-        Order::Resume => "resume",
-        Order::Acknowledge => "acknowledge",
-        Order::Monitor(_) => "monitor",
+fn command_name(command: &Command) -> &'static str {
+    match command {
+        Command::Start { .. } => "start",
+        Command::Rollback(_) => "rollback",
+        Command::Finalize => "finalize",
+        Command::Undo { .. } => "undo",
+        Command::CancelUndo => "cancel",
+        Command::Hold { .. } => "hold",
+        Command::Resume => "resume",
+        Command::Acknowledge => "acknowledge",
+        Command::Monitor(_) => "monitor",
     }
 }
 
@@ -391,13 +391,13 @@ async fn execute(
     controllers: &Controllers,
     act: &ActArgs,
     active: &Active,
-    order: Order,
+    command: Command,
     target: Target,
     out: &mut Output<'_>,
 ) -> Result<Exit, ToolError> {
-    let name = order_name(&order);
-    let request = NodeRequest::Order { cluster_id: active.status.cluster_id.clone(), execute: true, order };
-    match controllers.order(&request).await? {
+    let name = command_name(&command);
+    let request = NodeRequest::Command { cluster_id: active.status.cluster_id.clone(), execute: true, command };
+    match controllers.command(&request).await? {
         NodeReply::Done { text } => write!(out, "{}", view::wrapped(&format!("{name:<10}"), &text))?,
         NodeReply::Refused { problems } => return refused(&problems, out),
         reply => return Err(unexpected(&reply)),

@@ -6,7 +6,7 @@ use kedge_metadata_state::Authority;
 use kedge_metadata_store::Member as _;
 use kedge_migration::{
     codes,
-    controller_role::{self, Addresses, OTHER_QUORUM, RoleChange, RoleFacts, RoleOrder},
+    controller_role::{self, Addresses, OTHER_QUORUM, RoleChange, RoleCommand, RoleFacts},
     node_api::NodeReply,
     readiness::Problem,
 };
@@ -24,22 +24,22 @@ fn text(error: impl std::fmt::Display) -> String {
 
 impl NodeServices {
     /// The change runs in a task of its own, so that it is completed even if the client disconnects.
-    pub(super) async fn change_role(self: Arc<Self>, order: RoleOrder) -> NodeReply {
-        let code = match order.change {
+    pub(super) async fn change_role(self: Arc<Self>, command: RoleCommand) -> NodeReply {
+        let code = match command.change {
             RoleChange::Add { .. } => codes::ROLE_NOT_ADDED,
             RoleChange::Remove { .. } => codes::ROLE_NOT_REMOVED,
         };
         let broker_id = self.config.node_id;
-        match tokio::spawn(async move { self.carry_out(order).await }).await {
+        match tokio::spawn(async move { self.carry_out(command).await }).await {
             Ok(Ok(facts)) => NodeReply::ControllerRole(facts),
             Ok(Err(why)) => NodeReply::refused(&Problem::new(code, [format!("broker {broker_id} ({why})")])),
             Err(error) => NodeReply::Unknown { text: error.to_string() },
         }
     }
 
-    async fn carry_out(&self, order: RoleOrder) -> Result<RoleFacts, String> {
-        if order.cluster_id != self.cluster_id {
-            return Err(format!("it belongs to cluster {}, not {}", self.cluster_id, order.cluster_id));
+    async fn carry_out(&self, command: RoleCommand) -> Result<RoleFacts, String> {
+        if command.cluster_id != self.cluster_id {
+            return Err(format!("it belongs to cluster {}, not {}", self.cluster_id, command.cluster_id));
         }
         let _change = self.controller.begin_change().await.ok_or("it is shutting down")?;
         let directory = &self.controller.directory;
@@ -51,14 +51,14 @@ impl NodeServices {
             rack: self.config.broker_rack.clone(),
             security_protocol: None,
         };
-        match order.change {
+        match command.change {
             RoleChange::Add { voters, .. } if facts.is_voter && voters != self.files.voters_on_brokers() => {
                 return Err(OTHER_QUORUM.to_owned());
             }
             RoleChange::Add { .. } if facts.is_voter => {}
             RoleChange::Add { voters, may_form_quorum } => {
                 facts.security_protocol = Some(self.check_addition(&voters).await?.to_owned());
-                if order.execute {
+                if command.execute {
                     self.add_role(voters, may_form_quorum).await?;
                 }
             }
@@ -67,7 +67,7 @@ impl NodeServices {
                 // Without a majority, it no longer matters what the log says.
                 let controller = self.controller.current().filter(|_| !has_lost_majority);
                 self.check_removal(controller.as_ref()).await?;
-                if order.execute {
+                if command.execute {
                     self.remove_role(controller).await?;
                 }
             }

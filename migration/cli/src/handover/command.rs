@@ -6,7 +6,7 @@ use clap::Args;
 use futures_util::future::join_all;
 use kedge_metadata_state::BrokerId;
 use kedge_migration::{
-    handover::voters::{Leader, Plan, VoterOrder, Voters},
+    handover::voters::{Leader, Plan, VoterCommand, Voters},
     node_api::{NodeReply, NodeRequest, ProblemView},
     readiness::Problem,
 };
@@ -26,13 +26,13 @@ use crate::{
     output::{Output, OutputArgs},
 };
 
-/// How long a voter may give no sign of life while it carries out an order.
+/// How long a voter may give no sign of life while it carries out a command.
 const SILENCE_MAX: Duration = Duration::from_secs(30);
 const POLL_INTERVAL: Duration = Duration::from_millis(200);
 
 /// The arguments that `release`, `start` and `take` share.
 #[derive(Clone, Debug, Args)]
-pub(super) struct OrderArgs {
+pub(super) struct ChangeArgs {
     #[command(flatten)]
     places: ConnectionArgs,
     #[command(flatten)]
@@ -45,7 +45,7 @@ pub(super) struct OrderArgs {
 #[derive(Clone, Debug, Args)]
 pub struct ElectionArgs {
     #[command(flatten)]
-    pub(super) order: OrderArgs,
+    pub(super) command: ChangeArgs,
     /// How long to wait for the new leader. After the timeout, the command exits with 3 and the election continues.
     #[arg(long, value_name = "SECONDS", default_value_t = 60)]
     wait_timeout: u32,
@@ -61,25 +61,25 @@ impl ElectionArgs {
 #[derive(Clone, Debug, Args)]
 pub struct ReleaseArgs {
     #[command(flatten)]
-    pub(super) order: OrderArgs,
+    pub(super) command: ChangeArgs,
     /// The node ID of the follower that Apache Kafka will replace.
     #[arg(long, value_name = "ID")]
     pub(super) voter: BrokerId,
 }
 
-fn steps(order: VoterOrder, to: &[BrokerId]) -> Vec<String> {
+fn steps(command: VoterCommand, to: &[BrokerId]) -> Vec<String> {
     let ids = to.iter().map(BrokerId::to_string).collect::<Vec<_>>().join(", ");
-    match order {
-        VoterOrder::Release => vec![
+    match command {
+        VoterCommand::Release => vec![
             format!("Controller {ids} stops counting towards Kedge's majority."),
             "Its directory becomes one that Apache Kafka can start on.".to_owned(),
         ],
-        VoterOrder::Start => vec![
+        VoterCommand::Start => vec![
             format!("Controller {ids} pauses metadata changes until an Apache Kafka voter has the whole log."),
             "It seals the log, and the Kedge voters become passive.".to_owned(),
             "They elect the Apache Kafka voter, and metadata changes continue.".to_owned(),
         ],
-        VoterOrder::Take { .. } => vec![
+        VoterCommand::Take { .. } => vec![
             format!("Controllers {ids} stop following Apache Kafka, which pauses metadata changes."),
             "They elect a leader among themselves, and metadata changes continue.".to_owned(),
             "The Apache Kafka voters follow that leader, but no longer count towards the majority.".to_owned(),
@@ -95,7 +95,7 @@ fn refused(problems: &[ProblemView], out: &mut Output<'_>) -> Result<Exit, ToolE
 
 /// Shows or carries out what `plan` makes of the voters' current state.
 pub(super) async fn run(
-    args: &OrderArgs,
+    args: &ChangeArgs,
     election_timeout: Duration,
     plan: impl Fn(&Voters) -> Result<Plan, Problem>,
     out: &mut Output<'_>,
@@ -106,8 +106,8 @@ pub(super) async fn run(
         return Ok(Exit::Blocked);
     }
     let survey = quorum.survey().await;
-    let (order, to) = match plan(&survey.voters) {
-        Ok(Plan::Send { order, to }) => (order, to),
+    let (command, to) = match plan(&survey.voters) {
+        Ok(Plan::Send { command, to }) => (command, to),
         Ok(Plan::Nothing(text)) => {
             writeln!(out, "Nothing to do: {text}.")?;
             return Ok(Exit::Success);
@@ -118,12 +118,13 @@ pub(super) async fn run(
         }
     };
     let mut blocking = to.iter().filter_map(|id| survey.facts.get(id)).map(|facts| &facts.blocking_problems);
-    if let Some(problems) = blocking.find(|problems| !problems.is_empty() && !matches!(order, VoterOrder::Take { .. }))
+    if let Some(problems) =
+        blocking.find(|problems| !problems.is_empty() && !matches!(command, VoterCommand::Take { .. }))
     {
         return refused(problems, out);
     }
     if !args.confirmation.execute {
-        for (number, step) in (1..).zip(steps(order, &to)) {
+        for (number, step) in (1..).zip(steps(command, &to)) {
             writeln!(out, "{number}. {step}")?;
             out.record_step(step);
         }
@@ -131,11 +132,11 @@ pub(super) async fn run(
         writeln!(out, "Nothing was changed. To run it, add: --execute --cluster {cluster_id}")?;
         return Ok(Exit::Success);
     }
-    let problems = send(&quorum, order, &to, out).await?;
+    let problems = send(&quorum, command, &to, out).await?;
     if !problems.is_empty() {
         return refused(&problems, out);
     }
-    let (survey, is_complete) = wait_for_leader(&quorum, order, election_timeout).await;
+    let (survey, is_complete) = wait_for_leader(&quorum, command, election_timeout).await;
     write!(out, "\n{}", status::screen(&quorum, &survey))?;
     if !is_complete {
         write!(out, "exit {}  ", Exit::Blocked)?;
@@ -145,14 +146,14 @@ pub(super) async fn run(
     Ok(Exit::Success)
 }
 
-/// Sends the order to all its voters at once, and returns their refusals.
+/// Sends the command to all its voters at once, and returns their refusals.
 async fn send(
     quorum: &Quorum,
-    order: VoterOrder,
+    command: VoterCommand,
     to: &[BrokerId],
     out: &mut Output<'_>,
 ) -> Result<Vec<ProblemView>, ToolError> {
-    let request = NodeRequest::HandoverOrder { cluster_id: quorum.cluster_id.clone(), order };
+    let request = NodeRequest::HandoverCommand { cluster_id: quorum.cluster_id.clone(), command };
     let calls =
         to.iter().map(|id| node_api::call_while_alive(&quorum.connector, &quorum.addresses[id], &request, SILENCE_MAX));
     let unknown = |why: &dyn std::fmt::Display| {
@@ -173,14 +174,14 @@ async fn send(
 }
 
 /// Returns the last state of the voters, and whether the right program leads.
-async fn wait_for_leader(quorum: &Quorum, order: VoterOrder, timeout: Duration) -> (Survey, bool) {
+async fn wait_for_leader(quorum: &Quorum, command: VoterCommand, timeout: Duration) -> (Survey, bool) {
     let deadline = Instant::now() + timeout;
     loop {
         let survey = quorum.survey().await;
-        let is_complete = match order {
-            VoterOrder::Release => true,
-            VoterOrder::Start => matches!(survey.voters.leader(), Some(Leader::ApacheKafka(_))),
-            VoterOrder::Take { .. } => matches!(survey.voters.leader(), Some(Leader::Kedge(_))),
+        let is_complete = match command {
+            VoterCommand::Release => true,
+            VoterCommand::Start => matches!(survey.voters.leader(), Some(Leader::ApacheKafka(_))),
+            VoterCommand::Take { .. } => matches!(survey.voters.leader(), Some(Leader::Kedge(_))),
         };
         if is_complete || Instant::now() >= deadline {
             return (survey, is_complete);

@@ -15,16 +15,9 @@
 # connection unexpectedly.
 set -euo pipefail
 usage() { echo "usage: scripts/demo.sh [--combined | --spread | --to-apache | --apache-brokers | --offline | --partitions N]${1:+: $1}" >&2; exit 64; }
-example=demo
 partitions=
-combined=
 case "$#:${1-}" in
-    0:) ;;
-    1:--combined) combined=yes ;;
-    1:--spread) example=spread ;;
-    1:--to-apache) example=to_apache ;;
-    1:--apache-brokers) example=apache_brokers ;;
-    1:--offline) example=offline ;;
+    0: | 1:--combined | 1:--spread | 1:--to-apache | 1:--apache-brokers | 1:--offline) ;;
     2:--partitions)
         [[ $2 =~ ^[1-9][0-9]{0,8}$ ]] && [ "$2" -ge 5 ] || usage "N must be a number, 5 or more"
         partitions=$2 ;;
@@ -34,15 +27,15 @@ cd "$(dirname "${BASH_SOURCE[0]}")/.."
 source scripts/lib/cargo.sh
 source scripts/lib/setup.sh
 echo "==> Step 1 of 3: fetching ZooKeeper and the clients"
-case "$example" in
-    to_apache) kedge_setup_demo kafka-2.0.0 kafka-4.4.0 ;;
-    apache_brokers) kedge_setup_demo kafka-4.4.0 ;;
-    offline) kedge_setup_demo zookeeper-3.4.14 kafka-2.0.0 kafka-4.4.0 ;;
+case "${1-}" in
+    --to-apache) kedge_setup_demo kafka-2.0.0 kafka-4.4.0 ;;
+    --apache-brokers) kedge_setup_demo kafka-4.4.0 ;;
+    --offline) kedge_setup_demo zookeeper-3.4.14 kafka-2.0.0 kafka-4.4.0 ;;
     *) kedge_setup_demo ;;
 esac
 
 echo "==> Step 2 of 3: building Kedge and the demo (several minutes the first time)"
-build=(--package kedge-compat-tests --features kedge-compat-tests/real-parts --example "$example")
+build=(--package kedge-compat-tests --features kedge-compat-tests/real-parts --example demo)
 if [ -n "$partitions" ] && [ -z "${KEDGE_BIN-}" ]; then
     cargo build --release --package kedge-server --bin kedge
     KEDGE_BIN=$(realpath "${CARGO_TARGET_DIR:-target}/release/kedge")
@@ -53,4 +46,4 @@ if [ -z "${KEDGE_BIN-}" ]; then build+=(--package kedge-server --bin kedge); fi
 cargo build "${build[@]}"
 
 echo "==> Step 3 of 3: running the demo"
-"${CARGO_TARGET_DIR:-target}/debug/examples/$example" ${partitions:+--partitions "$partitions"} ${combined:+--combined}
+"${CARGO_TARGET_DIR:-target}/debug/examples/demo" "$@"

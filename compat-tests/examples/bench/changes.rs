@@ -9,7 +9,7 @@ use kedge_protocol::messages::{
     incremental_alter_configs_request::{AlterConfigsResource, AlterableConfig},
 };
 
-use crate::partitions::CREATE_TOPICS_VERSION;
+use kedge_harness::partitions::CREATE_TOPICS_VERSION;
 
 const INCREMENTAL_ALTER_CONFIGS_VERSION: i16 = 1;
 const TOPIC_RESOURCE: i8 = 2;

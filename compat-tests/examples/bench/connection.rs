@@ -11,7 +11,7 @@ use kedge_protocol::{
     wire::{Decoder, Encoder},
 };
 
-use crate::partitions::TIMEOUT;
+use kedge_harness::partitions::TIMEOUT;
 
 const READ_BYTES: usize = 4096;
 

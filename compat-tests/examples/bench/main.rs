@@ -6,7 +6,6 @@ mod connection;
 mod distance;
 mod machine;
 mod nodes;
-mod partitions;
 mod secured;
 mod tools;
 mod trio;

@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use kedge_compat_tests::benchmark::System;
+use kedge_harness::partitions::{metadata, poll};
 use kedge_harness::{Kedge, SOON, wire};
 use kedge_protocol::messages::{
     DescribeQuorumRequest,
@@ -14,10 +15,7 @@ use kedge_real_parts::{
 };
 use rustix::process::{Pid, Signal, kill_process};
 
-use crate::{
-    cases::Subject,
-    partitions::{metadata, poll},
-};
+use crate::cases::Subject;
 
 /// How long idle nodes are left alone before they are watched, and how long they are watched.
 const SETTLING: Duration = Duration::from_secs(2);

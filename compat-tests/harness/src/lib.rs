@@ -25,6 +25,7 @@ pub mod node_calls;
 pub mod offline;
 pub mod page;
 pub mod pair;
+pub mod partitions;
 pub mod recorder;
 pub mod recovery;
 pub mod secured;

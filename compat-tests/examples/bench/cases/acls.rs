@@ -7,7 +7,7 @@ use kedge_protocol::messages::{CreateAclsRequest, MetadataRequest, create_acls_r
 use kedge_real_parts::{KafkaConfig, eventually};
 
 use super::{Case, Measure, Subject, Turn};
-use crate::partitions::Topics;
+use kedge_harness::partitions::Topics;
 
 pub(crate) const CASE: Case = Case { name: "acls", rounds: 3, systems: System::ALL, measure: Measure::Warm(begin) };
 

@@ -4,6 +4,7 @@
 use std::time::Instant;
 
 use kedge_compat_tests::benchmark::{Figure, System, grouped};
+use kedge_harness::partitions::{Producer, TIMEOUT, Topics, now_ms, poll};
 use kedge_harness::{
     apache_move::{ApacheMove, Start},
     load::{Library, Load},
@@ -12,10 +13,7 @@ use kedge_harness::{
 use kedge_real_parts::{KafkaConfig, KafkaNode, Properties};
 
 use super::{Case, Measure, Subject};
-use crate::{
-    nodes::wait_for_controller,
-    partitions::{Producer, TIMEOUT, Topics, now_ms, poll},
-};
+use crate::nodes::wait_for_controller;
 
 pub(crate) const CASE: Case =
     Case { name: "apache-brokers", rounds: 1, systems: System::WITHOUT_APACHE_4, measure: Measure::Anew(measure) };

@@ -3,6 +3,7 @@
 use std::{io, net::SocketAddr, sync::Arc};
 
 use kedge_compat_tests::benchmark::{Figure, System, grouped};
+use kedge_harness::partitions::{TIMEOUT, seconds};
 use kedge_protocol::messages::ApiVersionsRequest;
 use kedge_real_parts::KafkaConfig;
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
@@ -16,7 +17,6 @@ use super::{Case, Measure, Subject};
 use crate::{
     connection::{Connection, frame},
     nodes::Node,
-    partitions::{TIMEOUT, seconds},
 };
 
 pub(crate) const CASE: Case =

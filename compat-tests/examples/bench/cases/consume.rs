@@ -1,12 +1,10 @@
 //! Records given out by one broker for each second of a processor that it uses, from cached pages.
 
 use kedge_compat_tests::benchmark::{Figure, System};
+use kedge_harness::partitions::Topics;
 
 use super::{Case, Measure, Subject, Turn};
-use crate::{
-    partitions::Topics,
-    tools::{RECORD_SIZE, consume, produce},
-};
+use crate::tools::{RECORD_SIZE, consume, produce};
 
 pub(crate) const CASE: Case = Case { name: "consume", rounds: 3, systems: System::ALL, measure: Measure::Warm(begin) };
 

@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use kedge_compat_tests::benchmark::{Figure, System};
+use kedge_harness::partitions::{CREATE_TOPICS_VERSION, Topics, poll, seconds};
 use kedge_harness::wire;
 use kedge_protocol::{
     ErrorCode,
@@ -10,10 +11,7 @@ use kedge_protocol::{
 };
 
 use super::{Case, Measure, Subject};
-use crate::{
-    partitions::{CREATE_TOPICS_VERSION, Topics, poll, seconds},
-    trio::{Store, Trio},
-};
+use crate::trio::{Store, Trio};
 
 pub(crate) const CASE: Case =
     Case { name: "controller", rounds: 1, systems: System::ALL, measure: Measure::Anew(measure) };

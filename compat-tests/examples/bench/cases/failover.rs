@@ -1,13 +1,11 @@
 //! How long partitions have no leader when the broker that leads them all is killed.
 
 use kedge_compat_tests::benchmark::{Figure, System, grouped};
+use kedge_harness::partitions::{Producer, Topics, metadata, poll, seconds};
 use kedge_harness::topics::all_in_sync;
 
 use super::{Case, Measure, Subject};
-use crate::{
-    partitions::{Producer, Topics, metadata, poll, seconds},
-    trio::{Store, Trio},
-};
+use crate::trio::{Store, Trio};
 
 pub(crate) const CASE: Case =
     Case { name: "failover", rounds: 1, systems: System::ONLY_KEDGE, measure: Measure::Anew(measure) };

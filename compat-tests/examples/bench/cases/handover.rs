@@ -8,7 +8,7 @@ use kedge_harness::{
 use kedge_real_parts::{ClassPath, Properties, TEST_CLUSTER_ID};
 
 use super::{Case, Measure, Subject};
-use crate::partitions::Topics;
+use kedge_harness::partitions::Topics;
 
 pub(crate) const CASE: Case =
     Case { name: "handover", rounds: 1, systems: System::ONLY_KEDGE, measure: Measure::Anew(measure) };

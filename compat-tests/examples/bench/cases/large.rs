@@ -2,13 +2,11 @@
 
 use kedge_compat_tests::benchmark::{Figure, System, grouped};
 use kedge_harness::combined_configs;
+use kedge_harness::partitions::{Producer, Topics, seconds};
 use kedge_real_parts::Properties;
 
 use super::{Case, Measure, Subject};
-use crate::{
-    nodes::{Node, idle_percents},
-    partitions::{Producer, Topics, seconds},
-};
+use crate::nodes::{Node, idle_percents};
 
 pub(crate) const CASE: Case =
     Case { name: "large", rounds: 1, systems: System::ONLY_KEDGE, measure: Measure::Anew(measure) };

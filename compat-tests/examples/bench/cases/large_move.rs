@@ -7,6 +7,7 @@ use std::{
 };
 
 use kedge_compat_tests::benchmark::{Figure, System, grouped};
+use kedge_harness::partitions::{Producer, TIMEOUT, Topics, now_ms, poll, seconds};
 use kedge_harness::{
     Kedge,
     cluster::Shape,
@@ -20,7 +21,6 @@ use super::{Case, Measure, Subject};
 use crate::{
     changes::{set_retention, validate_topic},
     nodes::wait_for_controller,
-    partitions::{Producer, TIMEOUT, Topics, now_ms, poll, seconds},
 };
 
 pub(crate) const CASE: Case =

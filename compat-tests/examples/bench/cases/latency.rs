@@ -3,15 +3,12 @@
 use std::time::{Duration, Instant};
 
 use kedge_compat_tests::benchmark::{Figure, System};
+use kedge_harness::partitions::{PRODUCE_VERSION, Producer, Topics, all_written, leaders, poll};
 use kedge_harness::{SOON, combined_configs, topics::wait_for_full_isr};
 use kedge_real_parts::Properties;
 
 use super::{Case, Measure, Subject, Turn};
-use crate::{
-    connection::Connection,
-    nodes::cpu_seconds_of_each,
-    partitions::{PRODUCE_VERSION, Producer, Topics, all_written, leaders, poll},
-};
+use crate::{connection::Connection, nodes::cpu_seconds_of_each};
 
 pub(crate) const CASE: Case = Case { name: "latency", rounds: 3, systems: System::ALL, measure: Measure::Warm(begin) };
 

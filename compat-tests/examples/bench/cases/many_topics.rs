@@ -1,14 +1,12 @@
 //! Many topics of one partition on ZooKeeper: created, given a config, deleted.
 
 use kedge_compat_tests::benchmark::{Figure, System, grouped};
+use kedge_harness::partitions::{TIMEOUT, Topics, poll, seconds};
 use kedge_harness::wire;
 use kedge_protocol::messages::DeleteTopicsRequest;
 
 use super::{Case, Measure, Subject};
-use crate::{
-    changes::{set_retention, validate_topic},
-    partitions::{TIMEOUT, Topics, poll, seconds},
-};
+use crate::changes::{set_retention, validate_topic};
 
 pub(crate) const CASE: Case =
     Case { name: "many-topics", rounds: 1, systems: System::WITHOUT_APACHE_4, measure: Measure::Anew(measure) };

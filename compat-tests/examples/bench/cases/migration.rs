@@ -4,6 +4,7 @@
 use std::time::{Duration, Instant, SystemTime};
 
 use kedge_compat_tests::benchmark::{Figure, System, grouped};
+use kedge_harness::partitions::Topics;
 use kedge_harness::{
     SOON,
     cluster::{CHROOT, FIRST_CONTROLLER_ID, Shape, broker_properties, cluster_id, with_all},
@@ -14,7 +15,7 @@ use kedge_harness::{
 use kedge_real_parts::{KafkaConfig, KafkaNode, Properties, TestSite, ZooKeeperEnsemble, ZooKeeperVersion};
 
 use super::{Case, Measure, Subject};
-use crate::{nodes::wait_for_controller, partitions::Topics};
+use crate::nodes::wait_for_controller;
 
 pub(crate) const CASE: Case =
     Case { name: "move", rounds: 1, systems: System::WITHOUT_APACHE_4, measure: Measure::Anew(measure) };

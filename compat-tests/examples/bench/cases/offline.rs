@@ -6,6 +6,7 @@ use std::{
 };
 
 use kedge_compat_tests::benchmark::{Figure, System, grouped};
+use kedge_harness::partitions::{TIMEOUT, Topics};
 use kedge_harness::{
     Kedge,
     cluster::{CHROOT, cluster_id},
@@ -13,10 +14,7 @@ use kedge_harness::{
 use kedge_real_parts::{KafkaConfig, KedgeProcess, TestSite, ZooKeeperEnsemble, ZooKeeperVersion};
 
 use super::{Case, Measure, Subject};
-use crate::{
-    nodes::wait_for_controller,
-    partitions::{TIMEOUT, Topics},
-};
+use crate::nodes::wait_for_controller;
 
 pub(crate) const CASE: Case =
     Case { name: "offline", rounds: 1, systems: System::ONLY_KEDGE, measure: Measure::Anew(measure) };

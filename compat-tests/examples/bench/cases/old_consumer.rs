@@ -1,6 +1,7 @@
 //! Records converted for a consumer of before Kafka 0.11, for each second of a processor, and what that takes of memory.
 
 use kedge_compat_tests::benchmark::{Figure, System};
+use kedge_harness::partitions::Topics;
 use kedge_harness::{SOON, wire};
 use kedge_protocol::{
     batch::BatchIter,
@@ -12,10 +13,7 @@ use kedge_protocol::{
 };
 
 use super::{Case, Measure, Subject, Turn};
-use crate::{
-    partitions::Topics,
-    tools::{RECORD_SIZE, produce},
-};
+use crate::tools::{RECORD_SIZE, produce};
 
 pub(crate) const CASE: Case =
     Case { name: "old-consumer", rounds: 3, systems: System::WITHOUT_APACHE_4, measure: Measure::Warm(begin) };

@@ -3,16 +3,13 @@
 use std::time::{Duration, Instant};
 
 use kedge_compat_tests::benchmark::{Figure, System};
+use kedge_harness::partitions::{PRODUCE_VERSION, Producer, Topics, all_written};
 use kedge_harness::{SOON, combined_configs, topics::wait_for_full_isr};
 use kedge_protocol::messages::ProduceRequest;
 use kedge_real_parts::Properties;
 
 use super::{Case, Measure, Subject, Turn};
-use crate::{
-    connection::Connection,
-    distance,
-    partitions::{PRODUCE_VERSION, Producer, Topics, all_written},
-};
+use crate::{connection::Connection, distance};
 
 pub(crate) const NEAR: Case = Case { name: "pipelined", rounds: 3, systems: System::ALL, measure: Measure::Warm(near) };
 pub(crate) const APART: Case =

@@ -1,12 +1,10 @@
 //! Records taken in by one broker for each second of a processor that it uses.
 
 use kedge_compat_tests::benchmark::{Figure, System};
+use kedge_harness::partitions::Topics;
 
 use super::{Case, Measure, Subject, Turn};
-use crate::{
-    partitions::Topics,
-    tools::{RECORD_SIZE, produce, produce_sized},
-};
+use crate::tools::{RECORD_SIZE, produce, produce_sized};
 
 pub(crate) const CASE: Case = Case { name: "produce", rounds: 3, systems: System::ALL, measure: Measure::Warm(begin) };
 

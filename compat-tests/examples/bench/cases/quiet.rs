@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use kedge_compat_tests::benchmark::{Figure, System, grouped};
+use kedge_harness::partitions::{Producer, TIMEOUT, Topics, now_ms};
 use kedge_harness::{
     load::{Library, Load},
     migration::MigrationCluster,
@@ -12,10 +13,7 @@ use super::{
     Case, Measure, Subject,
     large_move::{BACK, RECORDS_PER_SECOND, THERE, Way, prepare, wait_for_end_of},
 };
-use crate::{
-    nodes::wait_for_controller,
-    partitions::{Producer, TIMEOUT, Topics, now_ms},
-};
+use crate::nodes::wait_for_controller;
 
 pub(crate) const CASE: Case =
     Case { name: "quiet", rounds: 3, systems: System::ONLY_KEDGE, measure: Measure::Anew(measure) };

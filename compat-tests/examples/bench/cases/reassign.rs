@@ -4,6 +4,7 @@
 use std::time::{Duration, Instant};
 
 use kedge_compat_tests::benchmark::{Figure, System, grouped};
+use kedge_harness::partitions::{Topics, poll};
 use kedge_harness::{SOON, combined_configs, topics::wait_for_full_isr, wire};
 use kedge_protocol::messages::{
     AlterPartitionReassignmentsRequest, CreateTopicsRequest, ListPartitionReassignmentsRequest,
@@ -13,10 +14,7 @@ use kedge_protocol::messages::{
 use kedge_real_parts::Properties;
 
 use super::{Case, Measure, Subject, Turn};
-use crate::{
-    partitions::{Topics, poll},
-    tools::{RECORD_SIZE, latencies_ms, latency_program, produce},
-};
+use crate::tools::{RECORD_SIZE, latencies_ms, latency_program, produce};
 
 pub(crate) const CASE: Case = Case { name: "reassign", rounds: 3, systems: System::ALL, measure: Measure::Warm(begin) };
 

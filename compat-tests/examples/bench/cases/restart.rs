@@ -2,12 +2,10 @@
 //! is away when it stops and starts.
 
 use kedge_compat_tests::benchmark::{Figure, System, grouped};
+use kedge_harness::partitions::{Producer, Topics, seconds};
 
 use super::{Case, Measure, Subject};
-use crate::{
-    nodes::{Node, idle_percents},
-    partitions::{Producer, Topics, seconds},
-};
+use crate::nodes::{Node, idle_percents};
 
 pub(crate) const CASE: Case =
     Case { name: "restart", rounds: 1, systems: System::ALL, measure: Measure::Anew(measure) };

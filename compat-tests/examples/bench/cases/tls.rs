@@ -1,10 +1,10 @@
 //! Records taken in and given out over TLS by one broker for each second of a processor that it uses.
 
 use kedge_compat_tests::benchmark::{Figure, System};
+use kedge_harness::partitions::Topics;
 
 use super::{Case, Measure, Subject, Turn};
 use crate::{
-    partitions::Topics,
     secured::Secured,
     tools::{RECORD_SIZE, consume, produce},
 };

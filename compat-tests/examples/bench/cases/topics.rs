@@ -3,7 +3,7 @@
 use kedge_compat_tests::benchmark::{Figure, System};
 
 use super::{Case, Measure, Subject};
-use crate::partitions::Topics;
+use kedge_harness::partitions::Topics;
 
 pub(crate) const CASE: Case =
     Case { name: "topics", rounds: 3, systems: System::WITHOUT_APACHE_4, measure: Measure::Anew(measure) };

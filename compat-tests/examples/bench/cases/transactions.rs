@@ -7,7 +7,7 @@ use kedge_harness::{SOON, combined_configs, topics::wait_for_full_isr};
 use kedge_real_parts::{ClassPath, JavaProgram, KafkaConfig, Properties};
 
 use super::{Case, Measure, Subject, Turn};
-use crate::partitions::Topics;
+use kedge_harness::partitions::Topics;
 
 pub(crate) const CASE: Case =
     Case { name: "transactions", rounds: 3, systems: System::ALL, measure: Measure::Warm(begin) };

@@ -3,16 +3,14 @@
 //!
 //! `scripts/demo.sh --offline` runs it.
 
-use std::time::Instant;
+use std::{process::ExitCode, time::Instant};
 
 use kedge_harness::{offline::OfflineCluster, topics::all_in_sync};
 use kedge_real_parts::{ClassPath, TestSite};
 
 const BROKERS: [i32; 3] = [1, 2, 3];
 
-fn main() {
-    let began = Instant::now();
-    let say = |what: &str| println!("{:>6.1} s  {what}", began.elapsed().as_secs_f32());
+pub(crate) fn run(say: impl crate::Say) -> ExitCode {
     let site = TestSite::new("offline").unwrap();
     let mut cluster = OfflineCluster::start(&site, ClassPath::Kafka2_0_0, 3, &BROKERS, |config| config);
     say("Started ZooKeeper 3.4 and 3 Apache Kafka 2.0 brokers");
@@ -54,4 +52,5 @@ fn main() {
     say(&format!(
         "  the conversion took {conversion:.1?}, of {downtime:.1?} from the first stop to all replicas in sync"
     ));
+    ExitCode::SUCCESS
 }

@@ -31,9 +31,7 @@ const STOCK_RECORDS: usize = 150_000;
 /// An order may take that long to be carried out.
 const ORDER_DEADLINE: Duration = Duration::from_secs(180);
 
-fn main() -> ExitCode {
-    let began = Instant::now();
-    let say = move |what: &str| println!("{:>6.1} s  {what}", began.elapsed().as_secs_f32());
+pub(crate) fn run(say: impl crate::Say) -> ExitCode {
     let site = TestSite::new("spread").unwrap();
     let cluster = Cluster::start(&site, Mode::KRaft, SHAPE, &extra_properties());
     say("Started 3 Kedge controllers and 3 Kedge brokers in KRaft mode");

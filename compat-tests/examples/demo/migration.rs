@@ -4,26 +4,21 @@
 //!
 //! `scripts/demo.sh` runs it.
 
-#[path = "bench/partitions.rs"]
-#[expect(dead_code, reason = "the benchmark uses the rest")]
-mod partitions;
-
 use std::{process::ExitCode, time::Instant};
 
-use clap::Parser;
 use kedge_compat_tests::report::Scenario;
 use kedge_harness::{
     SOON,
     cluster::Shape,
     many_topics::{create_topics, set_broker_config},
     migration::MigrationCluster,
+    partitions::{Producer, Topics, metadata, poll},
     recorder::Recorder,
     shown::{self, RECORDS_PER_PHASE, RECORDS_PER_SECOND, show},
     topics::{create_on_the_wire, wait_for_full_isr},
     walk::walk,
 };
 use kedge_real_parts::{Properties, TestSite};
-use partitions::{Producer, Topics, metadata, poll};
 
 const SHAPE: Shape = Shape { n_zookeeper_servers: 3, n_controllers: 3, n_brokers: 3 };
 const REPORT: &str = "demo-report";
@@ -33,25 +28,10 @@ const PARTITIONS_PER_TOPIC: usize = 5;
 /// Of each further topic.
 const PARTITIONS_PER_EXTRA_TOPIC: usize = 100;
 
-/// Migrates a live cluster from ZooKeeper to KRaft, rolls back, migrates again, finalizes and undoes that
-#[derive(Parser)]
-struct Arguments {
-    /// Total number of partitions. At most 1,000 of them are under load
-    #[arg(long, value_name = "N", default_value_t = (TOPICS * PARTITIONS_PER_TOPIC) as u32, value_parser = clap::value_parser!(u32).range(PARTITIONS_PER_TOPIC as i64..))]
-    partitions: u32,
-    /// Runs the controllers in the brokers' processes
-    #[arg(long)]
-    combined: bool,
-}
-
-fn main() -> ExitCode {
-    let arguments = Arguments::parse();
-    let n_partitions = arguments.partitions as usize;
-    let began = Instant::now();
-    let say = move |what: &str| println!("{:>6.1} s  {what}", began.elapsed().as_secs_f32());
+pub(crate) fn run(partitions: Option<u32>, is_combined: bool, say: impl crate::Say) -> ExitCode {
+    let n_partitions = partitions.map_or(TOPICS * PARTITIONS_PER_TOPIC, |count| count as usize);
     let site = TestSite::new("demo").unwrap();
-    let (mut subject, topics) =
-        prepare(&site, TOPICS.min(n_partitions / PARTITIONS_PER_TOPIC), arguments.combined, &say);
+    let (mut subject, topics) = prepare(&site, TOPICS.min(n_partitions / PARTITIONS_PER_TOPIC), is_combined, &say);
     let n_extra_topics = add_partitions(&subject, n_partitions - topics.len() * PARTITIONS_PER_TOPIC, &say);
     let bootstrap = subject.cluster.bootstrap();
     // The canary would create it later, after the recorder has listed the topics.
@@ -59,7 +39,7 @@ fn main() -> ExitCode {
     let load = shown::load(&site, &bootstrap, &topics, &say);
 
     let mut recorder = Recorder::begin(&site, load, &bootstrap, &subject.cluster.brokers, Box::new(say));
-    if arguments.combined {
+    if is_combined {
         recorder.phase("the brokers become the voters");
         subject.add_voters().success().unwrap();
         recorder.steady(RECORDS_PER_PHASE, SOON, "state prepared");

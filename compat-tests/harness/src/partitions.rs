@@ -5,7 +5,6 @@ use std::{
     time::{Duration, Instant, SystemTime},
 };
 
-use kedge_harness::wire;
 use kedge_protocol::{
     batch::BatchBuilder,
     messages::{
@@ -19,15 +18,17 @@ use kedge_protocol::{
     wire::Records,
 };
 
+use crate::wire;
+
 /// Versions that both systems speak.
-pub(crate) const CREATE_TOPICS_VERSION: i16 = 7;
-pub(crate) const PRODUCE_VERSION: i16 = 9;
+pub const CREATE_TOPICS_VERSION: i16 = 7;
+pub const PRODUCE_VERSION: i16 = 9;
 const INIT_PRODUCER_ID_VERSION: i16 = 4;
 const LIST_OFFSETS_VERSION: i16 = 7;
 const METADATA_VERSION: i16 = 9;
 const LATEST: i64 = -1;
 /// How long one step may take. A stop or a start of a node is one.
-pub(crate) const TIMEOUT: Duration = Duration::from_secs(300);
+pub const TIMEOUT: Duration = Duration::from_secs(300);
 const POLL_INTERVAL: Duration = Duration::from_millis(10);
 const PARTITIONS_PER_TOPIC: usize = 100;
 /// Partitions in one request. Apache's controller refuses one that makes more than 10,000 records.
@@ -35,7 +36,7 @@ const CREATED_AT_ONCE: usize = 5_000;
 const ASKED_AT_ONCE: usize = 1_000;
 
 /// Tries until it succeeds, more often than `eventually` does.
-pub(crate) fn poll<T>(what: &str, mut attempt: impl FnMut() -> Result<T, String>) -> T {
+pub fn poll<T>(what: &str, mut attempt: impl FnMut() -> Result<T, String>) -> T {
     let began = Instant::now();
     loop {
         match attempt() {
@@ -47,36 +48,36 @@ pub(crate) fn poll<T>(what: &str, mut attempt: impl FnMut() -> Result<T, String>
 }
 
 /// How long it takes.
-pub(crate) fn seconds(work: impl FnOnce()) -> f64 {
+pub fn seconds(work: impl FnOnce()) -> f64 {
     let began = Instant::now();
     work();
     began.elapsed().as_secs_f64()
 }
 
 /// Topics with as many partitions each.
-pub(crate) struct Topics {
-    pub(crate) names: Vec<String>,
-    pub(crate) partitions: i32,
+pub struct Topics {
+    pub names: Vec<String>,
+    pub partitions: i32,
 }
 
 impl Topics {
     /// `bench-0`, `bench-1`, …
-    pub(crate) fn new(n_topics: usize, partitions: i32) -> Topics {
+    pub fn new(n_topics: usize, partitions: i32) -> Topics {
         Topics::named("bench", n_topics, partitions)
     }
 
     /// `PREFIX-0`, `PREFIX-1`, …
-    pub(crate) fn named(prefix: &str, n_topics: usize, partitions: i32) -> Topics {
+    pub fn named(prefix: &str, n_topics: usize, partitions: i32) -> Topics {
         Topics { names: (0..n_topics).map(|number| format!("{prefix}-{number}")).collect(), partitions }
     }
 
     /// Topics of 100 partitions, enough for that many in all.
-    pub(crate) fn with_partitions(n_partitions: usize) -> Topics {
+    pub fn with_partitions(n_partitions: usize) -> Topics {
         Topics::new(n_partitions.div_ceil(PARTITIONS_PER_TOPIC), PARTITIONS_PER_TOPIC as i32)
     }
 
     /// How many partitions there are in all.
-    pub(crate) fn n_partitions(&self) -> usize {
+    pub fn n_partitions(&self) -> usize {
         self.names.len() * self.partitions as usize
     }
 
@@ -85,13 +86,13 @@ impl Topics {
     }
 
     /// Creates them where the controller sees fit.
-    pub(crate) fn create(&self, controller: &str, replication_factor: i16) {
+    pub fn create(&self, controller: &str, replication_factor: i16) {
         let like = CreatableTopic { num_partitions: self.partitions, replication_factor, ..Default::default() };
         self.create_like(controller, &like);
     }
 
     /// Creates them with the replicas that `replicas_of` names for each index.
-    pub(crate) fn create_on(&self, controller: &str, replicas_of: impl Fn(i32) -> Vec<i32>) {
+    pub fn create_on(&self, controller: &str, replicas_of: impl Fn(i32) -> Vec<i32>) {
         let assignment = |index| CreatableReplicaAssignment { partition_index: index, broker_ids: replicas_of(index) };
         let assignments = (0..self.partitions).map(assignment).collect();
         let like = CreatableTopic { num_partitions: -1, replication_factor: -1, assignments, ..Default::default() };
@@ -112,7 +113,7 @@ impl Topics {
     }
 
     /// Creates them with one replica, until every partition answers.
-    pub(crate) fn seconds_to_create(&self, node: &str) -> f64 {
+    pub fn seconds_to_create(&self, node: &str) -> f64 {
         seconds(|| {
             self.create(node, 1);
             self.wait_until_usable(node);
@@ -120,7 +121,7 @@ impl Topics {
     }
 
     /// Waits until that node names a leader for every partition, and the leader answers for it.
-    pub(crate) fn wait_until_usable(&self, node: &str) {
+    pub fn wait_until_usable(&self, node: &str) {
         for names in self.chunks(ASKED_AT_ONCE) {
             // The waiting is done with one topic, which costs the node little.
             let (others, last) = names.split_at(names.len() - 1);
@@ -131,7 +132,7 @@ impl Topics {
     }
 
     /// Writes the producer's next record into each partition, with acks=all: a request for each topic and leader.
-    pub(crate) fn write_to_each(&self, node: &str, producer: &mut Producer) {
+    pub fn write_to_each(&self, node: &str, producer: &mut Producer) {
         for name in &self.names {
             poll("a record in each partition", || {
                 leaders(node, std::slice::from_ref(name))?.iter().try_for_each(|(leader, led)| {
@@ -145,16 +146,16 @@ impl Topics {
 }
 
 /// An idempotent producer of records of 100 bytes.
-pub(crate) struct Producer {
+pub struct Producer {
     id: i64,
     epoch: i16,
     /// Of its next record, in every partition.
-    pub(crate) sequence: i32,
+    pub sequence: i32,
 }
 
 impl Producer {
     /// With an id from that node.
-    pub(crate) fn new(node: &str) -> Producer {
+    pub fn new(node: &str) -> Producer {
         let request = InitProducerIdRequest { transactional_id: None, ..Default::default() };
         poll("a producer id", || match wire::call(node, INIT_PRODUCER_ID_VERSION, &request, TIMEOUT)? {
             it if it.error_code == 0 => Ok(Producer { id: it.producer_id, epoch: it.producer_epoch, sequence: 0 }),
@@ -163,7 +164,7 @@ impl Producer {
     }
 
     /// Its next record for each of these partitions, with acks=all.
-    pub(crate) fn request(&self, topic: &str, partitions: &[i32]) -> ProduceRequest {
+    pub fn request(&self, topic: &str, partitions: &[i32]) -> ProduceRequest {
         let mut batch = BatchBuilder::new(0).producer(self.id, self.epoch, self.sequence);
         batch.append(now_ms() as i64, None, Some(&[0; 100]), &[]);
         let batch = batch.build();
@@ -174,18 +175,18 @@ impl Producer {
 }
 
 /// Milliseconds since 1970.
-pub(crate) fn now_ms() -> u64 {
+pub fn now_ms() -> u64 {
     SystemTime::now().duration_since(SystemTime::UNIX_EPOCH).unwrap().as_millis() as u64
 }
 
 /// The error is the first refusal.
-pub(crate) fn all_written(answer: &ProduceResponse) -> Result<(), String> {
+pub fn all_written(answer: &ProduceResponse) -> Result<(), String> {
     let mut partitions = answer.responses.iter().flat_map(|topic| &topic.partition_responses);
     partitions.find(|it| it.error_code != 0).map_or(Ok(()), |refusal| Err(format!("{refusal:?}")))
 }
 
 /// What that node says of the brokers and of these topics.
-pub(crate) fn metadata(node: &str, names: &[String]) -> Result<MetadataResponse, String> {
+pub fn metadata(node: &str, names: &[String]) -> Result<MetadataResponse, String> {
     let topic = |name: &String| MetadataRequestTopic { name: Some(name.clone()), ..Default::default() };
     let topics = Some(names.iter().map(topic).collect::<Vec<_>>().into());
     let request = MetadataRequest { topics, allow_auto_topic_creation: false, ..Default::default() };
@@ -196,7 +197,7 @@ pub(crate) fn metadata(node: &str, names: &[String]) -> Result<MetadataResponse,
 type Led = BTreeMap<String, Vec<i32>>;
 
 /// The partitions of these topics by the address of their leader, if all have one.
-pub(crate) fn leaders(node: &str, names: &[String]) -> Result<BTreeMap<String, Led>, String> {
+pub fn leaders(node: &str, names: &[String]) -> Result<BTreeMap<String, Led>, String> {
     let answer = metadata(node, names)?;
     let mut leaders: BTreeMap<String, Led> = BTreeMap::new();
     for topic in &answer.topics {

@@ -24,9 +24,7 @@ const SHAPE: Shape = Shape { n_zookeeper_servers: 1, n_controllers: 3, n_brokers
 const TOPICS: usize = 20;
 const PARTITIONS_PER_TOPIC: usize = 5;
 
-fn main() -> ExitCode {
-    let began = Instant::now();
-    let say = move |what: &str| println!("{:>6.1} s  {what}", began.elapsed().as_secs_f32());
+pub(crate) fn run(say: impl crate::Say) -> ExitCode {
     let site = TestSite::new("to_apache").unwrap();
     let zookeeper = ZooKeeperEnsemble::start(&site, SHAPE.n_zookeeper_servers, ZooKeeperVersion::V3_9_5).unwrap();
     say(&format!("Started ZooKeeper at {}", zookeeper.connect_string(CHROOT)));

@@ -21,9 +21,7 @@ const TOPICS: usize = 20;
 const PARTITIONS_PER_TOPIC: usize = 5;
 const KAFKA_4: ClassPath = ClassPath::Kafka4_4_0;
 
-fn main() -> ExitCode {
-    let began = Instant::now();
-    let say = move |what: &str| println!("{:>6.1} s  {what}", began.elapsed().as_secs_f32());
+pub(crate) fn run(say: impl crate::Say) -> ExitCode {
     let site = TestSite::new("apache_brokers").unwrap();
     let properties = Properties::new().with("min.insync.replicas", 2);
     let mut subject = ApacheMove::prepare(&site, CONTROLLERS, &[Start::ZooKeeperMode; BROKERS], &properties, |it| it);

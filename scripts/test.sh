@@ -28,9 +28,9 @@ case "$#:${1:-}" in
     *) usage ;;
 esac
 # The real-process tests of each part, as nextest filters. `real` takes whatever the others leave, so the parts add up to the whole.
-faults='test(/^(power_loss|link_failures|chaos|combined|kill_matrix|long_(apache_in_dual|changing_voters|chaos|deleted_topics|network_faults|undo))::/)'
-versions='test(/^(apache_4|apache_brokers|ladder|legacy_tools|n_minus_one|plan|long_(converted_files|offline|old_java_clients|streams|tiered_storage|zookeeper_versions))::/)'
-scale='test(/^long_(figures|kubernetes|large_move|rehearsal)::/)'
+faults='test(/^\w+::(power_loss|link_failures|chaos|combined|kill_matrix|long_(apache_in_dual|changing_voters|chaos|deleted_topics|network_faults|undo))::/)'
+versions='test(/^\w+::(apache_4|apache_brokers|ladder|legacy_tools|n_minus_one|plan|long_(converted_files|offline|old_java_clients|streams|tiered_storage|zookeeper_versions))::/)'
+scale='test(/^\w+::long_(figures|kubernetes|large_move|rehearsal)::/)'
 case "$part" in
     all | fast) filter='all()' ;;
     faults | versions | scale) filter=${!part} ;;

@@ -159,7 +159,7 @@ fn frameworks(tour: &Tour) -> Vec<Cell> {
             return Outcome::Pass;
         }
         println!("{said}{}", String::from_utf8_lossy(&output.stderr));
-        Outcome::Fails(format!("the test `{test}…` of `compat-tests/tests/real/{file}.rs` fails"))
+        Outcome::Fails(format!("the test `{test}…` of `compat-tests/tests/real/clients/{file}.rs` fails"))
     };
     let cells = FRAMEWORKS.iter().map(|it| (it.name, outcomes.entry(it.test).or_insert_with(|| run(it.test)).clone()));
     cells.map(|(name, outcome)| tour.cell(name, None, outcome)).collect()

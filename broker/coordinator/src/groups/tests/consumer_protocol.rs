@@ -1,6 +1,6 @@
 //! Members of both protocols come, go and crash in one group, from seeds, while answers are lost, writes fail, the topic grows, and the
 //! coordinator loads a compacted log. No partition is ever read by two, and in the end each is read by one. The answers themselves are
-//! compared with Apache Kafka's in `compat-tests/tests/real/consumer_groups.rs`.
+//! compared with Apache Kafka's in `compat-tests/tests/real/clients/consumer_groups.rs`.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 

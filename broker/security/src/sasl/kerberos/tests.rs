@@ -1,4 +1,4 @@
-//! What needs no KDC. With one: `compat-tests/tests/real/kerberos.rs`.
+//! What needs no KDC. With one: `compat-tests/tests/real/security/kerberos.rs`.
 
 use super::*;
 use crate::{sasl::jaas::parse_property, tls::for_test::keys};

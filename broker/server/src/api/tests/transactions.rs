@@ -1,4 +1,4 @@
-//! Where transactional producers are sent. What they are told there is compared with Apache Kafka in `compat-tests/tests/real/applications.rs`.
+//! Where transactional producers are sent. What they are told there is compared with Apache Kafka in `compat-tests/tests/real/clients/applications.rs`.
 
 use kedge_coordinator::internal_topics::TRANSACTION_STATE_TOPIC;
 use kedge_protocol::messages::{

@@ -11,14 +11,14 @@ use kedge_real_parts::{
     ClassPath, Host, HostNetwork, JavaTool, KedgeProcess, ManagedProcess, TestSite, eventually, skipped,
 };
 
-use crate::dist::tree::Tree;
+use crate::packaging::dist::tree::Tree;
 
 const FILES: [&str; 3] = [
-    include_str!("../../../tutorials/tut1-master.properties"),
-    include_str!("../../../tutorials/tut1-slave1.properties"),
-    include_str!("../../../tutorials/tut1-slave2.properties"),
+    include_str!("../../../../tutorials/tut1-master.properties"),
+    include_str!("../../../../tutorials/tut1-slave1.properties"),
+    include_str!("../../../../tutorials/tut1-slave2.properties"),
 ];
-const START_SCRIPT: &str = include_str!("../../../tutorials/tut1-start.sh");
+const START_SCRIPT: &str = include_str!("../../../../tutorials/tut1-start.sh");
 /// Where that script expects Kafka.
 const KAFKA_HOME: &str = "/home/kafka01/";
 /// The broker that is started by the script, from a drop-in tree; Kedge's alone, since Apache's tree is not among the parts.

@@ -21,10 +21,10 @@ use kedge_real_parts::{
     skipped,
 };
 
-use crate::dist::tree::Tree;
+use crate::packaging::dist::tree::Tree;
 
 /// The tutorial's edits, word for word.
-const FOUR_KEYS: &str = include_str!("../../tutorials/tut0-broker.properties");
+const FOUR_KEYS: &str = include_str!("../../../tutorials/tut0-broker.properties");
 /// The tutorial's three, and one for clients and for the broker that is one too many.
 const HOSTS: [(&str, Ipv4Addr); 4] = [
     ("h1", Ipv4Addr::new(192, 168, 31, 5)),

@@ -16,7 +16,7 @@ use kedge_real_parts::{
     eventually, skipped,
 };
 
-use crate::dist::tree::{self, Tree};
+use crate::packaging::dist::tree::{self, Tree};
 
 const HOST: (&str, Ipv4Addr) = ("kafka", Ipv4Addr::new(172, 22, 33, 204));
 const TOPIC: &str = "my_topic_srebro.cn";

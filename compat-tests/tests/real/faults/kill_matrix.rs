@@ -143,8 +143,8 @@ const UNCOMMITTED: &[&str] =
 const IN_THE_COPY: &[&str] = &["fwd3-after-begin", "fwd3-mid-copy"];
 
 /// Names of the places, as the sources list them.
-const CONTROLLER_PLACES: &str = include_str!("../../../migration/src/runtime/crash_points.rs");
-const BROKER_PLACES: &str = include_str!("../../../broker/controller-shell/src/crash_points.rs");
+const CONTROLLER_PLACES: &str = include_str!("../../../../migration/src/runtime/crash_points.rs");
+const BROKER_PLACES: &str = include_str!("../../../../broker/controller-shell/src/crash_points.rs");
 
 /// The text in quotes that looks like a place, of each line.
 fn places(source: &str) -> BTreeSet<&str> {

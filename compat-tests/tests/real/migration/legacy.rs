@@ -15,7 +15,7 @@ use kedge_real_parts::{
     ClassPath, JavaTool, KafkaConfig, TEST_CLUSTER_ID, TestSite, ZooKeeperEnsemble, ZooKeeperVersion, eventually,
 };
 
-use crate::dist::tree::Tree;
+use crate::packaging::dist::tree::Tree;
 
 /// What the page calls the directory of Apache's broker, and of its node on KRaft.
 const APACHE: &str = "/app/kafka";

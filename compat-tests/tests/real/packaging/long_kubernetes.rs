@@ -19,7 +19,7 @@ fn in_kubernetes(test: &str, work: impl FnOnce(&TestSite)) {
         return work(&site);
     }
     let mut script = Command::new(Path::new(MANIFESTS).join("../../kubernetes.sh"));
-    let full_name = format!("long_kubernetes::{test}");
+    let full_name = format!("packaging::long_kubernetes::{test}");
     script.arg(std::env::current_exe().unwrap()).args([&full_name, "--exact", "--nocapture"]).env(INSIDE, "1");
     script.env("KEDGE_BIN", KedgeProcess::binary().unwrap());
     script.env("KEDGE_IMAGE_PACKAGES", Parts::locate().unwrap().cache().join("image-packages"));

@@ -7,7 +7,7 @@ use kedge_compat_tests::{
 use kedge_harness::chaos::Plant;
 use kedge_real_parts::TestSite;
 
-use crate::chaos::run_or_skip;
+use super::chaos::run_or_skip;
 
 /// Runs one round without faults, so that the planted damage is the only cause of anomalies.
 fn assert_found(plant: Plant, is_expected: impl Fn(&Anomaly) -> bool) {

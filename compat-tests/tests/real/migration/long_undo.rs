@@ -15,7 +15,7 @@ use kedge_harness::{
 use kedge_real_parts::{KafkaConfig, KafkaNode, KedgeProcess, Properties, TestSite, ZooKeeperEnsemble, eventually};
 
 const SHAPE: Shape = Shape { n_zookeeper_servers: 1, n_controllers: 3, n_brokers: 3 };
-const CRASH_POINTS: &str = include_str!("../../../migration/src/runtime/crash_points.rs");
+const CRASH_POINTS: &str = include_str!("../../../../migration/src/runtime/crash_points.rs");
 
 /// A finalized cluster under load.
 fn finalized(site: &TestSite, extra: &Properties) -> (MigrationCluster, Load) {

@@ -1,0 +1,16 @@
+//! Clients, applications and administration tools.
+
+mod applications;
+mod balance;
+mod consumer_groups;
+mod exactly_once;
+mod group_hand_over;
+#[cfg(feature = "long")]
+mod long_old_java_clients;
+#[cfg(feature = "long")]
+mod long_streams;
+mod matrix;
+mod old_clients;
+mod pipelining;
+mod reassign;
+mod stock_tools;

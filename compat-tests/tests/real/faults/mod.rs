@@ -1,0 +1,15 @@
+//! Crashes, lost power, damaged disks and failed links.
+
+mod chaos;
+mod controller_failover;
+mod damaged_logs;
+mod kill_matrix;
+mod kraft_kills;
+mod link_failures;
+#[cfg(feature = "long")]
+mod long_chaos;
+#[cfg(feature = "long")]
+mod long_network_faults;
+mod n_minus_one;
+mod one_identity;
+mod power_loss;

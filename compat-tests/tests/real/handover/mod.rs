@@ -1,0 +1,9 @@
+//! Apache Kafka beside Kedge's quorum and in its place, and changes of the voters.
+
+mod apache_4;
+mod changing_voters;
+mod kraft_observer;
+#[cfg(feature = "long")]
+mod long_changing_voters;
+#[cfg(feature = "long")]
+mod long_converted_files;

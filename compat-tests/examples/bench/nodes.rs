@@ -4,15 +4,16 @@ use std::time::Duration;
 
 use kedge_compat_tests::benchmark::System;
 use kedge_harness::partitions::{metadata, poll};
-use kedge_harness::{Kedge, SOON, wire};
+use kedge_harness::{
+    SOON,
+    node::{Node, Program},
+    wire,
+};
 use kedge_protocol::messages::{
     DescribeQuorumRequest,
     describe_quorum_request::{PartitionData, TopicData},
 };
-use kedge_real_parts::{
-    ClassPath, KafkaConfig, KafkaNode, ManagedProcess, TEST_CLUSTER_ID, TestSite, ZooKeeperEnsemble, ZooKeeperVersion,
-    eventually,
-};
+use kedge_real_parts::{ClassPath, KafkaConfig, TEST_CLUSTER_ID, ZooKeeperEnsemble, ZooKeeperVersion, eventually};
 use rustix::process::{Pid, Signal, kill_process};
 
 use crate::cases::Subject;
@@ -20,12 +21,6 @@ use crate::cases::Subject;
 /// How long idle nodes are left alone before they are watched, and how long they are watched.
 const SETTLING: Duration = Duration::from_secs(2);
 const IDLING: Duration = Duration::from_secs(20);
-
-/// A node of any system.
-pub(crate) enum Node {
-    Kedge(Box<Kedge>),
-    Apache(Box<KafkaNode>),
-}
 
 impl Subject {
     /// Starts a node for each configuration, Apache's as its own scripts would, and waits until the cluster has them all.
@@ -53,14 +48,12 @@ impl Subject {
     }
 
     fn spawn(&self, config: KafkaConfig) -> Node {
-        let config = match self.system {
-            System::Kedge => return Node::Kedge(Box::new(Kedge::spawn(&self.site, config))),
-            System::Apache3 => config.with_version(ClassPath::Kafka3_9_2),
-            System::Apache4 => config.with_version(ClassPath::Kafka4_4_0),
+        let program = match self.system {
+            System::Kedge => return Node::spawn(&self.site, Program::Kedge, config, TEST_CLUSTER_ID),
+            System::Apache3 => Program::Apache(ClassPath::Kafka3_9_2),
+            System::Apache4 => Program::Apache(ClassPath::Kafka4_4_0),
         };
-        let has_roles = config.properties().get("process.roles").is_some();
-        let config = if has_roles { config.format_storage(TEST_CLUSTER_ID).unwrap() } else { config };
-        Node::Apache(Box::new(config.as_shipped().start_without_waiting().unwrap()))
+        Node::spawn(&self.site, program, config.as_shipped(), TEST_CLUSTER_ID)
     }
 }
 
@@ -85,51 +78,11 @@ pub(crate) fn wait_for_controller(address: &str, n_brokers: usize) -> String {
     .unwrap()
 }
 
-impl Node {
-    fn wait_until_started(&mut self) {
-        match self {
-            Node::Kedge(node) => node.wait_until_started(),
-            Node::Apache(node) => node.wait_until_started().unwrap(),
-        }
-    }
-
-    /// Its process.
-    pub(crate) fn process(&mut self) -> &mut ManagedProcess {
-        match self {
-            Node::Kedge(node) => &mut node.process,
-            Node::Apache(node) => node.process(),
-        }
-    }
-
-    /// SIGTERM, until it has ended.
-    pub(crate) fn stop(&mut self) {
-        let process = self.process();
-        kill_process(Pid::from_raw(process.pid() as i32).expect("a process has an id"), Signal::TERM).unwrap();
-        poll("the end of a node", || process.exit_status().ok_or_else(|| "it runs".to_owned()));
-    }
-
-    /// A new process on the same files, without waiting. The old one must have ended.
-    pub(crate) fn spawn_again(&mut self, site: &TestSite) {
-        match self {
-            Node::Kedge(node) => **node = Kedge::spawn_formatted(site, node.config.clone()),
-            Node::Apache(node) => **node = node.config().clone().start_without_waiting().unwrap(),
-        }
-    }
-
-    /// Its address for clients.
-    pub(crate) fn bootstrap(&self) -> String {
-        match self {
-            Node::Kedge(node) => node.bootstrap(),
-            Node::Apache(node) => node.bootstrap(),
-        }
-    }
-
-    /// Seconds of a processor that it uses while `work` is done.
-    pub(crate) fn cpu_seconds(&mut self, work: impl FnOnce(&str)) -> f64 {
-        let before = self.process().cpu_time().unwrap();
-        work(&self.bootstrap());
-        (self.process().cpu_time().unwrap() - before).as_secs_f64()
-    }
+/// Sends SIGTERM, and waits until the node has ended. Unlike [`Node::stop`], it looks often enough to measure that, and waits longer.
+pub(crate) fn terminate(node: &mut Node) {
+    let process = node.process();
+    kill_process(Pid::from_raw(process.pid() as i32).expect("a process has an id"), Signal::TERM).unwrap();
+    poll("the end of a node", || process.exit_status().ok_or_else(|| "it runs".to_owned()));
 }
 
 /// Seconds of a processor that each node uses while `work` is done.

@@ -2,10 +2,11 @@
 
 use std::path::PathBuf;
 
+use kedge_harness::node::Node;
 use kedge_real_parts::KafkaConfig;
 use kedge_security::tls::for_test::openssl;
 
-use crate::{cases::Subject, nodes::Node};
+use crate::cases::Subject;
 
 pub(crate) const SCRAM_MODULE: &str = "org.apache.kafka.common.security.scram.ScramLoginModule required";
 

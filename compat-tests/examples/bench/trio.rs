@@ -3,12 +3,13 @@
 use std::fmt;
 
 use kedge_harness::combined_configs;
+use kedge_harness::node::Node;
 use kedge_harness::partitions::{metadata, poll};
 use kedge_real_parts::{KafkaConfig, Properties, ZooKeeperEnsemble, ZooKeeperVersion};
 
 use crate::{
     cases::Subject,
-    nodes::{Node, quorum_leader, with_fast_failover},
+    nodes::{quorum_leader, with_fast_failover},
 };
 
 const NODE_IDS: [i32; 3] = [1, 2, 3];

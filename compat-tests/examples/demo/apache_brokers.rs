@@ -3,7 +3,7 @@
 //!
 //! `scripts/demo.sh --apache-brokers` runs it.
 
-use std::{process::ExitCode, time::Instant};
+use std::process::ExitCode;
 
 use kedge_compat_tests::report::Scenario;
 use kedge_harness::{

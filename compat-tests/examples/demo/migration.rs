@@ -7,6 +7,7 @@
 use std::{process::ExitCode, time::Instant};
 
 use kedge_compat_tests::report::Scenario;
+use kedge_harness::builder::{ClusterBuilder, Route};
 use kedge_harness::{
     SOON,
     cluster::Shape,
@@ -76,9 +77,9 @@ fn prepare(
 ) -> (MigrationCluster, Vec<String>) {
     let extra = Properties::new().with("min.insync.replicas", 2);
     let subject = match is_combined {
-        true => {
-            MigrationCluster::without_voters(site, SHAPE, &extra.with("zookeeper.session.timeout.ms", 18_000), |it| it)
-        }
+        true => ClusterBuilder::new(site, Route::Combined, SHAPE)
+            .properties(&extra.with("zookeeper.session.timeout.ms", 18_000))
+            .prepare(),
         false => MigrationCluster::prepare_unarmed(site, SHAPE, &extra),
     };
     say(match is_combined {

@@ -3,9 +3,10 @@
 //!
 //! `scripts/demo.sh --to-apache` runs it.
 
-use std::{process::ExitCode, time::Instant};
+use std::process::ExitCode;
 
 use kedge_compat_tests::report::Scenario;
+use kedge_harness::builder::{ClusterBuilder, Route};
 use kedge_harness::{
     Kedge, SOON,
     cluster::{CHROOT, Shape},
@@ -31,10 +32,13 @@ pub(crate) fn run(say: impl crate::Say) -> ExitCode {
     // Kafka's own session timeout, so that a fenced broker would be a real one.
     let properties = Properties::new().with("min.insync.replicas", 2).with("broker.session.timeout.ms", 9_000);
     let mut recorder = None;
-    let mut subject = MigrationCluster::prepare_by(&site, zookeeper, SHAPE, &properties, |_, configs| {
-        let (started, old) = start_on_kafka_2_0(&site, &configs, say);
-        replace_with_kedge(recorder.insert(started), &site, old)
-    });
+    let mut subject = ClusterBuilder::new(&site, Route::Separate, SHAPE)
+        .zookeeper(zookeeper)
+        .properties(&properties)
+        .prepare_by(|_, configs| {
+            let (started, old) = start_on_kafka_2_0(&site, &configs, say);
+            replace_with_kedge(recorder.insert(started), &site, old)
+        });
     let mut recorder = recorder.expect("the brokers were started");
     migrate(&mut recorder, &mut subject);
 

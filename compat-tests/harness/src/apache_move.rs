@@ -1,13 +1,15 @@
 //! A migration in which the brokers stay on Apache Kafka, and the restarts that it takes.
 
-use kedge_real_parts::{ClassPath, KafkaConfig, Properties, TestSite, ZooKeeperEnsemble, ZooKeeperVersion, eventually};
+use crate::builder::{ClusterBuilder, Route};
+use kedge_real_parts::{ClassPath, KafkaConfig, Properties, TestSite, ZooKeeperEnsemble, eventually};
 use serde_json::Value;
 
 use super::{
     Kedge, SOON,
     cluster::{Shape, node_id},
-    handover::{Handover, Node},
+    handover::Handover,
     migration::{MigrationCluster, unarmed},
+    node::Node,
     topics::all_in_sync,
 };
 
@@ -17,7 +19,7 @@ pub enum Start {
     /// Apache Kafka without the migration settings.
     ZooKeeperMode,
     MigrationMode,
-    /// With the file that `kedge handover check` has written.
+    /// With the file that `kedge migrate config` has written.
     KRaftMode(ClassPath),
     Kedge,
 }
@@ -41,17 +43,19 @@ impl ApacheMove {
         extra: &Properties,
         change: impl Fn(KafkaConfig) -> KafkaConfig,
     ) -> ApacheMove {
-        let zookeeper = ZooKeeperEnsemble::start(site, 1, ZooKeeperVersion::V3_9_5).unwrap();
         let shape = Shape { n_zookeeper_servers: 1, n_controllers, n_brokers: starts.len() };
         // Kafka's default: a broker that restarts on ZooKeeper waits this long for its new registration.
         let extra = Properties::new().with("broker.session.timeout.ms", 9_000).merged(extra);
         let (mut brokers, mut configs) = (Vec::new(), Vec::new());
-        let operator = MigrationCluster::prepare_by(site, zookeeper, shape, &extra, |_, armed| {
-            configs = armed.into_iter().map(change).collect();
-            brokers = configs.iter().zip(starts).map(|(config, start)| spawn(site, config, *start)).collect();
-            brokers.iter_mut().for_each(wait_until_started);
-            Vec::new()
-        });
+        let operator = ClusterBuilder::new(site, Route::Separate, shape)
+            .properties(&extra)
+            .each_broker(change)
+            .prepare_by(|_, armed| {
+                configs = armed;
+                brokers = configs.iter().zip(starts).map(|(config, start)| spawn(site, config, *start)).collect();
+                brokers.iter_mut().for_each(Node::wait_until_started);
+                Vec::new()
+            });
         ApacheMove { operator, brokers, configs }
     }
 
@@ -79,7 +83,7 @@ impl ApacheMove {
     pub fn restart(&mut self, id: i32, start: Start) {
         self.broker(id).stop();
         *self.broker(id) = spawn(self.site(), self.config(id), start);
-        wait_until_started(self.broker(id));
+        self.broker(id).wait_until_started();
     }
 
     /// One step of a rolling restart: it ends when the broker is in sync again.
@@ -145,11 +149,4 @@ fn spawn(site: &TestSite, config: &KafkaConfig, start: Start) -> Node {
         Start::KRaftMode(version) => config.clone().with_version(version).with_kraft_file(&kraft_file(site, config)),
     };
     Node::Apache(config.start_without_waiting().unwrap())
-}
-
-fn wait_until_started(node: &mut Node) {
-    match node {
-        Node::Kedge(node) => node.wait_until_started(),
-        Node::Apache(node) => node.wait_until_started().unwrap(),
-    }
 }

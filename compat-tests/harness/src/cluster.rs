@@ -2,10 +2,9 @@
 
 use std::path::PathBuf;
 
+use crate::builder::{ClusterBuilder, Route};
 use kedge_protocol::Request;
-use kedge_real_parts::{
-    KafkaConfig, PartsError, Properties, TEST_CLUSTER_ID, TestSite, ZooKeeperEnsemble, ZooKeeperVersion, eventually,
-};
+use kedge_real_parts::{KafkaConfig, PartsError, Properties, TestSite, ZooKeeperEnsemble, eventually};
 
 use super::{Kedge, SOON, migration::MigrationCluster, node_calls::ASK_TIMEOUT, wire};
 
@@ -68,12 +67,18 @@ pub fn controller_properties() -> Properties {
         .with("leader.imbalance.per.broker.percentage", 0)
 }
 
-/// The config with two log directories, and the second of them. A disk that fails is noticed within a second.
+/// The config with two log directories, and the second of them.
 pub fn with_two_log_dirs(config: KafkaConfig) -> (KafkaConfig, PathBuf) {
-    let data = config.log_dir().display().to_string();
-    let second = PathBuf::from(format!("{data}-b"));
-    let config = config.with("log.dirs", format!("{data},{}", second.display()));
-    (config.with("replica.high.watermark.checkpoint.interval.ms", 1_000), second)
+    with_log_dirs(config, 2)
+}
+
+/// The config with this many log directories, and the last of them. A disk that fails is noticed within a second.
+pub(crate) fn with_log_dirs(config: KafkaConfig, count: usize) -> (KafkaConfig, PathBuf) {
+    let first = config.log_dir().display().to_string();
+    let further = ('b'..='z').map(|letter| format!("{first}-{letter}"));
+    let dirs: Vec<String> = [first.clone()].into_iter().chain(further).take(count).collect();
+    let config = config.with("log.dirs", dirs.join(",")).with("replica.high.watermark.checkpoint.interval.ms", 1_000);
+    (config, PathBuf::from(&dirs[count - 1]))
 }
 
 /// `node.id` or `broker.id`.
@@ -94,11 +99,8 @@ impl Cluster {
     /// Starts a cluster and waits until every broker is ready. `extra` goes to every broker and controller.
     pub fn start(site: &TestSite, mode: Mode, shape: Shape, extra: &Properties) -> Cluster {
         match mode {
-            Mode::ZooKeeper => {
-                let zookeeper = ZooKeeperEnsemble::start(site, shape.n_zookeeper_servers, ZooKeeperVersion::V3_9_5);
-                Cluster::in_zookeeper(site, zookeeper.unwrap(), shape, extra, |config| config)
-            }
-            Mode::KRaft => Cluster::in_kraft(site, shape, extra, |config| config),
+            Mode::ZooKeeper => ClusterBuilder::new(site, Route::None, shape).properties(extra).start(),
+            Mode::KRaft => ClusterBuilder::new(site, Route::KRaft, shape).properties(extra).start(),
             Mode::Dual | Mode::Final => {
                 let mut subject = MigrationCluster::prepare(site, shape, &short_sessions().merged(extra));
                 subject.forward();
@@ -109,54 +111,6 @@ impl Cluster {
                 Cluster { mode, ..subject.cluster }
             }
         }
-    }
-
-    /// As [`Self::start`], on a running ensemble. `change` is applied last to each broker's config.
-    pub fn in_zookeeper(
-        site: &TestSite,
-        zookeeper: ZooKeeperEnsemble,
-        shape: Shape,
-        extra: &Properties,
-        change: impl Fn(KafkaConfig) -> KafkaConfig,
-    ) -> Cluster {
-        let connect = zookeeper.connect_string(CHROOT);
-        let properties = broker_properties(shape.n_brokers).merged(extra);
-        let brokers = (1..=shape.n_brokers).map(|broker_id| {
-            let config = KafkaConfig::zookeeper_broker(site, broker_id as i32, &connect).unwrap();
-            Kedge::spawn(site, change(with_all(config, &properties).without("controlled.shutdown.enable")))
-        });
-        let brokers = started(brokers.collect());
-        Cluster {
-            site: site.clone(),
-            mode: Mode::ZooKeeper,
-            zookeeper: Some(zookeeper),
-            controllers: Vec::new(),
-            brokers,
-        }
-    }
-
-    /// As [`Self::start`], on KRaft. `change` is applied last to each node's config.
-    pub fn in_kraft(
-        site: &TestSite,
-        shape: Shape,
-        extra: &Properties,
-        change: impl Fn(KafkaConfig) -> KafkaConfig,
-    ) -> Cluster {
-        let node_ids: Vec<i32> = (FIRST_CONTROLLER_ID..).take(shape.n_controllers).collect();
-        let configs = KafkaConfig::kraft_controllers(site, &node_ids).unwrap();
-        let voters = configs[0].voters().to_owned();
-        let properties = controller_properties().merged(extra);
-        let controllers = configs
-            .into_iter()
-            .map(|config| Kedge::spawn_in(site, change(with_all(config, &properties)), TEST_CLUSTER_ID));
-        let controllers = started(controllers.collect());
-        let properties = broker_properties(shape.n_brokers).merged(extra);
-        let brokers = (1..=shape.n_brokers).map(|broker_id| {
-            let config = KafkaConfig::kraft_broker(site, broker_id as i32, &voters).unwrap();
-            Kedge::spawn(site, change(with_all(config, &properties).without("controlled.shutdown.enable")))
-        });
-        let brokers = started(brokers.collect());
-        Cluster { site: site.clone(), mode: Mode::KRaft, zookeeper: None, controllers, brokers }
     }
 
     /// Addresses of all brokers.

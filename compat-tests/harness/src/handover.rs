@@ -2,9 +2,8 @@
 
 use std::path::PathBuf;
 
-use kedge_real_parts::{
-    ClassPath, JavaTool, KafkaConfig, KafkaNode, KedgeProcess, ManagedProcess, TestSite, ToolOutput, eventually,
-};
+use crate::node::Node;
+use kedge_real_parts::{ClassPath, JavaTool, KafkaConfig, KedgeProcess, TestSite, ToolOutput, eventually};
 use serde_json::Value;
 
 use super::{
@@ -12,43 +11,6 @@ use super::{
     cluster::{Cluster, node_id},
     metadata_watch::{MetadataWatch, Watched},
 };
-
-/// One node, whichever program runs it.
-pub enum Node {
-    Kedge(Kedge),
-    Apache(KafkaNode),
-}
-
-impl Node {
-    pub fn config(&self) -> &KafkaConfig {
-        match self {
-            Node::Kedge(node) => &node.config,
-            Node::Apache(node) => node.config(),
-        }
-    }
-
-    pub fn process(&mut self) -> &mut ManagedProcess {
-        match self {
-            Node::Kedge(node) => &mut node.process,
-            Node::Apache(node) => node.process(),
-        }
-    }
-
-    pub fn is_kedge(&self) -> bool {
-        matches!(self, Node::Kedge(_))
-    }
-
-    /// A clean shutdown, unless it has ended already.
-    pub fn stop(&mut self) {
-        if !self.process().is_running() {
-            return;
-        }
-        match self {
-            Node::Kedge(node) => node.stop(),
-            Node::Apache(node) => node.stop().unwrap(),
-        }
-    }
-}
 
 /// See the module. Nodes are named by their ID.
 pub struct Handover {

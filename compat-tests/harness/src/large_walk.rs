@@ -3,6 +3,7 @@
 
 use std::time::{Duration, Instant};
 
+use crate::builder::{ClusterBuilder, Route};
 use kedge_real_parts::{Properties, TestSite, ZooKeeperEnsemble, ZooKeeperVersion};
 
 use super::{
@@ -19,7 +20,7 @@ pub fn large_walk(name: &str, n_topics: usize, longest: Duration) {
     // What a server has that was not told otherwise.
     let defaults = Properties::new().with("maxClientCnxns", 60).with("4lw.commands.whitelist", "srvr");
     let zookeeper = ZooKeeperEnsemble::start_with(&site, 1, ZooKeeperVersion::V3_9_5, &defaults).unwrap();
-    let mut subject = MigrationCluster::prepare_in(&site, zookeeper, SHAPE, &Properties::new(), |config| config);
+    let mut subject = ClusterBuilder::new(&site, Route::Separate, SHAPE).zookeeper(zookeeper).prepare();
     let bootstrap = subject.cluster.bootstrap();
     create_topics(&site, &bootstrap, "a-topic-with-a-name-as-long-as-they-are", n_topics, 3, 1);
     create_topic(&site, &bootstrap, "load", 6, 3);

@@ -1,10 +1,11 @@
 //! Test clusters for the real-process tests, the benchmarks and the demos. A function here panics if the cluster does not do what it asks.
 //!
-//! Start with [`Kedge`], one node, and [`cluster`], which starts several. [`migration`] prepares a cluster for a migration, and
+//! Start with [`builder`], which starts a cluster, and [`Kedge`], one node. [`migration`] has the operator's commands for a migration, and
 //! [`conductor`] takes it through one. [`load`] runs clients whose records the oracle of `kedge_compat_tests` judges. [`chaos`] and
 //! [`matrix`] run the fault schedules and the compatibility matrix. The processes themselves are started by `kedge_real_parts`.
 
 pub mod apache_move;
+pub mod builder;
 pub mod chaos;
 pub mod cluster;
 pub mod conductor;
@@ -21,6 +22,7 @@ pub mod matrix;
 pub mod metadata_watch;
 pub mod migration;
 pub mod network;
+pub mod node;
 pub mod node_calls;
 pub mod offline;
 pub mod page;

@@ -2,6 +2,7 @@
 
 use std::{cell::Cell, path::Path, time::Duration};
 
+use crate::builder::{ClusterBuilder, Route};
 use kedge_real_parts::{
     KafkaConfig, KedgeProcess, Properties, TestSite, ToolOutput, ZooKeeperEnsemble, ZooKeeperVersion, eventually,
 };
@@ -9,10 +10,7 @@ use serde_json::Value;
 
 use super::{
     Kedge, SOON,
-    cluster::{
-        CHROOT, Cluster, FIRST_CONTROLLER_ID, Mode, Shape, broker_properties, cluster_id, controller_properties,
-        started, with_all,
-    },
+    cluster::{CHROOT, Cluster, Shape},
 };
 
 const COMMAND_DEADLINE: Duration = Duration::from_secs(60);
@@ -93,143 +91,25 @@ pub struct MigrationCluster {
     /// `--zookeeper` of the commands that need it.
     pub connect: String,
     /// `--command-config` of every command, if they have to log in.
-    login: Option<String>,
+    pub(crate) login: Option<String>,
     /// Statuses that could not be had, for the messages of waits.
-    refused: Cell<usize>,
+    pub(crate) refused: Cell<usize>,
 }
 
 impl MigrationCluster {
     /// Starts ZooKeeper, the brokers, then the controllers. The state is then `zk` or `prepared`.
     pub fn prepare(site: &TestSite, shape: Shape, extra: &Properties) -> MigrationCluster {
-        MigrationCluster::prepare_with(site, shape, extra, |config| config)
+        ClusterBuilder::new(site, Route::Separate, shape).properties(extra).prepare()
     }
 
-    /// As [`Self::prepare`], but as in the runbook: the brokers' files say nothing about a quorum, and `start` arms them while they run.
+    /// As [`Self::prepare`], with [`ClusterBuilder::unarmed`].
     pub fn prepare_unarmed(site: &TestSite, shape: Shape, extra: &Properties) -> MigrationCluster {
-        MigrationCluster::prepare_with(site, shape, extra, |config| {
-            unarmed(&config).without("listener.security.protocol.map").without("broker.session.timeout.ms")
-        })
+        ClusterBuilder::new(site, Route::Separate, shape).properties(extra).unarmed().prepare()
     }
 
-    /// As [`Self::prepare`]; `change` has the last word on each broker's properties.
-    pub fn prepare_with(
-        site: &TestSite,
-        shape: Shape,
-        extra: &Properties,
-        change: impl Fn(KafkaConfig) -> KafkaConfig,
-    ) -> MigrationCluster {
-        MigrationCluster::prepare_on(site, ZooKeeperVersion::V3_9_5, shape, extra, change)
-    }
-
-    /// As [`Self::prepare_with`], on another version of ZooKeeper.
-    pub fn prepare_on(
-        site: &TestSite,
-        version: ZooKeeperVersion,
-        shape: Shape,
-        extra: &Properties,
-        change: impl Fn(KafkaConfig) -> KafkaConfig,
-    ) -> MigrationCluster {
-        let zookeeper = ZooKeeperEnsemble::start(site, shape.n_zookeeper_servers, version).unwrap();
-        MigrationCluster::prepare_in(site, zookeeper, shape, extra, change)
-    }
-
-    /// As [`Self::prepare_with`], in an ensemble that runs. `extra` may name another port of it, by `zookeeper.connect`.
-    pub fn prepare_in(
-        site: &TestSite,
-        zookeeper: ZooKeeperEnsemble,
-        shape: Shape,
-        extra: &Properties,
-        change: impl Fn(KafkaConfig) -> KafkaConfig,
-    ) -> MigrationCluster {
-        MigrationCluster::prepare_by(site, zookeeper, shape, extra, |_, configs| {
-            started(configs.into_iter().map(|config| Kedge::spawn(site, change(config))).collect())
-        })
-    }
-
-    /// As [`Self::prepare_in`]; `start` gets the brokers' properties and ends with a Kedge on each.
-    pub fn prepare_by(
-        site: &TestSite,
-        zookeeper: ZooKeeperEnsemble,
-        shape: Shape,
-        extra: &Properties,
-        start: impl FnOnce(&ZooKeeperEnsemble, Vec<KafkaConfig>) -> Vec<Kedge>,
-    ) -> MigrationCluster {
-        MigrationCluster::prepare_with_controllers(site, zookeeper, shape, extra, |config| config, start)
-    }
-
-    /// As [`Self::prepare_by`]; `place` may give each controller another host and other addresses.
-    pub fn prepare_with_controllers(
-        site: &TestSite,
-        zookeeper: ZooKeeperEnsemble,
-        shape: Shape,
-        extra: &Properties,
-        place: impl Fn(KafkaConfig) -> KafkaConfig,
-        start: impl FnOnce(&ZooKeeperEnsemble, Vec<KafkaConfig>) -> Vec<Kedge>,
-    ) -> MigrationCluster {
-        let connect = extra.get("zookeeper.connect").map_or_else(|| zookeeper.connect_string(CHROOT), str::to_owned);
-        let node_ids: Vec<i32> = (FIRST_CONTROLLER_ID..).take(shape.n_controllers).collect();
-        let controllers = KafkaConfig::kraft_controllers(site, &node_ids).unwrap();
-        let controllers: Vec<KafkaConfig> = controllers.into_iter().map(place).collect();
-        let voters = controllers[0].voters().to_owned();
-        let migration = Properties::new()
-            .with("zookeeper.metadata.migration.enable", true)
-            .with("zookeeper.session.timeout.ms", 18_000)
-            .with("broker.session.timeout.ms", 30_000)
-            .with("default.replication.factor", shape.n_brokers.min(3))
-            .merged(extra);
-
-        let armed = broker_properties(shape.n_brokers)
-            .with("controller.quorum.voters", &voters)
-            .with("controller.listener.names", "CONTROLLER")
-            .with("listener.security.protocol.map", "PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT")
-            .merged(&migration);
-        let brokers = (1..=shape.n_brokers).map(|broker_id| {
-            let config = KafkaConfig::zookeeper_broker(site, broker_id as i32, &connect).unwrap();
-            with_all(config, &armed).without("controlled.shutdown.enable")
-        });
-        let brokers = start(&zookeeper, brokers.collect());
-
-        let cluster_id = cluster_id(&zookeeper);
-        let controllers = controllers.into_iter().map(|config| {
-            let config =
-                with_all(config, &controller_properties().merged(&migration)).with("zookeeper.connect", &connect);
-            Kedge::spawn_in(site, config, &cluster_id)
-        });
-        let controllers = started(controllers.collect());
-        let addresses =
-            voters.split(',').filter_map(|voter| voter.split_once('@')).map(|(_, address)| address.to_owned());
-        let addresses = addresses.collect::<Vec<_>>().join(",");
-        let cluster =
-            Cluster { site: site.clone(), mode: Mode::ZooKeeper, zookeeper: Some(zookeeper), controllers, brokers };
-        MigrationCluster { cluster, cluster_id, controllers: addresses, connect, login: None, refused: Cell::new(0) }
-    }
-
-    /// Starts ZooKeeper and brokers that know no quorum, and chooses ports for the first `shape.n_controllers` of them.
-    /// [`Self::add_voters`] makes those the voters.
-    pub fn without_voters(
-        site: &TestSite,
-        shape: Shape,
-        extra: &Properties,
-        change: impl Fn(KafkaConfig) -> KafkaConfig,
-    ) -> MigrationCluster {
-        let zookeeper = ZooKeeperEnsemble::start(site, shape.n_zookeeper_servers, ZooKeeperVersion::V3_9_5).unwrap();
-        let connect = zookeeper.connect_string(CHROOT);
-        let cluster = Cluster::in_zookeeper(site, zookeeper, shape, extra, change);
-        let addresses: Vec<_> = (0..shape.n_controllers).map(|_| format!("127.0.0.1:{}", site.next_port())).collect();
-        let cluster_id = cluster.zookeeper_cluster_id();
-        MigrationCluster {
-            cluster,
-            cluster_id,
-            controllers: addresses.join(","),
-            connect,
-            login: None,
-            refused: Cell::new(0),
-        }
-    }
-
-    /// [`Self::without_voters`] and [`Self::add_voters`]. The state is then `prepared`.
+    /// Starts ZooKeeper and the brokers, and makes the first ones the voters. The state is then `prepared`.
     pub fn prepare_on_brokers(site: &TestSite, shape: Shape, extra: &Properties) -> MigrationCluster {
-        let subject = MigrationCluster::without_voters(site, shape, extra, |config| config);
+        let subject = ClusterBuilder::new(site, Route::Combined, shape).properties(extra).prepare();
         subject.add_voters().success().unwrap();
         subject
     }

@@ -6,6 +6,12 @@ use std::{
     path::{Path, PathBuf},
 };
 
+use crate::{
+    builder::{ClusterBuilder, Route},
+    cluster::Shape,
+    node::{Node, Program},
+};
+use kedge_real_parts::Properties;
 use kedge_real_parts::{
     ClassPath, KafkaConfig, KafkaNode, KedgeProcess, ManagedProcess, Python, TestSite, ToolOutput, ZooKeeperEnsemble,
     ZooKeeperVersion,
@@ -14,7 +20,6 @@ use serde_json::{Value, json};
 
 use super::{
     SOON,
-    cluster::{CHROOT, broker_properties, cluster_id, with_all},
     load::client_source,
     page::Page,
     topics::{create_on_the_wire, wait_for_full_isr},
@@ -65,29 +70,29 @@ impl OfflineCluster {
         voter_ids: &[i32],
         change: impl Fn(KafkaConfig) -> KafkaConfig,
     ) -> OfflineCluster {
-        let properties = broker_properties(n_brokers as usize)
+        let properties = Properties::new()
             .with("auto.create.topics.enable", false)
             .with("transaction.state.log.replication.factor", n_brokers)
             .with("broker.session.timeout.ms", 30_000)
             .with("zookeeper.session.timeout.ms", 10_000);
-        let config = |id| {
-            let config = KafkaConfig::zookeeper_broker(site, id, &zookeeper.connect_string(CHROOT)).unwrap();
-            change(with_all(config, &properties).with_version(version))
+        let shape = Shape { n_zookeeper_servers: 1, n_controllers: voter_ids.len(), n_brokers: n_brokers as usize };
+        let builder = ClusterBuilder::new(site, Route::Offline, shape).zookeeper(zookeeper).properties(&properties);
+        let nodes = builder.program(1..=n_brokers, Program::Apache(version)).each_broker(change).start_nodes();
+        let voters: Vec<String> =
+            voter_ids.iter().zip(&nodes.voter_addresses).map(|(id, it)| format!("{id}@{it}")).collect();
+        let into_apache = |node| match node {
+            Node::Apache(node) => node,
+            Node::Kedge(_) => unreachable!("every broker runs Apache Kafka"),
         };
-        let configs = (1..=n_brokers).map(config).collect();
-        let voters: Vec<String> = voter_ids.iter().map(|id| format!("{id}@127.0.0.1:{}", site.next_port())).collect();
-        let mut cluster = OfflineCluster {
-            site: site.clone(),
-            zookeeper,
-            cluster_id: String::new(),
-            configs,
-            brokers: Vec::new(),
+        OfflineCluster {
+            site: nodes.site,
+            zookeeper: nodes.zookeeper.unwrap(),
+            cluster_id: nodes.cluster_id,
+            configs: nodes.brokers.iter().map(|node| node.config().clone()).collect(),
+            brokers: nodes.brokers.into_iter().map(into_apache).collect(),
             voters: voters.join(","),
             contents: BTreeSet::new(),
-        };
-        cluster.start_brokers();
-        cluster.cluster_id = cluster_id(&cluster.zookeeper);
-        cluster
+        }
     }
 
     /// Starts the brokers with their old files.

@@ -2,7 +2,9 @@
 
 use std::process::Command;
 
+use crate::cluster::with_all;
 use crate::load::client_source;
+use kedge_real_parts::KafkaConfig;
 use kedge_real_parts::{
     ClassPath, GoClient, JavaProgram, KedgeProcess, Parts, Properties, Python, TestSite, ToolOutput,
 };
@@ -83,6 +85,86 @@ impl Login<'_> {
             Login::Bearer(token) => format!("SASL_SSL OAUTHBEARER - {token}"),
             Login::Certificate(name) => format!("SSL - {name} -"),
         }
+    }
+}
+
+/// The protocol between the nodes of a secured cluster. With SASL, they authenticate with PLAIN.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Security {
+    Ssl,
+    SaslPlaintext,
+    SaslSsl,
+}
+
+/// The settings that secure the listener `NODES` between brokers, and the controller listener.
+pub(crate) struct NodeSecurity {
+    security: Security,
+    credentials: Credentials,
+}
+
+impl NodeSecurity {
+    const LOGIN: &str = r#"username="node" password="planted-hare""#;
+
+    pub(crate) fn new(site: &TestSite, security: Security) -> NodeSecurity {
+        NodeSecurity { security, credentials: Credentials::new(site) }
+    }
+
+    fn protocol(&self) -> &'static str {
+        match self.security {
+            Security::Ssl => "SSL",
+            Security::SaslPlaintext => "SASL_PLAINTEXT",
+            Security::SaslSsl => "SASL_SSL",
+        }
+    }
+
+    fn stores(&self) -> Properties {
+        if self.security == Security::SaslPlaintext { Properties::new() } else { self.credentials.stores_of("node") }
+    }
+
+    /// Without `has_controllers`, Kedge derives the controller listener from `NODES`.
+    pub(crate) fn secure_broker(&self, config: KafkaConfig, has_controllers: bool) -> KafkaConfig {
+        let listeners =
+            format!("PLAINTEXT://{},NODES://127.0.0.1:{}", config.bootstrap(), self.credentials.site.next_port());
+        let config = config.with("listeners", listeners);
+        self.secure(config, if has_controllers { &["NODES", "CONTROLLER"] } else { &["NODES"] })
+    }
+
+    pub(crate) fn secure_controller(&self, config: KafkaConfig) -> KafkaConfig {
+        // Only the controller of a migration connects to the brokers.
+        let is_migrating = config.properties().get("zookeeper.connect").is_some();
+        self.secure(config, if is_migrating { &["NODES", "CONTROLLER"] } else { &["CONTROLLER"] })
+    }
+
+    fn secure(&self, config: KafkaConfig, listeners: &[&str]) -> KafkaConfig {
+        let protocols: Vec<String> = listeners.iter().map(|name| format!("{name}:{}", self.protocol())).collect();
+        let mut config = with_all(config, &self.stores())
+            .with("listener.security.protocol.map", format!("PLAINTEXT:PLAINTEXT,{}", protocols.join(",")));
+        for listener in listeners {
+            let (name_key, mechanism_key) = match *listener {
+                "NODES" => ("inter.broker.listener.name", "sasl.mechanism.inter.broker.protocol"),
+                _ => ("controller.listener.names", "sasl.mechanism.controller.protocol"),
+            };
+            config = config.with(name_key, listener);
+            let key = |key: &str| format!("listener.name.{}.{key}", listener.to_lowercase());
+            config = match self.security {
+                Security::Ssl => config.with("ssl.client.auth", "required"),
+                _ => (config.with(mechanism_key, "PLAIN").with(&key("sasl.enabled.mechanisms"), "PLAIN")).with(
+                    &key("plain.sasl.jaas.config"),
+                    format!(r#"{PLAIN} {} user_node="planted-hare";"#, Self::LOGIN),
+                ),
+            };
+        }
+        config
+    }
+
+    /// The properties of a command that connects as a node does.
+    pub(crate) fn client_file(&self) -> String {
+        let mut client = self.stores().with("security.protocol", self.protocol());
+        if self.security != Security::Ssl {
+            client =
+                client.with("sasl.mechanism", "PLAIN").with("sasl.jaas.config", format!("{PLAIN} {};", Self::LOGIN));
+        }
+        self.credentials.write("client.properties", client)
     }
 }
 

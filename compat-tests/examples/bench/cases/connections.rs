@@ -3,6 +3,7 @@
 use std::{io, net::SocketAddr, sync::Arc};
 
 use kedge_compat_tests::benchmark::{Figure, System, grouped};
+use kedge_harness::node::Node;
 use kedge_harness::partitions::{TIMEOUT, seconds};
 use kedge_protocol::messages::ApiVersionsRequest;
 use kedge_real_parts::KafkaConfig;
@@ -14,10 +15,7 @@ use tokio::{
 };
 
 use super::{Case, Measure, Subject};
-use crate::{
-    connection::{Connection, frame},
-    nodes::Node,
-};
+use crate::connection::{Connection, frame};
 
 pub(crate) const CASE: Case =
     Case { name: "connections", rounds: 1, systems: System::ALL, measure: Measure::Anew(measure) };

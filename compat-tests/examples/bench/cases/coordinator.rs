@@ -3,12 +3,13 @@
 use std::time::Instant;
 
 use kedge_compat_tests::benchmark::{Figure, System};
+use kedge_harness::node::Node;
 use kedge_harness::{SOON, topics::all_in_sync, wire};
 use kedge_protocol::messages::{FindCoordinatorRequest, InitProducerIdRequest};
 use kedge_real_parts::eventually;
 
 use super::{Case, Measure, Subject, transactions::three_nodes};
-use crate::nodes::{Node, quorum_leader, with_fast_failover};
+use crate::nodes::{quorum_leader, with_fast_failover};
 
 pub(crate) const CASE: Case =
     Case { name: "coordinator", rounds: 1, systems: System::ALL, measure: Measure::Anew(measure) };

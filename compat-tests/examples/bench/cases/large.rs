@@ -2,11 +2,12 @@
 
 use kedge_compat_tests::benchmark::{Figure, System, grouped};
 use kedge_harness::combined_configs;
+use kedge_harness::node::Node;
 use kedge_harness::partitions::{Producer, Topics, seconds};
 use kedge_real_parts::Properties;
 
 use super::{Case, Measure, Subject};
-use crate::nodes::{Node, idle_percents};
+use crate::nodes::idle_percents;
 
 pub(crate) const CASE: Case =
     Case { name: "large", rounds: 1, systems: System::ONLY_KEDGE, measure: Measure::Anew(measure) };
@@ -26,7 +27,7 @@ fn measure(subject: &Subject) -> Vec<Figure> {
     }
     let started = seconds(|| {
         for node in &mut nodes {
-            node.spawn_again(&subject.site);
+            node.respawn();
         }
         topics.wait_until_usable(&bootstrap);
     });

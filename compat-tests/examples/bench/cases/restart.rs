@@ -2,10 +2,11 @@
 //! is away when it stops and starts.
 
 use kedge_compat_tests::benchmark::{Figure, System, grouped};
+use kedge_harness::node::Node;
 use kedge_harness::partitions::{Producer, Topics, seconds};
 
 use super::{Case, Measure, Subject};
-use crate::nodes::{Node, idle_percents};
+use crate::nodes::idle_percents;
 
 pub(crate) const CASE: Case =
     Case { name: "restart", rounds: 1, systems: System::ALL, measure: Measure::Anew(measure) };
@@ -18,7 +19,7 @@ fn measure(subject: &Subject) -> Vec<Figure> {
     let topics = Topics::with_partitions(subject.part_of(PARTITIONS));
     let start = |node: &mut Node| {
         seconds(|| {
-            node.spawn_again(&subject.site);
+            node.respawn();
             topics.wait_until_usable(&bootstrap);
         })
     };
@@ -26,7 +27,7 @@ fn measure(subject: &Subject) -> Vec<Figure> {
     let mut producer = Producer::new(&bootstrap);
     let written = seconds(|| topics.write_to_each(&bootstrap, &mut producer));
     let idle = idle_percents(std::slice::from_mut(&mut node))[0];
-    let stopped = seconds(|| node.stop());
+    let stopped = seconds(|| crate::nodes::terminate(&mut node));
     let after_stop = start(&mut node);
     topics.write_to_each(&bootstrap, &mut producer);
     node.process().kill_hard();

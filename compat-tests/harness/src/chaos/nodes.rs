@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use crate::builder::{ClusterBuilder, Route};
 use kedge_compat_tests::chaos::{
     checks::Anomaly,
     schedule::{Action, Cut, Node},
@@ -15,7 +16,7 @@ use crate::{
     cluster::{Cluster, node_id, started},
     conductor::Conductor,
     disk::disk_or_skip,
-    migration::{MigrationCluster, unarmed},
+    migration::unarmed,
     network::{BROKERS, Network, SHAPE, VOTERS, ZOOKEEPER},
     shares::all_topics,
 };
@@ -61,8 +62,11 @@ impl Nodes<'_> {
         };
         let start_brokers = |_: &_, configs: Vec<_>| started(configs.into_iter().map(start_broker).collect());
         let place = |config| network.place(config);
-        let subject =
-            MigrationCluster::prepare_with_controllers(site, zookeeper, SHAPE, &settings(), place, start_brokers);
+        let subject = ClusterBuilder::new(site, Route::Separate, SHAPE)
+            .zookeeper(zookeeper)
+            .properties(&settings())
+            .each_controller(place)
+            .prepare_by(start_brokers);
         Nodes { conductor: Conductor::new(site, subject), network, disks, first_broker: 0, first_controller: 0 }
     }
 

@@ -5,6 +5,7 @@ use std::{
     panic::{AssertUnwindSafe, catch_unwind},
 };
 
+use crate::builder::{ClusterBuilder, Route};
 use kedge_compat_tests::matrix::{
     Cell, Outcome, Phase, Reference, Seen,
     axes::{Client, PEERS, STAYING_CONNECTED, SUCCESSORS, Tour, ZOOKEEPERS},
@@ -25,7 +26,7 @@ use crate::{
     Kedge, SOON,
     cluster::{Cluster, Mode, Shape, started, wait_for_controller},
     handover::Handover,
-    migration::{MigrationCluster, unarmed},
+    migration::unarmed,
     topics::{all_in_sync, wait_for_preferred_leaders},
 };
 
@@ -177,27 +178,30 @@ impl Walk<'_> {
         let server = SERVERS[ZOOKEEPERS.iter().position(|it| Some(*it) == self.tour.zookeeper).unwrap()];
         let zookeeper = ZooKeeperEnsemble::start(site, 1, server).unwrap();
         let (mut guests, mut returning) = (None, None);
-        let mut subject = MigrationCluster::prepare_by(site, zookeeper, SHAPE, &properties(), |zookeeper, configs| {
-            let bootstrap = configs.iter().map(KafkaConfig::bootstrap).collect::<Vec<_>>().join(",");
-            let Some(peer) = self.peer() else {
-                let brokers = started(configs.into_iter().map(|config| Kedge::spawn(site, config)).collect());
-                self.visit(guests.insert(self.arrive(site, &bootstrap)), Phase::Zookeeper);
-                return brokers;
-            };
-            // The first to start rules.
-            let [first, mut second] = [0, 1].map(|at| unarmed(&configs[at]).with_version(peer).start().unwrap());
-            let guests = guests.insert(self.arrive(site, &bootstrap));
-            let replace = |node: &mut KafkaNode, config: &KafkaConfig| {
-                node.stop().unwrap();
-                let kedge = Kedge::start(site, config.clone());
-                all_in_sync(&kedge.bootstrap());
-                kedge
-            };
-            let second = replace(&mut second, &configs[1]);
-            wait_for_controller(zookeeper, 1);
-            self.visit(guests, Phase::Zookeeper);
-            vec![replace(returning.insert(first), &configs[0]), second]
-        });
+        let mut subject = ClusterBuilder::new(site, Route::Separate, SHAPE)
+            .zookeeper(zookeeper)
+            .properties(&properties())
+            .prepare_by(|zookeeper, configs| {
+                let bootstrap = configs.iter().map(KafkaConfig::bootstrap).collect::<Vec<_>>().join(",");
+                let Some(peer) = self.peer() else {
+                    let brokers = started(configs.into_iter().map(|config| Kedge::spawn(site, config)).collect());
+                    self.visit(guests.insert(self.arrive(site, &bootstrap)), Phase::Zookeeper);
+                    return brokers;
+                };
+                // The first to start rules.
+                let [first, mut second] = [0, 1].map(|at| unarmed(&configs[at]).with_version(peer).start().unwrap());
+                let guests = guests.insert(self.arrive(site, &bootstrap));
+                let replace = |node: &mut KafkaNode, config: &KafkaConfig| {
+                    node.stop().unwrap();
+                    let kedge = Kedge::start(site, config.clone());
+                    all_in_sync(&kedge.bootstrap());
+                    kedge
+                };
+                let second = replace(&mut second, &configs[1]);
+                wait_for_controller(zookeeper, 1);
+                self.visit(guests, Phase::Zookeeper);
+                vec![replace(returning.insert(first), &configs[0]), second]
+            });
         let guests = guests.as_mut().unwrap();
         subject.command("hold", &["the clients are at work"]).success().unwrap();
         subject.order("start");

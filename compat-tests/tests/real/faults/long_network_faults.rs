@@ -3,6 +3,7 @@
 
 use std::{collections::BTreeMap, thread::sleep, time::Duration};
 
+use kedge_harness::builder::{ClusterBuilder, Route};
 use kedge_harness::{
     SOON,
     cluster::{Cluster, Mode, ask_each, controller_id},
@@ -40,9 +41,16 @@ fn run(name: &str, mode: Mode, extra: &Properties, schedule: impl FnOnce(&Networ
     let mut cluster = if mode == Mode::ZooKeeper {
         let hosts = [network.host(ZOOKEEPER)];
         let zookeeper = ZooKeeperEnsemble::start_on(&site, &hosts, ZooKeeperVersion::V3_9_5, &Properties::new());
-        Cluster::in_zookeeper(&site, zookeeper.unwrap(), SHAPE, &settings, |config| network.place(config))
+        ClusterBuilder::new(&site, Route::None, SHAPE)
+            .zookeeper(zookeeper.unwrap())
+            .properties(&settings)
+            .each_broker(|config| network.place(config))
+            .start()
     } else {
-        Cluster::in_kraft(&site, SHAPE, &settings, |config| network.place(config))
+        ClusterBuilder::new(&site, Route::KRaft, SHAPE)
+            .properties(&settings)
+            .each_node(|config| network.place(config))
+            .start()
     };
     network.host(CLIENTS).run(|| schedule(&network, &mut cluster)).unwrap();
 }

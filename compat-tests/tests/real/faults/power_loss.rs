@@ -8,6 +8,7 @@ mod restarts;
 
 use std::{cell::RefCell, collections::BTreeMap, fs};
 
+use kedge_harness::builder::{ClusterBuilder, Route};
 use kedge_harness::{
     Kedge, SOON,
     cluster::{Cluster, Shape, controller_id, node_id},
@@ -99,7 +100,10 @@ fn migration_under_load(name: &str, ids_with_disks: &[i32]) -> (Disks, Migration
     let site = TestSite::new(name).unwrap();
     KedgeProcess::use_crash_points_on_controllers(&site).unwrap();
     let disks = Disks::new(&site, ids_with_disks);
-    let subject = MigrationCluster::prepare_with(&site, SHAPE, &settings(), |config| disks.attach(config));
+    let subject = ClusterBuilder::new(&site, Route::Separate, SHAPE)
+        .properties(&settings())
+        .each_broker(|config| disks.attach(config))
+        .prepare();
     let load = start_load(&subject.cluster);
     (disks, subject, load)
 }
@@ -128,7 +132,11 @@ fn a_restart_that_no_zookeeper_controller_saw() {
     let disks = Disks::new(&site, &[1]);
     let zookeeper = ZooKeeperEnsemble::start(&site, 1, ZooKeeperVersion::V3_9_5).unwrap();
     let settings = settings().with(SESSION_KEY, 15_000);
-    let mut cluster = Cluster::in_zookeeper(&site, zookeeper, SHAPE, &settings, |config| disks.attach(config));
+    let mut cluster = ClusterBuilder::new(&site, Route::None, SHAPE)
+        .zookeeper(zookeeper)
+        .properties(&settings)
+        .each_broker(|config| disks.attach(config))
+        .start();
     // The victim is not the controller, and its session expires well before the controller's.
     let victim = &mut cluster.brokers[0];
     victim.stop();

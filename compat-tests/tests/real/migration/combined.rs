@@ -5,6 +5,7 @@ mod long;
 
 use std::path::Path;
 
+use kedge_harness::builder::{ClusterBuilder, Route};
 use kedge_harness::{
     Kedge, SOON,
     cluster::Shape,
@@ -13,7 +14,7 @@ use kedge_harness::{
     page::Page,
     topics::{all_in_sync, create_on_the_wire, delete_on_the_wire, topic_id, wait_for_full_isr},
 };
-use kedge_real_parts::{Properties, TestSite, ToolOutput};
+use kedge_real_parts::{TestSite, ToolOutput};
 
 const THREE: Shape = Shape { n_zookeeper_servers: 1, n_controllers: 3, n_brokers: 3 };
 const ONE: Shape = Shape { n_zookeeper_servers: 1, n_controllers: 1, n_brokers: 1 };
@@ -70,7 +71,7 @@ fn page_of(subject: &MigrationCluster) -> Page {
 #[test]
 fn the_page_does_what_it_says() {
     let site = TestSite::new("combined").unwrap();
-    let mut subject = MigrationCluster::without_voters(&site, THREE, &Properties::new(), |config| config);
+    let mut subject = ClusterBuilder::new(&site, Route::Combined, THREE).prepare();
     let identities =
         |subject: &MigrationCluster| subject.cluster.brokers.iter().map(Kedge::identity).collect::<Vec<_>>();
     let before = identities(&subject);
@@ -116,7 +117,7 @@ fn the_page_does_what_it_says() {
 #[test]
 fn one_broker_is_its_own_quorum_across_restarts() {
     let site = TestSite::new("combined").unwrap();
-    let mut subject = MigrationCluster::without_voters(&site, ONE, &Properties::new(), |config| config);
+    let mut subject = ClusterBuilder::new(&site, Route::Combined, ONE).prepare();
     let deleted_id = create_and_wait(&subject, "deleted");
     let mut load = start_load(&subject);
     delete_on_the_wire(&subject.cluster.bootstrap(), "deleted");

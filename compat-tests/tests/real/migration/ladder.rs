@@ -2,6 +2,7 @@
 //! it back once, and the cluster moves, under the load of old and new clients. It runs only with `--long`. `plan` has the short form.
 
 use kedge_compat_tests::oracle::Fault;
+use kedge_harness::builder::{ClusterBuilder, Route};
 use kedge_harness::{
     Kedge, SOON,
     cluster::{CHROOT, Shape, ask_each, wait_for_controller},
@@ -157,36 +158,42 @@ fn skip_the_ladder(version: ClassPath, protocol: Option<&str>) {
     let connect = zookeeper.connect_string(CHROOT);
     let extra = Properties::new().with("delete.topic.enable", true).with("auto.create.topics.enable", false);
     let mut users = None;
-    let mut subject = MigrationCluster::prepare_by(&site, zookeeper, SHAPE, &extra, |zookeeper, configs| {
-        let held =
-            |config| protocol.iter().fold(config, |it, to| KafkaConfig::with(it, "inter.broker.protocol.version", to));
-        let configs: Vec<KafkaConfig> = configs.into_iter().map(held).collect();
-        // The last to be replaced is the first to start: it rules until then.
-        let mut old: Vec<KafkaNode> = vec![unarmed(&configs[2]).with_version(version).start().unwrap()];
-        old.extend([1, 0].map(|index| unarmed(&configs[index]).with_version(version).start_without_waiting().unwrap()));
-        old.iter_mut().for_each(|node| node.wait_until_started().unwrap());
-        let bootstrap = configs.iter().map(KafkaConfig::bootstrap).collect::<Vec<_>>().join(",");
-        let users = users.insert(Users::begin(&site, bootstrap));
-        let mut kedges = Vec::new();
-        for config in configs {
-            let (mut node, address) = (old.pop().unwrap(), config.bootstrap());
-            node.stop().unwrap();
-            let mut kedge = Kedge::start(&site, config);
-            users.look(&address, "Kedge has come");
-            kedge.stop();
-            node.restart().unwrap();
-            users.look(&address, "Apache is back");
-            if old.is_empty() {
-                hand_control_to(3, zookeeper, &mut kedges);
-                users.look(&address, "Apache rules again");
+    let mut subject = ClusterBuilder::new(&site, Route::Separate, SHAPE)
+        .zookeeper(zookeeper)
+        .properties(&extra)
+        .prepare_by(|zookeeper, configs| {
+            let held = |config| {
+                protocol.iter().fold(config, |it, to| KafkaConfig::with(it, "inter.broker.protocol.version", to))
+            };
+            let configs: Vec<KafkaConfig> = configs.into_iter().map(held).collect();
+            // The last to be replaced is the first to start: it rules until then.
+            let mut old: Vec<KafkaNode> = vec![unarmed(&configs[2]).with_version(version).start().unwrap()];
+            old.extend(
+                [1, 0].map(|index| unarmed(&configs[index]).with_version(version).start_without_waiting().unwrap()),
+            );
+            old.iter_mut().for_each(|node| node.wait_until_started().unwrap());
+            let bootstrap = configs.iter().map(KafkaConfig::bootstrap).collect::<Vec<_>>().join(",");
+            let users = users.insert(Users::begin(&site, bootstrap));
+            let mut kedges = Vec::new();
+            for config in configs {
+                let (mut node, address) = (old.pop().unwrap(), config.bootstrap());
+                node.stop().unwrap();
+                let mut kedge = Kedge::start(&site, config);
+                users.look(&address, "Kedge has come");
+                kedge.stop();
+                node.restart().unwrap();
+                users.look(&address, "Apache is back");
+                if old.is_empty() {
+                    hand_control_to(3, zookeeper, &mut kedges);
+                    users.look(&address, "Apache rules again");
+                }
+                node.stop().unwrap();
+                kedge.restart();
+                users.look(&address, "Kedge stays");
+                kedges.push(kedge);
             }
-            node.stop().unwrap();
-            kedge.restart();
-            users.look(&address, "Kedge stays");
-            kedges.push(kedge);
-        }
-        kedges
-    });
+            kedges
+        });
     let mut users = users.unwrap();
     let identities =
         |subject: &MigrationCluster| subject.cluster.brokers.iter().map(Kedge::identity).collect::<Vec<_>>();

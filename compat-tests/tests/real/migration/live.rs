@@ -3,6 +3,7 @@
 
 use std::time::Duration;
 
+use kedge_harness::builder::{ClusterBuilder, Route};
 use kedge_harness::{
     Kedge, SOON,
     cluster::Shape,
@@ -31,7 +32,11 @@ fn forward_back_forward_and_finalize_on_zookeeper_3_4() {
 fn walk_on(version: ZooKeeperVersion) {
     let site = TestSite::new(&format!("migration_{version:?}")).unwrap();
     let extra = Properties::new().with("min.insync.replicas", 2);
-    small_walk(&site, MigrationCluster::prepare_on(&site, version, SHAPE, &extra, |config| config), SHAPE);
+    small_walk(
+        &site,
+        ClusterBuilder::new(&site, Route::Separate, SHAPE).zookeeper_version(version).properties(&extra).prepare(),
+        SHAPE,
+    );
 }
 
 #[test]

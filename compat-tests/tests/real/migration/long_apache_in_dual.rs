@@ -2,6 +2,7 @@
 
 use std::fs;
 
+use kedge_harness::builder::{ClusterBuilder, Route};
 use kedge_harness::{
     Kedge, SOON,
     cluster::{Shape, with_two_log_dirs},
@@ -86,15 +87,16 @@ fn a_broker_in_kraft_mode_counts_as_migrated() {
 fn a_broker_with_two_log_directories_serves_under_new_directory_ids() {
     let site = TestSite::new("apache_directory_ids").unwrap();
     let zookeeper = ZooKeeperEnsemble::start(&site, 1, ZooKeeperVersion::V3_9_5).unwrap();
-    let mut subject = MigrationCluster::prepare_by(&site, zookeeper, SHAPE, &Properties::new(), |_, configs| {
-        let first = Kedge::start(&site, configs[0].clone());
-        let (config, _) = with_two_log_dirs(configs[1].clone());
-        let mut old = unarmed(&config).with_version(ClassPath::Kafka2_0_0).start().unwrap();
-        create_on_the_wire(&first.bootstrap(), TOPIC, (PARTITIONS, 2), &[]).unwrap().unwrap();
-        wait_for_full_isr(&old.bootstrap(), TOPIC, SOON);
-        old.stop().unwrap();
-        vec![first, Kedge::start(&site, config)]
-    });
+    let mut subject =
+        ClusterBuilder::new(&site, Route::Separate, SHAPE).zookeeper(zookeeper).prepare_by(|_, configs| {
+            let first = Kedge::start(&site, configs[0].clone());
+            let (config, _) = with_two_log_dirs(configs[1].clone());
+            let mut old = unarmed(&config).with_version(ClassPath::Kafka2_0_0).start().unwrap();
+            create_on_the_wire(&first.bootstrap(), TOPIC, (PARTITIONS, 2), &[]).unwrap().unwrap();
+            wait_for_full_isr(&old.bootstrap(), TOPIC, SOON);
+            old.stop().unwrap();
+            vec![first, Kedge::start(&site, config)]
+        });
     let (load, config) = migrate_and_stop_broker(&mut subject);
     for log_dir in config.properties().get("log.dirs").unwrap().split(',') {
         let text = fs::read_to_string(format!("{log_dir}/meta.properties")).unwrap();

@@ -1,6 +1,7 @@
 //! The demo's scenario, small, on ZooKeeper 3.4.12 to 3.8, one version at a time; `migration.rs` does it on 3.4.14 and 3.9.
 
-use kedge_harness::{cluster::Shape, migration::MigrationCluster, small_walk::small_walk};
+use kedge_harness::builder::{ClusterBuilder, Route};
+use kedge_harness::{cluster::Shape, small_walk::small_walk};
 use kedge_real_parts::{Properties, TestSite, ZooKeeperVersion};
 
 const SHAPE: Shape = Shape { n_zookeeper_servers: 3, n_controllers: 3, n_brokers: 3 };
@@ -8,7 +9,11 @@ const SHAPE: Shape = Shape { n_zookeeper_servers: 3, n_controllers: 3, n_brokers
 fn moves_on(version: ZooKeeperVersion) {
     let site = TestSite::new(&format!("move_on_{version:?}")).unwrap();
     let extra = Properties::new().with("min.insync.replicas", 2);
-    small_walk(&site, MigrationCluster::prepare_on(&site, version, SHAPE, &extra, |config| config), SHAPE);
+    small_walk(
+        &site,
+        ClusterBuilder::new(&site, Route::Separate, SHAPE).zookeeper_version(version).properties(&extra).prepare(),
+        SHAPE,
+    );
 }
 
 #[test]

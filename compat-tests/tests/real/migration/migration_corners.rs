@@ -3,6 +3,7 @@
 
 use std::{collections::BTreeMap, time::Duration};
 
+use kedge_harness::builder::{ClusterBuilder, Route};
 use kedge_harness::{
     Kedge, SOON,
     cluster::{CHROOT, Shape, controller_id, started, with_two_log_dirs, znode},
@@ -21,10 +22,10 @@ const EPOCHS_AHEAD: i64 = 5;
 #[test]
 fn a_high_raft_epoch_and_orderly_stops_do_no_harm() {
     let site = TestSite::new("migration_corners").unwrap();
-    let mut subject =
-        MigrationCluster::prepare_with(&site, SHAPE, &Properties::new().with("min.insync.replicas", 1), |config| {
-            with_two_log_dirs(config).0
-        });
+    let mut subject = ClusterBuilder::new(&site, Route::Separate, SHAPE)
+        .properties(&Properties::new().with("min.insync.replicas", 1))
+        .log_dirs(2)
+        .prepare();
     let bootstrap = subject.cluster.bootstrap();
     create_topic(&site, &bootstrap, "load", 6, 3);
     let mut load = Load::start(&site, &bootstrap, "load", 1, 100);

@@ -35,6 +35,7 @@ mod offline;
 mod plan;
 mod preflight;
 mod runbook;
+mod secured_routes;
 mod wrong_zookeeper;
 mod zk_with_apache_controller;
 mod zk_with_kedge_controller;

@@ -3,10 +3,10 @@
 
 use std::process::Command;
 
+use kedge_harness::builder::{ClusterBuilder, Route};
 use kedge_harness::{
     SOON,
     cluster::{CHROOT, Shape, with_all},
-    migration::MigrationCluster,
     secured::Credentials,
 };
 use kedge_real_parts::{
@@ -83,7 +83,11 @@ fn a_cluster_that_knows_kerberos_alone_is_served_and_moves() {
     let listening =
         |config: KafkaConfig| config.with("listeners", format!("SASL_PLAINTEXT://localhost:{}", site.next_port()));
     let shape = Shape { n_zookeeper_servers: 1, n_controllers: 3, n_brokers: 1 };
-    let mut subject = MigrationCluster::prepare_in(&site, zookeeper, shape, &secured(), listening);
+    let mut subject = ClusterBuilder::new(&site, Route::Separate, shape)
+        .zookeeper(zookeeper)
+        .properties(&secured())
+        .each_broker(listening)
+        .prepare();
     mit(&site, "kinit -k -t kafka.keytab -c first kafka/localhost");
     let bootstrap = subject.cluster.bootstrap();
     let client = |jaas: &str| {

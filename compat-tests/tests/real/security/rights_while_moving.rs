@@ -5,6 +5,7 @@
 
 use std::{path::Path, time::Duration};
 
+use kedge_harness::builder::{ClusterBuilder, Route};
 use kedge_harness::{
     SOON,
     cluster::{CHROOT, FIRST_CONTROLLER_ID, Shape, with_all},
@@ -128,17 +129,22 @@ impl Operator {
             .with("delegation.token.secret.key", "signs-tokens")
             .with("authorizer.class.name", "kafka.security.authorizer.AclAuthorizer")
             .with("super.users", format!("{SUPER_USERS};User:CN=broker"));
-        let mut subject = MigrationCluster::prepare_in(&self.site, zookeeper, SHAPE, &keys, |config| {
-            let listeners = ["CLIENTS", "NODES"].map(|name| format!("{name}://127.0.0.1:{}", self.site.next_port()));
-            // They learn the voters from `start`, and have the token secret by its former name.
-            with_all(config, &self.credentials.stores_of("broker"))
-                .with("listeners", listeners.join(","))
-                .with("super.users", SUPER_USERS)
-                .with("delegation.token.master.key", "signs-tokens")
-                .without("delegation.token.secret.key")
-                .without("zookeeper.metadata.migration.enable")
-                .without("controller.quorum.voters")
-        });
+        let mut subject = ClusterBuilder::new(&self.site, Route::Separate, SHAPE)
+            .zookeeper(zookeeper)
+            .properties(&keys)
+            .each_broker(|config| {
+                let listeners =
+                    ["CLIENTS", "NODES"].map(|name| format!("{name}://127.0.0.1:{}", self.site.next_port()));
+                // They learn the voters from `start`, and have the token secret by its former name.
+                with_all(config, &self.credentials.stores_of("broker"))
+                    .with("listeners", listeners.join(","))
+                    .with("super.users", SUPER_USERS)
+                    .with("delegation.token.master.key", "signs-tokens")
+                    .without("delegation.token.secret.key")
+                    .without("zookeeper.metadata.migration.enable")
+                    .without("controller.quorum.voters")
+            })
+            .prepare();
         self.give_orders_as(&mut subject, "admin");
         subject
     }

@@ -5,11 +5,11 @@ use std::{
     path::{Path, PathBuf},
 };
 
+use kedge_harness::builder::{ClusterBuilder, Route};
 use kedge_harness::load::client_source;
 use kedge_harness::{
     Kedge, SOON,
     cluster::{CHROOT, Shape, started, with_all},
-    migration::MigrationCluster,
     secured::{Credentials, Login, PLAIN, PLANTED, SCRAM, STORE_PASSWORD},
 };
 use kedge_real_parts::{
@@ -229,10 +229,14 @@ fn no_secret_is_printed() {
     plant_in_the_tree(&site, &zookeeper);
     site.set_variable("KEDGE_LOG", "trace");
     let shape = Shape { n_zookeeper_servers: 1, n_controllers: 2, n_brokers: 1 };
-    let mut subject = MigrationCluster::prepare_in(&site, zookeeper, shape, &planted(&site, &credentials), |config| {
-        let listeners = format!("BROKERS://{},CLIENTS://127.0.0.1:{}", config.bootstrap(), site.next_port());
-        config.with("listeners", listeners)
-    });
+    let mut subject = ClusterBuilder::new(&site, Route::Separate, shape)
+        .zookeeper(zookeeper)
+        .properties(&planted(&site, &credentials))
+        .each_broker(|config| {
+            let listeners = format!("BROKERS://{},CLIENTS://127.0.0.1:{}", config.bootstrap(), site.next_port());
+            config.with("listeners", listeners)
+        })
+        .prepare();
     subject.log_in_with(Path::new(&credentials.client_file(ALICE)));
     let bootstrap = subject.cluster.brokers[0].address_of("CLIENTS");
     let private_key = std::fs::read_to_string(credentials.path("node.key")).unwrap().lines().nth(2).unwrap().to_owned();

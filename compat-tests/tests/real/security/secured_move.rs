@@ -1,5 +1,6 @@
 //! What Apache's tools wrote about who may do what, and how much, goes along with a move in both directions.
 
+use kedge_harness::builder::{ClusterBuilder, Route};
 use kedge_harness::{
     SOON,
     cluster::{CHROOT, Shape},
@@ -117,10 +118,13 @@ fn with_acls_at(site: &TestSite, url: &str) -> MigrationCluster {
         .with("allow.everyone.if.no.acl.found", true)
         .with("super.users", "User:ANONYMOUS")
         .with(ACL_PLACE, url);
-    MigrationCluster::prepare_with(site, SHAPE, &keys, |config| {
-        let plain = config.properties().get("listeners").unwrap().to_owned();
-        config.with("listeners", format!("{plain},CLIENTS://127.0.0.1:{}", site.next_port()))
-    })
+    ClusterBuilder::new(site, Route::Separate, SHAPE)
+        .properties(&keys)
+        .each_broker(|config| {
+            let plain = config.properties().get("listeners").unwrap().to_owned();
+            config.with("listeners", format!("{plain},CLIENTS://127.0.0.1:{}", site.next_port()))
+        })
+        .prepare()
 }
 
 /// S1 of Kafka's own move: it copies the ACLs of `zookeeper.connect`, where there are none.

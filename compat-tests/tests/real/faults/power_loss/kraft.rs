@@ -3,6 +3,7 @@
 use std::{collections::BTreeSet, thread::sleep, time::Duration};
 
 use kedge_compat_tests::oracle::{Fault, RecordName};
+use kedge_harness::builder::{ClusterBuilder, Route};
 use kedge_harness::{
     Kedge, SOON,
     cluster::{Cluster, Shape},
@@ -20,7 +21,10 @@ const SYNC_TIME: Duration = Duration::from_secs(4);
 fn start(name: &str, shape: Shape, ids_with_disks: &[i32]) -> Option<(Disks, Cluster)> {
     let site = TestSite::new(name).unwrap();
     let disks = Disks::new(&site, ids_with_disks);
-    let cluster = Cluster::in_kraft(&site, shape, &settings(), |config| disks.attach(config));
+    let cluster = ClusterBuilder::new(&site, Route::KRaft, shape)
+        .properties(&settings())
+        .each_node(|config| disks.attach(config))
+        .start();
     if !disks.are_mounted() {
         skipped(name, "it needs a real power loss");
         return None;

@@ -1,5 +1,6 @@
 //! Stops and starts of brokers at moments when a controller does not know the whole truth.
 
+use kedge_harness::builder::{ClusterBuilder, Route};
 use kedge_harness::{
     Kedge, SOON,
     cluster::{Cluster, controller_id},
@@ -26,7 +27,10 @@ fn stop_the_others_after_a_power_loss(disks: &Disks, mut cluster: Cluster) {
 fn controlled_shutdowns_follow_a_power_loss_on_kraft() {
     let site = TestSite::new("shutdowns_after_power_loss_kraft").unwrap();
     let disks = Disks::new(&site, &[1]);
-    let cluster = Cluster::in_kraft(&site, SHAPE, &settings(), |config| disks.attach(config));
+    let cluster = ClusterBuilder::new(&site, Route::KRaft, SHAPE)
+        .properties(&settings())
+        .each_node(|config| disks.attach(config))
+        .start();
     stop_the_others_after_a_power_loss(&disks, cluster);
 }
 
@@ -35,7 +39,11 @@ fn controlled_shutdowns_follow_a_power_loss_on_zookeeper() {
     let site = TestSite::new("shutdowns_after_power_loss_zookeeper").unwrap();
     let disks = Disks::new(&site, &[1, 2, 3]);
     let zookeeper = ZooKeeperEnsemble::start(&site, 1, ZooKeeperVersion::V3_9_5).unwrap();
-    let cluster = Cluster::in_zookeeper(&site, zookeeper, SHAPE, &settings(), |config| disks.attach(config));
+    let cluster = ClusterBuilder::new(&site, Route::None, SHAPE)
+        .zookeeper(zookeeper)
+        .properties(&settings())
+        .each_broker(|config| disks.attach(config))
+        .start();
     stop_the_others_after_a_power_loss(&disks, cluster);
 }
 

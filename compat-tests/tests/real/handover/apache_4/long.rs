@@ -4,14 +4,15 @@ use std::{
     cell::RefCell, collections::BTreeMap, os::unix::fs::PermissionsExt, path::PathBuf, thread::sleep, time::Duration,
 };
 
+use kedge_harness::builder::{ClusterBuilder, Route};
 use kedge_harness::{
     Kedge,
     cluster::{Mode, broker_properties, node_id, started, with_all, with_two_log_dirs},
     combined_configs,
     disk::disk_or_skip,
-    handover::Node,
     load::{Library, client_source},
     many_topics::create_topics,
+    node::Node,
     secured::{Credentials, Login, PLAIN, SCRAM, STANDARD_AUTHORIZER},
 };
 use kedge_real_parts::{JavaTool, KafkaConfig, KedgeProcess, ManagedProcess, Python, TEST_CLUSTER_ID};
@@ -239,7 +240,8 @@ fn voters_lose_power_in_each_mode() {
         }
     };
     let shape = Shape { n_zookeeper_servers: 0, n_controllers: 3, n_brokers: 2 };
-    let cluster = Cluster::in_kraft(&site, shape, &default_sessions(), attach_disk);
+    let cluster =
+        ClusterBuilder::new(&site, Route::KRaft, shape).properties(&default_sessions()).each_node(attach_disk).start();
     let load = start_load(&cluster);
     let mut journey = Journey::of_cluster(cluster, TEST_CLUSTER_ID, NEWEST, load);
     let handover = &mut journey.handover;

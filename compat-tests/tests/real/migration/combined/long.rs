@@ -2,9 +2,10 @@
 
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
+use kedge_harness::builder::{ClusterBuilder, Route};
 use kedge_harness::{
     Kedge, SOON,
-    cluster::{CHROOT, Shape, broker_properties, with_all, with_two_log_dirs},
+    cluster::{CHROOT, Shape, broker_properties, with_all},
     conductor::{Conductor, Deed, Trap, Way},
     handover::Handover,
     load::{Library, Load},
@@ -105,8 +106,7 @@ fn wait_until_it_votes(broker: &Kedge) {
 #[test]
 fn a_voter_that_loses_a_disk_copies_the_log_and_never_forms_a_quorum() {
     let site = TestSite::new("combined").unwrap();
-    let mut subject =
-        MigrationCluster::without_voters(&site, THREE, &min_isr_2(), |config| with_two_log_dirs(config).0);
+    let mut subject = ClusterBuilder::new(&site, Route::Combined, THREE).properties(&min_isr_2()).log_dirs(2).prepare();
     subject.add_voters().success().unwrap();
     let mut load = start_load(&subject);
     let bootstrap = subject.cluster.bootstrap();
@@ -269,8 +269,10 @@ fn secured_migration(admin: Login, change: impl Fn(KafkaConfig) -> KafkaConfig) 
     let site = TestSite::new("combined").unwrap();
     let credentials = Credentials::new(&site);
     let shape = Shape { n_brokers: 4, ..THREE };
-    let mut subject =
-        MigrationCluster::without_voters(&site, shape, &min_isr_2(), |it| change(secured(&site, &credentials, it)));
+    let mut subject = ClusterBuilder::new(&site, Route::Combined, shape)
+        .properties(&min_isr_2())
+        .each_broker(|it| change(secured(&site, &credentials, it)))
+        .prepare();
     subject.log_in_with(credentials.client_file(admin).as_ref());
     let plain = subject.cluster.bootstrap();
     for line in [
@@ -350,11 +352,13 @@ fn add_voters_as(subject: &MigrationCluster, credentials: &Credentials, login: L
 fn prepare_says_why_voters_that_are_no_super_users_elect_nobody() {
     let site = TestSite::new("combined").unwrap();
     let credentials = Credentials::new(&site);
-    let subject = MigrationCluster::without_voters(&site, THREE, &Properties::new(), |config| {
-        secured(&site, &credentials, config)
-            .with("super.users", "User:ANONYMOUS")
-            .with("allow.everyone.if.no.acl.found", true)
-    });
+    let subject = ClusterBuilder::new(&site, Route::Combined, THREE)
+        .each_broker(|config| {
+            secured(&site, &credentials, config)
+                .with("super.users", "User:ANONYMOUS")
+                .with("allow.everyone.if.no.acl.found", true)
+        })
+        .prepare();
     assert_refused(&add_voters_as(&subject, &credentials, NODE), &["KM305", "must be in super.users"]);
     assert_ne!(subject.cluster.brokers[0].process.log_lines(&["User:node is not a super user"]).unwrap(), [""; 0]);
     subject.dismiss_voters().success().unwrap();
@@ -365,15 +369,17 @@ fn prepare_names_the_connections_between_voters_that_fail() {
     let site = TestSite::new("combined").unwrap();
     let credentials = Credentials::new(&site);
     // The brokers use another password than the one that the controller listener expects.
-    let subject = MigrationCluster::without_voters(&site, THREE, &Properties::new(), |config| {
-        let jaas = format!("{PLAIN} user_node=\"hare\" username=\"node\" password=\"fox\";");
-        secured(&site, &credentials, config)
-            .with("listener.security.protocol.map", "PLAINTEXT:PLAINTEXT,SECURE:SASL_SSL,QUORUM:SASL_SSL")
-            .with("controller.listener.names", "QUORUM")
-            .with("sasl.mechanism.controller.protocol", "PLAIN")
-            .with("listener.name.quorum.sasl.enabled.mechanisms", "PLAIN")
-            .with("listener.name.quorum.plain.sasl.jaas.config", jaas)
-    });
+    let subject = ClusterBuilder::new(&site, Route::Combined, THREE)
+        .each_broker(|config| {
+            let jaas = format!("{PLAIN} user_node=\"hare\" username=\"node\" password=\"fox\";");
+            secured(&site, &credentials, config)
+                .with("listener.security.protocol.map", "PLAINTEXT:PLAINTEXT,SECURE:SASL_SSL,QUORUM:SASL_SSL")
+                .with("controller.listener.names", "QUORUM")
+                .with("sasl.mechanism.controller.protocol", "PLAIN")
+                .with("listener.name.quorum.sasl.enabled.mechanisms", "PLAIN")
+                .with("listener.name.quorum.plain.sasl.jaas.config", jaas)
+        })
+        .prepare();
     let rejected = subject.add_voters();
     assert!(rejected.exit_code() == Some(4) && rejected.stderr.contains("KM710"), "{rejected:?}");
     let accepted = add_voters_as(&subject, &credentials, Login::Password("PLAIN", "node", "hare"));
@@ -411,7 +417,7 @@ fn ten_thousand_partitions_are_copied_under_load_without_an_election() {
     const TIMEOUT: Duration = Duration::from_secs(240);
     let site = TestSite::new("combined").unwrap();
     let defaults = min_isr_2().with("zookeeper.session.timeout.ms", 18_000).with("broker.session.timeout.ms", 9_000);
-    let subject = MigrationCluster::without_voters(&site, THREE, &defaults, |config| config);
+    let subject = ClusterBuilder::new(&site, Route::Combined, THREE).properties(&defaults).prepare();
     let bootstrap = subject.cluster.bootstrap();
     create_topics(&site, &bootstrap, "archive", 100, 100, 3);
     let mut load = start_load(&subject);

@@ -1,0 +1,105 @@
+//! A node that runs Kedge or Apache Kafka.
+
+use kedge_real_parts::{ClassPath, KafkaConfig, KafkaNode, ManagedProcess, TestSite};
+
+use super::Kedge;
+
+/// What a node runs.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Program {
+    Kedge,
+    Apache(ClassPath),
+}
+
+impl Program {
+    /// The configuration with this program's version.
+    pub fn configure(self, config: KafkaConfig) -> KafkaConfig {
+        match self {
+            Program::Kedge => config,
+            Program::Apache(version) => config.with_version(version),
+        }
+    }
+}
+
+/// One node, whichever program runs it.
+pub enum Node {
+    Kedge(Kedge),
+    Apache(KafkaNode),
+}
+
+impl Node {
+    /// Starts a new node, without waiting. With `process.roles`, its directories are first formatted for this cluster.
+    pub fn spawn(site: &TestSite, program: Program, config: KafkaConfig, cluster_id: &str) -> Node {
+        if program == Program::Kedge {
+            return Node::Kedge(Kedge::spawn_in(site, config, cluster_id));
+        }
+        let mut config = program.configure(config);
+        if config.properties().get("process.roles").is_some() {
+            config = config.format_storage(cluster_id).unwrap();
+        }
+        Node::Apache(config.start_without_waiting().unwrap())
+    }
+
+    /// Starts a new process on the same files, without waiting. The old one must have ended.
+    pub fn respawn(&mut self) {
+        match self {
+            Node::Kedge(node) => node.respawn(),
+            Node::Apache(node) => *node = node.config().clone().start_without_waiting().unwrap(),
+        }
+    }
+
+    pub fn wait_until_started(&mut self) {
+        match self {
+            Node::Kedge(node) => node.wait_until_started(),
+            Node::Apache(node) => node.wait_until_started().unwrap(),
+        }
+    }
+
+    /// Its address for clients.
+    pub fn bootstrap(&self) -> String {
+        self.config().bootstrap()
+    }
+
+    /// Seconds of processor time that it uses while `work` is done with its address.
+    pub fn cpu_seconds(&mut self, work: impl FnOnce(&str)) -> f64 {
+        let before = self.process().cpu_time().unwrap();
+        work(&self.bootstrap());
+        (self.process().cpu_time().unwrap() - before).as_secs_f64()
+    }
+
+    pub fn into_kedge(self) -> Kedge {
+        match self {
+            Node::Kedge(node) => node,
+            Node::Apache(node) => panic!("{} runs Apache Kafka", node.config().name()),
+        }
+    }
+
+    pub fn config(&self) -> &KafkaConfig {
+        match self {
+            Node::Kedge(node) => &node.config,
+            Node::Apache(node) => node.config(),
+        }
+    }
+
+    pub fn process(&mut self) -> &mut ManagedProcess {
+        match self {
+            Node::Kedge(node) => &mut node.process,
+            Node::Apache(node) => node.process(),
+        }
+    }
+
+    pub fn is_kedge(&self) -> bool {
+        matches!(self, Node::Kedge(_))
+    }
+
+    /// A clean shutdown, unless it has ended already.
+    pub fn stop(&mut self) {
+        if !self.process().is_running() {
+            return;
+        }
+        match self {
+            Node::Kedge(node) => node.stop(),
+            Node::Apache(node) => node.stop().unwrap(),
+        }
+    }
+}

@@ -24,7 +24,7 @@ impl PartitionHealth {
             let is_expected = |id: &&BrokerId| !without_brokers.contains(id) && !partition.adding_replicas.contains(id);
             let mut expected = partition.replicas.iter().filter(is_expected);
             health.total += 1;
-            match partition.leader {
+            match partition.acting_leader() {
                 ..0 => health.offline += usize::from(expected.next().is_some()),
                 _ => health.under_replicated += usize::from(expected.any(|id| !partition.isr.contains(id))),
             }

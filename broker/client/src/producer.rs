@@ -45,6 +45,9 @@ use crate::{
 /// A response may come this long after the broker's own timeout.
 const RESPONSE_GRACE: Duration = Duration::from_secs(1);
 
+/// How often the producer looks for the leaders of offline partitions that no record is waiting for.
+const OFFLINE_RECHECK: Duration = Duration::from_secs(30);
+
 /// Is told of each acknowledged batch, with its base offset (−1 with `acks=0`) and the time.
 pub type OnAcknowledged<'a> = &'a mut dyn FnMut(&Batch, i64, Duration);
 
@@ -77,6 +80,7 @@ pub struct Producer {
     given_up: Vec<(Batch, String)>,
     /// The leaders have to be looked up again.
     is_stale: bool,
+    refreshed_at: Duration,
     counts: Counts,
 }
 
@@ -91,9 +95,10 @@ impl Producer {
         if settings.skips_failed_batches {
             settings.in_flight_max = 1;
         }
+        let call_timeout = client.timeout;
         let mut client = client.with_timeout(settings.max_block);
         let give_up_at = Instant::now() + settings.max_block;
-        let mut leaders = Leaders::default();
+        let mut leaders = Leaders { tolerates_refusals: settings.skips_failed_batches, ..Leaders::default() };
         loop {
             leaders.refresh(&mut client, client_id, topic).await?;
             let problem = match &leaders.problem {
@@ -107,9 +112,13 @@ impl Producer {
             }
             sleep(RETRY_PAUSE).await;
         }
+        // As in Kafka, `max.block.ms` limits the other calls only for a transactional producer.
+        if settings.transactional_id.is_none() {
+            client.timeout = call_timeout;
+        }
         let id = if settings.is_idempotent { Some(init_producer_id(&mut client, &settings).await?) } else { None };
         let transaction = settings.transactional_id.clone().zip(id).map(|(name, id)| Transaction::new(name, id));
-        Ok(Producer {
+        let mut producer = Producer {
             client,
             client_id: client_id.to_owned(),
             topic: topic.to_owned(),
@@ -122,8 +131,18 @@ impl Producer {
             failure: String::new(),
             given_up: Vec::new(),
             is_stale: false,
+            refreshed_at: Duration::ZERO,
             counts: Counts::default(),
-        })
+        };
+        producer.avoid_offline_partitions();
+        Ok(producer)
+    }
+
+    /// A load tool keeps writing to all partitions, so that its figures show the outage.
+    fn avoid_offline_partitions(&mut self) {
+        if self.settings.skips_failed_batches {
+            self.accumulator.avoid(&self.leaders.offline);
+        }
     }
 
     /// The time since the start.
@@ -150,6 +169,15 @@ impl Producer {
         std::mem::take(&mut self.given_up)
     }
 
+    /// Ends a producer that has returned an error. Returns every batch that was not acknowledged, other than those of
+    /// [`Self::take_failures`].
+    pub fn into_unacknowledged(mut self) -> Vec<Batch> {
+        let in_flight = self.leaders.connected.into_iter().flat_map(|leader| leader.in_flight).flat_map(|(_, it)| it);
+        let partitions = 0..self.accumulator.partitions();
+        let queued = partitions.flat_map(|partition| self.accumulator.take_older(partition, Duration::MAX));
+        self.failed.into_iter().chain(in_flight).chain(queued).collect()
+    }
+
     pub fn append(&mut self, record: Record<'_>, now: Duration) {
         let partition = self.accumulator.append(record, now, SystemClock.now_ms());
         if let Some(transaction) = &mut self.transaction {
@@ -171,6 +199,7 @@ impl Producer {
 
     /// Sends what is due, and takes the responses. Returns after some have come, and at `until` at the latest.
     pub async fn step(&mut self, until: Option<Duration>, on_acknowledged: OnAcknowledged<'_>) -> Result<(), Error> {
+        self.is_stale |= !self.leaders.offline.is_empty() && self.now() >= self.refreshed_at + OFFLINE_RECHECK;
         self.is_stale |= self.leaders.connected.iter().any(|leader| leader.connection.is_session_over());
         if self.is_stale && self.leaders.connected.iter().all(|leader| leader.in_flight.is_empty()) {
             self.recover().await?;
@@ -324,8 +353,15 @@ impl Producer {
         }
         self.counts.retried_records += self.failed.iter().map(|batch| batch.records.len() as u64).sum::<u64>();
         self.accumulator.retry(std::mem::take(&mut self.failed));
-        self.leaders.refresh(&mut self.client, &self.client_id, &self.topic).await?;
+        // Records expire only after the refresh, so it must not wait long for a cluster that is down.
+        let refresh_timeout = self.settings.request_timeout.min(self.settings.delivery_timeout);
+        let call_timeout = std::mem::replace(&mut self.client.timeout, refresh_timeout);
+        let refreshed = self.leaders.refresh(&mut self.client, &self.client_id, &self.topic).await;
+        self.client.timeout = call_timeout;
+        refreshed?;
         self.is_stale = false;
+        self.refreshed_at = self.now();
+        self.avoid_offline_partitions();
         let Some(expired_until) = self.now().checked_sub(self.settings.delivery_timeout) else { return Ok(()) };
         let problem = self.leaders.problem.clone().unwrap_or_default();
         for partition in self.leaders.offline.clone() {

@@ -67,7 +67,6 @@ pub struct PageCache {
 
 impl PageCache {
     /// The power fails for the files below `directory`. `damage` is given each file that has unsynced bytes, and their range.
-    /// What it leaves of them is durable.
     pub fn lose_power(
         &self,
         directory: &Path,
@@ -78,9 +77,15 @@ impl PageCache {
             if !unsynced.is_empty() {
                 damage(path, unsynced)?;
             }
-            synced_bytes.store(size_of(path), Ordering::SeqCst);
         }
         Ok(())
+    }
+
+    /// Makes everything below `directory` durable.
+    pub fn sync_all(&self, directory: &Path) {
+        for (path, synced_bytes) in self.synced_bytes.lock().iter().filter(|(path, _)| path.starts_with(directory)) {
+            synced_bytes.store(size_of(path), Ordering::SeqCst);
+        }
     }
 
     /// A file that was written past this file system counts as unsynced once it is opened here.
@@ -184,9 +189,7 @@ impl<F: Faults> FileSystem for FaultyFileSystem<F> {
 impl<F: Faults> Volume for FaultyFileSystem<F> {
     fn sync(&self) -> io::Result<()> {
         self.faults.before(Operation::SyncVolume, Path::new("/"))?;
-        for (path, synced_bytes) in self.page_cache.synced_bytes.lock().iter() {
-            synced_bytes.store(size_of(path), Ordering::SeqCst);
-        }
+        self.page_cache.sync_all(Path::new("/"));
         Ok(())
     }
 }

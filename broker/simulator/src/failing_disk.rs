@@ -122,5 +122,6 @@ pub(crate) fn lose_power(page_cache: &PageCache, directory: &Path, random: &mut 
         }
         fs::File::options().write(true).open(path)?.set_len(unsynced.end - dropped)
     })?;
+    page_cache.sync_all(directory);
     Ok(lost_bytes)
 }

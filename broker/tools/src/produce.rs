@@ -262,7 +262,11 @@ async fn send_all(
             failures.extend(batch.records.iter().map(|record| (*record, error.clone())));
         }
         failures.iter().for_each(|(record, error)| report(record, error));
-        flushed?;
+        if let Err(error) = flushed {
+            let unacknowledged = producer.into_unacknowledged().into_iter().flat_map(|batch| batch.records);
+            unacknowledged.for_each(|record| report(&record, &error.to_string()));
+            return Err(error.into());
+        }
         if next.is_none() && (failures.is_empty() || !one_at_a_time) {
             next = records.recv().await;
         }

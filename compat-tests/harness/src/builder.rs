@@ -130,12 +130,12 @@ impl<'a> ClusterBuilder<'a> {
         ClusterBuilder { is_armed: false, ..self }
     }
 
-    /// Changes each broker's configuration, after all other options.
+    /// Changes each broker's configuration, after all other options except the program.
     pub fn each_broker(self, change: impl Fn(KafkaConfig) -> KafkaConfig + 'a) -> Self {
         ClusterBuilder { change_broker: Rc::new(change), ..self }
     }
 
-    /// The same for each controller.
+    /// The same for each controller. If that moves the voters, the brokers need the same change.
     pub fn each_controller(self, change: impl Fn(KafkaConfig) -> KafkaConfig + 'a) -> Self {
         ClusterBuilder { change_controller: Rc::new(change), ..self }
     }
@@ -254,7 +254,7 @@ impl<'a> ClusterBuilder<'a> {
         if let Some(security) = &self.security {
             config = security.secure_broker(config, !voters.is_empty());
         }
-        (self.change_broker)(self.programs.get(&broker_id).unwrap_or(&Program::Kedge).configure(config))
+        (self.change_broker)(config)
     }
 }
 

@@ -118,11 +118,6 @@ impl Cluster {
         super::bootstrap_of(&self.brokers)
     }
 
-    /// The cluster's id in ZooKeeper.
-    pub fn zookeeper_cluster_id(&self) -> String {
-        cluster_id(self.zookeeper.as_ref().expect("this cluster has a ZooKeeper"))
-    }
-
     /// Stops every broker in order, then the controllers.
     pub fn stop(&mut self) {
         for broker in &mut self.brokers {

@@ -11,16 +11,6 @@ pub enum Program {
     Apache(ClassPath),
 }
 
-impl Program {
-    /// The configuration with this program's version.
-    pub fn configure(self, config: KafkaConfig) -> KafkaConfig {
-        match self {
-            Program::Kedge => config,
-            Program::Apache(version) => config.with_version(version),
-        }
-    }
-}
-
 /// One node, whichever program runs it.
 pub enum Node {
     Kedge(Kedge),
@@ -30,10 +20,8 @@ pub enum Node {
 impl Node {
     /// Starts a new node, without waiting. With `process.roles`, its directories are first formatted for this cluster.
     pub fn spawn(site: &TestSite, program: Program, config: KafkaConfig, cluster_id: &str) -> Node {
-        if program == Program::Kedge {
-            return Node::Kedge(Kedge::spawn_in(site, config, cluster_id));
-        }
-        let mut config = program.configure(config);
+        let Program::Apache(version) = program else { return Node::Kedge(Kedge::spawn_in(site, config, cluster_id)) };
+        let mut config = config.with_version(version);
         if config.properties().get("process.roles").is_some() {
             config = config.format_storage(cluster_id).unwrap();
         }

@@ -9,7 +9,7 @@
 //!   [`mod@pushes`]: metadata for Apache Kafka brokers in migration mode. [`mod@stored_topics`]: which topics they may get.
 //!   [`mod@status`]: what an operator sees.
 //!
-//! **What the shell owes.** It runs the [`Work`] of each kind in the command it was given, one at a time, also when the
+//! **What the shell owes.** It runs the [`Work`] of each kind in the order it was given, one at a time, also when the
 //! driver no longer waits for the first. It delivers [`Event::Committed`] in the order of the log, and before the reply
 //! to the commit that made it. It does not answer a work that a crash took along.
 //!
@@ -603,7 +603,7 @@ impl Driver {
         self.actions.push(Action::Answer { command_number, answer: Answer::Refused(problems) });
     }
 
-    /// Commands in the command they came, as long as the log is free and the state can be left.
+    /// Commands in the order they came, as long as the log is free and the state can be left.
     fn serve_commands(&mut self) {
         while self.log_work.is_none() && self.to_commit.is_empty() && self.state != DriverState::Settling {
             let is_for_the_tree = matches!(self.commands.front(), Some((_, Command::Rollback(_) | Command::Finalize)));

@@ -1,4 +1,4 @@
-//! Named places of the move on the active controller, in the command a migration forward and back passes them. A build with
+//! Named places of the move on the active controller, in the order a migration forward and back passes them. A build with
 //! the server's feature `crash-points` can be made to die at each. Pure.
 
 use crate::{

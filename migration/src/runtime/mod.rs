@@ -4,7 +4,7 @@
 //! - `works`: one work carried out. `fleet`: who takes part. `board`: the status and its timeline, with `progress`. `commands`:
 //!   previews. `undo`: the checks before an undo. `monitoring`: the history and the guard rails.
 //!
-//! What the driver is owed ([`crate::decide`]): works of each kind run one at a time in the command they were given, each in
+//! What the driver is owed ([`crate::decide`]): works of each kind run one at a time in the order they were given, each in
 //! a task of its own, so that a slow ZooKeeper never keeps the runtime from hearing of a deposition. What the quorum
 //! committed is told before any reply: the feed holds it by then, and is looked at first.
 

@@ -77,6 +77,7 @@ struct Queue {
     open: Option<OpenBatch>,
     producer_epoch: i16,
     next_sequence: i32,
+    is_avoided: bool,
 }
 
 #[derive(Debug)]
@@ -123,9 +124,17 @@ impl Accumulator {
         self.held_bytes == 0
     }
 
-    /// Sends the next records without a key to this partition, modulo the number of partitions.
+    /// Records without a key no longer go to these partitions, unless there is no other.
+    pub fn avoid(&mut self, partitions: &VecDeque<usize>) {
+        self.queues.iter_mut().for_each(|queue| queue.is_avoided = false);
+        partitions.iter().for_each(|partition| self.queues[*partition].is_avoided = true);
+    }
+
+    /// Sends the next records without a key to this partition, modulo the number of partitions, or to the next that is not avoided.
     pub fn stick_to(&mut self, partition: usize) {
-        self.sticky_partition = partition % self.queues.len();
+        let first = partition % self.queues.len();
+        let mut in_turn = (first..self.queues.len()).chain(0..first);
+        self.sticky_partition = in_turn.find(|partition| !self.queues[*partition].is_avoided).unwrap_or(first);
         self.sticky_bytes = 0;
     }
 

@@ -48,8 +48,10 @@ pub(super) struct Leaders {
     pub(super) partition_count: usize,
     /// Why the topic or some of its partitions cannot be written.
     pub(super) problem: Option<String>,
+    /// A leader that rejects the credentials only makes its partitions offline.
+    pub(super) tolerates_refusals: bool,
     /// The last warning, which is not repeated.
-    warned: String,
+    pub(super) warned: String,
 }
 
 impl Leaders {
@@ -76,7 +78,7 @@ impl Leaders {
                 continue;
             };
             match Peer::connect(&client.connector, address, client_id).await {
-                Err(PeerError::Connection(error)) if !error.is_refusal() => {
+                Err(PeerError::Connection(error)) if self.tolerates_refusals || !error.is_refusal() => {
                     self.problem = Some(format!("Node {broker_id} ({address}) cannot be reached ({error})"));
                     self.offline.extend(partitions);
                 }

@@ -268,14 +268,15 @@ impl Worker {
     fn on_partition_errors(&self, errors: &PartitionErrors) {
         let mut offline = Vec::new();
         for &(at, error) in errors {
-            if error == ErrorCode::KAFKA_STORAGE_ERROR {
-                offline.push(at);
-                continue;
+            match error {
+                // In ZooKeeper mode, this is the answer to a repeated request.
+                ErrorCode::STALE_CONTROLLER_EPOCH => {}
+                ErrorCode::KAFKA_STORAGE_ERROR => offline.push(at),
+                _ => warn!(
+                    broker_id = self.broker_id, topic_id = %at.topic_id, partition_id = at.partition_id, error = error.name(),
+                    "[Controller] a broker rejected LeaderAndIsr for a partition"
+                ),
             }
-            warn!(
-                broker_id = self.broker_id, topic_id = %at.topic_id, partition_id = at.partition_id, error = error.name(),
-                "[Controller] a broker rejected LeaderAndIsr for a partition"
-            );
         }
         if !offline.is_empty() {
             (self.events)(PushEvent::ReplicasOffline { broker_id: self.broker_id, replicas: offline });
@@ -313,7 +314,7 @@ impl Worker {
 
 type PartitionErrors = Vec<(TopicIdPartition, ErrorCode)>;
 
-/// The partitions that a broker has not accepted. STALE_CONTROLLER_EPOCH does not count: it answers a repeated request.
+/// The partitions that a broker has not accepted.
 fn partition_errors(request: &LeaderAndIsrRequest, response: &LeaderAndIsrResponse) -> PartitionErrors {
     // Before version 5, the response names the topics.
     let ids: BTreeMap<_, _> = match response.partition_errors.is_empty() {
@@ -325,5 +326,22 @@ fn partition_errors(request: &LeaderAndIsrRequest, response: &LeaderAndIsrRespon
     let answers = by_name.chain(by_id).map(|(topic_id, answer)| {
         (TopicIdPartition { topic_id, partition_id: answer.partition_index }, ErrorCode(answer.error_code))
     });
-    answers.filter(|(_, error)| !matches!(*error, ErrorCode::NONE | ErrorCode::STALE_CONTROLLER_EPOCH)).collect()
+    answers.filter(|(_, error)| *error != ErrorCode::NONE).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use kedge_protocol::messages::leader_and_isr_response::{LeaderAndIsrPartitionError, LeaderAndIsrTopicError};
+
+    use super::*;
+
+    #[test]
+    fn every_error_of_a_diverged_replica_is_found_in_a_response() {
+        let codes = [ErrorCode::NONE].into_iter().chain(DIVERGED);
+        let answer = |code: ErrorCode| LeaderAndIsrPartitionError { error_code: code.0, ..Default::default() };
+        let topic = LeaderAndIsrTopicError { partition_errors: codes.map(answer).collect(), ..Default::default() };
+        let response = LeaderAndIsrResponse { topics: vec![topic], ..Default::default() };
+        let found = partition_errors(&LeaderAndIsrRequest::default(), &response);
+        assert_eq!(found.into_iter().map(|(_, error)| error).collect::<Vec<_>>(), DIVERGED);
+    }
 }

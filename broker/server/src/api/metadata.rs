@@ -241,8 +241,9 @@ impl<'a> View<'a> {
     pub(super) fn partition(&self, partition_index: i32, partition: &PartitionImage) -> MetadataResponsePartition {
         let offline: Vec<BrokerId> =
             partition.replicas.iter().copied().filter(|replica| !self.reachable.contains(replica)).collect();
-        let leader_lives = self.image.cluster.brokers.get(&partition.leader).is_some_and(|leader| !leader.fenced);
-        let error = match (leader_lives, self.reachable.contains(&partition.leader)) {
+        let leader_id = partition.acting_leader();
+        let leader_lives = self.image.cluster.brokers.get(&leader_id).is_some_and(|leader| !leader.fenced);
+        let error = match (leader_lives, self.reachable.contains(&leader_id)) {
             (_, true) => ErrorCode::NONE,
             (true, false) if self.context.api_version >= 6 => ErrorCode::LISTENER_NOT_FOUND,
             (_, false) => ErrorCode::LEADER_NOT_AVAILABLE,

@@ -35,7 +35,7 @@ impl ClusterView {
         };
         for partition in image.topics.by_id.values().flat_map(|topic| topic.partitions.values()) {
             view.partitions += 1;
-            view.offline_partitions += usize::from(partition.leader < 0);
+            view.offline_partitions += usize::from(partition.acting_leader() < 0);
             view.preferred_replica_imbalance += usize::from(partition.replicas.first() != Some(&partition.leader));
         }
         for broker in image.cluster.brokers.values() {

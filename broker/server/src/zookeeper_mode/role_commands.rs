@@ -109,7 +109,10 @@ impl NodeServices {
     async fn add_role(&self, voters: Addresses, may_form_quorum: bool) -> Result<(), String> {
         may_block(|| {
             self.controller.directory.format(may_form_quorum).map_err(text)?;
-            self.arming.store_voters(&self.logs, &voters, true).map_err(text)
+            let Err(error) = self.arming.store_voters(&self.logs, &voters, true) else { return Ok(()) };
+            // The new directory would keep Apache Kafka from starting.
+            self.controller.directory.remove().map_err(text)?;
+            Err(text(error))
         })?;
         if let Err(problem) = self.controller.start_if_voter(&self.cluster_id).await {
             // Otherwise the same problem would keep the broker from starting next time.

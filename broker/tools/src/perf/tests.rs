@@ -129,6 +129,16 @@ fn a_batch_that_is_given_up_leaves_no_gap_in_its_partition_and_changes_no_other(
 }
 
 #[test]
+fn records_without_a_key_avoid_offline_partitions_while_there_are_others() {
+    let mut accumulator = accumulator("batch.size=0", 3);
+    for (offline, expected) in [(vec![0, 1], [2, 2, 2]), (vec![1], [0, 2, 0]), (vec![0, 1, 2], [0, 1, 2])] {
+        accumulator.avoid(&offline.into());
+        accumulator.stick_to(0);
+        assert_eq!([(); 3].map(|()| accumulator.append(Record::of(b"v"), ms(0), 0)), expected);
+    }
+}
+
+#[test]
 fn partitions_that_do_not_fit_into_a_request_come_first_in_the_next() {
     let mut accumulator = accumulator("batch.size=0 max.request.size=400", 3);
     let mut partitions = VecDeque::from([0, 1, 2]);

@@ -96,7 +96,7 @@ pub fn controlled_shutdown(
     let brokers = BrokerChange { leaving: Some(broker_id), arriving: None };
     let mut reply = ShutdownReply::default();
     for (at, topic, partition) in image.topics.partitions() {
-        let leads = partition.leader == broker_id;
+        let leads = partition.acting_leader() == broker_id;
         if !leads && !partition.isr.contains(&broker_id) {
             continue;
         }

@@ -38,20 +38,20 @@ const FAILURE_GRACE: Duration = Duration::from_secs(10);
 pub struct Node {
     config: Arc<KafkaConfig>,
     broker: Option<RunningBroker>,
-    /// What the broker has in addition if the node has no `process.roles`.
+    /// The additional parts of a broker without `process.roles`.
     zookeeper: Option<ZooKeeperParts>,
     /// The controller of `process.roles`. One that was added to a ZooKeeper-mode broker belongs to that broker.
     controller: Option<RunningController>,
-    /// Either of the two.
+    /// The running controller, whether from `process.roles` or added to the broker.
     current_controller: CurrentController,
     metadata_fault: watch::Receiver<Option<SourceFault>>,
-    /// Kept while the node runs; the port closes with it.
+    /// The admin port, which closes when this is dropped.
     _admin: Option<RunningAdmin>,
     /// The canary's task, which ends when this is dropped.
     _canary: JoinSet<()>,
 }
 
-/// Starts a node, serves until `stop` is done or its disks have failed, then stops it in order.
+/// Starts a node, and runs it with [`serve_until`].
 pub async fn run(
     config: KafkaConfig,
     threads: &ControllerThreads,
@@ -60,7 +60,7 @@ pub async fn run(
     Ok(serve_until(start(config, threads).await?, stop).await)
 }
 
-/// Serves until `stop` is done or the node's disks have failed, then stops it in order.
+/// Serves until `stop` completes or the node has a fatal fault. Then shuts the node down, unless its metadata log has failed.
 pub async fn serve_until(node: Node, stop: impl Future<Output = ()>) -> Ending {
     let node_id = node.config.node_id;
     let ready_to_stop = async {
@@ -88,7 +88,7 @@ pub async fn serve_until(node: Node, stop: impl Future<Output = ()>) -> Ending {
         }
         () = node.storage_lost() => {
             error!("[KafkaServer id={node_id}] shutting down: all log directories are offline");
-            // An orderly stop still hands the leaderships over at once, if it can be had in time.
+            // A controlled shutdown still moves the partition leaderships at once, if it completes in time.
             if timeout(FAILURE_GRACE, node.shut_down()).await.is_err() {
                 warn!("[KafkaServer id={node_id}] the shutdown timed out; exiting without completing it");
             }
@@ -97,7 +97,7 @@ pub async fn serve_until(node: Node, stop: impl Future<Output = ()>) -> Ending {
     }
 }
 
-/// Completes when the broker's metadata source has a final fault. Never completes on a node without a broker.
+/// Completes when the broker's metadata source has a fatal fault. Never completes on a node without a broker.
 async fn metadata_source_ended(mut faults: watch::Receiver<Option<SourceFault>>) -> SourceFault {
     let ended = faults.wait_for(|fault| fault.as_ref().is_some_and(SourceFault::stops_node)).await;
     let fault = ended.ok().and_then(|fault| fault.clone());
@@ -107,7 +107,7 @@ async fn metadata_source_ended(mut faults: watch::Receiver<Option<SourceFault>>)
     }
 }
 
-/// A broker's start waits for metadata, so it would never complete once the source has ended.
+/// Runs `start`, but fails if the metadata source ends. A starting broker would otherwise wait for metadata forever.
 async fn unless_metadata_ends<T>(
     common: &Common,
     start: impl Future<Output = Result<T, StartupError>>,
@@ -119,12 +119,12 @@ async fn unless_metadata_ends<T>(
     }
 }
 
-/// Starts the roles that `process.roles` names.
+/// Starts the roles that `process.roles` names, or a ZooKeeper-mode broker if it is not set.
 pub async fn start(config: KafkaConfig, threads: &ControllerThreads) -> Result<Node, StartupError> {
     start_in(Environment::of_process(), config, threads).await
 }
 
-/// The same in any environment.
+/// Like [`start`], in the given environment.
 pub async fn start_in(
     environment: Environment,
     mut config: KafkaConfig,
@@ -230,7 +230,7 @@ async fn start_controller(
 }
 
 impl Node {
-    /// What the handlers of the broker role are given.
+    /// The services that the broker's request handlers use. None on a controller-only node.
     pub fn broker(&self) -> Option<&Arc<Broker>> {
         self.broker.as_ref().map(|broker| &broker.services)
     }
@@ -241,7 +241,7 @@ impl Node {
         Some(controller.raft.metadata_log().leader_and_epoch())
     }
 
-    /// Done when the broker role's last log directory has failed.
+    /// Completes when the broker's last log directory has failed.
     async fn storage_lost(&self) {
         match &self.broker {
             Some(broker) => broker.services.replicas.storage_lost().await,
@@ -249,7 +249,7 @@ impl Node {
         }
     }
 
-    /// Brokers first hand leaderships over, then stop serving; the controller goes last.
+    /// Stops the node. The broker first hands over its leaderships if controlled shutdown is enabled. The controller stops last.
     pub async fn shut_down(self) {
         let is_controlled = self.config.controlled_shutdown_enable;
         self.stop_roles(is_controlled).await;
@@ -269,7 +269,7 @@ impl Node {
 
     async fn stop_roles(self, is_controlled: bool) {
         if let Some(broker) = self.broker {
-            // Nobody listening means the heartbeats have ended already.
+            // The send fails only if the heartbeat task has already ended.
             let _ = broker.stop.send(true);
             let _ = broker.heartbeats.await;
             if is_controlled {

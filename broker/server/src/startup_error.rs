@@ -1,4 +1,4 @@
-//! Why a node does not start.
+//! The errors that prevent a node from starting.
 
 use std::path::PathBuf;
 
@@ -10,7 +10,7 @@ use crate::{bootstrap::BootstrapError, lifecycle::LifecycleError, metadata_sourc
 /// Why a node does not start.
 #[derive(Debug, thiserror::Error)]
 pub enum StartupError {
-    /// A log directory is not ours, not formatted, or cannot be used.
+    /// A log directory belongs to another node or cluster, is not formatted, or cannot be used.
     #[error(transparent)]
     Log(#[from] LogError),
     /// A directory without `meta.properties`.
@@ -24,10 +24,10 @@ pub enum StartupError {
     LostProperties {
         /// The directory.
         dir: String,
-        /// What says that the node is not new, and what can be done.
+        /// The evidence that the node is not new, and the remedy.
         what: String,
     },
-    /// A directory of another cluster than the one that was asked for.
+    /// A directory belongs to another cluster than the requested one.
     #[error(
         "{dir} belongs to cluster {found}, but CLUSTER_ID is {wanted}. Nothing was changed. To keep the existing \
          data, set CLUSTER_ID={found}. If the volume is left over from an earlier cluster, delete it together with \
@@ -36,9 +36,9 @@ pub enum StartupError {
     OtherCluster {
         /// The directory.
         dir: String,
-        /// Whose it is.
+        /// The cluster ID in the directory.
         found: String,
-        /// Whose it was to be.
+        /// The requested cluster ID.
         wanted: String,
     },
     /// A broker with the partitions of a ZooKeeper cluster would join a quorum that never had their metadata.
@@ -74,12 +74,12 @@ pub enum StartupError {
         /// Where the metadata log was expected.
         metadata_log: String,
     },
-    /// A directory cannot be made.
+    /// A directory cannot be created.
     #[error("cannot create directory {dir}: {source}")]
     Directory {
         /// The directory.
         dir: String,
-        /// Why.
+        /// The I/O error.
         source: std::io::Error,
     },
     /// A listener cannot be bound.
@@ -87,30 +87,30 @@ pub enum StartupError {
     Bind {
         /// Listener name.
         listener: String,
-        /// Where.
+        /// The address to bind to.
         address: String,
-        /// Why.
+        /// The I/O error.
         source: std::io::Error,
     },
-    /// `bootstrap.checkpoint`.
+    /// `bootstrap.checkpoint` cannot be used.
     #[error(transparent)]
     Bootstrap(#[from] BootstrapError),
-    /// The metadata quorum's storage.
+    /// The Raft node cannot start.
     #[error(transparent)]
     Raft(#[from] kedge_raft::StartError),
-    /// The directory of a controller that was added to a ZooKeeper-mode broker.
+    /// The directory of a controller that was added to a ZooKeeper-mode broker cannot be used.
     #[error(transparent)]
     VoterDirectory(#[from] VoterDirectoryError),
-    /// Registration.
+    /// The broker cannot register.
     #[error(transparent)]
     Lifecycle(#[from] LifecycleError),
     /// The broker's metadata source has ended.
     #[error(transparent)]
     Metadata(#[from] SourceFault),
-    /// What a key of the properties names is not there.
+    /// A config value is invalid, or names something that is missing or unreachable.
     #[error(transparent)]
     Config(#[from] ConfigError),
-    /// Something this version does not do.
+    /// A setting or stored format is unsupported, or cannot be used. The text says why.
     #[error("{0}")]
     Unsupported(String),
 }
@@ -118,7 +118,7 @@ pub enum StartupError {
 /// Why the metadata directory of a controller on a ZooKeeper-mode broker cannot be used.
 #[derive(Debug, thiserror::Error)]
 pub enum VoterDirectoryError {
-    /// A file operation failed, or another process has the directory.
+    /// A file operation failed, or another process has locked the directory.
     #[error(transparent)]
     Storage(#[from] LogError),
     /// There is a metadata log that this voter did not write.
@@ -130,7 +130,7 @@ pub enum VoterDirectoryError {
     /// `metadata.log.dir` or the order of `log.dirs` has changed.
     #[error("this broker's controller has its metadata log in {0}. Set metadata.log.dir to that directory")]
     Elsewhere(PathBuf),
-    /// The node has `process.roles` too early.
+    /// The node has `process.roles` before its migration is finalized.
     #[error(
         "this broker has not seen its migration finalized, so it cannot start with process.roles. Start it with its \
          ZooKeeper-mode properties"

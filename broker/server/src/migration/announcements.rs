@@ -35,7 +35,7 @@ pub(crate) struct Announcer {
 }
 
 impl Announcer {
-    /// Tells every voter until the broker serves. A normal start is over before the first announcement.
+    /// Announces the addresses to every voter until the broker serves clients. A normal startup ends before the first announcement.
     pub(crate) async fn run(self, membership: SharedMembership) {
         let listeners = self.registration.listeners().iter();
         let request = NodeRequest::Announce {

@@ -1,4 +1,4 @@
-//! Passes a controller's commits on to the migration: to its driver, and to the pushes that the driver starts and stops.
+//! Passes a controller's commits to the migration driver, and to the sender of LeaderAndIsr, UpdateMetadata and StopReplica requests.
 
 use std::{collections::BTreeMap, sync::Arc};
 
@@ -35,13 +35,13 @@ impl MigrationCommits {
         }
     }
 
-    /// Names the controller that hears of the replicas which brokers report as offline.
+    /// Sets the controller that is notified of the replicas which brokers report as offline.
     pub(crate) fn attach(&self, controller: ControllerHandle) {
         self.feedback.attach(controller);
     }
 }
 
-// The pushes come first, so that they know every commit on which the driver acts.
+// `pushes` is notified first, so that it has seen every commit on which the driver acts.
 impl CommitListener for MigrationCommits {
     fn activated(&self, controller_epoch: i32, image: &Arc<Image>, position: Position) {
         self.pushes.activated(controller_epoch, image, position);

@@ -20,7 +20,6 @@ pub(crate) enum MissingChroot {
     Leave,
 }
 
-/// See the module.
 pub(crate) struct CurrentEnsemble {
     keys: KeySource,
     missing_chroot: MissingChroot,

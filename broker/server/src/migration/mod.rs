@@ -61,23 +61,23 @@ use crate::{
     quorum::{static_quorum::needs_static_quorum, voters::Voters},
 };
 
-/// How long a broker is waited for when it is asked who it is.
+/// How long a node may take to answer a Describe request.
 const DESCRIBE_TIMEOUT: Duration = Duration::from_secs(2);
-/// How long ZooKeeper may take to let this node in, when that is tried.
+/// How long the connectivity check may take to open a ZooKeeper session and read from it.
 const SESSION_TIMEOUT: Duration = Duration::from_secs(10);
-/// How long a take-over may last: a connection and a multi. Nobody decides meanwhile.
+/// How long the successor may take to claim the controller role (one connection and one multi). Metadata changes are paused meanwhile.
 const TAKE_OVER_TIMEOUT: Duration = Duration::from_secs(10);
-/// Most of the log that is looked through for what a former leader may have written: some seconds of a busy cluster.
+/// How much of the metadata log is searched for changes that a former leader may have written to ZooKeeper: seconds of a busy cluster.
 const LOG_SINCE_MAX_BYTES: usize = 4 * 1024 * 1024;
-/// A voter that has not answered for so long is shown as silent: several heartbeats.
+/// A voter that has not answered for this long, which is several heartbeats, is reported as silent.
 const VOTER_SILENCE_MS: i64 = 5_000;
 
-/// Whether this controller drives a move: `zookeeper.metadata.migration.enable` with `zookeeper.connect`.
+/// Whether this controller has the migration settings: `zookeeper.metadata.migration.enable` and `zookeeper.connect`.
 pub(crate) fn is_enabled(config: &KafkaConfig) -> bool {
     config.zookeeper_metadata_migration_enable && config.zookeeper_connect.is_some()
 }
 
-/// The runtime, which drives whenever this node's controller rules. It runs on the threads of the caller.
+/// Creates the migration runtime, which acts while this node is the active controller. It runs on the caller's tokio runtime.
 pub(crate) fn start(
     config: &Arc<KafkaConfig>,
     voters: &Voters,
@@ -118,7 +118,7 @@ fn run(config: MigrationConfig) -> MigrationHandle {
     let (handle, task) = runtime::start(config);
     tokio::spawn(async move {
         if task.await.is_err_and(|error| error.is_panic()) {
-            // The driver met what must not be lived with: frozen for ever, or two controllers. Another voter takes over.
+            // Continuing could pause metadata changes forever, or leave two active controllers. Another voter takes over instead.
             error!(
                 "[Migration] the migration driver reached an invalid state; this process exits so that another \
                  controller can take over"
@@ -129,7 +129,8 @@ fn run(config: MigrationConfig) -> MigrationHandle {
     handle
 }
 
-/// What the log holds from an offset on, if that is one read: the interval is that between a leader's last mark and its successor.
+/// Returns a function that reads all records from an offset on, or None if one read does not cover them. A new leader uses it for the
+/// records after the last offset that its predecessor stored in ZooKeeper.
 fn log_since(raft: &RaftNode) -> LogSince {
     let raft = raft.clone();
     Arc::new(move |offset| {
@@ -173,7 +174,7 @@ impl QuorumPort for RaftQuorumPort {
 
     fn set_in_zookeeper(&self, broker_ids: BTreeSet<BrokerId>) {
         let handle = self.handle.clone();
-        // If this fails, the term is over, and the next one asks ZooKeeper itself.
+        // This fails only if the controller's term has ended. The next active controller reads ZooKeeper itself.
         tokio::spawn(async move {
             handle
                 .decide_heartbeat(move |_, soft| {
@@ -219,13 +220,13 @@ impl QuorumPort for RaftQuorumPort {
     }
 }
 
-/// Who has not been heard of for long. The leader has heard of itself just now.
+/// The voters that have not answered recently. The leader always counts as having just answered.
 fn silent(voters: &[ReplicaProgress]) -> BTreeSet<BrokerId> {
     let is_silent = |voter: &&ReplicaProgress| voter.last_fetch_age_ms.is_none_or(|age_ms| age_ms > VOTER_SILENCE_MS);
     voters.iter().filter(is_silent).map(|voter| voter.replica_id).collect()
 }
 
-/// The other nodes and ZooKeeper, as this controller reaches them; nodes are asked on connections of their own.
+/// This controller's access to the other nodes and to ZooKeeper. Each request to a node uses a connection of its own.
 pub(crate) struct Nodes {
     pub(crate) cluster_id: String,
     pub(crate) environment: Environment,
@@ -233,7 +234,7 @@ pub(crate) struct Nodes {
     to_brokers: SharedConnector,
     to_controllers: SharedConnector,
     pub(crate) zookeeper: Arc<ControllerZooKeeper>,
-    /// Where the brokers that answered last look for ACLs.
+    /// Where each broker reads its ACLs from, according to the latest Describe responses.
     acl_places: watch::Sender<BTreeMap<BrokerId, Option<String>>>,
     announcements: Announcements,
 }
@@ -257,8 +258,8 @@ impl Nodes {
         }
     }
 
-    /// What is compared with the quorum. A node's file may have changed since the start: to prove other ACLs equal than those that
-    /// brokers would go back to is no proof.
+    /// Returns `place` if the brokers read their ACLs from there too. Their settings may have changed since the migration started, and
+    /// verification proves nothing unless it compares the ACLs that the brokers would use after a rollback.
     pub(crate) fn agreed_place(&self, place: Place) -> Result<Place, String> {
         let brokers = self.acl_places.borrow().clone().into_iter().map(|(id, place)| (format!("broker {id}"), place));
         let problem = acl_places(brokers.chain([("the active controller".to_owned(), place.acl_place())]));
@@ -284,7 +285,7 @@ impl Nodes {
 
     /// Checks that ZooKeeper holds this cluster, and lets this node read the users, which only the znodes' owner may.
     async fn try_zookeeper(&self) -> Option<ClosedWay> {
-        // One that knows no ZooKeeper is not ready, which is said as that.
+        // A controller without a ZooKeeper address is reported as not ready, not as unable to connect.
         self.zookeeper.address()?;
         let closed = |why| ClosedWay { to: "ZooKeeper".to_owned(), why, is_denied: false };
         let place = match self.zookeeper.keys() {
@@ -346,7 +347,7 @@ impl FleetPort for Nodes {
         files.controllers = described.into_iter().filter_map(|(id, answer)| Some((id, answer.ok()?.files))).collect();
         let of_brokers = Ways { controllers: voters.clone(), ..Ways::default() };
         let of_controllers = Ways { controllers: voters.clone(), brokers: brokers.clone(), zookeeper: true };
-        // Who has not answered just now is tried, and not waited for.
+        // Nodes that did not answer just now stay targets of the connectivity check, but are not asked to run it.
         brokers.retain(|id, _| files.brokers.contains_key(id));
         voters.retain(|id, _| files.controllers.contains_key(id));
         (files.closed_to_brokers, files.closed_to_controllers) = tokio::join!(
@@ -397,7 +398,7 @@ impl FleetPort for Nodes {
         highest_stamp: Option<i32>,
         controller_epoch_zk_version: Option<i32>,
     ) -> Result<(), ClaimError> {
-        // A broker that is just starting takes connections and serves none; another one may take over at once.
+        // A starting broker accepts connections but does not answer. Detect that quickly, so that another successor can be chosen.
         let described =
             node_api::call::<_, NodeReply>(&self.to_brokers, address, &NodeRequest::Describe, DESCRIBE_TIMEOUT);
         described.await.map_err(|error| ClaimError::Unavailable(error.to_string()))?;
@@ -405,7 +406,7 @@ impl FleetPort for Nodes {
             NodeRequest::TakeOver { cluster_id: cluster_id.to_owned(), highest_stamp, controller_epoch_zk_version };
         let answer = match highest_stamp {
             Some(_) => node_api::call(&self.to_brokers, address, &request, TAKE_OVER_TIMEOUT).await,
-            // The broker reads every `state` znode for it first.
+            // The broker must first read every partition's `state` znode to find the highest controller epoch.
             None => node_api::call_while_alive(&self.to_brokers, address, &request, TAKE_OVER_TIMEOUT).await,
         };
         match answer {
@@ -420,7 +421,7 @@ impl FleetPort for Nodes {
     }
 }
 
-/// What a controller answers under the node API.
+/// Handles the node API requests of a controller.
 pub(crate) struct ControllerNodeApi {
     pub(crate) node_id: BrokerId,
     pub(crate) is_broker: bool,
@@ -500,7 +501,7 @@ impl ControllerNodeApi {
         NodeReply::refused(&Problem::new(codes::WRONG_ROLE, [place]))
     }
 
-    /// The state of the move, as this node sees it.
+    /// The migration status, as this node sees it.
     pub(crate) fn status(&self) -> MigrationStatus {
         if let Some(migration) = self.migration.get() {
             return migration.status();
@@ -518,7 +519,7 @@ impl ControllerNodeApi {
         runtime::idle_status(&log.image(), node)
     }
 
-    /// In Apache Kafka, removing the migration flag finalizes a migration. Here it only stops the mirror.
+    /// In Apache Kafka, removing the migration flag finalizes a migration. Here it only stops dual-write.
     pub(crate) async fn warn_if_flag_is_missing(self: Arc<Self>) {
         if self.migration.get().is_some() {
             return;
@@ -536,7 +537,7 @@ impl ControllerNodeApi {
         }
     }
 
-    /// [`ControllerNodeApi::status`] as a document.
+    /// [`ControllerNodeApi::status`] as JSON.
     pub(crate) fn status_json(&self, shows_principals: bool) -> String {
         let mut status = self.status();
         if !shows_principals {
@@ -545,7 +546,7 @@ impl ControllerNodeApi {
         serde_json::to_string(&status).expect("a status has string keys only")
     }
 
-    /// The same for `/metrics`.
+    /// The migration status for `/metrics`.
     pub(crate) fn metrics(&self) -> MigrationView {
         let status = self.status();
         let (brokers_on_log, brokers) = status.brokers_on_the_log();
@@ -612,7 +613,7 @@ mod tests {
         }
     }
 
-    /// One that died three minutes ago was among `3 voters, all ready`.
+    /// A voter that died three minutes ago is still registered, but must not be reported as ready.
     #[test]
     fn a_voter_that_does_not_answer_is_silent_whatever_it_registered() {
         let voter = |replica_id, last_fetch_age_ms| ReplicaProgress {
@@ -643,7 +644,7 @@ mod tests {
         nodes.transfer("10.0.0.2:9092", "cluster", Some(1), None).await.expect_err("it has next to nothing to do");
     }
 
-    /// A successor that was killed and is just starting kept the cluster without a controller for half a minute.
+    /// The cluster has no active controller while the quorum waits for a successor that is restarting.
     #[tokio::test(start_paused = true)]
     async fn a_successor_that_does_not_serve_is_given_up_soon() {
         let listener = TcpListener::bind("127.0.0.1:0").await.expect("a port");

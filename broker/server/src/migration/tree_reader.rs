@@ -17,14 +17,14 @@ use tokio::sync::Mutex;
 
 use super::{Nodes, current_ensemble::KeySource};
 
-/// How long the second reader begins anew after a pass that failed.
+/// How long the second reader keeps retrying after a failed read.
 const TREE_TIMEOUT: Duration = Duration::from_secs(20);
 
-/// The second reader on the same ensemble, with a client and code of its own.
+/// Reads the same ensemble as dual-write, but with its own client and decoding.
 pub(crate) struct TreeReader {
     nodes: Arc<Nodes>,
     keys: KeySource,
-    /// The second reader finds passwords as they stand in the tree.
+    /// Decodes passwords, which the second reader returns encrypted, as they are stored in ZooKeeper.
     encoder: Arc<PasswordEncoder>,
     followed: Mutex<FollowedTree>,
 }
@@ -46,7 +46,7 @@ impl TreeReader {
     fn decoded(&self, mut summary: TreeSummary) -> TreeSummary {
         let values = summary.broker_configs.values_mut().flat_map(BTreeMap::values_mut);
         for value in values.filter(|value| is_encoded(value)) {
-            // One that cannot be decoded is a difference, and is shown as that.
+            // A password that cannot be decoded stays as it is, and is reported as a difference.
             if let Ok(password) = self.encoder.decode(value) {
                 *value = password.reveal().to_owned();
             }
@@ -89,7 +89,7 @@ impl SecondReader for TreeReader {
     }
 
     fn forget(&self) {
-        // One that is being read is forgotten after the next attempt.
+        // If a read is in progress, the cached znodes are dropped after the next attempt instead.
         if let Ok(mut followed) = self.followed.try_lock() {
             *followed = FollowedTree::default();
         }

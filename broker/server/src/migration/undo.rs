@@ -34,7 +34,7 @@ use crate::{
     security::node_keys::{ZooKeeperKeys, zookeeper_access},
 };
 
-/// The longest time between two looks at the metadata log, should it not grow.
+/// The longest time between two checks of the metadata log while it does not grow.
 const IDLE: Duration = Duration::from_secs(1);
 
 /// The ZooKeeper of a controller: that of the last undo, or else that of its migration settings.
@@ -88,14 +88,14 @@ impl ControllerZooKeeper {
     }
 }
 
-/// Opens the mirror and the second reader for a ZooKeeper.
+/// Opens the dual-write [`Mirror`] and the second reader for a ZooKeeper ensemble.
 pub(crate) struct Ensembles {
     pub(crate) nodes: Arc<Nodes>,
     pub(crate) log_since: LogSince,
 }
 
 impl Ensembles {
-    /// For the ZooKeeper of the properties file.
+    /// Opens both for the ensemble that the properties file names.
     pub(crate) fn configured(&self) -> (Arc<dyn Mirror>, Arc<dyn SecondReader>) {
         let keys = self.nodes.zookeeper.configured.clone();
         self.both(Arc::new(move || Ok(keys.clone())), MissingChroot::Leave)
@@ -119,7 +119,7 @@ impl UndoPort for Ensembles {
     fn open(&self, undo: &UndoFacts) -> (Arc<dyn Mirror>, Arc<dyn SecondReader>) {
         let zookeeper = &self.nodes.zookeeper;
         let connect = undo.connect_for(zookeeper.config.zookeeper_connect.as_deref());
-        // An address from the properties file has not been checked.
+        // Create a missing chroot only at the undo's own address. One from the properties file has not been checked.
         let missing_chroot =
             if connect == undo.zookeeper_connect { MissingChroot::Create } else { MissingChroot::Leave };
         self.both(zookeeper.source(connect), missing_chroot)

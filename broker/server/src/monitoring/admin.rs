@@ -30,7 +30,7 @@ use crate::{
 /// Kafka's BrokerState UNKNOWN.
 const NO_BROKER_STATE: u8 = 127;
 
-/// `/metrics`, `/healthz` and the probes of `kedge.admin.listen`.
+/// Serves `/metrics`, `/healthz`, the probes and the dashboard on `kedge.admin.listen`, if that is set.
 pub(crate) async fn start(
     config: &KafkaConfig,
     cluster_id: &str,
@@ -66,7 +66,7 @@ pub(crate) async fn start(
     registry.add(move |page| certificates.collect(clock.now_ms(), page));
     let requests = common.requests.clone();
     registry.add(move |page| metrics::collect_requests(&requests, page));
-    // A broker in ZooKeeper mode may be the controller there, and a voter of the quorum too.
+    // A ZooKeeper-mode broker can be both the ZooKeeper controller and a voter of the quorum.
     let in_tree = zookeeper.map(|parts| parts.controller.clone());
     let in_quorum = controller.clone();
     let own_controllers = move || -> Vec<ControllerHandle> {
@@ -136,7 +136,7 @@ fn known_controllers(config: &KafkaConfig, common: &Common, zookeeper: Option<&Z
     Arc::new(move || (addresses.clone(), connector.clone()))
 }
 
-/// Whether every role that the node has does its part, so that another node may be stopped.
+/// The probe for rolling restarts: whether every role of this node is working, so that the next node may be stopped.
 fn serving(
     broker: Option<&RunningBroker>,
     controller: CurrentController,
@@ -163,14 +163,14 @@ fn serving(
     })
 }
 
-/// Clients find the broker, and each of its replicas was in sync once since the start. One that lags later does not take it away from
-/// them: all brokers would be gone at the first slow disk.
+/// A broker is ready if it is running and unfenced, and its replicas have been in sync once since startup. A replica that lags later does
+/// not count: one slow disk would otherwise make all brokers unready, and hide them from clients.
 fn broker_serves(state: BrokerState, image: &Image, broker_id: BrokerId, has_been_in_sync: &AtomicBool) -> Health {
     let is_fenced = image.cluster.brokers.get(&broker_id).is_none_or(|broker| broker.fenced);
     let partitions = || image.topics.by_id.values().flat_map(|topic| topic.partitions.values());
     let behind = match has_been_in_sync.load(Ordering::Relaxed) || is_fenced {
         true => 0,
-        // Nobody can be in sync with a leader that is not there, and a replica that is still being moved here may take hours.
+        // Skip partitions without a leader, which no replica can catch up with, and replicas being added, which may take hours.
         false => partitions()
             .filter(|partition| partition.leader >= 0 && partition.replicas.contains(&broker_id))
             .filter(|partition| !partition.isr.contains(&broker_id) && !partition.adding_replicas.contains(&broker_id))
@@ -193,7 +193,7 @@ fn voter(raft: &RaftNode) -> VoterView {
     VoterView { state, leader_id, voted_for, epoch, log_end_offset: log.high_watermark() }
 }
 
-/// A voter that waits for the others is as it should be: whoever starts nodes one after the other asks it before the next is started.
+/// A voter is healthy even without a leader. A tool that starts nodes one by one checks each before it starts the next.
 fn controller_health(stopped: Option<String>, leader_id: Option<BrokerId>) -> Health {
     let reason = match (&stopped, leader_id) {
         (Some(problem), _) => format!("controller, its metadata log has failed: {problem}"),
@@ -250,7 +250,7 @@ mod tests {
         image
     }
 
-    /// A rolling update went on while the broker before was still copying: partitions went offline.
+    /// If a rolling update continues while the previous broker is still catching up, partitions go offline.
     #[test]
     fn a_broker_serves_once_its_replicas_were_in_sync() {
         let latch = AtomicBool::new(false);

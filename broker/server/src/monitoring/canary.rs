@@ -1,4 +1,4 @@
-//! Runs the canary while this node is the active controller of a migration that wants one.
+//! Runs the canary while this node is the active controller of a migration that has it enabled.
 
 use std::time::Duration;
 
@@ -7,10 +7,10 @@ use tokio::time::sleep;
 
 use crate::roles::controller::CurrentController;
 
-/// The time between two looks at whether the canary is wanted.
+/// How often to check whether the canary should run.
 const IDLE: Duration = Duration::from_secs(1);
 
-/// Must run on the serving threads. On the migration's own, a long copy would count as the brokers' latency.
+/// Must run on the serving threads. On the migration's threads, a long metadata copy would be measured as broker latency.
 pub(crate) async fn run_when_wanted(mut controller: CurrentController, connector: SharedConnector, clock: SharedClock) {
     loop {
         let migration = match controller.wait_for(Option::is_some).await {

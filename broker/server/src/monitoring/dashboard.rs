@@ -1,7 +1,7 @@
-//! The content of `/ui`. A node that is not the active controller asks that one for the status, with its own credentials.
+//! The content of `/ui`. A node that is not the active controller fetches the status from it, with the node's own credentials.
 //!
 //! The admin port has no authentication, so requests for the page must not multiply the load on the controller. One task fetches the
-//! status, only while somebody looks, and all viewers share the result.
+//! status, only while the page is being viewed, and all viewers share the result.
 
 use std::{sync::Arc, time::Duration};
 

@@ -14,14 +14,14 @@ use kedge_protocol::Uuid;
 use kedge_raft::WriteThread;
 use kedge_zookeeper::{follow::FollowedConnector, zk::ZkConnector};
 
-/// See the module.
+/// The clock, file system, network and other outside dependencies of a node.
 #[derive(Clone)]
 pub struct Environment {
-    /// The time of day.
+    /// The wall clock.
     pub clock: SharedClock,
     /// Holds the logs.
     pub file_system: Arc<dyn FileSystem>,
-    /// Draws the ids of the process, its directories and its group members.
+    /// Generates the IDs of the process, its directories and its group members.
     pub new_id: fn() -> Uuid,
     /// Creates the random source of a controller. A process may start several controllers, and no two may draw the same numbers.
     pub new_random: Arc<dyn Fn() -> BoxedRandom + Send + Sync>,
@@ -50,7 +50,7 @@ impl Environment {
         }
     }
 
-    /// The way to ZooKeeper: `configured`, unless it is replaced.
+    /// The ZooKeeper connector: `configured`, unless the environment replaces it.
     pub(crate) fn zookeeper_or(&self, configured: impl ZkConnector + 'static) -> Arc<dyn ZkConnector> {
         match &self.zookeeper {
             Some(replacement) => replacement.clone(),
@@ -58,7 +58,7 @@ impl Environment {
         }
     }
 
-    /// The same for those who also follow the changes of the tree.
+    /// Like [`Self::zookeeper_or`], for callers that also watch the znodes for changes.
     pub(crate) fn followed_zookeeper_or(
         &self,
         configured: impl FollowedConnector + 'static,

@@ -1,4 +1,4 @@
-//! Binds a node's listeners, and starts to serve on them. A role binds early, so that a port in use fails the start at once.
+//! Binds a node's listeners, and serves requests on them. A role binds early, so that a port in use fails the startup at once.
 
 use std::time::Duration;
 
@@ -55,7 +55,7 @@ pub(crate) fn serve(
         requests: common.requests.clone(),
         clock: common.clock.clone(),
         authorizer: if is_controller { &common.controller_authorizer } else { &common.broker_authorizer }.decider(),
-        // Who talks to controllers does it for the cluster, or is throttled by its broker.
+        // Client quotas do not apply to controllers. A request there is either internal, or was throttled by the forwarding broker.
         quotas: if is_controller { settings::quotas(config) } else { common.quotas.clone() },
     };
     listener::start(socket, shared).map_err(|source| StartupError::Bind {

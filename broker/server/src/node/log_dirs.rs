@@ -14,13 +14,13 @@ use tracing::{info, warn};
 
 use crate::{settings, startup_error::StartupError};
 
-/// Formats the directories of a node that holds no partition yet, for `wanted` or for a cluster of its own. One that is formatted stays
-/// as it is, and has to be of that cluster.
+/// Formats the directories of a node that has no partitions yet, with the cluster ID `wanted`, or else the stored or a new one. A formatted
+/// directory is left unchanged, and must belong to `wanted` if that is given.
 pub(crate) fn format_if_new(config: &KafkaConfig, wanted: Option<&str>) -> Result<(), StartupError> {
     let dirs = settings::all_dirs(config);
     let mut stored = None;
     for dir in &dirs {
-        // One that cannot be read was there before, too.
+        // An unreadable `meta.properties` also shows that the node is not new.
         let Ok(properties) = MetaProperties::read(&OsFileSystem, dir) else { return Ok(()) };
         let found = properties.and_then(|properties| properties.cluster_id);
         if let (Some(found), Some(wanted)) = (&found, wanted)
@@ -72,7 +72,7 @@ pub(crate) fn holds_logs(dir: &Path) -> bool {
     partition_names(dir).is_ok_and(|mut names| names.next().is_some())
 }
 
-/// What log directories say of their node; nothing if they are new. One that cannot be read is named and left out: it will be offline.
+/// Reads each directory's `meta.properties`, which a new one lacks. An unreadable directory is logged and skipped: it will be offline.
 pub(crate) fn meta_properties(dirs: &[PathBuf]) -> Vec<(PathBuf, Option<MetaProperties>)> {
     let read = |dir: &PathBuf| match MetaProperties::read(&OsFileSystem, dir) {
         Ok(properties) => Some((dir.clone(), properties)),
@@ -84,9 +84,9 @@ pub(crate) fn meta_properties(dirs: &[PathBuf]) -> Vec<(PathBuf, Option<MetaProp
     dirs.iter().filter_map(read).collect()
 }
 
-/// The cluster id all log directories agree on; unformatted ones are refused, as Apache does in KRaft mode.
+/// The cluster ID that all log directories agree on. An unformatted directory is an error, as in Apache Kafka in KRaft mode.
 pub(crate) fn cluster_id(config: &KafkaConfig) -> Result<String, StartupError> {
-    // Nothing goes on without the metadata log.
+    // Unlike the other directories, that of the metadata log must be readable.
     MetaProperties::read(&OsFileSystem, &config.metadata_log_dir)?;
     let dirs = meta_properties(&settings::all_dirs(config));
     let stored = dirs.iter().find_map(|(_, properties)| properties.as_ref()?.cluster_id.clone());
@@ -100,8 +100,8 @@ pub(crate) fn cluster_id(config: &KafkaConfig) -> Result<String, StartupError> {
     stored.ok_or_else(|| StartupError::NotFormatted(config.metadata_log_dir.display().to_string()))
 }
 
-/// Formatting is right for a new node. One that has been in use misses a disk, or a file, and another cluster id would part it from its
-/// records.
+/// The error for a directory without `meta.properties`. Only a new node should be formatted. A node that has been in use has lost a disk or
+/// the file, and a new cluster ID would cut it off from its records.
 fn not_formatted(dir: &Path, stored: Option<&str>) -> StartupError {
     let name = dir.display().to_string();
     let what = match stored {
@@ -128,7 +128,7 @@ pub(crate) fn directory_id(config: &KafkaConfig) -> Result<Uuid, StartupError> {
 mod tests {
     use super::*;
 
-    /// A node without a file whose directories have lost their `meta.properties`, became a new cluster over the old records.
+    /// Directories that have lost their `meta.properties` must not become a new cluster on top of the old records.
     #[test]
     fn only_new_directories_are_formatted_without_being_asked() {
         let root = tempfile::tempdir().unwrap();
@@ -147,7 +147,7 @@ mod tests {
         format_if_new(&config, None).unwrap();
         let formatted = cluster_id(&config).unwrap();
 
-        // A container's volume that another cluster has left.
+        // A container volume that is left over from another cluster.
         let told = format_if_new(&config, Some("ours")).unwrap_err().to_string();
         assert!(told.contains(&formatted) && told.contains("CLUSTER_ID is ours"), "{told}");
         format_if_new(&config, Some(&formatted)).unwrap();

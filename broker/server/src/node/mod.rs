@@ -38,15 +38,15 @@ pub(crate) struct Common {
     pub(crate) certificates: Arc<Certificates>,
     pub(crate) budget: FrameBudget,
     pub(crate) requests: Arc<RequestMetrics>,
-    /// Connections of the broker's listeners, and of the controller's: clients must not use up what voters need.
+    /// Connection counts, separate for the broker's and the controller's listeners, so that clients cannot use up the voters' connections.
     pub(crate) broker_census: Arc<Census>,
     pub(crate) controller_census: Arc<Census>,
-    /// Who decides on the listeners of either role: each follows the ACLs where its role reads metadata.
+    /// The authorizer of each role's listeners. Each takes its ACLs from that role's metadata source.
     pub(crate) broker_authorizer: RoleAuthorizer,
     pub(crate) controller_authorizer: RoleAuthorizer,
-    /// What clients may take of the broker.
+    /// The broker's client quotas.
     pub(crate) quotas: Arc<Quotas>,
-    /// What this process registers its broker as.
+    /// The incarnation ID with which this process registers its broker.
     pub(crate) incarnation_id: Uuid,
     /// Set while the broker does not follow the metadata log.
     pub(crate) metadata_fault: watch::Sender<Option<SourceFault>>,
@@ -66,7 +66,7 @@ impl Common {
     }
 }
 
-/// What every kind of node says of itself in the same way; the caller adds what differs.
+/// The part of a node's description that is the same for all roles. The caller adds the rest.
 pub(crate) fn description(node_id: BrokerId, cluster_id: &str, started_ms: TimestampMs) -> NodeDescription {
     NodeDescription {
         node_id,

@@ -1,8 +1,8 @@
-//! The threads of a node: those that serve, and a controller's own.
+//! The threads of a node: one runtime that serves requests, and a separate one for the controller.
 //!
-//! A controller reads, decides and announces in steps as large as the cluster, and a thread that is at one looks at no socket. So on a
-//! broker it runs apart, and costs a producer no more than another program on the machine would. On a node that is nothing but a
-//! controller the move does, and the quorum's heartbeats go on while it decodes and compares a whole tree.
+//! A controller's work grows with the cluster, and a thread that is busy with it polls no socket. So on a broker, the controller has its
+//! own runtime, and delays a producer no more than another program would. On a controller-only node the migration uses that runtime
+//! instead, so that the quorum's heartbeats continue while it decodes and compares all znodes.
 
 use std::{future::poll_fn, io, num::NonZero, pin::pin, time::Duration};
 
@@ -10,45 +10,45 @@ use kedge_metadata_state::BrokerId;
 use tokio::runtime::{Builder, Handle, Runtime};
 use tracing::info;
 
-/// How long the threads of a stopped node may take to end. They have nothing left to do but what they are at.
+/// How long the threads of a stopped node may take to finish their current work.
 const GRACE: Duration = Duration::from_secs(10);
 /// A controller decides in one task; the other threads replicate and send what it has decided.
 const CONTROLLER_THREADS_MAX: usize = 4;
 
-/// How a node that had started came to its end.
+/// How a node stopped.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Ending {
-    /// It was told to stop, and did so in order. [`Threads::end`] says so.
+    /// It was asked to stop, and shut down cleanly. [`Threads::end`] logs that.
     Stopped(BrokerId),
-    /// It was told to stop before it served.
+    /// It was asked to stop before its startup was complete.
     Abandoned,
-    /// Its metadata log, its metadata source or its last log directory has failed; the log says which. The process must end now, as
-    /// Apache's does: a node that lives on without them looks alive and does nothing.
+    /// Its metadata log, its metadata source or its last log directory has failed, and the cause is logged. The process must exit now, as
+    /// Apache Kafka does. Otherwise the node would look alive but do nothing.
     Failed,
 }
 
 /// The tokio runtimes of a node.
 #[derive(Debug)]
 pub struct Threads {
-    /// Where everything else runs.
+    /// Runs everything that is not on the controller's runtime.
     pub serving: Runtime,
     controller: Runtime,
 }
 
 impl Threads {
-    /// Starts them.
+    /// Starts both runtimes.
     pub fn start() -> io::Result<Threads> {
         let serving = Builder::new_multi_thread().enable_all().build()?;
         Ok(Threads { serving, controller: controller_runtime("controller")? })
     }
 
-    /// A controller's own.
+    /// A handle to the controller's runtime.
     pub fn of_controller(&self) -> ControllerThreads {
         ControllerThreads(self.controller.handle().clone())
     }
 
-    /// Ends them, and says last of all that an orderly stop is complete: scripts wait for that line, and then take the directories away.
-    /// Nothing of the node runs any more by then.
+    /// Shuts the runtimes down, and only then logs that a clean shutdown is complete. Scripts wait for that line before they remove the
+    /// directories, so no task of the node may still be running.
     pub fn end(self, ending: Ending) {
         let runtimes = [self.serving, self.controller].into_iter();
         match ending {
@@ -56,7 +56,7 @@ impl Threads {
                 runtimes.for_each(|runtime| runtime.shutdown_timeout(GRACE));
                 info!("[KafkaServer id={node_id}] shut down completed");
             }
-            // A thread that hangs on a failed disk must not keep the process.
+            // A thread that hangs on a failed disk must not keep the process from exiting.
             Ending::Failed | Ending::Abandoned => runtimes.for_each(Runtime::shutdown_background),
         }
     }
@@ -90,7 +90,7 @@ impl Drop for OwnThreads {
     }
 }
 
-/// See [`Threads::of_controller`].
+/// A handle to the runtime of a controller. See [`Threads::of_controller`].
 #[derive(Clone, Debug)]
 pub struct ControllerThreads(Handle);
 
@@ -100,7 +100,7 @@ impl ControllerThreads {
         ControllerThreads(Handle::current())
     }
 
-    /// Runs `start` here. The tasks, sockets and timers that it makes are the controller's.
+    /// Polls `start` in the context of this runtime, so that the tasks, sockets and timers that it creates belong to this runtime.
     pub(crate) async fn adopt<T>(&self, start: impl Future<Output = T>) -> T {
         let mut start = pin!(start);
         poll_fn(|context| {
@@ -119,7 +119,7 @@ mod tests {
 
     use super::*;
 
-    /// In a third of all stops a task of the node wrote another line, or still held a file.
+    /// A task that is still running could log another line, or keep a file open.
     #[test]
     fn nothing_of_the_node_runs_once_its_end_is_told() {
         let lines = LinesForTest::default();

@@ -1,4 +1,4 @@
-//! A node never starts a new metadata log beside existing partitions, and a ZooKeeper-mode broker never joins one without a migration.
+//! Prevents a new metadata log beside existing partitions, and keeps a ZooKeeper-mode broker from joining a quorum without a migration.
 //!
 //! An empty log knows none of their topics, so the broker would set them all aside as strays. The one exception is a voter that lost
 //! its metadata log and gets it back from the other voters.
@@ -33,7 +33,7 @@ use crate::{
 const METADATA_LOG: &str = "__cluster_metadata-0";
 /// The directory of a Kedge voter's Raft log, inside [`METADATA_LOG`].
 const RAFT_LOG: &str = "kedge-raft";
-/// The file that a passive voter has in place of it.
+/// The file that a passive voter has instead of the Raft log.
 const PASSIVE_VOTER_FILE: &str = "kedge-passive";
 const FIRST_VERSION_WITH_FEATURES: i16 = 3;
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(5);
@@ -44,7 +44,7 @@ const RETRY_INTERVAL: Duration = Duration::from_millis(500);
 pub(crate) enum Origin {
     /// A ZooKeeper-mode broker and voter that has seen its migration finalized.
     Migrated,
-    /// Anything else, or nothing.
+    /// Any other node, including a new one.
     Other,
 }
 
@@ -68,7 +68,7 @@ pub(crate) async fn check(
         return Err(StartupError::PartitionsOfZooKeeper { partition });
     }
     if has_records(&metadata_log)? {
-        // Apache Kafka wrote it, and it is taken over.
+        // Apache Kafka wrote this log, and Kedge takes it over.
         return Ok(());
     }
     let is_standalone = voters::initial(config)?.is_some_and(|voters| voters.iter().len() == 1);
@@ -116,7 +116,7 @@ fn is_unrelated(image: &Image, broker_id: BrokerId, logs: &LogManager) -> bool {
         && !topic_ids.any(|topic_id| image.topics.by_id.contains_key(&topic_id))
 }
 
-/// The names in a directory and whether each is a directory; none if there is no such directory.
+/// The directory of any one partition in `dirs`, other than the metadata log.
 fn first_partition(dirs: &[PathBuf]) -> Result<Option<PathBuf>, LogError> {
     for dir in dirs {
         if let Some(name) = partition_names(dir)?.find(|name| name != METADATA_LOG) {

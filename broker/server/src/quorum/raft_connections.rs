@@ -18,7 +18,7 @@ use parking_lot::Mutex;
 
 use self::kafka_requests::Sender;
 
-/// A body is one byte that says which RPC, then the RPC.
+/// The first byte of `body` identifies the RPC, and the rest is its request.
 pub(crate) async fn handle_raft_rpc(node: RaftNode, body: Bytes) -> Result<Bytes, InvalidRequest> {
     let rpc = match body.first() {
         Some(0) => RaftRpc::Append,
@@ -31,7 +31,6 @@ pub(crate) async fn handle_raft_rpc(node: RaftNode, body: Bytes) -> Result<Bytes
     Ok(node.handle_rpc(rpc, body.slice(1..)).await)
 }
 
-/// What a connection is used for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum Purpose {
     Kedge(RaftRpc),
@@ -43,8 +42,8 @@ pub(crate) struct RaftConnections {
     connector: SharedConnector,
     sender: Sender,
     voters: BTreeMap<BrokerId, String>,
-    /// A call takes its connection out. One that is dropped half-way then leaves no connection whose next response is another call's,
-    /// and no call waits for one that hangs.
+    /// A call removes its connection from this map. A cancelled call therefore leaves no connection with an unread response, and no call
+    /// waits for another that hangs.
     idle: Mutex<BTreeMap<(Peer, Purpose), NodeConnection>>,
 }
 

@@ -1,4 +1,4 @@
-//! KIP-919: a controller makes itself known to the active one, until the metadata says so; again whenever they do not agree.
+//! Registers this controller with the active controller (KIP-919), and retries whenever the registration in the metadata differs.
 
 use std::{sync::Arc, time::Duration};
 
@@ -22,12 +22,12 @@ use tracing::{debug, info, warn};
 use super::voters::{Voters, own_endpoint};
 use crate::settings;
 
-/// Pause between two looks at the metadata.
+/// How often the registration is checked.
 const LOOK_INTERVAL: Duration = Duration::from_millis(500);
-/// The same once the controller is known.
+/// How often it is checked once it is up to date.
 const KNOWN_INTERVAL: Duration = Duration::from_secs(10);
 
-/// This process as a controller. The address is the one that it advertises.
+/// This controller's registration, with its advertised address.
 pub(crate) fn own(config: &KafkaConfig, listener: &ListenerConfig, incarnation_id: Uuid) -> ControllerRegistration {
     let (host, port) = match own_endpoint(config) {
         Some(endpoint) => (endpoint.host, endpoint.port),
@@ -64,7 +64,7 @@ pub(crate) async fn keep_registered(
         if raft.stopped().is_some() {
             return;
         }
-        // The registration of a removed voter is the active controller's to keep.
+        // The active controller maintains the registration of a removed voter.
         if !raft.is_voter() {
             continue;
         }

@@ -1,4 +1,4 @@
-//! Keeps a migration and a dynamic quorum apart.
+//! Prevents a migration and an upgrade to a dynamic quorum from running at the same time.
 //!
 //! The upgrade to `kraft.version` 1 is a change of Raft's membership, so it does not pass through the controller's queue as an undo
 //! does. Instead, each of the two first makes itself visible, and then looks for the other. At least one of them sees the other and stops.

@@ -20,17 +20,17 @@ use crate::startup_error::StartupError;
 /// Returns the addresses of the controllers that the node knows at the moment, and how it connects to them.
 pub(crate) type KnownControllers = Arc<dyn Fn() -> (Vec<String>, SharedConnector) + Send + Sync>;
 
-/// How often the active controller looks for registrations of removed voters that an interrupted change has left.
+/// How often the active controller checks for registrations of removed voters, which an interrupted voter change can leave behind.
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 /// The pause while the leader is not the active controller yet.
 const RETRY_INTERVAL: Duration = Duration::from_millis(20);
 
-/// See the module. Cheap to clone.
+/// The current voters of the quorum. Cheap to clone.
 #[derive(Clone)]
 pub(crate) struct Voters {
     raft: RaftNode,
     configured: Arc<BTreeMap<BrokerId, VoterEndpoint>>,
-    /// `kedge migrate prepare` has added them to ZooKeeper-mode brokers.
+    /// Whether the voters run on ZooKeeper-mode brokers, where `kedge migrate prepare` has added them.
     pub(crate) is_on_brokers: bool,
     pub(crate) upgrades: Upgrades,
 }
@@ -96,7 +96,7 @@ impl Voters {
     pub(crate) async fn keep_recorded(self, controller: ControllerHandle) {
         while self.raft.stopped().is_none() {
             let is_unrecorded = self.raft.wait_for_unrecorded_voters(CHECK_INTERVAL).await;
-            // First, so that it is done when the operator's command returns.
+            // Do this first, so that it is complete when the operator's command returns.
             self.unblock_upgrades(&controller).await;
             if is_unrecorded && !controller.record_voters().await {
                 tokio::time::sleep(RETRY_INTERVAL).await;

@@ -1,4 +1,4 @@
-//! Spreading the cluster, on this node: what the properties file says of it, and what a controller asks a broker.
+//! Connects automatic rebalancing to this node: its settings from the properties file, and the traffic figures that a broker reports.
 
 use kedge_balance::{
     Orders,
@@ -33,7 +33,7 @@ pub(crate) fn start(config: &KafkaConfig, controller: &ControllerHandle, common:
     })
 }
 
-/// What clients have written to the partitions that are led here, and read from them.
+/// The bytes that clients have produced to and fetched from each partition that this broker leads.
 pub(crate) fn traffic(replicas: &ReplicaManager) -> Told {
     let mut counted = Counted::new();
     for partition in replicas.traffic() {

@@ -1,4 +1,4 @@
-//! The broker role on a quorum.
+//! Starts the broker role of a KRaft node. A ZooKeeper-mode broker reuses most of these steps.
 
 use std::{future::ready, sync::Arc, time::Duration};
 
@@ -58,7 +58,6 @@ use crate::{
 /// How long a controller may take to act on an expired session.
 const EXPIRY_DELAY: Duration = Duration::from_secs(3);
 
-/// A running broker.
 pub(crate) struct RunningBroker {
     pub(crate) services: Arc<Broker>,
     pub(crate) lifecycle: Arc<Lifecycle>,
@@ -71,7 +70,7 @@ pub(crate) struct RunningBroker {
 }
 
 impl RunningBroker {
-    /// Waits until no dead broker can be left as the last member of an ISR. Returns false if a session was not enough.
+    /// Waits until no dead broker can be left as the last member of an ISR. Returns false if that takes longer than a session timeout.
     pub(crate) async fn await_isr_peers(&self) -> bool {
         let Broker { broker_id, config, image, .. } = &*self.services;
         let session_timeout_ms = match image.load().stamp.authority {
@@ -128,7 +127,7 @@ pub(crate) async fn start(
     new_metadata_log::check_broker(config.node_id, &lifecycle).await?;
     lifecycle.register(&own).await?;
     lifecycle.catch_up().await;
-    // The first image opens this broker's partitions; only then may it say that it is ready.
+    // The first image opens this broker's partitions. Only then may the broker ask to be unfenced.
     let _ = loaded.wait_for(|loaded| *loaded).await;
     services.replicas.start_background();
     let mut listeners = Vec::new();
@@ -146,8 +145,8 @@ pub(crate) async fn start(
     Ok(RunningBroker { services, lifecycle, connector, listeners, stop, heartbeats, publisher })
 }
 
-/// Becomes true when the broker has its first roles and its own metadata lists it as alive. Clients must wait until then: librdkafka
-/// forgets a broker that a Metadata response omits, even the one that sent it.
+/// Becomes true when the broker has applied its first metadata and is unfenced in it. Clients must wait until then: librdkafka forgets a
+/// broker that a Metadata response omits, even the one that sent it.
 pub(crate) fn when_listed(services: &Broker, mut loaded: watch::Receiver<bool>) -> watch::Receiver<bool> {
     let (sender, receiver) = watch::channel(false);
     let broker_id = services.broker_id;
@@ -161,7 +160,7 @@ pub(crate) fn when_listed(services: &Broker, mut loaded: watch::Receiver<bool>) 
     receiver
 }
 
-/// What handlers are given, whatever the broker follows.
+/// Creates the services that the request handlers use, in either mode.
 pub(crate) fn services(
     config: &Arc<KafkaConfig>,
     cluster_id: &str,
@@ -196,7 +195,7 @@ pub(crate) fn services(
     })
 }
 
-/// Publishes what `source` tells, for the life of the node. Sets `is_loaded` when the broker has its first roles.
+/// Publishes the metadata from `source` for the life of the node. Sets `is_loaded` when the broker has applied its first metadata.
 pub(crate) fn follow(
     services: &Broker,
     common: &Common,
@@ -219,7 +218,7 @@ pub(crate) fn follow(
     tokio::spawn(publisher.follow(source))
 }
 
-/// Who this node is, for the controllers of a move that has ended: it has never been anything else, so there is nothing to order.
+/// Serves the node API of a broker with `process.roles`. It only reports on itself, and refuses the migration commands.
 fn serve_description(apis: &mut ApiTable, services: &Arc<Broker>, census: Arc<Census>, started_ms: TimestampMs) {
     let services = services.clone();
     serve_node_api(apis, move |request, _| {
@@ -255,7 +254,7 @@ fn describe(services: &Broker, started_ms: TimestampMs) -> NodeDescription {
     }
 }
 
-/// A broker's life, whatever it follows: it has not registered yet.
+/// Creates the lifecycle of a broker that has not registered yet, in either mode.
 pub(crate) fn lifecycle(config: &KafkaConfig, services: &Broker, registration_timeout: Duration) -> Arc<Lifecycle> {
     Arc::new(Lifecycle {
         link: services.link.clone(),
@@ -267,14 +266,14 @@ pub(crate) fn lifecycle(config: &KafkaConfig, services: &Broker, registration_ti
     })
 }
 
-/// Heartbeats until they are stopped.
+/// Starts the heartbeat task. The returned sender stops it.
 pub(crate) fn stay_alive(lifecycle: &Arc<Lifecycle>) -> (watch::Sender<bool>, JoinHandle<()>) {
     let (stop, stopping) = watch::channel(false);
     let lifecycle = lifecycle.clone();
     (stop, tokio::spawn(async move { lifecycle.stay_alive(stopping).await }))
 }
 
-/// On a thread of its own: after a crash it may take minutes, and the process must hear a signal meanwhile.
+/// Opens the logs on a separate thread: recovery after a crash may take minutes, and the process must handle signals meanwhile.
 pub(crate) async fn open_logs(config: &KafkaConfig, common: &Common) -> Result<LogManager, StartupError> {
     let (settings, clock) = (settings::log_manager(config), common.clock.clone());
     let Environment { file_system, new_id, .. } = common.environment.clone();
@@ -292,7 +291,7 @@ pub(crate) async fn open_logs(config: &KafkaConfig, common: &Common) -> Result<L
     Ok(logs)
 }
 
-/// What this process declares: listeners as advertised, with the real port where 0 was asked for.
+/// This broker's registration. It has the advertised listeners, with the bound port wherever port 0 is configured.
 pub(crate) fn registration(
     config: &KafkaConfig,
     common: &Common,

@@ -49,11 +49,10 @@ use crate::{
     startup_error::StartupError,
 };
 
-/// A running controller.
 pub(crate) struct RunningController {
     pub(crate) parts: ControllerParts,
     listener: RunningListener,
-    /// They watch other nodes, and follow the ACLs if there is an authorizer.
+    /// Background tasks, such as the crash detectors and the ACL updates. `stop` aborts them.
     tasks: Vec<JoinHandle<()>>,
 }
 
@@ -93,7 +92,7 @@ impl RunningController {
     }
 }
 
-/// What a voter's directory says besides its log.
+/// What a voter's directory stores besides its log.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct VoterIdentity {
     pub(crate) directory_id: Uuid,
@@ -197,7 +196,7 @@ pub(crate) async fn start(
     Ok(RunningController { parts: ControllerParts { raft, handle, answering }, listener, tasks })
 }
 
-/// Serves the node API, and tells it who is asking.
+/// Serves the node API, and passes on the principal and address of each caller.
 fn serve_migration_commands(apis: &mut ApiTable, answering: Arc<migration::ControllerNodeApi>) {
     serve_node_api(apis, move |request, context| {
         let answering = answering.clone();
@@ -257,7 +256,7 @@ fn raft_config(config: &KafkaConfig, cluster_id: &str) -> RaftNodeConfig {
     raft_config.snapshot_interval_ms = config.metadata_log_max_snapshot_interval_ms;
     raft_config.retention = Retention {
         segment_size_bytes_max: u64::from(config.metadata_log_segment_bytes.unsigned_abs()),
-        // A negative size is no bound.
+        // A negative size means no limit.
         retention_size_bytes_max: u64::try_from(config.metadata_max_retention_bytes).unwrap_or(u64::MAX),
     };
     raft_config.timeouts = Timeouts::from_kafka(

@@ -20,7 +20,7 @@ use tracing::debug;
 
 use crate::{node::Common, quorum::voters::Voters, settings};
 
-/// A voter watches the other voters and the brokers, whether it leads or not: it may be next.
+/// A voter watches the other voters and the brokers even while it is a follower, because it may become the next leader.
 pub(crate) fn of_voter(
     config: &Arc<KafkaConfig>,
     common: &Common,
@@ -63,7 +63,7 @@ pub(crate) fn of_voter(
     ]
 }
 
-/// While ZooKeeper rules, any broker may be the next controller, so each watches all.
+/// In ZooKeeper mode, any broker may become the next controller, so each one watches all the others.
 pub(crate) fn of_member(
     config: &Arc<KafkaConfig>,
     common: &Common,

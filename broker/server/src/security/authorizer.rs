@@ -1,4 +1,4 @@
-//! The authorizers of a node: the broker's follows what the broker publishes, the controller's [`ControllerSecurity`].
+//! The authorizers of a node. The broker's uses the ACLs that the broker publishes, and the controller's those of [`ControllerSecurity`].
 
 mod controller_security;
 
@@ -23,7 +23,7 @@ use tokio::task::JoinHandle;
 pub(crate) use self::controller_security::ControllerSecurity;
 use crate::authorizer::AclAuthorizer;
 
-/// How long the follower of the committed log sleeps at most: every commit wakes it, but not always a leader that it hears of.
+/// The longest wait between two checks of the metadata log. Every commit ends the wait, but learning of a leader does not always.
 const IDLE: Duration = Duration::from_secs(1);
 
 /// One role's authorizer, if `authorizer.class.name` names one.
@@ -40,7 +40,7 @@ impl RoleAuthorizer {
         Ok(RoleAuthorizer(Some(Arc::new(AclAuthorizer::new(policy)))))
     }
 
-    /// Who decides on a listener.
+    /// The authorizer for a listener. It allows everything if none is configured.
     pub(crate) fn decider(&self) -> Arc<dyn Authorizer> {
         match &self.0 {
             Some(authorizer) => authorizer.clone(),
@@ -48,7 +48,7 @@ impl RoleAuthorizer {
         }
     }
 
-    /// Starts from an image that has the cluster's ACLs.
+    /// Loads the initial ACLs from `image`, and marks the authorizer as ready.
     pub(crate) fn begin_with(&self, image: &Image) {
         if let Some(authorizer) = &self.0 {
             authorizer.update(&image.security);
@@ -56,7 +56,8 @@ impl RoleAuthorizer {
         }
     }
 
-    /// Follows the ACLs in force for the life of the node. `may_migrate`: until the quorum rules, the cluster's ACLs are in ZooKeeper.
+    /// Keeps the ACLs up to date for the life of the node. With `may_migrate`, they are in ZooKeeper until the metadata log is
+    /// authoritative.
     pub(crate) fn follow(&self, security: Arc<ControllerSecurity>, may_migrate: bool) -> Option<JoinHandle<()>> {
         let authorizer = self.0.clone()?;
         Some(tokio::spawn(async move {
@@ -64,7 +65,7 @@ impl RoleAuthorizer {
                 let seen = security.log.high_watermark();
                 if let Some(image) = security.image() {
                     let is_ruling = is_log_authoritative(image.features.zk_migration_state);
-                    // First the ACLs: that there is none must not count before they are known.
+                    // Load the ACLs first, so that `allow.everyone.if.no.acl.found` never applies to ACLs that are merely not loaded yet.
                     authorizer.update(&image.security);
                     authorizer
                         .set_acls_elsewhere((may_migrate && !is_ruling) || controller_security::is_rolled_back(&image));
@@ -76,7 +77,7 @@ impl RoleAuthorizer {
     }
 }
 
-/// Answers Kedge's own API on a listener, to whoever has the right that a request needs.
+/// Serves the node API on a listener. Each request needs one of its permissions on the cluster.
 pub(crate) fn serve_node_api<F, Fut>(table: &mut ApiTable, answer: F)
 where
     F: Fn(NodeRequest, &RequestContext) -> Fut + Send + Sync + 'static,
@@ -84,10 +85,10 @@ where
 {
     node_api::serve(table, move |context: RequestContext, request: NodeRequest| {
         let rights = request.rights();
-        // Digests of passwords are for those who compare nodes.
+        // Password digests are returned only to principals that may compare the settings of nodes.
         let may_compare = [Operation::ClusterAction, Operation::Alter];
         let may_compare = may_compare.iter().any(|right| context.would_authorize(*right, Resource::Cluster));
-        // One is enough: only the last is missed aloud.
+        // One permission is enough. Only the last is checked with `authorize`, so that at most one denial is logged.
         let is_allowed = rights.split_last().is_some_and(|(last, others)| {
             others.iter().any(|right| context.would_authorize(*right, Resource::Cluster))
                 || context.authorize(*last, Resource::Cluster)

@@ -27,28 +27,28 @@ use kedge_security::{
 use self::reader::{OutgoingSettings, Reader, Refusal};
 use crate::{scram_users::ImageUsers, startup_error::StartupError};
 
-/// What one listener asks of whoever connects.
+/// The TLS and SASL that one listener requires of its clients.
 #[derive(Clone, Default)]
 pub(crate) struct ListenerSecurity {
     pub(crate) tls: Option<ServerTls>,
     pub(crate) sasl: Option<Arc<SaslListener>>,
 }
 
-/// How a node is secured.
+/// The security of a node's listeners and of its outgoing connections.
 #[derive(Clone)]
 pub(crate) struct Security {
     /// By listener name.
     pub(crate) listeners: BTreeMap<String, ListenerSecurity>,
     pub(crate) to_brokers: SharedConnector,
     pub(crate) to_controllers: SharedConnector,
-    /// The stores that these connect with, by listener name.
+    /// The TLS keystores and truststores of the two connectors, by listener name.
     pub(crate) clients: Vec<(String, ClientTls)>,
-    /// Who logs in by SCRAM at the listeners of either role.
+    /// The SCRAM users of the broker's listeners and of the controller's.
     pub(crate) broker_users: Arc<ImageUsers>,
     pub(crate) controller_users: Arc<ImageUsers>,
 }
 
-/// Reads everything that secures the node, before it does anything: what is missing must stop it.
+/// Reads the node's TLS and SASL settings. It runs before the node does anything else, so that a missing setting stops the startup.
 pub(crate) async fn read(config: &KafkaConfig, clock: &SharedClock) -> Result<Security, StartupError> {
     let broker_users = new_users(config);
     let controller_users = new_users(config);
@@ -94,7 +94,7 @@ impl Security {
         if config.shares_inter_broker_security() { &self.to_brokers } else { &self.to_controllers }
     }
 
-    /// For a controller that is added to the broker with this `config`, and has this listener.
+    /// The security of a controller that is added to the broker with this `config`, and serves on `listener`.
     pub(crate) async fn of_added_controller(
         &self,
         config: &KafkaConfig,

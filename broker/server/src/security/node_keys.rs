@@ -1,5 +1,5 @@
-//! What this node's file says of its security beside its listeners: who it is to ZooKeeper, the secret of dynamic passwords, and what
-//! the files of all nodes have to say alike.
+//! A node's security settings apart from its listeners: its ZooKeeper credentials, the secret that encrypts passwords in dynamic configs,
+//! and the settings that must be the same on all nodes.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -21,7 +21,7 @@ use kedge_zookeeper::{Access, AccessError, Ensemble, ExistingTree, sealed::Seale
 
 use crate::{settings, startup_error::StartupError};
 
-/// The longest address of ZooKeeper that an undo accepts. It has to fit into a config record.
+/// The longest ZooKeeper connect string that an undo accepts. It has to fit into a config record.
 const CONNECT_BYTES_MAX: usize = 4096;
 
 /// The options that a JVM would have been started with.
@@ -29,7 +29,7 @@ fn jvm_options() -> String {
     std::env::var("KAFKA_OPTS").unwrap_or_default()
 }
 
-/// The keys that are no listener's.
+/// The settings without a listener prefix.
 fn node_keys(config: &KafkaConfig) -> ListenerKeys {
     config.listener_keys("")
 }
@@ -39,16 +39,16 @@ pub(crate) fn zookeeper_access(config: &KafkaConfig) -> Result<Access, String> {
     Access::read(&node_keys(config), &jvm_options()).map_err(|error| error.to_string())
 }
 
-/// This node before ZooKeeper.
+/// How this node connects and authenticates to ZooKeeper, and how it encrypts the passwords that it stores there.
 #[derive(Clone, Debug)]
 pub(crate) struct ZooKeeperKeys {
-    /// Its tree and its ACLs. Passwords are not decoded by it alone.
+    /// The ensembles that hold the metadata and the ACLs. Connecting through this field alone does not decode passwords.
     pub(crate) place: Place,
     pub(crate) encoder: Arc<PasswordEncoder>,
 }
 
 impl ZooKeeperKeys {
-    /// Read before the node does anything: what is missing must stop it.
+    /// Runs before the node does anything else, so that a missing setting stops the startup.
     pub(crate) fn read(config: &KafkaConfig) -> Result<ZooKeeperKeys, StartupError> {
         let keys = node_keys(config);
         let ensemble = |access| Ensemble {
@@ -57,7 +57,7 @@ impl ZooKeeperKeys {
             access,
         };
         let options = jvm_options();
-        // A node that never talks to ZooKeeper may still have what once logged it in there.
+        // A node without `zookeeper.connect` may have leftover ZooKeeper credentials, which are not read.
         let place = match config.zookeeper_connect {
             Some(_) => Access::read(&keys, &options)
                 .map_err(Into::into)
@@ -87,7 +87,7 @@ impl ZooKeeperKeys {
         Ok(())
     }
 
-    /// The same keys for the ZooKeeper that an undo names.
+    /// The same settings for another connect string, such as the one that an undo names.
     pub(crate) fn at(&self, connect: &str, access: Access) -> Result<ZooKeeperKeys, String> {
         if connect.len() > CONNECT_BYTES_MAX {
             return Err(format!("the address has {} bytes, and the limit is {CONNECT_BYTES_MAX}", connect.len()));
@@ -97,18 +97,18 @@ impl ZooKeeperKeys {
         Ok(ZooKeeperKeys { place: Place { tree, acls: self.place.acls.clone() }, encoder: self.encoder.clone() })
     }
 
-    /// Its tree, passwords decoded.
+    /// A connector to ZooKeeper that decodes passwords, and creates the chroot if it is missing.
     pub(crate) fn tree(&self) -> Sealed<Ensemble> {
         Sealed { connector: self.place.tree.clone(), encoder: self.encoder.clone() }
     }
 
-    /// The same, where a chroot that is missing stays missing.
+    /// Like [`Self::tree`], but does not create a missing chroot.
     pub(crate) fn existing_tree(&self) -> Sealed<ExistingTree> {
         Sealed { connector: ExistingTree(self.place.tree.clone()), encoder: self.encoder.clone() }
     }
 }
 
-/// What the files of all nodes are compared by before a move. What cannot be read has stopped the node at its start.
+/// The settings that are compared across all nodes before a migration. Read errors are ignored: they have already failed the startup.
 pub(crate) fn files(config: &KafkaConfig, zookeeper: &ZooKeeperKeys) -> FileSecurity {
     let keys = node_keys(config);
     let sections = jaas_sections(&jvm_options()).unwrap_or_default();
@@ -130,7 +130,7 @@ pub(crate) fn files(config: &KafkaConfig, zookeeper: &ZooKeeperKeys) -> FileSecu
     }
 }
 
-/// Users of PLAIN, which only files name, each with a digest of its password.
+/// The SASL/PLAIN users, which are defined only in local files, each with a digest of its password.
 fn plain_users(config: &KafkaConfig, sections: &JaasSections) -> BTreeMap<String, String> {
     let modules = config.listeners.iter().flat_map(|listener| {
         let keys = config.listener_keys(&listener.name);

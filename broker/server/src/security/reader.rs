@@ -31,7 +31,7 @@ const BETWEEN_BROKERS: &str = "sasl.mechanism.inter.broker.protocol";
 const RECEIVE_MAX: &str = "sasl.server.max.receive.size";
 const TO_CONTROLLERS: &str = "sasl.mechanism.controller.protocol";
 
-/// Why a listener's settings keep the node from starting.
+/// Why a listener's settings prevent the node from starting.
 #[derive(Debug, thiserror::Error)]
 #[error("listener {listener}: {problem}")]
 pub(crate) struct Refusal {
@@ -82,7 +82,7 @@ pub(crate) struct NodeSettings {
     pub(crate) to_controllers: Option<OutgoingSettings>,
 }
 
-/// What a listener asks of whoever connects.
+/// The TLS and SASL settings of a listener, before any identity provider is contacted.
 pub(crate) struct ListenerSettings {
     pub(crate) name: String,
     tls: Option<ServerTls>,
@@ -90,7 +90,7 @@ pub(crate) struct ListenerSettings {
 }
 
 struct SaslSettings {
-    /// Each with the longest time that a session may last.
+    /// Each enabled mechanism, with the maximum lifetime of its sessions.
     mechanisms: Vec<(Verification, Option<Duration>)>,
     receive_max_bytes: usize,
     failure_delay: Duration,
@@ -98,7 +98,7 @@ struct SaslSettings {
 
 enum Verification {
     Local(Verifier),
-    /// With the keys of the identity provider at `url`.
+    /// OAUTHBEARER tokens are verified with the keys of the identity provider at `url`.
     Tokens {
         provider: SharedConnector,
         url: String,
@@ -167,7 +167,7 @@ impl<'a> Reader<'a> {
             let is_controllers = config.controller_listener_names.contains(&listener.name);
             self.listener(listener, if is_controllers { controller_users } else { broker_users })
         });
-        // A controller has no such listener, and is told how brokers are reached where it has to.
+        // A controller has no inter-broker listener of its own. If it connects to brokers, its properties name the one to use.
         let told = config.static_configs.get("inter.broker.listener.name").map(|name| name.to_ascii_uppercase());
         let brokers = told.as_ref().unwrap_or(&config.inter_broker_listener_name);
         let outgoing = |listener: Option<&String>, mechanism_key| {
@@ -188,7 +188,7 @@ impl<'a> Reader<'a> {
     ) -> Result<ListenerSettings, Refusal> {
         let ListenerConfig { name, security_protocol: protocol, .. } = listener;
         let keys = self.config.listener_keys(name);
-        // Not that of controllers: as in Kafka, a single one needs to trust nobody.
+        // Only the inter-broker listener must trust its own certificate. As in Kafka, a single controller needs to trust nobody.
         let is_between_nodes = *name == self.config.inter_broker_listener_name;
         let tls = protocol.has_tls().then(|| ServerTls::new(&keys, protocol.has_sasl(), is_between_nodes));
         let tls = tls.transpose().map_err(|error| Problem::Tls(error).of(name))?;
@@ -279,7 +279,7 @@ impl<'a> Reader<'a> {
     }
 }
 
-/// Says what is missing, and names both places for a login module.
+/// An error that says what is missing, and names both places where a login module can be configured.
 fn no_module(missing: &str, listener: &str, mechanism: Mechanism) -> Problem {
     Problem::Other(format!(
         "{missing} for {mechanism}: set listener.name.{}.{}.sasl.jaas.config, or name a JAAS file in KAFKA_OPTS \

@@ -1,5 +1,5 @@
-//! New certificates without a restart: key and trust stores are read anew when their files have changed, when a broker's own configs name
-//! others, and at SIGHUP.
+//! Reloads certificates without a restart. Keystores and truststores are read again when their files change, when the broker's dynamic
+//! configs name other files, and on SIGHUP.
 
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
@@ -25,9 +25,9 @@ use tracing::{error, info, warn};
 use super::Security;
 use crate::metrics::{Page, families::CERTIFICATE_DAYS};
 
-/// How often files are looked at of which nobody has said that they are new.
+/// How often the files are checked for changes if there is neither a SIGHUP nor a metadata change.
 const LOOK_INTERVAL: Duration = Duration::from_secs(60);
-/// The least time between two looks, however often metadata changes.
+/// The shortest time between two checks, however often the metadata changes.
 const LOOK_PAUSE: Duration = Duration::from_secs(1);
 const DAY_MS: f64 = 86_400_000.0;
 
@@ -36,15 +36,15 @@ fn stores_of(listener: &str, configs: &ConfigMap) -> Vec<(String, Secret)> {
     keys.filter_map(|key| configs.get(&key).map(|value| (key.clone(), Secret::new(value.clone())))).collect()
 }
 
-/// Everything of a node that has stores, by listener.
+/// All keystores and truststores of a node, by listener name.
 pub(crate) struct Certificates {
     config: Arc<KafkaConfig>,
     listeners: Vec<(String, ServerTls)>,
-    /// The ways to other nodes.
+    /// Those of the connections to other nodes.
     ways: Vec<(String, ClientTls)>,
 }
 
-/// What an operator should know of a listener's certificate although it is used.
+/// Warnings about a listener's certificate. They do not prevent its use.
 pub(crate) fn certificate_problems(config: &KafkaConfig, listener: &str, tls: &ServerTls) -> Vec<String> {
     let advertised = config.advertised_listeners.iter().find(|advertised| advertised.name == listener);
     let host = advertised.map(|advertised| advertised.host.as_str()).filter(|host| !host.is_empty());
@@ -52,7 +52,7 @@ pub(crate) fn certificate_problems(config: &KafkaConfig, listener: &str, tls: &S
     problems.into_iter().map(|problem| format!("listener {listener}: {problem}")).collect()
 }
 
-/// What a change of stores shows by, one for each end.
+/// By listener name, the settings and the modification times of the store files. A difference means that the stores have changed.
 type Looks = BTreeMap<String, (ListenerKeys, Vec<Option<std::time::SystemTime>>)>;
 
 impl Certificates {
@@ -65,7 +65,7 @@ impl Certificates {
         }
     }
 
-    /// How long the certificate of each listener still is good.
+    /// Reports the days until each listener's certificate expires.
     pub(crate) fn collect(&self, now_ms: TimestampMs, page: &mut Page) {
         for (name, tls) in &self.listeners {
             let days = (tls.expires_at() as f64 * 1000.0 - now_ms as f64) / DAY_MS;
@@ -73,7 +73,7 @@ impl Certificates {
         }
     }
 
-    /// The keys of a listener, with what the broker's own configs say of its stores.
+    /// The settings of a listener, with the keystore and truststore overrides from the broker's dynamic configs.
     fn keys(&self, listener: &str, image: Option<&Image>) -> ListenerKeys {
         let keys = self.config.listener_keys(listener);
         let own = image
@@ -95,7 +95,7 @@ impl Certificates {
         names.map(look).collect()
     }
 
-    /// Reads all stores of which `before` looks otherwise.
+    /// Reloads the stores of each listener whose entry differs between `before` and `now`.
     fn renew(&self, before: &Looks, now: &Looks) {
         let is_new = |name: &str| before.get(name) != now.get(name);
         let listeners = self.listeners.iter().filter(|(name, _)| is_new(name));
@@ -103,13 +103,13 @@ impl Certificates {
         for (name, tls) in listeners {
             tell(name, "clients", tls.renew(&now[name].0).inspect_err(|_| refused.push(name)));
         }
-        // With what its own listener refuses the node would be a stranger to the others.
+        // If this node's own listener rejects the new stores, the other nodes would too. So outgoing connections keep the old ones.
         for (name, tls) in self.ways.iter().filter(|(name, _)| is_new(name) && !refused.contains(&name)) {
             tell(name, "connections to other nodes", tls.renew(&now[name].0));
         }
     }
 
-    /// Renews for ever. A pure controller has no configs of its own, and so no image.
+    /// Reloads changed stores for the life of the node. `image` is None on a controller-only node, which has no dynamic broker configs.
     pub(crate) async fn keep(self: Arc<Self>, image: Option<Arc<ImageCell>>) {
         if self.listeners.is_empty() && self.ways.is_empty() {
             return;
@@ -120,7 +120,7 @@ impl Certificates {
             )
             .ok();
         let mut images = image.as_ref().map(|image| image.subscribe());
-        // What is there already may name other stores than the file.
+        // The current image may already name other stores than the properties file.
         images.iter_mut().for_each(watch::Receiver::mark_changed);
         for (name, tls) in &self.listeners {
             certificate_problems(&self.config, name, tls).iter().for_each(|problem| warn!("{problem}"));
@@ -182,7 +182,7 @@ mod tests {
 
     use super::*;
 
-    /// What a listener reads of a key that a request has set, on a node whose file has a provider.
+    /// The value that a listener uses for a dynamic config, on a node whose properties file has a config provider.
     fn in_force(key: &str, value: &str) -> Option<String> {
         let provider = "org.apache.kafka.common.config.provider.EnvVarConfigProvider";
         let overrides = [("config.providers", "env"), ("config.providers.env.class", provider)];
@@ -199,13 +199,13 @@ mod tests {
         certificates.keys("EXTERNAL", Some(&image)).get(key).map(str::to_owned)
     }
 
-    /// CVE-2024-31141: who could set a config read files and the environment by a provider.
+    /// CVE-2024-31141: anyone who could set a config could read files and environment variables through a config provider.
     #[test]
     fn no_provider_fills_in_what_a_request_has_set() {
         assert_eq!(in_force("ssl.keystore.location", "${env:PATH}").as_deref(), Some("${env:PATH}"));
     }
 
-    /// CVE-2025-27817: who could set these had files read and hosts asked.
+    /// CVE-2025-27817: anyone who could set these configs could make the process read files and contact other hosts.
     #[test]
     fn no_request_names_an_identity_provider() {
         for key in ["sasl.oauthbearer.jwks.endpoint.url", "sasl.oauthbearer.token.endpoint.url"] {

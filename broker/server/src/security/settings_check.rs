@@ -1,11 +1,11 @@
-//! The part of a start that `--check-config` runs.
+//! The part of the startup that `--check-config` runs.
 
 use kedge_config::{ConfigError, KafkaConfig};
 
 use super::{authorizer::RoleAuthorizer, node_keys::ZooKeeperKeys};
 use crate::security;
 
-/// Reads the settings that a start reads before it opens a directory or a port. No other host is contacted.
+/// Reads the settings that a node reads before it opens a directory or a port. No other host is contacted.
 pub(crate) fn check_settings(config: &KafkaConfig) -> Result<(), ConfigError> {
     security::check(config)?;
     RoleAuthorizer::new(config)?;

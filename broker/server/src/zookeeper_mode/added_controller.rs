@@ -1,6 +1,6 @@
 //! The controller that `kedge migrate prepare` adds to a ZooKeeper-mode broker, in the broker's own process.
 //!
-//! It is the controller of any other node, with a derived configuration and threads of its own. The broker reaches it over the
+//! It runs the same code as any other controller, with a derived configuration and its own threads. The broker reaches it over the
 //! network, like the other voters. `docs/decisions/0026-controllers-on-the-brokers.md` has the rules.
 
 use std::sync::Arc;
@@ -47,9 +47,9 @@ struct Running {
     _directory: OpenDirectory,
 }
 
-/// See the module. Every ZooKeeper-mode broker has one, which runs only while the broker is a voter.
+/// Every ZooKeeper-mode broker has one of these. Its controller runs only while the broker is a voter.
 pub(super) struct AddedController {
-    /// The broker's.
+    /// The broker's configuration.
     config: Arc<KafkaConfig>,
     common: Common,
     files: Arc<SourceFiles>,
@@ -161,7 +161,7 @@ impl AddedController {
         Ok(directory)
     }
 
-    /// The broker's shared parts, with new ones in place of those that follow a controller for its whole life.
+    /// The broker's [`Common`], with new instances of the parts that are tied to one controller for their whole life.
     async fn common_for(&self, config: &Arc<KafkaConfig>, migration: &OwnThreads) -> Result<Common, StartupError> {
         let security = self.common.security.of_added_controller(&self.config, listener_of(config)).await?;
         if !self.config.shares_inter_broker_security() {

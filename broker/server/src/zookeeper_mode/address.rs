@@ -8,7 +8,6 @@ use tracing::warn;
 
 use super::source_file::{SourceFiles, UndoZooKeeper};
 
-/// See the module.
 #[derive(Debug)]
 pub(super) struct ZooKeeperAddress {
     /// `zookeeper.connect`.
@@ -32,12 +31,12 @@ impl ZooKeeperAddress {
         self.current.lock().clone()
     }
 
-    /// Records what a metadata log says that is not finalized. `named` is the address of its last undo. Returns whether the address has
-    /// changed.
+    /// Records the state of a metadata log that is not finalized. `named` is the ZooKeeper address of its last undo. Returns whether the
+    /// address has changed.
     pub(super) fn follow_log(&self, cluster_id: &str, state: ZkMigrationState, named: Option<&str>) -> bool {
         let before = self.files.present().unwrap_or_default();
         let known = before.undo_zookeeper.as_ref().map(|undo| undo.connect.as_str());
-        // A log that says neither may belong to a newly formatted quorum, which proves nothing about the finalization.
+        // A log with neither an undo nor a migration may belong to a newly formatted quorum, so it does not show that an undo happened.
         let is_undone = named.is_some() || state == ZkMigrationState::Migration;
         let new = named.filter(|named| Some(*named) != known);
         if new.is_some() || (before.is_final && is_undone) {

@@ -26,7 +26,6 @@ use crate::{
 /// Pause between two reads of the ISRs. It is also how long the controller gets before the first warning.
 const POLL_INTERVAL: Duration = Duration::from_millis(250);
 
-/// What the steps need.
 pub(super) struct Admission<'a> {
     pub(super) membership: &'a SharedMembership,
     pub(super) lifecycle: &'a Lifecycle,

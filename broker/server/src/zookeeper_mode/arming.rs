@@ -1,4 +1,4 @@
-//! How a broker without `process.roles` learns the voters of a quorum, and connects to them.
+//! How a broker without `process.roles` receives the migration settings ("arming"): it learns the quorum's voters, and connects to them.
 //!
 //! The voters come from the properties file, from `kedge migrate start` or `prepare`, or from another broker. The broker first calls
 //! [`Arming::store_voters`], unless its file has them, and then [`Arming::connect`].

@@ -1,4 +1,4 @@
-//! Where a node without `process.roles` boots: gathers the evidence that [`kedge_migration::switch::boot`] judges.
+//! Chooses the metadata source of a node without `process.roles` at startup. It gathers the input of [`kedge_migration::switch::boot`].
 
 use std::{collections::BTreeMap, pin::pin, time::Duration};
 
@@ -31,14 +31,14 @@ use crate::{
     startup_error::StartupError,
 };
 
-/// How long each witness may take per round.
+/// How long ZooKeeper and the quorum may each take to answer in one round.
 const WITNESS_TIMEOUT: Duration = Duration::from_secs(3);
-/// How often a start that waits says so.
+/// How often a warning is logged while the startup waits for ZooKeeper.
 const WORD_EVERY: Duration = Duration::from_secs(2);
 /// Pause between two rounds.
 const ROUND_PAUSE: Duration = Duration::from_millis(500);
 
-/// How long a server may take to accept a connection that only tells what is wrong with it.
+/// The timeout of the TCP connection that diagnoses why a ZooKeeper server does not answer.
 const PROBE_TIMEOUT: Duration = Duration::from_millis(500);
 
 /// `zookeeper.connection.timeout.ms`, by default the session timeout.
@@ -47,7 +47,7 @@ pub(super) fn connection_timeout(config: &KafkaConfig) -> Duration {
     settings::millis(timeout_ms)
 }
 
-/// The id of a broker whose file has none: what a log directory says, else the next generated one, above `reserved.broker.max.id`.
+/// The ID of a broker without `broker.id`: the one in `meta.properties`, or else the next generated one above `reserved.broker.max.id`.
 pub(super) async fn broker_id(config: &KafkaConfig) -> Result<BrokerId, StartupError> {
     for (dir, properties) in meta_properties(&config.log_dirs) {
         if let Some(stored) = properties.and_then(|properties| properties.node_id) {
@@ -76,8 +76,8 @@ pub(super) async fn broker_id(config: &KafkaConfig) -> Result<BrokerId, StartupE
     Ok(generated)
 }
 
-/// Asks until ZooKeeper answers, at most for `time_limit`, and says every two seconds what it waits for: `zookeeper.connection.timeout.ms`
-/// may be a quarter of an hour.
+/// Retries `ask` until ZooKeeper answers, for at most `time_limit`. Logs a warning every two seconds, because
+/// `zookeeper.connection.timeout.ms` may be as long as a quarter of an hour.
 pub(super) async fn wait_for_zookeeper<T, F: Future<Output = Result<T, MemberError>>>(
     connect: &str,
     time_limit: Duration,
@@ -125,7 +125,7 @@ async fn wait_for<T, F: Future<Output = Result<T, MemberError>>, C: Future<Outpu
     }
 }
 
-/// What is wrong with each server, as far as a connection tells.
+/// Describes what is wrong with each ZooKeeper server, as far as a TCP connection attempt shows.
 async fn causes(connect: &str) -> String {
     let mut causes = Vec::new();
     for host in hosts_of(connect).split(',') {
@@ -139,7 +139,7 @@ async fn causes(connect: &str) -> String {
     causes.join("; ")
 }
 
-/// The voters this node knows: of its properties if they arm it, else those it was given live.
+/// The voters from the properties file if it enables migration, or else those that the broker received at runtime.
 pub(super) fn voters(config: &KafkaConfig, files: &SourceFiles) -> BTreeMap<BrokerId, String> {
     if config.zookeeper_metadata_migration_enable {
         return config.controller_quorum_voters.clone();
@@ -147,8 +147,8 @@ pub(super) fn voters(config: &KafkaConfig, files: &SourceFiles) -> BTreeMap<Brok
     files.present().map(|remembered| remembered.voters).unwrap_or_default()
 }
 
-/// The log says that the move is final. Nothing that ZooKeeper could say changes that, so it is not asked. A node that never followed the
-/// log waits no longer than a quorum that is there takes: after a rollback there may be none.
+/// Whether the metadata log says that the migration is finalized. If so, ZooKeeper need not be asked. A node that was not following the log
+/// waits only as long as a running quorum needs to answer, because after a rollback there may be no quorum.
 pub(super) async fn is_final(log: &mut LogWitness, followed_log: bool) -> bool {
     let time_limit = if followed_log { WITNESS_TIMEOUT } else { ROUND_PAUSE };
     log.present_state(time_limit).await == Some(ZkMigrationState::PostMigration)
@@ -170,7 +170,7 @@ impl ZooKeeperWitness<'_> {
         if !(state == ZkMigrationState::Migration || (is_rolled_back && followed_log)) {
             return false;
         }
-        // If the cluster runs at the broker's present address, it has moved there since the undo.
+        // If a broker is the controller at the current address, the cluster has moved there since the undo.
         let present = self.address.get();
         let named = undo::zookeeper_connect(log)
             .map(|named| if is_rolled_back && tree == Some(TreeRule::Broker) { &present } else { named });
@@ -183,7 +183,7 @@ impl ZooKeeperWitness<'_> {
     }
 }
 
-/// Decides, waiting as long as nothing is certain. `witness` is there if the node knows the voters, or once it has discovered them.
+/// Chooses the metadata source, and waits while the evidence is inconclusive. `witness` reads the metadata log if the voters are known.
 pub(super) async fn decide(
     config: &KafkaConfig,
     cluster_id: &str,
@@ -239,7 +239,7 @@ pub(super) async fn decide(
             Boot::Refuse(reason) => {
                 return Err(ConfigError::new("process.roles", format!("must be set: {reason}")).into());
             }
-            // Kafka's own brokers give up too: nothing was started that could be lost.
+            // Apache Kafka gives up here too, and nothing has started yet that could be lost.
             Boot::Wait(reason) if !followed_log && tree.is_none() && Instant::now() > deadline => {
                 return Err(ConfigError::new("zookeeper.connect", reason).into());
             }
@@ -328,7 +328,7 @@ mod tests {
         assert_eq!(lines.text().matches("contains no cluster").count(), 1, "{}", lines.text());
     }
 
-    /// With three of the four keys it did not start at all.
+    /// The message must name all four keys, because the broker does not start with only three.
     #[test]
     fn a_broker_that_forgot_the_quorum_is_told_every_key_that_it_needs() {
         let tree = Some(TreeRule::Quorum);
@@ -348,7 +348,7 @@ mod tests {
         assert!(told.contains(voters.0) && config.is_ok(), "{told}: {config:?}");
     }
 
-    /// `zookeeper.connection.timeout.ms=1000000` of the tutorial: a call of a member gives up after 30 s, the start does not.
+    /// The tutorial sets `zookeeper.connection.timeout.ms=1000000`. Each call gives up after 30 s, but the startup must keep waiting.
     #[tokio::test(start_paused = true)]
     async fn a_start_waits_as_long_as_its_key_says_and_is_never_silent() {
         let lines = LinesForTest::default();

@@ -1,7 +1,7 @@
-//! Which cluster a node without `process.roles` belongs to: what its disk says, held against what the tree says.
+//! Determines the cluster of a node without `process.roles`, by comparing the cluster ID on its disks with the one in ZooKeeper.
 //!
-//! What the disk says is never written into a tree to be found there again. A path without a cluster is where a new one may begin, and
-//! only a node whose directories are new begins it.
+//! The ID on disk is never written to ZooKeeper, because it would then match trivially. If the chroot holds no cluster, only a node with
+//! new log directories may create one there.
 
 use std::{collections::VecDeque, path::PathBuf, time::Duration};
 
@@ -23,15 +23,15 @@ use crate::{
     startup_error::StartupError,
 };
 
-/// How long the search for a cluster's path may take.
+/// How long the search for a cluster's chroot may take.
 const SEARCH_TIMEOUT: Duration = Duration::from_secs(5);
-/// Most paths looked at, those near the root first.
+/// The most paths that the breadth-first search examines.
 const SEARCHED_MAX: usize = 200;
 
-/// What the log directories say of their node. They agree with each other and with `broker.id`.
+/// The `meta.properties` of the log directories. They agree with each other and with `broker.id`.
 pub(super) struct OnDisk {
     found: Vec<(PathBuf, MetaProperties)>,
-    /// A directory with partitions of which no `meta.properties` tells whose they are.
+    /// A directory that has partitions although the node has no `meta.properties` to identify their owner.
     nobodys: Option<PathBuf>,
 }
 
@@ -67,17 +67,17 @@ impl OnDisk {
         self.found.iter().find_map(|(_, properties)| properties.cluster_id.as_deref())
     }
 
-    /// There once the node was armed.
+    /// Present once the broker has had the migration settings.
     pub(super) fn directory_id(&self) -> Option<Uuid> {
         self.found.iter().find_map(|(_, properties)| properties.directory_id)
     }
 
-    /// Kafka before 0.10.1 wrote no cluster id.
+    /// Whether this node may create a cluster. A `meta.properties` without a cluster ID allows it: Kafka before 0.10.1 wrote none.
     pub(super) fn may_begin_a_cluster(&self) -> bool {
         self.cluster_id().is_none() && self.nobodys.is_none()
     }
 
-    /// Why a tree is not this node's; `elsewhere` is where its cluster is.
+    /// The error for a ZooKeeper that does not hold this node's cluster. `elsewhere` is the chroot at which that cluster was found.
     pub(super) fn refusal(&self, connect: &str, in_tree: Option<&str>, elsewhere: Option<String>) -> ConfigError {
         let hosts = hosts_of(connect);
         let whose = match (in_tree, self.cluster_id(), &self.nobodys) {
@@ -106,20 +106,20 @@ impl OnDisk {
     }
 }
 
-/// Directories that hold nothing of a node that has been in use. Kafka starts on them, since a disk may be added; one that is not mounted
-/// looks the same.
+/// The empty directories of a node whose other directories are in use. Kafka accepts them, because a disk may have been added. But a disk
+/// that is not mounted looks the same.
 fn empty_beside_used(dirs: &[(PathBuf, Option<MetaProperties>)]) -> impl Iterator<Item = &PathBuf> {
     let is_used = dirs.iter().any(|(_, properties)| properties.is_some());
     dirs.iter().filter(move |(dir, properties)| is_used && properties.is_none() && !holds_logs(dir)).map(|(dir, _)| dir)
 }
 
-/// `zookeeper.connect` without its path.
+/// `zookeeper.connect` without its chroot.
 pub(super) fn hosts_of(connect: &str) -> &str {
     connect.split('/').next().unwrap_or_default()
 }
 
-/// The cluster of a node that has not moved: the tree's, created if neither the tree nor the disk knows one. `root` leads to the
-/// ensemble without a path.
+/// The cluster ID of a node that has not migrated. It is read from ZooKeeper, and created if neither ZooKeeper nor the disk has one. `root`
+/// connects to the ensemble without a chroot.
 pub(super) async fn cluster_id(
     config: &KafkaConfig,
     connect: &str,
@@ -154,7 +154,7 @@ pub(super) async fn cluster_id(
     }
 }
 
-/// The path below which a cluster has its znodes.
+/// Searches for the chroot of a cluster.
 async fn path_of(root: &dyn Zk, cluster_id: &str) -> Option<String> {
     let mut paths = VecDeque::from([String::new()]);
     for _ in 0..SEARCHED_MAX {
@@ -220,7 +220,7 @@ mod tests {
         assert!(named(&[("new", None), ("also-new", None)]).is_empty());
     }
 
-    /// An existing volume wrote its id into an empty tree, found it there, and began without topics.
+    /// A broker that wrote its stored cluster ID to an empty ZooKeeper would start without its topics.
     #[tokio::test]
     async fn who_belongs_to_a_cluster_begins_no_other() {
         let empty = || ModelCluster::new(true);

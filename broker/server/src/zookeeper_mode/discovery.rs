@@ -1,4 +1,4 @@
-//! How a starting broker finds a quorum that runs on the other brokers: it is new, or has lost its disks during dual-write.
+//! How a new broker, or one that has lost its disks during dual-write, finds a quorum that runs on the other brokers.
 //!
 //! `/controller` names the active controller. If a broker with that ID is registered, it knows the voters.
 
@@ -18,7 +18,6 @@ use crate::{metadata_source::switch::LogWitness, startup_error::StartupError};
 /// How long one attempt may take.
 const ATTEMPT_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// See the module.
 pub(super) struct Discovery<'a> {
     pub(super) ensemble: Arc<dyn ZkConnector>,
     pub(super) logs: &'a LogManager,

@@ -1,8 +1,7 @@
-//! `kedge-zookeeper-sessions.json`: the ZooKeeper sessions that this broker opened lately, in every log directory. Apache Kafka ignores
-//! the file.
+//! `kedge-zookeeper-sessions.json` lists this broker's recent ZooKeeper sessions, in every log directory. Apache Kafka ignores the file.
 //!
-//! A process that is killed leaves its registration until its session ends. The next one knows it by the session: the address may be
-//! another by then, as that of every new pod is.
+//! A killed process leaves its broker registration in ZooKeeper until its session expires. The next process recognizes that registration by
+//! the session ID, because its address may have changed, as it does for every new pod.
 
 use std::{
     collections::BTreeSet,
@@ -24,14 +23,14 @@ use tracing::warn;
 use super::session::Sessions;
 
 const FILE_NAME: &str = "kedge-zookeeper-sessions.json";
-/// As many as a broker may open that is started again and again while a session of before still lives.
+/// Enough session IDs for a broker that restarts repeatedly while one of its earlier sessions is still alive.
 const NOTED_MAX: usize = 50;
 
-/// Sessions that are written down before anything is registered in them.
+/// A connector that writes each session's ID to disk before anything is registered in that session.
 pub(super) struct NotedSessions {
     sessions: Arc<Sessions>,
     files: SessionFiles,
-    /// The directories are this process's to write.
+    /// Whether this process has locked the log directories, and so may write to them.
     is_owner: AtomicBool,
 }
 
@@ -40,13 +39,13 @@ impl NotedSessions {
         NotedSessions { sessions, files: SessionFiles::read(log_dirs), is_owner: AtomicBool::new(false) }
     }
 
-    /// What was on the disk.
+    /// The recorded session IDs. Before the first connection, these are the ones of earlier processes.
     pub(super) fn former(&self) -> BTreeSet<i64> {
         self.files.lock().iter().copied().collect()
     }
 
-    /// Writes down what was opened so far, and from here on each session as it is opened: the log directories are locked for this
-    /// process, and nothing was registered yet.
+    /// Writes the sessions opened so far, and from now on each one as it is opened. Call it after the log directories are locked, and
+    /// before the broker registers.
     pub(super) fn own(&self) {
         self.is_owner.store(true, Ordering::Release);
         self.write();
@@ -62,7 +61,7 @@ impl NotedSessions {
 /// The file of every log directory, and its content.
 struct SessionFiles {
     log_dirs: Vec<PathBuf>,
-    /// The latest last.
+    /// Oldest first.
     session_ids: Mutex<Vec<i64>>,
 }
 
@@ -130,7 +129,7 @@ impl ZkConnector for NotedSessions {
 mod tests {
     use super::*;
 
-    /// At a start, the first session may be opened while the process takes its directories.
+    /// At startup, the first session may be opened while the process locks its directories.
     #[test]
     fn concurrent_writers_do_not_disturb_each_other() {
         let dir = tempfile::tempdir().unwrap();

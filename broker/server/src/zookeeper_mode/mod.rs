@@ -104,12 +104,12 @@ use crate::{
     startup_error::StartupError,
 };
 
-/// Pause before what needs ZooKeeper is tried again in the background.
+/// The pause before a failed ZooKeeper operation is retried.
 const TREE_BACKOFF: Duration = Duration::from_secs(1);
-/// How long a start may take without a word.
+/// How long a startup may wait before it logs a warning.
 const SILENCE: Duration = Duration::from_secs(15);
 
-/// Topics, as a member reads them.
+/// Reads topic IDs and configs through the broker's own ZooKeeper session.
 struct MemberTopics(Arc<dyn Member>);
 
 #[async_trait]
@@ -127,7 +127,7 @@ impl TopicsInTree for MemberTopics {
     }
 }
 
-/// The rules of `migration`, for the switching source.
+/// The checks of `kedge_migration` that must pass before the broker switches its metadata source.
 struct Rules {
     broker_id: BrokerId,
 }
@@ -138,9 +138,9 @@ impl SwitchRules for Rules {
     }
 }
 
-/// What only this kind of node has.
+/// The parts that only a node without `process.roles` has.
 pub(crate) struct ZooKeeperParts {
-    /// This broker as the tree's controller, ruling or not.
+    /// This broker's ZooKeeper-mode controller, whether or not it is the active one.
     pub(crate) controller: ControllerHandle,
     added_controller: Arc<AddedController>,
     arming: Arc<Arming>,
@@ -155,7 +155,7 @@ impl ZooKeeperParts {
         Arc::new(move || (boot::voters(&arming.config, &arming.files).into_values().collect(), arming.connector()))
     }
 
-    /// Ends the sessions: the ephemeral goes now and not a session timeout later. The broker's voter stops last.
+    /// Closes the sessions, so that the ephemeral registration is deleted now instead of at session expiry. The broker's voter stops last.
     pub(crate) async fn stop(self) {
         self.tasks.iter().for_each(JoinHandle::abort);
         self.sessions.close().await;
@@ -163,7 +163,7 @@ impl ZooKeeperParts {
     }
 }
 
-/// What a start found, and the cells that everything else hangs on.
+/// What the startup has determined, and the shared state from which the rest of the broker is built.
 struct Found {
     sessions: Arc<Sessions>,
     address: Arc<ZooKeeperAddress>,
@@ -177,26 +177,26 @@ struct Found {
     /// The metadata source at boot.
     authority: Authority,
     membership: SharedMembership,
-    /// The log that the node boots from, read to its end.
+    /// A reader that has reached the end of the metadata log, if the node boots from that log.
     log: Option<LogWitness>,
     link: Arc<LinkCell>,
     image: Arc<ImageCell>,
 }
 
-/// This broker as the tree's controller, and its way to whoever is.
+/// This broker's ZooKeeper-mode controller, and its link to whichever broker is the active controller.
 struct EmbeddedController {
     controller: ControllerHandle,
     store: Arc<CandidateStore>,
     link: Arc<ZooKeeperLink>,
 }
 
-/// The running source.
+/// The running metadata source and its tasks.
 struct Following {
     inlet: RpcInlet,
     progress: Arc<SwitchProgress>,
     publisher: JoinHandle<()>,
     peers: JoinHandle<()>,
-    /// The first image is there, and the oldest peer version is known.
+    /// True once the first image is published and the oldest peer version is known.
     loaded: watch::Receiver<bool>,
 }
 
@@ -208,7 +208,7 @@ impl Found {
         let address = Arc::new(ZooKeeperAddress::new(connect, files.clone()));
         let added_controller = Arc::new(AddedController::new(config.clone(), common.clone(), files.clone()));
         if let Some(cluster_id) = disk.cluster_id() {
-            // Before the quorum is asked, or a cluster that was stopped as a whole would wait for itself.
+            // Start the voter before the quorum is asked. Otherwise, after a full cluster stop, all brokers would wait for each other.
             added_controller.start_if_voter(cluster_id).await?;
         }
         let voters = boot::voters(config, &files);
@@ -244,7 +244,7 @@ impl Found {
             sessions.close().await;
         }
         let noted = Arc::new(NotedSessions::read(&config.log_dirs, sessions.clone()));
-        // The member alone reads and writes ACLs: no election waits for the ensemble that has them.
+        // Only the member reads and writes ACLs, so a controller election never waits for the ensemble that stores them.
         let with_acls = Arc::new(keys.place.sessions(noted.clone()));
         let member =
             Arc::new(ZooKeeperMember::open_after(with_acls, noted.former(), disk.cluster_id().map(str::to_owned)));
@@ -299,7 +299,7 @@ impl Found {
         })
     }
 
-    /// Starts the controller that this broker is while it rules the tree.
+    /// Starts this broker's ZooKeeper-mode controller, which becomes active when it wins the election.
     fn rule(&self, config: &Arc<KafkaConfig>, common: &Common) -> EmbeddedController {
         let feedback = Arc::new(DeletionFeedback::default());
         let push = BrokerPush::new(common.push_config(config), feedback.events());
@@ -341,13 +341,13 @@ impl Found {
         EmbeddedController { controller, store, link }
     }
 
-    /// Starts to follow whoever is the authority now, and to watch for a change.
+    /// Starts to read metadata from the current source, and to watch for a switch to the other one.
     async fn follow(&mut self, services: &Arc<Broker>, embedded: &EmbeddedController, common: &Common) -> Following {
         let (broker_id, authorizer) = (services.broker_id, &common.broker_authorizer);
         let topics: Arc<dyn TopicsInTree> = Arc::new(MemberTopics(self.member.clone()));
         let base = self.image.load().image;
         if self.authority == Authority::ZooKeeper {
-            // The controller's first push is judged, too.
+            // Load the ACLs now, because the controller's first request is authorized too.
             authorizer.begin_with(&base);
         }
         let (pushes, inlet) = RpcSource::start(broker_id, &base, self.link.clone(), Some(topics));
@@ -402,7 +402,7 @@ impl Found {
         Following { inlet, progress, publisher, peers, loaded: ready }
     }
 
-    /// Starts the tasks that keep both stores informed of this process. Each acts when the state machine allows it.
+    /// Starts the tasks that register this process with ZooKeeper and the quorum. Each acts when its [`Membership`] allows it.
     fn stay_registered(
         &self,
         embedded: &EmbeddedController,
@@ -476,7 +476,7 @@ fn current_ensemble(common: &Common, address: &Arc<ZooKeeperAddress>) -> Current
     )
 }
 
-/// Who may do what, before anybody asks: the controller's first push is judged by it. A broker that cannot read it does not go on.
+/// Reads the ACLs and users, and retries until it succeeds. The broker needs them to authorize the controller's first request.
 async fn security(member: &dyn Member) -> Arc<SecurityImage> {
     let mut told = None;
     loop {
@@ -492,12 +492,12 @@ async fn security(member: &dyn Member) -> Arc<SecurityImage> {
     }
 }
 
-/// The id of a node whose file has none.
+/// The ID of a broker without `broker.id`.
 pub(crate) async fn broker_id(config: &KafkaConfig) -> Result<BrokerId, StartupError> {
     boot::broker_id(config).await
 }
 
-/// Starts the node.
+/// Starts a broker without `process.roles`, and returns once it is registered and has its first metadata.
 pub(crate) async fn start(
     config: &Arc<KafkaConfig>,
     common: &Common,
@@ -512,7 +512,7 @@ pub(crate) async fn start(
     let (logs, image, link) = (found.logs.clone(), found.image.clone(), found.link.clone());
     let services = services(config, &found.cluster_id, common, logs, image, link);
     let Following { inlet, progress, publisher, peers, mut loaded } = found.follow(&services, &embedded, common).await;
-    // A killed process of this broker keeps its znode for a session.
+    // The znode of a killed predecessor of this process remains until its session expires.
     let registration_timeout = settings::millis(config.initial_broker_registration_timeout_ms)
         .max(settings::millis(config.zookeeper_session_timeout_ms) * 2);
     let lifecycle = lifecycle(config, &services, registration_timeout);
@@ -551,7 +551,7 @@ pub(crate) async fn start(
     if has_bug(PlantedBug::ListenersWaitForRegistration) && found.authority == Authority::KRaft {
         admission.run().await?;
     }
-    // Before the registration: a controller's first requests follow it at once, and a rollback may need this broker to take over.
+    // Serve before registering: the controller's first requests follow at once, and a rollback may need this broker to take over.
     let mut listeners = Vec::new();
     let is_listed = when_listed(&services, loaded.clone());
     for (listener, socket) in sockets {
@@ -599,7 +599,7 @@ pub(crate) async fn start(
     Ok((broker, zookeeper, current_controller))
 }
 
-/// Says what it waits for as long as it does: a pod whose name leads nowhere would be silent for ever.
+/// Calls `complain` periodically until `done` completes. Otherwise a pod whose host name is unreachable would wait silently forever.
 async fn complain_until(done: impl Future<Output = ()>, complain: impl Fn()) {
     tokio::pin!(done);
     while timeout(SILENCE, done.as_mut()).await.is_err() {
@@ -607,8 +607,8 @@ async fn complain_until(done: impl Future<Output = ()>, complain: impl Fn()) {
     }
 }
 
-/// `meta.properties` stays at version 0 for good: the way back, and a swap back to Apache Kafka, need it. Directory ids stand in it
-/// once the broker may follow a quorum.
+/// Always writes version 0, which a rollback and a return to Apache Kafka need. Directory IDs are added once the broker has the migration
+/// settings, and are never removed.
 fn write_meta_properties(
     logs: &LogManager,
     broker_id: BrokerId,
@@ -644,7 +644,7 @@ mod tests {
         assert_eq!(complaints.get(), 3);
     }
 
-    /// Brokers before Apache Kafka 3.7 refuse a file of version 1, and a directory id they have not written (KAFKA-15904).
+    /// Apache Kafka before 3.7 refuses a version 1 file, and a directory ID that it did not write (KAFKA-15904).
     #[test]
     fn meta_properties_has_no_directory_id_before_arming_and_stays_version_0_for_good() {
         let root = tempfile::tempdir().unwrap();
@@ -671,7 +671,7 @@ mod tests {
             assert_eq!(*lines, expected);
         }
         assert_ne!(armed[0], armed[1]);
-        // Back on ZooKeeper and started without voters: nothing is taken out again.
+        // After a rollback and a restart without voters, the directory IDs stay.
         assert_eq!(written(false), armed);
     }
 }

@@ -1,4 +1,5 @@
-//! What a broker answers to Kedge's tools and controllers: who it is, arming, taking the tree over.
+//! The node API of a broker without `process.roles`. It describes the broker, accepts the migration settings, and takes over the controller
+//! role in a rollback.
 
 use std::sync::Arc;
 
@@ -64,13 +65,12 @@ pub(super) struct NodeServices {
     pub(super) census: Arc<Census>,
 }
 
-/// A refusal, with what is wrong here.
 fn refused(code: Code, place: String) -> NodeReply {
     NodeReply::refused(&Problem::new(code, [place]))
 }
 
 impl NodeServices {
-    /// Adds the private API to a listener's table.
+    /// Adds the node API to a listener's table.
     pub(super) fn serve(self: &Arc<Self>, table: &mut ApiTable, listener_name: &str) {
         let (node, listener_name) = (self.clone(), listener_name.to_owned());
         serve_node_api(table, move |request, _| {
@@ -134,7 +134,7 @@ impl NodeServices {
         }
     }
 
-    /// The broker that rules the tree, and where it listens; nobody while a quorum does.
+    /// The ID and address of the broker that is the active controller. None while a quorum has that role.
     fn ruling_broker(&self, listener_name: &str) -> Option<(BrokerId, String)> {
         let tree = self.tree.borrow().clone();
         let id = tree.controller.controller_id.filter(|_| tree.is_ruled_by_broker())?;
@@ -149,7 +149,7 @@ impl NodeServices {
             properties.is_none_or(|properties| properties.format_version != 0)
         };
         let blocked = self.progress.blocked().into_iter().map(|problem| {
-            // As the switch's rules print it: a code, then what is the case.
+            // The switch formats each problem as a KM code, a space and a description.
             let (code, title) = problem.split_once(' ').unwrap_or((&problem, ""));
             ProblemView {
                 code: code.to_owned(),
@@ -186,8 +186,8 @@ impl NodeServices {
         }
     }
 
-    /// Learns the voters. Voters that it knows already change nothing. Other voters replace them, but only while a ZooKeeper-mode
-    /// broker is the active controller.
+    /// Accepts the migration settings. The same voters again change nothing. Different voters replace the known ones, but only while a
+    /// ZooKeeper-mode broker is the active controller.
     fn arm(&self, command: ArmCommand) -> NodeReply {
         if command.cluster_id != self.cluster_id {
             let place = format!("this broker belongs to cluster {}, not {}", self.cluster_id, command.cluster_id);
@@ -246,7 +246,7 @@ impl NodeServices {
         done("armed")
     }
 
-    /// Back5.
+    /// Takes the controller role from the quorum in a rollback (step Back5).
     async fn take_over(
         &self,
         cluster_id: &str,

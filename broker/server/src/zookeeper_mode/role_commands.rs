@@ -75,7 +75,7 @@ impl NodeServices {
         Ok(facts)
     }
 
-    /// Reads `/controller` anew: the broker's own view may be outdated.
+    /// Reads `/controller` again, because the broker's cached view may be outdated.
     async fn check_zookeeper_mode(&self) -> Result<(), String> {
         if self.link.load().broker_epoch.authority != Authority::ZooKeeper {
             return Err("it takes its metadata from the quorum".to_owned());

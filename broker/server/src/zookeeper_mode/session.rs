@@ -1,4 +1,4 @@
-//! A ZooKeeper-mode broker's sessions, and when its store may campaign.
+//! Manages a ZooKeeper-mode broker's sessions, and decides when the broker may take part in a controller election.
 
 use std::{
     sync::{
@@ -28,18 +28,18 @@ use tracing::{error, info};
 
 use crate::{membership::SharedMembership, metadata_source::switch::TreeView};
 
-/// Pause before a tree that is not this node's is looked at again.
+/// The pause before a ZooKeeper that does not hold this node's cluster is checked again.
 const FOREIGN_TREE_PAUSE: Duration = Duration::from_secs(1);
 
-/// Sessions of one ensemble that can all be ended at once: when the node stops, when the move is final, and when an undo
-/// names another ZooKeeper. Once the node's cluster is
-/// known, none is handed out on a tree that has lost it or holds another: whoever registers there would begin a second cluster.
+/// Opens ZooKeeper sessions, and can close them all at once: when the node stops, when the migration is finalized, and when an undo names
+/// another ZooKeeper. Once the cluster ID is known, no session is returned for a ZooKeeper that has lost that cluster or holds another,
+/// because a broker that registered there would start a second cluster.
 pub(super) struct Sessions {
     ensemble: Arc<dyn ZkConnector>,
-    /// The way of a node that may begin a cluster, until it has one: it creates a missing chroot.
+    /// A connector that creates a missing chroot. Only a node that may create a cluster has one, and uses it until its cluster is known.
     founding: Option<Arc<dyn ZkConnector>>,
     cluster_id: OnceLock<String>,
-    /// The last word on the tree was that it is not this node's.
+    /// Whether the last check found that ZooKeeper does not hold this node's cluster.
     is_foreign: AtomicBool,
     open: Mutex<Vec<Weak<dyn Zk>>>,
     is_closed: watch::Sender<bool>,
@@ -57,7 +57,7 @@ impl Sessions {
         }
     }
 
-    /// From here on only a tree of this cluster will do. Sessions that were opened before end, unless theirs is known to be one.
+    /// From now on, accepts only a ZooKeeper that holds this cluster. Closes the open sessions, unless theirs is known to hold it.
     pub(super) async fn belong_to(&self, cluster_id: &str, is_tree_known: bool) {
         self.cluster_id.get_or_init(|| cluster_id.to_owned());
         if !is_tree_known {
@@ -65,7 +65,7 @@ impl Sessions {
         }
     }
 
-    /// Work that is of use only while there are sessions.
+    /// Runs `work` until it completes or the sessions are closed.
     pub(super) async fn until_closed(self: Arc<Self>, work: impl Future<Output = ()>) {
         let mut is_closed = self.is_closed.subscribe();
         tokio::select! {
@@ -126,10 +126,10 @@ impl Sessions {
         }
     }
 
-    /// Whether the tree is this node's, as far as it knows its cluster.
+    /// Whether this session's ZooKeeper holds the node's cluster. Always true while the cluster ID is unknown.
     async fn is_own_tree(&self, session: &dyn Zk) -> Result<bool, ZkError> {
         let Some(own) = self.cluster_id.get() else { return Ok(true) };
-        // A server may be behind.
+        // The connected server may lag behind the ZooKeeper leader.
         session.sync().await?;
         let found = read_cluster_id(session).await?.unwrap_or_default();
         let is_own = found == *own;
@@ -174,14 +174,14 @@ impl ZkConnector for Sessions {
     }
 }
 
-/// The store of a broker that may rule the tree. It campaigns only while [`Membership::may_campaign`] allows it.
+/// The store of a broker that may become the ZooKeeper controller. It campaigns only while [`Membership::may_campaign`] allows it.
 pub(super) struct CandidateStore {
     store: ZooKeeperStore,
     image: Arc<ImageCell>,
     membership: SharedMembership,
-    /// What the broker's own session says of `/controller`, once it is known who tells.
+    /// `/controller` as the broker's own session sees it. Set by [`CandidateStore::follow_tree`].
     tree: OnceLock<watch::Receiver<TreeView>>,
-    /// A term that [`CandidateStore::take_over`] won, for the runtime to take up.
+    /// A term that [`CandidateStore::take_over`] has won. The next campaign returns it to the controller runtime.
     taken: watch::Sender<Option<Arc<Mutex<Option<ControllerTerm>>>>>,
 }
 
@@ -190,23 +190,23 @@ impl CandidateStore {
         CandidateStore { store, image, membership, tree: OnceLock::new(), taken: watch::Sender::new(None) }
     }
 
-    /// Campaigns that meet a quorum's claim wait for a change of `/controller` from here on.
+    /// From now on, a campaign that finds the quorum's claim waits until `/controller` changes.
     pub(super) fn follow_tree(&self, tree: watch::Receiver<TreeView>) {
-        // It is told once, by whoever made the store.
+        // The creator of the store calls this only once.
         let _ = self.tree.set(tree);
     }
 
-    /// Campaigns; while a quorum holds the tree, again after each change that the broker's own session sees.
+    /// Campaigns for the controller role. While a quorum holds it, retries after each change of `/controller`.
     async fn campaign_without_quorum(&self, candidate: &Candidate) -> Result<ControllerTerm, CampaignError> {
         loop {
             let mut tree = self.tree.get().cloned();
-            // What changes from here on is not missed, whatever the campaign read.
+            // Do this before the campaign reads ZooKeeper, so that no later change is missed.
             tree.as_mut().map(watch::Receiver::mark_unchanged);
             let campaigned = self.store.campaign(candidate.clone()).await;
             match (campaigned, tree) {
                 (Err(CampaignError::KRaftRules { .. }), Some(mut tree)) => {
                     if tree.changed().await.is_err() {
-                        // The node stops.
+                        // The node is shutting down.
                         std::future::pending::<()>().await;
                     }
                 }
@@ -219,12 +219,12 @@ impl CandidateStore {
         membership.may_campaign(self.image.load().image.features.zk_migration_state)
     }
 
-    /// Back1: the tree is read for a term that is to come.
+    /// Preloads the metadata before this broker takes over in a rollback (step Back1).
     pub(super) async fn read_ahead(&self, ensemble: Arc<dyn Follow>) {
         self.store.read_ahead(ensemble).await;
     }
 
-    /// Back5: this session replaces the quorum's claim; the runtime begins to rule. The stamps are read unless the highest is known.
+    /// Replaces the quorum's claim and activates this controller (step Back5). Without `highest_stamp`, first reads the `state` znodes.
     pub(super) async fn take_over(
         &self,
         broker_id: BrokerId,
@@ -325,7 +325,7 @@ mod tests {
 
     use super::*;
 
-    /// An unregistered broker on a tree of its own that has only Kafka's top level.
+    /// The store of an unregistered broker, on a ZooKeeper that has only Kafka's top-level znodes.
     fn store_on(cluster: &ModelCluster) -> Arc<CandidateStore> {
         for path in znodes::TOP_LEVEL {
             let _ = cluster.outside_write(&[Op::create(path, "")]);
@@ -343,7 +343,7 @@ mod tests {
         tokio::spawn(async move { store.campaign(Candidate { node_id: 1, at: 1 }).await })
     }
 
-    /// ZooKeeper came back without its data, and its brokers began a second cluster there.
+    /// If ZooKeeper comes back without its data, the brokers must not start a second cluster there.
     #[tokio::test(start_paused = true)]
     async fn a_tree_without_the_cluster_is_not_written_to_and_may_come_back() {
         let lines = LinesForTest::default();
@@ -354,7 +354,7 @@ mod tests {
         let member = ZooKeeperMember::open(sessions.clone());
         let own = member.cluster_id(Some("ours")).await.unwrap().unwrap();
         sessions.belong_to(&own, true).await;
-        // The first session alone is one that may create the chroot.
+        // Only the first session uses the connector that may create the chroot.
         for (process, found) in [(2, None), (1, Some("another"))] {
             let mut wipe: Vec<Op> = cluster.tree().nodes().map(|(path, _)| Op::delete(path, None)).collect();
             wipe.reverse();
@@ -384,7 +384,7 @@ mod tests {
         assert_eq!(told.matches("contains cluster ours again").count(), 2, "{told}");
     }
 
-    /// A second broker with an id that is taken won `/controller` when it was started while nobody ruled, and then exited.
+    /// Otherwise a second broker with a duplicate ID could win `/controller` while there is no controller, and then exit.
     #[tokio::test(start_paused = true)]
     async fn a_broker_does_not_campaign_before_it_is_registered() {
         let cluster = ModelCluster::new(true);
@@ -397,7 +397,7 @@ mod tests {
         assert_eq!(term.expect("nobody else wants it").controller_epoch, 1);
     }
 
-    /// A campaign that fails at once is tried five times a second for as long as a quorum rules.
+    /// A campaign that failed at once would be retried five times a second for as long as a quorum has the controller role.
     #[tokio::test(start_paused = true)]
     async fn a_campaign_that_meets_a_quorum_waits_for_a_change_of_the_tree() {
         let cluster = ModelCluster::new(true);

@@ -1,7 +1,7 @@
-//! `kedge-metadata-source.json`: what a node that has moved remembers, in every log directory. Apache Kafka ignores the file.
+//! `kedge-metadata-source.json` stores a broker's migration state in every log directory. Apache Kafka ignores the file.
 //!
-//! Properties choose the mode of a new node; this file is one of the three witnesses of [`kedge_migration::switch::boot`], and where
-//! voters given live by `kedge migrate start` are kept.
+//! The properties choose the mode of a new node. For a migrated one, [`kedge_migration::switch::boot`] uses this file, ZooKeeper and the
+//! metadata log. The file also stores the voters that `kedge migrate start` sends at runtime.
 
 use std::{collections::BTreeMap, path::PathBuf};
 
@@ -15,16 +15,15 @@ const FILE_NAME: &str = "kedge-metadata-source.json";
 /// The file's content.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Remembered {
-    /// Counts the writes: of several directories, the highest counts.
+    /// Incremented on each write. If the directories differ, the file with the highest revision is used.
     pub(super) revision: u64,
-    /// The cluster.
     pub(super) cluster_id: String,
-    /// The log of the quorum was followed last.
+    /// Whether the broker's last metadata source was the metadata log.
     pub(super) follows_log: bool,
     /// The broker has seen the migration finalized.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(super) is_final: bool,
-    /// Voters given by a command to arm; empty if the properties name them.
+    /// The voters that the broker received at runtime. Empty if the properties name them.
     #[serde(default)]
     pub(super) voters: BTreeMap<BrokerId, String>,
     /// Those voters run in the brokers' processes. If this broker is one of them, it has the controller role.
@@ -38,13 +37,13 @@ pub(super) struct Remembered {
 /// The ZooKeeper that `kedge migrate undo` has named.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct UndoZooKeeper {
-    /// Its address.
+    /// Its connect string.
     pub(super) connect: String,
     /// The broker's `zookeeper.connect` when it learned of the undo.
     pub(super) replaces: String,
 }
 
-/// The files of a node.
+/// The copies of the file in all log directories, and their current content.
 #[derive(Debug)]
 pub(super) struct SourceFiles {
     log_dirs: Vec<PathBuf>,
@@ -52,8 +51,8 @@ pub(super) struct SourceFiles {
 }
 
 impl SourceFiles {
-    /// Reads them. A file that cannot be read, or is of another cluster than the directories, is named and counts as absent: it is one
-    /// witness of three.
+    /// Reads the newest copy. One that is unreadable or belongs to another cluster is logged and ignored, because the boot rule can still
+    /// consult ZooKeeper and the metadata log.
     pub(super) fn read(log_dirs: &[PathBuf], cluster_id: Option<&str>) -> SourceFiles {
         let mut newest: Option<Remembered> = None;
         for dir in log_dirs {
@@ -84,7 +83,7 @@ impl SourceFiles {
         self.present.lock().clone()
     }
 
-    /// Writes what is to be remembered into every directory that takes it.
+    /// Applies `change`, and writes the result to every log directory. A failed write is only logged.
     pub(super) fn remember(&self, cluster_id: &str, change: impl FnOnce(&mut Remembered)) {
         let mut present = self.present.lock();
         let mut next = present.clone().unwrap_or_default();
@@ -156,7 +155,7 @@ mod tests {
         std::fs::remove_file(dirs[0].join(FILE_NAME)).unwrap();
         let found = SourceFiles::read(&dirs, Some("cluster")).present().unwrap();
         assert!(found.follows_log && found.revision == 2 && found.voters.len() == 1, "{found:?}");
-        // Whoever took a directory along to another cluster would have waited for the first one's quorum.
+        // A directory that was moved to another cluster must not make its broker wait for the first cluster's quorum.
         assert_eq!(SourceFiles::read(&dirs, Some("another")).present(), None);
     }
 }

@@ -21,7 +21,6 @@ use crate::{
     },
 };
 
-/// See the module.
 pub(super) struct Tree {
     pub(super) link: Arc<ZooKeeperLink>,
     pub(super) member: Arc<dyn Member>,

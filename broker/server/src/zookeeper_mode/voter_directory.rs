@@ -63,7 +63,6 @@ pub(super) struct OpenDirectory {
     _lock: Option<File>,
 }
 
-/// See the module.
 #[derive(Clone, Debug)]
 pub(super) struct VoterDirectory {
     root: PathBuf,
@@ -98,7 +97,7 @@ impl VoterDirectory {
         if self.standard_log().is_dir() { self.standard_log() } else { self.own_dir() }
     }
 
-    /// Whether a role has left files here.
+    /// Whether the controller role has left files here.
     pub(super) fn has_files(&self) -> Result<bool> {
         Ok(is_directory(&self.own_dir())?.is_some() || is_directory(&self.standard_log())? == Some(false))
     }
@@ -113,7 +112,7 @@ impl VoterDirectory {
         Ok(names.iter().any(|(name, _)| !name.starts_with(FOUNDER_FILE)))
     }
 
-    /// Refuses a directory in which a new voter would take another log for its own.
+    /// Fails if a new voter would mistake an existing metadata log for its own.
     pub(super) fn check_is_free(&self) -> Result<()> {
         let mut logs = self.other_log_dirs.iter().chain([&self.root]).map(|dir| dir.join(METADATA_LOG_DIR));
         match logs.find(|log| log.is_dir()) {
@@ -122,7 +121,7 @@ impl VoterDirectory {
         }
     }
 
-    /// A failed disk is passed over: the broker runs without it too.
+    /// Fails if another log directory has the metadata log. A failed disk is skipped, because the broker runs without it too.
     fn check_other_dirs(&self) -> Result<()> {
         let has_log = |dir: &&PathBuf| dir.join(VOTER_DIR).is_dir() || dir.join(METADATA_LOG_DIR).is_dir();
         match self.other_log_dirs.iter().find(has_log) {
@@ -142,7 +141,7 @@ impl VoterDirectory {
 
     /// Creates the directory of a new voter.
     pub(super) fn format(&self, may_form_quorum: bool) -> Result<()> {
-        // An interrupted attempt may have left the other answer.
+        // An interrupted attempt may have had a different `may_form_quorum`.
         remove_dir(&self.own_dir())?;
         self.create()?;
         if may_form_quorum {

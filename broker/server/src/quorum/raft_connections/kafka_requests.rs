@@ -23,13 +23,13 @@ use kedge_raft::{KafkaBody, KafkaRequest, KafkaResponse, SnapshotChunk, limits::
 /// The first version with `ReplicaState`.
 const FETCH_VERSION: i16 = 15;
 
-/// The voter that sends.
+/// The identity of the voter that sends the requests.
 pub(super) struct Sender {
     pub(super) node_id: BrokerId,
     pub(super) cluster_id: String,
 }
 
-/// The only partition of a response that has no error as a whole.
+/// Returns the only partition of a response, or its top-level error.
 fn only<P>(error_code: i16, mut partitions: impl Iterator<Item = P>) -> Result<P, ClientError> {
     if error_code != ErrorCode::NONE.0 {
         return Err(ClientError::Protocol(ErrorCode(error_code).name().to_owned()));

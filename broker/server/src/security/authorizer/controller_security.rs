@@ -17,12 +17,11 @@ use tracing::{info, warn};
 
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
 
-/// See the module.
 pub(crate) struct ControllerSecurity {
     pub(super) log: MetadataLog,
-    /// The last image that was known to be complete. It outlasts a rejoin, in which the log starts empty again.
+    /// The last image that was known to be complete. It is kept when the voter rejoins the quorum with an empty log.
     committed: Mutex<Option<AppliedImage>>,
-    /// What ZooKeeper was last known to hold; none while that is unknown.
+    /// The security metadata last known to be in ZooKeeper. None while that is unknown.
     in_zookeeper: watch::Sender<Option<SecurityImage>>,
 }
 
@@ -31,7 +30,7 @@ pub(super) fn is_rolled_back(image: &Image) -> bool {
         && image.sidecar.migration.as_ref().is_some_and(|facts| facts.has_copied)
 }
 
-/// During an election, the log may have applied changes since it was last looked at under a leader.
+/// Picks the newest complete image. During an election, the log may hold changes that were applied after `known` was taken.
 fn newest_complete(known: Option<AppliedImage>, present: AppliedImage) -> Option<AppliedImage> {
     let is_complete = present.has_leader || known.as_ref().is_some_and(|known| present.end_offset >= known.end_offset);
     if is_complete { Some(present) } else { known }
@@ -74,7 +73,7 @@ impl ControllerSecurity {
             let seen = self.log.high_watermark();
             let image = self.committed_image();
             if !image.as_deref().is_some_and(is_rolled_back) {
-                // A rollback proves both sides equal, so this is valid until the first read.
+                // A rollback verifies that ZooKeeper and the log are equal, so the log's copy is valid until the first read.
                 self.in_zookeeper.send_replace(image.map(|image| image.security.clone()));
                 reader.close().await;
                 self.log.wait_for_growth(seen, POLL_INTERVAL).await;
